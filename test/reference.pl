@@ -184,17 +184,17 @@ sub array_in {
 }
 
 sub compose_keys_page {
-    my $meanings = 'ctl/stack/project/plan_service.c';
+    my $meanings = 'ctl/composefile/convert_service.c';
     my %macros = read_source($meanings) =~ /^#define (\w+) ($STRING)/gm;
     my %refused = array_in($meanings, 'meanings') =~ /REFUSED\("(\w+)", ($STRING|\w+)\)/g;
-    my %extensions = array_in('ctl/stack/extension.c', 'keys') =~ /"(\w+)", "([\w-]+)"/g;
+    my %extensions = array_in('ctl/composefile/extension.c', 'keys') =~ /"(\w+)", "([\w-]+)"/g;
     my @places = (
         [ 'a service', 'service_keys' ], [ '`build`', 'build_keys' ], [ '`deploy`', 'deploy_keys' ],
         [ 'a network', 'network_keys' ], [ 'a volume', 'top_volume_keys' ], [ 'a secret', 'secret_keys' ],
         [ 'a config', 'config_keys' ],
     );
     for my $place (@places) {
-        my $rows = array_in('ctl/stack/project/keys.c', $place->[1]) =~ s/\bEXTERNAL\b/KEY("external")/r;
+        my $rows = array_in('ctl/composefile/keys.c', $place->[1]) =~ s/\bEXTERNAL\b/KEY("external")/r;
         $place->[1] = quoted(sort grep { !$refused{$_} } $rows =~ /[A-Z]\("(\w+)"/g);
     }
     my @refusals = map { [ "`$_`", cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) ] } sort keys %refused;

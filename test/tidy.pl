@@ -30,7 +30,7 @@ my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h inttypes.h limit
 # Folders of one program use those below them.
 my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'common/tls' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
     'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
-    'ctl/stack' => 7, 'ctl/stack/project' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
+    'ctl/composefile' => 7, 'ctl/stack' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
     'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/ui' => 7.5, 'ctl/api' => 8);
 
 my ($clean, $dirty, $bad) = (0, 0, 0);
@@ -94,7 +94,7 @@ sub check_layers {
         finding($file, $n, "its folder does not use that of $inc (\%floor in test/tidy.pl)");
     } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!\1\.h$)} && index($file, "managerd/$1/") != 0) {
         finding($file, $n, "$inc is private to its folder");
-    } elsif ($file =~ m{^ctl/(api|ui)/} && $inc =~ m{^ctl/(cli|cmd|show|spec|stack)/}) {
+    } elsif ($file =~ m{^ctl/(api|ui)/} && $inc =~ m{^ctl/(cli|cmd|composefile|show|spec|stack)/}) {
         finding($file, $n, "the API server uses no code of the command line, not $inc");
     } elsif ($inc =~ m{^ctl/(api|ui)/} && $file !~ m{^ctl/(api|ui)/}) {
         finding($file, $n, "the API server is a program of its own: ctl does not use $inc");

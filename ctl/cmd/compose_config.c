@@ -5,7 +5,7 @@
 
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 static struct project_options options_of(struct ctl *c)
 {

@@ -10,6 +10,7 @@
 #include "ctl/ops/image.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
+#include "ctl/stack/objects.h"
 
 /* Stops or removes the services, and waits for their tasks to end. */
 static int end_services(struct ctl *c, struct objects rest, bool remove, struct err *e)

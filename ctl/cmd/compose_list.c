@@ -6,6 +6,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"
 #include "ctl/show/output.h"
+#include "ctl/stack/objects.h"
 
 /* Install scripts compare the version with one of Compose, so it begins with the one that Skep
  * follows. */

@@ -2,8 +2,8 @@
  * also accepts. */
 #include <string.h>
 
-#include "ctl/stack/compose.h"
-#include "ctl/stack/stack.h"
+#include "ctl/composefile/reader.h"
+#include "ctl/composefile/stack.h"
 #include "ctl/cmd/cmd.h"
 
 /* Returns a port in the short form "[ADDRESS]:PUBLISHED:TARGET/PROTOCOL", because docker's long

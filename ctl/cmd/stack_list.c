@@ -4,7 +4,7 @@
 #include "common/text.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
-#include "ctl/stack/stack.h"
+#include "ctl/stack/objects.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/task.h"

@@ -4,7 +4,7 @@
 
 #include "common/text.h"
 #include "ctl/parse/parse.h"
-#include "ctl/stack/stack.h"
+#include "ctl/stack/objects.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"

@@ -3,7 +3,7 @@
 #define SKEP_CTL_COMPOSE_BIND_PATHS_H
 
 #include "ctl/compose/pack.h"
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 enum bind_kind {
     BIND_TRAVELS,

@@ -4,7 +4,7 @@
 #ifndef SKEP_CTL_COMPOSE_BINDS_H
 #define SKEP_CTL_COMPOSE_BINDS_H
 
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 /* Labels of a service that is bound to a host. Later deployments read them. */
 #define BINDS_LABEL_NODE "io.skep.compose.node"         /* the node's id */

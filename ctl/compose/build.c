@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "ctl/stack/compose.h"
+#include "ctl/composefile/reader.h"
 
 struct built {
     struct built *next;

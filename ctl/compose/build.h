@@ -4,7 +4,7 @@
 
 #include "ctl/compose/pulled.h"
 #include "ctl/ops/image.h"
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 struct built;
 

@@ -2,7 +2,7 @@
 #ifndef SKEP_CTL_COMPOSE_DEPLOYED_H
 #define SKEP_CTL_COMPOSE_DEPLOYED_H
 
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 struct deployed {
     const char *name;

@@ -3,7 +3,7 @@
 #ifndef SKEP_CTL_COMPOSE_EDITED_H
 #define SKEP_CTL_COMPOSE_EDITED_H
 
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 /* Stores the present content of the travelling binds, secrets and configs that a deployed spec
  * mounts from the project's files, and makes the spec name these versions. Sets *changed if it

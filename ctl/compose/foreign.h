@@ -4,7 +4,7 @@
 #define SKEP_CTL_COMPOSE_FOREIGN_H
 
 #include "ctl/stack/deployment.h"
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 struct foreign_container;
 

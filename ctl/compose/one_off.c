@@ -7,7 +7,7 @@
 #include "common/model/task_name.h"
 #include "common/hash.h"
 #include "ctl/compose/deployed.h"
-#include "ctl/stack/options.h"
+#include "ctl/composefile/options.h"
 
 static Skep__ServiceSpec *spec_of(const struct up *u)
 {

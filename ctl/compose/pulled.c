@@ -8,7 +8,7 @@
 
 #include "common/text.h"
 #include "ctl/parse/parse.h"
-#include "ctl/stack/stack.h"
+#include "ctl/composefile/stack.h"
 
 static char *config_name(const struct pulled *p)
 {

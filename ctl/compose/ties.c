@@ -7,7 +7,7 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/volumes.h"
 #include "ctl/show/terminal.h"
-#include "ctl/stack/compose.h"
+#include "ctl/composefile/reader.h"
 
 enum { ANSWER_MS = 5000 };
 

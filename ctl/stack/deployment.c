@@ -8,7 +8,7 @@
 #include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
 #include "ctl/parse/parse.h"
-#include "ctl/stack/compose.h"
+#include "ctl/composefile/reader.h"
 
 enum { CONFLICT_RETRIES = 10 };
 

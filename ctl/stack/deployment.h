@@ -4,7 +4,7 @@
 #define SKEP_CTL_STACK_DEPLOYMENT_H
 
 #include "ctl/spec/image.h"
-#include "ctl/stack/stack.h"
+#include "ctl/stack/objects.h"
 
 /* An existing anonymous volume that a new service gets. */
 struct adopted_volume {

@@ -7,7 +7,7 @@
 
 #include "common/assert.h"
 #include "ctl/commands.h"
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

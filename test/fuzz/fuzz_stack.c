@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "ctl/stack/compose.h"
-#include "ctl/stack/stack.h"
+#include "ctl/composefile/reader.h"
+#include "ctl/composefile/stack.h"
 #include "ctl/commands.h"
 #include "ctl/cli/cli.h"
 

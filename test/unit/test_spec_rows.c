@@ -5,7 +5,7 @@
 
 #include "common/buf.h"
 #include "ctl/model/specs.h"
-#include "ctl/stack/schema.h"
+#include "ctl/composefile/schema.h"
 #include "ctl/model/kinds.h"
 #include "test/lib/unit.h"
 

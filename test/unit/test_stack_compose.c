@@ -1,7 +1,7 @@
 /* Compose files up to their normal form: YAML, variables, short forms, several files, and what a
  * file with an error is told. Merged files are compared with test/data/stack/merged.yml;
  * STACK_REWRITE=1 writes it anew. */
-#include "ctl/stack/compose.h"
+#include "ctl/composefile/reader.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Compose projects from their files to the model, and what a bad project is told. Each project in
  * test/data/compose has its model in expected.yml, which test/compat/compose_model.py shows to be
  * that of Compose; STACK_REWRITE=1 writes it anew. */
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 
 #include "common/buf.h"
 #include "ctl/json/json.h"
-#include "ctl/stack/project/internal.h"
+#include "ctl/composefile/project_internal.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"

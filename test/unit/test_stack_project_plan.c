@@ -1,6 +1,6 @@
 /* Compose projects from their model to the specs that managers are asked for, and what is refused.
  */
-#include "ctl/stack/project/project.h"
+#include "ctl/composefile/project.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "common/template/task_template.h"
 #include "ctl/commands.h"
 #include "ctl/json/json.h"
-#include "ctl/stack/project/internal.h"
+#include "ctl/composefile/project_internal.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 

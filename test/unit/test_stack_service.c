@@ -1,6 +1,6 @@
 /* Stacks from file to what managers are asked for. full.yml has every key; full.json is what
  * becomes of it (STACK_REWRITE=1 writes it anew). */
-#include "ctl/stack/stack.h"
+#include "ctl/composefile/stack.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "common/buf.h"
 #include "ctl/json/json.h"
 #include "ctl/parse/parse.h"
-#include "ctl/stack/compose.h"
+#include "ctl/composefile/reader.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
 #include "ctl/commands.h"

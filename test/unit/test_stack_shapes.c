@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "ctl/stack/schema.h"
+#include "ctl/composefile/schema.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"

@@ -1,0 +1,174 @@
+#include "ctl/composefile/value.h"
+
+#include <string.h>
+
+/* ---- trees ---- */
+
+struct value *value_new(struct arena *a, enum value_kind kind)
+{
+    struct value *n = ARENA_NEW(a, struct value);
+
+    n->kind = kind;
+    n->text = "";
+    n->weight = 1;
+    n->depth = kind == VALUE_LIST || kind == VALUE_MAP ? 1 : 0;
+    return n;
+}
+
+const struct value *value_text(struct arena *a, const char *text)
+{
+    struct value *n = value_new(a, VALUE_TEXT);
+
+    n->text = arena_strdup(a, text);
+    return n;
+}
+
+bool value_is_null_word(const char *text)
+{
+    static const char *const words[] = { "", "~", "null", "Null", "NULL" };
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        if (strcmp(words[i], text) == 0)
+            return true;
+    }
+    return false;
+}
+
+const struct value *value_plain(struct arena *a, const char *text)
+{
+    struct value *n = value_new(a, VALUE_TEXT);
+
+    n->text = arena_strdup(a, text);
+    n->plain = !value_is_null_word(text);
+    return n;
+}
+
+/* Doubles at powers of two; the old array stays in the arena. */
+void value_add(struct arena *a, struct value *to, const struct member *m)
+{
+    if ((to->count & (to->count - 1)) == 0) {
+        struct member *grown = arena_array(a, to->count == 0 ? 1 : to->count * 2, sizeof(*grown));
+
+        if (to->count > 0)
+            memcpy(grown, to->members, to->count * sizeof(*grown));
+        to->members = grown;
+    }
+    to->members[to->count++] = *m;
+    to->weight += m->value->weight;
+    to->has_tags |= m->value->has_tags || m->value->tag != VALUE_TAG_NONE;
+    to->depth = MAX(to->depth, m->value->depth + 1);
+}
+
+void value_set(struct arena *a, struct value *to, const struct member *m)
+{
+    const struct member *there = value_find(to, m->key);
+
+    if (there == NULL) {
+        value_add(a, to, m);
+        return;
+    }
+    to->weight += m->value->weight - there->value->weight;
+    to->members[there - to->members] = *m;
+}
+
+struct value *value_copy(struct arena *a, const struct value *n)
+{
+    struct value *copy = arena_dup(a, n, sizeof(*n));
+
+    copy->count = 0;
+    copy->weight = 1;
+    copy->depth = MIN(n->depth, 1);
+    copy->members = NULL;
+    for (size_t i = 0; i < n->count; i++)
+        value_add(a, copy, &n->members[i]);
+    return copy;
+}
+
+struct value *value_without(struct arena *a, const struct value *n, const char *key)
+{
+    struct value *copy = value_new(a, VALUE_MAP);
+
+    for (size_t i = 0; i < n->count; i++) {
+        if (strcmp(n->members[i].key, key) != 0)
+            value_add(a, copy, &n->members[i]);
+    }
+    return copy;
+}
+
+const struct member *value_find(const struct value *n, const char *key)
+{
+    for (size_t i = 0; n->kind == VALUE_MAP && i < n->count; i++) {
+        if (strcmp(n->members[i].key, key) == 0)
+            return &n->members[i];
+    }
+    return NULL;
+}
+
+const struct value *value_get(const struct value *n, const char *key)
+{
+    const struct member *m = value_find(n, key);
+
+    return m != NULL && m->value->kind != VALUE_NULL ? m->value : NULL;
+}
+
+const char *value_get_text(const struct value *n, const char *key)
+{
+    const struct value *value = value_get(n, key);
+
+    return value != NULL ? value->text : "";
+}
+
+const struct value *value_at(const struct value *v, const char *key)
+{
+    static const struct value nothing = { .kind = VALUE_NULL, .text = "", .weight = 1 };
+    const struct value *found = v != NULL ? value_get(v, key) : NULL;
+
+    return found != NULL ? found : &nothing;
+}
+
+bool value_is(const struct value *v, const char *key, const char *text)
+{
+    return strcmp(value_at(v, key)->text, text) == 0;
+}
+
+void value_put(struct arena *a, struct value *to, const char *key, const struct value *value,
+               const struct member *like)
+{
+    const struct member *there = value_find(to, key);
+    struct member m = { .key = key, .value = value };
+
+    if (there != NULL || like != NULL)
+        m.at = (there != NULL ? there : like)->at;
+    value_set(a, to, &m);
+}
+
+void value_append(struct arena *a, struct value *to, const struct value *value,
+                  const struct member *like)
+{
+    value_add(a, to, &(struct member){ .value = value, .at = like->at });
+}
+
+struct value *value_open(struct arena *a, const struct value *v)
+{
+    return v != NULL && v->kind == VALUE_MAP ? value_copy(a, v) : value_new(a, VALUE_MAP);
+}
+
+struct value *value_open_key(struct arena *a, struct value *of, const char *key,
+                             const struct member *like)
+{
+    struct value *opened = value_open(a, value_get(of, key));
+
+    value_put(a, of, key, opened, like);
+    return opened;
+}
+
+void value_remove(struct value *of, const char *key)
+{
+    const struct member *m = value_find(of, key);
+
+    if (m == NULL)
+        return;
+    size_t at = (size_t)(m - of->members);
+
+    memmove(of->members + at, of->members + at + 1, (--of->count - at) * sizeof(*m));
+}
