@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/utf8.h"
+
 enum { FRACTION_DIGITS_MAX = 18 };
 
 /* A decimal as read: value = integer + fraction / scale. */
@@ -620,31 +622,12 @@ int text_compare_natural(const char *a, const char *b)
     return strcmp(a, b) < 0 ? -1 : strcmp(a, b) > 0; /* 01 and 1: any fixed order */
 }
 
-size_t text_character(const char *text)
-{
-    const unsigned char *s = (const unsigned char *)text;
-    size_t size = s[0] < 0x80                    ? 1
-                  : s[0] >= 0xc2 && s[0] <= 0xdf ? 2
-                  : (s[0] & 0xf0) == 0xe0        ? 3
-                  : s[0] >= 0xf0 && s[0] <= 0xf4 ? 4
-                                                 : 0;
-
-    for (size_t i = 1; i < size; i++) {
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
-    }
-    if ((s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f) ||
-        (s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f))
-        return 0;
-    return size;
-}
-
 size_t text_prefix(const char *s, size_t width)
 {
     size_t at = 0;
 
     for (size_t i = 0; i < width && s[at] != '\0'; i++) {
-        size_t size = text_character(s + at);
+        size_t size = utf8_decode(s + at, UTF8_BYTES_MAX, NULL);
 
         at += size > 0 ? size : 1;
     }
@@ -665,7 +648,7 @@ size_t text_width(const char *s)
 bool text_printable(const char *s)
 {
     while (*s != '\0') {
-        size_t size = text_character(s);
+        size_t size = utf8_decode(s, UTF8_BYTES_MAX, NULL);
 
         if (size == 0 || ((unsigned char)*s < 0x20 && *s != '\t') || *s == 0x7f)
             return false;

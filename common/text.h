@@ -66,9 +66,6 @@ const char *text_format_time_utc(char mem[TEXT_TIME_MAX], int64_t ns);
 /* Natural order: runs of digits compare as numbers, so that web2 comes before web10. Total: equal
  * only for equal strings. */
 int text_compare_natural(const char *a, const char *b);
-/* Returns the size in bytes of the UTF-8 character at the start of text; 0 if it is malformed
- * (overlong, surrogate, truncated). */
-size_t text_character(const char *text);
 /* Characters of valid UTF-8, one per bad byte otherwise. */
 size_t text_width(const char *s);
 /* Bytes of the first width characters of s (at most strlen(s)). */

@@ -7,6 +7,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/utf8.h"
 
 enum {
     RELAY_SUBSCRIPTIONS_MAX = 64,
@@ -162,7 +163,7 @@ static void on_end(void *ctx, int rc, const struct err *why)
     if (rc < 0 && rc != -ERR_NOT_FOUND && st->sub->error[0] == '\0') {
         plain_format(st->sub->error, sizeof(st->sub->error), "task %s: %s", st->task_id,
                      why->message);
-        plain_clean(st->sub->error);
+        utf8_clean(st->sub->error);
     }
     stream_end(st);
 }

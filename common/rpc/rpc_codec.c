@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/utf8.h"
 
 enum { DEPTH_MAX = 16, BUDGET_BASE_BYTES = 64 << 10, BUDGET_FACTOR = 32, SINGULAR_FIELDS_MAX = 64 };
 enum { METHOD_MAX = 9999 };
@@ -59,48 +60,6 @@ static bool read_bytes(struct reader *r, uint64_t size, struct reader *ret)
         return false;
     *ret = (struct reader){ r->at, r->at + size };
     r->at += size;
-    return true;
-}
-
-/* Skips ASCII without NUL, eight bytes at a time: most strings are ids. */
-static const uint8_t *skip_ascii(const uint8_t *at, const uint8_t *end)
-{
-    const uint64_t ones = UINT64_C(0x0101010101010101), tops = ones << 7;
-    uint64_t word;
-
-    for (; end - at >= (ptrdiff_t)sizeof(word); at += sizeof(word)) {
-        memcpy(&word, at, sizeof(word));
-        if (((word | (word - ones)) & tops) != 0)
-            break;
-    }
-    return at;
-}
-
-/* RFC 3629: no overlong forms, no surrogates, nothing above U+10FFFF; and no NUL, since strings
- * are C strings here. */
-static bool utf8_valid(const uint8_t *at, const uint8_t *end)
-{
-    at = skip_ascii(at, end);
-    while (at < end) {
-        uint8_t first = *at++;
-
-        if (first == 0)
-            return false;
-        if (first < 0x80)
-            continue;
-        unsigned more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
-        if (first < 0xc2 || first > 0xf4 || (size_t)(end - at) < more)
-            return false;
-        uint8_t low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-        uint8_t high = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-        for (unsigned i = 0; i < more; i++) {
-            if (*at < low || *at > high)
-                return false;
-            low = 0x80;
-            high = 0xbf;
-            at++;
-        }
-    }
     return true;
 }
 
@@ -190,7 +149,8 @@ static int check_bytes(struct check *c, struct reader body, const ProtobufCField
         return check_message(c, body, f->descriptor);
     if (f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_BYTES) {
         c->need += aligned((size_t)(body.end - body.at) + 1);
-        return f->type == PROTOBUF_C_TYPE_BYTES || utf8_valid(body.at, body.end)
+        return f->type == PROTOBUF_C_TYPE_BYTES ||
+                       utf8_is_valid((const char *)body.at, (size_t)(body.end - body.at))
                    ? 0
                    : refuse(c->e, type, f->name, "not UTF-8 text");
     }

@@ -4,6 +4,7 @@
 
 #include "common/template/template_parser.h"
 #include "common/text.h"
+#include "common/utf8.h"
 
 int template_parse_fail(struct template_parser *p, const char *format, ...)
 {
@@ -117,16 +118,14 @@ int template_read_text(struct template_parser *p, struct operand *o)
 static int read_character(struct template_parser *p, struct operand *o)
 {
     int rc = template_read_text(p, o);
-    const uint8_t *bytes = (const uint8_t *)o->text;
-    size_t size = 1U + (bytes[0] >= 0xc0) + (bytes[0] >= 0xe0) + (bytes[0] >= 0xf0);
-    uint32_t value = size == 1 ? bytes[0] : bytes[0] & (0x7fU >> size);
+    uint32_t value = 0;
 
     if (rc < 0)
         return rc;
-    if (o->size != size)
+    if (o->size == 1) /* such as '\xff' */
+        value = (unsigned char)o->text[0];
+    else if (o->size == 0 || utf8_decode(o->text, o->size, &value) != o->size)
         return template_parse_fail(p, "malformed character constant '%.40s'", o->text);
-    for (size_t i = 1; i < size; i++)
-        value = value << 6 | (bytes[i] & 0x3f);
     o->type = OPERAND_CONST;
     o->text = arena_printf(p->arena, "%" PRIu32, value);
     o->size = strlen(o->text);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "common/utf8.h"
 
 #define NO_BREAK_SPACE "\xc2\xa0"
 
@@ -29,13 +30,6 @@ static char *with_unix_lines(struct arena *a, const char *text)
             *to++ = (char)(*text == '\r' && !has_lf ? '\n' : *text);
     }
     return copy;
-}
-
-static bool is_utf8(const char *text)
-{
-    while (*text != '\0' && text_character(text) > 0)
-        text += text_character(text);
-    return *text == '\0';
 }
 
 static void skip_blanks(struct parser *s)
@@ -181,7 +175,8 @@ static void read_statement(struct parser *s, bool raw)
         s->p++;
         value = raw ? take_line(s) : read_value(s);
     }
-    if (value != NULL && (!is_utf8(name) || !is_utf8(value)))
+    if (value != NULL &&
+        (!utf8_is_valid(name, strlen(name)) || !utf8_is_valid(value, strlen(value))))
         loader_error(s->loader, &s->place, "", "the line is not UTF-8; save the file as UTF-8");
     else if (value != NULL)
         kv_set(s->loader->arena, &s->to->count, &s->to->items, name, value);

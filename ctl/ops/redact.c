@@ -1,11 +1,10 @@
 #include "ctl/ops/redact.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "common/text.h"
+#include "common/utf8.h"
 
 /* Returns the first word in text that suggests a password, or NULL. */
 static const char *find_sensitive(const char *text)
@@ -61,22 +60,15 @@ const char *redact_value(struct arena *a, const char *name, const char *value)
 
 const char *redact_printable(struct arena *a, const char *text, size_t width)
 {
-    char *shown = arena_alloc(a, 4 * MIN(width, strlen(text)) + sizeof("..."));
+    char *shown = arena_alloc(a, UTF8_BYTES_MAX * MIN(width, strlen(text)) + sizeof("..."));
     char *to = shown;
 
     for (size_t i = 0; i < width && *text != '\0'; i++) {
-        unsigned char first = (unsigned char)text[0];
-        size_t size = text_character(text);
-
-        /* U+0080 to U+009F are control characters too. */
-        if (size == 0 || first < 0x20 || first == 0x7f ||
-            (first == 0xc2 && (unsigned char)text[1] < 0xa0)) {
-            to += first == '\n' ? snprintf(to, 3, "\\n") : snprintf(to, 5, "\\x%02x", first);
+        if (*text == '\n') {
+            to = mempcpy(to, "\\n", 2);
             text++;
         } else {
-            memcpy(to, text, size);
-            to += size;
-            text += size;
+            text += utf8_escape(text, UTF8_BYTES_MAX, "", &to);
         }
     }
     if (*text != '\0')

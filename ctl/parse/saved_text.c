@@ -4,16 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-static char *put_utf8(char *to, uint32_t c)
-{
-    static const uint8_t lead[] = { 0x00, 0xc0, 0xe0, 0xf0 };
-    unsigned more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
-
-    *to++ = (char)(lead[more] | c >> (6 * more));
-    while (more-- > 0)
-        *to++ = (char)(0x80 | ((c >> (6 * more)) & 0x3f));
-    return to;
-}
+#include "common/utf8.h"
 
 static uint32_t unit_at(const uint8_t *data, size_t at)
 {
@@ -37,7 +28,7 @@ static int decode_utf16(struct arena *a, const uint8_t *data, size_t size, const
             return err_set(e, ERR_INVALID, "byte %zu is not UTF-16 text; save the file as UTF-8",
                            at + 1);
         }
-        to = put_utf8(to, c);
+        to += utf8_encode(c, to);
     }
     *ret = text;
     return 0;

@@ -81,8 +81,7 @@ static int call_split(struct template_run *r, json_t *const *args, size_t count,
     (void)r;
     *ret = json_array();
     for (size_t size; by[0] == '\0' && *text != '\0'; text += size) { /* into characters */
-        for (size = 1; (text[size] & 0xc0) == 0x80;)
-            size++;
+        size = text_prefix(text, 1);
         (void)json_array_append_new(*ret, json_stringn(text, size));
     }
     if (by[0] == '\0')

@@ -6,7 +6,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "common/text.h"
+#include "common/utf8.h"
 
 /* ---- characters ---- */
 
@@ -21,21 +21,13 @@ static size_t colour_size(const char *s)
     return s[size] == 'm' ? size + 1 : 0;
 }
 
-/* Tells whether terminals interpret a multi-byte character: C1 controls, line separators and
- * bidirectional controls. */
-static bool is_obeyed(const unsigned char *s, size_t size)
-{
-    return (size == 2 && s[0] == 0xc2 && s[1] < 0xa0) ||
-           (size == 3 && s[0] == 0xe2 && s[1] == 0x80 && s[2] >= 0xa8 && s[2] <= 0xae) ||
-           (size == 3 && s[0] == 0xe2 && s[1] == 0x81 && s[2] >= 0xa6 && s[2] <= 0xa9);
-}
-
 /* Prints the character at s, escaped if necessary, and returns its length. s has `left` bytes,
  * followed by a NUL. */
 static size_t put_character(FILE *to, const char *s, size_t left)
 {
     const unsigned char *u = (const unsigned char *)s;
-    size_t size = text_character(s);
+    uint32_t code = u[0]; /* some terminals take a malformed byte for a character */
+    size_t size = MAX(utf8_decode(s, left, &code), (size_t)1);
 
     if (u[0] < 0x20 || u[0] == 0x7f) {
         if (s[0] == '\n' || s[0] == '\t' || (s[0] == '\r' && left > 1 && s[1] == '\n'))
@@ -44,15 +36,15 @@ static size_t put_character(FILE *to, const char *s, size_t left)
             (void)fprintf(to, "^%c", s[0] ^ 0x40);
         return 1;
     }
-    if (size == 0 ? u[0] < 0xa0 : is_obeyed(u, size)) {
+    if (utf8_is_control(code)) {
         (void)fputc('<', to);
-        for (size_t i = 0; i < MAX(size, (size_t)1); i++)
+        for (size_t i = 0; i < size; i++)
             (void)fprintf(to, "%02x", u[i]);
         (void)fputc('>', to);
     } else {
-        (void)fwrite(s, 1, MAX(size, (size_t)1), to);
+        (void)fwrite(s, 1, size, to);
     }
-    return MAX(size, (size_t)1);
+    return size;
 }
 
 void terminal_put_log(FILE *terminal, const void *line, size_t size)
@@ -79,29 +71,11 @@ void terminal_put_log(FILE *terminal, const void *line, size_t size)
 
 /* ---- the stream ---- */
 
-enum { HELD_BYTES_MAX = 3 };
-
 struct shown {
     FILE *terminal;
-    char held[HELD_BYTES_MAX]; /* the start of an incomplete character */
+    char held[UTF8_BYTES_MAX]; /* the start of an incomplete character or CRLF */
     size_t held_size;
 };
-
-/* Counts the bytes at the end of text that may begin a UTF-8 character or a CRLF. */
-static size_t unfinished(const char *text, size_t size)
-{
-    if (size > 0 && text[size - 1] == '\r')
-        return 1;
-    for (size_t i = 1; i <= MIN(size, (size_t)HELD_BYTES_MAX); i++) {
-        unsigned char c = (unsigned char)text[size - i];
-
-        if (c >= 0xc0)
-            return (c >= 0xf0 ? 4 : c >= 0xe0 ? 3 : 2) > i ? i : 0;
-        if (c < 0x80)
-            break;
-    }
-    return 0;
-}
 
 static ssize_t stream_write(void *cookie, const char *bytes, size_t count)
 {
@@ -112,7 +86,7 @@ static ssize_t stream_write(void *cookie, const char *bytes, size_t count)
     memcpy(text, s->held, s->held_size);
     memcpy(text + s->held_size, bytes, count);
     text[size] = '\0';
-    s->held_size = unfinished(text, size);
+    s->held_size = size > 0 && text[size - 1] == '\r' ? 1 : utf8_unfinished(text, size);
     size -= s->held_size;
     memcpy(s->held, text + size, s->held_size);
     text[size] = '\0';

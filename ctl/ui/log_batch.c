@@ -1,12 +1,10 @@
 #include "ctl/ui/log_batch.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "common/text.h"
+#include "common/utf8.h"
 #include "ctl/ops/redact.h"
 
-enum { CHARACTER_BYTES_MAX = 4, ESCAPE_CHARS = 4, WARNING_CHARS = 300, COLOR_BYTES_MAX = 64 };
+enum { WARNING_CHARS = 300, COLOR_BYTES_MAX = 64 };
 
 /* Returns the size of the sequence "ESC [ numbers m" at the start of data, or 0. */
 static size_t color_code_size(const uint8_t *data, size_t size)
@@ -21,44 +19,19 @@ static size_t color_code_size(const uint8_t *data, size_t size)
     return i < size && data[i] == 'm' ? i + 1 : 0;
 }
 
-/* Returns the size of the character at the start of data, or 0 if it must be escaped. */
-static size_t printable_size(const uint8_t *data, size_t size)
-{
-    uint8_t c[CHARACTER_BYTES_MAX + 1] = { 0 };
-
-    memcpy(c, data, MIN(size, (size_t)CHARACTER_BYTES_MAX));
-    if ((c[0] < 0x20 && c[0] != '\t') || c[0] == 0x7f || (c[0] == 0xc2 && c[1] < 0xa0))
-        return 0;
-    /* U+202A to U+202E and U+2066 to U+2069 would change the direction of the text. */
-    if (c[0] == 0xe2 && ((c[1] == 0x80 && c[2] >= 0xaa && c[2] <= 0xae) ||
-                         (c[1] == 0x81 && c[2] >= 0xa6 && c[2] <= 0xa9)))
-        return 0;
-    return text_character((const char *)c);
-}
-
 const char *log_line_text(struct arena *a, const uint8_t *data, size_t size)
 {
-    char text[LOG_LINE_BYTES_MAX + ESCAPE_CHARS + 1];
-    size_t from = 0, to = 0;
+    char text[LOG_LINE_BYTES_MAX + UTF8_BYTES_MAX], *to = text;
+    size_t from = 0;
 
     if (size > 0 && data[size - 1] == '\r') /* a container with a terminal ends its lines so */
         size--;
-    while (from < size && to < LOG_LINE_BYTES_MAX) {
+    while (from < size && to - text < LOG_LINE_BYTES_MAX) {
         size_t color = color_code_size(data + from, size - from);
-        size_t character = printable_size(data + from, size - from);
 
-        if (color > 0) {
-            from += color;
-        } else if (character > 0) {
-            memcpy(text + to, data + from, character);
-            from += character;
-            to += character;
-        } else {
-            (void)snprintf(text + to, ESCAPE_CHARS + 1, "\\x%02x", data[from++]);
-            to += ESCAPE_CHARS;
-        }
+        from += color > 0 ? color : utf8_escape((const char *)data + from, size - from, "\t", &to);
     }
-    text[to] = '\0';
+    *to = '\0';
     return from < size ? arena_printf(a, "%s ... (%zu more bytes)", text, size - from)
                        : arena_strdup(a, text);
 }

@@ -6,7 +6,8 @@
 
 enum { UI_TEXT_BYTES_MAX = 2048 };
 
-/* Never fails: cuts text to UI_TEXT_BYTES_MAX, and replaces what is not UTF-8. NULL gives "". */
+/* Never fails: cuts text to UI_TEXT_BYTES_MAX, and escapes malformed bytes, direction marks and
+ * control characters other than tabs and line ends. NULL gives "". */
 json_t *ui_text(const char *text);
 
 #endif

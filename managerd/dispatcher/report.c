@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/model/compose_rules.h"
 #include "common/message.h"
+#include "common/utf8.h"
 
 void report_queue_push(struct report_queue *q, struct report_batch *b)
 {
@@ -53,29 +54,15 @@ static void batch_unknown(struct report_batch *b, const char *id)
     b->unknown[b->unknown_count++] = xstrdup(id);
 }
 
-/* Replaces control characters (C0, DEL, and C1 as UTF-8) with blanks: the reader's terminal would
- * interpret them. */
-static void blank_controls(char *text)
-{
-    for (unsigned char *at = (unsigned char *)text; *at != '\0'; at++) {
-        if (*at < ' ' || *at == 0x7f)
-            *at = ' ';
-        else if (*at == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0)
-            at[0] = at[1] = ' ';
-    }
-}
-
-/* Every manager keeps what is reported for as long as the task: a worker must not fill them. */
+/* Every manager keeps what is reported for as long as the task: a worker must not fill them. The
+ * reader's terminal would interpret control characters. */
 static void clean_text(char *text)
 {
-    size_t end = DISPATCHER_STATUS_TEXT_BYTES_MAX;
+    size_t size = utf8_head(text, DISPATCHER_STATUS_TEXT_BYTES_MAX);
 
-    if (strnlen(text, end + 1) > end) {
-        while ((text[end] & 0xc0) == 0x80) /* not within a character */
-            end--;
-        text[end] = '\0';
-    }
-    blank_controls(text);
+    if (text[size] != '\0') /* an empty text may be protobuf-c's constant */
+        text[size] = '\0';
+    utf8_clean(text);
 }
 
 /* Drops the list of volumes from its first entry that no agent would send. Two volumes at one path

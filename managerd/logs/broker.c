@@ -5,6 +5,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/utf8.h"
 
 struct message {
     struct message *next;
@@ -180,14 +181,12 @@ static void warn(struct subscription *s, const char *what, const char *id, const
 static void warn_of_node(struct log_broker *b, struct subscription *s, const char *node_id,
                          const char *reason)
 {
-    size_t size = strnlen(reason, LOGS_REASON_BYTES_MAX + 1);
+    size_t size = utf8_head(reason, LOGS_REASON_BYTES_MAX);
 
-    if (size <= LOGS_REASON_BYTES_MAX) {
+    if (reason[size] == '\0') {
         warn(s, "node", node_id, reason);
         return;
     }
-    for (size = LOGS_REASON_BYTES_MAX; (reason[size] & 0xc0) == 0x80;)
-        size--; /* not within a character */
     CLEANUP_FREE char *cut = xasprintf("%.*s\xe2\x80\xa6", (int)size, reason);
 
     b->limits.reasons++;

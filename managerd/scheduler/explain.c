@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/text.h"
+#include "common/utf8.h"
 #include "managerd/scheduler/internal.h"
 
 enum { TEXT_BYTES_MAX = 1024 };
@@ -37,16 +37,8 @@ static void append(char *text, const char *piece)
 {
     size_t used = strlen(text);
 
-    while (*piece != '\0') {
-        size_t size = MAX(text_character(piece), (size_t)1);
-
-        if (used + size >= TEXT_BYTES_MAX)
-            break;
-        memcpy(text + used, piece, size);
-        used += size;
-        piece += size;
-    }
-    text[used] = '\0';
+    (void)snprintf(text + used, TEXT_BYTES_MAX - used, "%s", piece);
+    utf8_trim(text);
 }
 
 static void append_filter(char *text, enum scheduler_filter filter, size_t count,

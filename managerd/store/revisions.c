@@ -7,6 +7,7 @@
 
 #include "common/arena.h"
 #include "common/message.h"
+#include "common/utf8.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
@@ -247,10 +248,8 @@ static void save(const struct recording *r, const Skep__History *h)
 static void set_outcome(struct recording *r, Skep__HistoryMember *m, Skep__Outcome outcome,
                         const char *message)
 {
-    size_t size = MIN(strlen(message), (size_t)MESSAGE_BYTES_MAX);
+    size_t size = utf8_head(message, MESSAGE_BYTES_MAX);
 
-    while (((uint8_t)message[size] & 0xc0) == 0x80 && size > 0) /* not within a UTF-8 character */
-        size--;
     m->outcome = outcome;
     m->message = arena_printf(&r->arena, "%.*s", (int)size, message);
 }

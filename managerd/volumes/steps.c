@@ -5,7 +5,7 @@
 #include <uthash.h>
 
 #include "common/message.h"
-#include "common/text.h"
+#include "common/utf8.h"
 
 enum { KEY_BYTES_MAX = 96, NODE_STEPS_MAX = 1024 };
 
@@ -167,22 +167,12 @@ const struct step_result *steps_result(const struct steps *s, const char *key)
 /* Keeps an agent's text fit for the store, the log and terminals. */
 static void keep_error(struct step_result *r, const char *text)
 {
-    size_t size = 0;
-
-    if (text[0] == '\0')
-        text = "the agent gave no reason";
-    while (*text != '\0') {
-        size_t bytes = text_character(text);
-        bool plain = bytes > 1 || (*text >= ' ' && *text <= '~' && *text != '"');
-
-        bytes = MAX(bytes, (size_t)1);
-        if (size + bytes >= sizeof(r->error))
-            break;
-        memcpy(r->error + size, plain ? text : *text == '"' ? "'" : " ", bytes);
-        size += bytes;
-        text += bytes;
-    }
-    r->error[size] = '\0';
+    (void)snprintf(r->error, sizeof(r->error), "%s",
+                   text[0] != '\0' ? text : "the agent gave no reason");
+    utf8_trim(r->error);
+    utf8_clean(r->error);
+    for (char *quote = r->error; (quote = strchr(quote, '"')) != NULL;)
+        *quote = '\'';
 }
 
 bool steps_report(struct steps *s, const char *node_id, const Skep__VolumeStepStatus *status)

@@ -15,6 +15,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/text.h"
+#include "common/utf8.h"
 
 /* Text without a digest never passes a policy that demands one. */
 static void judge_images(const char *text, size_t size)
@@ -132,7 +133,7 @@ static void clean(const char *text)
     char copy[64];
 
     plain_format(copy, sizeof(copy), "%s", text);
-    plain_clean(copy);
+    utf8_clean(copy);
     ASSERT(text_printable(copy));
 }
 

@@ -10,6 +10,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/buf.h"
 #include "common/model/file_tree.h"
+#include "common/utf8.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 
@@ -285,7 +286,7 @@ TEST_LOOP(text_stays_utf8, 0, ARRAY_LEN(texts))
     char text[16];
 
     plain_format(text, c->size, "%s", c->text);
-    plain_clean(text);
+    utf8_clean(text);
     ck_assert_msg(strcmp(text, c->want) == 0, "%s: '%s'", c->why, text);
 }
 

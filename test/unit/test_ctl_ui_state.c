@@ -228,7 +228,7 @@ TEST(tokens_keys_and_the_environment_stay_behind)
 TEST(text_cannot_break_an_event)
 {
     task->task->status->error = text("a\n\nevent: b \xff \xc3\xa4");
-    has(change(task), "\"error\":\"a\\n\\nevent: b ? \xc3\xa4\"");
+    has(change(task), "\"error\":\"a\\n\\nevent: b \\\\xff \xc3\xa4\"");
 }
 
 TEST(a_volume_shows_its_standby_and_its_move)

@@ -13,6 +13,7 @@
 #include "common/hash.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
+#include "common/utf8.h"
 #include "proto/types.pb-c.h"
 
 int url_append(struct buf *b, const char *text)
@@ -411,7 +412,7 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
                    docker_json_get(labels, STACK_LABEL) != NULL;
     if (f.health == HEALTH_UNHEALTHY && f.error[0] == '\0')
         copy_complaint(state, f.error);
-    plain_clean(f.error);
+    utf8_clean(f.error);
     container_task_id(labels, docker_json_str(o, "Name"), ret_identity->task_id);
     copy_label(labels, LABEL_TASK_ID, ret_identity->first_task_id);
     copy_label(labels, LABEL_CLUSTER, ret_identity->cluster_id);

@@ -6,6 +6,7 @@
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/core/container.h"
 #include "agentd/session/core/plain.h"
+#include "common/utf8.h"
 
 struct engine_call *image_inspect(struct engine *en, const char *full, struct docker_reply to,
                                   struct err *e)
@@ -123,7 +124,7 @@ static int pull_stream_line(struct pull_stream *s)
     if (text[0] != '\0' && !s->failed) {
         s->failed = true;
         docker_json_set_error(text, ERR_NOT_FOUND, &s->why);
-        plain_clean(s->why.message);
+        utf8_clean(s->why.message);
     }
     json_decref(o);
     return 0;

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "agentd/session/core/plain.h"
 #include "common/text.h"
+#include "common/utf8.h"
 
 /* Deepest nesting of arrays and objects outside of strings, or over the limit as soon as it is. */
 static bool depth_allowed(const char *text, size_t size)
@@ -90,16 +90,12 @@ void docker_json_set_error(const char *message, enum err_code code, struct err *
 {
     enum { BEGIN_MAX = 80, END_MAX = 120 };
     const char *text = without_reference(message);
-    size_t size = strlen(text);
-    const char *end = text + size - MIN(size, (size_t)END_MAX);
 
-    if (size <= BEGIN_MAX + END_MAX) {
+    if (strlen(text) <= BEGIN_MAX + END_MAX)
         (void)err_set(e, code, "%s", text);
-        return;
-    }
-    while (((unsigned char)*end & 0xc0) == 0x80) /* not in the middle of a character */
-        end++;
-    (void)err_set(e, code, "%.*s… %s", (int)text_prefix(text, BEGIN_MAX), text, end);
+    else
+        (void)err_set(e, code, "%.*s… %s", (int)text_prefix(text, BEGIN_MAX), text,
+                      utf8_tail(text, END_MAX));
 }
 
 int docker_json_error(const char *body, size_t size, unsigned status, enum err_code code,
@@ -117,6 +113,6 @@ int docker_json_error(const char *body, size_t size, unsigned status, enum err_c
         (void)err_set(e, code, "engine answered HTTP %u", status);
     json_decref(o);
     if (e != NULL)
-        plain_cut(e->message);
+        utf8_trim(e->message);
     return -(int)code;
 }

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-#include "agentd/session/core/plain.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/utf8.h"
 
 enum { IMAGES_COMPARED_MAX = 256, ANSWER_BYTES_MAX = 1 << 20, MEGABYTE = 1000 * 1000 };
 #define LAYER_BYTES_MAX (UINT64_C(1) << 40)
@@ -306,7 +306,7 @@ int receive_image(struct reception *r, struct err *e)
     if (rc == 0 && stream_send(r->stream, &received.base, NULL) < 0)
         transfer_abort(r->stream); /* the image is here all the same */
     if (rc < 0)
-        plain_clean(e->message); /* it may quote the other node */
+        utf8_clean(e->message); /* it may quote the other node */
     export_deinit(&l.base);
     json_decref(l.config);
     message_free((ProtobufCMessage *)l.offer);

@@ -6,6 +6,7 @@
 
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
+#include "common/utf8.h"
 
 enum { TICK_MS = 2000, RESULT_MS = 20 };
 
@@ -66,7 +67,7 @@ static void take_result(struct images *im, enum disk_state state, const char *fo
     if (state > DISK_LOW)
         plain_format(why, sizeof(why), "disk full: too %s left in %s",
                      state == DISK_NO_BYTES ? "little space" : "few inodes", folder);
-    plain_clean(why);
+    utf8_clean(why);
     if (im->measured && strcmp(why, im->why) == 0)
         return;
     im->measured = true;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agentd/session/core/plain.h"
+#include "common/utf8.h"
 
 void build_init(struct build *b, const Skep__TaskAssignment *a, const struct container_node *n,
                 struct container_plan *plan, struct err *e)
@@ -53,7 +54,7 @@ void build_fail(struct build *b, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    plain_cut(text);
+    utf8_trim(text);
     b->rc = err_set(b->e, ERR_INVALID, "%s", text);
 }
 

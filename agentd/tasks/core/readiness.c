@@ -4,6 +4,7 @@
 
 #include "agentd/session/core/plain.h"
 #include "common/model/ready_check.h"
+#include "common/utf8.h"
 
 void readiness_init(struct readiness *r, const Skep__ReadyCheck *check,
                     const Skep__TaskStatus *reported)
@@ -37,7 +38,7 @@ bool readiness_take(struct readiness *r, const char *reason, uint64_t now_ms)
     r->failures = MIN(r->failures + 1, r->retries);
     r->ready = before && r->failures < r->retries;
     plain_format(text, sizeof(text), "%s", reason);
-    plain_clean(text);
+    utf8_clean(text);
     if (r->ready || (!before && (now_ms < r->reason_due_ms || strcmp(text, r->reason) == 0)))
         return false;
     /* The first reason is mostly that the program does not listen yet; the next says more. */

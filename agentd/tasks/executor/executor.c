@@ -11,6 +11,7 @@
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/utf8.h"
 
 static void job_run(struct job *j);
 
@@ -128,7 +129,7 @@ void job_end(struct job *j, enum task_result result, const char *error)
     char text[TASK_ERROR_BYTES_MAX], quotable[PLAIN_QUOTABLE_MAX];
 
     plain_format(text, sizeof(text), "%s", error);
-    plain_clean(text);
+    utf8_clean(text);
     ev.error = text;
     if (result != TASK_RESULT_OK)
         log_warn("task.op", "task=%s op=%s result=%s error=\"%s\"", en->id, task_op_str(j->op),

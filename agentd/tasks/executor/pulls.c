@@ -17,6 +17,7 @@
 #include "common/assert.h"
 #include "common/model/image_name.h"
 #include "common/log.h"
+#include "common/utf8.h"
 
 struct pull {
     struct pull *next;
@@ -154,10 +155,8 @@ static void describe_failure(const struct job *j, const struct pull *p,
     const size_t room = TASK_ERROR_BYTES_MAX - sizeof(": …") - strlen(hint);
     const size_t size = strlen(reason);
     const size_t name_size = MIN(strlen(j->error), room - MIN(size, (size_t)REASON_BYTES_MIN));
-    const char *shown = reason + size - MIN(size, room - name_size);
+    const char *shown = utf8_tail(reason, room - name_size);
 
-    while (((unsigned char)*shown & 0xc0) == 0x80) /* not in the middle of a character */
-        shown++;
     plain_format(ret, TASK_ERROR_BYTES_MAX, "%.*s: %s%s%s", (int)name_size, j->error,
                  shown == reason ? "" : "…", shown, hint);
 }

@@ -8,6 +8,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/utf8.h"
 
 enum { PROGRESS_MS = 1000 };
 
@@ -74,7 +75,7 @@ static void step_end(struct step *s, int rc, const struct err *e)
                                        s->spec->action == SKEP__VOLUME_STEP__ACTION__SET_ASIDE);
     if (rc < 0) {
         plain_format(s->error, sizeof(s->error), "%s", err_message(e, rc));
-        plain_clean(s->error);
+        utf8_clean(s->error);
         log_warn("volume.step", "action=%s volume=%s copy=%s error=\"%s\"", name, s->spec->volume,
                  s->spec->copy_id, plain_quotable(quoted, s->error));
     } else {

@@ -7,9 +7,9 @@
 #include <sys/eventfd.h>
 #include <utlist.h>
 
-#include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/utf8.h"
 
 enum {
     THREADS_MAX = 48,
@@ -96,7 +96,7 @@ static void on_finished(void *ctx, void *arg)
         (void)job_new(v, copy_remove_rest, NULL, job->copy_id);
     if (r->rc == 0)
         r->err = (struct err){ 0 };
-    plain_clean(r->err.message); /* it may quote a file's name or a peer */
+    utf8_clean(r->err.message); /* it may quote a file's name or a peer */
     r->path = job->path;
     r->survey = job->survey;
     r->description = job->description;
