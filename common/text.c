@@ -622,6 +622,13 @@ int text_compare_natural(const char *a, const char *b)
     return strcmp(a, b) < 0 ? -1 : strcmp(a, b) > 0; /* 01 and 1: any fixed order */
 }
 
+void text_format_hex(char *mem, const uint8_t *bytes, size_t size)
+{
+    mem[0] = '\0';
+    for (size_t i = 0; i < size; i++)
+        (void)snprintf(mem + 2 * i, 3, "%02x", bytes[i]);
+}
+
 size_t text_prefix(const char *s, size_t width)
 {
     size_t at = 0;
@@ -655,10 +662,4 @@ bool text_printable(const char *s)
         s += size;
     }
     return true;
-}
-
-bool text_is_base64(const char *s)
-{
-    return s[strspn(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/-_=")] ==
-           '\0';
 }

@@ -62,6 +62,8 @@ const char *text_format_ago(char mem[TEXT_SHORT_MAX], int64_t ns);
 const char *text_format_time(char mem[TEXT_TIME_MAX], int64_t ns);
 /* "2026-01-02 15:04:05.5 +0000 utc", as in docker's pretty outputs. */
 const char *text_format_time_utc(char mem[TEXT_TIME_MAX], int64_t ns);
+/* Writes two lower-case digits for each byte, and a NUL. */
+void text_format_hex(char *mem, const uint8_t *bytes, size_t size);
 
 /* Natural order: runs of digits compare as numbers, so that web2 comes before web10. Total: equal
  * only for equal strings. */
@@ -70,8 +72,6 @@ int text_compare_natural(const char *a, const char *b);
 size_t text_width(const char *s);
 /* Bytes of the first width characters of s (at most strlen(s)). */
 size_t text_prefix(const char *s, size_t width);
-/* Tells whether s has only base64 digits (RFC 4648 §4 and §5) and padding. */
-bool text_is_base64(const char *s);
 /* True when s consists of valid UTF-8 without control characters other than tab. */
 bool text_printable(const char *s);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/text.h"
 #include "common/tls/crypto.h"
 
 static json_t *either(const json_t *o, const char *inspected, const char *in_file)
@@ -49,8 +50,7 @@ void image_digest(const json_t *image, char ret_hex[IMAGE_HEX_CHARS + 1])
 
     ASSERT(text != NULL);
     sha256_of(text, strlen(text), digest);
-    for (size_t i = 0; i < SHA256_BYTES; i++)
-        (void)snprintf(ret_hex + 2 * i, 3, "%02x", digest[i]);
+    text_format_hex(ret_hex, digest, SHA256_BYTES);
     free(text);
     json_decref(content);
 }

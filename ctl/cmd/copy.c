@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "common/text.h"
-#include "ctl/parse/base64.h"
 #include "ctl/client/client.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cmd/copy_plan.h"

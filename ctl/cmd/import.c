@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "common/buf.h"
-#include "ctl/parse/base64.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "common/buf.h"
 #include "common/model/registry_name.h"
 #include "common/text.h"
@@ -11,7 +12,6 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/registry.h"
-#include "ctl/parse/base64.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 #include "ctl/spec/local_engine.h"

@@ -1,7 +1,7 @@
 /* Writes the swarm object as Engine API JSON: its settings and its root CA. */
+#include "common/base64.h"
 #include "common/text.h"
 #include "common/tls/x509.h"
-#include "ctl/parse/base64.h"
 #include "ctl/json/json.h"
 #include "ctl/model/specs.h"
 

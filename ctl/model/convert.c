@@ -3,10 +3,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base64.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/members.h"
 #include "ctl/model/specs.h"
-#include "ctl/parse/base64.h"
 
 void write_nothing(json_t *o, const struct field *f, const ProtobufCMessage *m)
 {

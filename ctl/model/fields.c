@@ -5,8 +5,8 @@
 #include <strings.h>
 
 #include "common/assert.h"
+#include "common/base64.h"
 #include "ctl/model/members.h"
-#include "ctl/parse/base64.h"
 #include "ctl/parse/parse.h"
 
 const ProtobufCFieldDescriptor *field_descriptor(const struct field *f,

@@ -6,6 +6,7 @@
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
 #include "common/random.h"
+#include "common/text.h"
 
 enum { LOAD_ANSWER_BYTES_MAX = 1 << 20 };
 
@@ -140,8 +141,7 @@ static const char *temporary_tag(struct arena *a)
     char hex[IMAGE_HEX_CHARS + 1];
 
     random_bytes(bytes, sizeof(bytes));
-    for (size_t i = 0; i < sizeof(bytes); i++)
-        (void)snprintf(hex + 2 * i, 3, "%02x", bytes[i]);
+    text_format_hex(hex, bytes, sizeof(bytes));
     return arena_printf(a, IMAGE_NAME_PREFIX "build:%s", hex);
 }
 

@@ -7,10 +7,10 @@
 #include <time.h>
 
 #include "common/assert.h"
+#include "common/base64.h"
 #include "common/text.h"
 #include "ctl/model/convert.h"
 #include "ctl/model/specs.h"
-#include "ctl/parse/base64.h"
 #include "ctl/show/output.h"
 
 /* Describes the structs of docker's API 1.41, by name. A field is NAME[=JSON KEY][:KIND], and a

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base64.h"
 #include "common/buf.h"
 #include "common/model/registry_name.h"
-#include "ctl/parse/base64.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"
 

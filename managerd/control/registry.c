@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "common/base64.h"
 #include "common/model/registry_name.h"
-#include "common/text.h"
 #include "managerd/control/image_ref.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/registry_logins.h"
@@ -41,7 +41,7 @@ static int check_credentials(const Skep__Cluster *cluster, const Skep__RegistryL
     if (bytes > REGISTRY_AUTH_BYTES_MAX)
         return err_set(e, ERR_TOO_BIG, "the encoded credentials have %zu bytes; the limit is %d",
                        bytes, REGISTRY_AUTH_BYTES_MAX);
-    if (!text_is_base64(login->auth))
+    if (!base64_has_only_digits(login->auth))
         return err_set(e, ERR_INVALID, "auth: not base64, as the value of X-Registry-Auth is");
     for (size_t i = 0; i < cluster->n_registry_logins; i++) {
         if (strcmp(cluster->registry_logins[i]->registry, login->registry) != 0)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base64.h"
 #include "common/model/tmpfs.h"
 #include "common/model/ready_check.h"
 #include "common/text.h"
@@ -484,7 +485,7 @@ static int check_image(const char *image, struct err *e)
  * omits the value, which is a secret. */
 static int check_registry_auth(const Skep__ContainerSpec *c, struct err *e)
 {
-    if (text_is_base64(c->registry_auth))
+    if (base64_has_only_digits(c->registry_auth))
         return 0;
     return err_set(e, ERR_INVALID,
                    AT "registry_auth: not base64, as the value of X-Registry-Auth is");

@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "common/buf.h"
 #include "common/model/registry_name.h"
-#include "common/tls/crypto.h"
 
 #define HELPER_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -213,17 +213,6 @@ static char *last_line(struct arena *a, const char *text)
     return line;
 }
 
-static char *base64_url(struct arena *a, const char *text)
-{
-    size_t size = strlen(text) / 3 * 4 + 8;
-    char *encoded = arena_alloc(a, size);
-
-    key_to_base64((const uint8_t *)text, strlen(text), encoded, size);
-    for (char *p = encoded; (p = strpbrk(p, "+/")) != NULL; p++)
-        *p = *p == '+' ? '-' : '_';
-    return encoded;
-}
-
 int helper_parse(const char *output, const char *registry, struct arena *a,
                  struct helper_credentials *ret, struct err *e)
 {
@@ -243,7 +232,8 @@ int helper_parse(const char *output, const char *registry, struct arena *a,
     if (text == NULL) {
         rc = err_set(e, ERR_INVALID, "the helper did not print JSON with a Username and a Secret");
     } else {
-        *ret = (struct helper_credentials){ arena_strdup(a, username), base64_url(a, text) };
+        *ret = (struct helper_credentials){ arena_strdup(a, username),
+                                            base64_encode(a, text, strlen(text), BASE64_URL) };
         xfree_secret(text, strlen(text));
     }
     json_decref(auth);

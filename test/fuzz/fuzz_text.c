@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/base64.h"
 #include "common/model/registry_name.h"
 #include "common/text.h"
 #include "managerd/renewal/helper.h"
@@ -53,7 +54,7 @@ static void read_as_login(const char *text)
     if (registry_name_parse(text, name, &e) == 0)
         ASSERT(registry_name_parse(name, again, &e) == 0 && strcmp(name, again) == 0);
     if (helper_parse(text, "docker.io", &a, &got, &e) == 0)
-        ASSERT(text_is_base64(got.auth));
+        ASSERT(base64_has_only_digits(got.auth));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "common/buf.h"
-#include "ctl/parse/base64.h"
 #include "managerd/renewal/helper.h"
 #include "test/lib/unit.h"
 

@@ -275,6 +275,16 @@ TEST_LOOP(natural_order, 0, ARRAY_LEN(natural_cases))
     ck_assert_msg(back == -natural_cases[_i].want, "%s reversed: %d", natural_cases[_i].why, back);
 }
 
+TEST(hex_has_two_digits_for_each_byte)
+{
+    char text[] = "xxxxxxx";
+
+    text_format_hex(text, (const uint8_t *)"\x00\x0a\xff", 3);
+    ck_assert_str_eq(text, "000aff");
+    text_format_hex(text, NULL, 0);
+    ck_assert_str_eq(text, "");
+}
+
 TEST(width_counts_characters)
 {
     ck_assert_uint_eq(text_width("abc"), 3);

@@ -12,8 +12,8 @@
 
 #include "agentd/engine/docker/json.h"
 #include "common/assert.h"
+#include "common/base64.h"
 #include "common/buf.h"
-#include "common/text.h"
 
 struct engine_call {
     struct engine *en;
@@ -419,7 +419,7 @@ struct engine_call *engine_call_start(struct engine *en, const struct engine_req
         (void)err_set(e, ERR_BUSY, "more than %d calls to the engine", ENGINE_CALLS_MAX);
         return NULL;
     }
-    if (q->registry_auth != NULL && !text_is_base64(q->registry_auth)) {
+    if (q->registry_auth != NULL && !base64_has_only_digits(q->registry_auth)) {
         (void)err_set(e, ERR_INVALID, "the registry's credentials are not base64");
         return NULL;
     }

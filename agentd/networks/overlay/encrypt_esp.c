@@ -9,6 +9,7 @@
 
 #include "agentd/networks/linux/pairs.h"
 #include "common/random.h"
+#include "common/text.h"
 
 /* ---- instance ---- */
 
@@ -36,8 +37,7 @@ static struct xfrm_sa marker(void)
 static void instance_set(struct encrypt *x, const uint8_t key[XFRM_KEY_BYTES])
 {
     memcpy(x->marker, key, sizeof(x->marker));
-    for (size_t i = 0; i < INSTANCE_RANDOM_BYTES; i++)
-        (void)snprintf(x->instance + 2 * i, sizeof(x->instance) - 2 * i, "%02x", key[i]);
+    text_format_hex(x->instance, key, INSTANCE_RANDOM_BYTES);
 }
 
 enum instance_step {

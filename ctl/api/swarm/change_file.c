@@ -2,8 +2,8 @@
  * routes for configs. */
 #include <string.h>
 
+#include "common/base64.h"
 #include "ctl/api/swarm/change.h"
-#include "ctl/parse/base64.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"

@@ -1,4 +1,4 @@
-#include "ctl/parse/base64.h"
+#include "common/base64.h"
 
 #include <string.h>
 
@@ -48,4 +48,9 @@ char *base64_decode(struct arena *a, const char *text, size_t *ret_size)
     if (ret_size != NULL)
         *ret_size = (size_t)(p - out);
     return out;
+}
+
+bool base64_has_only_digits(const char *text)
+{
+    return text[strspn(text, DIGITS "+/-_=")] == '\0';
 }
