@@ -41,6 +41,7 @@ static int cancel(const struct core_env *env, const Skep__Volume *v, struct stor
     Skep__VolumeOperation cancelled = *op;
 
     cancelled.error = (char *)"an operator cancelled it";
+    cancelled.cancelled = true;
     changed.operation = &cancelled;
     store_tx_update(tx, &changed.base, v->meta->version, 0);
     return 0;

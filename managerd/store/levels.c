@@ -456,6 +456,7 @@ static const struct level_rule rules[] = {
     { FIELD(volume_mark, "has_copy"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { FIELD(volume_operation, "forced"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "failover --from" },
     { FIELD(volume_operation, "aside_id"), .level = LEVEL_5, .below = LEVEL_REFUSE, .text = "failover --from" },
+    { FIELD(volume_operation, "cancelled"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { VALUE(volume_loss, "LOSS_NONE"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { VALUE(volume_loss, "LOSS_REMOVED"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { VALUE(volume_loss, "LOSS_UNREADABLE"), .level = LEVEL_5, .below = LEVEL_KEEP },

@@ -15,6 +15,7 @@
 #include "proto/objects.pb-c.h"
 #include "proto/plan.pb-c.h"
 #include "proto/why.pb-c.h"
+#include "proto/problems.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
@@ -127,6 +128,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__placement_explain_response__descriptor,
     &skep__cluster_health_request__descriptor,
     &skep__cluster_health_response__descriptor,
+    &skep__problem_list_request__descriptor,
+    &skep__problem_list_response__descriptor,
     &skep__network_check_request__descriptor,
     &skep__network_check_response__descriptor,
     &skep__secret_create_response__descriptor,
