@@ -130,7 +130,7 @@ endef
 $(foreach p,$(PROGRAMS),$(eval $(call program,$(p))))
 
 # The server that `ctl api` executes. It is linked without the command line's folders.
-API_LIBS := $(addprefix $(B)/lib/,ctl-api%.a ctl-ui.a ctl-ops.a ctl-client.a ctl-json.a ctl-model.a ctl-parse.a common%.a proto.a)
+API_LIBS := $(addprefix $(B)/lib/,ctl-api%.a ctl-ui.a ctl-ops.a ctl-watch.a ctl-client.a ctl-json.a ctl-model.a ctl-parse.a common%.a proto.a)
 $(API): $(B)/obj/ctl/api/main.o $(filter $(API_LIBS),$(LIBS))
 	@$(if $(V),,echo "  LINK $@")
 	$(LINK)

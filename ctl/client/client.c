@@ -374,6 +374,12 @@ static bool worth_retrying(struct client *c, const struct client_request *r,
     return true;
 }
 
+bool client_is_outage(int rc)
+{
+    return rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER || rc == -ERR_TIMEOUT ||
+           rc == -ERR_STALE || rc == -ERR_BUSY || rc == -ERR_RATE;
+}
+
 void client_divert_writes(struct client *c, client_write_fn *fn, void *ctx)
 {
     c->on_write = fn;

@@ -21,6 +21,7 @@ enum {
     CLIENT_PATIENCE_MS = 1400, /* then the manager is asked what is wrong */
     CLIENT_INFO_MS = 2600,     /* patience for that answer, which mostly comes at once */
     CLIENT_RETRY_MS = 100,     /* between attempts while there is no leader */
+    CLIENT_OUTAGE_MS = 60000,  /* how long a command that waits does without the managers */
     CLIENT_REQUEST_ID_BYTES = 16,
     CLIENT_PORT = 2377,
 };
@@ -93,6 +94,10 @@ struct client_request {
  * the manager refused; -ERR_CANCELED after Ctrl-C. */
 int client_call(struct client *c, const struct client_request *r, struct arena *a,
                 ProtobufCMessage **ret, struct err *e) MUST_CHECK;
+
+/* Tells whether a call has failed for a reason that passes, such as an election or the restart of a
+ * manager. */
+bool client_is_outage(int rc);
 
 /* Takes the place of the manager for a write. */
 typedef int client_write_fn(void *ctx, const struct client_request *r, ProtobufCMessage **ret,

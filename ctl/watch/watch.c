@@ -1,0 +1,78 @@
+#include "ctl/watch/watch.h"
+
+#include "common/text.h"
+
+enum {
+    RETRY_MS = 500, /* between looks during an outage */
+    GATHER_MS = 20, /* changes come in bursts, and a look may list all tasks */
+    CHANGE_WAIT_MS = 250,
+};
+
+uint64_t watch_deadline(uint64_t start_ms, int64_t timeout_ns)
+{
+    return timeout_ns > 0 ? start_ms + (uint64_t)(timeout_ns / TEXT_NS_PER_MS) : 0;
+}
+
+uint32_t watch_limit_ms(const struct watch *w, const struct context *c, uint32_t wait_ms)
+{
+    uint64_t now_ms = client_now_ms(c->client);
+
+    if (w->deadline_ms == 0)
+        return wait_ms;
+    return (uint32_t)MIN(wait_ms, w->deadline_ms > now_ms ? w->deadline_ms - now_ms : 1);
+}
+
+int watch_for_change(struct watch *w, struct context *c, struct err *e)
+{
+    Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
+    Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_WATCH,
+                                      .body = &body.base,
+                                      .answer = &skep__watch_response__descriptor,
+                                      .wait_ms = w->version > 0 ? CHANGE_WAIT_MS : 0 };
+    ProtobufCMessage *m = NULL;
+
+    body.since = w->version;
+    body.kinds = kinds;
+    body.n_kinds = ARRAY_LEN(kinds);
+    body.wait_ms = r.wait_ms;
+    int rc = w->version > 0 ? client_sleep(c->client, GATHER_MS, e) : 0;
+
+    if (rc == 0)
+        rc = client_call(c->client, &r, c->arena, &m, e);
+    if (rc == 0)
+        w->version = ((const Skep__WatchResponse *)m)->version;
+    return rc;
+}
+
+int watch_run(const struct context *c, struct watch *w, struct err *e)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    struct context scratch = *c;
+    uint64_t outage_since_ms = 0;
+
+    scratch.arena = &arena;
+    if (w->catch_interrupt)
+        client_catch_interrupt(c->client, false);
+    for (;;) {
+        arena_reset(&arena);
+        *e = (struct err){ 0 };
+        w->overdue = w->deadline_ms != 0 && client_now_ms(c->client) >= w->deadline_ms;
+        int rc = w->look(w, &scratch, e);
+
+        if (w->done || (rc < 0 && !client_is_outage(rc)))
+            return rc;
+        if (w->outage == 0)
+            outage_since_ms = client_now_ms(c->client);
+        w->outage = rc;
+        if (rc < 0 && client_now_ms(c->client) - outage_since_ms >= CLIENT_OUTAGE_MS)
+            return rc;
+        if (w->overdue)
+            return WATCH_TIMED_OUT;
+        if (rc < 0)
+            w->version = 0;
+        rc = client_sleep(c->client, watch_limit_ms(w, c, rc < 0 ? RETRY_MS : w->pause_ms), e);
+        if (rc < 0)
+            return rc;
+    }
+}
