@@ -7,7 +7,7 @@ static void take_connection(void *ctx, int fd, const char *user, bool read_only)
 {
     struct endpoint *p = ctx;
 
-    http_server_add(&p->http[read_only], fd, user);
+    http_daemon_add(&p->http[read_only].daemon, fd, user);
 }
 
 /* The manager may be down or locked, or have no leader; clients are then turned away, and the

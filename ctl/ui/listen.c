@@ -1,16 +1,12 @@
 #include "ctl/ui/listen.h"
 
-#include <errno.h>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/text.h"
+#include "ctl/api/http/listeners.h"
 #include "ctl/ui/guard.h"
-
-enum { BACKLOG = 128 };
 
 /* Sets *ret_port to NULL when the address has none. */
 static bool split(char *address, const char **ret_host, const char **ret_port)
@@ -33,43 +29,53 @@ static bool split(char *address, const char **ret_host, const char **ret_port)
     return *ret_port != NULL || end[1] == '\0';
 }
 
-/* Returns a listening socket, or the negative errno. Replaces port 0 with the kernel's choice. */
-static int listen_at(const struct addrinfo *at, unsigned *port)
+/* Without TLS, refuses all but loopback addresses. Reads the address's number and port. */
+static int examine(struct arena *a, const struct sockaddr *address, socklen_t size, bool tls,
+                   struct ui_socket *ret, struct err *e)
 {
-    CLEANUP_CLOSE int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    void *address = at->ai_addr;
-    in_port_t *field = at->ai_family == AF_INET6 ? &((struct sockaddr_in6 *)address)->sin6_port
-                                                 : &((struct sockaddr_in *)address)->sin_port;
-    socklen_t size = at->ai_addrlen;
+    char number[NI_MAXHOST], port[NI_MAXSERV];
 
-    *field = htons((uint16_t)*port);
-    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) < 0 ||
-        bind(fd, at->ai_addr, size) < 0 || listen(fd, BACKLOG) < 0 ||
-        getsockname(fd, at->ai_addr, &size) < 0)
-        return -errno;
-    *port = ntohs(*field);
-    return TAKE_FD(fd);
-}
-
-static int open_socket(const struct addrinfo *at, bool tls, unsigned tries, struct ui_socket *s,
-                       struct err *e)
-{
-    char number[NI_MAXHOST] = "";
-
-    (void)getnameinfo(at->ai_addr, at->ai_addrlen, number, sizeof(number), NULL, 0, NI_NUMERICHOST);
+    if (address->sa_family == AF_UNIX ||
+        getnameinfo(address, size, number, sizeof(number), port, sizeof(port),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+        return err_set(e, ERR_INVALID, "the page needs a TCP socket");
     if (!tls && !ui_is_loopback(number))
         return err_set(e, ERR_INVALID,
                        "%.60s is not a loopback address: add --tls-cert and --tls-key, or keep the "
                        "default address and connect through 'ssh -L'",
                        number);
-    if (strcmp(number, "0.0.0.0") == 0 || strcmp(number, "::") == 0)
-        s->host = "";
-    s->fd = listen_at(at, &s->port);
-    for (; s->fd == -EADDRINUSE && tries > 1; tries--) {
-        s->port++;
-        s->fd = listen_at(at, &s->port);
-    }
-    return s->fd < 0 ? err_errno(e, -s->fd, "listen at %.60s port %u", number, s->port) : 0;
+    ret->host = arena_strdup(a, number);
+    ret->port = (unsigned)strtoul(port, NULL, 10);
+    return 0;
+}
+
+/* Listens at the address, or at one of the next ports if it names none. Returns its host. */
+static int open_named(struct arena *a, const char *address, bool tls, struct listener *d,
+                      const char **ret_host, struct err *e)
+{
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
+    struct addrinfo *found = NULL;
+    struct ui_socket at = { .host = "" };
+    int port = -1;
+    int rc = ui_listen_parse(a, address, ret_host, &port, e);
+
+    if (rc < 0)
+        return rc;
+    rc = getaddrinfo(**ret_host != '\0' ? *ret_host : NULL, "0", &hints, &found);
+    if (rc != 0)
+        return err_set(e, ERR_INVALID, "invalid --listen \"%.100s\": %s", address,
+                       gai_strerror(rc));
+    rc = examine(a, found->ai_addr, found->ai_addrlen, tls, &at, e);
+    freeaddrinfo(found);
+    if (rc < 0)
+        return rc;
+    const char *host = strchr(at.host, ':') != NULL ? arena_printf(a, "[%s]", at.host) : at.host;
+    int next = port >= 0 ? port : UI_PORT;
+
+    do
+        rc = listener_open(d, arena_printf(a, "tcp://%s:%d", host, next++), false, e);
+    while (rc == -ERR_BUSY && port < 0 && next < UI_PORT + UI_PORT_TRIES);
+    return rc;
 }
 
 int ui_listen_parse(struct arena *a, const char *address, const char **ret_host, int *ret_port,
@@ -92,19 +98,27 @@ int ui_listen_parse(struct arena *a, const char *address, const char **ret_host,
 
 int ui_listen(struct arena *a, const char *address, bool tls, struct ui_socket *ret, struct err *e)
 {
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
-    struct addrinfo *found = NULL;
-    int port = -1;
-    int rc = ui_listen_parse(a, address, &ret->host, &port, e);
+    struct listener given[LISTENERS_MAX];
+    struct sockaddr_storage bound = { 0 };
+    socklen_t size = sizeof(bound);
+    const char *name = NULL;
+    size_t count = 0;
+    int rc = address[0] == '\0' ? listeners_from_systemd(given, &count, e) : 0;
 
+    if (rc == 0 && count > 1)
+        return err_set(e, ERR_INVALID, "systemd gives %zu sockets, but the page takes one", count);
+    if (rc == 0 && count == 0)
+        rc = open_named(a, address, tls, given, &name, e);
     if (rc < 0)
         return rc;
-    rc = getaddrinfo(ret->host[0] != '\0' ? ret->host : NULL, "0", &hints, &found);
-    if (rc != 0)
-        return err_set(e, ERR_INVALID, "invalid --listen \"%.100s\": %s", address,
-                       gai_strerror(rc));
-    ret->port = port >= 0 ? (unsigned)port : UI_PORT;
-    rc = open_socket(found, tls, port >= 0 ? 1 : UI_PORT_TRIES, ret, e);
-    freeaddrinfo(found);
-    return rc;
+    ret->fd = given[0].fd;
+    (void)getsockname(ret->fd, (struct sockaddr *)&bound, &size); /* examine() refuses a failure */
+    rc = examine(a, (struct sockaddr *)&bound, size, tls, ret, e);
+    if (rc < 0)
+        return rc;
+    if (strcmp(ret->host, "0.0.0.0") == 0 || strcmp(ret->host, "::") == 0)
+        ret->host = "";
+    else if (name != NULL)
+        ret->host = name;
+    return 0;
 }

@@ -20,7 +20,8 @@ struct ui_socket {
 int ui_listen_parse(struct arena *a, const char *address, const char **ret_host, int *ret_port,
                     struct err *e) MUST_CHECK;
 /* Listens at "HOST:PORT", "HOST", "PORT" or "". The default host is 127.0.0.1, and the default port
- * the first free one from UI_PORT on. Without tls, refuses all but loopback addresses. */
+ * the first free one from UI_PORT on. With "", a socket from systemd comes first. Without tls,
+ * refuses all but loopback addresses. */
 int ui_listen(struct arena *a, const char *address, bool tls, struct ui_socket *ret,
               struct err *e) MUST_CHECK;
 

@@ -1,16 +1,11 @@
-/* Serves the HTTP of `ctl ui` with libmicrohttpd and a thread per connection: applies the guards,
- * calls the handlers and adds the security headers. */
+/* Answers the requests of `ctl ui`: applies the guards, calls the handlers and adds the security
+ * headers. */
 #ifndef SKEP_CTL_UI_WEB_H
 #define SKEP_CTL_UI_WEB_H
 
 #include "ctl/ui/guard.h"
 
-enum {
-    UI_CONNECTIONS_MAX = 256,
-    UI_CONNECTIONS_SPARE = 16, /* slots kept free by closing the longest idle client */
-    UI_HEAD_BYTES_MAX = 64 << 10,
-    UI_BODY_BYTES_MAX = 64 << 10,
-};
+enum { UI_CONNECTIONS_MAX = 256, UI_BODY_BYTES_MAX = 64 << 10 };
 
 struct ui_web;
 

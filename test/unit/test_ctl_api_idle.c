@@ -29,7 +29,7 @@ TEST(only_late_ones_are_ended)
         ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, pairs[i]), 0);
         visits[i] = idle_entry_new(NULL, pairs[i][0], NOW);
     }
-    idle_entry_served(visits[SERVED]);
+    idle_entry_waits(visits[SERVED], 0);
     idle_entry_waits(visits[FRESH], NOW + 1);
     ck_assert_uint_eq(idle_tracker_end_late(end - 1), 0);
     ck_assert_uint_eq(idle_tracker_end_late(end), 1);
@@ -54,7 +54,7 @@ TEST(a_full_door_sends_away_who_has_waited_longest)
         visits[i] = idle_entry_new(i == ELSEWHERE ? NULL : &door, pairs[i][0],
                                    i == ELSEWHERE ? 1 : NOW + i);
     }
-    idle_entry_served(visits[SERVED]);
+    idle_entry_waits(visits[SERVED], 0);
     ck_assert(idle_tracker_make_room(&door));
     for (int i = 0; i < COUNT; i++)
         ck_assert_int_eq(is_open(pairs[i][1]), i != OLD);

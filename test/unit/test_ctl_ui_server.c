@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/text.h"
 #include "ctl/api/http/idle_tracker.h"
+#include "ctl/api/http/listeners.h"
 #include "ctl/ui/listen.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/unit.h"
@@ -228,6 +230,54 @@ TEST(other_addresses_need_tls)
 
     for (size_t i = 0; i < ARRAY_LEN(refused); i++)
         ck_assert_int_eq(ui_listen(&arena, refused[i], false, &at, &e), -ERR_INVALID);
+}
+
+/* Passes a listening socket as systemd does, and lets the page take it. */
+static int take_from_systemd(const char *name, bool tls)
+{
+    struct listener given;
+    int saved = dup(SD_LISTEN_FDS_START);
+
+    ck_assert_int_eq(listener_open(&given, name, false, NULL), 0);
+    ck_assert_int_eq(dup2(given.fd, SD_LISTEN_FDS_START), SD_LISTEN_FDS_START);
+    ck_assert_int_eq(setenv("LISTEN_PID", arena_printf(&arena, "%d", getpid()), 1), 0);
+    ck_assert_int_eq(setenv("LISTEN_FDS", "1", 1), 0);
+    int rc = ui_listen(&arena, "", tls, &at, NULL);
+
+    (void)close(SD_LISTEN_FDS_START);
+    if (given.fd != SD_LISTEN_FDS_START)
+        (void)close(given.fd);
+    (void)dup2(saved, SD_LISTEN_FDS_START); /* fails if it was not open */
+    mem_cleanup_close(&saved);
+    listeners_close(&given, 1);
+    return rc;
+}
+
+TEST(a_socket_from_systemd_is_checked_like_an_address)
+{
+    ck_assert_int_eq(take_from_systemd("tcp://127.0.0.2:0", false), 0);
+    ck_assert_int_eq(at.fd, SD_LISTEN_FDS_START);
+    ck_assert_str_eq(at.host, "127.0.0.2");
+    ck_assert_uint_ne(at.port, 0);
+    ck_assert_int_eq(take_from_systemd("tcp://0.0.0.0:0", false), -ERR_INVALID);
+    ck_assert_int_eq(take_from_systemd("tcp://0.0.0.0:0", true), 0);
+    ck_assert_str_eq(at.host, "");
+    const char *path = arena_printf(&arena, "unix:///tmp/skep-ui-%d.sock", getpid());
+
+    ck_assert_int_eq(take_from_systemd(path, true), -ERR_INVALID);
+}
+
+TEST(only_the_default_port_gives_way)
+{
+    struct ui_socket first, second;
+
+    ck_assert_int_eq(ui_listen(&arena, "", false, &first, NULL), 0);
+    ck_assert_int_eq(ui_listen(&arena, "", false, &second, NULL), 0);
+    ck_assert_uint_gt(second.port, first.port);
+    ck_assert_int_eq(ui_listen(&arena, arena_printf(&arena, "%u", first.port), false, &at, NULL),
+                     -ERR_BUSY);
+    (void)close(first.fd);
+    (void)close(second.fd);
 }
 
 TEST(only_post_routes_write)

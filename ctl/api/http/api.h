@@ -100,9 +100,10 @@ struct api_answer {
     struct buf list;           /* or the body as serialized JSON */
     struct api_shared *shared; /* or as a text that is shared; one reference is owned */
     const char *text;          /* or the body as text/plain */
+    const void *file;          /* or a body of `size` bytes that is never freed */
     const char *type;          /* Content-Type of any other body */
     struct api_stream *stream;
-    uint64_t size; /* length of the stream in bytes; 0: unknown */
+    uint64_t size; /* length of the file or the stream in bytes; 0: a stream's is unknown */
     struct api_header headers[API_HEADERS_MAX];
     size_t header_count;
     bool upgraded; /* a raw stream follows between the client and r->exchange */

@@ -36,11 +36,6 @@ void idle_entry_free(struct idle_entry *v)
     free(v);
 }
 
-void idle_entry_served(struct idle_entry *v)
-{
-    idle_entry_waits(v, 0);
-}
-
 void idle_entry_waits(struct idle_entry *v, int64_t now_ns)
 {
     (void)pthread_mutex_lock(&lock);

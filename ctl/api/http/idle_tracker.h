@@ -15,10 +15,8 @@ struct idle_entry;
  * idle_entry_free(). */
 struct idle_entry *idle_entry_new(const void *listener, int fd, int64_t now_ns);
 void idle_entry_free(struct idle_entry *v);
-/* Stops the connection's timer: its request is complete, or goes to an engine, which may be
- * slow. */
-void idle_entry_served(struct idle_entry *v);
-/* Restarts the connection's timer after an answer: the next request may begin. */
+/* Restarts the connection's timer. 0 stops it: the request is complete, or goes to an engine, which
+ * may be slow. */
 void idle_entry_waits(struct idle_entry *v, int64_t now_ns);
 /* Closes the connection of a full listener that has waited longest for a request, so that slow or
  * idle clients lock nobody out. Returns false when all connections are being served. */

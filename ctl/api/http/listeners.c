@@ -96,8 +96,9 @@ static int listen_unix(const char *path, int *ret, struct err *e)
     return 0;
 }
 
-static int listen_tcp(const char *host_port, int *ret, struct err *e)
+static int listen_tcp(const char *given, int *ret, struct err *e)
 {
+    const char *host_port = given;
     struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
     const char *colon = strrchr(host_port, ':');
     struct addrinfo *found = NULL;
@@ -116,17 +117,19 @@ static int listen_tcp(const char *host_port, int *ret, struct err *e)
     if (rc != 0)
         return err_set(e, ERR_INVALID, "tcp://%.100s: %s", host_port, gai_strerror(rc));
     CLEANUP_CLOSE int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    rc = fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
-                 bind(fd, found->ai_addr, found->ai_addrlen) < 0 || listen(fd, BACKLOG) < 0
-             ? err_errno(e, errno, "listen at tcp://%.100s", host_port)
-             : 0;
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
+        bind(fd, found->ai_addr, found->ai_addrlen) < 0 || listen(fd, BACKLOG) < 0)
+        rc = err_set(e, errno == EADDRINUSE ? ERR_BUSY : ERR_IO, "listen at tcp://%.100s: %s",
+                     given, strerror(errno));
     freeaddrinfo(found);
-    if (rc == 0)
-        *ret = TAKE_FD(fd);
-    return rc;
+    if (rc < 0)
+        return rc;
+    keep_alive(fd);
+    *ret = TAKE_FD(fd);
+    return 0;
 }
 
-static int open_named(struct listener *d, const char *name, bool read_only, struct err *e)
+int listener_open(struct listener *d, const char *name, bool read_only, struct err *e)
 {
     *d = (struct listener){ .fd = -1, .read_only = read_only };
     (void)snprintf(d->name, sizeof(d->name), "%s", name);
@@ -155,20 +158,18 @@ static int open_with_host(struct listener *listeners, size_t *count, const char 
         CLEANUP_FREE char *host =
             xasprintf("%.*s%s", (int)(file - name), name, task_sockets[i].host);
 
-        rc = open_named(&listeners[*count], host, read_only, e);
+        rc = listener_open(&listeners[*count], host, read_only, e);
         *count += rc == 0;
     }
     if (rc == 0)
-        rc = open_named(&listeners[*count], name, read_only, e);
+        rc = listener_open(&listeners[*count], name, read_only, e);
     *count += rc == 0;
     return rc;
 }
 
 /* ---- from systemd ---- */
 
-/* Takes the sockets that systemd passes. A socket is read-only when its name (FileDescriptorName=)
- * ends with "-read-only". */
-static int take_given(struct listener *ret, size_t *ret_count, struct err *e)
+int listeners_from_systemd(struct listener *ret, size_t *ret_count, struct err *e)
 {
     char **names = NULL;
     int count = sd_listen_fds_with_names(1, &names);
@@ -186,6 +187,8 @@ static int take_given(struct listener *ret, size_t *ret_count, struct err *e)
         (void)snprintf(d->name, sizeof(d->name), "systemd:%s", names[i]);
         d->tls = sd_is_socket(d->fd, AF_UNIX, SOCK_STREAM, 1) <= 0;
         d->read_only = size > 10 && strcmp(names[i] + size - 10, "-read-only") == 0;
+        if (d->tls)
+            keep_alive(d->fd);
         free(names[i]);
     }
     free(names);
@@ -204,16 +207,13 @@ int listeners_open(const struct strings addresses[2], struct listener *ret, size
             rc = open_with_host(ret, &count, addresses[k].items[i], k == 1, e);
     }
     if (rc == 0 && count == 0)
-        rc = take_given(ret, &count, e);
+        rc = listeners_from_systemd(ret, &count, e);
     if (rc == 0 && count == 0)
         rc = err_set(e, ERR_INVALID,
                      "nowhere to listen: start skep-api.socket, or say where with --listen "
                      "unix:///PATH");
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
         ret[i].host_only = is_host_socket(ret[i].fd);
-        if (ret[i].tls)
-            keep_alive(ret[i].fd);
-    }
     *ret_count = count;
     return rc;
 }

@@ -1,5 +1,5 @@
-/* Opens the listening sockets of `ctl api`: passed by systemd, or named by --listen. Used
- * by one thread, at startup. */
+/* Opens the listening sockets of `ctl api` and `ctl ui`: passed by systemd, or named by --listen.
+ * Used by one thread, at startup. */
 #ifndef SKEP_CTL_API_HTTP_LISTENERS_H
 #define SKEP_CTL_API_HTTP_LISTENERS_H
 
@@ -18,6 +18,11 @@ struct listener {
     char name[LISTENER_NAME_BYTES]; /* "unix:///run/skep/docker.sock" */
 };
 
+/* Opens unix:///PATH or tcp://ADDRESS:PORT. -ERR_BUSY: another process listens there. */
+int listener_open(struct listener *d, const char *name, bool read_only, struct err *e) MUST_CHECK;
+/* Takes the sockets that systemd passes, at most LISTENERS_MAX. A socket is read-only when its name
+ * (FileDescriptorName=) ends with "-read-only". */
+int listeners_from_systemd(struct listener *ret, size_t *ret_count, struct err *e) MUST_CHECK;
 /* Opens the sockets at the addresses (the second list is read-only), or else takes systemd's. ret
  * must have room for LISTENERS_MAX entries. */
 int listeners_open(const struct strings addresses[2], struct listener *ret, size_t *ret_count,
