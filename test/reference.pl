@@ -177,25 +177,40 @@ END
 
 # ---- Compose keys ----
 
+my $KEYS = 'ctl/composefile/keys.c';
+
 sub array_in {
     my ($path, $name) = @_;
     my ($rows) = read_source($path) =~ /\b$name\[\] = \{(.*?)\};/s or die "$path: cannot find the table $name\n";
     return $rows;
 }
 
+# Returns the rows of a table in keys.c: the text of each row's columns by its key.
+sub key_rows {
+    my ($name) = @_;
+    return array_in($KEYS, $name) =~ /\b(?:KEY|SERVICE)\("(\w+)",(.*?)(?=\b(?:KEY\(|SERVICE\(|END\b))/gs;
+}
+
 sub compose_keys_page {
-    my $meanings = 'ctl/composefile/convert_service.c';
-    my %macros = read_source($meanings) =~ /^#define (\w+) ($STRING)/gm;
-    my %refused = array_in($meanings, 'meanings') =~ /REFUSED\("(\w+)", ($STRING|\w+)\)/g;
+    my %macros = read_source($KEYS) =~ /^#define (\w+) ($STRING)/gm;
+    my %service = key_rows('service_rows');
+    my %refused = map { $service{$_} =~ /NO_CLUSTER\(($STRING|\w+)\)/ ? ($_ => $1) : () } keys %service;
     my %extensions = array_in('ctl/composefile/extension.c', 'keys') =~ /"(\w+)", "([\w-]+)"/g;
     my @places = (
-        [ 'a service', 'service_keys' ], [ '`build`', 'build_keys' ], [ '`deploy`', 'deploy_keys' ],
-        [ 'a network', 'network_keys' ], [ 'a volume', 'top_volume_keys' ], [ 'a secret', 'secret_keys' ],
-        [ 'a config', 'config_keys' ],
+        [ 'a service', 'service_rows' ], [ '`build`', 'build_rows' ], [ '`deploy`', 'deploy_rows' ],
+        [ 'a network', 'network_rows' ], [ 'a volume', 'top_volume_rows' ], [ 'a secret', 'secret_rows' ],
+        [ 'a config', 'config_rows' ],
     );
     for my $place (@places) {
-        my $rows = array_in('ctl/composefile/keys.c', $place->[1]) =~ s/\bEXTERNAL\b/KEY("external")/r;
-        $place->[1] = quoted(sort grep { !$refused{$_} } $rows =~ /[A-Z]\("(\w+)"/g);
+        my %rows = key_rows($place->[1]);
+        $place->[1] = quoted(sort grep { $rows{$_} !~ /NO_CLUSTER|NOT_IN_PROJECT/ } keys %rows);
+    }
+    my @in_stacks = (
+        [ 'used', qr/\b(READ|BY_ROW)\b/ ], [ 'ignored, with a warning', qr/\b(UNSUPPORTED|UNUSED_VALUE|UNKNOWN|DEPRECATED)\b/ ],
+        [ 'refused', qr/\b(REFUSED|PROJECT_ONLY|NOT_IN_STACK)\b/ ],
+    );
+    for my $fate (@in_stacks) {
+        $fate->[1] = quoted(sort grep { $service{$_} =~ $fate->[1] } keys %service);
     }
     my @refusals = map { [ "`$_`", cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) ] } sort keys %refused;
     my @settings = map { "`$_`" . (tr/_/-/r eq $extensions{$_} ? '' : " (a list of `--$extensions{$_}`)") } sort keys %extensions;
@@ -207,6 +222,10 @@ sub compose_keys_page {
 ${\ table([qw(In Keys)], @places)}
 ## Refused keys
 ${\ table([qw(Key Message)], @refusals)}
+## Stack files
+`ctl stack` reads the keys of a service as follows.
+
+${\ table([qw(Treatment Keys)], @in_stacks)}
 ## x-skep
 Under `x-skep` in a service, these keys set the option of `ctl service create` with the same name:
 ${\ join ', ', @settings}.

@@ -5,45 +5,11 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "ctl/model/specs.h"
-
-static const struct field *find_row(const struct field *fields, const char *key)
-{
-    for (const struct field *f = fields; f->key != NULL; f++) {
-        const struct field *below = f->fields != NULL ? find_row(f->fields, key) : NULL;
-
-        if (f->compose != NULL && f->flag.name != NULL && strcmp(f->compose, key) == 0)
-            return f;
-        if (below != NULL)
-            return below;
-    }
-    return NULL;
-}
-
-void convert_by_row(struct conversion *c, const struct member *m)
-{
-    const struct field *row = find_row(service_spec_fields, m->key);
-
-    if (row == NULL) {
-        loader_error(c->loader, m, conversion_where(c, m->key),
-                     "services do not have this setting; remove it");
-        return;
-    }
-    if (m->value->kind == VALUE_TEXT)
-        conversion_option(c, m, row->flag.name, m->value->text);
-    for (size_t i = 0; i < m->value->count; i++) {
-        const struct member *item = &m->value->members[i];
-
-        conversion_option(c, m, row->flag.name,
-                          item->key != NULL ? kv_pair(c->arena, item->key, item->value->text)
-                                            : item->value->text);
-    }
-}
 
 void convert_namespace(struct conversion *c, const struct member *m)
 {
     if (strchr(m->value->text, ':') == NULL)
-        convert_by_row(c, m);
+        conversion_option(c, m, m->key, m->value->text);
     else
         loader_error(c->loader, m, conversion_where(c, m->key),
                      "tasks cannot share this namespace with each other; write host in both "

@@ -16,10 +16,9 @@ void convert_files(struct conversion *c, const struct member *m)
         uint64_t mode;
 
         if (text_parse_based(value_get_text(file, "mode"), &mode, NULL) == 0)
-            value_put(c->arena, file, "mode",
-                      value_plain(c->arena, arena_printf(c->arena, "%" PRIu64, mode)), m);
+            value_put_plain(c->arena, file, "mode", arena_printf(c->arena, "%" PRIu64, mode), m);
         if (name != NULL && strcmp(m->key, "secrets") == 0 && strchr(name, '/') == NULL)
-            value_put(c->arena, file, "target", value_text(c->arena, name), m);
+            value_put_text(c->arena, file, "target", name, m);
         to->members[i].value = file;
     }
     value_put(c->arena, c->to, m->key, to, m);
@@ -47,7 +46,7 @@ static bool convert_bind(struct conversion *c, const struct project_bind *b, str
     value_put(c->arena, mount, "source", conversion_literal(c->arena, b->source), b->from);
     value_remove(options, "create_host_path");
     if (b->create)
-        value_put(c->arena, options, "create_host_path", value_plain(c->arena, "true"), b->from);
+        value_put_plain(c->arena, options, "create_host_path", "true", b->from);
     return !path_is_windows(b->source);
 }
 

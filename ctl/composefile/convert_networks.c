@@ -40,7 +40,7 @@ const struct value *convert_network(struct loader *l, const struct member *netwo
     /* An overlay does for a cluster what a bridge does for one host. Any container may join a
      * bridge, so the overlay is attachable. */
     value_remove(to, "driver");
-    value_put(l->arena, to, "attachable", value_plain(l->arena, "true"), network);
+    value_put_plain(l->arena, to, "attachable", "true", network);
     for (size_t i = 0; i < options->count; i++) {
         const struct member *m = &options->members[i];
 
@@ -267,8 +267,8 @@ void convert_ports(struct conversion *c, const struct member *m)
             loader_warn(c->loader, from, where,
                         "only port %.*s of %.20s is published: it reaches all replicas", first,
                         published, published);
-            value_put(c->arena, port, "published",
-                      value_text(c->arena, arena_printf(c->arena, "%.*s", first, published)), from);
+            value_put_text(c->arena, port, "published",
+                           arena_printf(c->arena, "%.*s", first, published), from);
         }
         if (!merge_twin(c, to, from))
             value_append(c->arena, to, port, from);

@@ -1,5 +1,5 @@
-/* Decides what each key of a project's service means on a cluster. A key is copied to the service
- * of a stack file, becomes options of `service create`, or is refused with a way out. */
+/* Converts the keys of a project's service as keys.c says. A key is copied to the service of a
+ * stack file, becomes options of `service create`, or is refused with a way out. */
 #include "ctl/composefile/project_internal.h"
 
 #include <string.h>
@@ -42,17 +42,31 @@ const struct value *conversion_literal(struct arena *a, const char *text)
     return value_text(a, strings_join(a, &parts, braces));
 }
 
-static void copy(struct conversion *c, const struct member *m)
+/* Gives the option m's text, or each of its items. */
+static void convert_to_option(struct conversion *c, const struct member *m, const char *flag)
+{
+    if (m->value->kind == VALUE_TEXT)
+        conversion_option(c, m, flag, m->value->text);
+    for (size_t i = 0; i < m->value->count; i++) {
+        const struct member *item = &m->value->members[i];
+
+        conversion_option(c, m, flag,
+                          item->key != NULL ? kv_pair(c->arena, item->key, item->value->text)
+                                            : item->value->text);
+    }
+}
+
+void convert_copy(struct conversion *c, const struct member *m)
 {
     value_set(c->arena, c->to, m);
 }
 
-static void convert_hostname(struct conversion *c, const struct member *m)
+void convert_hostname(struct conversion *c, const struct member *m)
 {
     value_put(c->arena, c->to, m->key, conversion_literal(c->arena, m->value->text), m);
 }
 
-static void convert_environment(struct conversion *c, const struct member *m)
+void convert_environment(struct conversion *c, const struct member *m)
 {
     struct value *to = value_open_key(c->arena, c->to, m->key, m);
 
@@ -67,7 +81,7 @@ static void convert_environment(struct conversion *c, const struct member *m)
 }
 
 /* The engine drops the image's entrypoint for one empty word, and not for no words. */
-static void convert_entrypoint(struct conversion *c, const struct member *m)
+void convert_entrypoint(struct conversion *c, const struct member *m)
 {
     struct value *words = value_copy(c->arena, m->value);
 
@@ -76,7 +90,7 @@ static void convert_entrypoint(struct conversion *c, const struct member *m)
     value_put(c->arena, c->to, m->key, words, m);
 }
 
-static void convert_healthcheck(struct conversion *c, const struct member *m)
+void convert_healthcheck(struct conversion *c, const struct member *m)
 {
     struct value *check = value_open(c->arena, m->value);
 
@@ -85,23 +99,24 @@ static void convert_healthcheck(struct conversion *c, const struct member *m)
     value_put(c->arena, c->to, m->key, check, m);
 }
 
-static void convert_ulimits(struct conversion *c, const struct member *m)
+void convert_ulimits(struct conversion *c, const struct member *m)
 {
     struct value *to = value_open_key(c->arena, c->to, m->key, m);
     struct err e = { 0 };
 
     for (size_t i = 0; i < m->value->count; i++)
-        (void)loader_check(c->loader,
-                           short_ulimit(&c->loader->reader, &m->value->members[i], to, &e), &e);
+        (void)loader_check(
+            c->loader, complete_soft_and_hard(&c->loader->reader, &m->value->members[i], to, &e),
+            &e);
 }
 
-static void convert_scale(struct conversion *c, const struct member *m)
+void convert_scale(struct conversion *c, const struct member *m)
 {
     if (value_get(value_at(c->from, "deploy"), "replicas") == NULL)
         conversion_option(c, m, "replicas", m->value->text);
 }
 
-static void convert_dependencies(struct conversion *c, const struct member *m)
+void convert_dependencies(struct conversion *c, const struct member *m)
 {
     for (size_t i = 0; i < m->value->count; i++) {
         const struct member *d = &m->value->members[i], *restart = value_find(d->value, "restart");
@@ -146,18 +161,18 @@ static void convert_restart(struct conversion *c)
     conversion_option(c, m, "restart", strcmp(text, "false") == 0 ? "no" : text);
 }
 
-static void convert_deploy(struct conversion *c, const struct member *m)
+void convert_deploy(struct conversion *c, const struct member *m)
 {
     const struct value *reservations = value_at(value_at(m->value, "resources"), "reservations");
     const struct member *devices = value_find(reservations, "devices");
 
-    copy(c, m); /* a stack file has no `devices` here, so they are not converted twice */
+    convert_copy(c, m); /* a stack file has no `devices` here, so they are not converted twice */
     if (devices != NULL)
         convert_gpus(c, &(struct member){ "deploy.resources.reservations.devices", devices->value,
                                           devices->at });
 }
 
-static void convert_isolation(struct conversion *c, const struct member *m)
+void convert_isolation(struct conversion *c, const struct member *m)
 {
     if (strcmp(m->value->text, "default") != 0)
         loader_error(c->loader, m, conversion_where(c, m->key), "is for Windows; remove it");
@@ -187,71 +202,20 @@ static void convert_extension(struct conversion *c, const struct member *m)
     }
 }
 
-/* clang-format off */
-#define COPIED(n)      { .key = (n), .convert = copy }
-#define BY(n, fn)      { .key = (n), .convert = (fn) }
-#define ELSEWHERE(n)   { .key = (n) }
-#define REFUSED(n, w)  { .key = (n), .refused = (w) }
-#define HOOK "hooks are not run on a cluster; run the command in the entrypoint"
-#define WINDOWS "is for Windows; remove it"
-
-/* A key without an entry is converted by its row in ctl/model/service_fields.c. */
-static const struct {
-    const char *key;
-    convert_fn *convert;
-    const char *refused;
-} meanings[] = {
-    COPIED("cap_add"), COPIED("cap_drop"), COPIED("command"), COPIED("cpus"), COPIED("dns"), COPIED("dns_opt"),
-    COPIED("dns_search"), COPIED("extra_hosts"), COPIED("group_add"), COPIED("init"), COPIED("labels"),
-    COPIED("logging"), COPIED("mem_limit"), COPIED("mem_reservation"), COPIED("oom_score_adj"),
-    COPIED("pids_limit"), COPIED("read_only"), COPIED("stdin_open"), COPIED("stop_grace_period"),
-    COPIED("stop_signal"), COPIED("sysctls"), COPIED("tmpfs"), COPIED("tty"), COPIED("user"), COPIED("working_dir"),
-
-    BY("configs", convert_files), BY("cpu_quota", convert_quota), BY("depends_on", convert_dependencies),
-    BY("deploy", convert_deploy), BY("devices", convert_devices), BY("entrypoint", convert_entrypoint),
-    BY("environment", convert_environment), BY("external_links", convert_external_links), BY("gpus", convert_gpus),
-    BY("healthcheck", convert_healthcheck), BY("hostname", convert_hostname), BY("ipc", convert_namespace),
-    BY("isolation", convert_isolation), BY("mem_swappiness", convert_swap), BY("memswap_limit", convert_swap),
-    BY("network_mode", convert_network_mode), BY("pid", convert_namespace), BY("platform", convert_platform),
-    BY("ports", convert_ports), BY("scale", convert_scale), BY("secrets", convert_files),
-    BY("security_opt", convert_security), BY("ulimits", convert_ulimits), BY("uts", convert_namespace),
-    BY("x-skep", convert_extension),
-
-    /* convert_service() reads these together with other keys. */
-    ELSEWHERE("container_name"), ELSEWHERE("cpu_period"), ELSEWHERE("image"), ELSEWHERE("links"),
-    ELSEWHERE("networks"), ELSEWHERE("restart"), ELSEWHERE("volumes"), ELSEWHERE("volumes_from"),
-    /* The loader or the commands read these. */
-    ELSEWHERE("attach"), ELSEWHERE("build"), ELSEWHERE("label_file"), ELSEWHERE("profiles"),
-    ELSEWHERE("pull_policy"), ELSEWHERE("pull_refresh_after"),
-    /* `docker compose up` does nothing with these either. */
-    ELSEWHERE("develop"), ELSEWHERE("expose"),
-
-    REFUSED("blkio_config", "disks differ between hosts; remove it, or limit a cgroup on the host and name it in cgroup_parent"),
-    REFUSED("cpu_count", "is for Windows; write cpus"), REFUSED("cpu_percent", "is for Windows; write cpus"),
-    REFUSED("cpu_rt_period", "real-time scheduling is not supported; write cpus or cpu_shares"),
-    REFUSED("cpu_rt_runtime", "real-time scheduling is not supported; write cpus or cpu_shares"),
-    REFUSED("credential_spec", WINDOWS),
-    REFUSED("mac_address", "the cluster assigns MAC addresses; remove it, or use ipv4_address"),
-    REFUSED("models", "a cluster has no model runner; run the model's server as a service"),
-    REFUSED("post_start", HOOK), REFUSED("pre_stop", HOOK),
-    REFUSED("pre_start", "make it a service, and wait for it with depends_on and service_completed_successfully"),
-    REFUSED("provider", "provider plugins are not run; create the resource yourself and pass its address in environment"),
-    REFUSED("use_api_socket", "your credentials are not sent to hosts; mount /var/run/docker.sock in volumes"),
-};
-/* clang-format on */
-
 static void convert_key(struct conversion *c, const struct member *m)
 {
-    size_t i = 0;
+    const struct key *key = schema_find(c->loader->reader.dialect->service, m->key);
 
-    while (i < ARRAY_LEN(meanings) && strcmp(meanings[i].key, m->key) != 0)
-        i++;
-    if (i == ARRAY_LEN(meanings) && text_after(m->key, "x-") == NULL)
-        convert_by_row(c, m);
-    else if (i < ARRAY_LEN(meanings) && meanings[i].convert != NULL)
-        meanings[i].convert(c, m);
-    else if (i < ARRAY_LEN(meanings) && meanings[i].refused != NULL)
-        loader_error(c->loader, m, conversion_where(c, m->key), "%s", meanings[i].refused);
+    if (strcmp(m->key, "x-skep") == 0)
+        convert_extension(c, m);
+    if (key == NULL)
+        return;
+    if (key->convert != NULL)
+        key->convert(c, m);
+    else if (key->fate == FATE_OPTION)
+        convert_to_option(c, m, key->flag);
+    else if (key->fate == FATE_NO_CLUSTER)
+        loader_error(c->loader, m, conversion_where(c, m->key), "%s", key->why);
 }
 
 static void add_label(struct conversion *c, const char *key, const char *value)
@@ -266,7 +230,7 @@ void convert_service(struct conversion *c)
 
     for (size_t i = 0; i < c->from->count; i++)
         convert_key(c, &c->from->members[i]);
-    value_put(c->arena, c->to, "image", value_text(c->arena, s->image), s->from);
+    value_put_text(c->arena, c->to, "image", s->image, s->from);
     convert_restart(c);
     convert_networks(c);
     convert_mounts(c);
@@ -276,7 +240,5 @@ void convert_service(struct conversion *c)
         conversion_option(
             c, NULL, "label",
             kv_pair(c->arena, LABEL_CONTAINER_NAME, value_get_text(c->from, "container_name")));
-    for (size_t i = 0; i < s->option_count; i++)
-        conversion_option(c, NULL, s->options[i]->flag, s->options[i]->text);
     c->to = value_open(c->arena, compose_move_limits(&c->loader->reader, c->to));
 }

@@ -2,59 +2,43 @@
  * deploy.resources, where a stack file has them. */
 #include <string.h>
 
-#include "ctl/composefile/merge.h"
+#include "ctl/composefile/reader.h"
 
-/* Returns nested mappings that hold m's value at a path such as "deploy.resources.limits.cpus". */
-static const struct value *nest(struct arena *a, const char *path, const struct member *m)
-{
-    char *keys = arena_strdup(a, path);
-    const struct value *inner = m->value;
+/* DEVIATION: docker stack refuses these. */
+const struct limit_key limit_keys[] = {
+    { "cpus", "deploy.resources.limits.cpus" },
+    { "mem_limit", "deploy.resources.limits.memory" },
+    { "pids_limit", "deploy.resources.limits.pids" },
+    { "mem_reservation", "deploy.resources.reservations.memory" },
+    { NULL, NULL },
+};
 
-    for (bool outermost = false; !outermost;) {
-        char *dot = strrchr(keys, '.');
-        struct value *outer = value_new(a, VALUE_MAP);
-
-        outermost = dot == NULL;
-        value_add(
-            a, outer,
-            &(struct member){ .key = outermost ? keys : dot + 1, .value = inner, .at = m->at });
-        if (!outermost)
-            *dot = '\0';
-        inner = outer;
-    }
-    return inner;
-}
-
-static const struct value *find(struct arena *a, const struct value *v, const char *path)
+/* Sets the value at a path such as "deploy.resources.limits.cpus" to m's. */
+static void put_at(struct arena *a, struct value *to, const char *path, const struct member *m)
 {
     char *rest = arena_strdup(a, path);
+    const char *key = strsep(&rest, ".");
 
-    while (v != NULL && rest != NULL)
-        v = value_get(v, strsep(&rest, "."));
-    return v;
+    for (; rest != NULL; key = strsep(&rest, "."))
+        to = value_open_key(a, to, key, m);
+    value_set(a, to, &(struct member){ .key = key, .value = m->value, .at = m->at });
 }
 
 const struct value *compose_move_limits(struct compose *c, const struct value *service)
 {
-    const struct key *keys = schema_find(schema_root(), "services")->keys;
-    const struct value *result = service;
+    struct value *to = value_copy(c->arena, service);
 
-    for (const struct key *key = keys; key->name != NULL; key++) {
-        const struct member *m = key->moves_to != NULL ? value_find(service, key->name) : NULL;
+    for (const struct limit_key *limit = limit_keys; limit->key != NULL; limit++) {
+        const struct member *m = value_find(service, limit->key);
+        const struct value *there = value_at_path(c->arena, to, limit->path);
 
-        if (m == NULL)
+        value_remove(to, limit->key);
+        if (m == NULL || m->value->kind == VALUE_NULL)
             continue;
-        const struct value *there = find(c->arena, result, key->moves_to);
-
-        result = value_without(c->arena, result, key->name);
-        if (m->value->kind == VALUE_NULL)
-            continue;
-        if (there == NULL)
-            result = merge_records(c->arena, keys, result, nest(c->arena, key->moves_to, m));
+        if (there->kind == VALUE_NULL)
+            put_at(c->arena, to, limit->path, m);
         else if (strcmp(there->text, m->value->text) != 0)
-            compose_note(c, &c->warnings,
-                         arena_printf(c->arena, "%s:%u: %s has no effect: %s is set too",
-                                      m->at.file, m->at.line, key->name, key->moves_to));
+            compose_warn(c, m, "%s has no effect: %s is set too", limit->key, limit->path);
     }
-    return result;
+    return to;
 }

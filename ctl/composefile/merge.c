@@ -75,23 +75,8 @@ static const struct value *merge_list(struct arena *a, const struct key *key,
     return to;
 }
 
-static const struct value *merge_pairs(struct arena *a, const struct key *key,
-                                       const struct value *base, const struct value *over)
-{
-    struct value *to = value_copy(a, base);
-
-    for (size_t i = 0; i < over->count; i++) {
-        const struct member *m = &over->members[i];
-
-        if (m->value->kind != VALUE_NULL || (key->flags & KEY_NULL_WINS) != 0 ||
-            value_get(base, m->key) == NULL)
-            value_set(a, to, m);
-    }
-    return to;
-}
-
-static const struct value *merge_named(struct arena *a, const struct key *key,
-                                       const struct value *base, const struct value *over)
+static const struct value *merge_mapping(struct arena *a, const struct key *key,
+                                         const struct value *base, const struct value *over)
 {
     struct value *to = value_copy(a, base);
 
@@ -101,7 +86,7 @@ static const struct value *merge_named(struct arena *a, const struct key *key,
 
         if (there != NULL && there->kind == VALUE_MAP && m.value->kind == VALUE_MAP)
             m.value = merge_records(a, key->keys, there, m.value);
-        if (there == NULL || m.value->kind != VALUE_NULL)
+        if (there == NULL || m.value->kind != VALUE_NULL || (key->flags & KEY_NULL_WINS) != 0)
             value_set(a, to, &m);
     }
     return to;
@@ -132,13 +117,12 @@ static const struct value *merge_value(struct arena *a, const struct key *key,
         return merge_texts(a, base, over);
     case SHAPE_PAIRS:
     case SHAPE_VARS:
-        return merge_pairs(a, key, base, over);
+    case SHAPE_NAMED:
+        return merge_mapping(a, key, base, over);
     case SHAPE_RECORD:
         return merge_record(a, key, base, over);
     case SHAPE_RECORDS:
         return merge_list(a, key, base, over);
-    case SHAPE_NAMED:
-        return merge_named(a, key, base, over);
     case SHAPE_TEXT:
     case SHAPE_BOOL:
     case SHAPE_NUMBER:

@@ -58,11 +58,6 @@ struct project_bind {
     bool omit;          /* the plan has no mount for it */
 };
 
-/* An option of `service create`, such as { "constraint", "node.id==x" }. */
-struct project_option {
-    const char *flag, *text;
-};
-
 struct project_service {
     const char *name;          /* in the file */
     const char *cluster_name;  /* see stack_service_name() */
@@ -79,8 +74,6 @@ struct project_service {
     struct project_bind *binds;
     /* Changeable: */
     const char *image; /* PROJECT-NAME for a service that has only `build` */
-    size_t option_count;
-    struct project_option **options; /* see project_add_option() */
 };
 
 struct project {
@@ -112,10 +105,6 @@ const char *project_variable(const struct project *p, const char *name);
 /* Adds the variables of an env file in Compose's syntax to env, as NAME=value. */
 int project_read_env(const struct project *p, const char *path, struct strings *env,
                      struct err *e) MUST_CHECK;
-
-/* Adds an option to those that the service's keys are converted to. It comes after them. */
-void project_add_option(struct project *p, struct project_service *s, const char *flag,
-                        const char *text);
 
 /* Converts the selected services, dependencies first, and the networks, secrets and configs that
  * they use. Refuses, all at once, what cannot work on a cluster. The caller may set ret->dry and

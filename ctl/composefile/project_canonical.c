@@ -5,16 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(((const struct member *)a)->key, ((const struct member *)b)->key);
-}
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(((const struct member *)a)->value->text, ((const struct member *)b)->value->text);
-}
-
 /* Returns a text that is equal for the items of a list that describe the same thing. */
 static const char *identity(struct arena *a, const struct key *key, const struct value *item)
 {
@@ -79,7 +69,7 @@ static const struct value *canonical_any(struct loader *l, const struct value *v
     for (size_t i = 0; i < to->count; i++)
         to->members[i].value = canonical_any(l, to->members[i].value);
     if (to->kind == VALUE_MAP)
-        qsort(to->members, to->count, sizeof(*to->members), compare_keys);
+        value_sort(to);
     return to;
 }
 
@@ -101,8 +91,7 @@ static const struct value *canonical_value(struct loader *l, const struct key *k
             to->members[i].value = canonical_record(l, key->keys, to->members[i].value);
     }
     if (to->kind == VALUE_MAP || key->expand == expand_hosts)
-        qsort(to->members, to->count, sizeof(*to->members),
-              to->kind == VALUE_MAP ? compare_keys : compare_texts);
+        value_sort(to);
     return to;
 }
 
@@ -136,15 +125,17 @@ struct value *canonical_record(struct loader *l, const struct key *keys, const s
         if (value != NULL && !is_omitted(key, value))
             value_add(l->arena, to, &(struct member){ m->key, value, m->at });
     }
-    size_t known = to->count;
+    struct value *extensions = value_new(l->arena, VALUE_MAP);
 
     for (size_t i = 0; i < v->count; i++) {
         const struct member *m = &v->members[i];
 
         if (schema_find(keys, m->key) == NULL)
-            value_add(l->arena, to, &(struct member){ m->key, canonical_any(l, m->value), m->at });
+            value_add(l->arena, extensions,
+                      &(struct member){ m->key, canonical_any(l, m->value), m->at });
     }
-    if (to->count > known)
-        qsort(to->members + known, to->count - known, sizeof(*to->members), compare_keys);
+    value_sort(extensions);
+    for (size_t i = 0; i < extensions->count; i++)
+        value_add(l->arena, to, &extensions->members[i]);
     return to;
 }

@@ -68,10 +68,8 @@ static void check_dependencies(const struct check *c)
 static void check_same(const struct check *c, const char *key, const char *path)
 {
     const struct member *m = value_find(c->object->value, key);
-    const struct value *other = c->object->value;
+    const struct value *other = value_at_path(c->loader->arena, c->object->value, path);
 
-    for (char *rest = arena_strdup(c->loader->arena, path); rest != NULL;)
-        other = value_at(other, strsep(&rest, "."));
     if (m != NULL && other->kind != VALUE_NULL && strcmp(m->value->text, other->text) != 0)
         loader_error(c->loader, m, where(c, key), "differs from %s; remove one of them", path);
 }
@@ -138,10 +136,8 @@ static void check_service(const struct check *c)
     check_exclusive(c, build, "dockerfile", "dockerfile_inline");
     check_exclusive(c, s, "networks", "network_mode");
     check_same(c, "scale", "deploy.replicas");
-    check_same(c, "cpus", "deploy.resources.limits.cpus");
-    check_same(c, "mem_limit", "deploy.resources.limits.memory");
-    check_same(c, "pids_limit", "deploy.resources.limits.pids");
-    check_same(c, "mem_reservation", "deploy.resources.reservations.memory");
+    for (const struct limit_key *limit = limit_keys; limit->key != NULL; limit++)
+        check_same(c, limit->key, limit->path);
     check_replicas(c);
 }
 

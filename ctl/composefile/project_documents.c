@@ -104,7 +104,7 @@ static struct value *read_document(struct loader *l, const struct unit *u, const
     if (!l->reader.verbatim)
         rc = interpolate_tree(l->arena, &m, &l->reader.variables, &m.value, &e);
     if (rc == 0 && l->reader.errors.count == errors)
-        rc = compose_read(&l->reader, project_keys(), &m, &read, &e);
+        rc = compose_read(&l->reader, &m, &read, &e);
     return value_open(l->arena, loader_check(l, rc, &e) ? read : NULL);
 }
 
@@ -206,8 +206,8 @@ static const struct value *extend(struct loader *l, const struct source *s, cons
     }
     const struct member raw = { .value = value_at(value_at(s->raw->value, "services"), name),
                                 .at = extends->at };
-    struct value *merged =
-        merge(l, project_service_keys(), extend(l, &other, base_name, base, &trail), service, &raw);
+    struct value *merged = merge(l, keys_of_project()->service,
+                                 extend(l, &other, base_name, base, &trail), service, &raw);
 
     value_remove(merged, "extends");
     return merged;
@@ -277,7 +277,7 @@ static struct value *load_included(struct loader *l, const struct unit *parent,
 
     enter(l, parent); /* the reader must not keep a pointer to `variables` */
     for (size_t i = root->count; i-- > 0;) {
-        const struct key *key = schema_find(project_keys(), root->members[i].key);
+        const struct key *key = schema_find(keys_of_project()->root, root->members[i].key);
 
         if (key == NULL || key->shape != SHAPE_NAMED)
             value_remove(root, root->members[i].key);
@@ -325,7 +325,7 @@ static struct value *apply_include(struct loader *l, const struct unit *u, const
         struct value *included = load_included(l, u, &list->members[i], &trail);
 
         drop_repeated(l, included, document);
-        document = merge(l, project_keys(), included, document, raw);
+        document = merge(l, keys_of_project()->root, included, document, raw);
     }
     return document;
 }
@@ -345,7 +345,7 @@ static struct value *load_unit(struct loader *l, const struct unit *u, const str
             struct value *document = apply_include(l, u, raw, read_document(l, u, raw));
 
             apply_extends(l, u, raw, document);
-            root = merge(l, project_keys(), root, document, raw);
+            root = merge(l, keys_of_project()->root, root, document, raw);
         }
     }
     enter(l, u);
@@ -421,6 +421,6 @@ struct value *documents_load(struct loader *l, struct project *p)
     value_remove(root, "version");
     if (root->count == 0 && !loader_failed(l))
         loader_error(l, NULL, "", "%s: the file is empty", loader_shown(l, p->files.items[0]));
-    value_put(l->arena, root, "name", value_text(l->arena, p->name), NULL);
+    value_put_text(l->arena, root, "name", p->name, NULL);
     return root;
 }

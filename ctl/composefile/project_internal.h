@@ -50,10 +50,7 @@ int loader_finish(struct loader *l, bool warnings, struct err *e) MUST_CHECK;
 /* Returns a path as messages show it: relative if it lies below the current folder. */
 const char *loader_shown(const struct loader *l, const char *path);
 
-/* ---- keys.c, scalars.c, project_forms.c: the specification's keys and their short forms ---- */
-
-const struct key *project_keys(void);
-const struct key *project_service_keys(void);
+/* ---- scalars.c, forms.c: the functions that the shapes in keys.c name ---- */
 
 schema_expand_fn expand_bool, expand_integer, expand_real, expand_size, expand_duration,
     expand_mode, expand_count, expand_pairs, expand_words;
@@ -64,7 +61,8 @@ const struct value *scalar_typed(struct arena *a, const struct value *v);
 schema_expand_fn expand_path, expand_paths, expand_context, expand_contexts, expand_build,
     expand_extends, expand_list, expand_dns, expand_hosts, expand_gpus, expand_ssh;
 schema_complete_fn complete_port, complete_volume, complete_device, complete_path,
-    complete_env_file, complete_dependency, complete_ulimit;
+    complete_env_file, complete_dependency, complete_ulimit, complete_soft_and_hard, complete_file,
+    complete_mapping, complete_external, complete_external_volume;
 /* Makes a path absolute as c->dir and `config --no-path-resolution` say. */
 const char *project_path(const struct compose *c, const char *path);
 /* Returns the rest of text if it begins with prefix; else NULL. */
@@ -136,11 +134,11 @@ struct conversion {
     struct stack_additions more;
 };
 
-/* Converts the key m of a service. */
-typedef void convert_fn(struct conversion *c, const struct member *m);
 convert_fn convert_network_mode, convert_external_links, convert_ports, convert_files,
     convert_devices, convert_gpus, convert_namespace, convert_security, convert_swap, convert_quota,
-    convert_platform, convert_by_row;
+    convert_platform, convert_copy, convert_hostname, convert_environment, convert_entrypoint,
+    convert_healthcheck, convert_ulimits, convert_scale, convert_dependencies, convert_deploy,
+    convert_isolation;
 void convert_service(struct conversion *c);
 void convert_networks(struct conversion *c);
 void convert_mounts(struct conversion *c);

@@ -92,10 +92,10 @@ static void load_model(struct loader *l, struct project *p)
     apply_profiles(l, p, root);
     services_select(l, value_at(root, "services"));
     if (!o->no_interpolate) {
-        root = canonical_record(l, project_keys(), root); /* lists each env file once */
+        root = canonical_record(l, keys_of_project()->root, root); /* lists each env file once */
         normalize_files(l, p->dir, root);
     }
-    p->model = canonical_record(l, project_keys(), root);
+    p->model = canonical_record(l, keys_of_project()->root, root);
     if (!o->no_consistency && !o->no_interpolate)
         consistency_check(l, p);
     if (value_at(p->model, "services")->count <= PROJECT_SERVICES_MAX)

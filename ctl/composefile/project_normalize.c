@@ -8,7 +8,7 @@ static void set_default(struct loader *l, struct value *to, const char *key, con
                         const struct member *like)
 {
     if (value_is(to, key, ""))
-        value_put(l->arena, to, key, value_text(l->arena, text), like);
+        value_put_text(l->arena, to, key, text, like);
 }
 
 typedef void edit_fn(struct loader *l, const struct member *m, struct value *record, void *ctx);
@@ -67,7 +67,7 @@ static void default_count(struct loader *l, const struct member *m, struct value
 {
     (void)ctx;
     if (value_get(request, "count") == NULL && value_get(request, "device_ids") == NULL)
-        value_put(l->arena, request, "count", value_plain(l->arena, "-1"), m);
+        value_put_plain(l->arena, request, "count", "-1", m);
 }
 
 static void default_required(struct loader *l, const struct member *m, struct value *dependency,
@@ -76,7 +76,7 @@ static void default_required(struct loader *l, const struct member *m, struct va
     (void)ctx;
     set_default(l, dependency, "condition", "service_started", m);
     if (value_get(dependency, "required") == NULL)
-        value_put(l->arena, dependency, "required", value_plain(l->arena, "true"), m);
+        value_put_plain(l->arena, dependency, "required", "true", m);
 }
 
 static void default_service(struct loader *l, const struct member *m, struct value *s, void *ctx)
@@ -106,7 +106,7 @@ static void read_variable(struct loader *l, const struct member *m, struct value
 
     (void)ctx;
     if (value != NULL && value_get(file, "environment") != NULL)
-        value_put(l->arena, file, PROJECT_VALUE_KEY, value_text(l->arena, value), m);
+        value_put_text(l->arena, file, PROJECT_VALUE_KEY, value, m);
 }
 
 /* The local driver can bind a folder, whose path may be relative. */
@@ -118,8 +118,8 @@ static void resolve_device(struct loader *l, const struct member *m, struct valu
 
     (void)ctx;
     if (value_is(volume, "driver", "local") && value_is(options, "o", "bind") && path[0] != '\0')
-        value_put(l->arena, value_open_key(l->arena, volume, "driver_opts", m), "device",
-                  value_text(l->arena, path), m);
+        value_put_text(l->arena, value_open_key(l->arena, volume, "driver_opts", m), "device", path,
+                       m);
 }
 
 void normalize_included(struct loader *l, struct value *root)
@@ -144,7 +144,7 @@ static void imply_dependency(struct loader *l, struct value *s, const char *text
         return;
     default_required(l, by, dependency, NULL);
     if (restart)
-        value_put(l->arena, dependency, "restart", value_plain(l->arena, "true"), NULL);
+        value_put_plain(l->arena, dependency, "restart", "true", NULL);
     value_put(l->arena, value_open_key(l->arena, s, "depends_on", by), name, dependency, by);
 }
 
@@ -178,7 +178,7 @@ static void normalize_service(struct loader *l, const struct member *m, struct v
     struct arena *a = l->arena;
 
     if (value_is(s, "pull_policy", "if_not_present"))
-        value_put(a, s, "pull_policy", value_text(a, "missing"), m);
+        value_put_text(a, s, "pull_policy", "missing", m);
     if (value_at(s, "build")->kind == VALUE_MAP) {
         struct value *build = value_open_key(a, s, "build", m);
 

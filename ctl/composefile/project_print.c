@@ -56,7 +56,7 @@ const struct value *project_printed(const struct project *p, bool all_resources)
     }
     for (size_t i = 0; i < p->model->count; i++) {
         struct member m = p->model->members[i];
-        const struct key *key = schema_find(project_keys(), m.key);
+        const struct key *key = schema_find(keys_of_project()->root, m.key);
 
         if (strcmp(m.key, "services") == 0) {
             m.value = services;
@@ -132,7 +132,7 @@ static json_t *record_json(const struct key *keys, const struct value *v)
 
 int project_print_json(const struct value *model, FILE *out, struct err *e)
 {
-    json_t *root = record_json(project_keys(), model);
+    json_t *root = record_json(keys_of_project()->root, model);
 
     for (size_t i = 0; i < model->count; i++) {
         if (text_after(model->members[i].key, "x-") != NULL)

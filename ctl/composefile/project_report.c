@@ -7,8 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { MESSAGE_BYTES_MAX = 1024 };
-
 void loader_init(struct loader *l, struct ctl *c, const struct project_options *o)
 {
     const char *home = getenv("HOME");
@@ -20,6 +18,7 @@ void loader_init(struct loader *l, struct ctl *c, const struct project_options *
                           .reader = { .arena = &c->arena, .home = home != NULL ? home : "" },
                           .cwd = parse_absolute_path(&c->arena, "/", cwd != NULL ? cwd : "/"),
                           .extended = value_new(&c->arena, VALUE_MAP) };
+    l->reader.dialect = keys_of_project();
     l->reader.variables.scope = &l->variables;
     l->reader.variables.errors = &l->reader.errors;
     free(cwd);
@@ -38,7 +37,7 @@ static const char *located(struct loader *l, const struct member *m, const char 
 void loader_error(struct loader *l, const struct member *at, const char *where, const char *format,
                   ...)
 {
-    char why[MESSAGE_BYTES_MAX];
+    char why[COMPOSE_MESSAGE_BYTES_MAX];
     va_list args;
 
     va_start(args, format);
@@ -51,7 +50,7 @@ void loader_error(struct loader *l, const struct member *at, const char *where, 
 void loader_warn(struct loader *l, const struct member *at, const char *where, const char *format,
                  ...)
 {
-    char why[MESSAGE_BYTES_MAX];
+    char why[COMPOSE_MESSAGE_BYTES_MAX];
     va_list args;
 
     va_start(args, format);
@@ -96,11 +95,8 @@ int loader_finish(struct loader *l, bool warnings, struct err *e)
     const struct compose *c = &l->reader;
     FILE *out = l->ctl->err;
 
-    for (size_t i = 0; warnings && i < c->variables.unset.count; i++)
-        (void)fprintf(out, "The \"%s\" variable is not set. Defaulting to a blank string.\n",
-                      c->variables.unset.items[i]);
-    for (size_t i = 0; warnings && i < c->warnings.count; i++)
-        (void)fprintf(out, "%s\n", c->warnings.items[i]);
+    if (warnings)
+        compose_print_warnings(c, out);
     for (size_t i = 0; i < c->errors.count; i++) {
         if (i + 1 == c->errors.count && strlen(c->errors.items[i]) < ERR_MESSAGE_BYTES_MAX)
             return err_set(e, ERR_INVALID, "%s", c->errors.items[i]);

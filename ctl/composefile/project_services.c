@@ -14,15 +14,6 @@ struct project_service *project_find(const struct project *p, const char *name)
     return NULL;
 }
 
-void project_add_option(struct project *p, struct project_service *s, const char *flag,
-                        const char *text)
-{
-    struct arena *a = &p->ctl->arena;
-    const struct project_option option = { arena_strdup(a, flag), arena_strdup(a, text) };
-
-    LIST_ADD(a, s->option_count, s->options, arena_dup(a, &option, sizeof(option)));
-}
-
 static struct strings strings_of(struct arena *a, const struct value *v)
 {
     struct strings all = { 0 };
@@ -124,7 +115,7 @@ static void inherit_mounts(struct loader *l, const struct project *p, const stru
         struct value *copy = value_open(l->arena, mount);
 
         if (mode != NULL && strcmp(mode, "ro") == 0)
-            value_put(l->arena, copy, "read_only", value_plain(l->arena, "true"), entry);
+            value_put_plain(l->arena, copy, "read_only", "true", entry);
         value_append(l->arena, to, copy, entry);
     }
 }

@@ -1,4 +1,4 @@
-/* Converts a compose file to its normal form, along the tables of schema.c. The depth of a file is
+/* Converts a compose file to its normal form, along the table of keys.c. The depth of a file is
  * limited by value_parse(), so recursion is. */
 #include "ctl/composefile/reader.h"
 
@@ -7,10 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/assert.h"
 #include "common/text.h"
 #include "ctl/parse/saved_text.h"
-#include "ctl/composefile/merge.h"
 #include "ctl/composefile/schema.h"
 
 int compose_refuse(const struct member *m, const char *where, struct err *e, const char *format,
@@ -58,6 +56,26 @@ void compose_note(struct compose *c, struct strings *list, const char *text)
 {
     if (list->count < COMPOSE_NOTES_MAX && !strings_has(list, text))
         strings_add(c->arena, list, text);
+}
+
+void compose_warn(struct compose *c, const struct member *m, const char *format, ...)
+{
+    char why[COMPOSE_MESSAGE_BYTES_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(why, sizeof(why), format, args);
+    va_end(args);
+    compose_note(c, &c->warnings, arena_printf(c->arena, "%s:%u: %s", m->at.file, m->at.line, why));
+}
+
+void compose_print_warnings(const struct compose *c, FILE *out)
+{
+    for (size_t i = 0; i < c->variables.unset.count; i++)
+        (void)fprintf(out, "The \"%s\" variable is not set. Defaulting to a blank string.\n",
+                      c->variables.unset.items[i]);
+    for (size_t i = 0; i < c->warnings.count; i++)
+        (void)fprintf(out, "%s\n", c->warnings.items[i]);
 }
 
 /* ---- single values ---- */
@@ -237,7 +255,7 @@ static int unknown_key(const struct compose *c, const struct reading *r, const s
     const char *nearest = schema_nearest(r->key->keys, m->key);
     const char *hint = saved_text_hint(m->key, strlen(m->key));
 
-    if (c->variables.scope == NULL && schema_is_compose_key(m->key))
+    if (strings_has(&c->dialect->project_only, m->key))
         hint = "; it is for Compose projects, which `ctl compose up` deploys";
     if (hint[0] != '\0')
         return compose_refuse(m, r->where, e, "unknown key \"%.60s\"%s", m->key, hint);
@@ -247,8 +265,7 @@ static int unknown_key(const struct compose *c, const struct reading *r, const s
     return compose_refuse(m, r->where, e, "unknown key \"%.60s\"", m->key);
 }
 
-/* Records an invalid value and lets reading go on, so that one run names all errors of a file. */
-static int go_on(struct compose *c, int rc, const struct err *e)
+int compose_go_on(struct compose *c, int rc, const struct err *e)
 {
     if (rc != -ERR_INVALID || c->errors.count == COMPOSE_NOTES_MAX)
         return rc;
@@ -273,7 +290,7 @@ static int read_member(struct compose *c, const struct reading *r, const struct 
     below.where = arena_printf(c->arena, "%s%s%s", r->where, r->where[0] != '\0' ? "." : "", m.key);
     if (key->fate == FATE_REFUSED)
         return compose_refuse(&m, below.where, e, "%s", key->why);
-    if (key->fate == FATE_UNSUPPORTED || key->fate == FATE_UNKNOWN)
+    if (key->fate == FATE_UNUSED || key->fate == FATE_UNSUPPORTED || key->fate == FATE_UNKNOWN)
         compose_note(c, &c->unsupported, key->name);
     if (key->fate == FATE_DEPRECATED)
         compose_note(c, &c->deprecated, arena_printf(c->arena, "%s: %s", key->name, key->why));
@@ -308,7 +325,7 @@ static int read_record(struct compose *c, const struct reading *r, const struct 
     if (from->kind != VALUE_MAP)
         return expected(r, "a mapping", e);
     for (size_t i = 0; rc == 0 && i < from->count; i++)
-        rc = go_on(c, read_member(c, r, &from->members[i], to, e), e);
+        rc = compose_go_on(c, read_member(c, r, &from->members[i], to, e), e);
     *ret = to;
     return rc;
 }
@@ -361,7 +378,7 @@ static int read_records(struct compose *c, const struct reading *r, const struct
             m.key = m.value->text;
             m.value = value_new(c->arena, VALUE_NULL);
         }
-        rc = go_on(c, add_record(c, r, &m, to, e), e);
+        rc = compose_go_on(c, add_record(c, r, &m, to, e), e);
     }
     *ret = to;
     return rc;
@@ -372,9 +389,7 @@ static void warn_of_mode(struct compose *c, const struct reading *r)
     const char *warning = parse_mode_warning(c->arena, r->from->value->text);
 
     if (warning != NULL)
-        compose_note(c, &c->warnings,
-                     arena_printf(c->arena, "%s:%u: %s: %s", r->from->at.file, r->from->at.line,
-                                  r->where, warning));
+        compose_warn(c, r->from, "%s: %s", r->where, warning);
 }
 
 static int read_value(struct compose *c, const struct reading *r, const struct value **ret,
@@ -422,136 +437,9 @@ static int read_value(struct compose *c, const struct reading *r, const struct v
     return 0;
 }
 
-int compose_read(struct compose *c, const struct key *keys, const struct member *m,
-                 const struct value **ret, struct err *e)
+int compose_read(struct compose *c, const struct member *m, const struct value **ret, struct err *e)
 {
-    const struct key top = { .name = "", .shape = SHAPE_RECORD, .keys = keys };
+    const struct key top = { .name = "", .shape = SHAPE_RECORD, .keys = c->dialect->root };
 
     return read_record(c, &(struct reading){ .key = &top, .from = m, .where = "" }, ret, e);
-}
-
-/* ---- stack files ---- */
-
-/* Files without a version are of the newest; those of version 1 and 2 were never for clusters. */
-static int check_version(const struct value *root, struct err *e)
-{
-    const struct member *m = value_find(root, "version");
-
-    if (m == NULL || m->value->kind == VALUE_NULL || m->value->text[0] == '3')
-        return 0;
-    return compose_refuse(
-        m, "version", e,
-        "\"%.20s\" is not supported; write \"3\" or leave it out, or deploy with `ctl compose up`",
-        m->value->text);
-}
-
-/* Fragments (x-…) are replaced where they are used. */
-static int interpolate_file(struct compose *c, const struct value **root, struct err *e)
-{
-    struct value *to = value_copy(c->arena, *root);
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && i < to->count; i++) {
-        if (to->kind == VALUE_MAP && strncmp(to->members[i].key, "x-", 2) != 0)
-            rc = interpolate_tree(c->arena, &to->members[i], &c->variables, &to->members[i].value,
-                                  e);
-    }
-    *root = to;
-    return rc;
-}
-
-static int finish_services(struct compose *c, const struct value **root, struct err *e)
-{
-    const struct member *services = value_find(*root, "services");
-    struct value *to, *all;
-    int rc = 0;
-
-    if (services == NULL || services->value->kind != VALUE_MAP)
-        return 0;
-    to = value_copy(c->arena, *root);
-    all = value_copy(c->arena, services->value);
-    ASSERT(*root != NULL && to->members != NULL);
-    to->members[services - (*root)->members].value = all;
-    for (size_t i = 0; rc == 0 && i < all->count; i++) {
-        all->members[i].value = compose_move_limits(c, all->members[i].value);
-        if (!c->verbatim)
-            rc = compose_environment(c, &all->members[i], &all->members[i].value, e);
-    }
-    *root = to;
-    return rc;
-}
-
-static int merge_file(struct compose *c, const struct value *root, struct err *e)
-{
-    int rc = finish_services(c, &root, e);
-
-    if (rc < 0)
-        return rc;
-    c->root = c->root == NULL ? root : merge_records(c->arena, schema_root(), c->root, root);
-    return parse_check_memory(c->arena, e);
-}
-
-/* Removes the keys that a file tags from the earlier files, and merges those again. The merged tree
- * would not do: it no longer tells env_file from environment. */
-static int apply_tags(struct compose *c, const struct value *tagged, struct err *e)
-{
-    int rc = 0;
-
-    c->root = NULL;
-    for (size_t i = 0; rc == 0 && i < c->files->count; i++) {
-        struct member *file = &c->files->members[i];
-
-        file->value = merge_drop_tagged(c->arena, file->value, tagged);
-        rc = merge_file(c, file->value, e);
-    }
-    return rc;
-}
-
-static int add_file(struct compose *c, const char *name, const char *text, size_t size,
-                    struct err *e)
-{
-    struct member file = { .at = { arena_strdup(c->arena, name), 1 } };
-    const struct value *root = NULL, *tagged = NULL;
-    unsigned more = 0;
-    int rc = value_parse(c->arena, name, text, size, &file.value, &more, e);
-
-    if (more > 0)
-        compose_note(c, &c->warnings,
-                     arena_printf(c->arena,
-                                  "%s:%u: a second document begins here; only the first is read",
-                                  name, more));
-    if (rc == 0 && file.value->kind == VALUE_NULL)
-        rc = err_set(e, ERR_INVALID, "%s: the file is empty", name);
-    if (rc == 0) {
-        tagged = file.value;
-        file.value = merge_drop_reset(c->arena, tagged);
-        rc = go_on(c, check_version(file.value, e), e);
-    }
-    if (rc == 0 && !c->verbatim)
-        rc = interpolate_file(c, &file.value, e);
-    if (rc == 0)
-        rc = compose_read(c, schema_root(), &file, &root, e);
-    if (rc < 0 || c->errors.count > 0)
-        return rc;
-    if (tagged->has_tags)
-        rc = apply_tags(c, tagged, e);
-    file.value = root;
-    value_add(c->arena, c->files, &file);
-    return rc < 0 ? rc : merge_file(c, root, e);
-}
-
-int compose_add(struct compose *c, const char *name, const char *text, size_t size, struct err *e)
-{
-    struct err last = { 0 };
-
-    c->errors = (struct strings){ 0 };
-    if (c->files == NULL)
-        c->files = value_new(c->arena, VALUE_LIST);
-    int rc = add_file(c, name, text, size, &last);
-
-    if (rc < 0)
-        strings_add(c->arena, &c->errors, err_message(&last, rc));
-    if (c->errors.count == 0)
-        return 0;
-    return err_set(e, rc < 0 ? (enum err_code) - rc : ERR_INVALID, "%s", c->errors.items[0]);
 }

@@ -187,8 +187,7 @@ int expand_mode(struct compose *c, const struct member *m, const struct value **
     if (m->value->text[0] == '\0' || text_parse_based(text, &mode, NULL) < 0)
         return invalid(m, "a file mode such as 0440", e);
     if (warning != NULL)
-        compose_note(c, &c->warnings,
-                     arena_printf(c->arena, "%s:%u: %s", m->at.file, m->at.line, warning));
+        compose_warn(c, m, "%s", warning);
     *ret = value_text(c->arena, arena_printf(c->arena, "0%" PRIo64, mode));
     return 0;
 }
@@ -271,10 +270,9 @@ int expand_words(struct compose *c, const struct member *m, const struct value *
     if (s.quote != 0 || s.substitution)
         return err_set(e, ERR_INVALID, "unclosed quote in \"%.80s\"", m->value->text);
     if (*p != '\0')
-        compose_note(c, &c->warnings,
-                     arena_printf(c->arena,
-                                  "%s:%u: %s ends before \"%c\", as in Compose, because no shell "
-                                  "runs it; write sh -c '...' to use one",
-                                  m->at.file, m->at.line, m->key, *p));
+        compose_warn(c, m,
+                     "%s ends before \"%c\", as in Compose, because no shell "
+                     "runs it; write sh -c '...' to use one",
+                     m->key, *p);
     return 0;
 }

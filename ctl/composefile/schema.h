@@ -1,6 +1,5 @@
-/* Describes the compose file format as tables: for every key the shape of its value, the option of
- * `ctl service create` or `ctl network create` that means the same, and what becomes of keys that a
- * cluster has no use for. Reading, merging and conversion all follow them. */
+/* Describes a key of a Compose or stack file: the shape of its value, and what becomes of it.
+ * keys.c has the table. Reading, merging, printing and conversion all follow it. */
 #ifndef SKEP_CTL_COMPOSEFILE_SCHEMA_H
 #define SKEP_CTL_COMPOSEFILE_SCHEMA_H
 
@@ -29,11 +28,17 @@ enum shape {
 };
 
 enum fate {
-    FATE_USED,
-    FATE_UNSUPPORTED, /* kept without effect; one warning lists all such keys */
-    FATE_UNKNOWN,     /* listed in that warning too, but dropped: docker does not know the key */
-    FATE_DEPRECATED,  /* kept without effect; a warning says why */
-    FATE_REFUSED,     /* an error says why */
+    FATE_USED,       /* conversion has code for it */
+    FATE_OPTION,     /* becomes the option of its row in ctl/model/service_fields.c */
+    FATE_NO_CLUSTER, /* read and printed, but the plan refuses it and says why */
+    FATE_UNUSED,     /* read, but without effect; one warning lists all such keys */
+    /* The values of the following keys are not read. */
+    FATE_UNSUPPORTED,  /* kept as it is, and listed in that warning */
+    FATE_UNKNOWN,      /* listed in that warning too, but dropped: docker does not know the key */
+    FATE_DEPRECATED,   /* kept without effect; a warning says why */
+    FATE_REFUSED,      /* an error says why */
+    FATE_ABSENT,       /* the dialect does not have the key */
+    FATE_PROJECT_ONLY, /* the same, and the error points to `ctl compose up` */
 };
 
 /* Adds the normal form of m, a record or a text that stands for one, to the list or mapping `to`.
@@ -44,6 +49,10 @@ typedef int schema_complete_fn(struct compose *c, const struct member *m, struct
 /* Replaces m's value, which is not null, with its long form, before the key's shape is applied. */
 typedef int schema_expand_fn(struct compose *c, const struct member *m, const struct value **ret,
                              struct err *e);
+
+struct conversion;
+/* Converts the key m of a project's service to what it means on a cluster. */
+typedef void convert_fn(struct conversion *c, const struct member *m);
 
 /* Only the keys of a project have these. */
 enum key_flags {
@@ -58,6 +67,7 @@ enum key_flags {
     KEY_LATER_ITEMS = 1 << 8, /* only the later items stay, merged over their earlier selves */
 };
 
+/* A key as one dialect has it. A list of keys ends with a NULL name. */
 struct key {
     const char *name;
     enum shape shape;
@@ -69,29 +79,30 @@ struct key {
     /* The members that identify a record when files are merged ("a b=default"). Of two records that
      * differ in these, a list keeps both, and a key keeps the later. */
     const char *same_by;
-    const char *moves_to; /* the path of the key in a service that gets this value */
+    convert_fn *convert; /* may be NULL */
     enum fate fate;
     const char *why;
 };
 
-/* The keys of a file; they end with one whose name is NULL. */
-const struct key *schema_root(void);
+/* One column of the table. */
+struct dialect {
+    bool is_project;
+    const struct key *root, *service;
+    struct strings project_only; /* the names of the keys with FATE_PROJECT_ONLY */
+};
 
-/* reader.c: returns the normal form of m, a mapping with these keys. Invalid
+/* keys.c */
+const struct dialect *keys_of_stack(void);
+const struct dialect *keys_of_project(void);
+
+/* reader.c: returns the normal form of m, a document of c's dialect. Invalid
  * values are left out and added to c->errors. Fails only when reading cannot go on. */
-int compose_read(struct compose *c, const struct key *keys, const struct member *m,
-                 const struct value **ret, struct err *e) MUST_CHECK;
+int compose_read(struct compose *c, const struct member *m, const struct value **ret,
+                 struct err *e) MUST_CHECK;
 
 /* NULL when there is none. */
 const struct key *schema_find(const struct key *keys, const char *name);
 /* Returns the key that an unknown name probably meant; NULL when no key is similar. */
 const char *schema_nearest(const struct key *keys, const char *name);
-
-/* Tells whether a key that stack files lack is one of the Compose specification. */
-bool schema_is_compose_key(const char *name);
-
-/* short_forms.c: short forms */
-schema_complete_fn short_port, short_volume, short_file, short_network, short_ulimit,
-    short_external, short_external_volume;
 
 #endif

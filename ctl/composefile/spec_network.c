@@ -18,7 +18,7 @@ int stack_network_spec(const struct stack *s, const struct defined *network,
                        Skep__NetworkSpec **ret, struct err *e)
 {
     struct arena *a = &s->ctl->arena;
-    const struct key *keys = schema_find(schema_root(), "networks")->keys;
+    const struct key *keys = schema_find(keys_of_stack()->root, "networks")->keys;
     const char *where = network->from != NULL ? arena_printf(a, "networks.%s", network->from->key)
                                               : "networks.default";
     struct member nothing = { .at = { "the default network", 0 } };

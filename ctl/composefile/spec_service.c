@@ -444,7 +444,7 @@ static int put_labels(struct service *s, struct err *e)
 
 static int put_all(struct service *s, struct err *e)
 {
-    const struct key *keys = schema_find(schema_root(), "services")->keys;
+    const struct key *keys = keys_of_stack()->service;
     const struct value *service = s->from->value;
     int rc = put_command(s, e);
 

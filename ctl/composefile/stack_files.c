@@ -54,11 +54,7 @@ static void tell_ignored(struct ctl *c, const struct compose *files)
 {
     struct strings unsupported = files->unsupported;
 
-    for (size_t i = 0; i < files->variables.unset.count; i++)
-        (void)fprintf(c->err, "The \"%s\" variable is not set. Defaulting to a blank string.\n",
-                      files->variables.unset.items[i]);
-    for (size_t i = 0; i < files->warnings.count; i++)
-        (void)fprintf(c->err, "%s\n", files->warnings.items[i]);
+    compose_print_warnings(files, c->err);
     if (unsupported.count > 0)
         qsort(unsupported.items, unsupported.count, sizeof(*unsupported.items), compare_texts);
     for (size_t i = 0; i < unsupported.count; i++)

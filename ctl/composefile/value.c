@@ -1,5 +1,6 @@
 #include "ctl/composefile/value.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* ---- trees ---- */
@@ -126,6 +127,13 @@ const struct value *value_at(const struct value *v, const char *key)
     return found != NULL ? found : &nothing;
 }
 
+const struct value *value_at_path(struct arena *a, const struct value *v, const char *path)
+{
+    for (char *rest = arena_strdup(a, path); rest != NULL;)
+        v = value_at(v, strsep(&rest, "."));
+    return v;
+}
+
 bool value_is(const struct value *v, const char *key, const char *text)
 {
     return strcmp(value_at(v, key)->text, text) == 0;
@@ -140,6 +148,31 @@ void value_put(struct arena *a, struct value *to, const char *key, const struct 
     if (there != NULL || like != NULL)
         m.at = (there != NULL ? there : like)->at;
     value_set(a, to, &m);
+}
+
+void value_put_text(struct arena *a, struct value *to, const char *key, const char *text,
+                    const struct member *like)
+{
+    value_put(a, to, key, value_text(a, text), like);
+}
+
+void value_put_plain(struct arena *a, struct value *to, const char *key, const char *text,
+                     const struct member *like)
+{
+    value_put(a, to, key, value_plain(a, text), like);
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    const struct member *x = a, *y = b;
+
+    return x->key != NULL ? strcmp(x->key, y->key) : strcmp(x->value->text, y->value->text);
+}
+
+void value_sort(struct value *v)
+{
+    if (v->count > 1)
+        qsort(v->members, v->count, sizeof(*v->members), compare_members);
 }
 
 void value_append(struct arena *a, struct value *to, const struct value *value,

@@ -90,11 +90,20 @@ const char *value_get_text(const struct value *n, const char *key);
 
 /* Returns the value of a key, or an empty one with no members; v may be NULL. */
 const struct value *value_at(const struct value *v, const char *key);
+/* Works like value_at() for a path of keys, such as "deploy.resources". */
+const struct value *value_at_path(struct arena *a, const struct value *v, const char *path);
 /* Tells whether the value of a key is this text. */
 bool value_is(const struct value *v, const char *key, const char *text);
 /* Sets a key. A new key gets the place of `like`, which may be NULL. */
 void value_put(struct arena *a, struct value *to, const char *key, const struct value *value,
                const struct member *like);
+/* These work like value_put(), with value_text() and value_plain() of the text. */
+void value_put_text(struct arena *a, struct value *to, const char *key, const char *text,
+                    const struct member *like);
+void value_put_plain(struct arena *a, struct value *to, const char *key, const char *text,
+                     const struct member *like);
+/* Sorts a mapping by its keys, and a list by its texts. */
+void value_sort(struct value *v);
 /* Appends a list item with the place of `like`. */
 void value_append(struct arena *a, struct value *to, const struct value *value,
                   const struct member *like);

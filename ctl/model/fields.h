@@ -27,9 +27,8 @@ enum field_flags {
     FIELD_EXTENSION = 1 << 3, /* Docker lacks it: --format omits it when it prints the struct */
     FIELD_CREATE_ONLY = 1 << 4,
     FIELD_UPDATE_ONLY = 1 << 5,
-    FIELD_ANY_CASE = 1 << 6,     /* the option takes an enum's text in upper case too */
-    FIELD_PAIRS = 1 << 7,        /* the option's values are NAME=VALUE; Compose has a mapping */
-    FIELD_NOT_IN_STACK = 1 << 8, /* `ctl stack` ignores the Compose key, or refuses it */
+    FIELD_ANY_CASE = 1 << 6, /* the option takes an enum's text in upper case too */
+    FIELD_PAIRS = 1 << 7,    /* the option's values are NAME=VALUE; Compose has a mapping */
 };
 
 struct edit;

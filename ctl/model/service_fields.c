@@ -1,6 +1,8 @@
 /* Has one row for each field of a service's spec, in the order of Docker's JSON. The options of
  * `service create` and `service update`, the JSON reader and writer, the types of --format and the
  * Compose keys are derived from these rows. CONTRIBUTING.md says how to add one. */
+#include <string.h>
+
 #include "ctl/model/convert.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
@@ -88,8 +90,8 @@ static const struct field device_request_fields[] = {
     FIELD("Options", "options"),
     { 0 },
 };
-/* Docker's services have none of these settings, so `ctl stack` ignores their keys. */
-#define HOST_ACCESS(compose_) .compose = (compose_), .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK
+/* Docker's services have none of these settings. */
+#define HOST_ACCESS(compose_) .compose = (compose_), .flags = FIELD_EXTENSION
 
 /* ---- container ---- */
 
@@ -219,7 +221,7 @@ const struct field container_fields[] = {
     FIELD("Configs", "configs", .fields = config_fields, .compose = "configs", .apply = apply_configs,
           LIST_OPTION("config", "Configs to expose to the service", "Add or update a config on a service", "Remove a config"),
           .flag.value_name = "config", .flag.choices = "@config"),
-    FIELD("Isolation", NULL, .compose = "isolation", .flags = FIELD_NOT_IN_STACK,
+    FIELD("Isolation", NULL, .compose = "isolation",
           .write = write_isolation, .read = read_isolation, .apply = apply_isolation,
           OPTION("isolation", FLAG_STRING, "Service container isolation mode"), .flag.choices = "default"),
     FIELD("Sysctls", "sysctls", .compose = "sysctls", .flags = FIELD_PAIRS,
@@ -255,23 +257,22 @@ const struct field container_fields[] = {
     FIELD("CgroupParent", "cgroup_parent", HOST_ACCESS("cgroup_parent"),
           OPTION("cgroup-parent", FLAG_STRING, "Parent cgroup of the container")),
     FIELD("Runtime", "runtime", HOST_ACCESS("runtime"), OPTION("runtime", FLAG_STRING, "Runtime to use for the container")),
-    NO_FIELD(.compose = "security_opt", .flags = FIELD_NOT_IN_STACK, .apply = apply_security_options,
+    NO_FIELD(.compose = "security_opt", .apply = apply_security_options,
              OPTION("security-opt", FLAG_LIST, "Security options, as in docker run; NAME= restores a default")),
-    /* `ctl stack` ignores the key, as `docker stack` does. */
-    FIELD("ShmSize", "shm_size", .compose = "shm_size", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
+    FIELD("ShmSize", "shm_size", .compose = "shm_size", .flags = FIELD_EXTENSION,
           OPTION("shm-size", FLAG_BYTES, "Size of /dev/shm (0 for the engine's default)")),
-    FIELD("Domainname", "domainname", .compose = "domainname", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
+    FIELD("Domainname", "domainname", .compose = "domainname", .flags = FIELD_EXTENSION,
           OPTION("domainname", FLAG_STRING, "Container NIS domain name")),
-    FIELD("CpuShares", "cpu_shares", .compose = "cpu_shares", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
+    FIELD("CpuShares", "cpu_shares", .compose = "cpu_shares", .flags = FIELD_EXTENSION,
           OPTION("cpu-shares", FLAG_U64, "Relative CPU weight (0 for the engine's default of 1024)")),
-    FIELD("CpusetCpus", "cpuset_cpus", .compose = "cpuset", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
+    FIELD("CpusetCpus", "cpuset_cpus", .compose = "cpuset", .flags = FIELD_EXTENSION,
           OPTION("cpuset-cpus", FLAG_STRING, "CPUs on which the container may run (0-3 or 0,1)")),
-    FIELD("OomKillDisable", "oom_kill_disable", .compose = "oom_kill_disable", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK,
+    FIELD("OomKillDisable", "oom_kill_disable", .compose = "oom_kill_disable", .flags = FIELD_EXTENSION,
           OPTION("oom-kill-disable", FLAG_BOOL, "Disable the out-of-memory killer (only with cgroup v1)")),
-    FIELD("StorageOpt", "storage_options", .compose = "storage_opt", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK | FIELD_PAIRS,
+    FIELD("StorageOpt", "storage_options", .compose = "storage_opt", .flags = FIELD_EXTENSION | FIELD_PAIRS,
           LIST_OPTION("storage-opt", "Storage driver options for the container", "Add or update a storage driver option",
                       "Remove a storage driver option by its key")),
-    FIELD("Annotations", "runtime_annotations", .compose = "annotations", .flags = FIELD_EXTENSION | FIELD_NOT_IN_STACK | FIELD_PAIRS,
+    FIELD("Annotations", "runtime_annotations", .compose = "annotations", .flags = FIELD_EXTENSION | FIELD_PAIRS,
           LIST_OPTION("annotation", "Annotations for the container's runtime", "Add or update an annotation for the runtime",
                       "Remove an annotation by its key")),
     FIELD("", "registry_auth", .internal = "it is a credential, which clients send as a header", .apply = apply_registry_auth,
@@ -593,3 +594,21 @@ const struct field service_spec_fields[] = {
     { 0 },
 };
 /* clang-format on */
+
+static const struct field *find_key(const struct field *fields, const char *path)
+{
+    const struct field *found = NULL;
+
+    for (const struct field *f = fields; found == NULL && f->key != NULL; f++) {
+        if (f->compose != NULL && strcmp(f->compose, path) == 0)
+            found = f;
+        else if (f->fields != NULL)
+            found = find_key(f->fields, path);
+    }
+    return found;
+}
+
+const struct field *service_field_of_key(const char *path)
+{
+    return find_key(service_spec_fields, path);
+}

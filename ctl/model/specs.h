@@ -14,6 +14,8 @@
 extern const struct field container_fields[];
 extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],
     port_fields[], reservation_fields[], restart_fields[], mode_fields[];
+/* Returns the row with this Compose key, or NULL. */
+const struct field *service_field_of_key(const char *path);
 /* spec_fields.c */
 extern const struct field annotation_fields[], driver_fields[], external_ca_fields[],
     network_spec_fields[], secret_spec_fields[], config_spec_fields[], node_spec_fields[],

@@ -71,25 +71,30 @@ TEST(every_field_has_a_row)
     arena_deinit(&arena);
 }
 
+static const struct key *find_key(const struct dialect *d, const char *path)
+{
+    const struct key *key = schema_find(d->root, "services");
+
+    for (char *rest = arena_strdup(&arena, path); key != NULL && rest != NULL;)
+        key = schema_find(key->keys, strsep(&rest, "."));
+    return key;
+}
+
 static void check_keys(const struct field *rows)
 {
     for (const struct field *f = rows; f->key != NULL; f++) {
-        const struct key *key = schema_find(schema_root(), "services");
-
         if (f->fields != NULL)
             check_keys(f->fields);
         if (f->compose == NULL)
             continue;
-        for (char *rest = arena_strdup(&arena, f->compose); rest != NULL;) {
-            key = schema_find(key->keys, strsep(&rest, "."));
-            ck_assert_msg(key != NULL, "the schema lacks %s", f->compose);
-        }
-        if ((f->flags & FIELD_NOT_IN_STACK) != 0)
-            ck_assert(key->fate == FATE_UNSUPPORTED || key->fate == FATE_REFUSED);
-        else
-            ck_assert_int_eq(key->fate, FATE_USED);
-        if (key->flag != NULL)
-            ck_assert_str_eq(key->flag, f->flag.name);
+        const struct key *key = find_key(keys_of_stack(), f->compose);
+
+        ck_assert_msg(key != NULL, "keys.c lacks %s", f->compose);
+        if (key->fate == FATE_USED || key->fate == FATE_OPTION)
+            continue;
+        key = find_key(keys_of_project(), f->compose);
+        ck_assert_msg(key != NULL && (key->flag != NULL || key->convert != NULL),
+                      "neither dialect converts %s", f->compose);
     }
 }
 

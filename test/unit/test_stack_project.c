@@ -295,9 +295,9 @@ TEST(stack_files_keep_their_meaning)
 
 TEST(stack_refusals_name_compose)
 {
-    const struct key *stack = schema_find(schema_root(), "services")->keys;
+    const struct key *stack = keys_of_stack()->service;
 
-    for (const struct key *key = project_service_keys(); key->name != NULL; key++) {
+    for (const struct key *key = keys_of_project()->service; key->name != NULL; key++) {
         const struct key *known = schema_find(stack, key->name);
 
         if (known != NULL && known->fate != FATE_REFUSED)

@@ -186,26 +186,6 @@ TEST_LOOP(keys_become_settings, 0, ARRAY_LEN(converted))
     assert_has(json_of("shop_web"), converted[_i].spec);
 }
 
-/* No key may fall through to the general refusal, which has no way out. */
-TEST(every_key_has_a_meaning)
-{
-    load(WEB(""), NULL);
-    for (const struct key *key = project_service_keys(); key->name != NULL; key++) {
-        struct value *service = value_copy(&ctl.arena, project.services->from->value);
-        struct member *from = arena_dup(&ctl.arena, project.services->from, sizeof(*from));
-        const struct member *before = project.services->from;
-
-        if (strcmp(key->name, "extends") == 0 || strcmp(key->name, "env_file") == 0)
-            continue; /* the loader has resolved these */
-        value_put(&ctl.arena, service, key->name, value_new(&ctl.arena, VALUE_MAP), from);
-        from->value = service;
-        project.services->from = from;
-        (void)make_plan();
-        project.services->from = before;
-        ck_assert_msg(strstr(said, "do not have this setting") == NULL, "%s", said);
-    }
-}
-
 TEST(braces_are_not_templates)
 {
     CLEANUP_BUF struct buf out = BUF_INIT(1024);
@@ -293,14 +273,12 @@ TEST(commands_change_images_and_binds)
     web->image = "built:1";
     web->binds[0].omit = true;
     web->binds[1].source = "/moved";
-    project_add_option(&project, web, "constraint", "node.id==n");
     ck_assert_msg(make_plan() == 0, "%s", said);
     const Skep__TaskSpec *task = spec_of("shop_web")->task;
 
     ck_assert_str_eq(task->container->image, "built:1");
     ck_assert_uint_eq(task->container->n_mounts, 1);
     ck_assert_str_eq(task->container->mounts[0]->source, "/moved");
-    ck_assert_uint_eq(task->placement->n_constraints, 1);
 }
 
 static const struct {

@@ -49,9 +49,9 @@ static void try_file(const char *text)
 /* Returns what a mapping of keys needs beside the key `name` for that to be converted. */
 static const char *beside(const struct key *keys, const char *name)
 {
-    if (keys == schema_find(schema_root(), "services")->keys)
+    if (keys == keys_of_stack()->service)
         return strcmp(name, "image") != 0 ? "image: x, " : "";
-    if (keys != schema_root() || strcmp(name, "services") == 0)
+    if (keys != keys_of_stack()->root || strcmp(name, "services") == 0)
         return "";
     return strcmp(name, "volumes") == 0 ? "services: {s: {image: x, volumes: [\"default:/v\"]}}, "
                                         : "services: {s: {image: x}}, ";
@@ -85,7 +85,7 @@ TEST(every_key_takes_or_refuses_every_shape)
     char *folder = tmpdir_new_in_memory();
 
     path = arena_printf(&arena, "%s/f.yml", folder);
-    try_keys(schema_root(), "{", "}");
+    try_keys(keys_of_stack()->root, "{", "}");
     tmpdir_remove(folder);
     arena_deinit(&arena);
     ck_assert_uint_eq(wrong, 0);

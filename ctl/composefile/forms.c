@@ -1,4 +1,5 @@
-/* Expands the short forms of the Compose specification, and makes paths absolute. Pure. */
+/* Expands the short forms of both dialects, such as "8080:80", "data:/data:ro" or a secret's name
+ * alone, and makes paths absolute. Pure. */
 #include "ctl/composefile/project_internal.h"
 
 #include <ctype.h>
@@ -6,24 +7,13 @@
 #include <string.h>
 
 #include "common/text.h"
-
-static void set(struct compose *c, struct value *to, const char *key, const char *text,
-                const struct member *like)
-{
-    value_put(c->arena, to, key, value_text(c->arena, text), like);
-}
-
-static void set_true(struct compose *c, struct value *to, const char *key,
-                     const struct member *like)
-{
-    value_put(c->arena, to, key, value_plain(c->arena, "true"), like);
-}
+#include "ctl/model/words.h"
 
 static void set_default(struct compose *c, struct value *to, const char *key, const char *text,
                         const struct member *like)
 {
     if (value_get(to, key) == NULL)
-        set(c, to, key, text, like);
+        value_put_text(c->arena, to, key, text, like);
 }
 
 /* Returns m's mapping; for a text, a mapping that has it under key. */
@@ -32,7 +22,7 @@ static struct value *long_form(struct compose *c, const struct member *m, const 
     struct value *record = value_open(c->arena, m->value);
 
     if (m->value->kind == VALUE_TEXT)
-        set(c, record, key, m->value->text, m);
+        value_put_text(c->arena, record, key, m->value->text, m);
     return record;
 }
 
@@ -41,11 +31,6 @@ static int add(struct compose *c, struct value *to, const struct member *m,
 {
     value_add(c->arena, to, &(struct member){ .key = m->key, .value = record, .at = m->at });
     return 0;
-}
-
-static int compare_items(const void *a, const void *b)
-{
-    return strcmp(((const struct member *)a)->value->text, ((const struct member *)b)->value->text);
 }
 
 /* ---- paths ---- */
@@ -188,7 +173,7 @@ int complete_env_file(struct compose *c, const struct member *m, struct value *t
         return err_set(e, ERR_INVALID, "needs a path");
     if (format[0] != '\0' && strcmp(format, "raw") != 0)
         return err_set(e, ERR_INVALID, "unknown format \"%.40s\"; write raw or omit it", format);
-    set(c, record, "path", project_path(c, value_get_text(record, "path")), m);
+    value_put_text(c->arena, record, "path", project_path(c, value_get_text(record, "path")), m);
     return add(c, to, m, record);
 }
 
@@ -219,6 +204,20 @@ int expand_gpus(struct compose *c, const struct member *m, const struct value **
     return 0;
 }
 
+int complete_file(struct compose *c, const struct member *m, struct value *to, struct err *e)
+{
+    if (m->value->kind == VALUE_NULL)
+        return err_set(e, ERR_INVALID, "must be a list of names or mappings");
+    return add(c, to, m, long_form(c, m, "source"));
+}
+
+int complete_mapping(struct compose *c, const struct member *m, struct value *to, struct err *e)
+{
+    if (m->value->kind == VALUE_TEXT)
+        return err_set(e, ERR_INVALID, "must be a mapping, or nothing");
+    return add(c, to, m, m->value);
+}
+
 int complete_dependency(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
     struct value *record = value_open(c->arena, m->value);
@@ -226,12 +225,29 @@ int complete_dependency(struct compose *c, const struct member *m, struct value 
     if (m->value->kind == VALUE_TEXT)
         return err_set(e, ERR_INVALID, "must be a mapping with a condition");
     if (m->value->kind == VALUE_NULL) {
-        set(c, record, "condition", "service_started", m);
-        set_true(c, record, "required", m);
+        value_put_text(c->arena, record, "condition", "service_started", m);
+        value_put_plain(c->arena, record, "required", "true", m);
     }
     return add(c, to, m, record);
 }
 
+int complete_soft_and_hard(struct compose *c, const struct member *m, struct value *to,
+                           struct err *e)
+{
+    struct value *record = value_open(c->arena, m->value);
+
+    if (m->value->kind == VALUE_NULL)
+        return err_set(e, ERR_INVALID, "must be a number, or soft and hard");
+    if (m->value->kind == VALUE_TEXT) {
+        value_put(c->arena, record, "soft", compose_number(c->arena, m->value), m);
+        value_put(c->arena, record, "hard", compose_number(c->arena, m->value), m);
+    }
+    if (value_get(record, "soft") == NULL || value_get(record, "hard") == NULL)
+        return err_set(e, ERR_INVALID, "needs both soft and hard");
+    return add(c, to, m, record);
+}
+
+/* A project's model keeps a single number as it is. */
 int complete_ulimit(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
     const struct value *limit = m->value;
@@ -240,7 +256,7 @@ int complete_ulimit(struct compose *c, const struct member *m, struct value *to,
     if (rc < 0)
         return rc;
     if (limit->kind == VALUE_MAP || strcmp(limit->text, "0") == 0)
-        return short_ulimit(c, m, to, e);
+        return complete_soft_and_hard(c, m, to, e);
     return add(c, to, m, limit);
 }
 
@@ -252,9 +268,10 @@ int complete_device(struct compose *c, const struct member *m, struct value *to,
     const char *source = strsep(&rest, ":"), *target = strsep(&rest, ":");
 
     if (m->value->kind == VALUE_TEXT) {
-        set(c, record, "source", source, m);
-        set(c, record, "target", target != NULL && target[0] != '\0' ? target : source, m);
-        set(c, record, "permissions", rest != NULL ? rest : "rwm", m);
+        value_put_text(c->arena, record, "source", source, m);
+        value_put_text(c->arena, record, "target",
+                       target != NULL && target[0] != '\0' ? target : source, m);
+        value_put_text(c->arena, record, "permissions", rest != NULL ? rest : "rwm", m);
     }
     if (value_is(record, "source", "") || (rest != NULL && strchr(rest, ':') != NULL))
         return err_set(e, ERR_INVALID, "write SOURCE[:TARGET[:PERMISSIONS]]");
@@ -365,7 +382,7 @@ static const struct value *range_texts(struct compose *c, struct port_range r,
         value_append(c->arena, list,
                      value_plain(c->arena, arena_printf(c->arena, "%u", (unsigned)(r.first + i))),
                      m);
-    qsort(list->members, list->count, sizeof(*list->members), compare_items);
+    value_sort(list);
     return list;
 }
 
@@ -400,22 +417,53 @@ static int add_ports(struct compose *c, const struct member *m, struct value *to
         const struct value *number = targets->members[i].value;
         uint64_t port = outer.first + strtoul(number->text, NULL, 10) - inner.first;
 
-        set(c, record, "mode", "ingress", m);
-        set(c, record, "host_ip", address != NULL ? address : "", m);
+        value_put_text(c->arena, record, "mode", "ingress", m);
+        value_put_text(c->arena, record, "host_ip", address != NULL ? address : "", m);
         value_put(c->arena, record, "target", number, m);
-        set(c, record, "published",
-            outer.count == inner.count ? arena_printf(c->arena, "%u", (unsigned)port) : published,
-            m);
-        set(c, record, "protocol", protocol != NULL && protocol[0] != '\0' ? protocol : "tcp", m);
+        value_put_text(c->arena, record, "published",
+                       outer.count == inner.count ? arena_printf(c->arena, "%u", (unsigned)port)
+                                                  : published,
+                       m);
+        value_put_text(c->arena, record, "protocol",
+                       protocol != NULL && protocol[0] != '\0' ? protocol : "tcp", m);
         value_append(c->arena, to, record, m);
     }
     return 0;
 }
 
+/* A stack reads a port as --publish does, which takes other texts and keeps a range's order. */
+static int add_stack_ports(struct compose *c, const struct member *m, struct value *to,
+                           struct err *e)
+{
+    struct arena *a = c->arena;
+    struct ports ports = { 0 };
+    int rc = parse_ports(a, m->value->text, &ports, e);
+
+    c->port_count += ports.count;
+    if (c->port_count > COMPOSE_PORTS_MAX)
+        return err_set(e, ERR_TOO_BIG, "more than %d ports", COMPOSE_PORTS_MAX);
+    for (size_t i = 0; i < ports.count; i++) {
+        const Skep__PortConfig *p = ports.items[i];
+        struct value *record = value_new(a, VALUE_MAP);
+
+        value_put_plain(a, record, "target", arena_printf(a, "%u", p->target_port), m);
+        if (p->published_port != 0)
+            value_put_plain(a, record, "published", arena_printf(a, "%u", p->published_port), m);
+        value_put_text(a, record, "protocol", text_protocol(p->protocol), m);
+        value_put_text(a, record, "mode", text_publish_mode(p->publish_mode), m);
+        if (p->host_ip[0] != '\0')
+            value_put_text(a, record, "host_ip", p->host_ip, m);
+        value_append(a, to, record, m);
+    }
+    return rc;
+}
+
 int complete_port(struct compose *c, const struct member *m, struct value *to, struct err *e)
 {
     if (m->value->kind != VALUE_MAP)
-        return add_ports(c, m, to, e);
+        return c->dialect->is_project ? add_ports(c, m, to, e) : add_stack_ports(c, m, to, e);
+    if (!c->dialect->is_project)
+        return add(c, to, m, m->value);
     struct value *record = value_open(c->arena, m->value);
 
     if (value_get(record, "target") == NULL)
@@ -440,44 +488,54 @@ static void set_mount_option(struct compose *c, struct value *record, const char
     static const char *const propagations[] = { "rprivate", "private", "rshared", "shared",
                                                 "rslave",   "slave",   NULL };
     static const char *const for_macos[] = { "", "consistent", "cached", "delegated", NULL };
+    bool is_selinux = strcasecmp(word, "z") == 0;
 
+    if (!c->dialect->is_project && (is_selinux || strcmp(word, "rw") == 0))
+        return;
     if (strcmp(word, "ro") == 0)
-        set_true(c, record, "read_only", m);
+        value_put_plain(c->arena, record, "read_only", "true", m);
     else if (strcmp(word, "rw") == 0)
         value_remove(record, "read_only");
     else if (strcmp(word, "nocopy") == 0)
-        set_true(c, value_open_key(c->arena, record, "volume", m), "nocopy", m);
-    else if (strcasecmp(word, "z") == 0)
-        set(c, value_open_key(c->arena, record, "bind", m), "selinux", word, m);
+        value_put_plain(c->arena, value_open_key(c->arena, record, "volume", m), "nocopy", "true",
+                        m);
+    else if (is_selinux)
+        value_put_text(c->arena, value_open_key(c->arena, record, "bind", m), "selinux", word, m);
     else if (is_in(word, propagations))
-        set(c, value_open_key(c->arena, record, "bind", m), "propagation", word, m);
+        value_put_text(c->arena, value_open_key(c->arena, record, "bind", m), "propagation", word,
+                       m);
     else if (!is_in(word, for_macos))
-        compose_note(c, &c->warnings,
-                     arena_printf(c->arena, "%s:%u: volume option \"%.40s\" has no effect",
-                                  m->at.file, m->at.line, word));
+        compose_warn(c, m, "volume option \"%.40s\" has no effect", word);
 }
 
 /* Reads [SOURCE:]TARGET[:OPTIONS]. A source that looks like a path is one. */
 static int read_mount(struct compose *c, const struct member *m, struct value *record,
                       struct err *e)
 {
+    bool is_project = c->dialect->is_project;
     char *source = arena_strdup(c->arena, m->value->text);
     /* DEVIATION: Compose takes any one-letter volume for a drive, as in "v:/data". */
-    bool drive = path_is_windows(source) && strstr(source + 2, ":/") != NULL;
+    bool drive = is_project && path_is_windows(source) && strstr(source + 2, ":/") != NULL;
     char *rest = source + (drive ? 2 : 0);
 
     (void)strsep(&rest, ":");
     const char *target = rest != NULL ? strsep(&rest, ":") : source;
     bool bind = target != source && (drive || strspn(source, "./~") > 0);
+    bool too_long = rest != NULL && strlen(rest) > MOUNT_OPTIONS_BYTES_MAX;
+    bool extra_colon = rest != NULL && strchr(rest, ':') != NULL;
 
-    if (source[0] == '\0' || target[0] == '\0' ||
-        (rest != NULL && (strchr(rest, ':') != NULL || strlen(rest) > MOUNT_OPTIONS_BYTES_MAX)))
-        return err_set(e, ERR_INVALID, "invalid volume \"%.80s\"; write SOURCE:TARGET[:OPTIONS]",
-                       m->value->text);
-    set(c, record, "type", bind ? "bind" : "volume", m);
-    set(c, record, "source", target != source ? source : "", m);
-    set(c, record, "target", target, m);
-    (void)value_open_key(c->arena, record, bind ? "bind" : "volume", m);
+    if (source[0] == '\0' || target[0] == '\0' || (is_project && (too_long || extra_colon)))
+        return err_set(e, ERR_INVALID, "invalid volume \"%.80s\"; write SOURCE:TARGET%s",
+                       m->value->text, is_project ? "[:OPTIONS]" : "");
+    if (too_long)
+        return err_set(e, ERR_INVALID, "the volume's options are longer than %d bytes",
+                       MOUNT_OPTIONS_BYTES_MAX);
+    value_put_text(c->arena, record, "type", bind ? "bind" : "volume", m);
+    if (target != source)
+        value_put_text(c->arena, record, "source", source, m);
+    value_put_text(c->arena, record, "target", target, m);
+    if (is_project)
+        (void)value_open_key(c->arena, record, bind ? "bind" : "volume", m);
     while (rest != NULL)
         set_mount_option(c, record, strsep(&rest, ","), m);
     return 0;
@@ -491,13 +549,62 @@ int complete_volume(struct compose *c, const struct member *m, struct value *to,
 
     if (rc < 0)
         return rc;
+    if (!c->dialect->is_project) {
+        set_default(c, record, "type", "volume", m);
+        if (value_is(record, "type", "bind") && !c->verbatim && value_get(record, "source") != NULL)
+            value_put_text(c->arena, record, "source",
+                           compose_path(c, value_get_text(record, "source")), m);
+        return add(c, to, m, record);
+    }
     if (value_is(record, "type", "") || target[0] == '\0')
         return err_set(e, ERR_INVALID, "needs a type and a target");
     if (value_is(record, "type", "bind") && value_is(record, "source", ""))
         return err_set(e, ERR_INVALID, "a bind mount needs a source");
     if (target[0] == '/')
-        set(c, record, "target", parse_absolute_path(c->arena, "/", target), m);
+        value_put_text(c->arena, record, "target", parse_absolute_path(c->arena, "/", target), m);
     if (value_is(record, "type", "bind"))
-        set(c, record, "source", project_path(c, value_get_text(record, "source")), m);
+        value_put_text(c->arena, record, "source",
+                       project_path(c, value_get_text(record, "source")), m);
     return add(c, to, m, record);
+}
+
+/* ---- objects of the top level ---- */
+
+/* What else is said of an external object has no effect. `external: {name: x}` is an old way to say
+ * `external: true` and `name: x`. */
+int complete_external(struct compose *c, const struct member *m, struct value *to, struct err *e)
+{
+    struct value *record = value_open(c->arena, m->value);
+    const struct value *external = value_at(record, "external");
+    bool is_external = true;
+
+    if (m->value->kind == VALUE_TEXT)
+        return err_set(e, ERR_INVALID, "must be a mapping, or nothing");
+    if (external->kind == VALUE_TEXT &&
+        text_parse_bool(compose_bool(external->text), &is_external, e) < 0)
+        return err_wrap(e, -ERR_INVALID, "external");
+    if (value_get(external, "name") != NULL)
+        value_put_text(c->arena, record, "name", value_get_text(external, "name"), m);
+    if (external->kind != VALUE_NULL)
+        value_put_plain(c->arena, record, "external", is_external ? "true" : "false", m);
+    return add(c, to, m, record);
+}
+
+/* Nodes make a volume that they lack: there the driver would matter. */
+int complete_external_volume(struct compose *c, const struct member *m, struct value *to,
+                             struct err *e)
+{
+    int rc = complete_external(c, m, to, e);
+    const struct value *record = rc == 0 ? to->members[to->count - 1].value : NULL;
+    bool is_external = value_is(record, "external", "true");
+
+    for (size_t i = 0; is_external && i < record->count; i++) {
+        const char *key = record->members[i].key;
+
+        if (strcmp(key, "name") != 0 && strcmp(key, "external") != 0)
+            return err_set(e, ERR_INVALID,
+                           "external and %s exclude each other: what is external exists already",
+                           key);
+    }
+    return rc;
 }
