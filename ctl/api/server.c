@@ -171,7 +171,7 @@ static void make_answer(struct http_call *w)
 static bool answer(struct http_call *w)
 {
     make_answer(w);
-    if (w->answer.upgraded && !w->request.upgrade) {
+    if (w->answer.upgraded && http_call_header(w, "Upgrade")[0] == '\0') {
         stream_plainly(w);
         return false;
     }
