@@ -54,12 +54,13 @@ struct cmd {
     int args_max;
     enum cmd_args_order order;
     int (*run)(struct ctl *c);
-    const struct flag *flags;
-    const char *args;     /* "IMAGE [COMMAND] [ARG...]" */
-    const char *summary;  /* one line for help */
-    const char *details;  /* more paragraphs for the man page, or NULL */
-    const char *complete; /* what an argument is: "service", "node", "task", "token", or NULL */
+    const struct flag *flags; /* this and `args` are never NULL in cmd_table() */
+    const char *args;         /* "IMAGE [COMMAND] [ARG...]" */
+    const char *summary;      /* one line for help */
+    const char *details;      /* more paragraphs for the man page, or NULL */
+    const char *complete;     /* what an argument is: "service", "node", "task", "token", or NULL */
     bool hidden;
+    bool own_dry_run; /* `run` implements --dry-run itself */
 };
 
 struct cmd_group {

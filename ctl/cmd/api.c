@@ -43,7 +43,7 @@ static int execute(struct ctl *c, struct strings *args)
     return ctl_fail(c, "cannot run %s: %s", server, strerror(errno));
 }
 
-int api_serve(struct ctl *c)
+static int api_serve(struct ctl *c)
 {
     struct strings args = { 0 };
 
@@ -55,7 +55,7 @@ int api_serve(struct ctl *c)
     return execute(c, &args);
 }
 
-int ui_serve(struct ctl *c)
+static int ui_serve(struct ctl *c)
 {
     static const char *const options[] = { "listen", "tls-cert", "tls-key" };
     struct strings args = { 0 };
@@ -71,3 +71,36 @@ int ui_serve(struct ctl *c)
     add_list(c, &args, "tls-name");
     return execute(c, &args);
 }
+
+/* clang-format off */
+const struct cmd command_api = {
+    .name = "api", .run = api_serve,
+    .summary = "Serve the Docker Engine API for the whole cluster",
+    .details = "docker, Portainer, Traefik, Prometheus and other clients of Docker's API work with it: docker -H "
+               "unix:///run/skep/docker.sock service ls. Anyone who can open the socket has full access to the "
+               "cluster, as with Docker's own; clients of --listen-read-only can only read, and see no join tokens or "
+               "keys. systemctl enable --now skep-api.socket starts it on the first request.",
+    OPTIONS(STR("agent", 0, "path", "/run/skep/agentd.sock", "On a worker: the socket of its agent, which answers for its containers", "@file"),
+            { .name = "engine", .kind = FLAG_STRING, .help = "Not used any more: the agent knows its engine", .hidden = true },
+            LIST("listen", 0, "address", "Where to listen: unix:///PATH, or tcp://ADDRESS:PORT for clients with a certificate "
+                                         "(default: the sockets that systemd passes)", NULL),
+            LIST("listen-read-only", 0, "address", "Like --listen, but allow only requests that change nothing", NULL),
+            LIST("tls-name", 0, "name", "Another name or address of this host that clients use", NULL)),
+};
+
+const struct cmd command_ui = {
+    .name = "ui", .run = ui_serve,
+    .summary = "Serve a web page that shows the cluster",
+    .details = "Prints the page's address, which contains a random token, and serves the page until it is "
+               "interrupted. Anyone who has the address can see the cluster and its logs, and with --write can change "
+               "it. Each start makes a new token.\n\n"
+               "To see the page from another machine, run ssh -L 8377:127.0.0.1:8377 MANAGER ctl ui, or use --listen "
+               "with --tls-cert and --tls-key.",
+    OPTIONS(STR("listen", 0, "address", NULL, "Where to listen, as ADDRESS:PORT; an address other than loopback needs TLS "
+                                              "(default: 127.0.0.1, and the first free port from 8377 on)", NULL),
+            STR("tls-cert", 0, "path", NULL, "Serve HTTPS with this certificate and its chain (PEM)", "@file"),
+            STR("tls-key", 0, "path", NULL, "The key of that certificate (PEM)", "@file"),
+            LIST("tls-name", 0, "name", "A host name that browsers use for this server; other names are refused", NULL),
+            BOOL("write", 0, "Allow the page to scale, restart, roll back, promote and drain")),
+};
+/* clang-format on */

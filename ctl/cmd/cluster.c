@@ -56,7 +56,7 @@ static int take_piece(struct ctl *c, struct backup *b, const char *path, struct 
     return rc;
 }
 
-int cluster_backup(struct ctl *c)
+static int cluster_backup(struct ctl *c)
 {
     const char *path = flags_arg(c->flags, 0);
     struct backup b = { .body = SKEP__CLUSTER_BACKUP_REQUEST__INIT };
@@ -84,3 +84,15 @@ int cluster_backup(struct ctl *c)
                   (unsigned long long)b.version);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_cluster_backup = {
+    .name = "cluster backup", .run = cluster_backup, ARGS(1, 1, "FILE"), .complete = "file",
+    .summary = "Save the cluster's state to a file (it holds the root CA's key)",
+    .details = "The file holds every object of the cluster as it was at one moment, with secrets, join tokens and the "
+               "root CA's private key: whoever has it can act as any node. It is made readable by its owner only, and "
+               "replaces an older one only when it is complete. FILE - is standard output, for who encrypts it on its "
+               "way. managerd restore FILE makes a new first manager from it.",
+    OPTIONS(BOOL("stale", 0, "Save what this manager has, without asking a majority (when there is none)")),
+};
+/* clang-format on */

@@ -1,4 +1,5 @@
-/* Declares the commands, and the few functions that they share. */
+/* Declares the few functions that commands share. Each command is a `struct cmd` at the end of its
+ * file, and ctl/commands.c lists them. */
 #ifndef SKEP_CTL_CMD_CMD_H
 #define SKEP_CTL_CMD_CMD_H
 
@@ -6,92 +7,12 @@
 
 #include "ctl/cli/cli.h"
 #include "ctl/client/objects.h"
+#include "ctl/cmd/options.h"
 #include "ctl/model/kinds.h"
 
-/* Run the commands, in one file per object; each returns the exit status. */
-int api_serve(struct ctl *c);
-int ui_serve(struct ctl *c);
-int service_create(struct ctl *c);
-int service_inspect(struct ctl *c);
-int service_logs(struct ctl *c);
-int service_ls(struct ctl *c);
-int service_ps(struct ctl *c);
-int service_rm(struct ctl *c);
-int service_promote(struct ctl *c);
-int service_rebalance(struct ctl *c);
-int service_rollback(struct ctl *c);
-int service_why(struct ctl *c);
-int task_why(struct ctl *c);
-int service_history(struct ctl *c);
-int service_diff(struct ctl *c);
-int service_scale(struct ctl *c);
-int service_run(struct ctl *c);
-int service_start(struct ctl *c);
-int service_stop(struct ctl *c);
-int service_update(struct ctl *c);
-int cluster_backup(struct ctl *c);
-int cluster_upgrade(struct ctl *c);
-int compose_build(struct ctl *c);
-int compose_down(struct ctl *c);
-int compose_exec(struct ctl *c);
-int compose_logs(struct ctl *c);
-int compose_ps(struct ctl *c);
-int compose_pull(struct ctl *c);
-int compose_restart(struct ctl *c);
-int compose_run(struct ctl *c);
-int compose_start(struct ctl *c);
-int compose_stop(struct ctl *c);
-int compose_up(struct ctl *c);
-int compose_cp(struct ctl *c);
-int compose_create(struct ctl *c);
-int compose_events(struct ctl *c);
-int compose_images(struct ctl *c);
-int compose_kill(struct ctl *c);
-int compose_ls(struct ctl *c);
-int compose_port(struct ctl *c);
-int compose_push(struct ctl *c);
-int compose_rm(struct ctl *c);
-int compose_scale(struct ctl *c);
-int compose_stats(struct ctl *c);
-int compose_top(struct ctl *c);
-int compose_version(struct ctl *c);
-int compose_volumes(struct ctl *c);
-int compose_wait(struct ctl *c);
-int file_create(struct ctl *c); /* secret.c: secrets and configs */
-int file_inspect(struct ctl *c);
-int file_rm(struct ctl *c);
-int file_update(struct ctl *c); /* file_versions.c */
-int file_versions(struct ctl *c);
-int node_demote(struct ctl *c);
-int node_inspect(struct ctl *c);
-int node_ls(struct ctl *c);
-int node_promote(struct ctl *c);
-int node_ps(struct ctl *c);
-int node_rm(struct ctl *c);
-int node_update(struct ctl *c);
-int node_what_if(struct ctl *c);
-int network_check(struct ctl *c);
-int network_create(struct ctl *c);
-int network_inspect(struct ctl *c);
-int network_ls(struct ctl *c);
-int network_prune(struct ctl *c);
-int network_rm(struct ctl *c);
-int plain_inspect(struct ctl *c); /* plain.c: any kind with ROW_PLAIN */
+/* Run `inspect` and `ls` for any kind with ROW_PLAIN. */
+int plain_inspect(struct ctl *c);
 int plain_ls(struct ctl *c);
-int compose_config(struct ctl *c);
-int stack_config(struct ctl *c);
-int stack_deploy(struct ctl *c);
-int stack_ls(struct ctl *c);
-int stack_history(struct ctl *c);
-int stack_diff(struct ctl *c);
-int stack_rollback(struct ctl *c);
-int stack_ps(struct ctl *c);
-int stack_rm(struct ctl *c);
-int stack_services(struct ctl *c);
-int swarm_ca(struct ctl *c);
-int swarm_init(struct ctl *c);
-int swarm_join(struct ctl *c);
-int swarm_join_token(struct ctl *c);
 /* Returns the address at which joining nodes reach the manager that answers. */
 const char *swarm_join_address(struct ctl *c);
 /* Replaces the external CAs of s if --external-ca is given; an empty value leaves none. */
@@ -99,44 +20,8 @@ int swarm_apply_external_cas(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
 /* Refuses external CAs for a cluster with older managers, which would ignore them. */
 int swarm_check_external_cas(const Skep__ClusterSpec *sent, const Skep__Cluster *stored,
                              struct err *e) MUST_CHECK;
-int swarm_leave(struct ctl *c);
-int swarm_renew(struct ctl *c);
-int swarm_unlock(struct ctl *c);
-int swarm_unlock_key(struct ctl *c);
-int swarm_update(struct ctl *c);
-int container_run(struct ctl *c);
-int task_copy(struct ctl *c);
-int task_exec(struct ctl *c);
-int task_inspect(struct ctl *c);
-int task_stats(struct ctl *c);
-int task_top(struct ctl *c);
-int any_inspect(struct ctl *c);
-int import_run(struct ctl *c);
 /* Runs any command; with --dry-run it prints a plan instead. */
 int dry_run_or_run(struct ctl *c);
-int system_events(struct ctl *c); /* events.c */
-int system_info(struct ctl *c);
-int system_metrics(struct ctl *c);
-int system_version(struct ctl *c);
-int volume_backup(struct ctl *c); /* volume_backup.c */
-int volume_restore(struct ctl *c);
-int volume_failover(struct ctl *c); /* volume_move.c */
-int volume_move(struct ctl *c);
-int registry_login(struct ctl *c);
-int registry_logout(struct ctl *c);
-int token_create(struct ctl *c);
-int token_ls(struct ctl *c);
-int token_revoke(struct ctl *c);
-int registry_ls(struct ctl *c);
-
-int user_create(struct ctl *c);
-int user_ls(struct ctl *c);
-int user_rm(struct ctl *c);
-int volume_ls(struct ctl *c); /* volume.c */
-int volume_inspect(struct ctl *c);
-int volume_prune(struct ctl *c);
-int volume_release(struct ctl *c);
-int volume_rm(struct ctl *c);
 
 /* Returns the kind that the first word of the running command names. */
 const struct kind_row *command_kind(struct ctl *c);
@@ -173,10 +58,5 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
 /* "*:8080->80/tcp, *:90-92->90-92/tcp": published ports of one mode, as docker folds them. Pure. */
 const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *ports,
                        Skep__PublishMode mode);
-
-/* image.c */
-int image_ls(struct ctl *c);
-int image_push_run(struct ctl *c);
-int image_prune(struct ctl *c);
 
 #endif

@@ -129,7 +129,7 @@ static int print_to_file(struct ctl *c, struct project *p, const struct project_
     return fclose(out) != 0 && rc == 0 ? err_errno(e, errno, "cannot write %s", path) : rc;
 }
 
-int compose_config(struct ctl *c)
+static int compose_config(struct ctl *c)
 {
     const char *format = flags_string(c->flags, "format");
     const struct project_options o = options_of(c);
@@ -148,3 +148,32 @@ int compose_config(struct ctl *c)
         rc = print(c, &p, &o, c->out, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
+
+/* clang-format off */
+const struct cmd command_compose_config = {
+    .name = "compose config", .run = compose_config,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Print a project with its files merged and its variables replaced",
+    .details = "Prints the same model as 'docker compose config', and warns of what 'ctl compose up' would refuse. No "
+               "manager is asked.",
+    OPTIONS(BOOL("environment", 0, "Print the variables that are used for interpolation"),
+            STR("format", 0, NULL, "yaml", "Output format (\"yaml\", \"json\")", "yaml|json"),
+            HIDDEN("hash", FLAG_STRING),
+            BOOL("images", 0, "Print the image names, one per line"),
+            HIDDEN("lock-image-digests", FLAG_BOOL),
+            BOOL("models", 0, "Print the model names, one per line"),
+            BOOL("networks", 0, "Print the network names, one per line"),
+            BOOL("no-consistency", 0, "Do not check references and contradictions"),
+            BOOL("no-env-resolution", 0, "Do not read the services' env files"),
+            BOOL("no-interpolate", 0, "Do not replace variables"),
+            BOOL("no-normalize", 0, "Do not add the implied networks, names and dependencies"),
+            BOOL("no-path-resolution", 0, "Do not make paths absolute"),
+            STR("output", 'o', "file", NULL, "Write to this file instead of standard output", "@file"),
+            BOOL("profiles", 0, "Print the profile names, one per line"),
+            BOOL("quiet", 'q', "Only check that 'ctl compose up' accepts the project"),
+            HIDDEN("resolve-image-digests", FLAG_BOOL),
+            BOOL("services", 0, "Print the service names, one per line"),
+            BOOL("variables", 0, "Print the variables that the files refer to, with their defaults"),
+            BOOL("volumes", 0, "Print the volume names, one per line")),
+};
+/* clang-format on */

@@ -30,7 +30,7 @@ static int containers_of(struct ctl *c, const char *service, enum compose_which 
     return rc;
 }
 
-int compose_cp(struct ctl *c)
+static int compose_cp(struct ctl *c)
 {
     const char *from = flags_arg(c->flags, 0), *to = flags_arg(c->flags, 1);
     const char *service = NULL, *path = NULL, *other = NULL, *other_path = NULL;
@@ -72,7 +72,7 @@ static const char *line_of(struct arena *a, const char *start, const json_t *cel
     return strings_join(a, &line, "\t");
 }
 
-int compose_top(struct ctl *c)
+static int compose_top(struct ctl *c)
 {
     struct arena *a = &c->arena;
     struct compose_containers list = { 0 };
@@ -107,7 +107,7 @@ int compose_top(struct ctl *c)
     return status;
 }
 
-int compose_stats(struct ctl *c)
+static int compose_stats(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct deployed d;
@@ -140,7 +140,7 @@ static bool print_port(struct ctl *c, size_t count, Skep__PortConfig *const *por
     return false;
 }
 
-int compose_port(struct ctl *c)
+static int compose_port(struct ctl *c)
 {
     struct compose_containers list = { 0 };
     struct err e = { 0 };
@@ -161,3 +161,37 @@ int compose_port(struct ctl *c)
     return ctl_fail(c, "service %s does not publish port %" PRIu64 "/%.10s", flags_arg(c->flags, 0),
                     target, flags_string(c->flags, "protocol"));
 }
+
+/* clang-format off */
+const struct cmd command_compose_cp = {
+    .name = "compose cp", .run = compose_cp, ARGS(2, 2, "[SERVICE:]SRC_PATH|- [SERVICE:]DEST_PATH|-"),
+    .summary = "Copy files between a service and the local filesystem",
+    .details = "Files go to every replica, and come from the first.",
+    OPTIONS(BOOL("all", 0, "Include the containers of 'run'"),
+            BOOL("archive", 'a', "Keep the owners of the files"),
+            BOOL("follow-link", 'L', "Follow a symbolic link in SRC_PATH"),
+            OPT("index", FLAG_U64, NULL, "Number of the replica"),
+            BOOL("quiet", 'q', "Print only errors")),
+};
+
+const struct cmd command_compose_top = {
+    .name = "compose top", .run = compose_top, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "List the processes of services",
+};
+
+const struct cmd command_compose_stats = {
+    .name = "compose stats", .run = compose_stats, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Show the resource usage of services",
+    OPTIONS({ "all", 'a', FLAG_BOOL, NULL, NULL, "", NULL, true },
+            FLAG_FORMAT(""),
+            BOOL("no-stream", 0, "Print one table and exit"),
+            BOOL("no-trunc", 0, "Do not truncate output")),
+};
+
+const struct cmd command_compose_port = {
+    .name = "compose port", .run = compose_port, ARGS(2, 2, "SERVICE PRIVATE_PORT"), .complete = "compose-service",
+    .summary = "Print the published address of a port",
+    OPTIONS(OPT("index", FLAG_U64, NULL, "Number of the replica"),
+            STR("protocol", 0, NULL, "tcp", "Protocol of the port", "tcp|udp|sctp")),
+};
+/* clang-format on */

@@ -38,7 +38,7 @@ static int end_services(struct ctl *c, struct objects rest, bool remove, struct 
     return rc;
 }
 
-int compose_stop(struct ctl *c)
+static int compose_stop(struct ctl *c)
 {
     struct deployed d;
     struct err e = { 0 };
@@ -68,7 +68,7 @@ static bool has_ended(const Skep__Service *s, const struct objects *tasks)
     return ran && s->spec->schedule == NULL;
 }
 
-int compose_rm(struct ctl *c)
+static int compose_rm(struct ctl *c)
 {
     struct objects tasks = { 0 }, ended = { 0 };
     struct strings names = { 0 };
@@ -172,7 +172,7 @@ int compose_take_down(struct ctl *c, const struct deployed *d, struct err *e)
     return rc;
 }
 
-int compose_down(struct ctl *c)
+static int compose_down(struct ctl *c)
 {
     const char *images = flags_string(c->flags, "rmi");
     bool orphans = flags_bool(c->flags, "remove-orphans");
@@ -202,3 +202,35 @@ int compose_down(struct ctl *c)
     rc = images[0] != '\0' ? compose_remove_images(c, &d, strcmp(images, "all") == 0, &e) : 0;
     return rc < 0 ? ctl_error(c, rc, &e) : status;
 }
+
+/* clang-format off */
+#define FLAG_TIMEOUT SECONDS("timeout", 't', "Kill containers that have not stopped after this time")
+
+const struct cmd command_compose_down = {
+    .name = "compose down", .run = compose_down, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Stop and remove the services and networks of a project",
+    .details = "Named volumes are kept unless --volumes is given. Folders on the hosts are always kept.",
+    OPTIONS(FLAG_DRY_RUN,
+            BOOL("remove-orphans", 0, "Also remove services that the Compose file does not define"),
+            STR("rmi", 0, NULL, NULL, "Also remove images (\"all\", or \"local\" for those without a name in the file)", "local|all"),
+            FLAG_TIMEOUT,
+            BOOL("volumes", 'v', "Also remove the project's named and anonymous volumes, with their data")),
+};
+
+const struct cmd command_compose_stop = {
+    .name = "compose stop", .run = compose_stop, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Stop services without removing them",
+    .details = "They keep their settings, their number of replicas and their logs.",
+    OPTIONS(FLAG_DRY_RUN, FLAG_TIMEOUT),
+};
+
+const struct cmd command_compose_rm = {
+    .name = "compose rm", .run = compose_rm, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Remove services that are stopped or have ended",
+    OPTIONS({ "all", 'a', FLAG_BOOL, NULL, NULL, "", NULL, true },
+            FLAG_DRY_RUN,
+            BOOL("force", 'f', "Do not ask for confirmation"),
+            BOOL("stop", 's', "Also stop and remove running services"),
+            BOOL("volumes", 'v', "Also remove their anonymous volumes, with their data")),
+};
+/* clang-format on */

@@ -209,7 +209,7 @@ static int follow(struct follower *f, struct err *e)
     return rc;
 }
 
-int compose_events(struct ctl *c)
+static int compose_events(struct ctl *c)
 {
     struct follower f = { .c = c, .since_ns = flags_given(c->flags, "until") ? 0 : c->now_ns };
     struct err e = { 0 };
@@ -226,3 +226,14 @@ int compose_events(struct ctl *c)
         close_stream(s);
     return rc < 0 ? compose_error(c, rc, &e) : f.status;
 }
+
+/* clang-format off */
+const struct cmd command_compose_events = {
+    .name = "compose events", .run = compose_events,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Follow the events of a project's containers",
+    OPTIONS(BOOL("json", 0, "Print one JSON object per line"),
+            STR("since", 0, NULL, NULL, "Show events since a timestamp or a duration ago", NULL),
+            STR("until", 0, NULL, NULL, "End at a timestamp or a duration ago", NULL)),
+};
+/* clang-format on */

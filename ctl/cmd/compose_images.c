@@ -88,7 +88,7 @@ static int push_last_build(struct image_choice *choice, const struct project_ser
     return rc;
 }
 
-int compose_push(struct ctl *c)
+static int compose_push(struct ctl *c)
 {
     struct project p = { 0 };
     struct image_choice choice = { .project = &p };
@@ -132,7 +132,7 @@ static int read_build_options(struct ctl *c, struct builder *o, struct err *e)
     return rc;
 }
 
-int compose_build(struct ctl *c)
+static int compose_build(struct ctl *c)
 {
     struct project p = { 0 };
     struct pulled pulled = { 0 };
@@ -255,7 +255,7 @@ static bool is_present(const struct pulled *pulled, const struct project_service
            pulled_find(pulled, name) != NULL || is_in_cluster(c, s);
 }
 
-int compose_pull(struct ctl *c)
+static int compose_pull(struct ctl *c)
 {
     struct images known = { .quiet = true, .registry_only = true };
     const char *policy = flags_string(c->flags, "policy");
@@ -293,3 +293,50 @@ int compose_pull(struct ctl *c)
         return compose_error(c, rc, &e);
     return flags_bool(c->flags, "ignore-pull-failures") ? 0 : status;
 }
+
+/* clang-format off */
+const struct cmd command_compose_build = {
+    .name = "compose build", .run = compose_build, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Build the images of a project",
+    .details = "The next 'ctl compose up' rolls them out.",
+    OPTIONS(LIST("build-arg", 0, NULL, "Set a build-time variable", NULL),
+            HIDDEN("builder", FLAG_STRING),
+            HIDDEN("check", FLAG_BOOL),
+            HIDDEN("compress", FLAG_BOOL),
+            HIDDEN("force-rm", FLAG_BOOL),
+            STR("memory", 'm', NULL, NULL, "Limit the memory of the legacy builder", NULL),
+            BOOL("no-cache", 0, "Do not use the build cache"),
+            HIDDEN("no-rm", FLAG_BOOL),
+            STR("node", 0, NULL, NULL, "Build on this node (default: where the image was built before)", "@node"),
+            HIDDEN("parallel", FLAG_BOOL),
+            HIDDEN("print", FLAG_BOOL),
+            HIDDEN("provenance", FLAG_STRING),
+            BOOL("pull", 0, "Always look for a newer version of the base images"),
+            BOOL("push", 0, "Push the images to their registries"),
+            BOOL("quiet", 'q', "Print the build's output only when it fails"),
+            HIDDEN("sbom", FLAG_STRING),
+            LIST("ssh", 0, NULL, "Give the build an SSH agent socket or keys (\"default\" for this user's agent)", NULL),
+            BOOL("with-dependencies", 0, "Also build the services that the named ones depend on")),
+};
+
+const struct cmd command_compose_pull = {
+    .name = "compose pull", .run = compose_pull, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Look up and download the newest images of a project",
+    .details = "The next 'ctl compose up' rolls them out.",
+    OPTIONS(BOOL("ignore-buildable", 0, "Skip images that can be built"),
+            BOOL("ignore-pull-failures", 0, "Pull what can be pulled, and exit with 0"),
+            BOOL("include-deps", 0, "Also pull the images of the services that the named ones depend on"),
+            HIDDEN("no-parallel", FLAG_BOOL),
+            HIDDEN("parallel", FLAG_BOOL),
+            STR("policy", 0, NULL, NULL, "Which images to pull (\"always\", \"missing\")", "always|missing"),
+            BOOL("quiet", 'q', "Print only errors")),
+};
+
+const struct cmd command_compose_push = {
+    .name = "compose push", .run = compose_push, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Push built images to their registries",
+    OPTIONS(BOOL("ignore-push-failures", 0, "Push what can be pushed, and exit with 0"),
+            BOOL("include-deps", 0, "Also push the images of the services that the named ones depend on"),
+            BOOL("quiet", 'q', "Print only errors")),
+};
+/* clang-format on */

@@ -123,7 +123,7 @@ static int signal_and_watch(struct ctl *c, struct objects *services,
     return status;
 }
 
-int compose_kill(struct ctl *c)
+static int compose_kill(struct ctl *c)
 {
     const char *name = flags_string(c->flags, "signal");
     struct compose_containers list = { 0 };
@@ -212,7 +212,7 @@ static int await_all(struct ctl *c, const struct compose_containers *list, int *
 
 /* DEVIATION: containers that have already exited count too. `up -d` returns later than Compose's,
  * so a short job is often over by then. */
-int compose_wait(struct ctl *c)
+static int compose_wait(struct ctl *c)
 {
     struct compose_containers list = { 0 };
     struct deployed d;
@@ -234,3 +234,19 @@ int compose_wait(struct ctl *c)
     }
     return rc < 0 ? compose_error(c, rc, &e) : status;
 }
+
+/* clang-format off */
+const struct cmd command_compose_kill = {
+    .name = "compose kill", .run = compose_kill, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Send a signal to the containers of services",
+    .details = "A service whose containers end by it stays stopped.",
+    OPTIONS(BOOL("remove-orphans", 0, "Include services that the Compose file does not define"),
+            STR("signal", 's', NULL, "SIGKILL", "Signal to send", NULL)),
+};
+
+const struct cmd command_compose_wait = {
+    .name = "compose wait", .run = compose_wait, ARGS(1, CMD_ARGS_ANY, "SERVICE..."), .complete = "compose-service",
+    .summary = "Wait until the containers of services exit, and exit with their status",
+    OPTIONS(BOOL("down-project", 0, "Remove the project afterwards")),
+};
+/* clang-format on */

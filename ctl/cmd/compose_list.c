@@ -95,7 +95,7 @@ static int add_project(struct ctl *c, const char *name, json_t *rows, struct err
     return rc;
 }
 
-int compose_ls(struct ctl *c)
+static int compose_ls(struct ctl *c)
 {
     struct objects services = { 0 };
     struct strings seen = { 0 };
@@ -170,7 +170,7 @@ static json_t *image_row(struct ctl *c, const struct compose_container *k, const
                      "Created", created);
 }
 
-int compose_images(struct ctl *c)
+static int compose_images(struct ctl *c)
 {
     struct compose_containers list = { 0 };
     struct deployed d;
@@ -197,7 +197,7 @@ int compose_images(struct ctl *c)
 
 /* ---- volumes and version ---- */
 
-int compose_volumes(struct ctl *c)
+static int compose_volumes(struct ctl *c)
 {
     struct deployed d;
     struct err e = { 0 };
@@ -208,7 +208,7 @@ int compose_volumes(struct ctl *c)
     return rc < 0 ? compose_error(c, rc, &e) : volume_ls_of(c, &d.selected);
 }
 
-int compose_version(struct ctl *c)
+static int compose_version(struct ctl *c)
 {
     if (flags_bool(c->flags, "short"))
         (void)fputs(COMPOSE_VERSION "\n", c->out);
@@ -218,3 +218,37 @@ int compose_version(struct ctl *c)
         (void)fputs("Docker Compose version v" COMPOSE_VERSION "\n", c->out);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_compose_images = {
+    .name = "compose images", .run = compose_images,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "List the images of a project's containers",
+    OPTIONS(STR("format", 0, NULL, NULL, "Output format (\"table\", \"json\")", "table|json"),
+            BOOL("quiet", 'q', "Only display image IDs")),
+};
+
+const struct cmd command_compose_volumes = {
+    .name = "compose volumes", .run = compose_volumes,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "List the local volumes of a project's services",
+    OPTIONS(FLAG_FORMAT(""),
+            BOOL("quiet", 'q', "Only display names")),
+};
+
+const struct cmd command_compose_ls = {
+    .name = "compose ls", .run = compose_ls,
+    .summary = "List projects",
+    OPTIONS(BOOL("all", 'a', "Also show projects that do not run"),
+            LIST("filter", 0, NULL, "Filter by a property (\"name=PATTERN\")", NULL),
+            STR("format", 0, NULL, NULL, "Output format (\"table\", \"json\")", "table|json"),
+            BOOL("quiet", 'q', "Only display names")),
+};
+
+const struct cmd command_compose_version = {
+    .name = "compose version", .run = compose_version,
+    .summary = "Print the version of Compose that ctl follows, and its own",
+    OPTIONS(STR("format", 'f', NULL, NULL, "Output format (\"pretty\", \"json\")", "pretty|json"),
+            BOOL("short", 0, "Print only the number")),
+};
+/* clang-format on */

@@ -190,7 +190,7 @@ static int print_rows(struct ctl *c, const char *project, struct row *rows, size
     return output_rows(c, &listing, list);
 }
 
-int compose_ps(struct ctl *c)
+static int compose_ps(struct ctl *c)
 {
     struct objects tasks = { 0 }, nodes = { 0 };
     struct strings states = { 0 };
@@ -232,7 +232,7 @@ int compose_ps(struct ctl *c)
 
 /* ---- logs ---- */
 
-int compose_logs(struct ctl *c)
+static int compose_logs(struct ctl *c)
 {
     const char *tail = flags_string(c->flags, "tail");
     struct deployed d;
@@ -257,3 +257,32 @@ int compose_logs(struct ctl *c)
         rc = project_logs_print_all(c, &o, &e);
     return rc < 0 ? compose_error(c, rc, &e) : 0;
 }
+
+/* clang-format off */
+const struct cmd command_compose_ps = {
+    .name = "compose ps", .run = compose_ps, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "List the tasks of a project",
+    OPTIONS(BOOL("all", 'a', "Also show replicas that have ended"),
+            LIST("filter", 0, "filter", "Filter by a property (\"status=running\")", NULL),
+            STR("format", 0, NULL, NULL, "Format output using a custom template: 'table' (default), 'table TEMPLATE', 'json' or a "
+                                         "Go template", "table|json"),
+            BOOL("no-trunc", 0, "Do not truncate output"),
+            ON("orphans", 0, "Also show services that the Compose file does not define"),
+            BOOL("quiet", 'q', "Only display container IDs"),
+            BOOL("services", 0, "Only display the names of services"),
+            LIST("status", 0, NULL, "Filter by state (\"created\", \"restarting\", \"running\", \"exited\")", "created|restarting|running|exited")),
+};
+
+const struct cmd command_compose_logs = {
+    .name = "compose logs", .run = compose_logs, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Show the logs of a project's services",
+    OPTIONS(BOOL("follow", 'f', "Follow log output"),
+            OPT("index", FLAG_U64, NULL, "Show only the replica with this number"),
+            HIDDEN("no-color", FLAG_BOOL),
+            BOOL("no-log-prefix", 0, "Do not print the service's name before each line"),
+            STR("since", 0, NULL, NULL, "Show logs since a timestamp (\"2026-01-02T13:23:37Z\") or a duration ago (\"42m\")", NULL),
+            STR("tail", 'n', NULL, "all", "Number of lines to show from the end of each task's log", "all"),
+            BOOL("timestamps", 't', "Show timestamps"),
+            STR("until", 0, NULL, NULL, "Show logs before a timestamp or a duration ago", NULL)),
+};
+/* clang-format on */

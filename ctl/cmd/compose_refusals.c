@@ -59,3 +59,18 @@ int compose_refuse_missing(struct ctl *c)
     }
     return 0;
 }
+
+/* clang-format off */
+#define MISSING(word) \
+    { .name = "compose " word, .run = compose_refuse_missing, .hidden = true, ARGS(0, CMD_ARGS_ANY, ""), \
+      .order = CMD_UNPARSED, .summary = "Not supported" }
+
+const struct cmd command_compose_attach = MISSING("attach");
+const struct cmd command_compose_bridge = MISSING("bridge");
+const struct cmd command_compose_commit = MISSING("commit");
+const struct cmd command_compose_export = MISSING("export");
+const struct cmd command_compose_pause = MISSING("pause");
+const struct cmd command_compose_publish = MISSING("publish");
+const struct cmd command_compose_unpause = MISSING("unpause");
+const struct cmd command_compose_watch = MISSING("watch");
+/* clang-format on */

@@ -63,7 +63,7 @@ static int find_task(struct ctl *c, const struct deployed *d, const Skep__Task *
     return rc;
 }
 
-int compose_exec(struct ctl *c)
+static int compose_exec(struct ctl *c)
 {
     struct session s = session_of(c);
     const Skep__Task *task = NULL;
@@ -201,7 +201,7 @@ static int prepare(struct session *s, Skep__ServiceSpec **ret, struct err *e)
     return rc < 0 || u.services.count == 0 ? rc : wait_started(c, &wait, &exit_code, e);
 }
 
-int compose_run(struct ctl *c)
+static int compose_run(struct ctl *c)
 {
     static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
     bool detach = flags_bool(c->flags, "detach");
@@ -243,3 +243,58 @@ int compose_run(struct ctl *c)
         (void)ctl_fail(c, "service %s was not removed: %s", service_name(made.service), e.message);
     return status;
 }
+
+/* clang-format off */
+const struct cmd command_compose_exec = {
+    .name = "compose exec", .run = compose_exec,
+    ARGS(2, CMD_ARGS_ANY, "SERVICE COMMAND [ARG...]"), .order = CMD_ARGS_LAST, .complete = "compose-service",
+    .summary = "Execute a command in a running task of a service",
+    OPTIONS(BOOL("detach", 'd', "Run the command in the background"),
+            HIDDEN("detach-keys", FLAG_STRING),
+            LIST("env", 'e', NULL, "Set environment variables", NULL),
+            OPT("index", FLAG_U64, NULL, "Number of the replica (default: the first that runs)"),
+            ON("interactive", 'i', "Keep standard input open"),
+            HIDDEN("no-TTY", FLAG_BOOL),
+            BOOL("no-tty", 'T', "Do not allocate a pseudo-TTY (default when there is no terminal)"),
+            BOOL("privileged", 0, "Give extended privileges to the command"),
+            { "tty", 't', FLAG_BOOL, NULL, "true", "", NULL, true },
+            STR("user", 'u', NULL, NULL, "Run the command as this user", NULL),
+            STR("workdir", 'w', NULL, NULL, "Working directory inside the container", NULL)),
+};
+
+const struct cmd command_compose_run = {
+    .name = "compose run", .run = compose_run,
+    ARGS(1, CMD_ARGS_ANY, "SERVICE [COMMAND] [ARG...]"), .order = CMD_ARGS_LAST, .complete = "compose-service",
+    .summary = "Run a one-off command with a service's settings",
+    .details = "Starts the services that it depends on, and runs the command as a temporary service. Exits with the "
+               "command's status.",
+    OPTIONS(FLAG_BUILD,
+            LIST("cap-add", 0, NULL, "Add Linux capabilities", NULL),
+            LIST("cap-drop", 0, NULL, "Drop Linux capabilities", NULL),
+            BOOL("detach", 'd', "Run in the background, and print the name of the temporary service"),
+            STR("entrypoint", 0, NULL, NULL, "Override the entrypoint of the image", NULL),
+            LIST("env", 'e', NULL, "Set environment variables", NULL),
+            LIST("env-from-file", 0, NULL, "Set environment variables from a file", NULL),
+            ON("interactive", 'i', "Keep standard input open"),
+            LIST("label", 'l', NULL, "Add or override a label of the container", NULL),
+            STR("name", 0, NULL, NULL, "Name of the temporary service", NULL),
+            HIDDEN("no-TTY", FLAG_BOOL),
+            BOOL("no-deps", 0, "Do not start the services that it depends on"),
+            BOOL("no-tty", 'T', "Do not allocate a pseudo-TTY (default when there is no terminal)"),
+            FLAG_NODE,
+            LIST("publish", 'p', NULL, "Publish a port", NULL),
+            FLAG_PULL,
+            BOOL("quiet", 'q', "Print only errors and the command's output"),
+            BOOL("quiet-build", 0, "Print a build's output only when it fails"),
+            HIDDEN("quiet-pull", FLAG_BOOL),
+            BOOL("remove-orphans", 0, "Remove services that the Compose file does not define"),
+            BOOL("rm", 0, "Accepted as by Compose; without -d, the container is always removed when it exits"),
+            BOOL("service-ports", 'P', "Publish the service's ports"),
+            { "tty", 't', FLAG_BOOL, NULL, "true", "", NULL, true },
+            BOOL("use-aliases", 0, "Give the container the service's names in its networks"),
+            STR("user", 'u', NULL, NULL, "Run as this user", NULL),
+            LIST("volume", 'v', NULL, "Mount a volume or a path ([SOURCE:]TARGET[:OPTIONS])", NULL),
+            FLAG_AUTH,
+            STR("workdir", 'w', NULL, NULL, "Working directory inside the container", NULL)),
+};
+/* clang-format on */

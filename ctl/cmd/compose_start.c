@@ -139,12 +139,28 @@ static int start_or_restart(struct ctl *c, bool restart)
     return rc < 0 ? compose_error(c, rc, &e) : 0;
 }
 
-int compose_start(struct ctl *c)
+static int compose_start(struct ctl *c)
 {
     return start_or_restart(c, false);
 }
 
-int compose_restart(struct ctl *c)
+static int compose_restart(struct ctl *c)
 {
     return start_or_restart(c, true);
 }
+
+/* clang-format off */
+const struct cmd command_compose_restart = {
+    .name = "compose restart", .run = compose_restart,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Replace the tasks of services, in a rolling update",
+    .details = "Changes to the files are not applied. A service that has completed runs again only if it is named.",
+    OPTIONS(HIDDEN("no-deps", FLAG_BOOL), FLAG_EITHER_TIMEOUT, FLAG_WAIT_TIMEOUT),
+};
+
+const struct cmd command_compose_start = {
+    .name = "compose start", .run = compose_start, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Start services that are stopped or have failed",
+    OPTIONS(HIDDEN("wait", FLAG_BOOL), FLAG_WAIT_TIMEOUT),
+};
+/* clang-format on */

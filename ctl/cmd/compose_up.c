@@ -96,7 +96,7 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
         if (up_spec(u, name) == NULL)
             rc = err_set(e, ERR_NOT_FOUND, "--attach: no such service: %.60s", name);
     }
-    u->deployment.scales = c->cmd->run == compose_scale;
+    u->deployment.scales = strcmp(c->cmd->name, "compose scale") == 0;
     if (rc == 0)
         force_services(u, &o.services);
     for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "scale"); i++)
@@ -165,7 +165,7 @@ static int await(struct ctl *c, const struct up *u, int *ret_status, struct err 
     return rc;
 }
 
-int compose_up(struct ctl *c)
+static int compose_up(struct ctl *c)
 {
     struct up u = { .no_recreate = flags_bool(c->flags, "no-recreate"),
                     .no_start = flags_bool(c->flags, "no-start"),
@@ -205,7 +205,7 @@ int compose_up(struct ctl *c)
     return rc < 0 ? ctl_error(c, rc, &e) : status;
 }
 
-int compose_create(struct ctl *c)
+static int compose_create(struct ctl *c)
 {
     struct err e = { 0 };
     int rc = flags_set(c->flags, "no-start", "true", &e);
@@ -213,7 +213,7 @@ int compose_create(struct ctl *c)
     return rc < 0 ? ctl_error(c, rc, &e) : compose_up(c);
 }
 
-int compose_scale(struct ctl *c)
+static int compose_scale(struct ctl *c)
 {
     struct arena *a = &c->arena;
     struct flags *own = c->flags;
@@ -240,3 +240,73 @@ int compose_scale(struct ctl *c)
     c->flags = own;
     return status;
 }
+
+/* clang-format off */
+static const struct flag compose_up_flags[] = {
+    BOOL("abort-on-container-exit", 0, "Stop all services when one has ended, and exit with its status"),
+    BOOL("abort-on-container-failure", 0, "Stop all services when one has failed, and exit with its status"),
+    BOOL("always-recreate-deps", 0, "Replace the tasks of the services that the named ones depend on"),
+    LIST("attach", 0, NULL, "Follow only the logs of this service", NULL),
+    HIDDEN("attach-dependencies", FLAG_BOOL),
+    FLAG_BUILD,
+    BOOL("detach", 'd', "Exit when the services run, instead of following their logs"),
+    FLAG_EXIT_CODE,
+    FLAG_DRY_RUN,
+    STR("exit-code-from", 0, "service", NULL, "Stop all services when this one has ended, and exit with its status", NULL),
+    BOOL("force-recreate", 0, "Replace the tasks even if nothing has changed"),
+    FLAG_DRY_RUN_FORMAT,
+    HIDDEN("menu", FLAG_BOOL),
+    LIST("no-attach", 0, NULL, "Do not follow the logs of this service", NULL),
+    BOOL("no-build", 0, "Do not build an image, even if it is missing"),
+    HIDDEN("no-color", FLAG_BOOL),
+    BOOL("no-deps", 0, "Do not deploy the services that the named ones depend on"),
+    BOOL("no-log-prefix", 0, "Do not print the service's name before each line"),
+    BOOL("no-recreate", 0, "Do not update services that exist"),
+    BOOL("no-start", 0, "Create services without starting them"),
+    FLAG_NODE,
+    FLAG_PULL,
+    BOOL("quiet-build", 0, "Print a build's output only when it fails"),
+    HIDDEN("quiet-pull", FLAG_BOOL),
+    BOOL("remove-orphans", 0, "Remove services that the Compose file does not define"),
+    BOOL("renew-anon-volumes", 'V', "Give the replicas new anonymous volumes; the old ones stay on their hosts"),
+    LIST("scale", 0, "SERVICE=N", "Run N replicas of a service, whatever the file says", NULL),
+    BOOL("take-over", 0, "Replace the containers that docker compose has of this project, and keep their volumes"),
+    FLAG_EITHER_TIMEOUT,
+    BOOL("timestamps", 0, "Show timestamps"),
+    BOOL("wait", 0, "Like --detach, and also wait until updates can no longer be rolled back"),
+    FLAG_WAIT_TIMEOUT,
+    { "watch", 'w', FLAG_BOOL, NULL, NULL, "", NULL, true },
+    FLAG_AUTH,
+    { "yes", 'y', FLAG_BOOL, NULL, NULL, "", NULL, true }, /* nothing asks */
+    END,
+};
+
+const struct cmd command_compose_up = {
+    .name = "compose up", .run = compose_up, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Create or update the services of a project, and start them",
+    .details = "Builds missing images, changes only what differs from the files, and waits until the services run and "
+               "are healthy. Exits with 1 and the reason when one cannot start. Without --detach it follows the logs; "
+               "Ctrl-C leaves the project running.\n\n"
+               "A small read-only bind of the project travels to any host. Any other bind keeps its service on one "
+               "host: this one, or --node.",
+    .flags = compose_up_flags,
+};
+
+const struct cmd command_compose_create = {
+    .name = "compose create", .run = compose_create,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
+    .summary = "Create or update services without starting new ones",
+    .details = "This is 'ctl compose up --no-start'.",
+    .flags = compose_up_flags,
+};
+
+const struct cmd command_compose_scale = {
+    .name = "compose scale", .run = compose_scale,
+    ARGS(1, CMD_ARGS_ANY, "SERVICE=REPLICAS..."), .complete = "compose-service",
+    .summary = "Set the number of replicas of services",
+    .details = "This is 'ctl compose up --detach --scale' for these services.",
+    OPTIONS(FLAG_DRY_RUN,
+            FLAG_DRY_RUN_FORMAT,
+            BOOL("no-deps", 0, "Do not deploy the services that the named ones depend on")),
+};
+/* clang-format on */

@@ -335,7 +335,7 @@ static int copy_in(struct copy *p, const char *from, struct err *e)
 
 /* ---- the command ---- */
 
-int task_copy(struct ctl *c)
+static int task_copy(struct ctl *c)
 {
     return task_copy_between(c, flags_arg(c->flags, 0), flags_arg(c->flags, 1));
 }
@@ -370,3 +370,16 @@ int task_copy_between(struct ctl *c, const char *from, const char *to)
                       text_format_bytes(size, (int64_t)p.bytes), to);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_cp = {
+    .name = "cp", .run = task_copy, ARGS(2, 2, "[TASK:]SRC_PATH|- [TASK:]DEST_PATH|-"), .complete = "task",
+    .summary = "Copy files/folders between a task's container and the local filesystem",
+    .details = "Use '-' as the source to read a tar archive from stdin and extract it to a directory in the "
+               "container, and as the destination to stream a tar archive to stdout. " TASKS,
+    OPTIONS(BOOL("archive", 'a', "Archive mode (copy all uid/gid information)"),
+            BOOL("follow-link", 'L', "Always follow symbol link in SRC_PATH"),
+            BOOL("quiet", 'q', "Suppress progress output during copy. Progress output is automatically suppressed if no "
+                               "terminal is attached")),
+};
+/* clang-format on */

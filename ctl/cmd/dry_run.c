@@ -48,9 +48,7 @@ static int run_without_writes(struct ctl *c)
 
 int dry_run_or_run(struct ctl *c)
 {
-    /* `import` and `service rebalance` have dry runs of their own. */
-    if (!flags_exists(c->flags, "dry-run") || c->cmd->run == import_run ||
-        c->cmd->run == service_rebalance)
+    if (!flags_exists(c->flags, "dry-run") || c->cmd->own_dry_run)
         return c->cmd->run(c);
     if (!cmd_lists(c->cmd, "dry-run") || !cmd_lists(c->cmd, "format"))
         return flags_bool(c->flags, "dry-run") ? run_without_writes(c) : c->cmd->run(c);

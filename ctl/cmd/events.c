@@ -173,7 +173,7 @@ static bool is_outage(const struct events *v, int rc)
            client_now_ms(v->c->client) - v->last_heard_ms < OUTAGE_MS + EVENTS_WAIT_MS;
 }
 
-int system_events(struct ctl *c)
+static int system_events(struct ctl *c)
 {
     struct events v = { .c = c, .body = SKEP__EVENTS_REQUEST__INIT };
     struct err e = { 0 };
@@ -192,3 +192,18 @@ int system_events(struct ctl *c)
     }
     return rc < 0 ? ctl_error(c, rc, &e) : status;
 }
+
+/* clang-format off */
+const struct cmd command_events = {
+    .name = "events", .run = system_events,
+    .summary = "Get real time events from the cluster",
+    .details = "Tells when services, nodes, networks, secrets and configs are created, updated and removed. "
+               "Containers, images and volumes are the engines': see `docker events`. A manager keeps the last 16384 "
+               "changes, those of tasks among them, for --since, and none from before its start.\n\n"
+               "Filters: config, event, label, network, node, scope, secret, service, type.",
+    OPTIONS(LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
+            STR("format", 0, NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),
+            STR("since", 0, NULL, NULL, "Show all events created since timestamp", NULL),
+            STR("until", 0, NULL, NULL, "Stream events until this timestamp", NULL)),
+};
+/* clang-format on */

@@ -106,7 +106,7 @@ int task_exec_in(struct session *s, const char *ref, const struct strings *env)
     return rc < 0 ? ctl_error(s->c, rc, &e) : status;
 }
 
-int task_exec(struct ctl *c)
+static int task_exec(struct ctl *c)
 {
     struct session s = { .c = c,
                          .tty = flags_bool(c->flags, "tty"),
@@ -123,3 +123,21 @@ int task_exec(struct ctl *c)
 
     return rc < 0 ? ctl_error(c, rc, &e) : task_exec_in(&s, flags_arg(c->flags, 0), &env);
 }
+
+/* clang-format off */
+const struct cmd command_exec = {
+    .name = "exec", .run = task_exec,
+    ARGS(2, CMD_ARGS_ANY, "TASK COMMAND [ARG...]"), .order = CMD_ARGS_LAST, .complete = "task",
+    .summary = "Execute a command in a running task, wherever it runs",
+    .details = TASKS " Its host decides what may be done there: engine-calls in agentd.conf.",
+    OPTIONS(BOOL("detach", 'd', "Detached mode: run command in the background"),
+            STR("detach-keys", 0, NULL, NULL, "Override the key sequence for detaching a container", NULL),
+            LIST("env", 'e', NULL, "Set environment variables", NULL),
+            LIST("env-file", 0, NULL, "Read in a file of environment variables", "@file"),
+            BOOL("interactive", 'i', "Keep STDIN open even if not attached"),
+            BOOL("privileged", 0, "Give extended privileges to the command"),
+            BOOL("tty", 't', "Allocate a pseudo-TTY"),
+            STR("user", 'u', NULL, NULL, "Username or UID (format: \"<name|uid>[:<group|gid>]\")", NULL),
+            STR("workdir", 'w', NULL, NULL, "Working directory inside the container", NULL)),
+};
+/* clang-format on */

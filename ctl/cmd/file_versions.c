@@ -181,7 +181,7 @@ static void tell_outcome(const struct rotation *r, const Skep__FileVersionListRe
     }
 }
 
-int file_update(struct ctl *c)
+static int file_update(struct ctl *c)
 {
     CLEANUP_BUF struct buf data = BUF_INIT(FILE_DATA_BYTES_MAX);
     struct file_object new = { .kind = command_kind(c)->kind, .id = flags_arg(c->flags, 0) };
@@ -274,7 +274,7 @@ static json_t *version_row(struct ctl *c, const Skep__FileVersionListResponse *l
                      strings_join(a, &users, ", "));
 }
 
-int file_versions(struct ctl *c)
+static int file_versions(struct ctl *c)
 {
     const Skep__FileVersionListResponse *list = NULL;
     struct err e = { 0 };
@@ -292,3 +292,58 @@ int file_versions(struct ctl *c)
         (void)json_array_append_new(rows, version_row(c, list, list->versions[i]));
     return output_rows(c, &listing, rows);
 }
+
+/* clang-format off */
+#define FILE_UPDATES(what)                                                                         \
+    "Services that use the " what " by name get the new version by their own rolling update, and keep " \
+    "their image. Services that use NAME@NUMBER stay at that version. Equal content changes nothing. " \
+    "The command waits until every task has the new version. If the update of a service fails, the " \
+    "previous version comes back in all services, and the exit status is 1. Ctrl-C leaves the update " \
+    "running in the background."
+#define FILE_VERSIONS                                                                              \
+    "A version is kept while a service, a task or a revision in a service's history uses it."
+
+static const struct flag file_update_flags[] = {
+    BOOL("detach", 'd', "Exit immediately instead of waiting for the services to converge"),
+    FLAG_EXIT_CODE,
+    FLAG_PROGRESS,
+    FLAG_QUIET,
+    STR("template-driver", 0, "driver", NULL, "Change the template driver; \"\" for none", "golang"),
+    FLAG_WAIT,
+    END,
+};
+
+const struct cmd command_secret_update = {
+    .name = "secret update", .run = file_update, ARGS(2, 2, "SECRET FILE|-"), .complete = "secret",
+    .summary = "Store a new version of a secret and update its services",
+    .details = FILE_UPDATES("secret"),
+    .flags = file_update_flags,
+};
+
+static const struct flag file_versions_flags[] = {
+    FLAG_FORMAT(""),
+    BOOL("quiet", 'q', "Only display IDs"),
+    END,
+};
+
+const struct cmd command_secret_versions = {
+    .name = "secret versions", .run = file_versions, ARGS(1, 1, "SECRET"), .complete = "secret",
+    .summary = "List the versions of a secret",
+    .details = FILE_VERSIONS,
+    .flags = file_versions_flags,
+};
+
+const struct cmd command_config_update = {
+    .name = "config update", .run = file_update, ARGS(2, 2, "CONFIG FILE|-"), .complete = "config",
+    .summary = "Store a new version of a config and update its services",
+    .details = FILE_UPDATES("config"),
+    .flags = file_update_flags,
+};
+
+const struct cmd command_config_versions = {
+    .name = "config versions", .run = file_versions, ARGS(1, 1, "CONFIG"), .complete = "config",
+    .summary = "List the versions of a config",
+    .details = FILE_VERSIONS,
+    .flags = file_versions_flags,
+};
+/* clang-format on */

@@ -34,12 +34,12 @@ static int show_history(struct ctl *c, enum history_of of)
     return rc < 0 ? ctl_error(c, rc, &e) : output_rows(c, &listing, rows);
 }
 
-int service_history(struct ctl *c)
+static int service_history(struct ctl *c)
 {
     return show_history(c, HISTORY_OF_SERVICE);
 }
 
-int stack_history(struct ctl *c)
+static int stack_history(struct ctl *c)
 {
     return show_history(c, HISTORY_OF_STACK);
 }
@@ -109,12 +109,12 @@ static int show_diff(struct ctl *c, enum history_of of)
     return 0;
 }
 
-int service_diff(struct ctl *c)
+static int service_diff(struct ctl *c)
 {
     return show_diff(c, HISTORY_OF_SERVICE);
 }
 
-int stack_diff(struct ctl *c)
+static int stack_diff(struct ctl *c)
 {
     return show_diff(c, HISTORY_OF_STACK);
 }
@@ -171,7 +171,7 @@ static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
     return status;
 }
 
-int stack_rollback(struct ctl *c)
+static int stack_rollback(struct ctl *c)
 {
     const char *stack = flags_arg(c->flags, 0);
     const Skep__History *before = NULL, *after = NULL;
@@ -214,3 +214,66 @@ int stack_rollback(struct ctl *c)
     tell_changes(c, history_latest(before), made);
     return flags_bool(c->flags, "detach") ? 0 : wait_for_changed(c, made);
 }
+
+/* clang-format off */
+#define HISTORY                                                                                    \
+    "Lists the last ten revisions, oldest first; the last one is in effect. The outcome is applied " \
+    "(no rolling update was needed), in progress, completed, paused, rolled back or superseded. "  \
+    "--format also knows Time, Message and Current."
+#define DIFF                                                                                       \
+    "Without a revision, shows what the latest change did. With one, compares it with the current " \
+    "revision. With two, shows the changes from the first to the second."
+
+static const struct flag history_flags[] = { FLAG_FORMAT(""), FLAG_STALE, END };
+
+const struct cmd command_service_history = {
+    .name = "service history", .run = service_history, ARGS(1, 1, "SERVICE"), .complete = "service",
+    .summary = "List the revisions of a service",
+    .details = HISTORY,
+    .flags = history_flags,
+};
+
+static const struct flag diff_flags[] = {
+    STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
+    FLAG_STALE,
+    END,
+};
+
+const struct cmd command_service_diff = {
+    .name = "service diff", .run = service_diff, ARGS(1, 3, "SERVICE [REVISION [REVISION]]"), .complete = "service",
+    .summary = "Show the changes between two revisions of a service",
+    .details = DIFF,
+    .flags = diff_flags,
+};
+
+const struct cmd command_stack_history = {
+    .name = "stack history", .run = stack_history, ARGS(1, 1, "STACK"), .complete = "stack",
+    .summary = "List the revisions of a stack",
+    .details = HISTORY,
+    .flags = history_flags,
+};
+
+const struct cmd command_stack_diff = {
+    .name = "stack diff", .run = stack_diff, ARGS(1, 3, "STACK [REVISION [REVISION]]"), .complete = "stack",
+    .summary = "Show the changes between two revisions of a stack",
+    .details = DIFF,
+    .flags = diff_flags,
+};
+
+const struct cmd command_stack_rollback = {
+    .name = "stack rollback", .run = stack_rollback, ARGS(1, 1, "STACK"), .complete = "stack",
+    .summary = "Return a stack to an earlier revision",
+    .details = "Restores the specs of all services, with their images, secrets and configs. Services that were added "
+               "since are removed, and removed ones are created again. If one service is refused, nothing changes. "
+               "Data in volumes is not restored.\n\n" WAITS,
+    OPTIONS(FLAG_DETACH,
+            FLAG_EXIT_CODE,
+            FLAG_DRY_RUN,
+            FLAG_DRY_RUN_FORMAT,
+            FLAGS_KEEP,
+            FLAG_PROGRESS,
+            FLAG_QUIET,
+            FLAG_TO("the latest earlier release that did not fail"),
+            FLAG_WAIT),
+};
+/* clang-format on */

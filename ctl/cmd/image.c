@@ -82,7 +82,7 @@ static json_t *row(struct ctl *c, const struct image_inventory *all, const struc
                      "Nodes", strings_join(&c->arena, &nodes, ","));
 }
 
-int image_ls(struct ctl *c)
+static int image_ls(struct ctl *c)
 {
     struct image_inventory all;
     struct err e = { 0 };
@@ -155,7 +155,7 @@ static int push_one(struct ctl *c, const char *name, void *ctx, struct err *e)
     return rc;
 }
 
-int image_push_run(struct ctl *c)
+static int image_push_run(struct ctl *c)
 {
     return ctl_each(c, push_one, NULL);
 }
@@ -174,7 +174,7 @@ static bool confirmed(struct ctl *c, bool all)
     return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
 }
 
-int image_prune(struct ctl *c)
+static int image_prune(struct ctl *c)
 {
     bool all = flags_bool(c->flags, "all");
     struct image_inventory gone;
@@ -193,3 +193,30 @@ int image_prune(struct ctl *c)
     (void)fprintf(c->out, "Copies removed from nodes: %zu\n", gone.copy_count);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_image_ls = {
+    .name = "image ls", .alias = "image list", .run = image_ls,
+    .summary = "List the cluster's images and the nodes that hold them",
+    .details = "Images of registries are not listed.",
+    OPTIONS(FLAG_FORMAT(""),
+            BOOL("no-trunc", 0, "Do not truncate the output"),
+            BOOL("quiet", 'q', "Only display the references that services use")),
+};
+
+const struct cmd command_image_push = {
+    .name = "image push", .run = image_push_run, ARGS(1, CMD_ARGS_ANY, "IMAGE [IMAGE...]"),
+    .summary = "Bring images of the local engine into the cluster",
+    .details = "Returns when two nodes hold the image, and prints its reference. From then on service create, service "
+               "update --image and stack deploy take this image for its name, and not a registry's. Services that "
+               "name it without a digest are updated to it at once.",
+};
+
+const struct cmd command_image_prune = {
+    .name = "image prune", .run = image_prune,
+    .summary = "Remove unused images of the cluster from all nodes",
+    .details = "An image stays while a service, its rollback or a task in its history names it.",
+    OPTIONS(BOOL("all", 'a', "Remove all unused images, not just earlier versions"),
+            BOOL("force", 'f', "Do not prompt for confirmation")),
+};
+/* clang-format on */

@@ -356,7 +356,7 @@ static int import_labels(struct import *im, const json_t *o)
     return 0;
 }
 
-int import_run(struct ctl *c)
+static int import_run(struct ctl *c)
 {
     struct import im = { .c = c, .dry = flags_bool(c->flags, "dry-run") };
     struct err e = { 0 };
@@ -388,3 +388,17 @@ int import_run(struct ctl *c)
     json_decref(im.objects);
     return status;
 }
+
+/* clang-format off */
+const struct cmd command_import = {
+    .name = "import", .run = import_run, .own_dry_run = true, ARGS(1, 1, "FILE|-"),
+    .summary = "Create what docker inspect shows of another swarm",
+    .details = "Reads the output of docker network, config, secret, service and node inspect, also one behind the "
+               "other, and creates the same networks, configs and services here; nodes get the labels that they had. "
+               "What is here already, by name, stays as it is. Docker does not give the data of secrets away: those "
+               "that are missing are named.\n\n"
+               "{ docker network inspect $(docker network ls -q); docker config inspect $(docker config ls -q); "
+               "docker service inspect $(docker service ls -q); } | ctl import -",
+    OPTIONS(BOOL("dry-run", 0, "Only tell what would be created, and what is missing")),
+};
+/* clang-format on */

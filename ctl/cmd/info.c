@@ -159,7 +159,7 @@ static void warn_of_fresh(struct ctl *c, const Skep__InfoResponse *info)
                   "'ctl service update --volume-policy wait NAME'; 'fresh' keeps it as it is.\n");
 }
 
-int system_info(struct ctl *c)
+static int system_info(struct ctl *c)
 {
     Skep__InfoResponse *info = NULL;
     struct err e = { 0 };
@@ -196,7 +196,7 @@ static json_t *version_json(const char *version, const Skep__HostDescription *ho
     return o;
 }
 
-int system_version(struct ctl *c)
+static int system_version(struct ctl *c)
 {
     Skep__HostDescription client = SKEP__HOST_DESCRIPTION__INIT;
     struct utsname kernel;
@@ -226,3 +226,18 @@ int system_version(struct ctl *c)
         (void)fprintf(c->out, "\nServer: managerd\n Version:          %s\n", info->version);
     return info != NULL ? status : CMD_EXIT_FAILED;
 }
+
+/* clang-format off */
+const struct cmd command_info = {
+    .name = "info", .run = system_info,
+    .summary = "Display cluster-wide information",
+    .details = "Answered by the manager of this host even when the cluster has no leader.",
+    OPTIONS(FLAG_INSPECT_FORMAT),
+};
+
+const struct cmd command_version = {
+    .name = "version", .run = system_version,
+    .summary = "Show the version information",
+    OPTIONS(FLAG_INSPECT_FORMAT),
+};
+/* clang-format on */

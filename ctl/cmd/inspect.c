@@ -51,7 +51,7 @@ static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err
     return rc == -ERR_NOT_FOUND ? err_set(e, ERR_NOT_FOUND, "no such object: %.80s", ref) : rc;
 }
 
-int any_inspect(struct ctl *c)
+static int any_inspect(struct ctl *c)
 {
     const char *type = flags_string(c->flags, "type");
     const struct kind_row *k = kind_row_named(type);
@@ -63,3 +63,15 @@ int any_inspect(struct ctl *c)
                         type);
     return output_inspected(c, inspect_one);
 }
+
+/* clang-format off */
+const struct cmd command_inspect = {
+    .name = "inspect", .run = any_inspect, ARGS(1, CMD_ARGS_ANY, "NAME|ID [NAME|ID...]"), .complete = "task",
+    .summary = "Return low-level information on objects of the cluster",
+    .details = "Looks for a task, then a network, service, node, secret and config. Containers, images and volumes "
+               "are the engines': see `docker inspect`.",
+    OPTIONS(STR("format", 'f', NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),
+            FLAG_STALE,
+            STR("type", 0, NULL, NULL, "Only objects of this type", "task|network|service|node|secret|config")),
+};
+/* clang-format on */

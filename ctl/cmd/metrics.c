@@ -34,7 +34,7 @@ static int answer_http(struct ctl *c)
     return status == HTTP_UNAVAILABLE ? CMD_EXIT_FAILED : 0;
 }
 
-int system_metrics(struct ctl *c)
+static int system_metrics(struct ctl *c)
 {
     if (flags_bool(c->flags, "http"))
         return answer_http(c);
@@ -45,3 +45,18 @@ int system_metrics(struct ctl *c)
     (void)fputs(text, c->out);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_metrics = {
+    .name = "metrics", .run = system_metrics,
+    .summary = "Show a manager's metrics in Prometheus' format",
+    .details = "Every manager answers for itself, also when the cluster has no leader. What it says of its log, its "
+               "connections and Raft (skep_log_, skep_rpc_, skep_raft_) counts from its start. Nodes, tasks and "
+               "objects (skep_nodes, skep_tasks, skep_objects) are those of the whole cluster: look at one manager's, "
+               "not at the sum.\n\n"
+               "For Prometheus, systemctl enable --now skep-metrics.socket serves the same on port 4781 to whoever "
+               "reaches it. For another address, systemctl edit skep-metrics.socket: an empty ListenStream= and one "
+               "with the address.",
+    OPTIONS(BOOL("http", 0, "Answer one HTTP request on standard input, for skep-metrics.socket")),
+};
+/* clang-format on */

@@ -14,7 +14,7 @@
 
 /* ---- create ---- */
 
-int network_create(struct ctl *c)
+static int network_create(struct ctl *c)
 {
     Skep__NetworkSpec spec;
     const Skep__Network *n = NULL;
@@ -62,7 +62,7 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return force && rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
-int network_rm(struct ctl *c)
+static int network_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
 }
@@ -79,7 +79,7 @@ static void print_prune_error(void *ctx, int rc, const struct err *e)
     *report->status = ctl_error(report->c, rc, e);
 }
 
-int network_prune(struct ctl *c)
+static int network_prune(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct strings deleted = { 0 };
@@ -166,7 +166,7 @@ static int check_print(struct ctl *c, const Skep__NetworkCheckResponse *answer,
     return status;
 }
 
-int network_check(struct ctl *c)
+static int network_check(struct ctl *c)
 {
     const char *ref = flags_arg_count(c->flags) > 0 ? flags_arg(c->flags, 0) : "";
     const Skep__NetworkCheckResponse *answer = NULL;
@@ -183,3 +183,57 @@ int network_check(struct ctl *c)
         return ctl_error(c, rc, &e);
     return check_print(c, answer, &networks);
 }
+
+/* clang-format off */
+const struct cmd command_network_create = {
+    .name = "network create", .run = network_create, ARGS(1, 1, "NETWORK"),
+    .summary = "Create a network",
+    .details = "Overlay networks connect the tasks of services on all hosts. Without --subnet one is taken from the "
+               "cluster's address pools; in 10.0.0.0/8, the default, from 10.176.0.0 on. A subnet that you name has "
+               "precedence: a network that was given it and is not in use gets another. With --opt encrypted, what "
+               "leaves a host is encrypted. Networks of the drivers bridge, macvlan and ipvlan are made by the engine "
+               "of each host that needs them; --config-from copies the settings of a --config-only network: the "
+               "cluster's, or else the one that docker created on each host.",
+    OPTIONS(BOOL("attachable", 0, "Let docker run attach containers"),
+            LIST("aux-address", 0, "name=address", "Addresses that are in use already and never given out", NULL),
+            STR("config-from", 0, NULL, NULL, "The network from which to copy the configuration", "@network"),
+            BOOL("config-only", 0, "Create a configuration only network"),
+            STR("driver", 'd', NULL, "overlay", "Driver to manage the Network", "overlay|bridge|macvlan|ipvlan"),
+            LIST("gateway", 0, "address", "IPv4 or IPv6 Gateway for the subnet", NULL),
+            BOOL("ingress", 0, "Create swarm routing-mesh network"),
+            BOOL("internal", 0, "Restrict external access to the network"),
+            LIST("ip-range", 0, "subnet", "Allocate container ip from a sub-range", NULL),
+            STR("ipam-driver", 0, NULL, "default", "IP Address Management Driver", "default"),
+            LIST("ipam-opt", 0, NULL, "Set IPAM driver specific options (the default driver has none)", NULL),
+            { "ipv4", 0, FLAG_BOOL, NULL, "true", "Enable IPv4 networking", NULL, false },
+            BOOL("ipv6", 0, "Enable IPv6 networking"),
+            LIST("label", 0, NULL, "Set metadata on a network", NULL),
+            LIST("opt", 'o', NULL, "Set driver specific options (\"encrypted\", \"com.docker.network.driver.mtu=1400\")", NULL),
+            STR("scope", 0, NULL, NULL, "Control the network's scope", "swarm|local"),
+            LIST("subnet", 0, "subnet", "Subnet in CIDR format that represents a network segment", NULL)),
+};
+
+const struct cmd command_network_rm = {
+    .name = "network rm", .alias = "network remove", .run = network_rm,
+    ARGS(1, CMD_ARGS_ANY, "NETWORK [NETWORK...]"), .complete = "network",
+    .summary = "Remove one or more networks",
+    OPTIONS(BOOL("force", 'f', "Do not error if the network does not exist, do not ask")),
+};
+
+const struct cmd command_network_prune = {
+    .name = "network prune", .run = network_prune,
+    .summary = "Remove all unused networks",
+    .details = "Networks that no service is attached to. Filter: label.",
+    OPTIONS(LIST("filter", 0, "filter", "Provide filter values (e.g. \"label=<key>=<value>\")", NULL),
+            BOOL("force", 'f', "Do not prompt for confirmation")),
+};
+
+const struct cmd command_network_check = {
+    .name = "network check", .alias = "net check", .run = network_check, ARGS(0, 1, "[NETWORK]"), .complete = "network",
+    .summary = "Compare every node's kernel with what it should have",
+    .details = "Every node compares its routes, neighbours, forwarding entries, balancers, names and host tables with "
+               "the plan, and says what is missing or unexpected. Nothing is changed by the check; nodes repair "
+               "differences by themselves within seconds. Exits with 1 when there are differences or a node did not "
+               "answer.",
+};
+/* clang-format on */

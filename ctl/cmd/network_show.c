@@ -35,7 +35,7 @@ static json_t *network_row(struct ctl *c, const Skep__Network *n)
     return o;
 }
 
-int network_ls(struct ctl *c)
+static int network_ls(struct ctl *c)
 {
     struct objects networks;
     struct err e = { 0 };
@@ -70,7 +70,30 @@ static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err
     return rc;
 }
 
-int network_inspect(struct ctl *c)
+static int network_inspect(struct ctl *c)
 {
     return output_inspected(c, inspect_one);
 }
+
+/* clang-format off */
+const struct cmd command_network_ls = {
+    .name = "network ls", .alias = "network list", .run = network_ls,
+    .summary = "List networks",
+    .details = "Filters: dangling, driver, id, label, name, scope, type (custom, builtin).",
+    OPTIONS(LIST("filter", 'f', "filter", "Provide filter values (e.g. \"driver=bridge\")", NULL),
+            FLAG_FORMAT(""),
+            BOOL("no-trunc", 0, "Do not truncate the output"),
+            BOOL("quiet", 'q', "Only display network IDs"),
+            FLAG_STALE),
+};
+
+const struct cmd command_network_inspect = {
+    .name = "network inspect", .run = network_inspect,
+    ARGS(1, CMD_ARGS_ANY, "NETWORK [NETWORK...]"), .complete = "network",
+    .summary = "Display detailed information on one or more networks",
+    .details = OBJECTS,
+    OPTIONS(STR("format", 'f', NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),
+            FLAG_STALE,
+            BOOL("verbose", 'v', "Show services, virtual addresses and endpoints")),
+};
+/* clang-format on */

@@ -106,7 +106,7 @@ static int compare_nodes(const void *a, const void *b)
     return order != 0 ? order : strcmp(x->id, y->id);
 }
 
-int node_ls(struct ctl *c)
+static int node_ls(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     Skep__InfoResponse *info = NULL;
@@ -142,7 +142,7 @@ int node_ls(struct ctl *c)
 
 /* ---- ps ---- */
 
-int node_ps(struct ctl *c)
+static int node_ps(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct objects services = { 0 };
@@ -192,7 +192,7 @@ static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err
     return 0;
 }
 
-int node_inspect(struct ctl *c)
+static int node_inspect(struct ctl *c)
 {
     return output_inspected(c, inspect_one);
 }
@@ -272,7 +272,7 @@ static int change_as_flags(struct ctl *c, Skep__NodeSpec *spec, const void *ctx,
     return 0;
 }
 
-int node_update(struct ctl *c)
+static int node_update(struct ctl *c)
 {
     struct err e = { 0 };
     int rc;
@@ -347,7 +347,7 @@ static int promote_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int node_promote(struct ctl *c)
+static int node_promote(struct ctl *c)
 {
     return ctl_each(c, promote_one, NULL);
 }
@@ -364,7 +364,7 @@ static int demote_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int node_demote(struct ctl *c)
+static int node_demote(struct ctl *c)
 {
     return ctl_each(c, demote_one, NULL);
 }
@@ -388,7 +388,68 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int node_rm(struct ctl *c)
+static int node_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
 }
+
+/* clang-format off */
+const struct cmd command_node_ls = {
+    .name = "node ls", .alias = "node list", .run = node_ls,
+    .summary = "List nodes in the swarm",
+    .details = "Filters: id, label (engine label), node.label, membership, name, role.",
+    OPTIONS(FLAGS_LS),
+};
+
+const struct cmd command_node_ps = {
+    .name = "node ps", .run = node_ps, ARGS(0, CMD_ARGS_ANY, "[NODE...]"), .complete = "node",
+    .summary = "List tasks running on one or more nodes, defaults to current node",
+    .details = "Filters: id, name, desired-state.",
+    OPTIONS(FLAGS_PS),
+};
+
+const struct cmd command_node_inspect = {
+    .name = "node inspect", .run = node_inspect, ARGS(1, CMD_ARGS_ANY, "self|NODE [NODE...]"), .complete = "node",
+    .summary = "Display detailed information on one or more nodes",
+    .details = OBJECTS,
+    OPTIONS(FLAGS_INSPECT),
+};
+
+const struct cmd command_node_update = {
+    .name = "node update", .run = node_update, ARGS(1, 1, "NODE"), .complete = "node",
+    .summary = "Update a node",
+    .details = OBJECTS,
+    OPTIONS(STR("availability", 0, NULL, NULL, "Availability of the node (\"active\", \"pause\", \"drain\")", AVAILABILITY),
+            OPT("deadline", FLAG_DURATION, NULL, "Give a drain this long to replace tasks, then stop those that are left " NS_UNITS),
+            FLAG_EXIT_CODE,
+            FLAG_DRY_RUN,
+            FLAG_DRY_RUN_FORMAT,
+            STR("keep-machine", 0, NULL, NULL, "Address of the machine that is the node when clones claim it too", NULL),
+            LIST("label-add", 0, NULL, "Add or update a node label (\"key=value\")", NULL),
+            LIST("label-rm", 0, NULL, "Remove a node label if exists", NULL),
+            OPT("max-tasks", FLAG_U64, NULL, "Maximum number of tasks on the node (0 = unlimited)"),
+            FLAG_PROGRESS,
+            FLAG_QUIET,
+            STR("role", 0, NULL, NULL, "Role of the node (\"worker\", \"manager\")", "worker|manager"),
+            BOOL("wait", 0, "Show the progress of a drain, and return when the node is empty and the moved tasks run"),
+            OPT("wait-timeout", FLAG_DURATION, NULL, "Stop waiting for the drain after this time, exit with 1 " NS_UNITS)),
+};
+
+const struct cmd command_node_promote = {
+    .name = "node promote", .run = node_promote, ARGS(1, CMD_ARGS_ANY, "NODE [NODE...]"), .complete = "node",
+    .summary = "Promote one or more nodes to manager in the swarm",
+    .details = "The node gets a manager's certificate; an installed managerd notices and joins the managers.",
+};
+
+const struct cmd command_node_demote = {
+    .name = "node demote", .run = node_demote, ARGS(1, CMD_ARGS_ANY, "NODE [NODE...]"), .complete = "node",
+    .summary = "Demote one or more nodes from manager in the swarm",
+};
+
+const struct cmd command_node_rm = {
+    .name = "node rm", .alias = "node remove", .run = node_rm,
+    ARGS(1, CMD_ARGS_ANY, "NODE [NODE...]"), .complete = "node",
+    .summary = "Remove one or more nodes from the swarm",
+    OPTIONS(BOOL("force", 'f', "Force remove a node from the swarm")),
+};
+/* clang-format on */

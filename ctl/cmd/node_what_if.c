@@ -4,7 +4,7 @@
 #include "ctl/show/output.h"
 #include "ctl/show/what_if.h"
 
-int node_what_if(struct ctl *c)
+static int node_what_if(struct ctl *c)
 {
     json_t *report = NULL;
     struct err e = { 0 };
@@ -26,3 +26,13 @@ int node_what_if(struct ctl *c)
     json_decref(report);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_node_what_if = {
+    .name = "node what-if", .run = node_what_if, ARGS(1, CMD_ARGS_ANY, "NODE [NODE...]"), .complete = "node",
+    .summary = "Show what would happen if nodes were lost",
+    .details = "Shows whether the managers would keep their majority, which tasks would move or wait, and which "
+               "volumes and images would be out of reach if these nodes failed together. Changes nothing.",
+    OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json")),
+};
+/* clang-format on */

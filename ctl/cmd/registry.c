@@ -194,7 +194,7 @@ static int wait_for_helper(struct ctl *c, const char *registry, struct err *e)
                    "the leader has not run the helper yet; 'ctl registry ls' will show the result");
 }
 
-int registry_login(struct ctl *c)
+static int registry_login(struct ctl *c)
 {
     Skep__RegistryLoginRequest body = SKEP__REGISTRY_LOGIN_REQUEST__INIT;
     char registry[REGISTRY_NAME_BYTES_MAX];
@@ -223,7 +223,7 @@ int registry_login(struct ctl *c)
 
 /* ---- logout ---- */
 
-int registry_logout(struct ctl *c)
+static int registry_logout(struct ctl *c)
 {
     Skep__RegistryLogoutRequest body = SKEP__REGISTRY_LOGOUT_REQUEST__INIT;
     char registry[REGISTRY_NAME_BYTES_MAX];
@@ -282,7 +282,7 @@ static int compare_logins(const void *a, const void *b)
                                 (*(Skep__RegistryLogin *const *)b)->registry);
 }
 
-int registry_ls(struct ctl *c)
+static int registry_ls(struct ctl *c)
 {
     Skep__Cluster *cluster = NULL;
     struct err e = { 0 };
@@ -302,3 +302,32 @@ int registry_ls(struct ctl *c)
         (void)json_array_append_new(rows, row(c, cluster->registry_logins[i]));
     return output_rows(c, &listing, rows);
 }
+
+/* clang-format off */
+const struct cmd command_registry_login = {
+    .name = "registry login", .run = registry_login, ARGS(0, 1, "[SERVER]"),
+    .summary = "Store a registry login in the cluster",
+    .details = "Nodes get the login when they pull an image from SERVER (default: Docker Hub). No command shows the "
+               "password again. With --helper, the leader periodically runs "
+               "/etc/skep/credential-helpers/docker-credential-NAME, which root must install on every manager.",
+    OPTIONS(BOOL("from-docker", 0, "Take the credentials that docker has on this host"),
+            STR("helper", 0, "name", NULL, "Get and renew the credentials with docker-credential-NAME on the managers", NULL),
+            BOOL("no-verify", 0, "Store the credentials without trying them first"),
+            BOOL("password-stdin", 0, "Take the password from standard input"),
+            OPT("renew-every", FLAG_DURATION, "1h", "Time between runs of the helper"),
+            STR("username", 'u', "string", NULL, "Username", NULL)),
+};
+
+const struct cmd command_registry_logout = {
+    .name = "registry logout", .run = registry_logout, ARGS(0, 1, "[SERVER]"),
+    .summary = "Remove a registry login from the cluster",
+    .details = "Running tasks are not affected. The default SERVER is Docker Hub.",
+};
+
+const struct cmd command_registry_ls = {
+    .name = "registry ls", .alias = "registry list", .run = registry_ls,
+    .summary = "List the cluster's registry logins",
+    OPTIONS(FLAG_FORMAT(""),
+            BOOL("quiet", 'q', "Only display the registries")),
+};
+/* clang-format on */

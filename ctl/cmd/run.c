@@ -198,7 +198,7 @@ static int exit_status(const struct err *e)
     return EXIT_NOT_RUN;
 }
 
-int container_run(struct ctl *c)
+static int container_run(struct ctl *c)
 {
     struct run r = { .s = { .c = c,
                             .tty = flags_bool(c->flags, "tty"),
@@ -229,3 +229,26 @@ int container_run(struct ctl *c)
     (void)ask_only(&r, "DELETE", "?force=1", NULL);
     return exit_status(&e);
 }
+
+/* clang-format off */
+const struct cmd command_run = {
+    .name = "run", .run = container_run, ARGS(1, CMD_ARGS_ANY, "IMAGE [COMMAND] [ARG...]"), .order = CMD_ARGS_LAST,
+    .summary = "Run a container beside the services, in attachable networks",
+    .details = "'ctl run --rm -it --network back busybox sh' opens a shell inside a network. In an attachable network "
+               "it finds services and tasks by name, and they find it.",
+    OPTIONS(STR("entrypoint", 0, NULL, NULL, "Overwrite the default ENTRYPOINT of the image", NULL),
+            LIST("env", 'e', NULL, "Set environment variables", NULL),
+            LIST("env-file", 0, NULL, "Read in a file of environment variables", "@file"),
+            STR("hostname", 0, NULL, NULL, "Container host name", NULL),
+            BOOL("interactive", 'i', "Keep STDIN open even if not attached"),
+            STR("ip", 0, NULL, NULL, "IPv4 address (e.g., 172.30.100.104)", NULL),
+            STR("name", 0, NULL, NULL, "Assign a name to the container", NULL),
+            LIST("network", 0, NULL, "Connect a container to a network", "@network"),
+            LIST("network-alias", 0, NULL, "Add network-scoped alias for the container", NULL),
+            STR("node", 0, NULL, NULL, "Run it on this node instead of the manager's own", "@node"),
+            BOOL("rm", 0, "Taken as by docker run: the container is removed in any case when it exits"),
+            BOOL("tty", 't', "Allocate a pseudo-TTY"),
+            STR("user", 'u', NULL, NULL, "Username or UID (format: <name|uid>[:<group|gid>])", NULL),
+            STR("workdir", 'w', NULL, NULL, "Working directory inside the container", NULL)),
+};
+/* clang-format on */

@@ -31,7 +31,7 @@ int file_read_data(struct buf *b, const char *path, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "standard input") : 0;
 }
 
-int file_create(struct ctl *c)
+static int file_create(struct ctl *c)
 {
     CLEANUP_BUF struct buf data = BUF_INIT(FILE_DATA_BYTES_MAX);
     Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
@@ -102,7 +102,7 @@ static int print_one(struct ctl *c, const char *ref, void *objects, struct err *
     return rc;
 }
 
-int file_inspect(struct ctl *c)
+static int file_inspect(struct ctl *c)
 {
     return flags_bool(c->flags, "pretty") ? output_inspected(c, print_one) : plain_inspect(c);
 }
@@ -119,7 +119,82 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int file_rm(struct ctl *c)
+static int file_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
 }
+
+/* clang-format off */
+#define TEMPLATES                                                                                  \
+    " With --template-driver golang every task gets the content with its {{...}} filled in: fields as " \
+    "{{.Node.Hostname}}, {{.Service.Name}} and {{.Task.Slot}}, {{env \"NAME\"}}, {{secret \"TARGET\"}} and " \
+    "{{config \"TARGET\"}} of the same service, {{if eq A B}}...{{else}}...{{end}}, and what else Go's " \
+    "text/template has, but define, template, block, break and continue. The result has at most 1000 KiB."
+#define FILE_REMOVES                                                                               \
+    "Refused while services use them. NAME removes all versions. NAME@NUMBER destroys one older " \
+    "version, after which no rollback can return to it."
+
+static const struct flag file_create_flags[] = {
+    HIDDEN("driver", FLAG_STRING),
+    LIST("label", 'l', NULL, "Set metadata (\"key=value\")", NULL),
+    STR("template-driver", 0, "driver", NULL, "Fill in the content as a template, for every task", "golang"),
+    END,
+};
+
+const struct cmd command_secret_create = {
+    .name = "secret create", .run = file_create, ARGS(2, 2, "SECRET FILE|-"), .complete = "file",
+    .summary = "Create a secret from a file or STDIN as content",
+    .details = "At most 500 KiB. The content goes to the nodes whose tasks use the secret, where it is kept in memory "
+               "only, and no command shows it. ctl secret update stores new content." TEMPLATES,
+    .flags = file_create_flags,
+};
+
+const struct cmd command_secret_ls = {
+    .name = "secret ls", .alias = "secret list", .run = plain_ls,
+    .summary = "List secrets",
+    .details = "Filters: id, label, name.",
+    OPTIONS(FLAGS_LS),
+};
+
+const struct cmd command_secret_inspect = {
+    .name = "secret inspect", .run = file_inspect, ARGS(1, CMD_ARGS_ANY, "SECRET [SECRET...]"), .complete = "secret",
+    .summary = "Display detailed information on one or more secrets",
+    .details = OBJECTS,
+    OPTIONS(FLAGS_INSPECT),
+};
+
+const struct cmd command_secret_rm = {
+    .name = "secret rm", .alias = "secret remove", .run = file_rm,
+    ARGS(1, CMD_ARGS_ANY, "SECRET [SECRET...]"), .complete = "secret",
+    .summary = "Remove one or more secrets",
+    .details = FILE_REMOVES,
+};
+
+const struct cmd command_config_create = {
+    .name = "config create", .run = file_create, ARGS(2, 2, "CONFIG FILE|-"), .complete = "file",
+    .summary = "Create a config from a file or STDIN",
+    .details = "At most 1000 KiB. ctl config update stores new content." TEMPLATES,
+    .flags = file_create_flags,
+};
+
+const struct cmd command_config_ls = {
+    .name = "config ls", .alias = "config list", .run = plain_ls,
+    .summary = "List configs",
+    .details = "Filters: id, label, name.",
+    OPTIONS(FLAGS_LS),
+};
+
+const struct cmd command_config_inspect = {
+    .name = "config inspect", .run = file_inspect, ARGS(1, CMD_ARGS_ANY, "CONFIG [CONFIG...]"), .complete = "config",
+    .summary = "Display detailed information on one or more configs",
+    .details = OBJECTS,
+    OPTIONS(FLAGS_INSPECT),
+};
+
+const struct cmd command_config_rm = {
+    .name = "config rm", .alias = "config remove", .run = file_rm,
+    ARGS(1, CMD_ARGS_ANY, "CONFIG [CONFIG...]"), .complete = "config",
+    .summary = "Remove one or more configs",
+    .details = FILE_REMOVES,
+};
+/* clang-format on */

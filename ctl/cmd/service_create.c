@@ -19,7 +19,7 @@ enum { CONFLICT_RETRIES = 10 };
 
 /* ---- create ---- */
 
-int service_create(struct ctl *c)
+static int service_create(struct ctl *c)
 {
     struct images images = { 0 };
     const struct image *image = NULL;
@@ -151,7 +151,7 @@ static const struct image *new_image(struct ctl *c)
     return image_resolve(&images, c, &k);
 }
 
-int service_update(struct ctl *c)
+static int service_update(struct ctl *c)
 {
     const char *ref = flags_arg(c->flags, 0);
     bool rollback = flags_bool(c->flags, "rollback");
@@ -182,7 +182,7 @@ int service_update(struct ctl *c)
     return progress_wait(c, &o);
 }
 
-int service_rollback(struct ctl *c)
+static int service_rollback(struct ctl *c)
 {
     const char *ref = flags_arg(c->flags, 0);
     struct progress_options o = { .ref = ref,
@@ -239,7 +239,7 @@ static int parse_scale(struct ctl *c, const char *text, struct scale *ret)
     return 0;
 }
 
-int service_scale(struct ctl *c)
+static int service_scale(struct ctl *c)
 {
     size_t count = (size_t)flags_arg_count(c->flags);
     struct scale *list = arena_array(&c->arena, count, sizeof(*list));
@@ -279,3 +279,46 @@ int service_scale(struct ctl *c)
     }
     return status;
 }
+
+/* clang-format off */
+#define LONG_SYNTAX                                                                                \
+    "Instead of 8080:80/tcp, --publish takes published=8080,target=80 and also protocol=tcp|udp|sctp, "\
+    "mode=ingress|host, host_ip=ADDRESS, name=NAME, and source=snat|preserve|local: whether tasks see "\
+    "the node's address, the client's, or the client's because only the node's own tasks answer.\n\n"\
+    "--mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
+    "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, volume-policy, volume-standby, tmpfs-size and "     \
+    "tmpfs-mode.\n\n"                                                                              \
+    "--secret and --config take source, target, uid, gid and mode; a source NAME@NUMBER pins that version. " \
+    "--network takes name, alias, ip and " \
+    "driver-opt."
+
+const struct cmd command_service_create = {
+    .name = "service create", .run = service_create,
+    ARGS(1, CMD_ARGS_ANY, "IMAGE [COMMAND] [ARG...]"), .order = CMD_ARGS_LAST,
+    .summary = "Create a new service",
+    .details = WAITS "\n\n" LONG_SYNTAX,
+    .flags = service_create_flags,
+};
+
+const struct cmd command_service_update = {
+    .name = "service update", .run = service_update, ARGS(1, 1, "SERVICE"), .complete = "service",
+    .summary = "Update a service",
+    .details = WAITS,
+    .flags = service_update_flags,
+};
+
+const struct cmd command_service_rollback = {
+    .name = "service rollback", .run = service_rollback, ARGS(1, 1, "SERVICE"), .complete = "service",
+    .summary = "Revert changes to a service's configuration",
+    .details = WAITS,
+    OPTIONS(FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAGS_KEEP, FLAG_PROGRESS, FLAG_QUIET, FLAG_TO("the previous spec"), FLAG_WAIT),
+};
+
+const struct cmd command_service_scale = {
+    .name = "service scale", .run = service_scale,
+    ARGS(1, CMD_ARGS_ANY, "SERVICE=REPLICAS [SERVICE=REPLICAS...]"), .complete = "service",
+    .summary = "Scale one or multiple replicated services",
+    .details = WAITS,
+    OPTIONS(FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAG_PROGRESS, FLAG_WAIT),
+};
+/* clang-format on */

@@ -267,7 +267,7 @@ static int read_all(struct logs *l, bool *ret_whole, struct err *e)
     return rc;
 }
 
-int service_logs(struct ctl *c)
+static int service_logs(struct ctl *c)
 {
     struct logs l = { .c = c };
     bool whole = false;
@@ -284,3 +284,21 @@ int service_logs(struct ctl *c)
     map_deinit(&l.sources);
     return rc < 0 ? ctl_error(c, rc, &e) : whole ? 0 : CMD_EXIT_FAILED;
 }
+
+/* clang-format off */
+const struct cmd command_service_logs = {
+    .name = "service logs", .run = service_logs, ARGS(1, 1, "SERVICE|TASK"), .complete = "service",
+    .summary = "Fetch the logs of a service or task",
+    .details = TASKS,
+    OPTIONS(BOOL("details", 0, "Show extra details provided to logs"),
+            BOOL("follow", 'f', "Follow log output"),
+            BOOL("no-resolve", 0, "Do not map IDs to Names in output"),
+            BOOL("no-task-ids", 0, "Do not include task IDs in output"),
+            BOOL("no-trunc", 0, "Do not truncate output"),
+            BOOL("raw", 0, "Do not neatly format logs"),
+            STR("since", 0, NULL, NULL,
+                "Show logs since timestamp (e.g. \"2026-01-02T13:23:37Z\") or relative (e.g. \"42m\" for 42 minutes)", NULL),
+            STR("tail", 'n', NULL, "all", "Number of lines to show from the end of the logs", "all"),
+            BOOL("timestamps", 't', "Show timestamps")),
+};
+/* clang-format on */

@@ -111,7 +111,7 @@ int services_print(struct ctl *c, const struct objects *list)
     return output_rows(c, kind_row(SKEP__KIND__KIND_SERVICE)->listing, rows);
 }
 
-int service_ls(struct ctl *c)
+static int service_ls(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct objects list;
@@ -128,7 +128,7 @@ int service_ls(struct ctl *c)
 
 /* ---- ps ---- */
 
-int service_ps(struct ctl *c)
+static int service_ps(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct objects services = { 0 };
@@ -186,7 +186,7 @@ static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err
     return 0;
 }
 
-int service_inspect(struct ctl *c)
+static int service_inspect(struct ctl *c)
 {
     return output_inspected(c, inspect_one);
 }
@@ -203,7 +203,37 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int service_rm(struct ctl *c)
+static int service_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
 }
+
+/* clang-format off */
+const struct cmd command_service_ls = {
+    .name = "service ls", .alias = "service list", .run = service_ls,
+    .summary = "List services",
+    .details = "Filters: id, label, mode, name.",
+    OPTIONS(FLAGS_LS),
+};
+
+const struct cmd command_service_ps = {
+    .name = "service ps", .run = service_ps, ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
+    .summary = "List the tasks of one or more services",
+    .details = "Filters: id, name, node, desired-state. 'ctl service why' explains why tasks do not run.",
+    OPTIONS(FLAGS_PS),
+};
+
+const struct cmd command_service_inspect = {
+    .name = "service inspect", .run = service_inspect,
+    ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
+    .summary = "Display detailed information on one or more services",
+    .details = OBJECTS,
+    OPTIONS(FLAGS_INSPECT),
+};
+
+const struct cmd command_service_rm = {
+    .name = "service rm", .alias = "service remove", .run = service_rm,
+    ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
+    .summary = "Remove one or more services",
+};
+/* clang-format on */

@@ -3,7 +3,7 @@
 #include "ctl/ops/promote.h"
 #include "ctl/show/progress.h"
 
-int service_promote(struct ctl *c)
+static int service_promote(struct ctl *c)
 {
     struct progress_options o = { .ref = flags_arg(c->flags, 0),
                                   .quiet = flags_bool(c->flags, "quiet"),
@@ -23,3 +23,14 @@ int service_promote(struct ctl *c)
     o.service_id = service->id;
     return flags_bool(c->flags, "detach") ? 0 : progress_wait(c, &o);
 }
+
+/* clang-format off */
+const struct cmd command_service_promote = {
+    .name = "service promote", .run = service_promote, ARGS(1, 1, "SERVICE"), .complete = "service",
+    .summary = "Continue an update that is paused after its canaries",
+    .details = WAITS,
+    OPTIONS(FLAG_DETACH, FLAG_EXIT_CODE,
+            BOOL("force", 'f', "Promote even if the canaries are not running, or are still being monitored"),
+            FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT),
+};
+/* clang-format on */

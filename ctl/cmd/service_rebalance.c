@@ -259,7 +259,7 @@ static void print_cancelled(struct ctl *c, const struct rebalance_order *o)
     }
 }
 
-int service_rebalance(struct ctl *c)
+static int service_rebalance(struct ctl *c)
 {
     struct rebalance_order o = { .by_load = flags_arg_count(c->flags) == 0,
                                  .cancel = flags_bool(c->flags, "cancel") };
@@ -291,3 +291,21 @@ int service_rebalance(struct ctl *c)
         print_cancelled(c, &o);
     return o.cancel || flags_bool(c->flags, "detach") ? 0 : follow_all(c, &o);
 }
+
+/* clang-format off */
+const struct cmd command_service_rebalance = {
+    .name = "service rebalance", .run = service_rebalance, .own_dry_run = true,
+    ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "service",
+    .summary = "Move running tasks to nodes that suit them better",
+    .details = "Each replacement is ready before the old task stops. Without names, all replicated services are "
+               "rebalanced, and crowded nodes are relieved too. The leader does the work, so Ctrl-C leaves it going.",
+    OPTIONS(BOOL("cancel", 0, "Begin no further move; moves under way are finished"),
+            FLAG_DETACH,
+            FLAG_EXIT_CODE,
+            FLAG_DRY_RUN,
+            FLAG_DRY_RUN_FORMAT,
+            FLAG_PROGRESS,
+            FLAG_QUIET,
+            FLAG_WAIT),
+};
+/* clang-format on */

@@ -138,7 +138,7 @@ static int run_now(struct ctl *c, struct started *s)
     return flags_bool(c->flags, "detach") ? 0 : wait_for_result(c, s);
 }
 
-int service_run(struct ctl *c)
+static int service_run(struct ctl *c)
 {
     struct prng prng;
 
@@ -149,3 +149,16 @@ int service_run(struct ctl *c)
     arena_deinit(&s.scratch);
     return status;
 }
+
+/* clang-format off */
+const struct cmd command_service_run = {
+    .name = "service run", .run = service_run, ARGS(1, 1, "SERVICE"), .complete = "service",
+    .summary = "Run a scheduled service now",
+    .details = "The command prints the name of the run's task and waits until the run has ended. It exits with the "
+               "container's exit code, or with 1 when the run was stopped or could not start. Ctrl-C leaves the run "
+               "going.",
+    OPTIONS(BOOL("detach", 'd', "Exit immediately instead of waiting for the run to end"),
+            FLAG_EXIT_CODE, FLAG_PROGRESS,
+            { .name = "wait-timeout", .kind = FLAG_DURATION, .help = "Exit with 1 if the run has not ended after this time" }),
+};
+/* clang-format on */

@@ -27,7 +27,7 @@ static int change_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return 0;
 }
 
-int service_stop(struct ctl *c)
+static int service_stop(struct ctl *c)
 {
     struct change change = { .stop = true };
     int64_t timeout_ns = flags_duration(c->flags, "wait-timeout");
@@ -46,7 +46,7 @@ int service_stop(struct ctl *c)
     return rc < 0 ? ctl_error(c, rc, &e) : status;
 }
 
-int service_start(struct ctl *c)
+static int service_start(struct ctl *c)
 {
     struct change change = { .stop = false };
     int status = ctl_each(c, change_one, &change);
@@ -72,3 +72,21 @@ int service_start(struct ctl *c)
     }
     return status;
 }
+
+/* clang-format off */
+const struct cmd command_service_stop = {
+    .name = "service stop", .run = service_stop, ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
+    .summary = "Stop the tasks of one or more services, and keep their scale",
+    .details = "A stopped service keeps its spec, addresses, ports and logs. The command waits until its tasks have "
+               "ended.",
+    OPTIONS(FLAG_DETACH, FLAG_WAIT),
+};
+
+const struct cmd command_service_start = {
+    .name = "service start", .run = service_start, ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
+    .summary = "Start one or more stopped services",
+    .details = "The command waits until the services have converged. It also gives replicas that have failed for good "
+               "one more attempt.",
+    OPTIONS(FLAG_DETACH, FLAG_EXIT_CODE, FLAG_PROGRESS, FLAG_QUIET, FLAG_WAIT),
+};
+/* clang-format on */

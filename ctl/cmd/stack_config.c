@@ -66,7 +66,7 @@ static void raise_version(struct arena *a, struct value *root)
         root->members[m - root->members].value = value_text(a, "3.8");
 }
 
-int stack_config(struct ctl *c)
+static int stack_config(struct ctl *c)
 {
     bool verbatim = flags_bool(c->flags, "skip-interpolation");
     struct stack_plan plan = { .stack = { .ctl = c, .name = "STACK" }, .dry = true };
@@ -85,3 +85,15 @@ int stack_config(struct ctl *c)
     rc = value_print(root, c->out, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
+
+/* clang-format off */
+const struct cmd command_stack_config = {
+    .name = "stack config", .run = stack_config,
+    .summary = "Output the final config file, after doing merges and interpolations",
+    .details = "Prints what `stack deploy` would do, with the variables of env_file and of the client filled in, and "
+               "refuses what it refuses. Docker takes the output too. No manager is asked; a missing file of a secret "
+               "or config is only told.",
+    OPTIONS(FLAG_COMPOSE,
+            BOOL("skip-interpolation", 0, "Leave variables as they are written")),
+};
+/* clang-format on */

@@ -67,7 +67,7 @@ static bool resolve_is_known(const struct ctl *c)
            strcmp(when, "never") == 0;
 }
 
-int stack_deploy(struct ctl *c)
+static int stack_deploy(struct ctl *c)
 {
     struct deployment d = { .plan.stack = { .ctl = c,
                                             .name = flags_arg(c->flags, 0),
@@ -114,3 +114,33 @@ int stack_deploy(struct ctl *c)
     }
     return status;
 }
+
+/* clang-format off */
+#define STACKS                                                                                     \
+    "Makes what Compose files (version 3) say, or changes only what differs from them. Of several "\
+    "files, each is merged over those before it. Variables come from the environment. An error in a "\
+    "file is found before anything is changed; existing networks stay as they are, and a changed file "\
+    "becomes the next version of its secret or config. A port with an address is "\
+    "published on that address only. Values under `environment` count as they are written: Docker makes "\
+    "1.1 of 1.10, 18 of 022, and of an empty one the client's."
+
+const struct cmd command_stack_deploy = {
+    .name = "stack deploy", .alias = "stack up", .run = stack_deploy, ARGS(1, 1, "STACK"), .complete = "stack",
+    .summary = "Deploy a new stack or update an existing stack",
+    .details = STACKS,
+    OPTIONS(FLAG_COMPOSE,
+            FLAG_STACK_DETACH("Exit immediately instead of waiting for the stack services to converge "
+                              "(default true)"),
+            FLAG_EXIT_CODE,
+            FLAG_DRY_RUN,
+            FLAG_DRY_RUN_FORMAT,
+            FLAG_PROGRESS,
+            BOOL("prune", 0, "Prune services that are no longer referenced"),
+            FLAG_QUIET,
+            STR("resolve-image", 0, NULL, "always",
+                "Ask the registry which image a tag stands for (\"always\", \"changed\", \"never\")",
+                "always|changed|never"),
+            FLAG_WAIT,
+            BOOL("with-registry-auth", 0, "Send registry authentication details to swarm agents")),
+};
+/* clang-format on */

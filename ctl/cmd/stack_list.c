@@ -37,7 +37,7 @@ static int compare_stacks(const void *a, const void *b)
                                 stack_of(*(Skep__Object *const *)b));
 }
 
-int stack_ls(struct ctl *c)
+static int stack_ls(struct ctl *c)
 {
     struct objects services;
     struct err e = { 0 };
@@ -66,7 +66,7 @@ int stack_ls(struct ctl *c)
 
 /* ---- services, ps ---- */
 
-int stack_services(struct ctl *c)
+static int stack_services(struct ctl *c)
 {
     const char *stack = flags_arg(c->flags, 0);
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
@@ -90,7 +90,7 @@ int stack_services(struct ctl *c)
     return 0;
 }
 
-int stack_ps(struct ctl *c)
+static int stack_ps(struct ctl *c)
 {
     const char *stack = flags_arg(c->flags, 0);
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
@@ -114,3 +114,25 @@ int stack_ps(struct ctl *c)
     rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : tasks_print(c, &tasks, &services);
 }
+
+/* clang-format off */
+const struct cmd command_stack_ls = {
+    .name = "stack ls", .alias = "stack list", .run = stack_ls,
+    .summary = "List stacks",
+    OPTIONS(FLAG_FORMAT(""), FLAG_STALE),
+};
+
+const struct cmd command_stack_ps = {
+    .name = "stack ps", .run = stack_ps, ARGS(1, 1, "STACK"), .complete = "stack",
+    .summary = "List the tasks in the stack",
+    .details = "Filters: id, name, node, desired-state.",
+    OPTIONS(FLAGS_PS),
+};
+
+const struct cmd command_stack_services = {
+    .name = "stack services", .run = stack_services, ARGS(1, 1, "STACK"), .complete = "stack",
+    .summary = "List the services in the stack",
+    .details = "Filters: id, label, mode, name.",
+    OPTIONS(FLAGS_LS),
+};
+/* clang-format on */

@@ -82,7 +82,31 @@ static int remove_stack(struct ctl *c, const char *stack, void *ctx, struct err 
     return wait_for_tasks(c, &lists[0], e);
 }
 
-int stack_rm(struct ctl *c)
+static int stack_rm(struct ctl *c)
 {
     return ctl_each(c, remove_stack, NULL);
 }
+
+/* clang-format off */
+static const struct flag stack_rm_flags[] = {
+    FLAG_STACK_DETACH("Do not wait for the stack's tasks to end (default true)"),
+    FLAG_DRY_RUN,
+    FLAG_DRY_RUN_FORMAT,
+    END,
+};
+
+const struct cmd command_stack_rm = {
+    .name = "stack rm", .alias = "stack down", .run = stack_rm,
+    ARGS(1, CMD_ARGS_ANY, "STACK [STACK...]"), .complete = "stack",
+    .summary = "Remove one or more stacks",
+    .details = "Removes services, secrets, configs and networks, in this order. Volumes stay.",
+    .flags = stack_rm_flags,
+};
+
+const struct cmd command_stack_remove = {
+    .name = "stack remove", .run = stack_rm, .hidden = true,
+    ARGS(1, CMD_ARGS_ANY, "STACK [STACK...]"), .complete = "stack",
+    .summary = "Remove one or more stacks",
+    .flags = stack_rm_flags,
+};
+/* clang-format on */

@@ -243,7 +243,7 @@ static int show(const struct ctl *parent, Skep__ObjectFilter *filter, struct err
     return rc;
 }
 
-int task_stats(struct ctl *c)
+static int task_stats(struct ctl *c)
 {
     return task_stats_of(c, NULL);
 }
@@ -263,3 +263,16 @@ int task_stats_of(struct ctl *c, Skep__ObjectFilter *filter)
         return CMD_EXIT_FAILED; /* a bad --format, which output_rows() has reported */
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
+
+/* clang-format off */
+const struct cmd command_stats = {
+    .name = "stats", .run = task_stats, ARGS(0, CMD_ARGS_ANY, "[TASK...]"), .complete = "task",
+    .summary = "Display a live stream of tasks' resource usage statistics",
+    .details = "Without arguments, of every task that runs, on all hosts. {{.Node}} in a format is the task's host. "
+               TASKS,
+    OPTIONS(STR("format", 0, NULL, NULL, "Format output using a custom template: 'table' (default), 'table TEMPLATE', 'json' or a "
+                                         "Go template", "table|json"),
+            BOOL("no-stream", 0, "Disable streaming stats and only pull the first result"),
+            BOOL("no-trunc", 0, "Do not truncate output")),
+};
+/* clang-format on */

@@ -125,7 +125,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
     return 0;
 }
 
-int swarm_init(struct ctl *c)
+static int swarm_init(struct ctl *c)
 {
     Skep__SwarmInitRequest body = SKEP__SWARM_INIT_REQUEST__INIT;
     struct client_request r = {
@@ -196,7 +196,7 @@ static int take_token(struct ctl *c, char **ret, struct err *e)
                    "prints it");
 }
 
-int swarm_join(struct ctl *c)
+static int swarm_join(struct ctl *c)
 {
     Skep__SwarmJoinRequest body = SKEP__SWARM_JOIN_REQUEST__INIT;
     struct client_request r = {
@@ -271,7 +271,7 @@ static void warn_of_limited_tokens(struct ctl *c, const Skep__Cluster *cluster)
     }
 }
 
-int swarm_join_token(struct ctl *c)
+static int swarm_join_token(struct ctl *c)
 {
     const char *role = flags_arg(c->flags, 0);
     bool manager = strcmp(role, "manager") == 0;
@@ -306,7 +306,7 @@ int swarm_join_token(struct ctl *c)
     return 0;
 }
 
-int swarm_leave(struct ctl *c)
+static int swarm_leave(struct ctl *c)
 {
     Skep__SwarmLeaveRequest body = SKEP__SWARM_LEAVE_REQUEST__INIT;
     struct client_request r = {
@@ -327,7 +327,7 @@ int swarm_leave(struct ctl *c)
     return 0;
 }
 
-int swarm_renew(struct ctl *c)
+static int swarm_renew(struct ctl *c)
 {
     Skep__SwarmRenewRequest body = SKEP__SWARM_RENEW_REQUEST__INIT;
     struct client_request r = { .method = SKEP__METHOD__METHOD_SWARM_RENEW,
@@ -375,7 +375,7 @@ static int apply_log_driver(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
     return 0;
 }
 
-int swarm_update(struct ctl *c)
+static int swarm_update(struct ctl *c)
 {
     struct err e = { 0 };
     bool any = false;
@@ -416,3 +416,108 @@ int swarm_update(struct ctl *c)
         return swarm_print_unlock_key(c);
     }
 }
+
+/* clang-format off */
+#define FLAG_AUTOLOCK                                                                              \
+    BOOL("autolock", 0, "Managers' disks are sealed: one that restarts waits for the unlock key")
+#define FLAGS_CLUSTER                                                                              \
+    OPT("snapshot-interval", FLAG_U64, NULL,                                                       \
+        "Number of log entries between Raft snapshots (default 10000)"),                           \
+    STR("strategy", 0, "strategy", NULL,                                                           \
+        "Placement strategy of all services that set none (default \"spread\")",                   \
+        "spread|binpack|random"),                                                                  \
+    OPT("task-history-limit", FLAG_I64, NULL, "Task history retention limit (default 5)")
+#define FLAG_MAX_SNAPSHOTS                                                                         \
+    OPT("max-snapshots", FLAG_U64, NULL,                                                           \
+        "Number of Raft snapshots kept beside the newest, at most 100 (default 1)")
+#define FLAG_FEATURE_LEVEL                                                                         \
+    STR("feature-level", 0, "N|auto", NULL,                                                        \
+        "Highest feature level that the managers may go to by themselves (default auto)", "auto")
+#define FLAG_FAST_FAILOVER                                                                         \
+    BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
+#define FLAG_VOLUME_POLICY                                                                         \
+    STR("volume-policy", 0, "policy", NULL,                                                        \
+        "Volume policy of all services that set none (\"wait\", \"fresh\"); with \"default\" it depends on the service", "wait|fresh|default")
+#define FLAG_HEARTBEAT                                                                             \
+    OPT("dispatcher-heartbeat", FLAG_DURATION, NULL, "Dispatcher heartbeat period " NS_UNITS " (default 5s)")
+
+const struct cmd command_swarm_init = {
+    .name = "swarm init", .run = swarm_init,
+    .summary = "Initialize a swarm",
+    .details = "Makes the managerd of this host the first manager of a new cluster and prints the command by which "
+               "workers join. Only through the local socket.",
+    OPTIONS(STR("advertise-addr", 0, NULL, NULL, "Advertised address (format: \"<ip|interface>[:port]\")", NULL),
+            FLAG_AUTOLOCK,
+            STR("availability", 0, NULL, "active", "Availability of the node (\"active\", \"pause\", \"drain\")", AVAILABILITY),
+            FLAG_CERT_EXPIRY,
+            STR("data-path-addr", 0, NULL, NULL, "Address or interface to use for data path traffic (format: \"<ip|interface>\")", NULL),
+            OPT("data-path-port", FLAG_U64, NULL, "Port number to use for data path traffic (1024 - 49151; default 4789)"),
+            LIST("default-addr-pool", 0, NULL, "Default address pool in CIDR format", NULL),
+            OPT("default-addr-pool-mask-length", FLAG_U64, NULL, "Default address pool subnet mask length (default 20)"),
+            FLAG_HEARTBEAT,
+            FLAG_EXTERNAL_CA,
+            FLAG_FAST_FAILOVER,
+            FLAG_FEATURE_LEVEL,
+            BOOL("force-new-cluster", 0, "Force create a new cluster from current state"),
+            STR("listen-addr", 0, "node-addr", NULL, "Listen address (format: \"<ip|interface>[:port]\"; default: managerd's, 0.0.0.0:2377)", NULL),
+            FLAG_MAX_SNAPSHOTS,
+            FLAGS_CLUSTER,
+            FLAG_VOLUME_POLICY),
+};
+
+const struct cmd command_swarm_join = {
+    .name = "swarm join", .run = swarm_join, ARGS(1, CMD_ARGS_ANY, "HOST:PORT [HOST:PORT...]"),
+    .summary = "Join a swarm as a node and/or manager",
+    .details = "The token decides whether the node becomes a worker or a manager. Only through the local socket of a "
+               "managerd; a host with nothing but agentd joins with agentd --join.",
+    OPTIONS(STR("advertise-addr", 0, NULL, NULL, "Advertised address (format: \"<ip|interface>[:port]\")", NULL),
+            STR("availability", 0, NULL, "active", "Availability of the node (\"active\", \"pause\", \"drain\")", AVAILABILITY),
+            STR("data-path-addr", 0, NULL, NULL, "Address or interface to use for data path traffic (format: \"<ip|interface>\")", NULL),
+            STR("listen-addr", 0, "node-addr", NULL, "Listen address (format: \"<ip|interface>[:port]\"; default: managerd's, 0.0.0.0:2377)", NULL),
+            STR("token", 0, NULL, NULL, "Token for entry into the swarm; other users of this host may see it", NULL),
+            STR("token-file", 0, "FILE", NULL, "File with the token, or - for standard input", "@file")),
+};
+
+const struct cmd command_swarm_join_token = {
+    .name = "swarm join-token", .run = swarm_join_token, ARGS(1, 1, "(worker|manager)"), .complete = "role",
+    .summary = "Manage join tokens",
+    OPTIONS(BOOL("quiet", 'q', "Only display token"),
+            BOOL("rotate", 0, "Rotate join token")),
+};
+
+const struct cmd command_swarm_leave = {
+    .name = "swarm leave", .run = swarm_leave,
+    .summary = "Leave the swarm",
+    OPTIONS(BOOL("force", 'f', "Force this node to leave the swarm, ignoring warnings")),
+};
+
+const struct cmd command_swarm_renew = {
+    .name = "swarm renew", .run = swarm_renew,
+    .summary = "Bring back nodes whose certificates have expired",
+    .details = "For a cluster or a node that was off for longer than certificates last. Run it on one manager, "
+               "through the local socket. That manager renews its own certificate and, for a limited time, those of "
+               "all nodes that ask; they ask by themselves and keep their IDs. Removed nodes and users' certificates "
+               "are not renewed.",
+    OPTIONS(OPT("duration", FLAG_DURATION, "1h", "How long expired certificates are accepted; 0s ends it")),
+};
+
+const struct cmd command_swarm_update = {
+    .name = "swarm update", .run = swarm_update,
+    .summary = "Update the swarm",
+    .details = "The feature level says what the managers may store. It rises by itself once all managers run a "
+               "version that knows the next one ('ctl info' shows it, and what it waits for), and never falls. Until "
+               "then every manager can go back to the version before. So to try an upgrade, set --feature-level to "
+               "the present one first, and auto in the end.",
+    OPTIONS(FLAG_AUTOLOCK,
+            FLAG_CERT_EXPIRY,
+            FLAG_HEARTBEAT,
+            FLAG_EXTERNAL_CA,
+            FLAG_FAST_FAILOVER,
+            FLAG_FEATURE_LEVEL,
+            STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
+            LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
+            FLAG_MAX_SNAPSHOTS,
+            FLAGS_CLUSTER,
+            FLAG_VOLUME_POLICY),
+};
+/* clang-format on */

@@ -191,7 +191,7 @@ static int rotate(struct ctl *c)
     return flags_bool(c->flags, "quiet") ? 0 : print_root(c);
 }
 
-int swarm_ca(struct ctl *c)
+static int swarm_ca(struct ctl *c)
 {
     static const char *const only_with_rotate[] = { "ca-cert", "ca-key", "cert-expiry",
                                                     "detach",  "quiet",  "external-ca" };
@@ -204,3 +204,26 @@ int swarm_ca(struct ctl *c)
         return rotate(c);
     return ctl_client(c) != NULL ? print_root(c) : CMD_EXIT_FAILED;
 }
+
+/* clang-format off */
+const struct cmd command_swarm_ca = {
+    .name = "swarm ca", .run = swarm_ca,
+    .summary = "Display and rotate the root CA",
+    .details = "Prints the root certificate of the cluster in PEM. With --rotate a new one is made first: every node "
+               "gets a certificate of it, then the old root is no longer trusted and its key is forgotten. Nodes and "
+               "containers work on all the while. A node that is down holds the rotation up; it ends when the node is "
+               "back or removed (ctl node rm). Join tokens are then new ones. Ctrl-C ends only the watching, and "
+               "rotating again meanwhile goes on to a still newer root. Connections of certificates that are no "
+               "longer trusted are cut. A root of one's own (--ca-cert, --ca-key) is one certificate of a CA with an "
+               "ECDSA key on P-256, valid for another year at least. Managers keep the key and sign with it, as they "
+               "do with that of a root they made. With --external-ca instead of --ca-key, that server signs and no "
+               "manager has the key.",
+    OPTIONS(STR("ca-cert", 0, "pem-file", NULL, "Root CA certificate to go on with, instead of a new one", "@file"),
+            STR("ca-key", 0, "pem-file", NULL, "Its private key; not needed with --external-ca", "@file"),
+            FLAG_CERT_EXPIRY,
+            BOOL("detach", 'd', "Exit immediately instead of waiting for the root rotation to converge"),
+            FLAG_EXTERNAL_CA,
+            BOOL("quiet", 'q', "Suppress progress output"),
+            BOOL("rotate", 0, "Replace the root CA, and with it every node's certificate and the join tokens")),
+};
+/* clang-format on */

@@ -25,7 +25,7 @@ int swarm_print_unlock_key(struct ctl *c)
     return 0;
 }
 
-int swarm_unlock_key(struct ctl *c)
+static int swarm_unlock_key(struct ctl *c)
 {
     Skep__ClusterUpdateRequest body = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
     bool quiet = flags_bool(c->flags, "quiet");
@@ -75,7 +75,7 @@ bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size)
     return ok;
 }
 
-int swarm_unlock(struct ctl *c)
+static int swarm_unlock(struct ctl *c)
 {
     char key[2 * UNLOCK_KEY_CHARS] = ""; /* what is too long is told so by the manager */
     Skep__SwarmUnlockRequest body = SKEP__SWARM_UNLOCK_REQUEST__INIT;
@@ -102,3 +102,21 @@ int swarm_unlock(struct ctl *c)
     explicit_bzero(key, sizeof(key));
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }
+
+/* clang-format off */
+const struct cmd command_swarm_unlock = {
+    .name = "swarm unlock", .run = swarm_unlock,
+    .summary = "Unlock the manager of this host",
+    .details = "Reads the key from standard input. With autolock on, the log and snapshots of every manager are "
+               "sealed under a key that is on no disk, so a manager that was restarted takes no part until it gets "
+               "it. Containers run on all the while.",
+};
+
+const struct cmd command_swarm_unlock_key = {
+    .name = "swarm unlock-key", .run = swarm_unlock_key,
+    .summary = "Show or rotate the key that unlocks managers",
+    .details = "A manager that is down while the key is rotated still needs the one before.",
+    OPTIONS(BOOL("quiet", 'q', "Only display the key"),
+            BOOL("rotate", 0, "Rotate the unlock key, and the managers' data keys with it")),
+};
+/* clang-format on */

@@ -19,7 +19,17 @@ static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err
     return rc;
 }
 
-int task_inspect(struct ctl *c)
+static int task_inspect(struct ctl *c)
 {
     return output_inspected(c, inspect_one);
 }
+
+/* clang-format off */
+const struct cmd command_task_inspect = {
+    .name = "task inspect", .run = task_inspect, ARGS(1, CMD_ARGS_ANY, "TASK [TASK...]"), .complete = "task",
+    .summary = "Display detailed information on one or more tasks",
+    .details = TASKS,
+    OPTIONS(STR("format", 'f', NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),
+            FLAG_STALE),
+};
+/* clang-format on */

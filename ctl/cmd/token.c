@@ -70,7 +70,7 @@ static struct id new_id(void)
     return id_from_prng(&prng);
 }
 
-int token_create(struct ctl *c)
+static int token_create(struct ctl *c)
 {
     Skep__TokenCreateRequest body = SKEP__TOKEN_CREATE_REQUEST__INIT;
     Skep__Cluster *cluster = NULL;
@@ -122,7 +122,7 @@ static int revoke_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int token_revoke(struct ctl *c)
+static int token_revoke(struct ctl *c)
 {
     return ctl_client(c) != NULL ? ctl_each(c, revoke_one, NULL) : CMD_EXIT_FAILED;
 }
@@ -175,7 +175,7 @@ static json_t *row(struct ctl *c, const Skep__LimitedToken *t)
     return o;
 }
 
-int token_ls(struct ctl *c)
+static int token_ls(struct ctl *c)
 {
     Skep__Cluster *cluster = NULL;
     struct err e = { 0 };
@@ -192,3 +192,29 @@ int token_ls(struct ctl *c)
         (void)json_array_append_new(rows, row(c, cluster->limited_tokens[i]));
     return output_rows(c, &listing, rows);
 }
+
+/* clang-format off */
+const struct cmd command_token_create = {
+    .name = "token create", .run = token_create,
+    .summary = "Create a join token with labels, an expiry and a number of uses",
+    .details = "The token is shown only once. Hosts use it like those of 'ctl swarm join-token'.",
+    OPTIONS(STR("description", 0, NULL, NULL, "Note to show in ctl token ls", NULL),
+            OPT("expires", FLAG_DURATION, "24h", "Time until the token expires; 0 for never"),
+            LIST("label", 'l', NULL, "Label of each node that joins with the token (\"key=value\")", NULL),
+            BOOL("quiet", 'q', "Only display the token"),
+            STR("role", 0, NULL, "worker", "Role of the nodes (\"worker\", \"manager\")", "worker|manager"),
+            OPT("uses", FLAG_U64, NULL, "Number of nodes that can join; 0 for no limit")),
+};
+
+const struct cmd command_token_ls = {
+    .name = "token ls", .alias = "token list", .run = token_ls,
+    .summary = "List the limited join tokens",
+    OPTIONS(FLAG_FORMAT(""),
+            BOOL("quiet", 'q', "Only display IDs")),
+};
+
+const struct cmd command_token_revoke = {
+    .name = "token revoke", .alias = "token rm", .run = token_revoke, ARGS(1, CMD_ARGS_ANY, "ID [ID...]"),
+    .summary = "Revoke join tokens; their nodes stay",
+};
+/* clang-format on */

@@ -37,7 +37,7 @@ static void print_rows(struct ctl *c, json_t *rows)
     }
 }
 
-int task_top(struct ctl *c)
+static int task_top(struct ctl *c)
 {
     struct arena *a = &c->arena;
     const char *args = "";
@@ -65,3 +65,12 @@ int task_top(struct ctl *c)
     json_decref(answer);
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_top = {
+    .name = "top", .run = task_top,
+    ARGS(1, CMD_ARGS_ANY, "TASK [ps OPTIONS]"), .order = CMD_ARGS_LAST, .complete = "task",
+    .summary = "Display the running processes of a task",
+    .details = TASKS,
+};
+/* clang-format on */

@@ -200,7 +200,7 @@ static bool cannot_go_on(struct ctl *c, const Skep__InfoResponse *info, const st
     return disk_or_backup_missing(c, info) || bad;
 }
 
-int cluster_upgrade(struct ctl *c)
+static int cluster_upgrade(struct ctl *c)
 {
     Skep__InfoResponse *info = NULL;
     struct objects nodes;
@@ -222,3 +222,17 @@ int cluster_upgrade(struct ctl *c)
     int status = output_rows(c, &listing, steps(c, &nodes));
     return status == 0 && cannot_go_on(c, info, &nodes) ? CMD_EXIT_FAILED : status;
 }
+
+/* clang-format off */
+const struct cmd command_cluster_upgrade = {
+    .name = "cluster upgrade", .run = cluster_upgrade, ARGS(0, 0, "--plan"),
+    .summary = "Show how to upgrade the cluster's hosts",
+    .details = "Hosts with the same step may be upgraded together. Containers go on meanwhile, and old and new "
+               "versions work together for as long as it takes. Exits with 1 when something stands in the way, and "
+               "names it. The package restarts the daemons itself. New features that the whole cluster must know are "
+               "there when the last manager runs the new version (ctl info shows the feature level); until then every "
+               "host can go one version back.",
+    OPTIONS(FLAG_FORMAT(""),
+            BOOL("plan", 0, "Show the order in which hosts get the new package, and what stands in the way")),
+};
+/* clang-format on */

@@ -25,7 +25,7 @@ static int write_folder(const char *path, const struct issued_certificate *g, st
     return rc < 0 ? rc : buf_replace_file(path, "key.pem", buf_str(&g->key), e);
 }
 
-int user_create(struct ctl *c)
+static int user_create(struct ctl *c)
 {
     const char *name = flags_arg(c->flags, 0), *given = flags_string(c->flags, "output");
     const char *path = given[0] != '\0' ? given : name;
@@ -89,7 +89,7 @@ static int compare_users(const void *a, const void *b)
     return text_compare_natural((*(Skep__User *const *)a)->name, (*(Skep__User *const *)b)->name);
 }
 
-int user_ls(struct ctl *c)
+static int user_ls(struct ctl *c)
 {
     Skep__Cluster *cluster = NULL;
     json_t *rows = json_array();
@@ -128,7 +128,33 @@ static int remove_one(struct ctl *c, const char *name, void *ctx, struct err *e)
     return rc;
 }
 
-int user_rm(struct ctl *c)
+static int user_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
 }
+
+/* clang-format off */
+const struct cmd command_user_create = {
+    .name = "user create", .run = user_create, ARGS(1, 1, "NAME"),
+    .summary = "Make a certificate for Docker's API over TCP",
+    .details = "Writes a folder with a key, a certificate of the cluster's CA and that CA, which docker takes as "
+               "DOCKER_CERT_PATH, and prints the variables for it. The key is made here. A certificate is valid as "
+               "long as a node's (ctl swarm update --cert-expiry); ctl user rm takes it back before.",
+    OPTIONS(STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
+            BOOL("read-only", 0, "Allow only requests that change nothing")),
+};
+
+const struct cmd command_user_ls = {
+    .name = "user ls", .alias = "user list", .run = user_ls,
+    .summary = "List who has a certificate for Docker's API over TCP",
+    OPTIONS(STR("format", 0, NULL, NULL, "Format output using a custom template: 'table', 'table TEMPLATE', 'json' or a Go template", "json"),
+            BOOL("quiet", 'q', "Only display names")),
+};
+
+const struct cmd command_user_rm = {
+    .name = "user rm", .alias = "user remove", .run = user_rm, ARGS(1, CMD_ARGS_ANY, "NAME [NAME...]"),
+    .summary = "Revoke the certificates of one or more users",
+    .details = "No endpoint lets them in any more, and what they have open there is cut. A certificate that is made "
+               "for the same name later is good.",
+};
+/* clang-format on */

@@ -178,7 +178,7 @@ static bool is_claimed_by(const Skep__Volume *v, const struct objects *services)
     return claimed;
 }
 
-int volume_ls(struct ctl *c)
+static int volume_ls(struct ctl *c)
 {
     return volume_ls_of(c, NULL);
 }
@@ -230,7 +230,7 @@ static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err
     return rc;
 }
 
-int volume_inspect(struct ctl *c)
+static int volume_inspect(struct ctl *c)
 {
     return output_inspected(c, inspect_one);
 }
@@ -259,7 +259,7 @@ static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int volume_release(struct ctl *c)
+static int volume_release(struct ctl *c)
 {
     return ctl_each(c, release_one, NULL);
 }
@@ -283,7 +283,7 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     return rc;
 }
 
-int volume_rm(struct ctl *c)
+static int volume_rm(struct ctl *c)
 {
     return ctl_each(c, remove_one, NULL);
 }
@@ -344,7 +344,7 @@ static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
     return rc;
 }
 
-int volume_prune(struct ctl *c)
+static int volume_prune(struct ctl *c)
 {
     bool anonymous = flags_bool(c->flags, "anonymous");
     struct objects list = { 0 };
@@ -383,3 +383,44 @@ int volume_prune(struct ctl *c)
         (void)fprintf(c->out, "%s%s\n", i == 0 ? "Deleted Copies:\n" : "", deleted.items[i]);
     return status;
 }
+
+/* clang-format off */
+const struct cmd command_volume_ls = {
+    .name = "volume ls", .alias = "volume list", .run = volume_ls,
+    .summary = "List the named local volumes of all nodes",
+    OPTIONS(LIST("filter", 'f', "filter", "Filter output by name, node or service (e.g. \"node=host1\")", NULL),
+            FLAG_FORMAT(""),
+            BOOL("quiet", 'q', "Only display IDs")),
+};
+
+const struct cmd command_volume_inspect = {
+    .name = "volume inspect", .run = volume_inspect, ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
+    .summary = "Display detailed information on one or more volumes",
+    .details = "VOLUME is a name, NAME@NODE or an ID.",
+    OPTIONS(FLAG_INSPECT_FORMAT),
+};
+
+const struct cmd command_volume_prune = {
+    .name = "volume prune", .run = volume_prune,
+    .summary = "Remove the old data that moves and failovers have left behind",
+    .details = "Volumes and standby copies stay. A node that is down deletes its data when it is back.",
+    OPTIONS(BOOL("anonymous", 0, "Also delete the anonymous volumes that Compose projects no longer use"),
+            LIST("filter", 0, "filter", "Choose volumes by name, node or service (e.g. \"name=data\")", NULL),
+            BOOL("force", 'f', "Do not prompt for confirmation")),
+};
+
+const struct cmd command_volume_release = {
+    .name = "volume release", .run = volume_release, ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
+    .summary = "Let tasks start without the data of one or more volumes",
+    .details = "Ends all claims on the volume. Its data stays on its node, and running tasks keep using it. The next "
+               "task may start on any node, with an empty volume.",
+};
+
+const struct cmd command_volume_rm = {
+    .name = "volume rm", .alias = "volume remove", .run = volume_rm,
+    ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
+    .summary = "Remove one or more volumes with their data",
+    .details = "A volume that a service or a container uses cannot be removed.",
+    OPTIONS(BOOL("force", 'f', "Forget a volume whose node cannot be reached; do not error if it does not exist")),
+};
+/* clang-format on */

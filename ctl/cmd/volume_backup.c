@@ -177,7 +177,7 @@ static int download(struct ctl *c, const Skep__VolumeBackupResponse *plan, struc
     return rc < 0 ? err_wrap(e, rc, "the backup failed") : 0;
 }
 
-int volume_backup(struct ctl *c)
+static int volume_backup(struct ctl *c)
 {
     Skep__VolumeBackupResponse *plan = NULL, *recorded;
     struct whole_file file;
@@ -271,7 +271,7 @@ static int upload(struct ctl *c, int fd, Skep__VolumeRestoreRequest *m, struct e
     return rc < 0 ? err_wrap(e, rc, "the restore failed") : 0;
 }
 
-int volume_restore(struct ctl *c)
+static int volume_restore(struct ctl *c)
 {
     const char *path = flags_arg(c->flags, 1);
     CLEANUP_CLOSE int fd = strcmp(path, "-") == 0 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
@@ -316,3 +316,27 @@ int volume_restore(struct ctl *c)
     (void)fprintf(c->out, "%s@%s\n", m.name, node_name(node));
     return 0;
 }
+
+/* clang-format off */
+const struct cmd command_volume_backup = {
+    .name = "volume backup", .run = volume_backup, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
+    .summary = "Write a volume's data to a tar archive",
+    .details = "The archive shows the volume at one moment, as after a power cut. The volume's node copies it while "
+               "its tasks run, and pauses them only for the last difference, so it needs room for that copy. FILE "
+               "appears only when it is complete. With - the archive goes to standard output; use `set -o pipefail` "
+               "to notice a failure in a pipe.",
+    OPTIONS(STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
+            STR("from", 0, "copy", NULL, "Back up the copy with this ID, or on this node, in place of the volume", "@node"),
+            STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL)),
+};
+
+const struct cmd command_volume_restore = {
+    .name = "volume restore", .run = volume_restore, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
+    .summary = "Create a volume from an archive of `ctl volume backup`",
+    .details = "The volume appears only when the whole archive has been verified, and tasks that mount it are then "
+               "placed on its node. Existing data is never overwritten: with --replace, the other node keeps its "
+               "volume until `ctl volume rm`.",
+    OPTIONS(STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
+            BOOL("replace", 0, "Give the restored data to the tasks of an existing volume; its present data is kept")),
+};
+/* clang-format on */

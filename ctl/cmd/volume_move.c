@@ -261,7 +261,7 @@ static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
     return rc == -ERR_CANCELED ? CMD_EXIT_FAILED : ctl_error(c, rc, &e);
 }
 
-int volume_move(struct ctl *c)
+static int volume_move(struct ctl *c)
 {
     Skep__VolumeMoveRequest body = SKEP__VOLUME_MOVE_REQUEST__INIT;
 
@@ -275,7 +275,7 @@ int volume_move(struct ctl *c)
     return run(c, SKEP__METHOD__METHOD_VOLUME_MOVE, &body.base, body.cancel);
 }
 
-int volume_failover(struct ctl *c)
+static int volume_failover(struct ctl *c)
 {
     Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
 
@@ -289,3 +289,29 @@ int volume_failover(struct ctl *c)
         return ctl_error(c, rc, &e);
     return run(c, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &body.base, false);
 }
+
+/* clang-format off */
+#define FLAG_MOVE_DETACH BOOL("detach", 'd', "Exit immediately instead of waiting for the end")
+#define FLAG_MOVE_QUIET BOOL("quiet", 'q', "Suppress progress output")
+
+const struct cmd command_volume_failover = {
+    .name = "volume failover", .run = volume_failover, ARGS(1, 1, "VOLUME"), .complete = "volume",
+    .summary = "Start a lost volume's tasks on its standby copy",
+    .details = "The volume's node must be down. Writes after the time of the copy are lost to the tasks. When that "
+               "node is back, it keeps its data aside until `ctl volume prune`.",
+    OPTIONS(FLAG_MOVE_DETACH,
+            STR("from", 0, "copy", NULL, "Use the copy with this ID, or on this node, even if the volume's node is up", "@node"),
+            FLAG_MOVE_QUIET),
+};
+
+const struct cmd command_volume_move = {
+    .name = "volume move", .run = volume_move, ARGS(1, 2, "VOLUME NODE"), .complete = "volume",
+    .summary = "Move a volume and its tasks to another node",
+    .details = "Copies the data while the tasks run, stops them, copies and verifies the last changes, and starts "
+               "them on NODE. Other volumes of these tasks move too. The managers finish the move if this command "
+               "ends. After a failure the tasks run on their former node.",
+    OPTIONS(BOOL("cancel", 0, "Give up the move or failover that is under way"),
+            FLAG_MOVE_DETACH,
+            FLAG_MOVE_QUIET),
+};
+/* clang-format on */

@@ -73,12 +73,39 @@ static int run(struct ctl *c,
     return status;
 }
 
-int service_why(struct ctl *c)
+static int service_why(struct ctl *c)
 {
     return run(c, why_service);
 }
 
-int task_why(struct ctl *c)
+static int task_why(struct ctl *c)
 {
     return run(c, why_task);
 }
+
+/* clang-format off */
+#define WHY_HELP                                                                                   \
+    "Prints a verdict, and then each step from placement to the published ports. The exit status " \
+    "is 0 if it works, 2 if it has a problem or is stopped, 3 if it is still waiting, and 1 if "   \
+    "the command itself failed."
+
+static const struct flag why_flags[] = {
+    STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
+    BOOL("no-connect", 0, "Do not look up the name or connect to the ports"),
+    END,
+};
+
+const struct cmd command_service_why = {
+    .name = "service why", .run = service_why, ARGS(1, 1, "SERVICE"), .complete = "service",
+    .summary = "Explain whether a service works, and why not",
+    .details = WHY_HELP,
+    .flags = why_flags,
+};
+
+const struct cmd command_task_why = {
+    .name = "task why", .run = task_why, ARGS(1, 1, "TASK"), .complete = "task",
+    .summary = "Explain whether a task works, and why not",
+    .details = WHY_HELP " " TASKS,
+    .flags = why_flags,
+};
+/* clang-format on */
