@@ -5,11 +5,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#define RELAYED "Error response from daemon: "
+
 static void vset(struct err *e, int code, const char *format, va_list args)
 {
     if (e == NULL)
         return;
     e->code = code;
+    e->reason = REASON(NONE);
+    e->relayed = false;
     (void)vsnprintf(e->message, sizeof(e->message), format, args); /* cutting is documented */
 }
 
@@ -48,13 +52,31 @@ int err_wrap(struct err *e, int rc, const char *format, ...)
 
     if (e == NULL)
         return rc;
+    Skep__Reason reason = e->reason;
+
     (void)snprintf(tail, sizeof(tail), "%s", err_message(e, rc));
     va_start(args, format);
     vset(e, rc < 0 ? -rc : rc, format, args);
     va_end(args);
     size_t used = strlen(e->message);
     (void)snprintf(e->message + used, sizeof(e->message) - used, ": %s", tail);
+    return err_because(e, reason, rc);
+}
+
+int err_because(struct err *e, Skep__Reason reason, int rc)
+{
+    if (e != NULL)
+        e->reason = reason;
     return rc;
+}
+
+int err_relay(struct err *e, enum err_code code, Skep__Reason reason, const char *message)
+{
+    int rc = err_set(e, code, RELAYED "%s", message);
+
+    if (e != NULL)
+        e->relayed = true;
+    return err_because(e, reason, rc);
 }
 
 const char *err_str(int code)
@@ -75,6 +97,11 @@ const char *err_str(int code)
 const char *err_message(const struct err *e, int rc)
 {
     return e != NULL && e->message[0] != '\0' ? e->message : err_str(rc);
+}
+
+const char *err_bare_message(const struct err *e, int rc)
+{
+    return e != NULL && e->relayed ? e->message + strlen(RELAYED) : err_message(e, rc);
 }
 
 int err_from_errno(int errno_value)

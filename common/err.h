@@ -7,9 +7,14 @@
 #ifndef SKEP_COMMON_ERR_H
 #define SKEP_COMMON_ERR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/mem.h"
+#include "proto/reason.pb-c.h"
+
+/* Names a reason code (proto/reason.proto). */
+#define REASON(name) SKEP__REASON__REASON_##name
 
 /* clang-format off */
 #define ERR_CODES(X) /* name, wire number (never reused), text; ctl exits with 1 for all */ \
@@ -48,6 +53,8 @@ enum { ERR_MESSAGE_BYTES_MAX = 240 };
 struct err {
     int code; /* ERR_*, positive; 0 when unset */
     char message[ERR_MESSAGE_BYTES_MAX];
+    Skep__Reason reason; /* set where a caller must tell errors with the same code apart */
+    bool relayed;        /* the message is that of err_relay(), unchanged */
 };
 
 /* Set e and return -code. The message is cut at ERR_MESSAGE_BYTES_MAX - 1. */
@@ -56,11 +63,17 @@ int err_set(struct err *e, enum err_code code, const char *format, ...) PRINTF(3
 int err_errno(struct err *e, int errno_value, const char *format, ...) PRINTF(3, 4);
 /* Prefixes "<text>: " to e's message and returns rc unchanged. */
 int err_wrap(struct err *e, int rc, const char *format, ...) PRINTF(3, 4);
+/* Gives the error that was just set its reason, and returns rc unchanged. */
+int err_because(struct err *e, Skep__Reason reason, int rc);
+/* Sets e to the refusal of a manager or an engine, introduced as docker does it. */
+int err_relay(struct err *e, enum err_code code, Skep__Reason reason, const char *message);
 
 /* Text of a code, positive or negative; "unknown error" for others. Never NULL. */
 const char *err_str(int code);
 /* e's message, or the text of rc when e carries none. */
 const char *err_message(const struct err *e, int rc);
+/* As err_message, without the introduction of err_relay(). */
+const char *err_bare_message(const struct err *e, int rc);
 /* -ERR_* that fits an errno value. */
 int err_from_errno(int errno_value);
 

@@ -12,7 +12,7 @@
 #include "managerd/store/placement.h"
 #include "managerd/store/rebalance.h"
 
-#define REASON(name) SKEP__REBALANCE_MOVE__REASON__##name
+#define MOVE_REASON(name) SKEP__REBALANCE_MOVE__REASON__##name
 
 enum { PART_SOFT, PART_PREFERENCE, PART_OWN = PART_PREFERENCE + PREFERENCES_MAX, PART_LOAD, PARTS };
 
@@ -225,12 +225,12 @@ static Skep__RebalanceMove__Reason reason_of(const struct search *x, const struc
     size_t part = first_difference(&m, &from->measure);
 
     if (part == PART_SOFT)
-        return REASON(SOFT_RULES);
+        return MOVE_REASON(SOFT_RULES);
     if (part < PART_OWN)
-        return REASON(PREFERENCE);
+        return MOVE_REASON(PREFERENCE);
     if (part == PART_LOAD)
-        return REASON(LOAD);
-    return m.parts[PART_OWN] < 0 ? REASON(PACKING) : REASON(REPLICAS);
+        return MOVE_REASON(LOAD);
+    return m.parts[PART_OWN] < 0 ? MOVE_REASON(PACKING) : MOVE_REASON(REPLICAS);
 }
 
 /* ---- one move ---- */

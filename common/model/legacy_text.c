@@ -1,0 +1,149 @@
+#include "common/model/legacy_text.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+#include <string.h>
+
+#define AWAITED "waiting for service "
+
+/* The first pattern that matches gives the reason. Each list ends with a pattern for any text. */
+struct sign {
+    const char *pattern; /* as in the shell */
+    Skep__Reason reason;
+};
+
+static const struct sign of_waits[] = {
+    { AWAITED "*, but * has not been promoted", REASON(DEPENDENCY_UNPROMOTED) },
+    { AWAITED "*, but it was rolled back", REASON(DEPENDENCY_ROLLED_BACK) },
+    { AWAITED "*, but * has exited*", REASON(DEPENDENCY_EXITED) },
+    { AWAITED "*, but *", REASON(DEPENDENCY_FAILED) },
+    { AWAITED "* (no such service)", REASON(DEPENDENCY_ABSENT) },
+    { AWAITED "*", REASON(DEPENDENCY_AWAITED) },
+    { "*", REASON(NONE) },
+};
+
+static const struct sign of_unplaced_tasks[] = {
+    { "volume * is being moved *", REASON(VOLUME_MOVING) },
+    { "volume *", REASON(VOLUME_UNAVAILABLE) },
+    { "another replica writes to volume *", REASON(VOLUME_UNAVAILABLE) },
+    { "*", REASON(NO_SUITABLE_NODE) },
+};
+
+static const struct sign of_living_tasks[] = {
+    { "not ready: *", REASON(NOT_READY) },
+    { "unhealthy: the container is still paused *", REASON(FROZEN) },
+    { "unhealthy: *", REASON(UNHEALTHY) },
+    { "*", REASON(RETRYING) },
+};
+
+static const struct sign of_rejected_tasks[] = {
+    { "assigned node no longer meets constraints", REASON(CONSTRAINT_UNMET) },
+    { "*No such image*", REASON(PULL_FAILED) },
+    { "*pull*", REASON(PULL_FAILED) },
+    { "*", REASON(START_FAILED) },
+};
+
+static const struct sign of_failed_tasks[] = {
+    { "*unhealthy container*", REASON(STOPPED_UNHEALTHY) },
+    { "task: non-zero exit (*): out of memory", REASON(OUT_OF_MEMORY) },
+    { "task: non-zero exit *", REASON(EXITED) },
+    { "*executable file not found*", REASON(PROGRAM_NOT_FOUND) },
+    { "starting container failed: *", REASON(START_FAILED) },
+    { "*", REASON(OTHER) },
+};
+
+static const struct sign of_updates[] = {
+    { "update rolled back because of *", REASON(ROTATION_FAILED) },
+    { "* because task * is unhealthy", REASON(UNHEALTHY) },
+    { "* within the progress deadline of *", REASON(DEADLINE_EXCEEDED) },
+    { "* due to failure or early termination of task *", REASON(TASK_FAILED) },
+    { "manually requested rollback", REASON(ROLLBACK_REQUESTED) },
+    { "*", REASON(NONE) },
+};
+
+static const struct sign of_nodes[] = {
+    { "", REASON(NONE) },
+    { "heartbeat failure", REASON(NODE_DOWN) },
+    { "left the swarm", REASON(NODE_LEFT) },
+    { "the host * shut* down", REASON(NODE_SHUT_DOWN) },
+    { "no Docker engine runs on this node", REASON(ENGINE_DOWN) },
+    { "the agent has not connected yet", REASON(AWAITS_AGENT) },
+    { "the Docker engine has not answered yet", REASON(AWAITS_ENGINE) },
+    { "waiting for the nodes that fell silent with it", REASON(AWAITS_NODES) },
+    { "*", REASON(OTHER) },
+};
+
+static const struct sign of_errors[] = {
+    { "This node is not a swarm manager*", REASON(NOT_MANAGER) },
+    { "Swarm is encrypted*", REASON(LOCKED) },
+    { "*invalid join token*", REASON(TOKEN_REFUSED) },
+    { "*join token: *", REASON(TOKEN_MALFORMED) },
+    { "node * was removed from the cluster", REASON(NODE_REMOVED) },
+    { "node * is being demoted *", REASON(NODE_DEMOTING) },
+    { "*is in use by container*", REASON(NETWORK_HAS_CONTAINERS) },
+    { "*; that is a service*", REASON(NAMES_SERVICE) },
+    { "*kind: unknown value*", REASON(UNKNOWN_KIND) },
+    { "*", REASON(NONE) },
+};
+
+static Skep__Reason match(const struct sign *signs, const char *text)
+{
+    while (signs->pattern[0] != '*' || signs->pattern[1] != '\0') {
+        if (fnmatch(signs->pattern, text, 0) == 0)
+            break;
+        signs++;
+    }
+    return signs->reason;
+}
+
+Skep__Reason legacy_task_reason(const Skep__TaskStatus *status)
+{
+    if (status->error[0] == '\0')
+        return REASON(NONE);
+    Skep__Reason wait = match(of_waits, status->error);
+
+    if (wait != REASON(NONE))
+        return wait;
+    if (status->state == SKEP__TASK_STATE__TASK_NEW)
+        return REASON(NO_ADDRESS);
+    if (status->state == SKEP__TASK_STATE__TASK_PENDING)
+        return match(of_unplaced_tasks, status->error);
+    if (status->state <= SKEP__TASK_STATE__TASK_RUNNING)
+        return match(of_living_tasks, status->error);
+    if (status->evicted)
+        return REASON(EVICTED);
+    if (status->state == SKEP__TASK_STATE__TASK_REJECTED)
+        return match(of_rejected_tasks, status->error);
+    return match(of_failed_tasks, status->error);
+}
+
+Skep__Reason legacy_update_reason(const char *message)
+{
+    Skep__Reason wait = match(of_waits, message);
+
+    return wait != REASON(NONE) ? wait : match(of_updates, message);
+}
+
+Skep__Reason legacy_node_reason(const char *message)
+{
+    return match(of_nodes, message);
+}
+
+Skep__Reason legacy_error_reason(const char *message)
+{
+    return match(of_errors, message);
+}
+
+void legacy_awaited_names(const char *text, char *ret_service, size_t size,
+                          char ret_task_id[ID_CHARS + 1])
+{
+    const char *name = strstr(text, ", but "), *task = strstr(text, " (task ");
+
+    if (name != NULL && match(of_waits, text) != REASON(DEPENDENCY_ROLLED_BACK))
+        name += strlen(", but ");
+    else
+        name = match(of_waits, text) != REASON(NONE) ? text + strlen(AWAITED) : "";
+    (void)snprintf(ret_service, size, "%.*s", (int)strcspn(name, " "), name);
+    task = task != NULL ? task + strlen(" (task ") : "";
+    (void)snprintf(ret_task_id, ID_CHARS + 1, "%.*s", (int)strcspn(task, ")"), task);
+}
