@@ -186,9 +186,9 @@ bool dispatcher_session_valid(const struct dispatcher *d, const char *node_id,
 void dispatcher_limits(const struct dispatcher *d, struct dispatcher_limits *ret);
 size_t dispatcher_session_count(const struct dispatcher *d);
 
-enum { DISPATCHER_NODE_PATHS_MAX = 16, DISPATCHER_PATHS_MAX = 2000 };
-/* Lists what the connected nodes have measured, with a limited number of paths for each and in all.
- */
+/* These limit the silent paths, and likewise the faults of tasks: for each node, and in all. */
+enum { DISPATCHER_NODE_FINDINGS_MAX = 16, DISPATCHER_FINDINGS_MAX = 2000 };
+/* Lists what the connected nodes have measured. */
 void dispatcher_health(const struct dispatcher *d, struct arena *a,
                        Skep__ClusterHealthResponse *ret);
 

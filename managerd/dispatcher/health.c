@@ -1,71 +1,87 @@
 /* Keeps the measurements that agents send with their heartbeats. They are never stored. */
+#include <string.h>
+
+#include "common/message.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/internal.h"
 
 enum { PPM = 1000000 };
 
-void health_take(struct session_health *h, const Skep__NodeHealth *sent)
+/* Unknown fields could have any size, so they are not kept. */
+static void *known_part(struct arena *a, const ProtobufCMessage *m)
 {
-    free(h->paths);
-    *h = (struct session_health){ 0 };
-    if (sent == NULL)
-        return;
-    if (sent->usage != NULL) {
-        h->measured = true;
-        h->cpu_ppm = MIN(sent->usage->cpu_ppm, (uint32_t)PPM);
-        h->memory_bytes = MIN(sent->usage->memory_bytes, (uint64_t)INT64_MAX);
+    ProtobufCMessage *copy = arena_array(a, 1, m->descriptor->sizeof_message);
+
+    memcpy(copy, m, m->descriptor->sizeof_message);
+    copy->n_unknown_fields = 0;
+    return copy;
+}
+
+static void take_findings(struct arena *a, Skep__NodeHealth *kept, const Skep__NodeHealth *sent)
+{
+    kept->silent_paths = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__SilentPath *));
+    kept->task_faults = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__TaskFault *));
+    for (size_t i = 0; i < MIN(sent->n_silent_paths, (size_t)DISPATCHER_NODE_FINDINGS_MAX); i++) {
+        const Skep__SilentPath *path = sent->silent_paths[i];
+
+        if (id_valid(path->network_id) && id_valid(path->node_id))
+            kept->silent_paths[kept->n_silent_paths++] = known_part(a, &path->base);
     }
-    size_t count = MIN(sent->n_silent_paths, (size_t)DISPATCHER_NODE_PATHS_MAX);
+    kept->tasks_checked = sent->tasks_checked;
+    kept->task_faults_omitted = sent->task_faults_omitted;
+    for (size_t i = 0; i < sent->n_task_faults; i++) {
+        const Skep__TaskFault *fault = sent->task_faults[i];
 
-    if (count > 0)
-        h->paths = xcalloc(count, sizeof(*h->paths));
-    for (size_t i = 0; i < count; i++) {
-        const Skep__SilentPath *p = sent->silent_paths[i];
-
-        if (id_valid(p->network_id) && id_valid(p->node_id))
-            h->paths[h->path_count++] =
-                (struct silent_path){ id_from_str(p->network_id), id_from_str(p->node_id) };
+        if (i >= DISPATCHER_NODE_FINDINGS_MAX)
+            kept->task_faults_omitted++;
+        else if (id_valid(fault->task_id))
+            kept->task_faults[kept->n_task_faults++] = known_part(a, &fault->base);
     }
 }
 
-static Skep__NodeHealth *node_health(const struct session *s, size_t paths_max, struct arena *a)
+void health_take(struct session *s, const Skep__NodeHealth *sent)
 {
-    const struct session_health *h = &s->health;
-    Skep__NodeHealth *node = ARENA_NEW(a, Skep__NodeHealth);
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__NodeHealth kept = SKEP__NODE_HEALTH__INIT;
 
-    skep__node_health__init(node);
-    node->node_id = arena_strdup(a, s->node_id);
-    if (h->measured) {
-        node->usage = ARENA_NEW(a, Skep__HostUsage);
-        skep__host_usage__init(node->usage);
-        node->usage->cpu_ppm = h->cpu_ppm;
-        node->usage->memory_bytes = h->memory_bytes;
+    free(TAKE_PTR(s->health));
+    if (sent == NULL)
+        return;
+    if (sent->usage != NULL) {
+        kept.usage = known_part(&a, &sent->usage->base);
+        kept.usage->cpu_ppm = MIN(sent->usage->cpu_ppm, (uint32_t)PPM);
+        kept.usage->memory_bytes = MIN(sent->usage->memory_bytes, (uint64_t)INT64_MAX);
     }
-    node->silent_paths = arena_array(a, h->path_count + 1, sizeof(Skep__SilentPath *));
-    for (size_t i = 0; i < MIN(h->path_count, paths_max); i++) {
-        Skep__SilentPath *path = ARENA_NEW(a, Skep__SilentPath);
-
-        skep__silent_path__init(path);
-        path->network_id = arena_strdup(a, h->paths[i].network.s);
-        path->node_id = arena_strdup(a, h->paths[i].node.s);
-        node->silent_paths[node->n_silent_paths++] = path;
+    if (sent->disk != NULL && sent->disk->size_bytes > 0) {
+        kept.disk = known_part(&a, &sent->disk->base);
+        kept.disk->size_bytes = MIN(sent->disk->size_bytes, (uint64_t)INT64_MAX);
+        kept.disk->free_bytes = MIN(sent->disk->free_bytes, kept.disk->size_bytes);
     }
-    return node;
+    take_findings(&a, &kept, sent);
+    s->health = (Skep__NodeHealth *)message_clone(&kept.base);
 }
 
 void dispatcher_health(const struct dispatcher *d, struct arena *a,
                        Skep__ClusterHealthResponse *ret)
 {
-    size_t paths_left = DISPATCHER_PATHS_MAX;
+    static const Skep__NodeHealth nothing = SKEP__NODE_HEALTH__INIT;
+    size_t paths_left = DISPATCHER_FINDINGS_MAX, faults_left = DISPATCHER_FINDINGS_MAX;
 
     ret->nodes = arena_array(a, d->by_node.count + 1, sizeof(Skep__NodeHealth *));
     ret->n_nodes = 0;
     for (const struct session *s = d->sessions; s != NULL; s = s->next) {
         if (s->closed || s->missed)
             continue;
-        Skep__NodeHealth *node = node_health(s, paths_left, a);
+        Skep__NodeHealth node = s->health != NULL ? *s->health : nothing;
 
-        paths_left -= node->n_silent_paths;
-        ret->nodes[ret->n_nodes++] = node;
+        node.node_id = arena_strdup(a, s->node_id);
+        node.n_silent_paths = MIN(node.n_silent_paths, paths_left);
+        paths_left -= node.n_silent_paths;
+        if (node.n_task_faults > faults_left) {
+            node.task_faults_omitted += (uint32_t)(node.n_task_faults - faults_left);
+            node.n_task_faults = faults_left;
+        }
+        faults_left -= node.n_task_faults;
+        ret->nodes[ret->n_nodes++] = (Skep__NodeHealth *)message_clone_arena(a, &node.base);
     }
 }

@@ -33,17 +33,6 @@ struct allowance {
     uint64_t since_ms; /* time of the last refill; 0: never used, so full */
 };
 
-/* What the agent's last heartbeat has measured. */
-struct session_health {
-    bool measured;
-    uint32_t cpu_ppm;
-    uint64_t memory_bytes;
-    struct silent_path {
-        struct id network, node;
-    } * paths;
-    size_t path_count;
-};
-
 struct session {
     char node_id[ID_CHARS + 1];
     struct id id;
@@ -113,7 +102,7 @@ struct session {
     uint64_t held_ms; /* when to try storing `held` again */
     struct allowance descriptions, texts, machines;
 
-    struct session_health health;
+    Skep__NodeHealth *health; /* of the last heartbeat; an owned block, or NULL */
 
     uint64_t register_window_ms; /* start of the current window */
     uint32_t register_count;
@@ -247,8 +236,8 @@ bool files_answer(struct session *s, struct assignments *an, const Skep__Task *t
 /* Tells the agent to forget what no task of its node needs any more. */
 void files_take_back(struct session *s, struct assignments *an);
 
-/* health.c: replaces h by what an agent has sent, which may be NULL. */
-void health_take(struct session_health *h, const Skep__NodeHealth *sent);
+/* health.c: keeps a bounded copy of what the session's agent has sent, which may be NULL. */
+void health_take(struct session *s, const Skep__NodeHealth *sent);
 
 /* logins.c */
 /* Returns the cluster's login for t's image while t may have to pull it, and "" otherwise. */

@@ -48,7 +48,7 @@ void session_drop(struct dispatcher *d, struct session *s)
     if (d->taken == s)
         d->taken = NULL;
     free(s->held);
-    free(s->health.paths);
+    free(s->health);
     assign_forget(s);
     networks_forget(d, s);
     free(s);
@@ -246,7 +246,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     reunion_join(d, s, c->env->now_ms);
     session_return_calls(d, s);
     assign_forget(s);
-    health_take(&s->health, NULL);
+    health_take(s, NULL);
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
     s->fingerprint = req->fingerprint;
@@ -295,7 +295,7 @@ int dispatcher_beat(struct dispatcher *d, const struct dispatcher_call *c,
     if (s == NULL)
         return -ERR_STALE;
     s->managers_told = d->managers_version;
-    health_take(&s->health, req->health);
+    health_take(s, req->health);
     if (req->description != NULL)
         queue_ready(d, c, req->description);
     *ret_beat_ms = s->beat_ms = next_beat_ms(d, c->env);

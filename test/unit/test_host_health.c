@@ -71,8 +71,20 @@ TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
     Skep__NodeHealth sent = SKEP__NODE_HEALTH__INIT;
     Skep__HostUsage usage = SKEP__HOST_USAGE__INIT;
     Skep__SilentPath good = SKEP__SILENT_PATH__INIT, bad = good, *paths[100];
+    Skep__HostDisk disk = SKEP__HOST_DISK__INIT;
+    Skep__TaskFault fault = SKEP__TASK_FAULT__INIT, *faults[100];
     struct dispatcher_rig r;
 
+    fault.task_id = (char *)SOME_ID;
+    for (size_t i = 0; i < ARRAY_LEN(faults); i++)
+        faults[i] = &fault;
+    disk.size_bytes = 10;
+    disk.free_bytes = 11;
+    sent.disk = &disk;
+    sent.tasks_checked = true;
+    sent.task_faults = faults;
+    sent.n_task_faults = ARRAY_LEN(faults);
+    sent.task_faults_omitted = 1;
     good.network_id = good.node_id = bad.node_id = (char *)SOME_ID;
     bad.network_id = (char *)SOME_ID SOME_ID;
     for (size_t i = 0; i < ARRAY_LEN(paths); i++)
@@ -96,11 +108,17 @@ TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
     ck_assert_str_eq(all.nodes[0]->node_id, "n1");
     ck_assert_uint_eq(all.nodes[0]->usage->cpu_ppm, 1000000);
     ck_assert_uint_eq(all.nodes[0]->usage->memory_bytes, 7);
-    ck_assert_uint_eq(all.nodes[0]->n_silent_paths, DISPATCHER_NODE_PATHS_MAX - 1);
+    ck_assert_uint_eq(all.nodes[0]->n_silent_paths, DISPATCHER_NODE_FINDINGS_MAX - 1);
+    ck_assert_uint_eq(all.nodes[0]->disk->free_bytes, 10);
+    ck_assert(all.nodes[0]->tasks_checked);
+    ck_assert_uint_eq(all.nodes[0]->n_task_faults, DISPATCHER_NODE_FINDINGS_MAX);
+    ck_assert_uint_eq(all.nodes[0]->task_faults_omitted, 101 - DISPATCHER_NODE_FINDINGS_MAX);
+    ck_assert_str_eq(all.nodes[0]->task_faults[0]->task_id, SOME_ID);
 
     send_health(&r, agent, NULL); /* as an older agent does */
     dispatcher_health(r.d, &arena, &all);
     ck_assert_ptr_null(all.nodes[0]->usage);
+    ck_assert(!all.nodes[0]->tasks_checked);
     ck_assert_uint_eq(all.nodes[0]->n_silent_paths, 0);
     send_health(&r, agent, &sent);
     dispatcher_rig_deinit(&r);
