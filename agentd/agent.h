@@ -1,7 +1,7 @@
 /* Reconciles the containers of the local Docker Engine with what the managers assign to this node,
  * and relays logs. Stateless: after a restart it adopts its containers by their labels. The
- * decisions are in worker/; this is the shell around them, one loop thread that never waits for the
- * engine, a manager or a disk. */
+ * decisions are in the folders core/; this is the shell around them, one loop thread that never
+ * waits for the engine, a manager or a disk. */
 #ifndef SKEP_AGENTD_AGENT_H
 #define SKEP_AGENTD_AGENT_H
 

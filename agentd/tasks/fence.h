@@ -1,6 +1,6 @@
 /* Carries out --stop-after-disconnect: renews the tasks' leases with the managers, saves them in
  * the run directory, and ends the containers whose lease has expired. The decisions are in
- * worker/lease.h. Loop thread. */
+ * tasks/core/lease.h. Loop thread. */
 #ifndef SKEP_AGENTD_TASKS_FENCE_H
 #define SKEP_AGENTD_TASKS_FENCE_H
 

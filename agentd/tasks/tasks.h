@@ -1,5 +1,5 @@
-/* Drives the task table: feeds events to the task machines (worker/task.h), has the executor run
- * the operations that they ask for, and adopts or removes the containers that the engine lists.
+/* Drives the task table: feeds events to the task machines (tasks/core/task.h), has the executor
+ * run the operations that they ask for, and adopts or removes the containers that the engine lists.
  * Loop thread.
  *
  * Every function that feeds a machine may remove entries and run the callbacks before it returns.

@@ -105,9 +105,9 @@ struct container_entry { /* of a list */
     char task_id[ID_CHARS + 1]; /* "" when its label is missing or no id */
     enum container_phase phase;
     enum container_health health; /* HEALTH_NONE also when the list does not say */
-    char *resources;              /* named resources (worker/resources.h); owned; NULL: none */
+    char *resources;              /* named resources (tasks/core/resources.h); owned; NULL: none */
     char *name;                   /* owned */
-    char attached[ID_CHARS + 1];  /* LABEL_ATTACHED (worker/attached.h); "" = not attached */
+    char attached[ID_CHARS + 1];  /* LABEL_ATTACHED (networks/core/attached.h); "" = not attached */
     char *attached_to;            /* LABEL_ATTACHED_TO; owned; NULL when not attached */
 };
 /* Parses a 200 of container_inspect() into a list entry; free *ret with container_entries_free().

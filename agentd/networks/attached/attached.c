@@ -1,7 +1,8 @@
-/* Connects users' standalone containers to attachable networks (worker/attached.h). The engine
- * reports which containers run, the managers assign their addresses, and each passes its entrypoint
- * gate once its interfaces exist. Everything is checked again whenever something may have changed,
- * so a restart of the agent, the engine, the host or the managers needs no special handling. */
+/* Connects users' standalone containers to attachable networks (networks/core/attached.h). The
+ * engine reports which containers run, the managers assign their addresses, and each passes its
+ * entrypoint gate once its interfaces exist. Everything is checked again whenever something may
+ * have changed, so a restart of the agent, the engine, the host or the managers needs no special
+ * handling. */
 #include "agentd/networks/attached/internal.h"
 
 #include <dirent.h>

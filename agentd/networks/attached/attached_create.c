@@ -1,6 +1,6 @@
 /* Handles operators' POST /containers/create. A request that names an attachable network of the
- * cluster is rewritten so that the container waits at the entrypoint gate (worker/attached.h). All
- * others go to the engine unchanged. */
+ * cluster is rewritten so that the container waits at the entrypoint gate
+ * (networks/core/attached.h). All others go to the engine unchanged. */
 #include "agentd/networks/attached/request.h"
 
 #include <stdlib.h>

@@ -1,6 +1,7 @@
-/* Makes the calls that the session machine (worker/session.h) asks for and reports their results to
- * it. The session has one connection, and so has each manager that is being tried. A call's context
- * carries the connection's number, so that an answer which comes after a drop changes nothing. */
+/* Makes the calls that the session machine (session/core/session.h) asks for and reports their
+ * results to it. The session has one connection, and so has each manager that is being tried. A
+ * call's context carries the connection's number, so that an answer which comes after a drop
+ * changes nothing. */
 #include "agentd/session/link/internal.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* Keeps this node's session with the managers: sends heartbeats and task statuses, runs the long
  * polls for assignments, networks and log subscriptions, and renews the certificate. The decisions
- * are in worker/session.h. Loop thread. */
+ * are in session/core/session.h. Loop thread. */
 #ifndef SKEP_AGENTD_SESSION_LINK_LINK_H
 #define SKEP_AGENTD_SESSION_LINK_LINK_H
 

@@ -1,5 +1,5 @@
-/* Connects a container to its networks while it waits at its entrypoint gate (worker/gate.h), then
- * opens the gate: the real process runs, or the gate says why it cannot.
+/* Connects a container to its networks while it waits at its entrypoint gate (tasks/core/gate.h),
+ * then opens the gate: the real process runs, or the gate says why it cannot.
  *
  * Every step may be repeated, also by an agent that was restarted in between. A mark on disk, made
  * before the gate is told to go on, records the opening. Once the pipe has no reader any more, the

@@ -1,5 +1,5 @@
-/* Gives a task the named resources that it reserves (worker/resources.h), choosing those that no
- * container of this node holds, whoever made it. */
+/* Gives a task the named resources that it reserves (tasks/core/resources.h), choosing those that
+ * no container of this node holds, whoever made it. */
 #include "agentd/tasks/executor/internal.h"
 
 #include <stdlib.h>
