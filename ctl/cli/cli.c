@@ -11,6 +11,7 @@
 #include "common/random.h"
 #include "common/text.h"
 #include "ctl/client/client.h"
+#include "ctl/watch/watch.h"
 
 enum { WORDS_MAX = 2 }; /* of a command's name */
 
@@ -159,6 +160,11 @@ struct context *ctl_context(struct ctl *c)
     for (size_t i = 0; has_filter && i < flags_list_count(c->flags, "filter"); i++)
         strings_add(&c->arena, &c->context.filters, flags_list_at(c->flags, "filter", i));
     return &c->context;
+}
+
+uint64_t ctl_wait_deadline(struct ctl *c)
+{
+    return watch_deadline(client_now_ms(c->client), flags_duration(c->flags, "wait-timeout"));
 }
 
 /* ---- dispatch ---- */

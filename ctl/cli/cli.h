@@ -110,6 +110,8 @@ struct client *ctl_client(struct ctl *c);
 /* Returns the context in which this command calls ctl/client and ctl/ops: its client and arena,
  * its --stale and --filter options, and c->err for warnings. */
 struct context *ctl_context(struct ctl *c);
+/* Returns the deadline that --wait-timeout gives a wait that begins now, for ctl/watch/watch.h. */
+uint64_t ctl_wait_deadline(struct ctl *c);
 /* Prints e's message, and what to do about it when the client knows, to c->err. Returns
  * CMD_EXIT_FAILED; FLAGS_EXIT_USAGE for an option's value. */
 int ctl_error(struct ctl *c, int rc, const struct err *e);

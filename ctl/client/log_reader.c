@@ -12,7 +12,6 @@
 
 enum {
     LOST_RETRIES = 3,
-    OUTAGE_MS = 30 * 1000, /* no manager answers: give up following after this */
     RETRY_MS = 500,
     RENEW_MS = 5000, /* the leader closes a subscription after 30 s without a call */
 };
@@ -235,8 +234,7 @@ static int recover(struct log_reader *r, int rc)
         r->failed_ms = client_now_ms(r->o.client);
     if (!r->o.request->follow)
         return lost && r->failures <= LOST_RETRIES ? 0 : rc;
-    if ((!lost && rc != -ERR_STALE && rc != -ERR_NOT_LEADER) ||
-        client_now_ms(r->o.client) >= r->failed_ms + OUTAGE_MS)
+    if (!client_is_outage(rc) || client_now_ms(r->o.client) >= r->failed_ms + CLIENT_OUTAGE_MS)
         return rc;
     free(TAKE_PTR(r->id));
     return 0;

@@ -8,6 +8,7 @@
 #include "ctl/compose/containers.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
+#include "ctl/watch/watch.h"
 
 /* How long `kill` watches whether a signal ends a container. */
 enum { ENDING_SIGNAL_MS = 10 * 1000, OTHER_SIGNAL_MS = 1000 };
@@ -152,34 +153,27 @@ static int compose_kill(struct ctl *c)
 /* ---- wait ---- */
 
 /* A task that has yet to start would otherwise be overlooked, or count as a success. */
-static int await_starts(struct ctl *c, const struct objects *services, struct err *e)
+static int look_for_starts(struct watch *w, struct context *scratch, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    struct context context = *ctl_context(c);
-    uint64_t version = 0;
-    int rc = 0;
+    struct objects tasks = { 0 };
+    bool waiting = false;
+    int rc = watch_for_change(w, scratch, e);
 
-    context.arena = &scratch;
-    for (bool waiting = true; rc == 0 && waiting;) {
-        struct objects tasks = { 0 };
+    if (rc == 0)
+        rc = compose_tasks(scratch, w->ctx, &tasks, e);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < tasks.count; i++) {
+        const Skep__Task *t = tasks.items[i]->task;
 
-        arena_reset(&scratch);
-        rc = wait_for_change(c, &version, e);
-        if (rc == 0)
-            rc = compose_tasks(&context, services, &tasks, e);
-        waiting = false;
-        for (size_t i = 0; i < tasks.count; i++) {
-            const Skep__Task *t = tasks.items[i]->task;
-
-            if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL)
-                continue;
-            if (awaited_failure(t->status->error) != NULL)
-                return err_set(e, ERR_PRECONDITION, "a container cannot start: %s",
-                               t->status->error);
-            waiting |= t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort;
-        }
+        if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL)
+            continue;
+        if (awaited_failure(t->status->error) != NULL)
+            return err_set(e, ERR_PRECONDITION, "a container cannot start: %s", t->status->error);
+        waiting |= t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort;
     }
-    return rc;
+    w->done = !waiting;
+    return 0;
 }
 
 static int await_all(struct ctl *c, const struct compose_containers *list, int *ret_status,
@@ -216,12 +210,13 @@ static int compose_wait(struct ctl *c)
 {
     struct compose_containers list = { 0 };
     struct deployed d;
+    struct watch starts = { .look = look_for_starts, .ctx = &d.selected };
     struct err e = { 0 };
     int status = 0;
     int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
 
     if (rc == 0)
-        rc = await_starts(c, &d.selected, &e);
+        rc = watch_run(ctl_context(c), &starts, &e);
     if (rc == 0)
         rc = containers_list(c, &d.selected, COMPOSE_ALL, &list, &e);
     if (rc == 0 && list.count == 0)

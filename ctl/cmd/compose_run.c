@@ -14,9 +14,11 @@
 #include "ctl/compose/one_off.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
+#include "ctl/watch/watch.h"
 
 enum { EXIT_NOT_FOUND = 127, EXIT_INTERRUPTED = 130, UNPLACED_MS = 10 * 1000 };
 
+/* The client makes no more calls after an interrupt of its own, but the service must be removed. */
 static volatile sig_atomic_t interrupted;
 
 static struct session session_of(struct ctl *c)
@@ -87,37 +89,46 @@ static void on_signal(int number)
     interrupted = 1;
 }
 
+struct awaited_task {
+    struct ctl *c;
+    const struct objects *service;
+    Skep__TaskState state;
+    uint64_t fine_ms; /* when the task was last seen without an error */
+    const Skep__Task **task;
+};
+
+static int look(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct awaited_task *a = w->ctx;
+    struct objects tasks = { 0 };
+    int rc =
+        interrupted ? err_set(e, ERR_CANCELED, "interrupted") : watch_for_change(w, scratch, e);
+
+    if (rc == 0)
+        rc = compose_tasks(scratch, a->service, &tasks, e);
+    if (rc < 0)
+        return rc;
+    const Skep__TaskStatus *s = tasks.count > 0 ? tasks.items[0]->task->status : NULL;
+
+    w->done = s != NULL && s->state >= a->state;
+    if (w->done)
+        *a->task = (Skep__Task *)message_clone_arena(&a->c->arena, &tasks.items[0]->task->base);
+    else if (w->outage != 0 || (s != NULL && s->error[0] == '\0'))
+        a->fine_ms = client_now_ms(scratch->client);
+    else if (client_now_ms(scratch->client) - a->fine_ms >= UNPLACED_MS)
+        return err_set(e, ERR_PRECONDITION, "the command cannot start: %s",
+                       s != NULL ? s->error : "it has no task");
+    return 0;
+}
+
 /* Waits until the service's only task has reached a state. */
 static int await_task(struct ctl *c, const struct objects *service, Skep__TaskState state,
                       const Skep__Task **ret, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    struct context context = *ctl_context(c);
-    uint64_t version = 0, fine_ms = client_now_ms(c->client);
+    struct awaited_task a = { c, service, state, client_now_ms(c->client), ret };
+    struct watch w = { .look = look, .ctx = &a };
 
-    context.arena = &scratch;
-    while (!interrupted) {
-        struct objects tasks = { 0 };
-        int rc = wait_for_change(c, &version, e);
-
-        arena_reset(&scratch);
-        if (rc == 0)
-            rc = compose_tasks(&context, service, &tasks, e);
-        if (rc < 0)
-            return rc;
-        const Skep__TaskStatus *s = tasks.count > 0 ? tasks.items[0]->task->status : NULL;
-
-        if (s != NULL && s->state >= state) {
-            *ret = (const Skep__Task *)message_clone_arena(&c->arena, &tasks.items[0]->task->base);
-            return 0;
-        }
-        if (s != NULL && s->error[0] == '\0')
-            fine_ms = client_now_ms(c->client);
-        else if (client_now_ms(c->client) - fine_ms >= UNPLACED_MS)
-            return err_set(e, ERR_PRECONDITION, "the command cannot start: %s",
-                           s != NULL ? s->error : "it has no task");
-    }
-    return err_set(e, ERR_CANCELED, "interrupted");
+    return watch_run(ctl_context(c), &w, e);
 }
 
 /* Attaches to the prepared container, starts it, and relays its streams until it exits. */

@@ -12,20 +12,17 @@
 #include "ctl/show/terminal.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/filter.h"
+#include "ctl/watch/watch.h"
 
-enum {
-    EVENTS_WAIT_MS = 30 * 1000,
-    OUTAGE_MS = 30 * 1000, /* how long to retry when no manager answers */
-    RETRY_MS = 500,
-};
+enum { EVENTS_WAIT_MS = 30 * 1000 };
 
 struct events {
     struct ctl *c;
     Skep__EventsRequest body;
-    bool begun;             /* body.since holds a store version */
-    int64_t until_ns;       /* 0: no end */
-    uint64_t start_ms;      /* the client's clock at c->now_ns */
-    uint64_t last_heard_ms; /* the client's clock at the manager's last answer */
+    bool begun;        /* body.since holds a store version */
+    int64_t until_ns;  /* 0: no end */
+    uint64_t start_ms; /* the client's clock at c->now_ns */
+    int status;
 };
 
 /* ---- printing ---- */
@@ -134,9 +131,9 @@ static uint32_t wait_ms(const struct events *v)
     return (uint32_t)MIN(MAX(left_ms, 0), EVENTS_WAIT_MS);
 }
 
-static int read_some(struct events *v, bool *ret_done, int *ret_status, struct err *e)
+static int read_some(struct watch *w, struct context *scratch, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
+    struct events *v = w->ctx;
     ProtobufCMessage *m = NULL;
     struct client_request r = { .method = SKEP__METHOD__METHOD_EVENTS,
                                 .body = &v->body.base,
@@ -144,53 +141,43 @@ static int read_some(struct events *v, bool *ret_done, int *ret_status, struct e
                                 .is_new = true };
 
     r.wait_ms = v->body.wait_ms = v->begun ? wait_ms(v) : 0;
-    int rc = client_call(v->c->client, &r, &scratch, &m, e);
+    int rc = context_call(scratch, &r, &m, e);
+
+    w->done = rc < 0 && !v->begun; /* there is no stream to resume yet */
     if (rc < 0)
         return rc;
     const Skep__EventsResponse *answer = (const Skep__EventsResponse *)m;
     if (answer->missed)
         (void)fprintf(v->c->err, "warning: events were lost: the manager no longer had them\n");
-    for (size_t i = 0; i < answer->n_events && *ret_status == 0 && !*ret_done; i++) {
+    for (size_t i = 0; i < answer->n_events && v->status == 0 && !w->done; i++) {
         if (v->until_ns != 0 && answer->events[i]->time_ns > v->until_ns)
-            *ret_done = true;
+            w->done = true;
         else
-            *ret_status = print_event(v->c, answer->events[i]);
+            v->status = print_event(v->c, answer->events[i]);
     }
-    if (*ret_status != 0 || (v->begun && v->body.wait_ms == 0 && answer->n_events == 0))
-        *ret_done = true;
+    if (v->status != 0 || (v->begun && v->body.wait_ms == 0 && answer->n_events == 0))
+        w->done = true;
     v->begun = true;
     v->body.since = answer->version;
-    v->last_heard_ms = client_now_ms(v->c->client);
     return fflush(v->c->out) == 0 && ferror(v->c->out) == 0
                ? 0
                : err_set(e, ERR_IO, "cannot write the output");
-}
-
-/* Tells whether to resume after an error, as when a manager restarts or the connection breaks. */
-static bool is_outage(const struct events *v, int rc)
-{
-    return v->begun && (rc == -ERR_UNAVAILABLE || rc == -ERR_TIMEOUT) &&
-           client_now_ms(v->c->client) - v->last_heard_ms < OUTAGE_MS + EVENTS_WAIT_MS;
 }
 
 static int system_events(struct ctl *c)
 {
     struct events v = { .c = c, .body = SKEP__EVENTS_REQUEST__INIT };
     struct err e = { 0 };
-    bool done = false;
-    int status = 0, rc = parse(&v, &e);
+    struct watch w = { .look = read_some, .ctx = &v };
+    int rc = parse(&v, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     v.start_ms = client_now_ms(c->client);
-    while (rc == 0 && !done) {
-        rc = read_some(&v, &done, &status, &e);
-        if (is_outage(&v, rc))
-            rc = client_sleep(c->client, RETRY_MS, &e);
-    }
-    return rc < 0 ? ctl_error(c, rc, &e) : status;
+    rc = watch_run(ctl_context(c), &w, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : v.status;
 }
 
 /* clang-format off */

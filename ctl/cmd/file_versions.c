@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret.h"
@@ -10,6 +11,7 @@
 #include "ctl/parse/parse.h"
 #include "ctl/show/output.h"
 #include "ctl/show/progress.h"
+#include "ctl/watch/watch.h"
 
 enum {
     LOOK_AGAIN_MS = 200,
@@ -23,7 +25,8 @@ struct rotation {
     struct ctl *c;
     Skep__Kind kind;
     const char *word, *name;
-    const Skep__FileVersionInfo *target; /* as it was when the wait began */
+    const Skep__FileVersionInfo *target;  /* as it was when the wait began */
+    const Skep__FileVersionInfo *current; /* as it was when the wait ended */
     uint64_t started_ms;
 };
 
@@ -91,37 +94,34 @@ static int wait_for_services(const struct rotation *r, bool back)
     return status;
 }
 
-/* Reads the current version until the leader has ended the target's rollout, or until end_ms. */
-static int wait_for_verdict(const struct rotation *r, uint64_t end_ms,
-                            const Skep__FileVersionInfo **ret_current, struct err *e)
+/* The wait is done when the leader has ended the target's rollout. */
+static int look(struct watch *w, struct context *scratch, struct err *e)
 {
-    for (;;) {
-        const Skep__FileVersionListResponse *list = NULL;
-        int rc = file_object_versions(ctl_context(r->c), r->kind, r->name, &list, e);
+    struct rotation *r = w->ctx;
+    const Skep__FileVersionListResponse *list = NULL;
+    int rc = file_object_versions(scratch, r->kind, r->name, &list, e);
 
-        if (rc < 0)
-            return rc;
-        const Skep__FileVersionInfo *current = current_of(list);
+    if (rc < 0)
+        return rc;
+    const Skep__FileVersionInfo *current = current_of(list);
 
-        if (current == NULL)
-            return err_set(e, ERR_NOT_FOUND, "%s %s was removed meanwhile", r->word, r->name);
-        *ret_current = current;
-        if (current->version->rollout == NULL || strcmp(current->id, r->target->id) != 0 ||
-            client_now_ms(r->c->client) >= end_ms)
-            return 0;
-        rc = client_sleep(r->c->client, LOOK_AGAIN_MS, e);
-        if (rc < 0)
-            return rc;
-    }
+    if (current == NULL)
+        return err_set(e, ERR_NOT_FOUND, "%s %s was removed meanwhile", r->word, r->name);
+    w->done =
+        current->version->rollout == NULL || strcmp(current->id, r->target->id) != 0 || w->overdue;
+    if (w->done)
+        r->current = (Skep__FileVersionInfo *)message_clone_arena(&r->c->arena, &current->base);
+    return 0;
 }
 
-static int wait_for_rollout(const struct rotation *r)
+static int wait_for_rollout(struct rotation *r)
 {
     struct ctl *c = r->c;
-    const Skep__FileVersionInfo *current = r->target;
-    int64_t timeout_ns = flags_duration(c->flags, "wait-timeout");
-    uint64_t end_ms =
-        timeout_ns > 0 ? r->started_ms + (uint64_t)(timeout_ns / TEXT_NS_PER_MS) : UINT64_MAX;
+    struct watch w = { .look = look,
+                       .ctx = r,
+                       .pause_ms = LOOK_AGAIN_MS,
+                       .deadline_ms = watch_deadline(r->started_ms,
+                                                     flags_duration(c->flags, "wait-timeout")) };
     struct err e = { 0 };
     int status = wait_for_services(r, false);
 
@@ -132,11 +132,14 @@ static int wait_for_rollout(const struct rotation *r)
         return 0;
     }
     if (status != 0)
-        end_ms = MIN(end_ms, client_now_ms(c->client) + VERDICT_MS);
-    int rc = wait_for_verdict(r, end_ms, &current, &e);
+        w.deadline_ms = client_now_ms(c->client) + watch_limit_ms(&w, ctl_context(c), VERDICT_MS);
+    int rc = watch_run(ctl_context(c), &w, &e);
 
+    if (rc == WATCH_TIMED_OUT) /* the last look was not answered */
+        rc = w.outage;
     if (rc < 0)
         return rc == -ERR_CANCELED ? status : ctl_error(c, rc, &e);
+    const Skep__FileVersionInfo *current = r->current;
     const Skep__FileVersion *v = current->version;
 
     if (v->failure[0] != '\0' && strcmp(current->id, r->target->id) != 0) {
@@ -199,12 +202,12 @@ static int file_update(struct ctl *c)
     rc = file_object_put(ctl_context(c), &new, "", &list, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    const struct rotation r = { .c = c,
-                                .kind = new.kind,
-                                .word = file_object_word(new.kind),
-                                .name = list->name,
-                                .target = current_of(list),
-                                .started_ms = client_now_ms(c->client) };
+    struct rotation r = { .c = c,
+                          .kind = new.kind,
+                          .word = file_object_word(new.kind),
+                          .name = list->name,
+                          .target = current_of(list),
+                          .started_ms = client_now_ms(c->client) };
 
     if (r.target == NULL || (list->put_id[0] != '\0' && strcmp(list->put_id, r.target->id) != 0))
         return ctl_fail(c, "%s %s has changed again already; see ctl %s versions %s", r.word,

@@ -3,17 +3,17 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/text.h"
 #include "ctl/ops/drain.h"
 #include "ctl/show/screen.h"
+#include "ctl/watch/watch.h"
 
-enum { LOOK_MS = 500, OUTAGE_MS = 60 * 1000, FAILED_MOVES_MAX = 4, WAITING = -1 };
+enum { LOOK_MS = 500, FAILED_MOVES_MAX = 4, WAITING = -1 };
 
 struct follower {
     struct ctl *c;
     const char *node_ref;
     struct screen screen;
-    bool timed_out; /* --wait-timeout is over, so this look is the last */
+    int status; /* the exit status, or WAITING */
     bool empty;
     json_t *reported; /* the last status that --progress=json printed */
 };
@@ -139,21 +139,18 @@ static void list_remaining(struct ctl *c, const struct drain_status *d)
     }
 }
 
-/* Sets *ret_status to the exit status, or to WAITING. */
-static int look(struct follower *f, int *ret_status, struct err *e)
+static int look(struct watch *w, struct context *scratch, struct err *e)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
-    struct context context = *ctl_context(f->c);
+    struct follower *f = w->ctx;
     struct drain_status d;
-
-    context.arena = &a;
-    int rc = drain_status_get(&context, f->node_ref, &d, e);
+    int rc = drain_status_get(scratch, f->node_ref, &d, e);
 
     if (rc < 0)
         return rc;
     if (d.node->spec == NULL ||
         d.node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN) {
-        *ret_status = ctl_fail(f->c, "the drain of node %s was called off", node_name(d.node));
+        f->status = ctl_fail(f->c, "the drain of node %s was called off", node_name(d.node));
+        w->done = true;
         return 0;
     }
     /* A later wait has no deadline to end it: it is the way to wait for the remaining volumes. */
@@ -163,45 +160,12 @@ static int look(struct follower *f, int *ret_status, struct err *e)
                  (d.counts[DRAIN_VOLUME] > 0 ? !overdue : d.counts[DRAIN_STARTING] > 0);
 
     show(f, &d);
-    *ret_status = waits ? wait_unless_moves_fail(f->c, &d) : conclude(f->c, &d);
-    if (waits && f->timed_out && f->screen.quiet)
+    f->status = waits ? wait_unless_moves_fail(f->c, &d) : conclude(f->c, &d);
+    w->done = f->status != WAITING;
+    if (waits && w->overdue && f->screen.quiet)
         list_remaining(f->c, &d);
     f->empty = d.counts[DRAIN_TASK] + d.counts[DRAIN_VOLUME] + d.counts[DRAIN_LEFT_VOLUME] == 0;
     return 0;
-}
-
-/* Returns the exit status, or -ERR_* if the wait has ended before the drain. */
-static int follow(struct follower *f, struct err *e)
-{
-    struct client *client = f->c->client;
-    uint64_t began_ms = client_now_ms(client), heard_ms = began_ms;
-    int64_t timeout_ns = flags_duration(f->c->flags, "wait-timeout");
-
-    client_catch_interrupt(client, false);
-    for (;;) {
-        f->timed_out = timeout_ns > 0 &&
-                       client_now_ms(client) - began_ms >= (uint64_t)(timeout_ns / TEXT_NS_PER_MS);
-        int status = WAITING, rc = look(f, &status, e);
-        uint64_t now_ms = client_now_ms(client);
-
-        if (status != WAITING)
-            return status;
-        if (rc == 0)
-            heard_ms = now_ms;
-        else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND || now_ms - heard_ms > OUTAGE_MS)
-            return rc;
-        if (f->timed_out) {
-            report_outcome(f->c, NULL, OUTCOME_TIMED_OUT);
-            return err_set(
-                e, ERR_TIMEOUT,
-                f->empty ? "not all tasks that have left node %s run at the end of --wait-timeout"
-                         : "node %s is not empty at the end of --wait-timeout",
-                f->node_ref);
-        }
-        rc = client_sleep(client, LOOK_MS, e);
-        if (rc < 0)
-            return rc;
-    }
 }
 
 int node_drain_wait(struct ctl *c, const char *node_ref)
@@ -209,14 +173,27 @@ int node_drain_wait(struct ctl *c, const char *node_ref)
     struct follower f = { .c = c,
                           .node_ref = node_ref,
                           .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
+    struct watch w = { .look = look,
+                       .ctx = &f,
+                       .pause_ms = LOOK_MS,
+                       .deadline_ms = ctl_wait_deadline(c),
+                       .catch_interrupt = true };
     struct err e = { 0 };
 
     (void)fflush(c->out);
-    int rc = follow(&f, &e);
+    int rc = watch_run(ctl_context(c), &w, &e);
 
     json_decref(f.reported);
-    if (rc >= 0)
-        return rc;
+    if (rc == 0)
+        return f.status;
+    if (rc == WATCH_TIMED_OUT) {
+        report_outcome(c, NULL, OUTCOME_TIMED_OUT);
+        rc = err_set(&e, ERR_TIMEOUT,
+                     f.empty
+                         ? "not all tasks that have left node %s run at the end of --wait-timeout"
+                         : "node %s is not empty at the end of --wait-timeout",
+                     node_ref);
+    }
     if (rc != -ERR_NOT_FOUND)
         (void)fprintf(c->out,
                       "The drain continues in the background.\nUse `ctl node update --wait %s` to "

@@ -5,10 +5,11 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/json/json_rebalance.h"
 #include "ctl/ops/rebalance.h"
+#include "ctl/watch/watch.h"
 
 #define STATE(name) SKEP__REBALANCE_STATUS__STATE__##name
 
-enum { LOOK_MS = 200, OUTAGE_MS = 60 * 1000, LINE_BYTES_MAX = 1024 };
+enum { LOOK_MS = 200, LINE_BYTES_MAX = 1024 };
 
 /* What has been printed about one service. */
 struct follower {
@@ -18,7 +19,6 @@ struct follower {
     uint64_t number; /* of the rebalancing */
     uint32_t moved_count;
     char activity[LINE_BYTES_MAX];
-    bool ended;
     enum outcome outcome;
 };
 
@@ -89,7 +89,6 @@ static void show(struct follower *f, const Skep__RebalanceStatus *status)
         show_activity(f, status, &a);
         return;
     }
-    f->ended = true;
     if (status->state != STATE(COMPLETED) && f->dry) {
         say(f, arena_printf(&a, "the rebalancing would stop: %s", status->message));
     } else if (status->state != STATE(COMPLETED)) {
@@ -106,70 +105,48 @@ static void show(struct follower *f, const Skep__RebalanceStatus *status)
 
 /* ---- waiting ---- */
 
-static int look(struct follower *f, struct err *e)
+static int look(struct watch *w, struct context *scratch, struct err *e)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
-    struct context context = *ctl_context(f->c);
+    struct follower *f = w->ctx;
     Skep__Service *now = NULL;
+    int rc = service_get(scratch, f->service->id, &now, e);
 
-    context.arena = &a;
-    int rc = service_get(&context, f->service->id, &now, e);
-
-    if (rc == 0 && now->rebalance != NULL)
+    if (rc == 0 && now->rebalance != NULL) {
         show(f, now->rebalance);
-    return rc;
-}
-
-/* Waits for the end of one service's rebalancing, through changes of the leader. */
-static int follow(struct follower *f, uint64_t deadline_ms, struct err *e)
-{
-    struct client *client = f->c->client;
-    uint64_t heard_ms = client_now_ms(client);
-
-    for (;;) {
-        int rc = look(f, e);
-
-        if (f->ended)
-            return 0;
-        if (rc == 0)
-            heard_ms = client_now_ms(client);
-        else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND ||
-                 client_now_ms(client) - heard_ms > OUTAGE_MS)
-            return rc;
-        if (client_now_ms(client) >= deadline_ms) {
-            f->outcome = OUTCOME_TIMED_OUT;
-            return err_set(e, ERR_TIMEOUT, "service %s was not rebalanced within --wait-timeout",
-                           service_name(f->service));
-        }
-        rc = client_sleep(client, LOOK_MS, e);
-        if (rc < 0)
-            return rc;
+        w->done = now->rebalance->state != STATE(RUNNING);
     }
+    return rc;
 }
 
 static int follow_all(struct ctl *c, const struct rebalance_order *o)
 {
-    int64_t timeout_ns = flags_duration(c->flags, "wait-timeout");
-    uint64_t deadline_ms =
-        timeout_ns > 0 ? client_now_ms(c->client) + (uint64_t)timeout_ns / 1000000 : UINT64_MAX;
+    uint64_t deadline_ms = ctl_wait_deadline(c);
     int status = 0;
 
-    client_catch_interrupt(c->client, false);
     for (size_t i = 0; i < o->count; i++) {
         struct follower f = { .c = c, .service = o->services[i] };
+        struct watch w = { .look = look,
+                           .ctx = &f,
+                           .pause_ms = LOOK_MS,
+                           .deadline_ms = deadline_ms,
+                           .catch_interrupt = true };
         struct err e = { 0 };
-        int rc = follow(&f, deadline_ms, &e);
+        int rc = watch_run(ctl_context(c), &w, &e);
 
         if (rc == -ERR_CANCELED) {
             f.outcome = OUTCOME_INTERRUPTED;
+        } else if (rc == WATCH_TIMED_OUT) {
+            f.outcome = OUTCOME_TIMED_OUT;
+            (void)ctl_fail(c, "service %s was not rebalanced within --wait-timeout",
+                           service_name(f.service));
         } else if (rc < 0) {
-            f.outcome = f.outcome == OUTCOME_TIMED_OUT ? f.outcome : OUTCOME_FAILED;
+            f.outcome = OUTCOME_FAILED;
             (void)ctl_error(c, rc, &e);
         }
         report_outcome(c, f.service, f.outcome);
         if (f.outcome != OUTCOME_CONVERGED)
             status = CMD_EXIT_FAILED;
-        if (rc < 0 && rc != -ERR_NOT_FOUND) {
+        if (rc != 0 && rc != -ERR_NOT_FOUND) {
             (void)fprintf(c->out, "Operation continuing in background.\n"
                                   "Use `ctl service rebalance --cancel` to end it.\n");
             break;

@@ -4,21 +4,20 @@
 
 #include "common/id.h"
 #include "common/random.h"
-#include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
-#include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/last_lines.h"
 #include "ctl/show/schedule.h"
+#include "ctl/watch/watch.h"
 
-enum { OUTAGE_MS = 60 * 1000, RETRY_MS = 500, EXIT_CODE_MAX = 255, EXIT_INTERRUPTED = 130 };
+enum { EXIT_CODE_MAX = 255, EXIT_INTERRUPTED = 130 };
 
 struct started {
     const Skep__Service *service;
     struct id trigger_id;
-    struct arena scratch; /* holds `run` */
-    const Skep__ScheduleRun *run;
+    struct ctl *c;
+    int status;
 };
 
 static int trigger(struct ctl *c, struct started *s, struct err *e)
@@ -33,36 +32,25 @@ static int trigger(struct ctl *c, struct started *s, struct err *e)
     return context_change(ctl_context(c), &r, NULL, e);
 }
 
-static int read_run(struct ctl *c, struct started *s, struct err *e)
+static int read_run(struct context *c, const struct started *s, const Skep__ScheduleRun **ret,
+                    struct err *e)
 {
-    struct context context = *ctl_context(c);
     Skep__Service *now = NULL;
-
-    s->run = NULL;
-    arena_reset(&s->scratch);
-    context.arena = &s->scratch;
-    int rc = service_get(&context, s->service->id, &now, e);
+    int rc = service_get(c, s->service->id, &now, e);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; now->schedule_status != NULL && i < now->schedule_status->n_runs; i++) {
         if (strcmp(now->schedule_status->runs[i]->trigger_id, s->trigger_id.s) == 0) {
-            s->run = now->schedule_status->runs[i];
+            *ret = now->schedule_status->runs[i];
             return 0;
         }
     }
     return err_set(e, ERR_NOT_FOUND, "the run is no longer on record; raise --schedule-history");
 }
 
-static bool is_outage(int rc)
+static int report(struct ctl *c, const struct started *s, const Skep__ScheduleRun *run)
 {
-    return rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER || rc == -ERR_TIMEOUT ||
-           rc == -ERR_STALE;
-}
-
-static int report(struct ctl *c, const struct started *s)
-{
-    const Skep__ScheduleRun *run = s->run;
     bool succeeded = run->state == SKEP__SCHEDULE_RUN__STATE__SUCCEEDED;
 
     report_outcome(c, s->service, succeeded ? OUTCOME_CONVERGED : OUTCOME_FAILED);
@@ -79,35 +67,36 @@ static int report(struct ctl *c, const struct started *s)
     return c->report.detailed ? CMD_EXIT_FAILED : run->exit_code;
 }
 
+static int look(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct started *s = w->ctx;
+    const Skep__ScheduleRun *run = NULL;
+    int rc = watch_for_change(w, scratch, e);
+
+    if (rc == 0)
+        rc = read_run(scratch, s, &run, e);
+    w->done = run != NULL && run->state > SKEP__SCHEDULE_RUN__STATE__RUNNING;
+    if (w->done)
+        s->status = report(s->c, s, run);
+    return rc;
+}
+
 static int wait_for_result(struct ctl *c, struct started *s)
 {
-    uint64_t limit_ms = (uint64_t)(flags_duration(c->flags, "wait-timeout") / TEXT_NS_PER_MS);
-    uint64_t began_ms = client_now_ms(c->client), answered_ms = began_ms, version = 0;
+    struct watch w = {
+        .look = look, .ctx = s, .deadline_ms = ctl_wait_deadline(c), .catch_interrupt = true
+    };
     const char *name = service_name(s->service);
     struct err e = { 0 };
+    int rc = watch_run(ctl_context(c), &w, &e);
 
-    client_catch_interrupt(c->client, false);
-    while (limit_ms == 0 || client_now_ms(c->client) - began_ms < limit_ms) {
-        int rc = wait_for_change(c, &version, &e);
-
-        if (rc == 0)
-            rc = read_run(c, s, &e);
-        if (rc == 0 && s->run->state > SKEP__SCHEDULE_RUN__STATE__RUNNING)
-            return report(c, s);
-        if (rc == 0)
-            answered_ms = client_now_ms(c->client);
-        if (is_outage(rc) && client_now_ms(c->client) - answered_ms < OUTAGE_MS) {
-            version = 0;
-            rc = client_sleep(c->client, RETRY_MS, &e);
-        }
-        if (rc == -ERR_CANCELED) {
-            (void)ctl_fail(c, "the run continues; 'ctl service ps %s' shows it", name);
-            report_outcome(c, s->service, OUTCOME_INTERRUPTED);
-            return EXIT_INTERRUPTED;
-        }
-        if (rc < 0)
-            return ctl_error(c, rc, &e);
+    if (rc == -ERR_CANCELED) {
+        (void)ctl_fail(c, "the run continues; 'ctl service ps %s' shows it", name);
+        report_outcome(c, s->service, OUTCOME_INTERRUPTED);
+        return EXIT_INTERRUPTED;
     }
+    if (rc != WATCH_TIMED_OUT)
+        return rc < 0 ? ctl_error(c, rc, &e) : s->status;
     report_outcome(c, s->service, OUTCOME_TIMED_OUT);
     return ctl_fail(c, "the run has not ended within --wait-timeout; 'ctl service ps %s' shows it",
                     name);
@@ -115,6 +104,7 @@ static int wait_for_result(struct ctl *c, struct started *s)
 
 static int run_now(struct ctl *c, struct started *s)
 {
+    const Skep__ScheduleRun *run = NULL;
     Skep__Service *service = NULL;
     struct err e = { 0 };
     int rc = service_get(ctl_context(c), flags_arg(c->flags, 0), &service, &e);
@@ -130,10 +120,10 @@ static int run_now(struct ctl *c, struct started *s)
     s->service = service;
     rc = trigger(c, s, &e);
     if (rc == 0)
-        rc = read_run(c, s, &e);
+        rc = read_run(ctl_context(c), s, &run, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    (void)fprintf(c->out, "%s.%" PRIu64 "\n", service_name(service), s->run->number);
+    (void)fprintf(c->out, "%s.%" PRIu64 "\n", service_name(service), run->number);
     (void)fflush(c->out);
     return flags_bool(c->flags, "detach") ? 0 : wait_for_result(c, s);
 }
@@ -143,11 +133,9 @@ static int service_run(struct ctl *c)
     struct prng prng;
 
     prng_init(&prng, random_u64());
-    struct started s = { .trigger_id = id_from_prng(&prng) };
-    int status = ctl_client(c) != NULL ? run_now(c, &s) : CMD_EXIT_FAILED;
+    struct started s = { .c = c, .trigger_id = id_from_prng(&prng) };
 
-    arena_deinit(&s.scratch);
-    return status;
+    return ctl_client(c) != NULL ? run_now(c, &s) : CMD_EXIT_FAILED;
 }
 
 /* clang-format off */

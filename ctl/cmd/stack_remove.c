@@ -8,6 +8,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
+#include "ctl/watch/watch.h"
 
 enum { LOOK_AGAIN_MS = 500 };
 
@@ -32,22 +33,24 @@ static int remove_object(struct ctl *c, const Skep__Object *o, struct err *e)
     return file_object_remove(ctl_context(c), file.kind, file.id, e);
 }
 
-/* Until no task of the services that were removed is left. */
+static int look(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct objects tasks;
+    int rc = object_list(scratch, SKEP__KIND__KIND_TASK, w->ctx, &tasks, e);
+
+    w->done = rc == 0 && tasks.count == 0;
+    return rc;
+}
+
+/* Waits until no task of the removed services is left. */
 static int wait_for_tasks(struct ctl *c, const struct objects *services, struct err *e)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    struct objects tasks = { .count = 1 };
-    int rc = 0;
+    struct watch w = { .look = look, .ctx = &f, .pause_ms = LOOK_AGAIN_MS };
 
     for (size_t i = 0; i < services->count; i++)
         LIST_ADD(&c->arena, f.n_service_ids, f.service_ids, services->items[i]->service->id);
-    while (rc == 0 && services->count > 0) {
-        rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, e);
-        if (rc < 0 || tasks.count == 0)
-            break;
-        rc = client_sleep(c->client, LOOK_AGAIN_MS, e);
-    }
-    return rc;
+    return services->count > 0 ? watch_run(ctl_context(c), &w, e) : 0;
 }
 
 static int remove_stack(struct ctl *c, const char *stack, void *ctx, struct err *e)

@@ -9,8 +9,9 @@
 #include "ctl/show/screen.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/cluster.h"
+#include "ctl/watch/watch.h"
 
-enum { CONFLICT_RETRIES = 5, LOOK_MS = 500, OUTAGE_MS = 60 * 1000 };
+enum { CONFLICT_RETRIES = 5, LOOK_MS = 500 };
 
 static int print_root(struct ctl *c)
 {
@@ -112,7 +113,7 @@ static void show_count(struct screen *s, const char *id, uint32_t count, uint32_
     screen_set(s, &l);
 }
 
-static void show(struct ctl *c, struct screen *s, const Skep__InfoResponse *info)
+static void show(struct arena *a, struct screen *s, const Skep__InfoResponse *info)
 {
     const Skep__RootRotation *r = info->root_rotation;
     const char *names = "";
@@ -127,44 +128,37 @@ static void show(struct ctl *c, struct screen *s, const Skep__InfoResponse *info
                                      : r->trusts,
                info->nodes);
     for (size_t i = 0; r != NULL && i < r->n_waiting; i++)
-        names = arena_printf(&c->arena, "%s%s%s", names, i > 0 ? ", " : "", r->waiting[i]);
+        names = arena_printf(a, "%s%s%s", names, i > 0 ? ", " : "", r->waiting[i]);
     screen_say(s, "  waiting for", "%s", names[0] != '\0' ? names : "nobody");
 }
 
-/* Until the cluster's root is another one than old, and every node that is up knows it. */
-static int follow(struct ctl *c, struct screen *s, const char *old, struct err *e)
+struct rotation {
+    struct screen screen;
+    const char *old_digest;
+};
+
+/* The rotation is done when the cluster has another root, and every node that is up knows it. */
+static int look(struct watch *w, struct context *scratch, struct err *e)
 {
-    uint64_t heard_ms = client_now_ms(c->client);
+    struct rotation *r = w->ctx;
+    Skep__InfoResponse *info = NULL;
+    int rc = manager_info(scratch, &info, e);
 
-    for (;;) {
-        struct arena kept = c->arena;
-        Skep__InfoResponse *info = NULL;
-        bool done = false;
-
-        c->arena = (struct arena){ 0 };
-        int rc = manager_info(ctl_context(c), &info, e);
-        /* A manager that is a moment behind has not heard of the rotation yet. */
-        if (rc == 0 && (info->root_rotation != NULL || strcmp(info->root_digest, old) != 0)) {
-            done = info->root_rotation == NULL && info->root_digest[0] != '\0';
-            show(c, s, info);
-        }
-        arena_deinit(&c->arena);
-        c->arena = kept;
-        if (done)
-            return 0;
-        if (rc == 0)
-            heard_ms = client_now_ms(c->client);
-        else if (rc == -ERR_CANCELED || client_now_ms(c->client) - heard_ms > OUTAGE_MS)
-            return rc;
-        rc = client_sleep(c->client, LOOK_MS, e);
-        if (rc < 0)
-            return rc;
+    /* A remote manager may refuse this host's certificate until that is renewed. */
+    if (rc < 0)
+        return rc == -ERR_CANCELED ? rc : -ERR_UNAVAILABLE;
+    /* A manager that is a moment behind has not heard of the rotation yet. */
+    if (info->root_rotation != NULL || strcmp(info->root_digest, r->old_digest) != 0) {
+        w->done = info->root_rotation == NULL && info->root_digest[0] != '\0';
+        show(scratch->arena, &r->screen, info);
     }
+    return 0;
 }
 
 static int rotate(struct ctl *c)
 {
-    struct screen s = screen_of(c, flags_bool(c->flags, "quiet"));
+    struct rotation r = { .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
+    struct watch w = { .look = look, .ctx = &r, .pause_ms = LOOK_MS, .catch_interrupt = true };
     Skep__Cluster *cluster = NULL;
     struct own_root own;
     struct err e = { 0 };
@@ -181,8 +175,8 @@ static int rotate(struct ctl *c)
     if (flags_bool(c->flags, "detach"))
         return 0;
     (void)fflush(c->out);
-    client_catch_interrupt(c->client, false);
-    rc = follow(c, &s, cluster->root_ca != NULL ? cluster->root_ca->digest : "", &e);
+    r.old_digest = cluster->root_ca != NULL ? cluster->root_ca->digest : "";
+    rc = watch_run(ctl_context(c), &w, &e);
     if (rc < 0) {
         (void)fprintf(c->out, "Operation continuing in background.\n"
                               "Use `ctl info` to check progress.\n");

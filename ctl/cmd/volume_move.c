@@ -8,20 +8,19 @@
 #include "ctl/ops/arrival.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/screen.h"
+#include "ctl/watch/watch.h"
 #include "proto/volume_moves.pb-c.h"
 
 #define PHASE(name) SKEP__VOLUME_OPERATION__PHASE__##name
 
-enum { LOOK_MS = 200, TASKS_LOOK_MS = 500, OUTAGE_MS = 60 * 1000, BAR_STEPS = 20 };
+enum { LOOK_MS = 200, TASKS_LOOK_MS = 500, BAR_STEPS = 20 };
 
 struct follower {
     struct ctl *c;
     struct screen screen;
     const Skep__Volume *volume;             /* as it was at the start */
     const Skep__VolumeOperation *operation; /* likewise */
-    bool ended;                             /* the operation */
-    bool finished;                          /* the wait, which includes the start of the tasks */
-    int tasks_status;                       /* the exit status that they call for */
+    int tasks_status;                       /* the exit status that the moved tasks call for */
     const char *error;                      /* of the operation, once it has ended */
 };
 
@@ -79,9 +78,9 @@ static bool is_ours(const struct follower *f, const Skep__VolumeOperation *op)
     return op != NULL && strcmp(op->id, f->operation->id) == 0;
 }
 
-static int look(struct follower *f, struct err *e)
+static int look_at_operation(struct watch *w, struct context *scratch, struct err *e)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
+    struct follower *f = w->ctx;
     Skep__VolumeProgressRequest body = SKEP__VOLUME_PROGRESS_REQUEST__INIT;
     const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_PROGRESS,
                                       .body = &body.base,
@@ -90,7 +89,7 @@ static int look(struct follower *f, struct err *e)
     ProtobufCMessage *answer = NULL;
 
     body.id = f->volume->id;
-    int rc = client_call(f->c->client, &r, &a, &answer, e);
+    int rc = context_call(scratch, &r, &answer, e);
 
     if (rc < 0)
         return rc;
@@ -102,44 +101,40 @@ static int look(struct follower *f, struct err *e)
         show(f, p);
         return 0;
     }
-    f->ended = true;
+    w->done = true;
     if (is_ours(f, p->volume->last_move))
         f->error = arena_strdup(&f->c->arena, p->volume->last_move->error);
     else if (strcmp(host_of(p->volume->holder), host_of(f->operation->target)) != 0)
         f->error = "another move has followed it";
-    f->finished = f->error[0] != '\0';
     return 0;
 }
 
 /* Looks at the replicas of all volumes that the operation has moved. */
-static int look_at_tasks(struct follower *f, struct err *e)
+static int look_at_tasks(struct watch *w, struct context *scratch, struct err *e)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
-    struct context context = *ctl_context(f->c);
+    struct follower *f = w->ctx;
     struct objects services = { 0 }, volumes = { 0 };
     struct arrivals moved = { 0 };
-
-    context.arena = &a;
-    int rc = object_list(&context, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+    int rc = object_list(scratch, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
 
     if (rc == 0)
-        rc = object_list(&context, SKEP__KIND__KIND_VOLUME, NULL, &volumes, e);
+        rc = object_list(scratch, SKEP__KIND__KIND_VOLUME, NULL, &volumes, e);
     for (size_t i = 0; rc == 0 && i < volumes.count; i++) {
         const Skep__Volume *v = volumes.items[i]->volume;
 
         if (v != NULL && is_ours(f, v->last_move))
-            arrivals_add_volume(&a, &moved, &services, v);
+            arrivals_add_volume(scratch->arena, &moved, &services, v);
     }
     if (rc == 0)
-        rc = arrivals_look(&context, &moved, e);
+        rc = arrivals_look(scratch, &moved, e);
     if (rc < 0)
         return rc;
-    f->finished = true;
+    w->done = true;
     for (size_t i = 0; i < moved.count; i++) {
         screen_say(&f->screen, moved.items[i].name, "%s", moved.items[i].text);
-        f->finished &= moved.items[i].state != ARRIVAL_STARTING;
+        w->done &= moved.items[i].state != ARRIVAL_STARTING;
     }
-    for (size_t i = 0; f->finished && i < moved.count; i++) {
+    for (size_t i = 0; w->done && i < moved.count; i++) {
         if (moved.items[i].state == ARRIVAL_FAILED)
             f->tasks_status =
                 ctl_fail(f->c, "%s has moved to node %s, but does not run: %s", moved.items[i].name,
@@ -148,28 +143,21 @@ static int look_at_tasks(struct follower *f, struct err *e)
     return 0;
 }
 
-/* Waits for the end of the operation and the start of its tasks, through changes of the leader. */
+/* Waits for the end of the operation and, if it has succeeded, for the start of its tasks. */
 static int follow(struct follower *f, struct err *e)
 {
-    struct client *client = f->c->client;
-    uint64_t heard_ms = client_now_ms(client);
+    struct watch operation = {
+        .look = look_at_operation, .ctx = f, .pause_ms = LOOK_MS, .catch_interrupt = true
+    };
+    struct watch tasks = { .look = look_at_tasks, .ctx = f, .pause_ms = TASKS_LOOK_MS };
 
     (void)fflush(f->c->out);
-    client_catch_interrupt(client, false);
-    for (;;) {
-        int rc = f->ended ? look_at_tasks(f, e) : look(f, e);
+    int rc = watch_run(ctl_context(f->c), &operation, e);
 
-        if (f->finished)
-            return 0;
-        if (rc == 0)
-            heard_ms = client_now_ms(client);
-        else if (rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND ||
-                 client_now_ms(client) - heard_ms > OUTAGE_MS)
-            return rc;
-        rc = client_sleep(client, f->ended ? TASKS_LOOK_MS : LOOK_MS, e);
-        if (rc < 0)
-            return rc;
-    }
+    if (rc < 0 || f->error[0] != '\0')
+        return rc;
+    rc = client_sleep(f->c->client, TASKS_LOOK_MS, e); /* the leader has yet to replace the tasks */
+    return rc < 0 ? rc : watch_run(ctl_context(f->c), &tasks, e);
 }
 
 static void announce(struct ctl *c, const Skep__VolumeMoveResponse *started)
