@@ -12,5 +12,5 @@ if [ "$1" = remove ] || [ "$1" = purge ]; then
     stays "$engine/skep-copies" "copies of volumes"
     stays "$engine/volumes/.skep-copies" "copies of volumes"
 fi
-[ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf
+[ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf /var/lib/skep-ui
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -10,5 +10,5 @@ if [ -n "$tasks" ]; then
     printf 'skep: These containers keep running, with their secrets in /run/skep:\n%s\n' "$tasks"
     echo "skep: To stop them, run: docker stop \$(docker ps -q --filter $filter)"
 fi
-[ ! -d /run/systemd/system ] || systemctl disable --now skep-managerd skep-agentd skep-metrics.socket \
+[ ! -d /run/systemd/system ] || systemctl disable --now skep-managerd skep-agentd skep-metrics.socket skep-ui \
     skep-api.socket skep-api-read-only.socket skep-api-tls.socket skep-api.service skep-api-read-only.service skep-api-tls.service

@@ -51,7 +51,7 @@ sysctl -q -p /usr/lib/sysctl.d/60-skep.conf || :
 systemctl daemon-reload
 # An upgrade restarts what runs; containers go on without their agent. The playbook restarts managers itself, one by one.
 [ "$1" != configure ] || [ -z "$2" ] || [ -n "$SKEP_NO_RESTART" ] || systemctl try-restart skep-managerd skep-agentd \
-    skep-api skep-api-read-only skep-api-tls
+    skep-api skep-api-read-only skep-api-tls skep-ui
 POSTINST
 cp deploy/deb_prerm.sh "$tree/DEBIAN/prerm"
 cp deploy/deb_postrm.sh "$tree/DEBIAN/postrm"

@@ -34,7 +34,8 @@ check "bash completes --mode=g" test "$(completes ctl service create --mode = g)
 check "zsh completion is there" test -s "$tree/usr/share/zsh/site-functions/_ctl"
 check "fish completion is there" test -s "$tree/usr/share/fish/vendor_completions.d/ctl.fish"
 for u in skep-managerd:managerd skep-agentd:agentd "skep-metrics@:ctl --timeout 5s metrics --http" "skep-api:ctl api" \
-    "skep-api-read-only:ctl api" "skep-api-tls:ctl api"; do
+    "skep-api-read-only:ctl api" "skep-api-tls:ctl api" \
+    "skep-ui:ctl ui --address-file /var/lib/skep-ui/address [$]OPTIONS"; do
     program=${u#*:} u=${u%%:*}
     unit=$tree/usr/lib/systemd/system/$u.service
     check "$u starts the installed program" grep -q "^ExecStart=/usr/bin/$program\$" "$unit"
@@ -43,6 +44,8 @@ for u in skep-managerd:managerd skep-agentd:agentd "skep-metrics@:ctl --timeout 
     sed "s,=/usr/bin/,=$tree/usr/bin/," "$unit" >"$tree/$u.service"
     prints_nothing "systemd accepts $u" systemd-analyze verify --man=no "$tree/$u.service"
 done
+check "the page is read-only and on loopback" grep -qx 'Environment="OPTIONS=--listen 127.0.0.1:8377"' "$tree/skep-ui.service"
+check "the page's token stays out of the journal" grep -qx StandardOutput=null "$tree/skep-ui.service"
 cp "$tree"/usr/lib/systemd/system/skep-*.socket "$tree"
 for u in skep-metrics skep-api skep-api-read-only skep-api-tls; do
     prints_nothing "systemd accepts $u.socket" systemd-analyze verify --man=no "$tree/$u.socket"
@@ -73,5 +76,5 @@ edited() {
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
 prints_nothing "one from there on does not" edited Type=notify
 prints_nothing "nothing unexpected is installed" eval "find $tree/usr -type f | matches -vE \
-    '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls)\.service\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
+    '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui)\.service\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
 finish

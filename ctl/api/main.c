@@ -21,6 +21,7 @@
 enum { CHECK_S = 10, CHECKS_PER_RENEWAL = 6, HEAP_STEP_BYTES = 4 << 20 };
 
 static const struct flag options[] = {
+    { .name = "address-file", .kind = FLAG_STRING, .help = "" },
     { .name = "agent", .kind = FLAG_STRING, .help = "" },
     { .name = "host", .kind = FLAG_STRING, .help = "" },
     { .name = "identity", .kind = FLAG_STRING, .help = "" },

@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/random.h"
 #include "ctl/api/clients.h"
 #include "ctl/ui/feed.h"
 #include "ctl/ui/listen.h"
+#include "ctl/ui/token.h"
 #include "ctl/ui/watcher.h"
 #include "ctl/ui/web.h"
 
@@ -64,12 +64,8 @@ static int read_tls(struct ui_server *s, const struct flags *f, struct err *e)
 /* The first name is the one in the printed address. */
 static void set_guard(struct ui_server *s, const struct flags *f, const struct ui_socket *at)
 {
-    unsigned char random[UI_TOKEN_CHARS / 2];
     char own[HOST_NAME_MAX + 1] = "localhost";
 
-    random_bytes(random, sizeof(random));
-    for (size_t i = 0; i < sizeof(random); i++)
-        (void)snprintf(s->guard.token + 2 * i, 3, "%02x", random[i]);
     s->guard.write = flags_bool(f, "write");
     for (size_t i = 0; i < flags_list_count(f, "tls-name"); i++)
         strings_add(&s->arena, &s->guard.names, flags_list_at(f, "tls-name", i));
@@ -80,17 +76,27 @@ static void set_guard(struct ui_server *s, const struct flags *f, const struct u
 }
 
 /* Standard output has the address alone, for scripts. */
-static void print_address(const struct ui_guard *g, unsigned port)
+static int announce(const struct ui_guard *g, unsigned port, const char *file, struct err *e)
 {
     const char *host = g->names.items[0];
     bool ipv6 = strchr(host, ':') != NULL;
+    CLEANUP_FREE char *address =
+        xasprintf("%s://%s%s%s:%u" UI_TOKEN_QUERY "%s\n", g->tls ? "https" : "http",
+                  ipv6 ? "[" : "", host, ipv6 ? "]" : "", port, g->token);
+    const char *access = g->write ? "Anyone who has it can change the cluster."
+                                  : "The page is read-only; --write allows changes.";
+    int rc = file[0] != '\0' ? ui_token_save(file, address, e) : 0;
 
-    (void)printf("%s://%s%s%s:%u/?token=%s\n", g->tls ? "https" : "http", ipv6 ? "[" : "", host,
-                 ipv6 ? "]" : "", port, g->token);
+    if (rc < 0)
+        return rc;
+    (void)fputs(address, stdout);
     (void)fflush(stdout);
-    (void)fprintf(stderr, "Open this address in a browser. %s Ctrl-C stops the server.\n",
-                  g->write ? "Anyone who has it can change the cluster."
-                           : "The page is read-only; --write allows changes.");
+    if (file[0] != '\0')
+        (void)fprintf(stderr, "The address is in %s. %s\n", file, access);
+    else
+        (void)fprintf(stderr, "Open this address in a browser. %s Ctrl-C stops the server.\n",
+                      access);
+    return 0;
 }
 
 int ui_server_start(const struct flags *f, const struct client_options *managers, struct err *e)
@@ -98,8 +104,11 @@ int ui_server_start(const struct flags *f, const struct client_options *managers
     static struct ui_server s;
     const char *address = flags_list_count(f, "listen") > 0 ? flags_list_at(f, "listen", 0) : "";
     struct ui_socket at = { .fd = -1 };
+    const char *file = flags_string(f, "address-file");
     int rc = read_tls(&s, f, e);
 
+    if (rc == 0)
+        rc = ui_token_load(file, s.guard.token, e);
     if (rc == 0)
         rc = ui_listen(&s.arena, address, s.guard.tls, &at, e);
     if (rc < 0)
@@ -124,6 +133,5 @@ int ui_server_start(const struct flags *f, const struct client_options *managers
     s.web = ui_web_start(&o, e);
     if (s.web == NULL)
         return -e->code;
-    print_address(&s.guard, at.port);
-    return 0;
+    return announce(&s.guard, at.port, file, e);
 }

@@ -57,7 +57,7 @@ static int api_serve(struct ctl *c)
 
 static int ui_serve(struct ctl *c)
 {
-    static const char *const options[] = { "listen", "tls-cert", "tls-key" };
+    static const char *const options[] = { "address-file", "listen", "tls-cert", "tls-key" };
     struct strings args = { 0 };
 
     strings_add(&c->arena, &args, "ctl ui");
@@ -93,14 +93,17 @@ const struct cmd command_ui = {
     .summary = "Serve a web page that shows the cluster",
     .details = "Prints the page's address, which contains a random token, and serves the page until it is "
                "interrupted. Anyone who has the address can see the cluster and its logs, and with --write can change "
-               "it. Each start makes a new token.\n\n"
+               "it. Each start makes a new token, unless --address-file has one.\n\n"
+               "systemctl enable --now skep-ui serves the page permanently, at the address in "
+               "/var/lib/skep-ui/address. To replace its token, remove that file and restart the service.\n\n"
                "To see the page from another machine, run ssh -L 8377:127.0.0.1:8377 MANAGER ctl ui, or use --listen "
                "with --tls-cert and --tls-key.",
-    OPTIONS(STR("listen", 0, "address", NULL, "Where to listen, as ADDRESS:PORT; an address other than loopback needs TLS "
+    OPTIONS(STR("address-file", 0, "path", NULL, "Write the address to this file, and keep its token at the next start", "@file"),
+            STR("listen", 0, "address", NULL, "Where to listen, as ADDRESS:PORT; an address other than loopback needs TLS "
                                               "(default: 127.0.0.1, and the first free port from 8377 on)", NULL),
             STR("tls-cert", 0, "path", NULL, "Serve HTTPS with this certificate and its chain (PEM)", "@file"),
             STR("tls-key", 0, "path", NULL, "The key of that certificate (PEM)", "@file"),
             LIST("tls-name", 0, "name", "A host name that browsers use for this server; other names are refused", NULL),
-            BOOL("write", 0, "Allow the page to scale, restart, roll back, promote and drain")),
+            BOOL("write", 0, "Allow the page to scale, restart, roll back, promote, drain and fail over")),
 };
 /* clang-format on */

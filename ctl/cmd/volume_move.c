@@ -2,11 +2,11 @@
  */
 #include <string.h>
 
-#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/arrival.h"
 #include "ctl/ops/service.h"
+#include "ctl/ops/volume_failover.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"
 #include "proto/volume_moves.pb-c.h"
@@ -210,25 +210,13 @@ static int conclude_at_once(const struct follower *f, const Skep__VolumeMoveResp
     return 0;
 }
 
-static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body, bool cancel)
+static int run(struct ctl *c, const ProtobufCMessage *answer, bool cancel)
 {
-    const struct client_request r = { .method = method,
-                                      .body = body,
-                                      .answer = &skep__volume_move_response__descriptor,
-                                      .mutation = true,
-                                      .is_new = true };
     struct follower f = { .c = c,
                           .error = "",
                           .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
-    ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
 
-    if (ctl_client(c) == NULL)
-        return CMD_EXIT_FAILED;
-    int rc = context_change(ctl_context(c), &r, &answer, &e);
-
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
     f.volume = ((const Skep__VolumeMoveResponse *)answer)->volume;
     if (f.volume == NULL)
         return ctl_fail(c, "the manager's answer has no volume");
@@ -239,7 +227,8 @@ static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
         announce(c, (const Skep__VolumeMoveResponse *)answer);
     if (flags_bool(c->flags, "detach"))
         return 0;
-    rc = follow(&f, &e);
+    int rc = follow(&f, &e);
+
     if (rc == 0)
         return conclude(&f, cancel) != 0 ? CMD_EXIT_FAILED : f.tasks_status;
     (void)fprintf(c->out,
@@ -252,6 +241,13 @@ static int run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
 static int volume_move(struct ctl *c)
 {
     Skep__VolumeMoveRequest body = SKEP__VOLUME_MOVE_REQUEST__INIT;
+    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_MOVE,
+                                      .body = &body.base,
+                                      .answer = &skep__volume_move_response__descriptor,
+                                      .mutation = true,
+                                      .is_new = true };
+    ProtobufCMessage *answer = NULL;
+    struct err e = { 0 };
 
     body.cancel = flags_bool(c->flags, "cancel");
     if (flags_arg_count(c->flags) != (body.cancel ? 1 : 2))
@@ -260,22 +256,24 @@ static int volume_move(struct ctl *c)
     body.ref = arena_strdup(&c->arena, flags_arg(c->flags, 0));
     if (!body.cancel)
         body.node = arena_strdup(&c->arena, flags_arg(c->flags, 1));
-    return run(c, SKEP__METHOD__METHOD_VOLUME_MOVE, &body.base, body.cancel);
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = context_change(ctl_context(c), &r, &answer, &e);
+
+    return rc < 0 ? ctl_error(c, rc, &e) : run(c, answer, body.cancel);
 }
 
 static int volume_failover(struct ctl *c)
 {
-    Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+    struct err e = { 0 };
 
-    body.ref = arena_strdup(&c->arena, flags_arg(c->flags, 0));
-    body.from = arena_strdup(&c->arena, flags_string(c->flags, "from"));
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    struct err e = { 0 };
-    int rc = body.from[0] != '\0' ? cluster_need_level(ctl_context(c), LEVEL_5, "--from", &e) : 0;
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
-    return run(c, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &body.base, false);
+    int rc = volume_send_failover(ctl_context(c), flags_arg(c->flags, 0),
+                                  flags_string(c->flags, "from"), &answer, &e);
+
+    return rc < 0 ? ctl_error(c, rc, &e) : run(c, answer, false);
 }
 
 /* clang-format off */

@@ -20,6 +20,7 @@ static const struct {
     [UI_ROLLBACK_STACK] = { "rollback-stack", "stack rollback" },
     [UI_DRAIN] = { "drain", "node update --availability drain" },
     [UI_ACTIVATE] = { "activate", "node update --availability active" },
+    [UI_FAILOVER] = { "failover", "volume failover" },
 };
 
 /* A member that is absent is "". */
@@ -48,8 +49,8 @@ static int read_type(const json_t *body, enum ui_action_type *ret, struct err *e
         }
     }
     return err_set(e, ERR_INVALID,
-                   "\"action\" must be scale, restart, rollback, promote, rollback-stack, drain or "
-                   "activate");
+                   "\"action\" must be scale, restart, rollback, promote, rollback-stack, drain, "
+                   "activate or failover");
 }
 
 int ui_action_parse(struct arena *a, const json_t *body, struct ui_action *ret, struct err *e)
@@ -67,7 +68,7 @@ int ui_action_parse(struct arena *a, const json_t *body, struct ui_action *ret, 
     if (rc < 0)
         return rc;
     if (action.target[0] == '\0')
-        return err_set(e, ERR_INVALID, "\"target\" must name a service, stack or node");
+        return err_set(e, ERR_INVALID, "\"target\" must name a service, stack, node or volume");
     if (action.revision[strspn(action.revision, DIGITS)] != '\0')
         return err_set(e, ERR_INVALID, "\"revision\" must consist of digits");
     if (action.type == UI_SCALE && (!json_is_integer(replicas) || json_integer_value(replicas) < 0))

@@ -17,11 +17,12 @@ enum ui_action_type {
     UI_ROLLBACK_STACK,
     UI_DRAIN,
     UI_ACTIVATE,
+    UI_FAILOVER,
 };
 
 struct ui_action {
     enum ui_action_type type;
-    const char *target;   /* the ID of a service or node, or the name of a stack */
+    const char *target;   /* the ID of a service, node or volume, or the name of a stack */
     uint64_t replicas;    /* of UI_SCALE */
     const char *revision; /* of a rollback, in digits; "": the usual one */
     bool keeps_replicas;  /* of a rollback; the server decides it */

@@ -10,6 +10,8 @@
 #include "ctl/ops/promote.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/service.h"
+#include "ctl/ops/volume_failover.h"
+#include "ctl/ops/volume_view.h"
 
 #define MANAGER_SAID "Error response from daemon: "
 
@@ -21,6 +23,7 @@ struct target {
     const char *version; /* differs after any change that outdates a plan */
     Skep__Service *service;
     Skep__Node *node;
+    const Skep__Volume *volume;
     const Skep__History *history; /* of a stack, or of a service that returns to a revision */
 };
 
@@ -81,6 +84,23 @@ static int read_node(struct context *c, const char *ref, struct target *t, struc
     return 0;
 }
 
+static int read_volume(struct context *c, const char *id, struct target *t, struct err *e)
+{
+    Skep__Object *o = NULL;
+    int rc = object_get(c, SKEP__KIND__KIND_VOLUME, id, &o, e);
+
+    if (rc < 0)
+        return rc;
+    if (!volume_is_whole(o) || o->volume->meta == NULL)
+        return err_set(e, ERR_PROTO, "managerd sent an incomplete volume");
+    t->volume = o->volume;
+    /* Several nodes can have a volume of one name. */
+    t->name = arena_printf(c->arena, "%s@%s", t->volume->spec->annotations->name,
+                           t->volume->holder->hostname);
+    t->version = arena_printf(c->arena, "%" PRIu64, t->volume->meta->version);
+    return 0;
+}
+
 static int read_target(struct context *c, const struct ui_action *action, struct target *ret,
                        struct err *e)
 {
@@ -89,6 +109,8 @@ static int read_target(struct context *c, const struct ui_action *action, struct
         return read_stack(c, action->target, ret, e);
     if (action->type == UI_DRAIN || action->type == UI_ACTIVATE)
         return read_node(c, action->target, ret, e);
+    if (action->type == UI_FAILOVER)
+        return read_volume(c, action->target, ret, e);
     return read_service(c, action, ret, e);
 }
 
@@ -115,6 +137,8 @@ static int send_change(struct context *c, struct ui_action *action, struct targe
 {
     if (t->history != NULL)
         return roll_back_to(c, action, t->history, e);
+    if (t->volume != NULL)
+        return volume_send_failover(c, t->volume->id, "", NULL, e);
     if (t->node != NULL) {
         t->node->spec->availability = action->type == UI_DRAIN
                                           ? SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN

@@ -136,8 +136,12 @@ json_t *ui_node_row(const Skep__Node *n, const struct ui_totals *t)
     set_time(row, "certificateIssuedAt", n->certificate_issued_at);
     set_time(row, "certificateExpiresAt", n->certificate_expires_at);
     set_time(row, "drainDeadline", n->drain_deadline);
-    for (size_t i = 0; a != NULL && i < a->n_labels; i++) /* skips a key that is not UTF-8 */
-        (void)json_object_set_new(labels, a->labels[i]->key, ui_text(a->labels[i]->value));
+    for (size_t i = 0; a != NULL && i < a->n_labels; i++) {
+        json_t *key = ui_text(a->labels[i]->key);
+
+        set_text(labels, json_string_value(key), a->labels[i]->value);
+        json_decref(key);
+    }
     set(row, "labels", labels);
     return row;
 }

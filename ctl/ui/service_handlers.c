@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/id.h"
+#include "common/model/image_name.h"
+#include "common/text.h"
 #include "ctl/ops/history.h"
 #include "ctl/ops/why.h"
 
@@ -30,6 +32,50 @@ int ui_service_why(struct api_request *r, struct api_answer *a, struct err *e)
     int rc = why_service(r->c, r->names.items[0], false, &answer, e);
 
     return rc < 0 ? rc : api_answer_json(a, 200, answer);
+}
+
+/* Returns when an image of the cluster was built or pushed, or null for any other image. */
+static json_t *build_of(struct context *c, const char *reference)
+{
+    struct objects images = { 0 };
+
+    if (!image_name_is_cluster(reference) ||
+        object_list(c, SKEP__KIND__KIND_IMAGE, NULL, &images, NULL) < 0)
+        return json_null();
+    for (size_t i = 0; i < images.count; i++) {
+        const Skep__Image *image = images.items[i]->image;
+
+        if (image != NULL && image->meta != NULL && strcmp(image->reference, reference) == 0)
+            return json_pack("{sIsb}", "at", (json_int_t)(image->meta->created_at / TEXT_NS_PER_MS),
+                             "pushed", image->pushed);
+    }
+    return json_null();
+}
+
+int ui_service_settings(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    Skep__Service *s = NULL;
+    int rc = service_get(r->c, r->names.items[0], &s, e);
+
+    if (rc < 0)
+        return rc;
+    if (s->spec == NULL || s->spec->task == NULL || s->spec->task->container == NULL)
+        return err_set(e, ERR_PROTO, "managerd sent an incomplete service");
+    const struct spec_diff all = spec_diff(r->c->arena, NULL, s->spec, NULL);
+    struct spec_diff shown = { .changes = all.changes };
+
+    for (size_t i = 0; i < all.count; i++) {
+        struct spec_change setting = all.changes[i];
+
+        /* Redaction goes by names, and a password may have any name. */
+        if (strcmp(setting.field, "env") == 0)
+            setting.after = "";
+        if (!spec_change_is_bookkeeping(&setting))
+            shown.changes[shown.count++] = setting;
+    }
+    return api_answer_json(a, 200,
+                           json_pack("{soso}", "settings", spec_diff_json(&shown), "build",
+                                     build_of(r->c, s->spec->task->container->image)));
 }
 
 static enum history_of history_kind(const struct api_request *r)

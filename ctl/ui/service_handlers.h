@@ -6,6 +6,9 @@
 
 /* service_handlers.c */
 api_handler ui_service_why;
+/* Answers {settings, build}. The settings are redacted (spec_diff.h), and variables have no value.
+ */
+api_handler ui_service_settings;
 /* These two serve paths under /api/services and /api/stacks. ui_changes() compares the revisions
  * in the parameters `from` and `to`. */
 api_handler ui_history, ui_changes;

@@ -24,6 +24,19 @@ says "another host name is refused" '^HTTP/1.1 403' ask "$write" /api/state -H '
 says "a read-only server refuses changes" 'read-only' ask "$read_only" /api/changes/apply "${post[@]}"
 says "a server with --write reads the same request" '^HTTP/1.1 400' ask "$write" /api/changes/apply "${post[@]}"
 
+# Each server has a port of its own, so only the tokens are compared.
+kept=$(lab ui m1 --listen 127.0.0.1:0 --address-file /run/address)
+same "--address-file has the address" "$kept" "$(lab exec m1 cat /run/address)"
+same "only its owner can read that file" 600 "$(lab exec m1 stat -c %a /run/address)"
+next=$(lab ui m1 --listen 127.0.0.1:0 --address-file /run/address)
+says "the next server accepts the first one's token" '^HTTP/1.1 200' ask "${next%=*}=${kept##*=}" /api/health
+lab exec m1 chmod 644 /run/address
+refuses "a file that others can read is refused" 'other users have access' lab exec m1 timeout 60 ctl ui --address-file /run/address
+refuses "a file with something else is not overwritten" 'has no address' lab exec m1 timeout 60 ctl ui --address-file /proc/version
+lab exec m1 rm /run/address
+next=$(lab ui m1 --listen 127.0.0.1:0 --address-file /run/address)
+says "removing the file replaces the token" '^HTTP/1.1 401' ask "${next%=*}=${kept##*=}" /api/health
+
 while read -r result statement; do
     [ "$result" = ok ]
     report $? "$statement"

@@ -17,10 +17,13 @@ from selenium.webdriver.common.keys import Keys
 
 from browser import Browser
 from cluster import IMAGE, create, ctl, field, lab
+from dialog import apply, open_dialog
 
 MARKUP = "<img/src=x/id=injected><script>alert(1)</script>"
 SECRET = "the-data-of-a-secret"
 PASSWORD = "the-password-in-the-environment"
+VALUE = "a-value-under-a-harmless-name"
+REVERSE = "\u202e"
 LONG_STEPS = ("check_service", "check_trouble")
 
 # Keeps a copy of all that the page receives, streams included, and of every violation of its policy.
@@ -67,11 +70,11 @@ class Scenario:
         browser = self.browser
         self.load(self.write)
         ctl("secret", "create", "key", "-", stdin=SECRET)
-        ctl("node", "update", "--label-add", f"note={MARKUP}", "w1")
+        ctl("node", "update", "--label-add", f"note={MARKUP}", "--label-add", f"{REVERSE}a={REVERSE}b", "w1")
         create("talker", "--label", f"com.docker.stack.namespace={MARKUP}", "--secret", "key",
                "--env", f"DB_PASSWORD={PASSWORD}", "--env", f"NOTE={MARKUP}", "--constraint", "node.hostname==m1",
                "--mount", "type=volume,source=notes,target=/notes", IMAGE, "sh", "-c", 'echo "$NOTE"; exec sleep 1d')
-        create("broken", "--restart-condition", "none", IMAGE, "/" + MARKUP)
+        create("broken", "--restart-condition", "none", IMAGE, f"/{MARKUP}{REVERSE}")
         ctl("service", "update", "-d", "--label-add", f"note={MARKUP}", "--env-add", f"DB_PASSWORD={PASSWORD}-2",
             "talker")
         for route, selector in ((self.host_route("w1"), "main"), ("#/services", "main"), ("#/services/broken", "main"),
@@ -86,6 +89,23 @@ class Scenario:
 
     def assert_no_markup(self) -> None:
         assert not self.browser.js("return document.querySelector('body script, img[src^=x]')?.outerHTML")
+        assert REVERSE not in self.browser.js("return document.documentElement.outerHTML"), "a direction mark acts"
+
+    def settings(self) -> None:
+        """a service's page has its settings, without the values of variables and without passwords"""
+        create("set", "--replicas", "0", "--env", f"PLAIN={VALUE}", "--secret", "key", "--health-cmd", "test -e /well",
+               "--mount", "type=bind,source=/srv,target=/served", "--constraint", "node.labels.disk==ssd",
+               IMAGE, "serve", f"--password={PASSWORD}")
+        self.browser.go("#/services/set")
+        for text in ("PLAIN", "key", "test -e /well", "source=/srv", "node.labels.disk==ssd", "--password=(hidden)"):
+            self.browser.wait_text(text, "#settings")
+        assert VALUE not in "".join(self.browser.js("return received")), "a response has the value of a variable"
+        ctl("service", "rm", "set")
+        self.browser.go("#/hosts/x")
+        marked = self.browser.driver.execute_async_script(
+            "import('/dom.js').then(({h}) => arguments[1](h('p', {title: arguments[0]}, arguments[0]).outerHTML))",
+            REVERSE)
+        assert marked == r'<p title="\u202e">\u202e</p>', marked
 
     def phone(self) -> None:
         """no view scrolls sideways at 390 pixels"""
@@ -139,11 +159,31 @@ class Scenario:
         ctl("service", "rm", "broken")
         ctl("node", "update", "--availability", "pause", "w1")
         create("web", "--constraint", "node.role==worker", IMAGE, "sleep", "1d")
-        self.browser.wait("web.1 on w2", lambda: "web.1" in self.host_card("w2"))
+        create("db", "--constraint", "node.role==worker", "--mount", "source=rows,target=/rows",
+               "--volume-standby", "5m", IMAGE, "sleep", "1d")
+        self.browser.wait("the tasks on w2", lambda: "web.1" in self.host_card("w2") and "db.1" in self.host_card("w2"))
         ctl("node", "update", "--availability", "active", "w1")
+        self.browser.go("#/volumes")
+        self.browser.wait_text("w1, copied", "main")
+        self.browser.go("#/")
         lab("kill", "w2")
         self.browser.wait_text("Host w2 is down")
         self.browser.wait("web.1 on w1", lambda: "web.1" in self.host_card("w1") and "Down" in self.host_card("w2"))
+
+    def failover(self) -> None:
+        """a page that may write fails a lost volume over, after it has shown the age of the copy"""
+        browser = self.browser
+        assert "Fail over" not in browser.text(), "a read-only page offers a failover"
+        self.load(self.write)
+        browser.go("#/volumes")
+        open_dialog(browser, "failover", "ctl volume failover rows@w2", "main")
+        browser.wait_text("The standby copy on w1 was taken", "dialog")
+        browser.wait_text("lose everything that was written after that", "dialog")
+        assert "w2" in browser.text("td[data-label=Holder]"), "a plan has moved the volume"
+        apply(browser)
+        browser.go("#/")
+        browser.wait("db.1 on w1", lambda: "db.1" in self.host_card("w1"))
+        assert "Fail over" not in browser.text("main"), browser.text()
 
     def no_leader(self) -> None:
         """without a leader the page says so and shows what it last knew, and it recovers by itself"""
@@ -159,10 +199,14 @@ class Scenario:
         self.browser.wait("the end of the banner", lambda: not self.browser.text("#banner").strip())
 
     def wrong_token(self) -> None:
-        """a page with a wrong token says so and shows nothing of the cluster"""
+        """a page with a wrong token says so and shows nothing of the cluster, and a bookmark still works"""
+        self.load(self.read_only)
         self.browser.open(self.read_only + "0")
         self.browser.wait_text("token is missing or wrong", "#banner")
         assert "talker" not in self.browser.text()
+        self.browser.open(self.read_only.split("?")[0])
+        self.browser.wait("the hosts or a refusal", lambda: self.browser.text(".host, #banner").strip())
+        assert self.host_card("m1"), "the wrong token has replaced the stored one"
 
     def only_own_requests(self) -> None:
         """no request went anywhere else"""
@@ -189,8 +233,8 @@ class Scenario:
 
     def steps(self) -> list:
         views = [self.view_checks(path.stem) for path in sorted(Path(__file__).parent.glob("check_*.py"))]
-        return [self.empty_cluster, *views, self.hostile_text, self.phone, self.secrets, self.keyboard,
-                self.read_only_page, self.host_dies, self.no_leader, self.wrong_token, self.only_own_requests]
+        return [self.empty_cluster, *views, self.hostile_text, self.settings, self.phone, self.secrets, self.keyboard,
+                self.read_only_page, self.host_dies, self.failover, self.no_leader, self.wrong_token, self.only_own_requests]
 
 
 def main() -> None:

@@ -70,6 +70,7 @@ static const struct {
     { { UI_PROMOTE, "", 0, "", false, "" }, "web", "ctl service promote web" },
     { { UI_DRAIN, "", 0, "", false, "" }, "w1.lan", "ctl node update --availability drain w1.lan" },
     { { UI_ACTIVATE, "", 0, "", false, "" }, "-w", "ctl node update --availability active -- -w" },
+    { { UI_FAILOVER, "", 0, "", false, "" }, "data@w2", "ctl volume failover data@w2" },
     { { UI_ROLLBACK_STACK, "", 0, "1", true, "" },
       "a $b;",
       "ctl stack rollback --to 1 --keep-replicas 'a $b;'" },

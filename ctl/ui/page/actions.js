@@ -2,6 +2,7 @@
 
 import { openChange } from './change-dialog.js';
 import { h } from './dom.js';
+import { ago, clock } from './format.js';
 import { state } from './state.js';
 
 /** @typedef {import('./change-dialog.js').Change} Change */
@@ -56,7 +57,7 @@ export function serviceActions(service) {
     }),
     button({
       ...of, action: 'restart', verb: 'Restart', title: `Restart ${service.name}`,
-      about: job ? 'The job starts over with new tasks.' : 'A rolling update replaces every task, following the update settings of the service.',
+      about: job ? 'The job starts over with new tasks.' : 'Every task is replaced, following the update settings of the service.',
     }),
     service.canRollBack && button(serviceRollback(service.id)));
 }
@@ -84,4 +85,16 @@ export function nodeActions(node) {
       ...of, action: 'drain', verb: 'Drain', title: `Drain ${node.name}`,
       about: 'Its tasks move to other hosts together with their volumes, and it takes no new tasks.',
     }));
+}
+
+/** Is offered while the data is out of reach and has a standby copy. @param {import('./types.js').Volume} volume */
+export function failoverAction(volume) {
+  const holder = state.nodes.get(volume.holder);
+  const lost = volume.missing || !holder || holder.state === 'down';
+  return lost && volume.standbyAt > 0 && !volume.move && group(button({
+    target: volume.id, action: 'failover', verb: 'Fail over', title: `Fail over ${volume.name} to ${volume.standby}`,
+    warning: `The standby copy on ${volume.standby} was taken ${ago(volume.standbyAt)} (${clock(volume.standbyAt)}). ` +
+      'The tasks lose everything that was written after that, also in the other volumes that they mount.',
+    about: `Its tasks start on the copy. If ${volume.holderName} returns with the data, it keeps that aside until "ctl volume prune".`,
+  }));
 }

@@ -1,6 +1,6 @@
 // Requests to the program that serves the page.
 
-import { authHeaders } from './token.js';
+import { currentToken, keepToken } from './token.js';
 
 /** An answer other than success. The status is 0 when there was no answer. */
 export class ApiError extends Error {
@@ -18,10 +18,15 @@ export function errorText(error) {
 
 /** @param {string} path @param {RequestInit} options @returns {Promise<Response>} */
 async function request(path, options) {
-  const response = await fetch(path, { ...options, headers: { ...options.headers, ...authHeaders() } }).catch(() => {
+  const token = currentToken();
+  const headers = { ...options.headers, Authorization: `Bearer ${encodeURIComponent(token)}` };
+  const response = await fetch(path, { ...options, headers }).catch(() => {
     throw new ApiError('The page cannot reach "ctl ui". Check that it is still running.', 0);
   });
-  if (response.ok) return response;
+  if (response.ok) {
+    keepToken(token);
+    return response;
+  }
   const body = await response.json().catch(() => null);
   throw new ApiError(body?.message ?? `The request failed with status ${response.status}.`, response.status);
 }

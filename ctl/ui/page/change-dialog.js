@@ -14,6 +14,7 @@ import { notice } from './widgets.js';
  * @property {string} verb The text of its buttons.
  * @property {string} title
  * @property {string} [about]
+ * @property {string} [warning] What it loses.
  * @property {string} [revision] The one that a rollback starts with.
  * @property {{label: string, value: number}} [count] The number that scaling starts from.
  */
@@ -199,9 +200,10 @@ class ChangeDialog {
     const answer = this.shown?.answer;
     const plan = answer?.plan;
     const problem = this.planError || answer?.refusal;
-    const changes = plan && (plan.Objects.length > 0 || this.change.action === 'promote'
+    const changes = plan && (plan.Objects.length > 0 || ['promote', 'failover'].includes(this.change.action)
       || plan.Services.some((service) => service.Action !== 'none'));
     patch(this.body,
+      this.change.warning && notice('warn', this.change.warning),
       this.applyError && notice('warn', this.applyError),
       h('section', { key: 'plan', class: 'plan', 'aria-busy': String(!this.current) },
         h('h3', null, 'Plan'),
@@ -211,7 +213,7 @@ class ChangeDialog {
       answer && commandView(answer.command));
     this.count.disabled = this.revision.disabled = this.applying;
     this.confirm.disabled = !this.current || !changes || this.applying;
-    this.confirm.className = `button ${this.change.action === 'drain' || (plan && isRisky(plan)) ? 'danger' : 'primary'}`;
+    this.confirm.className = `button ${this.change.action === 'drain' || this.change.warning || (plan && isRisky(plan)) ? 'danger' : 'primary'}`;
     this.confirm.textContent = this.applying ? 'Applying…' : this.change.verb;
   }
 }

@@ -1,5 +1,7 @@
 // Builds and updates elements. A string always becomes a text node, so no name can become markup.
 
+import { withoutMarks } from './format.js';
+
 /** @typedef {Node | string | number | null | undefined | false} Leaf */
 /** @typedef {Leaf | readonly (Leaf | readonly (Leaf | readonly Leaf[])[])[]} Child */
 
@@ -34,7 +36,7 @@ function setProp(element, name, value) {
   } else if (value === false || value === null || value === undefined) {
     element.removeAttribute(name);
   } else {
-    element.setAttribute(name, value === true ? '' : String(value));
+    element.setAttribute(name, value === true ? '' : withoutMarks(String(value)));
   }
 }
 
@@ -51,7 +53,7 @@ function toNodes(children, nodes = []) {
   for (const child of children) {
     if (Array.isArray(child)) toNodes(child, nodes);
     else if (child instanceof Node) nodes.push(child);
-    else if (child || child === 0) nodes.push(document.createTextNode(String(child)));
+    else if (child || child === 0) nodes.push(document.createTextNode(withoutMarks(String(child))));
   }
   return nodes;
 }

@@ -42,10 +42,26 @@ export function ago(time) {
   return passed < 5000 ? 'just now' : `${duration(passed)} ago`;
 }
 
-/** The local time of day, with the date unless it is today. @param {Time} time */
-export function clock(time) {
+/** "23:14:16", in the local time zone. @param {Time} time */
+export function timeOfDay(time) {
+  return new Date(time).toTimeString().slice(0, 8);
+}
+
+/** "2026-03-01 23:14:16". @param {Time} time */
+export function dateAndTime(time) {
   const date = new Date(time);
-  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
+  const day = [date.getFullYear(), date.getMonth() + 1, date.getDate()].map((part) => String(part).padStart(2, '0'));
+  return `${day.join('-')} ${timeOfDay(time)}`;
+}
+
+/** The time of day, with the date unless it is today. @param {Time} time */
+export function clock(time) {
+  return new Date(time).toDateString() === new Date().toDateString() ? timeOfDay(time) : dateAndTime(time);
+}
+
+/** Spells out the marks that would change the direction of the text around them. @param {string} text */
+export function withoutMarks(text) {
+  return text.replace(/\p{Bidi_Control}/gu, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** @param {string} id */

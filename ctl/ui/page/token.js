@@ -4,32 +4,30 @@
 
 const KEY = 'skep.token';
 
-/** The token of this tab, for browsers that deny storage. */
-let given = '';
-
 const address = new URL(location.href);
-if (address.searchParams.has('token')) {
-  given = address.searchParams.get('token') ?? '';
+/** The token in this tab's address, until it is stored. */
+let given = address.searchParams.get('token');
+if (given !== null) {
   address.searchParams.delete('token');
   history.replaceState(null, '', address);
+}
+
+/** The stored token is read each time, so that a tab recovers when another has opened the address of a restarted server. */
+export function currentToken() {
   try {
-    localStorage.setItem(KEY, given);
+    return given ?? localStorage.getItem(KEY) ?? '';
   } catch {
-    // The token then lasts until the page is reloaded.
+    return ''; // Storage is denied.
   }
 }
 
-/**
- * Returns the headers that authorize a request. The stored token comes first, so that an open tab
- * recovers when another tab has opened the address of a restarted server.
- * @returns {Record<string, string>}
- */
-export function authHeaders() {
-  let token = given;
+/** Stores a token only once the server has accepted it, so that an old bookmark locks no other tab out. @param {string} token */
+export function keepToken(token) {
+  if (token !== given) return;
   try {
-    token = localStorage.getItem(KEY) ?? given;
+    localStorage.setItem(KEY, token);
+    given = null;
   } catch {
-    // Storage is denied.
+    // The token then lasts until the page is reloaded.
   }
-  return { Authorization: `Bearer ${encodeURIComponent(token)}` };
 }

@@ -1,7 +1,7 @@
 // The parts that several views are made of. Their styles are in style.css.
 
 import { h, svg } from './dom.js';
-import { ago, clock, number } from './format.js';
+import { ago, dateAndTime, number, withoutMarks } from './format.js';
 
 /** @typedef {import('./dom.js').Child} Child */
 /** @typedef {'ok' | 'busy' | 'warn' | 'bad' | 'idle'} Tone */
@@ -57,7 +57,7 @@ export function href(...parts) {
 
 /** "3 minutes ago", with the exact time as a tooltip. @param {import('./format.js').Time} time */
 export function timeAgo(time) {
-  return h('time', { title: clock(time) }, ago(time));
+  return h('time', { title: dateAndTime(time) }, ago(time));
 }
 
 /**
@@ -67,7 +67,8 @@ export function timeAgo(time) {
  *   a crumb is a text and an address
  */
 export function pageHead(title, { crumbs, badges, subtitle, actions } = {}) {
-  if (document.title !== `${title} · Skep`) document.title = `${title} · Skep`;
+  const tab = `${withoutMarks(title)} · Skep`;
+  if (document.title !== tab) document.title = tab;
   return h('div', { class: 'page-head' },
     h('div', null,
       crumbs && h('nav', { class: 'crumbs', 'aria-label': 'Breadcrumb' },

@@ -2,7 +2,7 @@
 
 import { stream } from '../api.js';
 import { h, patch } from '../dom.js';
-import { capitalize, compareNames, number, plural, shortId } from '../format.js';
+import { capitalize, compareNames, dateAndTime, number, plural, shortId, timeOfDay } from '../format.js';
 import { state, tasksOfService } from '../state.js';
 import { hasEnded, nodeName, taskName } from '../status.js';
 import { empty, filterBox, matches } from '../widgets.js';
@@ -21,9 +21,8 @@ const DRAW_INTERVAL_MS = 200;
 
 /** @param {Line} line */
 function rowOf(line) {
-  const date = new Date(line.time);
   line.row ??= h('div', { key: line.key, frozen: true, class: line.stderr ? 'log-line stderr' : 'log-line' },
-    h('time', { title: date.toISOString() }, date.toTimeString().slice(0, 8)),
+    h('time', { title: dateAndTime(line.time) }, timeOfDay(line.time)),
     h('span', { class: `source truncate ${line.color}`, title: `${line.name} on ${line.host}, task ${shortId(line.task)}` }, line.name),
     h('span', { class: 'text', title: line.stderr && 'Standard error' }, line.text));
   return line.row;

@@ -8,6 +8,7 @@ import { finishedReplicas, isJob, serviceStatus } from '../status.js';
 import { badge, card, empty, facts, href, meter, notice, pageHead, tabs, tag, timeAgo } from '../widgets.js';
 import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
+import { settingsPanel } from './settings.js';
 import { taskTable, updateCard } from './tasks.js';
 import { usagePanel } from './usage.js';
 import { whyPanel } from './why.js';
@@ -40,8 +41,8 @@ function resources(cpus, memory) {
   return [cpus > 0 && plural(cpus, 'core'), memory > 0 && bytes(memory)].filter(Boolean).join(', ');
 }
 
-/** @param {Service} service */
-function details(service) {
+/** @param {Service} service @param {import('../dom.js').Child} build */
+function details(service, build) {
   const hosts = new Set(tasksOfService(service.id).filter((task) => task.state === 'running').map((task) => task.node));
   const volumes = [...state.volumes.values()].filter((volume) => volume.services.includes(service.name));
   const links = (/** @type {string} */ view, /** @type {string[]} */ names) =>
@@ -50,6 +51,7 @@ function details(service) {
     [isJob(service) ? 'Tasks' : 'Replicas', replicas(service)],
     ['Mode', `${capitalize(service.mode.replace('-', ' '))}${hosts.size > 0 ? `, on ${plural(hosts.size, 'host')}` : ''}`],
     ['Image', h('span', { class: 'mono', title: service.image }, imageName(service.image))],
+    ['Build', build],
     ['Ports', ports(service)],
     ['Networks', links('networks', service.networks.map((id) => state.networks.get(id)?.name ?? shortId(id)))],
     ['Volumes', links('volumes', volumes.map((volume) => volume.name))],
@@ -70,6 +72,7 @@ function mountService(root, id, tab, task) {
   // The other tabs sample too, so that the charts have no gap when the user comes back.
   const usage = usagePanel(services, () => { if (!panel) update(); });
   const why = whyPanel(id, update);
+  const settings = settingsPanel(id, update);
   const tasks = taskTable(usage, update);
 
   /** @param {Service} service */
@@ -77,9 +80,10 @@ function mountService(root, id, tab, task) {
     return [
       service.error && h('div', { key: 'error' }, notice('bad', capitalize(service.error))),
       updateCard(service),
-      h('div', { class: 'summary', key: 'summary' }, why.draw(service), details(service)),
+      h('div', { class: 'summary', key: 'summary' }, why.draw(service), details(service, settings.build(service))),
       usage.draw(),
       tasks([service]),
+      settings.draw(service),
     ];
   }
 
@@ -98,7 +102,7 @@ function mountService(root, id, tab, task) {
   return {
     update,
     close() {
-      for (const part of [panel, usage, why]) part?.close();
+      for (const part of [panel, usage, why, settings]) part?.close();
     },
   };
 }

@@ -65,11 +65,18 @@ function segments(samples, column, gap) {
   return all;
 }
 
-/** @param {[number, number][]} points ages and values @param {number} span @param {number} top */
-function curve(points, span, top) {
-  const xy = points.map(([age, value]) => [(100 - (100 * age) / span).toFixed(2), (100 - (100 * value) / top).toFixed(2)]);
-  const line = `M${xy.join('L')}h0`;
-  return [svg('path', { class: 'area', d: `${line}V100H${xy[0]?.[0]}z` }), svg('path', { class: 'curve', d: line })];
+/**
+ * Draws a series. A dotted line joins its parts, because an empty stretch would look like an outage.
+ * @param {[number, number][][]} parts ages and values @param {number} span @param {number} top
+ */
+function curves(parts, span, top) {
+  const placed = parts.map((points) => points.map(([age, value]) => [(100 - (100 * age) / span).toFixed(2), (100 - (100 * value) / top).toFixed(2)]));
+  return placed.flatMap((xy, index) => {
+    const line = `M${xy.join('L')}h0`;
+    const before = placed[index - 1]?.at(-1);
+    return [svg('path', { class: 'area', d: `${line}V100H${xy[0]?.[0]}z` }), svg('path', { class: 'curve', d: line }),
+      before && svg('path', { class: 'gap', d: `M${before}L${xy[0]}` })];
+  });
 }
 
 /** @param {number} age */
@@ -133,6 +140,7 @@ export function usagePanel(services, redraw) {
     const limit = all.length === 1 && all[0] ? measure.limit(all[0]) : 0;
     const top = measure.round(limit < 4 * most ? Math.max(most, limit) : most);
     const running = tasks.filter((task) => task.state === 'running');
+    const partsOf = (/** @type {Task} */ task) => segments(samplesOf(task.id), measure.column, 3 * usage.interval + 3000);
     return card([measure.title, h('span', { class: 'head-note' }, note), h('span', { class: 'figure' }, total(running, measure))],
       h('div', { class: 'card-body chart', id: `chart-${measure.title.toLowerCase()}` },
         h('div', { class: 'y-axis', 'aria-hidden': 'true' }, [top, top / 2, 0].map((value) => h('span', null, value ? measure.text(value) : '0'))),
@@ -141,10 +149,11 @@ export function usagePanel(services, redraw) {
           limit > 0 && limit <= top && svg('path', { class: 'limit', key: 'limit', d: `M0 ${100 - (100 * limit) / top}H100` }),
           tasks.map((task) => svg('g', { key: task.id, class: colorOf(task, all) },
             svg('title', null, `${shortName(task)} on ${nodeName(task.node)}`),
-            segments(samplesOf(task.id), measure.column, 3 * usage.interval + 3000).flatMap((points) => curve(points, span, top))))),
+            curves(partsOf(task), span, top)))),
         h('div', { class: 'x-axis', 'aria-hidden': 'true' }, [ageLabel(span), ageLabel(span / 2), 'now'].map((text) => h('span', null, text))),
         h('ul', { class: 'legend' },
           running.map((task) => h('li', { key: task.id, class: colorOf(task, all) }, h('span', { class: 'truncate' }, shortName(task)), h('b', null, total([task], measure)))),
+          tasks.some((task) => partsOf(task).length > 1) && h('li', { class: 'gap-key', key: 'gap' }, 'Not measured'),
           limit > 0 && h('li', { class: 'limit-key', key: 'limit' }, 'Limit per task', h('b', null, measure.text(limit))))));
   }
 
@@ -162,6 +171,7 @@ export function usagePanel(services, redraw) {
       const problems = new Set(tasks.filter((task) => task.state === 'running' && usage.tasks[task.id]?.error)
         .map((task) => `No samples from ${nodeName(task.node)}: ${usage.tasks[task.id]?.error}`));
       return h('div', { class: 'columns', key: 'usage' }, chart(tasks, CPU, `100% is one core; ${note}`), chart(tasks, MEMORY, capitalize(note)),
+        h('p', { class: 'whole small muted' }, 'Tasks are measured only while a page shows them.'),
         [error, ...problems].map((text) => text && h('p', { class: 'whole small toned warn wrap' }, capitalize(text))));
     },
     close() {

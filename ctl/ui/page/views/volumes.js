@@ -1,5 +1,6 @@
 // Volumes: which host holds each, and how recent its standby copy and its backup are.
 
+import { failoverAction } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
 import { sentence, volumeFindings } from '../problems.js';
@@ -51,7 +52,7 @@ function rowView({ volume, users, tone, status, findings }) {
       cell('Size', volume.size > 0 ? bytes(volume.size > 1 ? volume.size : 0) : muted('Not measured')),
       cell('Used by', serviceLinks(users)),
       cell('Standby', volume.standby || muted('None'),
-        volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt))),
+        volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt)), failoverAction(volume)),
       cell('Last backup', volume.backedUpAt > 0 ? timeAgo(volume.backedUpAt) : muted('Never'))),
     findings[0] && h('tr', { key: `${volume.id} errors`, class: 'detail' },
       h('td', { colspan: HEADINGS.length }, notice(findings[0][0],
