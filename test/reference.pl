@@ -191,11 +191,17 @@ sub key_rows {
     return array_in($KEYS, $name) =~ /\b(?:KEY|SERVICE)\("(\w+)",(.*?)(?=\b(?:KEY\(|SERVICE\(|END\b))/gs;
 }
 
+# Returns the option of each key of x-skep. One macro makes the rows of both updates and rollbacks.
+sub extension_options {
+    my $rows = read_source('ctl/model/service_fields.c');
+    return map { $rows =~ s/\bwhat "/"$_/gr =~ /\.x_skep = "(\w+)",.*?OPTION\("([\w-]+)"/gs } qw(update rollback);
+}
+
 sub compose_keys_page {
     my %macros = read_source($KEYS) =~ /^#define (\w+) ($STRING)/gm;
     my %service = key_rows('service_rows');
     my %refused = map { $service{$_} =~ /NO_CLUSTER\(($STRING|\w+)\)/ ? ($_ => $1) : () } keys %service;
-    my %extensions = array_in('ctl/composefile/extension.c', 'keys') =~ /"(\w+)", "([\w-]+)"/g;
+    my %extensions = extension_options();
     my @places = (
         [ 'a service', 'service_rows' ], [ '`build`', 'build_rows' ], [ '`deploy`', 'deploy_rows' ],
         [ 'a network', 'network_rows' ], [ 'a volume', 'top_volume_rows' ], [ 'a secret', 'secret_rows' ],

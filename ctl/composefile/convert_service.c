@@ -42,13 +42,14 @@ const struct value *conversion_literal(struct arena *a, const char *text)
     return value_text(a, strings_join(a, &parts, braces));
 }
 
-/* Gives the option m's text, or each of its items. */
-static void convert_to_option(struct conversion *c, const struct member *m, const char *flag)
+/* Gives an option that stems from the key m the text v, or each of v's items. */
+static void convert_to_option(struct conversion *c, const struct member *m, const struct value *v,
+                              const char *flag)
 {
-    if (m->value->kind == VALUE_TEXT)
-        conversion_option(c, m, flag, m->value->text);
-    for (size_t i = 0; i < m->value->count; i++) {
-        const struct member *item = &m->value->members[i];
+    if (v->kind == VALUE_TEXT)
+        conversion_option(c, m, flag, v->text);
+    for (size_t i = 0; i < v->count; i++) {
+        const struct member *item = &v->members[i];
 
         conversion_option(c, m, flag,
                           item->key != NULL ? kv_pair(c->arena, item->key, item->value->text)
@@ -185,20 +186,19 @@ static void convert_extension(struct conversion *c, const struct member *m)
         loader_error(c->loader, m, conversion_where(c, m->key), "must be a mapping");
     for (size_t i = 0; m->value->kind == VALUE_MAP && i < m->value->count; i++) {
         const struct member *setting = &m->value->members[i];
-        const char *flag = extension_flag(setting->key);
+        const struct key *key = schema_find(extension_keys(), setting->key);
+        const struct value *v = setting->value;
 
-        if (flag == NULL) {
+        if (key == NULL)
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s",
                          extension_unknown(c->arena, setting->key));
-        } else if (setting->value->kind != VALUE_NULL && extension_misshapen(setting) != NULL) {
+        else if (v->kind != VALUE_NULL && extension_misshapen(key, v) != NULL)
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s %s", setting->key,
-                         extension_misshapen(setting));
-        } else if (extension_is_list(setting)) {
-            for (size_t k = 0; k < setting->value->count; k++)
-                conversion_option(c, m, flag, setting->value->members[k].value->text);
-        } else {
-            conversion_option(c, m, flag, setting->value->text);
-        }
+                         extension_misshapen(key, v));
+        else if (key->shape == SHAPE_TEXT)
+            conversion_option(c, m, key->flag, v->text);
+        else
+            convert_to_option(c, m, v, key->flag);
     }
 }
 
@@ -213,7 +213,7 @@ static void convert_key(struct conversion *c, const struct member *m)
     if (key->convert != NULL)
         key->convert(c, m);
     else if (key->fate == FATE_OPTION)
-        convert_to_option(c, m, key->flag);
+        convert_to_option(c, m, m->value, key->flag);
     else if (key->fate == FATE_NO_CLUSTER)
         loader_error(c->loader, m, conversion_where(c, m->key), "%s", key->why);
 }

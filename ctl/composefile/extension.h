@@ -4,12 +4,10 @@
 
 #include "ctl/composefile/options.h"
 
-/* Returns the option for a key, or NULL. */
-const char *extension_flag(const char *key);
-/* Tells whether the setting is a list, and its option is given once for each item. */
-bool extension_is_list(const struct member *setting);
-/* Returns what the value of a known key must be if it is not that, or else NULL. */
-const char *extension_misshapen(const struct member *setting);
+/* Returns the keys, which come from the rows of ctl/model/service_fields.c. */
+const struct key *extension_keys(void);
+/* Returns what the key's value must be if v is not that, or else NULL. */
+const char *extension_misshapen(const struct key *key, const struct value *v);
 /* Returns the error message for a key that has no option. */
 const char *extension_unknown(struct arena *a, const char *key);
 /* Adds the options for the `x-skep` of a service, if it has one. where is the service's path. */

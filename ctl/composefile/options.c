@@ -43,8 +43,8 @@ static const char *pair_text(struct arena *a, const struct key *key, const struc
     return m->value->kind == VALUE_NULL ? m->key : arena_printf(a, "%s=%s", m->key, m->value->text);
 }
 
-static int put_member(struct options *o, const struct key *key, const struct member *m,
-                      const char *where, struct err *e)
+int options_put_member(struct options *o, const struct key *key, const struct member *m,
+                       const char *where, struct err *e)
 {
     struct origin option = { .flag = key->flag, .where = where, .from = m };
     int rc = 0;
@@ -80,7 +80,7 @@ int options_put_record(struct options *o, const struct key *keys, const struct v
         else if (key == NULL) /* an extension key */
             continue;
         else if (key->flag != NULL)
-            rc = put_member(o, key, m, here, e);
+            rc = options_put_member(o, key, m, here, e);
         else if (key->shape == SHAPE_RECORD || key->shape == SHAPE_RECORDS)
             rc = options_put_record(o, key->keys, m->value, here, e);
     }

@@ -25,6 +25,9 @@ void options_deinit(struct options *o);
 
 /* One option. from and where are for errors. */
 int options_put(struct options *o, const struct origin *option, struct err *e) MUST_CHECK;
+/* Gives the key's flag m's text, or each of its items. */
+int options_put_member(struct options *o, const struct key *key, const struct member *m,
+                       const char *where, struct err *e) MUST_CHECK;
 /* Every member of a record whose key has a flag, and those of records in it. */
 int options_put_record(struct options *o, const struct key *keys, const struct value *record,
                        const char *where, struct err *e) MUST_CHECK;

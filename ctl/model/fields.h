@@ -70,6 +70,8 @@ struct field {
     const char *also;
 
     const char *compose; /* the key's path in a Compose service: "deploy.replicas" */
+    const char *x_skep;  /* the key under a service's `x-skep` that sets the option */
+    const char *pretty;  /* for `inspect --pretty`: the label of a plain field, if it is set */
 };
 
 /* clang-format off */

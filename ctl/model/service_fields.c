@@ -1,6 +1,7 @@
 /* Has one row for each field of a service's spec, in the order of Docker's JSON. The options of
- * `service create` and `service update`, the JSON reader and writer, the types of --format and the
- * Compose keys are derived from these rows. CONTRIBUTING.md says how to add one. */
+ * `service create` and `service update`, the JSON reader and writer, the types of --format, the
+ * keys of x-skep and the options of Compose keys are derived from these rows. CONTRIBUTING.md says
+ * how to add one. */
 #include <string.h>
 
 #include "ctl/model/convert.h"
@@ -113,17 +114,17 @@ static const struct field health_fields[] = {
 };
 
 static const struct field ready_fields[] = {
-    FIELD("Command", "command",
+    FIELD("Command", "command", .x_skep = "ready_cmd",
           OPTION("ready-cmd", FLAG_STRING, "Send traffic to a task only while this command succeeds in its container")),
-    FIELD("HTTP", "http", .flag.value_name = "[port][/path]",
+    FIELD("HTTP", "http", .flag.value_name = "[port][/path]", .x_skep = "ready_http",
           OPTION("ready-http", FLAG_STRING, "Send traffic to a task only while it answers this GET request with 2xx or 3xx")),
-    FIELD("TCPPort", "tcp_port", .flag.value_name = "port",
+    FIELD("TCPPort", "tcp_port", .flag.value_name = "port", .x_skep = "ready_tcp",
           OPTION("ready-tcp", FLAG_U64, "Send traffic to a task only while it accepts connections on this port")),
-    FIELD("Interval", "interval",
+    FIELD("Interval", "interval", .x_skep = "ready_interval",
           OPTION("ready-interval", FLAG_DURATION, "Time between readiness checks" MS_UNITS " (0 for the default of 5s)")),
-    FIELD("Timeout", "timeout",
+    FIELD("Timeout", "timeout", .x_skep = "ready_timeout",
           OPTION("ready-timeout", FLAG_DURATION, "Maximum time for one readiness check" MS_UNITS " (0 for the default of 3s)")),
-    FIELD("Retries", "retries",
+    FIELD("Retries", "retries", .x_skep = "ready_retries",
           OPTION("ready-retries", FLAG_U64, "Consecutive failures that make a task unready (0 for the default of 3)")),
     { 0 },
 };
@@ -209,6 +210,7 @@ const struct field container_fields[] = {
     FIELD("ReadyCheck", "ready_check", .fields = ready_fields, .flags = FIELD_EXTENSION | FIELD_UPDATE_ONLY, .apply = apply_ready,
           OPTION("no-ready-check", FLAG_BOOL, "Remove the readiness check")),
     FIELD("OnUnhealthy", "on_unhealthy", .words = words_unhealthy_actions, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+          .x_skep = "on_unhealthy",
           OPTION("on-unhealthy", FLAG_STRING, "What happens to a container that fails its health check (\"restart\", \"report\", \"default\")"),
           .flag.choices = "restart|report|default"),
     FIELD("Hosts", "hosts", .compose = "extra_hosts", .parse = parse_host, .apply = apply_hosts,
@@ -366,9 +368,11 @@ static const struct field platform_fields[] = {
 };
 const struct field placement_fields[] = {
     FIELD("Constraints", "constraints", .fields = constraint_fields, .compose = "deploy.placement.constraints",
+          .x_skep = "constraints",
           .write = write_constraints, .read = read_constraints, .type = "[]", .apply = apply_constraints,
           LIST_OPTION("constraint", "Placement constraints", "Add or update a placement constraint", "Remove a constraint")),
     FIELD("SoftConstraints", "soft_constraints", .fields = constraint_fields, .flags = FIELD_EXTENSION,
+          .x_skep = "soft_constraints",
           .write = write_constraints, .read = read_soft_constraints, .type = "[]", .apply = apply_constraints,
           LIST_OPTION("soft-constraint", "Prefer nodes that meet a constraint ([WEIGHT:]CONSTRAINT)",
                       "Add a soft constraint or change its weight ([WEIGHT:]CONSTRAINT)", "Remove a soft constraint")),
@@ -379,10 +383,12 @@ const struct field placement_fields[] = {
     FIELD("MaxReplicas", "max_replicas", .compose = "deploy.placement.max_replicas_per_node",
           OPTION("replicas-max-per-node", FLAG_U64, "Maximum number of tasks per node (default 0 = unlimited)")),
     FIELD("Platforms", "platforms", .fields = platform_fields),
-    FIELD("Strategy", "strategy", .words = words_strategies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+    FIELD("Strategy", "strategy", .words = words_strategies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION, .x_skep = "strategy",
+          .pretty = " Strategy:\t",
           OPTION("strategy", FLAG_STRING, "How nodes are chosen (\"spread\", \"binpack\", \"random\"); \"default\" is the cluster's strategy"),
           .flag.choices = "spread|binpack|random|default"),
-    FIELD("Affinities", "affinities", .flags = FIELD_EXTENSION, .apply = apply_affinities,
+    FIELD("Affinities", "affinities", .flags = FIELD_EXTENSION, .apply = apply_affinities, .x_skep = "affinities",
+          .pretty = " Affinities:\t",
           LIST_OPTION("affinity", "Run beside or apart from other tasks (service==NAME, service!=NAME, image==NAME; soft with ==~ or !=~)",
                       "Add or update an affinity", "Remove an affinity")),
     { 0 },
@@ -424,7 +430,7 @@ const struct field task_spec_fields[] = {
           OPTION("force", FLAG_BOOL, "Force update even if no changes require it")),
     FIELD("", "restart_count", .internal = "the managers keep it"),
     FIELD("", "volume_generation", .internal = "the managers keep it"),
-    FIELD("StopAfterDisconnect", "stop_after_disconnect", .flags = FIELD_EXTENSION,
+    FIELD("StopAfterDisconnect", "stop_after_disconnect", .flags = FIELD_EXTENSION, .x_skep = "stop_after_disconnect",
           OPTION("stop-after-disconnect", FLAG_DURATION,
                  "Stop a task whose node has reached no manager for this time, before it is replaced (0 for never)")),
     FIELD("Runtime", NULL, .read = fields_skip), /* json_read_service_spec() checks it */
@@ -475,11 +481,12 @@ const struct field mode_fields[] = {
           OPTION(what "-order", FLAG_STRING,                                                       \
                  "Order of " one " (\"start-first\", \"stop-first\") (default \"stop-first\")")), \
     FIELD("ProgressDeadline", "progress_deadline", .flags = FIELD_EXTENSION,                       \
+          .x_skep = what "_progress_deadline", .pretty = " Progress deadline: ",                   \
           OPTION(what "-progress-deadline", FLAG_DURATION,                                         \
                  "Time in which each task of " one " must start, or it counts as failed" NS_UNITS " (default 10m)"))
-static const struct field update_fields[] = {
+const struct field update_fields[] = {
     UPDATE_FIELDS("update", "an update", "pause|continue|rollback", "\"pause\", \"continue\", \"rollback\""),
-    FIELD("Canary", "canary", .flags = FIELD_EXTENSION,
+    FIELD("Canary", "canary", .flags = FIELD_EXTENSION, .x_skep = "update_canary", .pretty = " Canary:\t",
           OPTION("update-canary", FLAG_U64, "Pause an update after this many tasks, until 'ctl service promote' (0 for never)")),
     { 0 },
 };
@@ -526,19 +533,19 @@ static const struct field dependency_fields[] = {
 };
 
 static const struct field schedule_fields[] = {
-    FIELD("Expression", "expression",
+    FIELD("Expression", "expression", .x_skep = "schedule",
           OPTION("schedule", FLAG_STRING, "When a service in cron mode runs (e.g. \"0 3 * * *\" or \"@daily\")")),
-    FIELD("TimeZone", "time_zone",
+    FIELD("TimeZone", "time_zone", .x_skep = "schedule_timezone",
           OPTION("schedule-timezone", FLAG_STRING, "Time zone of the schedule (e.g. \"Europe/Berlin\") (default \"UTC\")")),
-    FIELD("Overlap", "overlap", .words = words_overlaps, .flag.choices = "skip|queue|replace|allow",
+    FIELD("Overlap", "overlap", .words = words_overlaps, .flag.choices = "skip|queue|replace|allow", .x_skep = "schedule_overlap",
           OPTION("schedule-overlap", FLAG_STRING,
                  "Action when the previous run has not ended (\"skip\", \"queue\", \"replace\", \"allow\") (default \"skip\")")),
-    FIELD("Missed", "missed", .words = words_missed, .flag.choices = "run|skip",
+    FIELD("Missed", "missed", .words = words_missed, .flag.choices = "run|skip", .x_skep = "schedule_missed",
           OPTION("schedule-missed", FLAG_STRING,
                  "Action for the last time that passed while the managers were down (\"run\", \"skip\") (default \"run\")")),
-    FIELD("Deadline", "deadline",
+    FIELD("Deadline", "deadline", .x_skep = "schedule_deadline",
           OPTION("schedule-deadline", FLAG_DURATION, "Stop a run that has not ended after this time (0 for none)" NS_UNITS)),
-    FIELD("History", "history",
+    FIELD("History", "history", .x_skep = "schedule_history",
           OPTION("schedule-history", FLAG_U64, "Number of ended runs to keep, with their logs (default 10)")),
     { 0 },
 };
@@ -556,16 +563,18 @@ const struct field service_spec_fields[] = {
     FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */
     FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields),
     FIELD("Rebalance", "rebalance", .words = words_rebalance_modes, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+          .x_skep = "rebalance",
           OPTION("rebalance", FLAG_STRING, "Whether tasks move to a node that joins or returns (\"auto\", \"manual\")"),
           .flag.choices = "auto|manual"),
     FIELD("VolumePolicy", "volume_policy", .words = words_volume_policies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
+          .x_skep = "volume_policy",
           OPTION("volume-policy", FLAG_STRING,
                  "What a task does when the node with its local volume is unavailable (\"wait\", \"fresh\", \"failover\", \"default\")"),
           .flag.choices = "wait|fresh|failover|default"),
-    FIELD("VolumeStandby", "volume_standby", .flags = FIELD_EXTENSION,
+    FIELD("VolumeStandby", "volume_standby", .flags = FIELD_EXTENSION, .x_skep = "volume_standby",
           OPTION("volume-standby", FLAG_DURATION,
                  "Keep a copy of each local volume on a second node, refreshed at this interval (0 for none)")),
-    FIELD("VolumeFailoverAfter", "volume_failover_after", .flags = FIELD_EXTENSION,
+    FIELD("VolumeFailoverAfter", "volume_failover_after", .flags = FIELD_EXTENSION, .x_skep = "volume_failover_after",
           OPTION("volume-failover-after", FLAG_DURATION, "How long a node is down before the volume policy \"failover\" acts (default 2m)")),
     FIELD("DependsOn", "depends_on", .fields = dependency_fields, .flags = FIELD_EXTENSION, .apply = apply_dependencies,
           LIST_OPTION("depends-on", "Start after another service (NAME[:started|healthy|completed][:optional])",

@@ -13,7 +13,7 @@
 /* service_fields.c */
 extern const struct field container_fields[];
 extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],
-    port_fields[], reservation_fields[], restart_fields[], mode_fields[];
+    port_fields[], reservation_fields[], restart_fields[], mode_fields[], update_fields[];
 /* Returns the row with this Compose key, or NULL. */
 const struct field *service_field_of_key(const char *path);
 /* spec_fields.c */

@@ -5,7 +5,7 @@
 
 #include "common/mem.h"
 
-static const char *find(const struct word *words, int value)
+const char *words_text(const struct word *words, int value)
 {
     for (; words->text != NULL; words++) {
         if (words->value == value)
@@ -25,7 +25,7 @@ static bool parse(const struct word *words, const char *text, int *ret)
     return false;
 }
 
-#define FIND(words, value) find(words, (int)(value))
+#define FIND(words, value) words_text(words, (int)(value))
 
 static const struct word task_states[] = {
     { SKEP__TASK_STATE__TASK_NEW, "new" },

@@ -20,6 +20,8 @@ extern const struct word words_dependency_conditions[], words_strategies[],
     words_unhealthy_actions[];
 extern const struct word words_overlaps[], words_missed[], words_rebalance_modes[];
 
+/* Returns "unknown" for a value that the list lacks. */
+const char *words_text(const struct word *words, int value);
 /* Enum texts, lower case, as docker writes them. Never NULL. */
 const char *text_task_state(Skep__TaskState state);
 const char *text_node_state(Skep__NodeState state);

@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
+#include "ctl/model/specs.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/schedule.h"
 #include "ctl/show/terminal.h"
@@ -35,6 +36,51 @@ static void labels(FILE *out, const char *title, const char *indent, size_t coun
 }
 
 /* ---- service ---- */
+
+/* Returns the text of a plain field: a number, a switch, an enum, a string or a list of strings.
+ * Returns "" when the field is not set. */
+static const char *field_text(struct arena *a, const struct field *f, const ProtobufCMessage *m)
+{
+    const ProtobufCFieldDescriptor *d = field_descriptor(f, m->descriptor);
+    const void *at = field_member(m, d->offset);
+    char *text = arena_alloc(a, TEXT_SHORT_MAX);
+
+    if (d->label == PROTOBUF_C_LABEL_REPEATED) {
+        const struct strings list = { *(size_t *)field_member(m, d->quantifier_offset),
+                                      *(char **const *)at };
+
+        return list.count > 0 ? arena_printf(a, "[%s]", strings_join(a, &list, " ")) : "";
+    }
+    if (d->type == PROTOBUF_C_TYPE_STRING)
+        return *(char *const *)at;
+    bool is_wide = d->type == PROTOBUF_C_TYPE_INT64 || d->type == PROTOBUF_C_TYPE_UINT64;
+    int64_t number = is_wide ? *(const int64_t *)at : *(const uint32_t *)at;
+
+    if (number == 0)
+        return "";
+    if (d->type == PROTOBUF_C_TYPE_ENUM)
+        return words_text(f->words, (int)number);
+    if (d->type == PROTOBUF_C_TYPE_BOOL)
+        return "true";
+    if (f->flag.kind == FLAG_DURATION)
+        return text_format_duration(text, number);
+    if (f->flag.kind == FLAG_BYTES)
+        return text_format_bytes(text, number);
+    return arena_printf(a, "%" PRId64, number);
+}
+
+/* Prints the fields of m that are set, and whose rows have a label. */
+static void pretty_rows(FILE *out, const struct field *fields, const ProtobufCMessage *m)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    for (const struct field *f = fields; f->key != NULL; f++) {
+        const char *text = f->pretty != NULL ? field_text(&a, f, m) : "";
+
+        if (text[0] != '\0')
+            (void)fprintf(out, "%s%s\n", f->pretty, text);
+    }
+}
 
 static void pretty_mode(FILE *out, const Skep__ServiceSpec *s)
 {
@@ -98,11 +144,7 @@ static void pretty_placement(struct ctl *c, FILE *out, const Skep__Placement *p)
     for (size_t i = 0; i < p->n_preferences; i++)
         (void)fprintf(out, "%sspread=%s", i > 0 ? " " : "", p->preferences[i]->descriptor);
     (void)fprintf(out, "%s", p->n_preferences > 0 ? "]\n" : "");
-    if (p->strategy != SKEP__STRATEGY__STRATEGY_UNSET)
-        (void)fprintf(out, " Strategy:\t%s\n", text_strategy(p->strategy));
-    for (size_t i = 0; i < p->n_affinities; i++)
-        (void)fprintf(out, "%s%s", i > 0 ? " " : " Affinities:\t[", p->affinities[i]);
-    (void)fprintf(out, "%s", p->n_affinities > 0 ? "]\n" : "");
+    pretty_rows(out, placement_fields, &p->base);
     if (p->max_replicas > 0)
         (void)fprintf(out, " Max Replicas Per Node:   %" PRIu32 "\n", p->max_replicas);
 }
@@ -119,6 +161,7 @@ static void pretty_restart(FILE *out, const Skep__RestartPolicy *r)
         (void)fprintf(out, " Max attempts:\t%" PRIu64 "\n", r->max_attempts);
     if (r->window > 0)
         (void)fprintf(out, " Window:\t%s\n", text_format_duration(text, r->window));
+    pretty_rows(out, restart_fields, &r->base);
 }
 
 static void pretty_update(FILE *out, const char *title, const char *order,
@@ -136,11 +179,7 @@ static void pretty_update(FILE *out, const char *title, const char *order,
     (void)fprintf(out, " Max failure ratio: %s\n",
                   text_format_ratio(text, u->max_failure_ratio_ppm));
     (void)fprintf(out, " %s%s\n", order, text_order(u->order));
-    if (u->progress_deadline > 0)
-        (void)fprintf(out, " Progress deadline: %s\n",
-                      text_format_duration(text, u->progress_deadline));
-    if (u->canary > 0)
-        (void)fprintf(out, " Canary:\t%" PRIu64 "\n", u->canary);
+    pretty_rows(out, update_fields, &u->base);
 }
 
 static void pretty_container(FILE *out, const Skep__ContainerSpec *k)
@@ -161,6 +200,7 @@ static void pretty_container(FILE *out, const Skep__ContainerSpec *k)
         (void)fprintf(out, " Hostname:\t%s\n", k->hostname);
     lines(out, " Hosts:\t\t", k->n_hosts, k->hosts);
     lines(out, " DNS:\t\t", k->n_dns_nameservers, k->dns_nameservers);
+    pretty_rows(out, container_fields, &k->base);
     if (k->n_cap_add + k->n_cap_drop > 0)
         (void)fprintf(out, "Capabilities:\n");
     lines(out, " Add: ", k->n_cap_add, k->cap_add);
@@ -285,6 +325,7 @@ static void pretty_task(struct ctl *c, FILE *out, const Skep__TaskSpec *t)
         (void)fprintf(out, " %s", name);
     }
     (void)fprintf(out, "%s", t->n_networks > 0 ? "\n" : "");
+    pretty_rows(out, task_spec_fields, &t->base);
 }
 
 static void pretty_endpoint(FILE *out, const Skep__Service *s)
@@ -326,6 +367,7 @@ void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
     pretty_update(out, "RollbackConfig", "Rollback order:    ", s->spec->rollback);
     if (t != NULL)
         pretty_task(c, out, t);
+    pretty_rows(out, service_spec_fields, &s->spec->base);
     pretty_endpoint(out, s);
     if (t != NULL && t->container != NULL) {
         pretty_health(out, t->container->healthcheck);

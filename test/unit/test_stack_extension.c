@@ -1,0 +1,164 @@
+/* Checks what follows from a row in ctl/model/service_fields.c: its key of x-skep in both dialects,
+ * and its line in `inspect --pretty`. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "ctl/commands.h"
+#include "ctl/composefile/project.h"
+#include "ctl/json/json.h"
+#include "ctl/model/specs.h"
+#include "ctl/show/pretty.h"
+#include "test/lib/unit.h"
+
+static struct ctl ctl;
+static char *said;
+static size_t said_size;
+static const char *file_text;
+
+static void set_up(void)
+{
+    commands_register();
+    ctl = (struct ctl){ .out = stdout, .err = open_memstream(&said, &said_size) };
+    ctl.globals = flags_new(cmd_global_flags(), NULL);
+    ck_assert_int_eq(clearenv(), 0);
+}
+
+static void tear_down(void)
+{
+    (void)fclose(ctl.err);
+    free(said);
+    flags_free(ctl.globals);
+    arena_deinit(&ctl.arena);
+}
+
+FIXTURE(set_up, tear_down);
+
+static int read_file(struct arena *a, const char *path, const char **ret, struct err *e)
+{
+    (void)e;
+    *ret = arena_strdup(a, strcmp(path, "/p/f") == 0 ? file_text : "");
+    return 0;
+}
+
+static Skep__ServiceSpec *spec_in_stack(void)
+{
+    struct compose files = { .arena = &ctl.arena, .dir = "/p", .variables.get = getenv };
+    Skep__ServiceSpec *spec = NULL;
+    struct err e = { 0 };
+
+    ck_assert_msg(compose_add(&files, "f", file_text, strlen(file_text), &e) == 0, "%s", e.message);
+    const struct stack stack = { .ctl = &ctl, .name = "p", .file = files.root };
+
+    ck_assert_msg(
+        stack_service_spec(&stack, value_at(files.root, "services")->members, &spec, &e) == 0, "%s",
+        e.message);
+    return spec;
+}
+
+static Skep__ServiceSpec *spec_in_project(void)
+{
+    struct project_options o = { .read_file = read_file };
+    struct stack_plan plan = { 0 };
+    struct project project;
+    struct err e = { 0 };
+
+    strings_add(&ctl.arena, &o.files, "/p/f");
+    ck_assert_msg(project_load(&ctl, &o, &project, &e) == 0, "%s", e.message);
+    ck_assert_msg(project_plan(&project, &plan, &e) == 0, "%s", e.message);
+    return plan.services.items[0];
+}
+
+/* Returns a valid value of a row's option that is not its default. */
+static const char *example(const struct field *f)
+{
+    if (f->words != NULL)
+        return f->words[1].text;
+    if (f->flag.kind == FLAG_BOOL)
+        return "true";
+    if (f->flag.kind == FLAG_DURATION)
+        return "7m";
+    if (f->flag.kind == FLAG_LIST)
+        return strcmp(f->x_skep, "affinities") == 0 ? "[service==db]" : "[node.id==a]";
+    return strcmp(f->x_skep, "schedule") == 0 ? "'@hourly'" : "7";
+}
+
+/* Returns the service's spec as JSON. Some settings are valid only beside others. */
+static json_t *json_with(Skep__ServiceSpec *(*read)(void), const struct field *f, bool with_key)
+{
+    const char *key = f->x_skep;
+    bool is_probe = strcmp(key, "ready_cmd") == 0 || strcmp(key, "ready_http") == 0 ||
+                    strcmp(key, "ready_tcp") == 0;
+    bool is_schedule = strcmp(key, "schedule") == 0;
+    const char *setting = arena_printf(&ctl.arena, "%s: %s", key, example(f));
+
+    if (!with_key)
+        setting = is_schedule ? "schedule: '@daily'" : "";
+    file_text = arena_printf(
+        &ctl.arena, "services: {web: {image: x, deploy: {mode: cron}, x-skep: {%s%s%s}}}",
+        is_probe ? "" : "ready_tcp: 1, ", is_schedule ? "" : "schedule: '@daily', ", setting);
+    return json_service_spec(read());
+}
+
+static size_t check_rows(Skep__ServiceSpec *(*read)(void), const struct field *rows)
+{
+    size_t count = 0;
+
+    for (const struct field *f = rows; f->key != NULL; f++) {
+        if (f->fields != NULL)
+            count += check_rows(read, f->fields);
+        if (f->x_skep == NULL)
+            continue;
+        json_t *without = json_with(read, f, false), *with = json_with(read, f, true);
+
+        (void)fflush(ctl.err);
+        ck_assert_str_eq(said, "");
+        ck_assert_msg(!json_equal(without, with), "%s changes nothing", f->x_skep);
+        json_decref(without);
+        json_decref(with);
+        count++;
+    }
+    return count;
+}
+
+TEST(every_marked_row_is_a_key_of_both_dialects)
+{
+    ck_assert_uint_ge(check_rows(spec_in_stack, service_spec_fields), 25);
+    ck_assert_uint_ge(check_rows(spec_in_project, service_spec_fields), 25);
+}
+
+static const char *pretty_of(const char *settings)
+{
+    Skep__Service service = SKEP__SERVICE__INIT;
+
+    file_text =
+        arena_printf(&ctl.arena,
+                     "services: {web: {image: x, deploy: {update_config: {order: stop-first}, "
+                     "placement: {max_replicas_per_node: 1}}, x-skep: {%s}}}",
+                     settings);
+    service.spec = spec_in_project();
+    service.spec->task->n_networks = 0; /* their names would be asked of a manager */
+    pretty_service(&ctl, ctl.err, &service);
+    (void)fflush(ctl.err);
+    return said;
+}
+
+TEST(pretty_prints_labelled_rows)
+{
+    const char *text = pretty_of("strategy: binpack, affinities: [service==a, image==b], "
+                                 "update_canary: 2, update_progress_deadline: 90s, "
+                                 "rollback_progress_deadline: 1h");
+
+    ck_assert_ptr_nonnull(strstr(text, "Placement:\n Strategy:\tbinpack\n"
+                                       " Affinities:\t[service==a image==b]\n Max Replicas"));
+    ck_assert_ptr_nonnull(
+        strstr(text, "\n Progress deadline: 1m30s\n Canary:\t2\nRollbackConfig:"));
+    ck_assert_ptr_nonnull(strstr(text, "\n Progress deadline: 1h0m0s\nContainerSpec:"));
+}
+
+TEST(pretty_omits_rows_that_are_not_set)
+{
+    const char *text = pretty_of("");
+
+    ck_assert_ptr_nonnull(strstr(text, "Placement:\n Max Replicas"));
+    ck_assert_ptr_nonnull(strstr(text, " Update order:      stop-first\nContainerSpec:"));
+}
