@@ -143,7 +143,7 @@ static int remove_kind(struct ctl *c, const char *stack, Skep__Kind kind, struct
     for (size_t i = 0; rc == 0 && i < list.count; i++) {
         struct file_object f;
         bool is_file = file_object_from(list.items[i], &f);
-        const char *name = is_file ? f.annotations->name : stack_network_name(list.items[i]);
+        const char *name = stack_object_name(list.items[i]);
 
         if (is_file && strcmp(f.id, kept) == 0)
             continue;

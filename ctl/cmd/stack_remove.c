@@ -24,7 +24,7 @@ static int remove_object(struct ctl *c, const Skep__Object *o, struct err *e)
         return service_send_remove(ctl_context(c), o->service->id, e);
     }
     if (o->object_case == SKEP__OBJECT__OBJECT_NETWORK) {
-        (void)fprintf(c->out, "Removing network %s\n", stack_network_name(o));
+        (void)fprintf(c->out, "Removing network %s\n", stack_object_name(o));
         return network_send_remove(ctl_context(c), o->network->id, e);
     }
     if (!file_object_from(o, &file))

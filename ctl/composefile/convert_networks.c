@@ -223,7 +223,10 @@ static bool merge_twin(struct conversion *c, struct value *to, const struct memb
             !value_is(twin, "protocol", value_get_text(v, "protocol")))
             continue;
         if (any && (has_address(twin, "0.0.0.0", "::") || value_is(twin, "host_ip", ""))) {
-            to->members[i].value = value_without(c->arena, twin, "host_ip");
+            struct value *both = value_copy(c->arena, twin);
+
+            value_remove(both, "host_ip");
+            to->members[i].value = both;
             return true;
         }
         if (loopback && has_address(twin, "127.0.0.1", "::1")) {

@@ -64,7 +64,7 @@ static const char *expanded(struct parser *s, const char *text)
     int rc = interpolate_text(s->loader->arena, text, v, &value, &e);
 
     v->scope = before;
-    if (rc < 0 && text_after(e.message, "invalid") != NULL)
+    if (rc < 0 && v->malformed)
         loader_error(
             s->loader, &s->place, "",
             "the value has an invalid ${...}; put it in single quotes to keep it as it is");

@@ -6,7 +6,13 @@
 
 #include "common/buf.h"
 
-#define INVALID "invalid interpolation format \"%.60s\"; a dollar sign itself is written $$"
+static int malformed(struct variables *v, const char *text, struct err *e)
+{
+    v->malformed = true;
+    return err_set(e, ERR_INVALID,
+                   "invalid interpolation format \"%.60s\"; a dollar sign itself is written $$",
+                   text);
+}
 
 static int compare_name(const void *name, const void *item)
 {
@@ -106,7 +112,7 @@ static int put_braced(struct arena *a, char *inside, struct variables *v, int de
     const char *value;
 
     if (size == 0 || (*rest != '\0' && (op == '\0' || strchr("-?+", op) == NULL)))
-        return err_set(e, ERR_INVALID, INVALID, arena_printf(a, "${%s}", inside));
+        return malformed(v, arena_printf(a, "${%s}", inside), e);
     *rest = '\0';
     if (op == '\0')
         return put_variable(v, a, inside, to, e);
@@ -159,7 +165,7 @@ static int substitute(struct arena *a, const char *text, struct variables *v, in
         } else if (text[1] != '{' && v->scope != NULL) {
             rc = put(to, text++, 1, e);
         } else {
-            rc = err_set(e, ERR_INVALID, INVALID, text);
+            rc = malformed(v, text, e);
         }
     }
     return rc;
@@ -169,6 +175,8 @@ int interpolate_text(struct arena *a, const char *text, struct variables *v, con
                      struct err *e)
 {
     CLEANUP_BUF struct buf to = BUF_INIT(INTERPOLATE_BYTES_MAX);
+
+    v->malformed = false;
     int rc = substitute(a, text, v, 0, &to, e);
 
     if (rc == 0)

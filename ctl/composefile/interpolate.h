@@ -32,6 +32,7 @@ struct variables {
     const struct scope *scope; /* in place of get: selects the syntax of Compose */
     struct strings *errors; /* unless NULL, interpolate_tree() adds its errors here and goes on */
     struct strings unset;   /* names that had no value and no default, once each */
+    bool malformed;         /* the latest error was one of syntax */
     bool missed;            /* some variable had no value, with or without a default */
 };
 

@@ -36,17 +36,6 @@ static struct member *use(struct planner *p, struct value *section, const char *
 
 /* ---- networks ---- */
 
-static void plan_network(struct planner *p, const char *key)
-{
-    Skep__NetworkSpec *spec = NULL;
-    struct defined d;
-    struct err e = { 0 };
-
-    if (stack_find(&p->plan->stack, "networks", key, &d) && !d.external &&
-        loader_check(&p->loader, stack_network_spec(&p->plan->stack, &d, &spec, &e), &e))
-        LIST_ADD(p->loader.arena, p->plan->networks.count, p->plan->networks.items, spec);
-}
-
 static void plan_networks(struct planner *p)
 {
     struct loader *l = &p->loader;
@@ -64,8 +53,10 @@ static void plan_networks(struct planner *p)
         }
     }
     for (size_t i = 0; i < section->count && loader_spend(l, NULL, section->count); i++) {
+        struct err e = { 0 };
+
         section->members[i].value = convert_network(l, &section->members[i]);
-        plan_network(p, section->members[i].key);
+        (void)loader_check(l, stack_plan_network(p->plan, section->members[i].key, &e), &e);
     }
 }
 
@@ -256,8 +247,7 @@ static void plan_services(struct planner *p)
         if (parse_service_name(c->more.name, NULL) < 0)
             continue; /* check_name() has said so */
         c->more.disabled = c->project->disabled;
-        int rc =
-            stack_service_spec_with(&p->plan->stack, &section->members[i], &c->more, &spec, &e);
+        int rc = stack_service_spec(&p->plan->stack, &section->members[i], &c->more, &spec, &e);
 
         if (!loader_check(&p->loader, rc, &e))
             continue;

@@ -35,9 +35,10 @@ static const struct value *printed_section(struct arena *a, const struct member 
     }
     for (size_t i = 0; i < section->value->count; i++) {
         struct member m = section->value->members[i];
+        struct value *object = value_copy(a, m.value);
 
-        if (m.value->kind == VALUE_MAP)
-            m.value = value_without(a, m.value, PROJECT_VALUE_KEY);
+        value_remove(object, PROJECT_VALUE_KEY);
+        m.value = object;
         if (all || value_find(used, m.key) != NULL)
             value_add(a, to, &m);
     }

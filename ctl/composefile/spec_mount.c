@@ -73,15 +73,11 @@ static int add_volume(const struct stack *s, const char *source, const char **te
     return 0;
 }
 
-int stack_mount_text(const struct stack *s, const struct member *volume, const char *where,
-                     const char **ret, struct err *e)
+int stack_mount_text(const struct stack *s, const struct value *v, const char **ret, struct err *e)
 {
     struct arena *a = &s->ctl->arena;
-    const struct value *v = volume->value;
     const char *source = value_get_text(v, "source");
-    const struct value *tmpfs = value_get(v, "tmpfs");
-    const char *mode = tmpfs != NULL ? value_get_text(tmpfs, "mode") : "";
-    const struct value *options = value_get(v, "volume");
+    const char *mode = value_get_text(value_at(v, "tmpfs"), "mode");
     struct strings parts = { 0 };
     const char *text = NULL;
     uint64_t number;
@@ -103,10 +99,9 @@ int stack_mount_text(const struct stack *s, const struct member *volume, const c
     else if (rc == 0 && source[0] != '\0')
         text = options_field(a, text, "source", source);
     if (rc < 0)
-        return compose_blame(volume, where, rc, e);
+        return rc;
     strings_add(a, &parts, text != NULL ? text : "");
-    if (options != NULL)
-        options_add_pairs(a, &parts, "volume-label", value_get(options, "labels"));
+    options_add_pairs(a, &parts, "volume-label", value_get(value_at(v, "volume"), "labels"));
     *ret = strings_join(a, &parts, ",");
     return 0;
 }

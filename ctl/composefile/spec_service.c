@@ -11,6 +11,7 @@
 #include "ctl/composefile/stack.h"
 
 struct service {
+    struct arena *arena;
     const struct stack *stack;
     const struct member *from;
     const char *where; /* "services.web" */
@@ -22,7 +23,7 @@ struct service {
 static int put(struct service *s, const char *flag, const char *text, const char *key,
                struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     const struct member *from = key != NULL ? value_find(s->from->value, key) : NULL;
     struct origin option = { .flag = flag, .text = text, .where = s->where, .from = s->from };
 
@@ -35,10 +36,34 @@ static int put(struct service *s, const char *flag, const char *text, const char
 
 static const char *key_path(const struct service *s, const char *key)
 {
-    return arena_printf(&s->stack->ctl->arena, "%s.%s", s->where, key);
+    return arena_printf(s->arena, "%s.%s", s->where, key);
 }
 
 /* ---- lists of records ---- */
+
+/* Sets option->text from the item option->from, or leaves it NULL if the item has no effect. */
+typedef int item_fn(struct service *s, struct origin *option, struct err *e);
+
+/* Gives a flag once for each item of the list or mapping at a path in the service. */
+static int put_items(struct service *s, const char *path, const char *flag, item_fn *convert,
+                     struct err *e)
+{
+    const struct value *items = value_at_path(s->arena, s->from->value, path);
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < items->count; i++) {
+        struct origin option = { .flag = flag,
+                                 .where = key_path(s, path),
+                                 .from = &items->members[i] };
+
+        rc = convert(s, &option, e);
+        if (rc < 0)
+            return compose_blame(option.from, option.where, rc, e);
+        if (option.text != NULL)
+            rc = options_put(&s->options, &option, e);
+    }
+    return rc;
+}
 
 static bool is_port_number(const struct member *m)
 {
@@ -71,7 +96,7 @@ static bool is_further(const struct value *a, const struct value *b, size_t dist
  * values. */
 static int put_ports(struct service *s, const struct value *ports, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     int rc = 0;
 
     for (size_t i = 0, count; rc == 0 && ports != NULL && i < ports->count; i += count) {
@@ -98,20 +123,9 @@ static int put_ports(struct service *s, const struct value *ports, struct err *e
     return rc;
 }
 
-static int put_volumes(struct service *s, const struct value *volumes, struct err *e)
+static int volume_item(struct service *s, struct origin *option, struct err *e)
 {
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && volumes != NULL && i < volumes->count; i++) {
-        struct origin option = { .flag = "mount",
-                                 .where = key_path(s, "volumes"),
-                                 .from = &volumes->members[i] };
-
-        rc = stack_mount_text(s->stack, option.from, option.where, &option.text, e);
-        if (rc == 0)
-            rc = options_put(&s->options, &option, e);
-    }
-    return rc;
+    return stack_mount_text(s->stack, option->from->value, &option->text, e);
 }
 
 /* Returns the --mount field for a tmpfs option; "" when the option is the engine's default or
@@ -122,9 +136,9 @@ static const char *tmpfs_field(struct service *s, const char *option)
 
     /* Only projects pass these on; a stack's running tasks must not change by an upgrade. */
     if (s->more->name != NULL && tmpfs_is_kernel_option(option))
-        return arena_printf(&s->stack->ctl->arena, ",tmpfs-opt=%s", option);
+        return arena_printf(s->arena, ",tmpfs-opt=%s", option);
     if (strncmp(option, "size=", 5) == 0 || strncmp(option, "mode=", 5) == 0)
-        return arena_printf(&s->stack->ctl->arena, ",tmpfs-%s", option);
+        return arena_printf(s->arena, ",tmpfs-%s", option);
     if (strcmp(option, "ro") == 0)
         return ",readonly";
     if (strcmp(option, "exec") == 0)
@@ -148,44 +162,33 @@ static bool has_volume_at(const struct service *s, const char *target)
 }
 
 /* "/run" or "/tmp:size=64m,mode=1770". DEVIATION: docker leaves these out without a word. */
-static int put_tmpfs(struct service *s, const struct value *list, struct err *e)
+static int tmpfs_item(struct service *s, struct origin *option, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
-    int rc = 0;
+    char *rest = arena_strdup(s->arena, option->from->value->text);
+    const char *target = strsep(&rest, ":");
+    struct strings fields = { 0 };
 
-    for (size_t i = 0; rc == 0 && list != NULL && i < list->count; i++) {
-        struct origin option = { .flag = "mount",
-                                 .where = key_path(s, "tmpfs"),
-                                 .from = &list->members[i] };
-        char *rest = arena_strdup(a, list->members[i].value->text);
-        const char *target = strsep(&rest, ":");
-
-        if (rest != NULL && strlen(rest) > MOUNT_OPTIONS_BYTES_MAX)
-            return compose_refuse(option.from, option.where, e,
-                                  "the options are longer than %d bytes", MOUNT_OPTIONS_BYTES_MAX);
-        if (has_volume_at(s, target)) {
-            (void)fprintf(s->stack->ctl->err,
-                          "%s: %.80s has no effect: a volume is mounted there\n", option.where,
-                          target);
-            continue;
-        }
-        struct strings fields = { 0 };
-
-        strings_add(a, &fields, options_field(a, "type=tmpfs", "target", target));
-        for (const char *word = strsep(&rest, ","); word != NULL; word = strsep(&rest, ","))
-            strings_add(a, &fields, tmpfs_field(s, word));
-        option.text = strings_join(a, &fields, "");
-        rc = options_put(&s->options, &option, e);
+    if (rest != NULL && strlen(rest) > MOUNT_OPTIONS_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "the options are longer than %d bytes",
+                       MOUNT_OPTIONS_BYTES_MAX);
+    if (has_volume_at(s, target)) {
+        (void)fprintf(s->stack->ctl->err, "%s: %.80s has no effect: a volume is mounted there\n",
+                      option->where, target);
+        return 0;
     }
-    return rc;
+    strings_add(s->arena, &fields, options_field(s->arena, "type=tmpfs", "target", target));
+    while (rest != NULL)
+        strings_add(s->arena, &fields, tmpfs_field(s, strsep(&rest, ",")));
+    option->text = strings_join(s->arena, &fields, "");
+    return 0;
 }
 
-/* Builds the option value source=NAME,target=FILE,uid=0,gid=0,mode=0440. what is "secret" or
- * "config". */
-static int file_text(const struct service *s, const struct value *file, const char *what,
-                     const char **ret, struct err *e)
+/* Builds source=NAME,target=FILE,uid=0,gid=0,mode=0440 for --secret or --config. */
+static int file_item(struct service *s, struct origin *option, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
+    const struct value *file = option->from->value;
+    const char *what = option->flag;
     static const char *const rest[] = { "uid", "gid" };
     const char *mode = value_get_text(file, "mode");
     uint64_t number;
@@ -199,38 +202,18 @@ static int file_text(const struct service *s, const struct value *file, const ch
                        what, source, what);
     if (target[0] == '\0')
         target = arena_printf(a, "%s%s", root, source);
-    *ret = options_field(a, NULL, "source", d.name);
-    *ret = options_field(a, *ret, "target", target);
+    option->text = options_field(a, NULL, "source", d.name);
+    option->text = options_field(a, option->text, "target", target);
     for (size_t i = 0; i < ARRAY_LEN(rest); i++) {
         if (value_get(file, rest[i]) != NULL)
-            *ret = options_field(a, *ret, rest[i], value_get_text(file, rest[i]));
+            option->text = options_field(a, option->text, rest[i], value_get_text(file, rest[i]));
     }
     /* The normal form is decimal, of which the option would warn. */
     if (text_parse_u64(mode, &number, NULL) == 0 && number <= 07777)
         mode = arena_printf(a, "0%o", (unsigned)number);
     if (value_get(file, "mode") != NULL)
-        *ret = options_field(a, *ret, "mode", mode);
+        option->text = options_field(a, option->text, "mode", mode);
     return 0;
-}
-
-static int put_files(struct service *s, const char *what, struct err *e)
-{
-    struct arena *a = &s->stack->ctl->arena;
-    const char *key = arena_printf(a, "%ss", what);
-    const struct value *files = value_get(s->from->value, key);
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && files != NULL && i < files->count; i++) {
-        struct origin option = { .flag = what,
-                                 .where = key_path(s, key),
-                                 .from = &files->members[i] };
-
-        rc = file_text(s, option.from->value, what, &option.text, e);
-        if (rc < 0)
-            return compose_blame(option.from, option.where, rc, e);
-        rc = options_put(&s->options, &option, e);
-    }
-    return rc;
 }
 
 /* ---- networks ---- */
@@ -245,7 +228,7 @@ static bool has_names(const char *network)
 /* On every network a service is found by its name in the file as well. */
 static int put_network(struct service *s, const struct member *m, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     struct origin option = { .flag = "network", .where = key_path(s, "networks"), .from = m };
     const struct value *aliases = value_get(m->value, "aliases");
     const struct value *address = value_get(m->value, "ipv4_address");
@@ -275,14 +258,14 @@ static int put_networks(struct service *s, struct err *e)
 {
     const struct value *networks = value_get(s->from->value, "networks");
     struct member standard = { .key = "default",
-                               .value = value_new(&s->stack->ctl->arena, VALUE_NULL),
+                               .value = value_new(s->arena, VALUE_NULL),
                                .at = s->from->at };
     int rc = 0;
 
     if (s->more->no_network)
         return 0;
     if (networks == NULL || networks->count == 0)
-        return put_network(s, arena_dup(&s->stack->ctl->arena, &standard, sizeof(standard)), e);
+        return put_network(s, arena_dup(s->arena, &standard, sizeof(standard)), e);
     for (size_t i = 0; rc == 0 && i < networks->count; i++)
         rc = put_network(s, &networks->members[i], e);
     return rc;
@@ -313,73 +296,38 @@ static int put_restart(struct service *s, struct err *e)
                                        : rc;
 }
 
-static int put_ulimits(struct service *s, struct err *e)
+static int ulimit_item(struct service *s, struct origin *option, struct err *e)
 {
-    const struct value *limits = value_get(s->from->value, "ulimits");
-    int rc = 0;
+    const struct member *m = option->from;
 
-    for (size_t i = 0; rc == 0 && limits != NULL && i < limits->count; i++) {
-        const struct member *m = &limits->members[i];
-        struct origin option = { .flag = "ulimit", .where = key_path(s, "ulimits"), .from = m };
-
-        option.text =
-            arena_printf(&s->stack->ctl->arena, "%s=%s:%s", m->key,
-                         value_get_text(m->value, "soft"), value_get_text(m->value, "hard"));
-        rc = options_put(&s->options, &option, e);
-    }
-    return rc;
+    (void)e;
+    option->text = arena_printf(s->arena, "%s=%s:%s", m->key, value_get_text(m->value, "soft"),
+                                value_get_text(m->value, "hard"));
+    return 0;
 }
 
-static int put_preferences(struct service *s, struct err *e)
+static int preference_item(struct service *s, struct origin *option, struct err *e)
 {
-    const struct value *deploy = value_get(s->from->value, "deploy");
-    const struct value *placement = deploy != NULL ? value_get(deploy, "placement") : NULL;
-    const struct value *list = placement != NULL ? value_get(placement, "preferences") : NULL;
-    int rc = 0;
+    const char *spread = value_get_text(option->from->value, "spread");
 
-    for (size_t i = 0; rc == 0 && list != NULL && i < list->count; i++) {
-        const struct member *m = &list->members[i];
-        struct origin option = { .flag = "placement-pref",
-                                 .where = key_path(s, "deploy.placement.preferences"),
-                                 .from = m };
-
-        const char *spread = value_get_text(m->value, "spread");
-
-        if (strncmp(spread, "node.", 5) == 0 && strncmp(spread, "node.labels.", 12) != 0) {
-            (void)fprintf(s->stack->ctl->err, "%s: spread over %s has no effect, as with docker\n",
-                          option.where, spread);
-            continue;
-        }
-        option.text = arena_printf(&s->stack->ctl->arena, "spread=%s", spread);
-        rc = options_put(&s->options, &option, e);
-    }
-    return rc;
+    (void)e;
+    if (strncmp(spread, "node.", 5) == 0 && strncmp(spread, "node.labels.", 12) != 0)
+        (void)fprintf(s->stack->ctl->err, "%s: spread over %s has no effect, as with docker\n",
+                      option->where, spread);
+    else
+        option->text = arena_printf(s->arena, "spread=%s", spread);
+    return 0;
 }
 
-static int put_generic(struct service *s, struct err *e)
+static int generic_item(struct service *s, struct origin *option, struct err *e)
 {
-    static const char path[] = "deploy.resources.reservations.generic_resources";
-    struct arena *a = &s->stack->ctl->arena;
-    const struct value *list = s->from->value;
-    char *rest = arena_strdup(a, path);
-    int rc = 0;
+    const struct value *one = value_get(option->from->value, "discrete_resource_spec");
 
-    for (char *key = strsep(&rest, "."); list != NULL && key != NULL; key = strsep(&rest, "."))
-        list = value_get(list, key);
-    for (size_t i = 0; rc == 0 && list != NULL && i < list->count; i++) {
-        struct origin option = { .flag = "generic-resource",
-                                 .where = key_path(s, path),
-                                 .from = &list->members[i] };
-        const struct value *one = value_get(option.from->value, "discrete_resource_spec");
-
-        if (one == NULL)
-            return compose_refuse(option.from, option.where, e,
-                                  "needs discrete_resource_spec with kind and value");
-        option.text =
-            arena_printf(a, "%s=%s", value_get_text(one, "kind"), value_get_text(one, "value"));
-        rc = options_put(&s->options, &option, e);
-    }
-    return rc;
+    if (one == NULL)
+        return err_set(e, ERR_INVALID, "needs discrete_resource_spec with kind and value");
+    option->text =
+        arena_printf(s->arena, "%s=%s", value_get_text(one, "kind"), value_get_text(one, "value"));
+    return 0;
 }
 
 /* The words of an entrypoint as one text, which --entrypoint cuts again. */
@@ -406,7 +354,7 @@ static const char *quote_words(struct arena *a, const struct value *words)
 
 static int put_command(struct service *s, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     const struct value *entrypoint = value_get(s->from->value, "entrypoint");
     const struct value *command = value_get(s->from->value, "command");
     const char *image = value_get_text(s->from->value, "image");
@@ -428,7 +376,7 @@ static int put_command(struct service *s, struct err *e)
 
 static int put_labels(struct service *s, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     const char *stack = arena_printf(a, "%s=%s", STACK_LABEL, s->stack->name);
     int rc = put(s, "label", stack, NULL, e);
 
@@ -452,7 +400,7 @@ static int put_all(struct service *s, struct err *e)
         rc = put(s, "name",
                  s->more->name != NULL
                      ? s->more->name
-                     : arena_printf(&s->stack->ctl->arena, "%s_%s", s->stack->name, s->from->key),
+                     : arena_printf(s->arena, "%s_%s", s->stack->name, s->from->key),
                  NULL, e);
     if (rc == 0)
         rc = options_put_record(&s->options, keys, service, s->where, e);
@@ -463,23 +411,24 @@ static int put_all(struct service *s, struct err *e)
     if (rc == 0)
         rc = put_ports(s, value_get(service, "ports"), e);
     if (rc == 0)
-        rc = put_volumes(s, value_get(service, "volumes"), e);
+        rc = put_items(s, "volumes", "mount", volume_item, e);
     if (rc == 0)
-        rc = put_tmpfs(s, value_get(service, "tmpfs"), e);
+        rc = put_items(s, "tmpfs", "mount", tmpfs_item, e);
     if (rc == 0)
-        rc = put_files(s, "secret", e);
+        rc = put_items(s, "secrets", "secret", file_item, e);
     if (rc == 0)
-        rc = put_files(s, "config", e);
+        rc = put_items(s, "configs", "config", file_item, e);
     if (rc == 0)
         rc = put_networks(s, e);
     if (rc == 0)
         rc = put_restart(s, e);
     if (rc == 0)
-        rc = put_ulimits(s, e);
+        rc = put_items(s, "ulimits", "ulimit", ulimit_item, e);
     if (rc == 0)
-        rc = put_generic(s, e);
+        rc = put_items(s, "deploy.resources.reservations.generic_resources", "generic-resource",
+                       generic_item, e);
     if (rc == 0)
-        rc = put_preferences(s, e);
+        rc = put_items(s, "deploy.placement.preferences", "placement-pref", preference_item, e);
     if (rc == 0)
         rc = extension_put(&s->options, service, s->where, e);
     for (size_t i = 0; rc == 0 && i < s->more->count; i++)
@@ -504,7 +453,7 @@ static int read_bool(const struct service *s, const struct value *record, const 
 
 static int set_health(struct service *s, Skep__ContainerSpec *k, struct err *e)
 {
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     const struct value *health = value_get(s->from->value, "healthcheck");
     const struct value *test = health != NULL ? value_get(health, "test") : NULL;
     struct strings words = { 0 };
@@ -547,7 +496,7 @@ static bool is_own_service(const struct service *s, const char *name)
 static void scope_affinities(const struct service *s)
 {
     const Skep__Placement *p = s->spec->task->placement;
-    struct arena *a = &s->stack->ctl->arena;
+    struct arena *a = s->arena;
     struct affinity rule;
 
     for (size_t i = 0; p != NULL && i < p->n_affinities; i++) {
@@ -581,17 +530,11 @@ static int make_spec(struct ctl *c, void *ctx, struct err *e)
     return spec_create(c, &((struct service *)ctx)->spec, e);
 }
 
-int stack_service_spec(const struct stack *s, const struct member *from, Skep__ServiceSpec **ret,
-                       struct err *e)
+int stack_service_spec(const struct stack *s, const struct member *from,
+                       const struct stack_additions *more, Skep__ServiceSpec **ret, struct err *e)
 {
-    return stack_service_spec_with(s, from, &(struct stack_additions){ 0 }, ret, e);
-}
-
-int stack_service_spec_with(const struct stack *s, const struct member *from,
-                            const struct stack_additions *more, Skep__ServiceSpec **ret,
-                            struct err *e)
-{
-    struct service service = { .stack = s,
+    struct service service = { .arena = &s->ctl->arena,
+                               .stack = s,
                                .more = more,
                                .from = from,
                                .where = arena_printf(&s->ctl->arena, "services.%s", from->key) };

@@ -56,6 +56,8 @@ struct stack_plan {
     } services;
 };
 int stack_plan(struct stack_plan *p, struct err *e) MUST_CHECK;
+/* Adds the network with this key to the plan, unless it is external. */
+int stack_plan_network(struct stack_plan *p, const char *key, struct err *e) MUST_CHECK;
 /* Moves services with fixed addresses to the front, so that no other is given one of those first.
  */
 void stack_put_fixed_first(struct stack_plan *p);
@@ -64,10 +66,7 @@ void stack_put_fixed_first(struct stack_plan *p);
  */
 int stack_read(struct ctl *c, bool verbatim, const struct value **ret, struct err *e) MUST_CHECK;
 
-/* spec_service.c, spec_network.c */
-int stack_service_spec(const struct stack *s, const struct member *from, Skep__ServiceSpec **ret,
-                       struct err *e) MUST_CHECK;
-/* What a project adds to the keys of a service. */
+/* What a project adds to the keys of a service; for a stack it is all zero. */
 struct stack_additions {
     const char *name;        /* in the cluster; NULL: STACK_KEY */
     bool no_network;         /* the service does not join the default network */
@@ -77,9 +76,10 @@ struct stack_additions {
 };
 /* Returns the name in the cluster of the service that a project's file calls `service`. */
 const char *stack_service_name(struct arena *a, const char *stack, const char *service);
-int stack_service_spec_with(const struct stack *s, const struct member *from,
-                            const struct stack_additions *more, Skep__ServiceSpec **ret,
-                            struct err *e) MUST_CHECK;
+/* spec_service.c, spec_network.c */
+int stack_service_spec(const struct stack *s, const struct member *from,
+                       const struct stack_additions *more, Skep__ServiceSpec **ret,
+                       struct err *e) MUST_CHECK;
 int stack_network_spec(const struct stack *s, const struct defined *network,
                        Skep__NetworkSpec **ret, struct err *e) MUST_CHECK;
 /* Lists the settings in which the existing network differs from the file ("internal, subnet"); ""
@@ -91,7 +91,7 @@ const char *stack_network_differs(struct arena *a, const Skep__Network *there,
 int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defined *d,
                       struct file_object *ret, struct err *e) MUST_CHECK;
 /* spec_mount.c: the value of --mount for a volume of a service. */
-int stack_mount_text(const struct stack *s, const struct member *volume, const char *where,
-                     const char **ret, struct err *e) MUST_CHECK;
+int stack_mount_text(const struct stack *s, const struct value *volume, const char **ret,
+                     struct err *e) MUST_CHECK;
 
 #endif

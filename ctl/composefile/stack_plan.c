@@ -4,19 +4,23 @@
 #include "ctl/composefile/reader.h"
 #include "ctl/composefile/stack.h"
 
-static int plan_network(struct stack_plan *p, const char *key, struct err *e)
+int stack_plan_network(struct stack_plan *p, const char *key, struct err *e)
 {
     struct defined network;
     Skep__NetworkSpec *spec = NULL;
     int rc = 0;
 
-    if (!stack_find(&p->stack, "networks", key, &network) || network.external ||
-        !stack_uses(&p->stack, "networks", key))
+    if (!stack_find(&p->stack, "networks", key, &network) || network.external)
         return 0;
     rc = stack_network_spec(&p->stack, &network, &spec, e);
     if (rc == 0)
         LIST_ADD(&p->stack.ctl->arena, p->networks.count, p->networks.items, spec);
     return rc;
+}
+
+static int plan_network(struct stack_plan *p, const char *key, struct err *e)
+{
+    return stack_uses(&p->stack, "networks", key) ? stack_plan_network(p, key, e) : 0;
 }
 
 static int plan_networks(struct stack_plan *p, struct err *e)
@@ -90,7 +94,8 @@ static int plan_services(struct stack_plan *p, struct err *e)
     for (size_t i = 0; rc == 0 && services != NULL && i < services->count; i++) {
         Skep__ServiceSpec *spec = NULL;
 
-        rc = stack_service_spec(&p->stack, &services->members[i], &spec, e);
+        rc = stack_service_spec(&p->stack, &services->members[i], &(struct stack_additions){ 0 },
+                                &spec, e);
         if (rc == 0)
             LIST_ADD(&p->stack.ctl->arena, p->services.count, p->services.items, spec);
     }

@@ -85,17 +85,6 @@ struct value *value_copy(struct arena *a, const struct value *n)
     return copy;
 }
 
-struct value *value_without(struct arena *a, const struct value *n, const char *key)
-{
-    struct value *copy = value_new(a, VALUE_MAP);
-
-    for (size_t i = 0; i < n->count; i++) {
-        if (strcmp(n->members[i].key, key) != 0)
-            value_add(a, copy, &n->members[i]);
-    }
-    return copy;
-}
-
 const struct member *value_find(const struct value *n, const char *key)
 {
     for (size_t i = 0; n->kind == VALUE_MAP && i < n->count; i++) {

@@ -79,8 +79,6 @@ void value_add(struct arena *a, struct value *to, const struct member *m);
 void value_set(struct arena *a, struct value *to, const struct member *m);
 /* Copies n itself, not what is below it. */
 struct value *value_copy(struct arena *a, const struct value *n);
-/* Copies the mapping n without a key. */
-struct value *value_without(struct arena *a, const struct value *n, const char *key);
 /* NULL when n is no mapping or has no such key. */
 const struct member *value_find(const struct value *n, const char *key);
 /* The value of a key; NULL when it is missing or null. */

@@ -183,11 +183,6 @@ const struct word words_dependency_conditions[] = {
     { 0, NULL },
 };
 
-const char *text_dependency_condition(Skep__Dependency__Condition condition)
-{
-    return FIND(words_dependency_conditions, condition);
-}
-
 const struct word words_protocols[] = { { SKEP__PROTOCOL__PROTOCOL_TCP, "tcp" },
                                         { SKEP__PROTOCOL__PROTOCOL_UDP, "udp" },
                                         { SKEP__PROTOCOL__PROTOCOL_SCTP, "sctp" },
@@ -211,11 +206,6 @@ const struct word words_sources[] = { { SKEP__SOURCE_POLICY__SOURCE_SNAT, "snat"
                                       { SKEP__SOURCE_POLICY__SOURCE_PRESERVE, "preserve" },
                                       { SKEP__SOURCE_POLICY__SOURCE_LOCAL, "local" },
                                       { 0, NULL } };
-
-const char *text_source(Skep__SourcePolicy source)
-{
-    return FIND(words_sources, source);
-}
 
 const struct word words_endpoint_modes[] = { { SKEP__ENDPOINT_MODE__ENDPOINT_VIP, "vip" },
                                              { SKEP__ENDPOINT_MODE__ENDPOINT_DNSRR, "dnsrr" },

@@ -56,7 +56,7 @@ static int check_external(struct deployment *d, Skep__Kind kind, int missing, st
 static const Skep__Network *network_there(const struct deployment *d, const char *name)
 {
     for (size_t i = 0; i < d->there_networks.count; i++)
-        if (strcmp(stack_network_name(d->there_networks.items[i]), name) == 0)
+        if (strcmp(stack_object_name(d->there_networks.items[i]), name) == 0)
             return d->there_networks.items[i]->network;
     return NULL;
 }

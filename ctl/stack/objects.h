@@ -10,6 +10,6 @@ void stack_filter(struct ctl *c, Skep__ObjectFilter *f, const char *stack);
 int stack_list(struct ctl *c, Skep__Kind kind, const char *stack, struct objects *ret,
                struct err *e) MUST_CHECK;
 /* Never NULL. */
-const char *stack_network_name(const Skep__Object *o);
+const char *stack_object_name(const Skep__Object *o);
 
 #endif

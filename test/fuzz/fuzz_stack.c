@@ -59,7 +59,8 @@ static void convert(struct ctl *c, const struct value *root)
         Skep__ServiceSpec *spec = NULL;
         struct err e = { 0 };
 
-        if (stack_service_spec(&s, &services->members[i], &spec, &e) < 0)
+        if (stack_service_spec(&s, &services->members[i], &(struct stack_additions){ 0 }, &spec,
+                               &e) < 0)
             ASSERT(strstr(e.message, "services.") != NULL || strlen(e.message) > 200);
     }
     for (size_t i = 0; networks != NULL && i < networks->count; i++) {

@@ -49,9 +49,9 @@ static Skep__ServiceSpec *spec_in_stack(void)
     ck_assert_msg(compose_add(&files, "f", file_text, strlen(file_text), &e) == 0, "%s", e.message);
     const struct stack stack = { .ctl = &ctl, .name = "p", .file = files.root };
 
-    ck_assert_msg(
-        stack_service_spec(&stack, value_at(files.root, "services")->members, &spec, &e) == 0, "%s",
-        e.message);
+    ck_assert_msg(stack_service_spec(&stack, value_at(files.root, "services")->members,
+                                     &(struct stack_additions){ 0 }, &spec, &e) == 0,
+                  "%s", e.message);
     return spec;
 }
 

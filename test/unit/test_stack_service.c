@@ -70,8 +70,8 @@ static int read_text(struct rig *r, const char *text)
 /* The spec of the first service. */
 static int spec_of(struct rig *r, Skep__ServiceSpec **ret)
 {
-    return stack_service_spec(&r->stack, &value_get(r->stack.file, "services")->members[0], ret,
-                              &r->e);
+    return stack_service_spec(&r->stack, &value_get(r->stack.file, "services")->members[0],
+                              &(struct stack_additions){ 0 }, ret, &r->e);
 }
 
 /* ---- the whole ---- */
@@ -95,7 +95,8 @@ static json_t *all_specs(struct rig *r)
     }
     for (size_t i = 0; i < services->count; i++) {
         Skep__ServiceSpec *spec = NULL;
-        int rc = stack_service_spec(&r->stack, &services->members[i], &spec, &r->e);
+        int rc = stack_service_spec(&r->stack, &services->members[i],
+                                    &(struct stack_additions){ 0 }, &spec, &r->e);
 
         ck_assert_msg(rc == 0, "%s", r->e.message);
         json_array_append_new(all, json_service_spec(spec));
