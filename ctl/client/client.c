@@ -292,6 +292,11 @@ static int attempt(struct client *c, const struct client_request *r, const uint8
                    c->t.name, w.deadline_ms);
 }
 
+static bool has_flag(const struct client_request *r, unsigned flag)
+{
+    return (client_method(r->method)->flags & flag) != 0;
+}
+
 /* Detects a manager that is too old for the method. Version 0.1.0 closes the connection on an
  * unknown method, so a manager that answers INFO afterwards is taken to be healthy but old. */
 static bool is_too_old(struct client *c, const struct client_request *r,
@@ -299,7 +304,7 @@ static bool is_too_old(struct client *c, const struct client_request *r,
 {
     const Skep__InfoResponse *info = NULL;
 
-    if (!r->is_new || f->answered || f->rc != -ERR_UNAVAILABLE)
+    if (!has_flag(r, CALL_IS_NEW) || f->answered || f->rc != -ERR_UNAVAILABLE)
         return false;
     if (client_sleep(c, CLIENT_PATIENCE_MS, e) == 0) /* reconnects back off after failures */
         info = ask_info(c);
@@ -338,16 +343,17 @@ static int refused(struct client *c, const struct client_flight *f, struct err *
 static int decode(const struct client_request *r, const struct client_flight *f, struct arena *a,
                   ProtobufCMessage **ret, struct err *e)
 {
+    const ProtobufCMessageDescriptor *answer = client_method(r->method)->answer;
     ProtobufCMessage *m;
 
-    if (r->answer == NULL || ret == NULL)
+    if (answer == NULL || ret == NULL)
         return 0;
-    m = client_unpack(a, r->answer, f->body, f->body_size);
+    m = client_unpack(a, answer, f->body, f->body_size);
     if (m == NULL)
         return err_set(e, ERR_PROTO,
                        "managerd's answer does not decode as %s; are ctl and managerd "
                        "of the same version?",
-                       r->answer->short_name);
+                       answer->short_name);
     *ret = m;
     return 0;
 }
@@ -393,21 +399,19 @@ bool client_is_dry(const struct client *c)
 
 static bool only_reads(const struct client_request *r)
 {
-    if (r->method == SKEP__METHOD__METHOD_EXCHANGE_OPEN) {
+    if (r->method == METHOD(EXCHANGE_OPEN)) {
         const Skep__ExchangeRequest *q = ((const Skep__ExchangeOpenRequest *)r->body)->request;
 
         return strcmp(q->method, "GET") == 0 && !q->upgrade && q->archive == NULL;
     }
-    return r->method == SKEP__METHOD__METHOD_OBJECT_GET ||
-           r->method == SKEP__METHOD__METHOD_OBJECT_LIST ||
-           r->method == SKEP__METHOD__METHOD_FILE_VERSION_LIST ||
-           r->method == SKEP__METHOD__METHOD_INFO || r->method == SKEP__METHOD__METHOD_PLAN;
+    return has_flag(r, CALL_IN_DRY_RUN);
 }
 
 int client_call(struct client *c, const struct client_request *r, struct arena *a,
                 ProtobufCMessage **ret, struct err *e)
 {
     uint64_t start_ms = client_now_ms(c), patience_until_ms = start_ms + CLIENT_PATIENCE_MS;
+    bool mutation = has_flag(r, CALL_CHANGES);
     uint8_t request_id[CLIENT_REQUEST_ID_BYTES];
     struct err own = { 0 };
     int rc;
@@ -415,15 +419,15 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
     if (e == NULL)
         e = &own;
     if (client_is_dry(c) && !only_reads(r))
-        return r->mutation ? c->on_write(c->on_write_ctx, r, ret, e)
-                           : err_set(e, ERR_PRECONDITION, "this step is not possible in a dry run");
-    if (r->mutation)
+        return mutation ? c->on_write(c->on_write_ctx, r, ret, e)
+                        : err_set(e, ERR_PRECONDITION, "this step is not possible in a dry run");
+    if (mutation)
         random_bytes(request_id, sizeof(request_id));
     c->advice = "";
     for (;;) {
         struct client_flight *f = NULL;
 
-        rc = attempt(c, r, r->mutation ? request_id : NULL, patience_until_ms, &f, e);
+        rc = attempt(c, r, mutation ? request_id : NULL, patience_until_ms, &f, e);
         if (rc == 0 && f->rc < 0) {
             if (worth_retrying(c, r, f, start_ms, &patience_until_ms)) {
                 flight_drop(f);

@@ -14,6 +14,7 @@
 
 #include "common/arena.h"
 #include "common/err.h"
+#include "ctl/client/methods.h"
 #include "proto/control.pb-c.h"
 #include "proto/rpc.pb-c.h"
 
@@ -81,14 +82,11 @@ struct client *client_new(const struct client_transport *t, uint32_t timeout_ms)
 void client_close(struct client *c);
 
 struct client_request {
-    Skep__Method method;
-    const ProtobufCMessage *body;             /* may be NULL */
-    const ProtobufCMessageDescriptor *answer; /* may be NULL: nothing to decode */
+    Skep__Method method;          /* methods.c says what it answers */
+    const ProtobufCMessage *body; /* may be NULL */
     uint32_t wait_ms;  /* a blocking query: how long the manager may hold it; 0 = not one */
     uint32_t grace_ms; /* how much later its answer may come; 0 = CLIENT_PATIENCE_MS */
     const Skep__Origin *origin; /* of a mutation; context_call() sets it */
-    bool mutation;
-    bool is_new; /* 0.1.0 does not know the method */
 };
 /* *ret (may be NULL) is the decoded answer in a. -ERR_* with "Error response from daemon: …" when
  * the manager refused; -ERR_CANCELED after Ctrl-C. */

@@ -242,9 +242,7 @@ int exchange_open(struct client *c, const struct exchange_request *r, struct exc
 {
     Skep__ExchangeOpenRequest m = SKEP__EXCHANGE_OPEN_REQUEST__INIT;
     Skep__ExchangeRequest request = SKEP__EXCHANGE_REQUEST__INIT;
-    struct client_request cr = { .method = SKEP__METHOD__METHOD_EXCHANGE_OPEN,
-                                 .body = &m.base,
-                                 .answer = &skep__exchange_open_response__descriptor };
+    struct client_request cr = { .method = METHOD(EXCHANGE_OPEN), .body = &m.base };
     struct err own = { 0 };
     struct exchange_hub *h = exchange_hub_get(c, e != NULL ? e : &own);
     ProtobufCMessage *answer = NULL;

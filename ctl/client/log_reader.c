@@ -48,8 +48,7 @@ static void *renew_while_paused(void *ctx)
 {
     struct log_reader *r = ctx;
     Skep__LogsReadRequest body = SKEP__LOGS_READ_REQUEST__INIT;
-    const struct client_request q = { .method = SKEP__METHOD__METHOD_LOGS_READ,
-                                      .body = &body.base };
+    const struct client_request q = { .method = METHOD(LOGS_READ), .body = &body.base };
 
     body.renew_id = r->id;
     (void)pthread_mutex_lock(&r->lock);
@@ -92,9 +91,7 @@ void log_reader_resume(struct log_reader *r)
 
 static int subscribe(struct log_reader *r, const Skep__LogsOpenRequest *body, struct err *e)
 {
-    const struct client_request q = { .method = SKEP__METHOD__METHOD_LOGS_OPEN,
-                                      .body = &body->base,
-                                      .answer = &skep__logs_open_response__descriptor };
+    const struct client_request q = { .method = METHOD(LOGS_OPEN), .body = &body->base };
     ProtobufCMessage *m = NULL;
     int rc = client_call(r->o.client, &q, &r->scratch, &m, e);
 
@@ -199,9 +196,8 @@ static void note_missing(struct log_reader *r, Skep__LogsReadResponse *answer)
 static int read_lines(struct log_reader *r, const Skep__LogsReadResponse **ret, struct err *e)
 {
     Skep__LogsReadRequest body = SKEP__LOGS_READ_REQUEST__INIT;
-    const struct client_request q = { .method = SKEP__METHOD__METHOD_LOGS_READ,
+    const struct client_request q = { .method = METHOD(LOGS_READ),
                                       .body = &body.base,
-                                      .answer = &skep__logs_read_response__descriptor,
                                       .wait_ms = r->o.wait_ms };
     ProtobufCMessage *m = NULL;
     size_t kept = 0;

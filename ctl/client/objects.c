@@ -17,27 +17,28 @@ int context_call(struct context *c, const struct client_request *r, ProtobufCMes
 {
     Skep__Origin origin = SKEP__ORIGIN__INIT;
     struct client_request sent = *r;
+    unsigned flags = client_method(r->method)->flags;
+    int attempts = (flags & CALL_REPEATS) != 0 ? CONFLICT_ATTEMPTS : 1;
+    int rc = -ERR_CONFLICT;
 
-    if (r->mutation && c->author != NULL) {
+    if ((flags & CALL_CHANGES) != 0 && c->author != NULL) {
         origin.author = (char *)c->author;
         origin.batch = c->batch;
         sent.origin = &origin;
     }
-    if (r->method != SKEP__METHOD__METHOD_OBJECT_GET &&
-        r->method != SKEP__METHOD__METHOD_OBJECT_LIST)
+    if (r->method != METHOD(OBJECT_GET) && r->method != METHOD(OBJECT_LIST))
         note_read(c, SKEP__KIND__KIND_NONE);
-    return client_call(c->client, &sent, c->arena, ret, e);
+    for (int i = 0; i < attempts && rc == -ERR_CONFLICT; i++)
+        rc = client_call(c->client, &sent, c->arena, ret, e);
+    return rc;
 }
 
-int context_change(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
-                   struct err *e)
+int context_send(struct context *c, Skep__Method method, const ProtobufCMessage *body,
+                 ProtobufCMessage **ret, struct err *e)
 {
-    enum { ATTEMPTS = 10 };
-    int rc = -ERR_CONFLICT;
+    const struct client_request r = { .method = method, .body = body };
 
-    for (int attempt = 0; attempt < ATTEMPTS && rc == -ERR_CONFLICT; attempt++)
-        rc = context_call(c, r, ret, e);
-    return rc;
+    return context_call(c, &r, ret, e);
 }
 
 /* A manager of 0.2.0 cannot decode a request that names this kind. */
@@ -54,11 +55,6 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
                struct err *e)
 {
     Skep__ObjectGetRequest body = SKEP__OBJECT_GET_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_OBJECT_GET,
-        .body = &body.base,
-        .answer = &skep__object_get_response__descriptor,
-    };
     ProtobufCMessage *m = NULL;
     int rc;
 
@@ -68,7 +64,7 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
     body.at_least = c->at_least;
     note_read(c, kind);
     c->kinds_read |= kind_row(kind)->get_reads;
-    rc = context_call(c, &r, &m, e);
+    rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
     if (rc < 0)
         return explain_unknown_kind(kind, rc, e);
     *ret = ((Skep__ObjectGetResponse *)m)->object;
@@ -80,14 +76,9 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
 static int list_page(struct context *c, Skep__ObjectListRequest *body, struct objects *ret,
                      bool *ret_more, struct err *e)
 {
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_OBJECT_LIST,
-        .body = &body->base,
-        .answer = &skep__object_list_response__descriptor,
-    };
     ProtobufCMessage *m = NULL;
     const Skep__ObjectListResponse *page;
-    int rc = context_call(c, &r, &m, e);
+    int rc = context_send(c, METHOD(OBJECT_LIST), &body->base, &m, e);
 
     if (rc < 0)
         return explain_unknown_kind(body->kind, rc, e);
@@ -152,13 +143,8 @@ int service_get(struct context *c, const char *ref, Skep__Service **ret, struct 
 int manager_info(struct context *c, Skep__InfoResponse **ret, struct err *e)
 {
     Skep__InfoRequest body = SKEP__INFO_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_INFO,
-        .body = &body.base,
-        .answer = &skep__info_response__descriptor,
-    };
     ProtobufCMessage *m = NULL;
-    int rc = context_call(c, &r, &m, e);
+    int rc = context_send(c, METHOD(INFO), &body.base, &m, e);
 
     if (rc == 0)
         *ret = (Skep__InfoResponse *)m;
@@ -168,17 +154,12 @@ int manager_info(struct context *c, Skep__InfoResponse **ret, struct err *e)
 int changes_get(struct context *c, const Skep__Changes **ret, struct err *e)
 {
     Skep__ObjectGetRequest body = SKEP__OBJECT_GET_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_OBJECT_GET,
-        .body = &body.base,
-        .answer = &skep__object_get_response__descriptor,
-    };
     ProtobufCMessage *m = NULL;
     int rc;
 
     body.kind = SKEP__KIND__KIND_CLUSTER;
     body.changes = true;
-    rc = context_call(c, &r, &m, e);
+    rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
     if (rc < 0)
         return rc;
     *ret = ((const Skep__ObjectGetResponse *)m)->changes;

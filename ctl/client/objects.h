@@ -7,6 +7,9 @@
 #include "ctl/client/context.h"
 #include "proto/control.pb-c.h"
 
+/* How often a change is tried when somebody else writes in between. */
+enum { CONFLICT_ATTEMPTS = 10 };
+
 struct objects {
     size_t count;
     Skep__Object **items;
@@ -20,10 +23,9 @@ struct objects {
 /* Makes one call in the context's arena; the client must have been opened. */
 int context_call(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
                  struct err *e) MUST_CHECK;
-/* Makes a call that names no version of its object, and repeats it when it loses against a change
- * by the leader, such as a volume's measured size or a service's status. */
-int context_change(struct context *c, const struct client_request *r, ProtobufCMessage **ret,
-                   struct err *e) MUST_CHECK;
+/* Works like context_call() for a call that does not block. body and ret may be NULL. */
+int context_send(struct context *c, Skep__Method method, const ProtobufCMessage *body,
+                 ProtobufCMessage **ret, struct err *e) MUST_CHECK;
 
 /* Fetches an object by id, name or unique id prefix. */
 int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object **ret,

@@ -34,11 +34,7 @@ static int begin_file(struct backup *b, const char *path, const Skep__ClusterBac
 static int take_piece(struct ctl *c, struct backup *b, const char *path, struct err *e)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_CLUSTER_BACKUP,
-        .body = &b->body.base,
-        .answer = &skep__cluster_backup_response__descriptor,
-    };
+    struct client_request r = { .method = METHOD(CLUSTER_BACKUP), .body = &b->body.base };
     ProtobufCMessage *m = NULL;
     int rc = client_call(c->client, &r, &arena, &m, e);
 

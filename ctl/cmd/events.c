@@ -135,10 +135,7 @@ static int read_some(struct watch *w, struct context *scratch, struct err *e)
 {
     struct events *v = w->ctx;
     ProtobufCMessage *m = NULL;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_EVENTS,
-                                .body = &v->body.base,
-                                .answer = &skep__events_response__descriptor,
-                                .is_new = true };
+    struct client_request r = { .method = METHOD(EVENTS), .body = &v->body.base };
 
     r.wait_ms = v->body.wait_ms = v->begun ? wait_ms(v) : 0;
     int rc = context_call(scratch, &r, &m, e);

@@ -9,14 +9,12 @@
 /* In the command's arena; NULL after printing why not. */
 static const char *ask(struct ctl *c)
 {
-    struct client_request r = { .method = SKEP__METHOD__METHOD_METRICS,
-                                .answer = &skep__metrics_response__descriptor };
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
         return NULL;
-    int rc = client_call(c->client, &r, &c->arena, &answer, &e);
+    int rc = context_send(ctl_context(c), METHOD(METRICS), NULL, &answer, &e);
     if (rc == 0)
         return ((const Skep__MetricsResponse *)answer)->text;
     (void)ctl_error(c, rc, &e);

@@ -26,16 +26,6 @@ static int registry_argument(struct ctl *c, char ret[REGISTRY_NAME_BYTES_MAX], s
                                ret, e);
 }
 
-static int send_change(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
-                       struct err *e)
-{
-    const struct client_request r = {
-        .method = method, .body = body, .mutation = true, .is_new = true
-    };
-
-    return context_change(ctl_context(c), &r, NULL, e);
-}
-
 /* ---- login ---- */
 
 static int check_options(struct ctl *c, struct err *e)
@@ -212,7 +202,7 @@ static int registry_login(struct ctl *c)
     else
         rc = fill_credentials(c, &body, &e);
     if (rc == 0)
-        rc = send_change(c, SKEP__METHOD__METHOD_REGISTRY_LOGIN, &body.base, &e);
+        rc = context_send(ctl_context(c), METHOD(REGISTRY_LOGIN), &body.base, NULL, &e);
     if (rc == 0 && body.helper[0] != '\0')
         rc = wait_for_helper(c, registry, &e);
     if (rc < 0)
@@ -234,7 +224,7 @@ static int registry_logout(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     body.registry = registry;
-    int rc = send_change(c, SKEP__METHOD__METHOD_REGISTRY_LOGOUT, &body.base, &e);
+    int rc = context_send(ctl_context(c), METHOD(REGISTRY_LOGOUT), &body.base, NULL, &e);
 
     if (rc < 0)
         return ctl_error(c, rc, &e);

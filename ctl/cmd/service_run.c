@@ -23,13 +23,10 @@ struct started {
 static int trigger(struct ctl *c, struct started *s, struct err *e)
 {
     Skep__ServiceTriggerRequest body = SKEP__SERVICE_TRIGGER_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_SERVICE_TRIGGER,
-                                      .body = &body.base,
-                                      .mutation = true };
 
     body.ref = s->service->id;
     body.trigger_id = s->trigger_id.s;
-    return context_change(ctl_context(c), &r, NULL, e);
+    return context_send(ctl_context(c), METHOD(SERVICE_TRIGGER), &body.base, NULL, e);
 }
 
 static int read_run(struct context *c, const struct started *s, const Skep__ScheduleRun **ret,

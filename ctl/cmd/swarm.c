@@ -128,12 +128,9 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
 static int swarm_init(struct ctl *c)
 {
     Skep__SwarmInitRequest body = SKEP__SWARM_INIT_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SWARM_INIT,
-        .body = &body.base,
-        .answer = &skep__swarm_init_response__descriptor,
-        .wait_ms = WAIT_JOIN_MS,
-    };
+    struct client_request r = { .method = METHOD(SWARM_INIT),
+                                .body = &body.base,
+                                .wait_ms = WAIT_JOIN_MS };
     const Skep__SwarmInitResponse *answer;
     ProtobufCMessage *m = NULL;
     struct err e = { 0 };
@@ -199,12 +196,9 @@ static int take_token(struct ctl *c, char **ret, struct err *e)
 static int swarm_join(struct ctl *c)
 {
     Skep__SwarmJoinRequest body = SKEP__SWARM_JOIN_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SWARM_JOIN,
-        .body = &body.base,
-        .answer = &skep__swarm_join_response__descriptor,
-        .wait_ms = WAIT_JOIN_MS,
-    };
+    struct client_request r = { .method = METHOD(SWARM_JOIN),
+                                .body = &body.base,
+                                .wait_ms = WAIT_JOIN_MS };
     ProtobufCMessage *m = NULL;
     struct err e = { 0 };
     int rc = parse_node(c, &body.availability, &e);
@@ -309,11 +303,9 @@ static int swarm_join_token(struct ctl *c)
 static int swarm_leave(struct ctl *c)
 {
     Skep__SwarmLeaveRequest body = SKEP__SWARM_LEAVE_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SWARM_LEAVE,
-        .body = &body.base,
-        .wait_ms = WAIT_JOIN_MS,
-    };
+    struct client_request r = { .method = METHOD(SWARM_LEAVE),
+                                .body = &body.base,
+                                .wait_ms = WAIT_JOIN_MS };
     struct err e = { 0 };
     int rc;
 
@@ -330,7 +322,7 @@ static int swarm_leave(struct ctl *c)
 static int swarm_renew(struct ctl *c)
 {
     Skep__SwarmRenewRequest body = SKEP__SWARM_RENEW_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_SWARM_RENEW,
+    struct client_request r = { .method = METHOD(SWARM_RENEW),
                                 .body = &body.base,
                                 .wait_ms = WAIT_JOIN_MS };
     char text[TEXT_SHORT_MAX];

@@ -79,7 +79,6 @@ static int swarm_unlock(struct ctl *c)
 {
     char key[2 * UNLOCK_KEY_CHARS] = ""; /* what is too long is told so by the manager */
     Skep__SwarmUnlockRequest body = SKEP__SWARM_UNLOCK_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_SWARM_UNLOCK, .body = &body.base };
     Skep__InfoResponse *info = NULL;
     struct err e = { 0 };
     int rc;
@@ -98,7 +97,7 @@ static int swarm_unlock(struct ctl *c)
     if (!read_secret_line(c, "Enter unlock key: ", key, sizeof(key)))
         return ctl_fail(c, "no unlock key on standard input");
     body.key = key;
-    rc = context_call(ctl_context(c), &r, NULL, &e);
+    rc = context_send(ctl_context(c), METHOD(SWARM_UNLOCK), &body.base, NULL, &e);
     explicit_bzero(key, sizeof(key));
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }

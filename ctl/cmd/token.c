@@ -14,16 +14,6 @@
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 
-static int send_change(struct ctl *c, Skep__Method method, const ProtobufCMessage *body,
-                       struct err *e)
-{
-    const struct client_request r = {
-        .method = method, .body = body, .mutation = true, .is_new = true
-    };
-
-    return context_change(ctl_context(c), &r, NULL, e);
-}
-
 /* ---- create ---- */
 
 static int read_options(struct ctl *c, Skep__TokenCreateRequest *body, struct err *e)
@@ -90,7 +80,7 @@ static int token_create(struct ctl *c)
     const char *token = make_token(&c->arena, cluster->root_ca->digest, &body);
 
     body.id = id.s;
-    rc = send_change(c, SKEP__METHOD__METHOD_TOKEN_CREATE, &body.base, &e);
+    rc = context_send(ctl_context(c), METHOD(TOKEN_CREATE), &body.base, NULL, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     if (cluster->next_root_ca != NULL)
@@ -115,7 +105,7 @@ static int revoke_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 
     (void)ctx; /* each argument stands alone */
     body.ref = arena_strdup(&c->arena, ref);
-    int rc = send_change(c, SKEP__METHOD__METHOD_TOKEN_REVOKE, &body.base, e);
+    int rc = context_send(ctl_context(c), METHOD(TOKEN_REVOKE), &body.base, NULL, e);
 
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);

@@ -149,8 +149,7 @@ static int ask_figures(struct ctl *c, const char *address, const char **ret, str
     struct client_options o = { .host = address,
                                 .identity_dir = flags_string(c->globals, "identity"),
                                 .timeout_ns = flags_duration(c->globals, "timeout") };
-    struct client_request r = { .method = SKEP__METHOD__METHOD_METRICS,
-                                .answer = &skep__metrics_response__descriptor };
+    struct client_request r = { .method = METHOD(METRICS) };
     struct client *client = client_open(&o, e);
     ProtobufCMessage *m = NULL;
 

@@ -115,14 +115,10 @@ static int user_ls(struct ctl *c)
 static int remove_one(struct ctl *c, const char *name, void *ctx, struct err *e)
 {
     Skep__UserRemoveRequest body = SKEP__USER_REMOVE_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_USER_REMOVE,
-                                .body = &body.base,
-                                .mutation = true,
-                                .is_new = true };
 
     (void)ctx;
     body.name = arena_strdup(&c->arena, name);
-    int rc = context_call(ctl_context(c), &r, NULL, e);
+    int rc = context_send(ctl_context(c), METHOD(USER_REMOVE), &body.base, NULL, e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", name);
     return rc;

@@ -240,10 +240,6 @@ static int volume_inspect(struct ctl *c)
 static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
     Skep__VolumeReleaseRequest body = SKEP__VOLUME_RELEASE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_RELEASE,
-                                      .body = &body.base,
-                                      .mutation = true,
-                                      .is_new = true };
     Skep__Volume *v = NULL;
     int rc = check_level(c, e);
 
@@ -253,7 +249,7 @@ static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     if (rc < 0)
         return rc;
     body.ref = v->id;
-    rc = context_change(ctl_context(c), &r, NULL, e);
+    rc = context_send(ctl_context(c), METHOD(VOLUME_RELEASE), &body.base, NULL, e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);
     return rc;
@@ -302,16 +298,12 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *de
                         struct err *e)
 {
     Skep__VolumePruneRequest body = SKEP__VOLUME_PRUNE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_PRUNE,
-                                      .body = &body.base,
-                                      .mutation = true,
-                                      .is_new = true };
     bool any = false;
 
     for (size_t i = 0; i < v->n_copies; i++)
         any |= is_left_behind(v->copies[i]);
     body.ref = v->id;
-    int rc = any ? context_change(ctl_context(c), &r, NULL, e) : 0;
+    int rc = any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
 
     for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
         if (is_left_behind(v->copies[i]))

@@ -121,17 +121,12 @@ static int call_backup(struct ctl *c, const char *ref, bool check_only,
                        Skep__VolumeBackupResponse **ret, struct err *e)
 {
     Skep__VolumeBackupRequest m = SKEP__VOLUME_BACKUP_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_BACKUP,
-                                      .body = &m.base,
-                                      .answer = &skep__volume_backup_response__descriptor,
-                                      .mutation = true,
-                                      .is_new = true };
     ProtobufCMessage *answer = NULL;
 
     m.ref = (char *)ref;
     m.check_only = check_only;
     m.from = (char *)flags_string(c->flags, "from");
-    int rc = context_change(ctl_context(c), &r, &answer, e);
+    int rc = context_send(ctl_context(c), METHOD(VOLUME_BACKUP), &m.base, &answer, e);
 
     if (rc < 0)
         return rc;
@@ -277,10 +272,6 @@ static int volume_restore(struct ctl *c)
     CLEANUP_CLOSE int fd = strcmp(path, "-") == 0 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
                                                   : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     Skep__VolumeRestoreRequest m = SKEP__VOLUME_RESTORE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_RESTORE,
-                                      .body = &m.base,
-                                      .mutation = true,
-                                      .is_new = true };
     Skep__Node *node = NULL;
     struct err e = { 0 };
 
@@ -299,13 +290,13 @@ static int volume_restore(struct ctl *c)
         return ctl_error(c, rc, &e);
     m.node_id = node->id;
     m.check_only = true;
-    rc = context_change(ctl_context(c), &r, NULL, &e);
+    rc = context_send(ctl_context(c), METHOD(VOLUME_RESTORE), &m.base, NULL, &e);
     if (rc == 0)
         rc = upload(c, fd, &m, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     m.check_only = false;
-    rc = context_change(ctl_context(c), &r, NULL, &e);
+    rc = context_send(ctl_context(c), METHOD(VOLUME_RESTORE), &m.base, NULL, &e);
     if (rc < 0) {
         (void)ctl_error(c, rc, &e);
         return ctl_fail(

@@ -82,14 +82,10 @@ static int look_at_operation(struct watch *w, struct context *scratch, struct er
 {
     struct follower *f = w->ctx;
     Skep__VolumeProgressRequest body = SKEP__VOLUME_PROGRESS_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_PROGRESS,
-                                      .body = &body.base,
-                                      .answer = &skep__volume_progress_response__descriptor,
-                                      .is_new = true };
     ProtobufCMessage *answer = NULL;
 
     body.id = f->volume->id;
-    int rc = context_call(scratch, &r, &answer, e);
+    int rc = context_send(scratch, METHOD(VOLUME_PROGRESS), &body.base, &answer, e);
 
     if (rc < 0)
         return rc;
@@ -241,11 +237,6 @@ static int run(struct ctl *c, const ProtobufCMessage *answer, bool cancel)
 static int volume_move(struct ctl *c)
 {
     Skep__VolumeMoveRequest body = SKEP__VOLUME_MOVE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_MOVE,
-                                      .body = &body.base,
-                                      .answer = &skep__volume_move_response__descriptor,
-                                      .mutation = true,
-                                      .is_new = true };
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
 
@@ -258,7 +249,7 @@ static int volume_move(struct ctl *c)
         body.node = arena_strdup(&c->arena, flags_arg(c->flags, 1));
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = context_change(ctl_context(c), &r, &answer, &e);
+    int rc = context_send(ctl_context(c), METHOD(VOLUME_MOVE), &body.base, &answer, &e);
 
     return rc < 0 ? ctl_error(c, rc, &e) : run(c, answer, body.cancel);
 }

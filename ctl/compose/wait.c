@@ -63,9 +63,8 @@ int wait_for_change(struct ctl *c, uint64_t *version, struct err *e)
     CLEANUP_ARENA struct arena scratch = { 0 };
     Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_WATCH,
+    struct client_request r = { .method = METHOD(WATCH),
                                 .body = &body.base,
-                                .answer = &skep__watch_response__descriptor,
                                 .wait_ms = *version > 0 ? WATCH_MS / 4 : 0 };
     ProtobufCMessage *m = NULL;
 

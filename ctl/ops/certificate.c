@@ -30,9 +30,6 @@ int issued_certificate_get(struct context *c, const struct certificate_options *
 {
     CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
     Skep__GuestCertificateRequest body = SKEP__GUEST_CERTIFICATE_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_GUEST_CERTIFICATE,
-                                .body = &body.base,
-                                .answer = &skep__guest_certificate_response__descriptor };
     const Skep__GuestCertificateResponse *answer;
     ProtobufCMessage *m = NULL;
     int rc = x509_generate_key(&ret->key, e);
@@ -46,7 +43,7 @@ int issued_certificate_get(struct context *c, const struct certificate_options *
     body.read_only = o->read_only;
     body.n_server_names = o->server_name_count;
     body.server_names = o->server_names;
-    rc = context_call(c, &r, &m, e);
+    rc = context_send(c, METHOD(GUEST_CERTIFICATE), &body.base, &m, e);
     if (rc == -ERR_UNSUPPORTED)
         return err_set(e, ERR_UNAVAILABLE, "the leading manager is too old for this; upgrade it");
     if (rc < 0)

@@ -154,14 +154,8 @@ Skep__ClusterSpec *cluster_spec_default(struct context *c)
 int cluster_update(struct context *c, Skep__ClusterUpdateRequest *body, Skep__Cluster **ret,
                    struct err *e)
 {
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_CLUSTER_UPDATE,
-        .body = &body->base,
-        .answer = &skep__cluster_update_response__descriptor,
-        .mutation = true,
-    };
     ProtobufCMessage *m = NULL;
-    int rc = context_call(c, &r, &m, e);
+    int rc = context_send(c, METHOD(CLUSTER_UPDATE), &body->base, &m, e);
 
     if (rc == 0)
         *ret = ((Skep__ClusterUpdateResponse *)m)->cluster;
@@ -176,11 +170,8 @@ int cluster_update(struct context *c, Skep__ClusterUpdateRequest *body, Skep__Cl
 int unlock_key_get(struct context *c, const char **ret, struct err *e)
 {
     Skep__UnlockKeyRequest body = SKEP__UNLOCK_KEY_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_UNLOCK_KEY,
-                                .body = &body.base,
-                                .answer = &skep__unlock_key_response__descriptor };
     ProtobufCMessage *m = NULL;
-    int rc = context_call(c, &r, &m, e);
+    int rc = context_send(c, METHOD(UNLOCK_KEY), &body.base, &m, e);
 
     if (rc == 0)
         *ret = ((const Skep__UnlockKeyResponse *)m)->key;

@@ -157,15 +157,11 @@ static void add_failed_move(struct survey *s, const char *name, const Skep__Volu
 static int add_volume(struct survey *s, const Skep__Volume *listed, struct err *e)
 {
     Skep__VolumeProgressRequest body = SKEP__VOLUME_PROGRESS_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_PROGRESS,
-                                      .body = &body.base,
-                                      .answer = &skep__volume_progress_response__descriptor,
-                                      .is_new = true };
     const char *name = listed->spec->annotations->name;
     ProtobufCMessage *answer = NULL;
 
     body.id = listed->id;
-    int rc = context_call(s->c, &r, &answer, e);
+    int rc = context_send(s->c, METHOD(VOLUME_PROGRESS), &body.base, &answer, e);
 
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? 0 : rc;

@@ -16,23 +16,23 @@ static const struct write_type {
     const char *action;
     bool at_once;
 } types[] = {
-    { SKEP__METHOD__METHOD_SERVICE_CREATE, SKEP__KIND__KIND_SERVICE, "create", false },
-    { SKEP__METHOD__METHOD_SERVICE_UPDATE, SKEP__KIND__KIND_SERVICE, "update", false },
-    { SKEP__METHOD__METHOD_SERVICE_RUN, SKEP__KIND__KIND_SERVICE, "update", false },
-    { SKEP__METHOD__METHOD_SERVICE_REBALANCE, SKEP__KIND__KIND_SERVICE, "rebalance", false },
-    { SKEP__METHOD__METHOD_SERVICE_REMOVE, SKEP__KIND__KIND_SERVICE, "remove", false },
-    { SKEP__METHOD__METHOD_NODE_UPDATE, SKEP__KIND__KIND_NODE, "update", false },
-    { SKEP__METHOD__METHOD_NETWORK_CREATE, SKEP__KIND__KIND_NETWORK, "create", true },
-    { SKEP__METHOD__METHOD_NETWORK_REMOVE, SKEP__KIND__KIND_NETWORK, "remove", false },
-    { SKEP__METHOD__METHOD_SECRET_CREATE, SKEP__KIND__KIND_SECRET, "create", true },
-    { SKEP__METHOD__METHOD_SECRET_UPDATE, SKEP__KIND__KIND_SECRET, "update", true },
-    { SKEP__METHOD__METHOD_SECRET_REMOVE, SKEP__KIND__KIND_SECRET, "remove", false },
-    { SKEP__METHOD__METHOD_CONFIG_CREATE, SKEP__KIND__KIND_CONFIG, "create", true },
-    { SKEP__METHOD__METHOD_CONFIG_UPDATE, SKEP__KIND__KIND_CONFIG, "update", true },
-    { SKEP__METHOD__METHOD_CONFIG_REMOVE, SKEP__KIND__KIND_CONFIG, "remove", false },
-    { SKEP__METHOD__METHOD_FILE_VERSION_PUT, SKEP__KIND__KIND_NONE, "update", true },
-    { SKEP__METHOD__METHOD_IMAGE_PUT, SKEP__KIND__KIND_IMAGE, "build", false },
-    { SKEP__METHOD__METHOD_NONE, SKEP__KIND__KIND_NONE, "update", false }, /* all others */
+    { METHOD(SERVICE_CREATE), SKEP__KIND__KIND_SERVICE, "create", false },
+    { METHOD(SERVICE_UPDATE), SKEP__KIND__KIND_SERVICE, "update", false },
+    { METHOD(SERVICE_RUN), SKEP__KIND__KIND_SERVICE, "update", false },
+    { METHOD(SERVICE_REBALANCE), SKEP__KIND__KIND_SERVICE, "rebalance", false },
+    { METHOD(SERVICE_REMOVE), SKEP__KIND__KIND_SERVICE, "remove", false },
+    { METHOD(NODE_UPDATE), SKEP__KIND__KIND_NODE, "update", false },
+    { METHOD(NETWORK_CREATE), SKEP__KIND__KIND_NETWORK, "create", true },
+    { METHOD(NETWORK_REMOVE), SKEP__KIND__KIND_NETWORK, "remove", false },
+    { METHOD(SECRET_CREATE), SKEP__KIND__KIND_SECRET, "create", true },
+    { METHOD(SECRET_UPDATE), SKEP__KIND__KIND_SECRET, "update", true },
+    { METHOD(SECRET_REMOVE), SKEP__KIND__KIND_SECRET, "remove", false },
+    { METHOD(CONFIG_CREATE), SKEP__KIND__KIND_CONFIG, "create", true },
+    { METHOD(CONFIG_UPDATE), SKEP__KIND__KIND_CONFIG, "update", true },
+    { METHOD(CONFIG_REMOVE), SKEP__KIND__KIND_CONFIG, "remove", false },
+    { METHOD(FILE_VERSION_PUT), SKEP__KIND__KIND_NONE, "update", true },
+    { METHOD(IMAGE_PUT), SKEP__KIND__KIND_IMAGE, "build", false },
+    { METHOD(NONE), SKEP__KIND__KIND_NONE, "update", false }, /* all others */
 };
 
 /* ---- members of requests and answers, by name ---- */
@@ -64,12 +64,8 @@ static const char *text_in(const ProtobufCMessage *m, const char *name)
 static int ask(struct dry_run *d, const Skep__PlanRequest *body, const Skep__PlanResponse **ret,
                struct err *e)
 {
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_PLAN,
-                                      .body = &body->base,
-                                      .answer = &skep__plan_response__descriptor,
-                                      .is_new = true };
     ProtobufCMessage *m = NULL;
-    int rc = context_call(&d->context, &r, &m, e);
+    int rc = context_send(&d->context, METHOD(PLAN), &body->base, &m, e);
 
     if (rc == 0 && ((const Skep__PlanResponse *)m)->n_results != body->n_changes)
         rc = err_set(e, ERR_PROTO, "managerd did not answer for every change of the plan");
@@ -170,7 +166,7 @@ static struct dry_write *describe(struct arena *a, const struct client_request *
         w->name = image->name;
         w->action = image->pushed ? "push" : "build";
     }
-    if (type->method == SKEP__METHOD__METHOD_FILE_VERSION_PUT)
+    if (type->method == METHOD(FILE_VERSION_PUT))
         w->kind = ((const Skep__FileVersionPutRequest *)request)->kind;
     /* A real command would read the object again after a conflict, such as with its own write. */
     if (version != NULL)
@@ -212,10 +208,11 @@ static int record(void *ctx, const struct client_request *r, ProtobufCMessage **
 {
     struct dry_run *d = ctx;
     struct arena *a = d->context.arena;
+    const ProtobufCMessageDescriptor *answer = client_method(r->method)->answer;
     const struct write_type *type = types;
     bool changes = true;
 
-    while (type->method != r->method && type->method != SKEP__METHOD__METHOD_NONE)
+    while (type->method != r->method && type->method != METHOD(NONE))
         type++;
     struct dry_write *w = describe(a, r, type);
     int rc = type->at_once ? judge(d, w, &changes, e) : 0;
@@ -224,8 +221,8 @@ static int record(void *ctx, const struct client_request *r, ProtobufCMessage **
         return rc;
     if (changes)
         LIST_ADD(a, d->count, d->writes, w);
-    if (ret != NULL && r->answer != NULL)
-        *ret = answer_to(a, w, r->answer);
+    if (ret != NULL && answer != NULL)
+        *ret = answer_to(a, w, answer);
     return 0;
 }
 

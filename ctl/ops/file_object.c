@@ -4,8 +4,6 @@
 
 #include "ctl/model/kinds.h"
 
-enum { CONFLICT_RETRIES = 10 };
-
 const char *file_object_word(Skep__Kind kind)
 {
     return kind_row(kind)->name;
@@ -72,17 +70,6 @@ static Skep__ConfigSpec config_spec(const struct file_object *f)
     return spec;
 }
 
-/* answer NULL: nothing to decode. */
-static int change(struct context *c, Skep__Method method, const ProtobufCMessage *body,
-                  const ProtobufCMessageDescriptor *answer, ProtobufCMessage **ret, struct err *e)
-{
-    struct client_request r = {
-        .method = method, .body = body, .answer = answer, .mutation = true
-    };
-
-    return context_call(c, &r, ret, e);
-}
-
 static int no_answer(Skep__Kind kind, struct err *e)
 {
     return err_set(e, ERR_PROTO, "managerd answered without the new %s", file_object_word(kind));
@@ -96,8 +83,7 @@ static int create_secret(struct context *c, const struct file_object *new, const
     ProtobufCMessage *m = NULL;
 
     body.spec = &spec;
-    int rc = change(c, SKEP__METHOD__METHOD_SECRET_CREATE, &body.base,
-                    &skep__secret_create_response__descriptor, &m, e);
+    int rc = context_send(c, METHOD(SECRET_CREATE), &body.base, &m, e);
     if (rc < 0)
         return rc;
     const Skep__Secret *secret = ((const Skep__SecretCreateResponse *)m)->secret;
@@ -116,8 +102,7 @@ static int create_config(struct context *c, const struct file_object *new, const
     ProtobufCMessage *m = NULL;
 
     body.spec = &spec;
-    int rc = change(c, SKEP__METHOD__METHOD_CONFIG_CREATE, &body.base,
-                    &skep__config_create_response__descriptor, &m, e);
+    int rc = context_send(c, METHOD(CONFIG_CREATE), &body.base, &m, e);
     if (rc < 0)
         return rc;
     const Skep__Config *config = ((const Skep__ConfigCreateResponse *)m)->config;
@@ -147,8 +132,8 @@ int file_object_update(struct context *c, const struct file_object *new, struct 
     secret.spec = &of_secret;
     config.spec = &of_config;
     return new->kind == SKEP__KIND__KIND_SECRET
-               ? change(c, SKEP__METHOD__METHOD_SECRET_UPDATE, &secret.base, NULL, NULL, e)
-               : change(c, SKEP__METHOD__METHOD_CONFIG_UPDATE, &config.base, NULL, NULL, e);
+               ? context_send(c, METHOD(SECRET_UPDATE), &secret.base, NULL, e)
+               : context_send(c, METHOD(CONFIG_UPDATE), &config.base, NULL, e);
 }
 
 static int take_versions(int rc, const ProtobufCMessage *m,
@@ -175,7 +160,6 @@ int file_object_put(struct context *c, const struct file_object *new, const char
 {
     Skep__FileVersionPutRequest body = SKEP__FILE_VERSION_PUT_REQUEST__INIT;
     ProtobufCMessage *m = NULL;
-    int rc = -ERR_CONFLICT;
 
     body.kind = new->kind;
     body.ref = arena_strdup(c->arena, new->id);
@@ -185,10 +169,8 @@ int file_object_put(struct context *c, const struct file_object *new, const char
     body.keep_template_driver = new->template_driver == NULL;
     if (new->template_driver != NULL)
         body.template_driver = new->template_driver;
-    /* The leader may roll one of the services back at the same moment. */
-    for (int attempt = 0; rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES; attempt++)
-        rc = change(c, SKEP__METHOD__METHOD_FILE_VERSION_PUT, &body.base,
-                    &skep__file_version_list_response__descriptor, &m, e);
+    int rc = context_send(c, METHOD(FILE_VERSION_PUT), &body.base, &m, e);
+
     return take_versions(not_found(rc, new->kind, new->id, e), m, ret, e);
 }
 
@@ -196,14 +178,11 @@ int file_object_versions(struct context *c, Skep__Kind kind, const char *ref,
                          const Skep__FileVersionListResponse **ret, struct err *e)
 {
     Skep__FileVersionListRequest body = SKEP__FILE_VERSION_LIST_REQUEST__INIT;
-    struct client_request r = { .method = SKEP__METHOD__METHOD_FILE_VERSION_LIST,
-                                .body = &body.base,
-                                .answer = &skep__file_version_list_response__descriptor };
     ProtobufCMessage *m = NULL;
 
     body.kind = kind;
     body.ref = arena_strdup(c->arena, ref);
-    int rc = not_found(context_call(c, &r, &m, e), kind, ref, e);
+    int rc = not_found(context_send(c, METHOD(FILE_VERSION_LIST), &body.base, &m, e), kind, ref, e);
 
     return take_versions(rc, m, ret, e);
 }
@@ -215,8 +194,8 @@ int file_object_remove(struct context *c, Skep__Kind kind, const char *ref, stru
 
     secret.ref = config.ref = arena_strdup(c->arena, ref);
     int rc = kind == SKEP__KIND__KIND_SECRET
-                 ? change(c, SKEP__METHOD__METHOD_SECRET_REMOVE, &secret.base, NULL, NULL, e)
-                 : change(c, SKEP__METHOD__METHOD_CONFIG_REMOVE, &config.base, NULL, NULL, e);
+                 ? context_send(c, METHOD(SECRET_REMOVE), &secret.base, NULL, e)
+                 : context_send(c, METHOD(CONFIG_REMOVE), &config.base, NULL, e);
 
     return not_found(rc, kind, ref, e);
 }

@@ -501,10 +501,6 @@ static int send_for_stack(struct context *c, const Skep__History *h, uint64_t nu
                           struct keep keep, struct err *e)
 {
     Skep__StackRollbackRequest body = SKEP__STACK_ROLLBACK_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_STACK_ROLLBACK,
-                                      .body = &body.base,
-                                      .answer = &skep__stack_rollback_response__descriptor,
-                                      .mutation = true };
     ProtobufCMessage *m = NULL;
 
     body.stack = h->stack;
@@ -515,7 +511,7 @@ static int send_for_stack(struct context *c, const Skep__History *h, uint64_t nu
     int rc = keep_check(c, keep, e);
 
     if (rc == 0)
-        rc = context_call(c, &r, &m, e);
+        rc = context_send(c, METHOD(STACK_ROLLBACK), &body.base, &m, e);
     const Skep__StackRollbackResponse *answer = (const Skep__StackRollbackResponse *)m;
 
     for (size_t i = 0; rc == 0 && i < answer->n_warnings; i++)

@@ -68,14 +68,10 @@ int image_records_find(struct context *c, const char *name, const Skep__Image **
 int image_records_put(struct context *c, Skep__Image *image, bool only_keepers, struct err *e)
 {
     Skep__ImagePutRequest body = SKEP__IMAGE_PUT_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_IMAGE_PUT,
-                                      .body = &body.base,
-                                      .mutation = true,
-                                      .is_new = true };
 
     body.image = image;
     body.only_keepers = only_keepers;
-    return context_change(c, &r, NULL, e);
+    return context_send(c, METHOD(IMAGE_PUT), &body.base, NULL, e);
 }
 
 /* ---- copies ---- */
@@ -154,11 +150,6 @@ int images_prune(struct context *c, bool all, const struct strings *names,
                  struct image_inventory *ret, struct err *e)
 {
     Skep__ImagePruneRequest body = SKEP__IMAGE_PRUNE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_IMAGE_PRUNE,
-                                      .body = &body.base,
-                                      .answer = &skep__image_prune_response__descriptor,
-                                      .mutation = true,
-                                      .is_new = true };
     struct image_inventory before = { 0 }, after = { 0 };
     struct strings remaining = { 0 };
     ProtobufCMessage *m = NULL;
@@ -170,7 +161,7 @@ int images_prune(struct context *c, bool all, const struct strings *names,
     body.n_names = names->count;
     body.names = names->items;
     if (rc == 0)
-        rc = context_change(c, &r, &m, e);
+        rc = context_send(c, METHOD(IMAGE_PRUNE), &body.base, &m, e);
     if (rc == 0)
         rc = image_records_list(c, &after, e);
     if (rc < 0)

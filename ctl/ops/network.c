@@ -361,17 +361,11 @@ int network_send_create(struct context *c, Skep__NetworkSpec *spec, const Skep__
                         struct err *e)
 {
     Skep__NetworkCreateRequest body = SKEP__NETWORK_CREATE_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_NETWORK_CREATE,
-        .body = &body.base,
-        .answer = &skep__network_create_response__descriptor,
-        .mutation = true,
-    };
     ProtobufCMessage *m = NULL;
     int rc;
 
     body.spec = spec;
-    rc = context_call(c, &r, &m, e);
+    rc = context_send(c, METHOD(NETWORK_CREATE), &body.base, &m, e);
     if (rc < 0)
         return rc;
     *ret = ((const Skep__NetworkCreateResponse *)m)->network;
@@ -385,13 +379,10 @@ int network_send_check(struct context *c, const char *ref, const Skep__NetworkCh
 {
     enum { WAIT_MS = 10 * 1000, GRACE_MS = 5000 };
     Skep__NetworkCheckRequest body = SKEP__NETWORK_CHECK_REQUEST__INIT;
-    const struct client_request r = {
-        .method = SKEP__METHOD__METHOD_NETWORK_CHECK,
-        .body = &body.base,
-        .answer = &skep__network_check_response__descriptor,
-        .wait_ms = WAIT_MS,
-        .grace_ms = GRACE_MS,
-    };
+    const struct client_request r = { .method = METHOD(NETWORK_CHECK),
+                                      .body = &body.base,
+                                      .wait_ms = WAIT_MS,
+                                      .grace_ms = GRACE_MS };
     ProtobufCMessage *m = NULL;
 
     body.wait_ms = WAIT_MS;
@@ -406,14 +397,9 @@ int network_send_check(struct context *c, const char *ref, const Skep__NetworkCh
 int network_send_remove(struct context *c, const char *ref, struct err *e)
 {
     Skep__NetworkRemoveRequest body = SKEP__NETWORK_REMOVE_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_NETWORK_REMOVE,
-        .body = &body.base,
-        .mutation = true,
-    };
 
     body.ref = arena_strdup(c->arena, ref);
-    return context_call(c, &r, NULL, e);
+    return context_send(c, METHOD(NETWORK_REMOVE), &body.base, NULL, e);
 }
 
 /* Tells whether a network is user-created and unused by services. */

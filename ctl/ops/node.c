@@ -9,8 +9,6 @@
 #include "ctl/parse/parse.h"
 #include "ctl/ops/filter.h"
 
-enum { CONFLICT_RETRIES = 5 };
-
 int nodes_filter(struct context *c, Skep__ObjectFilter *f, bool *ret_none, struct err *e)
 {
     static const char *const keys[] = { "id",   "label", "node.label", "membership",
@@ -86,19 +84,13 @@ static int send_update(struct context *c, const Skep__Node *n, int64_t drain_wit
                        const char *machine, struct err *e)
 {
     Skep__NodeUpdateRequest body = SKEP__NODE_UPDATE_REQUEST__INIT;
-    const struct client_request r = {
-        .method = SKEP__METHOD__METHOD_NODE_UPDATE,
-        .body = &body.base,
-        .answer = &skep__node_update_response__descriptor,
-        .mutation = true,
-    };
 
     body.id = n->id;
     body.spec_version = n->meta != NULL ? n->meta->spec_version : 0;
     body.spec = n->spec;
     body.drain_within = drain_within_ns;
     body.keep_machine = arena_strdup(c->arena, machine);
-    return context_call(c, &r, NULL, e);
+    return context_send(c, METHOD(NODE_UPDATE), &body.base, NULL, e);
 }
 
 int node_send_spec(struct context *c, const Skep__Node *n, int64_t drain_within_ns, struct err *e)
@@ -120,23 +112,11 @@ int node_keep_machine(struct context *c, const char *ref, const char *machine, s
     return send_update(c, n, 0, machine, e);
 }
 
-/* Removes a node, retrying on conflicts: concurrent removals all write the list of revoked
- * certificates. */
 int node_send_remove(struct context *c, const char *ref, bool force, struct err *e)
 {
-    int rc = -ERR_CONFLICT;
+    Skep__NodeRemoveRequest body = SKEP__NODE_REMOVE_REQUEST__INIT;
 
-    for (int attempt = 0; rc == -ERR_CONFLICT && attempt <= CONFLICT_RETRIES; attempt++) {
-        Skep__NodeRemoveRequest body = SKEP__NODE_REMOVE_REQUEST__INIT;
-        struct client_request r = {
-            .method = SKEP__METHOD__METHOD_NODE_REMOVE,
-            .body = &body.base,
-            .mutation = true,
-        };
-
-        body.ref = arena_strdup(c->arena, ref);
-        body.force = force;
-        rc = context_call(c, &r, NULL, e);
-    }
-    return rc;
+    body.ref = arena_strdup(c->arena, ref);
+    body.force = force;
+    return context_send(c, METHOD(NODE_REMOVE), &body.base, NULL, e);
 }

@@ -32,19 +32,13 @@ int rebalance_all(struct context *c, struct rebalance_order *o, struct err *e)
 int rebalance_send(struct context *c, const struct rebalance_order *o, struct err *e)
 {
     Skep__ServiceRebalanceRequest body = SKEP__SERVICE_REBALANCE_REQUEST__INIT;
-    const struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_REBALANCE,
-        .body = &body.base,
-        .mutation = true,
-        .is_new = true,
-    };
     int rc = 0;
 
     body.by_load = o->by_load;
     body.cancel = o->cancel;
     for (size_t i = 0; i < o->count && rc == 0; i++) {
         body.ref = o->services[i]->id;
-        rc = context_change(c, &r, NULL, e);
+        rc = context_send(c, METHOD(SERVICE_REBALANCE), &body.base, NULL, e);
     }
     return rc;
 }

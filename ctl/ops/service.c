@@ -87,12 +87,6 @@ int service_send_request(struct context *c, const Skep__ServiceCreateRequest *re
 {
     Skep__ServiceCreateRequest body = *request;
     Skep__ServiceSpec *spec = body.spec;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_CREATE,
-        .body = &body.base,
-        .answer = &skep__service_create_response__descriptor,
-        .mutation = true,
-    };
     bool named = spec->annotations->name[0] != '\0';
     int rc = check_no_completions(c, spec, &body.no_completions, e);
 
@@ -109,7 +103,7 @@ int service_send_request(struct context *c, const Skep__ServiceCreateRequest *re
 
         if (!named)
             spec->annotations->name = arena_strdup(c->arena, name_random(c->arena));
-        rc = context_call(c, &r, &m, e);
+        rc = context_send(c, METHOD(SERVICE_CREATE), &body.base, &m, e);
         if (rc == 0) {
             answer = (const Skep__ServiceCreateResponse *)m;
             if (answer->service == NULL)
@@ -127,12 +121,6 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
                         Skep__Service **ret, struct err *e)
 {
     Skep__ServiceUpdateRequest sent = *body;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_UPDATE,
-        .body = &sent.base,
-        .answer = &skep__service_update_response__descriptor,
-        .mutation = true,
-    };
     ProtobufCMessage *m = NULL;
     const Skep__ServiceUpdateResponse *answer;
     int rc = check_no_completions(c, body->spec, &sent.no_completions, e);
@@ -142,7 +130,7 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
     if (rc == 0)
         rc = keep_check(c, (struct keep){ body->keep_replicas, body->keep_secrets }, e);
     if (rc == 0)
-        rc = context_call(c, &r, &m, e);
+        rc = context_send(c, METHOD(SERVICE_UPDATE), &sent.base, &m, e);
     if (rc < 0)
         return rc;
     answer = (const Skep__ServiceUpdateResponse *)m;
@@ -216,31 +204,21 @@ int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
 int service_send_remove(struct context *c, const char *ref, struct err *e)
 {
     Skep__ServiceRemoveRequest body = SKEP__SERVICE_REMOVE_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_REMOVE,
-        .body = &body.base,
-        .mutation = true,
-    };
 
     body.ref = arena_strdup(c->arena, ref);
-    return context_call(c, &r, NULL, e);
+    return context_send(c, METHOD(SERVICE_REMOVE), &body.base, NULL, e);
 }
 
 int service_send_run(struct context *c, const char *ref, bool stop, struct err *e)
 {
     Skep__ServiceRunRequest body = SKEP__SERVICE_RUN_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_SERVICE_RUN,
-        .body = &body.base,
-        .mutation = true,
-    };
     int rc = cluster_need_level(c, LEVEL_4, stop ? "stopping a service" : "starting a service", e);
 
     if (rc < 0)
         return rc;
     body.ref = arena_strdup(c->arena, ref);
     body.stop = stop;
-    return context_change(c, &r, NULL, e);
+    return context_send(c, METHOD(SERVICE_RUN), &body.base, NULL, e);
 }
 
 static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)

@@ -8,14 +8,9 @@ int volume_send_failover(struct context *c, const char *ref, const char *from,
                          ProtobufCMessage **ret, struct err *e)
 {
     Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_FAILOVER,
-                                      .body = &body.base,
-                                      .answer = &skep__volume_move_response__descriptor,
-                                      .mutation = true,
-                                      .is_new = true };
     int rc = from[0] != '\0' ? cluster_need_level(c, LEVEL_5, "--from", e) : 0;
 
     body.ref = arena_strdup(c->arena, ref);
     body.from = arena_strdup(c->arena, from);
-    return rc < 0 ? rc : context_change(c, &r, ret, e);
+    return rc < 0 ? rc : context_send(c, METHOD(VOLUME_FAILOVER), &body.base, ret, e);
 }

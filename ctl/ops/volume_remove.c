@@ -15,14 +15,10 @@ enum {
 static int call_remove(struct context *c, const Skep__Volume *v, bool check_only, struct err *e)
 {
     Skep__VolumeRemoveRequest body = SKEP__VOLUME_REMOVE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_REMOVE,
-                                      .body = &body.base,
-                                      .mutation = true,
-                                      .is_new = true };
 
     body.ref = v->id;
     body.check_only = check_only;
-    return context_change(c, &r, NULL, e);
+    return context_send(c, METHOD(VOLUME_REMOVE), &body.base, NULL, e);
 }
 
 static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)

@@ -134,10 +134,6 @@ int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t
                 struct err *e)
 {
     Skep__PlanRequest body = SKEP__PLAN_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_PLAN,
-                                      .body = &body.base,
-                                      .answer = &skep__plan_response__descriptor,
-                                      .is_new = true };
     struct objects nodes = { 0 };
     ProtobufCMessage *m = NULL;
 
@@ -154,7 +150,7 @@ int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t
     int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &nodes, e);
 
     if (rc == 0)
-        rc = context_call(c, &r, &m, e);
+        rc = context_send(c, METHOD(PLAN), &body.base, &m, e);
     if (rc == -ERR_UNSUPPORTED || (rc == 0 && ((const Skep__PlanResponse *)m)->loss == NULL))
         return err_set(e, ERR_UNSUPPORTED,
                        "the managers are too old for `node what-if`; upgrade all of them to 0.3.0 "

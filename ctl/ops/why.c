@@ -27,10 +27,6 @@ static const char *error_text(struct context *c, const struct err *e, int rc)
 static void ask_scheduler(struct context *c, struct why_facts *f, const struct why_slots *slots)
 {
     Skep__PlacementExplainRequest body = SKEP__PLACEMENT_EXPLAIN_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_PLACEMENT_EXPLAIN,
-                                      .body = &body.base,
-                                      .answer = &skep__placement_explain_response__descriptor,
-                                      .is_new = true };
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
     size_t i = 0;
@@ -46,7 +42,7 @@ static void ask_scheduler(struct context *c, struct why_facts *f, const struct w
         return; /* only a global service has no task when no node is suitable */
     }
     body.service_id = f->service->id;
-    int rc = context_call(c, &r, &answer, &e);
+    int rc = context_send(c, METHOD(PLACEMENT_EXPLAIN), &body.base, &answer, &e);
 
     if (rc == 0)
         f->placement = (const Skep__PlacementExplainResponse *)answer;

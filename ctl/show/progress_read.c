@@ -167,13 +167,11 @@ static int watch(struct wait *w, uint64_t since, uint32_t wait_ms, struct arena 
 {
     Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_WATCH,
-        .body = &body.base,
-        .answer = &skep__watch_response__descriptor,
-        .wait_ms = since > 0 ? MAX(wait_ms, 1) : 0,
-        .grace_ms = since > 0 ? GRACE_MS : 0, /* an answer that is lost comes again with the next */
-    };
+    /* An answer that is lost comes again with the next. */
+    struct client_request r = { .method = METHOD(WATCH),
+                                .body = &body.base,
+                                .wait_ms = since > 0 ? MAX(wait_ms, 1) : 0,
+                                .grace_ms = since > 0 ? GRACE_MS : 0 };
     ProtobufCMessage *m = NULL;
     int rc;
 

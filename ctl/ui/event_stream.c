@@ -56,11 +56,9 @@ static int ask(struct event_stream *s, struct err *e)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
     Skep__EventsRequest body = SKEP__EVENTS_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_EVENTS,
+    const struct client_request r = { .method = METHOD(EVENTS),
                                       .body = &body.base,
-                                      .answer = &skep__events_response__descriptor,
-                                      .wait_ms = s->version != 0 ? WAIT_MS : 0,
-                                      .is_new = true };
+                                      .wait_ms = s->version != 0 ? WAIT_MS : 0 };
     ProtobufCMessage *m = NULL;
 
     body.since = s->version;

@@ -50,15 +50,11 @@ static json_t *health_json(const Skep__ClusterHealthResponse *h)
 static void ask(struct context *c)
 {
     const Skep__ClusterHealthRequest body = SKEP__CLUSTER_HEALTH_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_CLUSTER_HEALTH,
-                                      .body = &body.base,
-                                      .answer = &skep__cluster_health_response__descriptor,
-                                      .is_new = true };
     ProtobufCMessage *m = NULL;
 
     json_decref(TAKE_PTR(last.answer));
     last.e = (struct err){ 0 };
-    last.rc = context_call(c, &r, &m, &last.e);
+    last.rc = context_send(c, METHOD(CLUSTER_HEALTH), &body.base, &m, &last.e);
     if (last.rc == 0)
         last.answer = health_json((const Skep__ClusterHealthResponse *)m);
 }

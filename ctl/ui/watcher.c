@@ -41,9 +41,8 @@ static int watch(struct watcher *w, uint32_t wait_ms, const Skep__WatchResponse 
 {
     Skep__Kind kinds[UI_MIRROR_KINDS];
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_WATCH,
+    const struct client_request r = { .method = METHOD(WATCH),
                                       .body = &body.base,
-                                      .answer = &skep__watch_response__descriptor,
                                       .wait_ms = wait_ms };
     ProtobufCMessage *m = NULL;
 

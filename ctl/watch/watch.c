@@ -26,9 +26,8 @@ int watch_for_change(struct watch *w, struct context *c, struct err *e)
 {
     Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_WATCH,
+    const struct client_request r = { .method = METHOD(WATCH),
                                       .body = &body.base,
-                                      .answer = &skep__watch_response__descriptor,
                                       .wait_ms = w->version > 0 ? CHANGE_WAIT_MS : 0 };
     ProtobufCMessage *m = NULL;
 

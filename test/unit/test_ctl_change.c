@@ -10,13 +10,11 @@ TEST_LOOP(a_change_without_a_version_is_repeated_after_conflicts, 0, 2)
     CLEANUP_ARENA struct arena a = { 0 };
     struct fake k = { .conflicts = _i == 0 ? 2 : 1000 };
     const Skep__VolumeReleaseRequest body = SKEP__VOLUME_RELEASE_REQUEST__INIT;
-    const struct client_request r = { .method = SKEP__METHOD__METHOD_VOLUME_RELEASE,
-                                      .body = &body.base,
-                                      .mutation = true };
     struct context c = { .client = fake_client(&k), .arena = &a };
     struct err e = { 0 };
 
-    ck_assert_int_eq(context_change(&c, &r, NULL, &e), _i == 0 ? 0 : -ERR_CONFLICT);
+    ck_assert_int_eq(context_send(&c, METHOD(VOLUME_RELEASE), &body.base, NULL, &e),
+                     _i == 0 ? 0 : -ERR_CONFLICT);
     ck_assert_int_eq(k.mutations, _i == 0 ? 3 : 10);
     client_close(c.client);
     fake_deinit(&k);

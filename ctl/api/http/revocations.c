@@ -60,12 +60,9 @@ static int watch(struct context *c, uint64_t *since, struct err *e)
 {
     Skep__Kind kind = SKEP__KIND__KIND_CLUSTER;
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    struct client_request r = {
-        .method = SKEP__METHOD__METHOD_WATCH,
-        .body = &body.base,
-        .answer = &skep__watch_response__descriptor,
-        .wait_ms = *since > 0 ? USERS_WAIT_MS : 0,
-    };
+    struct client_request r = { .method = METHOD(WATCH),
+                                .body = &body.base,
+                                .wait_ms = *since > 0 ? USERS_WAIT_MS : 0 };
     ProtobufCMessage *m = NULL;
     int rc;
 

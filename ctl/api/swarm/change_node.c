@@ -57,12 +57,6 @@ static int not_found(const struct api_request *r, int rc, struct err *e)
 int api_node_update(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__NodeUpdateRequest body = SKEP__NODE_UPDATE_REQUEST__INIT;
-    struct client_request call = {
-        .method = SKEP__METHOD__METHOD_NODE_UPDATE,
-        .body = &body.base,
-        .answer = &skep__node_update_response__descriptor,
-        .mutation = true,
-    };
     Skep__NodeSpec spec;
     Skep__Object *o = NULL;
     uint64_t read = 0;
@@ -83,7 +77,7 @@ int api_node_update(struct api_request *r, struct api_answer *a, struct err *e)
     body.id = o->node->id;
     body.spec = &spec;
     a->status = 200;
-    return context_call(r->c, &call, NULL, e);
+    return context_send(r->c, METHOD(NODE_UPDATE), &body.base, NULL, e);
 }
 
 int api_node_remove(struct api_request *r, struct api_answer *a, struct err *e)

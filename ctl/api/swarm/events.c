@@ -93,9 +93,8 @@ static int add_event(struct events *v, const Skep__Event *event)
 static int ask(struct events *v, struct err *e)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
-    struct client_request r = { .method = SKEP__METHOD__METHOD_EVENTS,
+    struct client_request r = { .method = METHOD(EVENTS),
                                 .body = &v->body.base,
-                                .answer = &skep__events_response__descriptor,
                                 .wait_ms = v->begun ? EVENTS_WAIT_MS : 0 };
     const Skep__EventsResponse *answer;
     ProtobufCMessage *m = NULL;

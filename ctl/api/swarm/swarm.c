@@ -192,12 +192,9 @@ static int read_host(struct api_request *r, const json_t *o, struct host *h, str
 }
 
 static int join_call(struct api_request *r, Skep__Method method, const ProtobufCMessage *body,
-                     const ProtobufCMessageDescriptor *answer, ProtobufCMessage **ret,
-                     struct err *e)
+                     ProtobufCMessage **ret, struct err *e)
 {
-    struct client_request call = {
-        .method = method, .body = body, .answer = answer, .wait_ms = WAIT_JOIN_MS
-    };
+    struct client_request call = { .method = method, .body = body, .wait_ms = WAIT_JOIN_MS };
 
     return context_call(r->c, &call, ret, e);
 }
@@ -282,8 +279,7 @@ int api_swarm_init(struct api_request *r, struct api_answer *a, struct err *e)
     body.listen_addr = h.listen;
     body.data_path_addr = h.data_path;
     body.availability = h.availability;
-    rc = join_call(r, SKEP__METHOD__METHOD_SWARM_INIT, &body.base,
-                   &skep__swarm_init_response__descriptor, &m, e);
+    rc = join_call(r, METHOD(SWARM_INIT), &body.base, &m, e);
     if (rc < 0)
         return rc;
     const char *node_id = ((const Skep__SwarmInitResponse *)m)->node_id;
@@ -316,7 +312,7 @@ int api_swarm_join(struct api_request *r, struct api_answer *a, struct err *e)
     body.listen_addr = h.listen;
     body.data_path_addr = h.data_path;
     body.availability = h.availability;
-    rc = join_call(r, SKEP__METHOD__METHOD_SWARM_JOIN, &body.base, NULL, NULL, e);
+    rc = join_call(r, METHOD(SWARM_JOIN), &body.base, NULL, e);
     if (rc == -ERR_INVALID && strstr(e->message, "join token: ") != NULL)
         return api_answer_message(a, 500, "invalid join token");
     if (rc == -ERR_PERMISSION && strstr(e->message, "invalid join token") != NULL)
@@ -334,7 +330,7 @@ int api_swarm_leave(struct api_request *r, struct api_answer *a, struct err *e)
     int rc;
 
     body.force = api_param_true(r, "force");
-    rc = join_call(r, SKEP__METHOD__METHOD_SWARM_LEAVE, &body.base, NULL, NULL, e);
+    rc = join_call(r, METHOD(SWARM_LEAVE), &body.base, NULL, e);
     if (rc != -ERR_PRECONDITION) {
         a->status = 200;
         return rc;
@@ -355,8 +351,6 @@ int api_swarm_leave(struct api_request *r, struct api_answer *a, struct err *e)
 int api_swarm_unlock(struct api_request *r, struct api_answer *a, struct err *e)
 {
     Skep__SwarmUnlockRequest body = SKEP__SWARM_UNLOCK_REQUEST__INIT;
-    struct client_request call = { .method = SKEP__METHOD__METHOD_SWARM_UNLOCK,
-                                   .body = &body.base };
     json_t *o = NULL;
     int rc = api_body(r, &o, e);
 
@@ -365,5 +359,5 @@ int api_swarm_unlock(struct api_request *r, struct api_answer *a, struct err *e)
     body.key = text_of(r, o, "UnlockKey");
     json_decref(o);
     a->status = 200;
-    return context_call(r->c, &call, NULL, e);
+    return context_send(r->c, METHOD(SWARM_UNLOCK), &body.base, NULL, e);
 }

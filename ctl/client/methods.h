@@ -1,0 +1,28 @@
+/* Describes the methods of a manager that ctl calls: what each answers, and how it is sent. Pure.
+ */
+#ifndef SKEP_CTL_CLIENT_METHODS_H
+#define SKEP_CTL_CLIENT_METHODS_H
+
+#include "proto/rpc.pb-c.h"
+
+#define METHOD(name) SKEP__METHOD__METHOD_##name
+
+enum {
+    CALL_CHANGES = 1 << 0, /* it is a mutation, which carries a request id and its author */
+    /* It names no version of its object, so context_call() repeats it when it loses against a
+     * change by the leader, such as a volume's measured size or a service's status. */
+    CALL_REPEATS = 1 << 1,
+    CALL_IS_NEW = 1 << 2,     /* 0.1.0 does not know it */
+    CALL_IN_DRY_RUN = 1 << 3, /* it only reads, and a dry run needs it */
+};
+
+struct client_method {
+    Skep__Method method;
+    unsigned flags;
+    const ProtobufCMessageDescriptor *answer; /* NULL: ctl does not read it */
+};
+
+/* Asserts that the method has a row. */
+const struct client_method *client_method(Skep__Method method);
+
+#endif
