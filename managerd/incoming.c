@@ -8,8 +8,13 @@ enum { REFUSAL_LINE_MS = 1000 };
 
 void call_fail(struct rpc_call *call, int rc, const struct err *e)
 {
+    Skep__Response response = SKEP__RESPONSE__INIT;
+
     ASSERT(rc < 0);
-    rpc_reply_error(call, -rc, err_message(e, rc));
+    response.code = (uint32_t)-rc;
+    response.message = (char *)err_message(e, rc); /* only packed */
+    response.reason = e != NULL ? e->reason : REASON(NONE);
+    rpc_reply_raw(call, &response);
 }
 
 void incoming_free(struct incoming *in)

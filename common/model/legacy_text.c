@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define AWAITED "waiting for service "
@@ -78,7 +79,6 @@ static const struct sign of_errors[] = {
     { "Swarm is encrypted*", REASON(LOCKED) },
     { "*invalid join token*", REASON(TOKEN_REFUSED) },
     { "*join token: *", REASON(TOKEN_MALFORMED) },
-    { "node * was removed from the cluster", REASON(NODE_REMOVED) },
     { "node * is being demoted *", REASON(NODE_DEMOTING) },
     { "*is in use by container*", REASON(NETWORK_HAS_CONTAINERS) },
     { "*; that is a service*", REASON(NAMES_SERVICE) },
@@ -132,6 +132,27 @@ Skep__Reason legacy_node_reason(const char *message)
 Skep__Reason legacy_error_reason(const char *message)
 {
     return match(of_errors, message);
+}
+
+bool legacy_says_removed(const char *message, const char *node_id)
+{
+    char text[ERR_MESSAGE_BYTES_MAX];
+
+    (void)snprintf(text, sizeof(text), "node %s was removed from the cluster", node_id);
+    return strcmp(message, text) == 0;
+}
+
+uint64_t legacy_failed_version(const char *failure, const char **ret_rest)
+{
+    char *end = NULL;
+
+    *ret_rest = failure;
+    if (fnmatch("version [1-9]* *", failure, 0) != 0)
+        return 0;
+    uint64_t number = strtoull(failure + strlen("version "), &end, 10);
+
+    *ret_rest = end + 1;
+    return number;
 }
 
 void legacy_awaited_names(const char *text, char *ret_service, size_t size,

@@ -13,6 +13,10 @@ Skep__Reason legacy_update_reason(const char *message);
 Skep__Reason legacy_node_reason(const char *message);
 /* Returns the reason of a refused request, or REASON(NONE). */
 Skep__Reason legacy_error_reason(const char *message);
+bool legacy_says_removed(const char *message, const char *node_id);
+/* Returns the number with which the failure of a secret's version begins, or 0. *ret_rest: what
+ * follows it. */
+uint64_t legacy_failed_version(const char *failure, const char **ret_rest);
 /* Finds the service and the task that the text of a wait for a dependency names. */
 void legacy_awaited_names(const char *text, char *ret_service, size_t size,
                           char ret_task_id[ID_CHARS + 1]);

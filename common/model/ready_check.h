@@ -19,9 +19,6 @@ enum {
     READY_HTTP_BYTES_MAX = 1024,
 };
 
-/* The start of a task's error while its check fails. */
-#define READY_ERROR_PREFIX "not ready: "
-
 struct ready_check {     /* the strings are borrowed from the message */
     const char *command; /* NULL for an HTTP or TCP check */
     const char *path;    /* NULL unless it is an HTTP check */

@@ -76,14 +76,18 @@ const char *reason_sentence(Skep__Reason reason)
     return table[known(reason)].sentence;
 }
 
+Skep__Reason task_status_reason(const Skep__TaskStatus *status)
+{
+    if (status == NULL)
+        return REASON(NONE);
+    if (status->state == SKEP__TASK_STATE__TASK_ORPHANED)
+        return REASON(NODE_DOWN);
+    return status->reason != 0 ? known(status->reason) : legacy_task_reason(status);
+}
+
 Skep__Reason task_reason(const Skep__Task *task)
 {
-    if (task == NULL || task->status == NULL)
-        return REASON(NONE);
-    if (task->status->state == SKEP__TASK_STATE__TASK_ORPHANED)
-        return REASON(NODE_DOWN);
-    return task->status->reason != 0 ? known(task->status->reason)
-                                     : legacy_task_reason(task->status);
+    return task_status_reason(task != NULL ? task->status : NULL);
 }
 
 Skep__Reason update_reason(const Skep__UpdateStatus *update)

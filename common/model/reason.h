@@ -10,6 +10,9 @@
 #include "common/id.h"
 #include "proto/objects.pb-c.h"
 
+/* Ends the message of an error with REASON(NAMES_SERVICE). */
+#define NAMES_SERVICE_HINT "; that is a service: name one of its tasks, as 'service ps' does"
+
 /* Returns the stable name, such as "out-of-memory"; "" for REASON(NONE). */
 const char *reason_name(Skep__Reason reason);
 /* Returns a clause such as "the program was killed for lack of memory". The text in the status says
@@ -19,6 +22,7 @@ const char *reason_sentence(Skep__Reason reason);
 /* These return REASON(NONE) when nothing is wrong, also for NULL, and REASON(OTHER) for a code of a
  * later version. */
 Skep__Reason task_reason(const Skep__Task *task);
+Skep__Reason task_status_reason(const Skep__TaskStatus *status);
 Skep__Reason update_reason(const Skep__UpdateStatus *update);
 Skep__Reason node_reason(const Skep__Node *node);
 

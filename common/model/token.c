@@ -54,7 +54,7 @@ static bool all_digits(const char *text, size_t size)
     return strspn(text, digits) >= size;
 }
 
-int token_parse(const char *text, struct token *ret, struct err *e)
+static int parse(const char *text, struct token *ret, struct err *e)
 {
     size_t size = strnlen(text, TOKEN_CHARS + 1);
     const char *digest = text + sizeof(prefix) - 1;
@@ -72,6 +72,13 @@ int token_parse(const char *text, struct token *ret, struct err *e)
     ret->digest[TOKEN_DIGEST_CHARS] = '\0';
     memcpy(ret->secret, secret, TOKEN_SECRET_CHARS + 1);
     return 0;
+}
+
+int token_parse(const char *text, struct token *ret, struct err *e)
+{
+    int rc = parse(text, ret, e);
+
+    return rc < 0 ? err_because(e, REASON(TOKEN_MALFORMED), rc) : 0;
 }
 
 bool token_matches(const char *text, const char *expected)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/model/legacy_text.h"
 #include "common/model/level.h"
 #include "common/message.h"
 #include "common/random.h"
@@ -240,6 +241,8 @@ static void on_response(struct call *call, const uint8_t *body, size_t size, str
         rc = response->code <= ERR_INTERNAL ? -(int)response->code : -ERR_INTERNAL;
         (void)err_set(&why, (enum err_code) - rc, "%s",
                       response->message[0] != '\0' ? response->message : err_str(rc));
+        why.reason = response->reason != 0 ? (Skep__Reason)response->reason
+                                           : legacy_error_reason(response->message);
     }
     call_finish(call, rc, response, &why);
     message_free(&response->base);

@@ -226,12 +226,13 @@ static void link_respond(struct link *l, uint32_t number, const Skep__Response *
         link_close(l);
 }
 
-static void link_respond_error(struct link *l, uint32_t number, int code, const char *message)
+static void link_respond_error(struct link *l, uint32_t number, const struct err *e)
 {
     Skep__Response r = SKEP__RESPONSE__INIT;
 
-    r.code = (uint32_t)code;
-    r.message = (char *)message; /* only packed */
+    r.code = (uint32_t)e->code;
+    r.message = (char *)e->message; /* only packed */
+    r.reason = e->reason;
     link_respond(l, number, &r);
 }
 
@@ -313,7 +314,9 @@ static int check_still_welcome(struct link *l, struct err *e)
 {
     if (l->server->tls == NULL || l->peer.identity.role == TLS_ROLE_NONE)
         return 0;
-    return tls_context_check(l->server->tls, &l->peer.identity, e);
+    int rc = tls_context_check(l->server->tls, &l->peer.identity, e);
+
+    return rc == -ERR_PERMISSION ? err_because(e, REASON(NODE_REMOVED), rc) : rc;
 }
 
 /* Answers a removed node's call without reading it. */
@@ -322,7 +325,8 @@ static void refuse_removed(struct link *l, uint32_t number)
     struct err e;
 
     (void)err_set(&e, ERR_UNAUTHENTICATED, TLS_REMOVED_FORMAT, l->peer.identity.node.s);
-    link_respond_error(l, number, e.code, e.message);
+    e.reason = REASON(NODE_REMOVED);
+    link_respond_error(l, number, &e);
 }
 
 static int check_request(const struct link *l, const Skep__Request *req, struct err *e)
@@ -373,7 +377,7 @@ static int on_request(struct link *l, uint32_t number, const uint8_t *body, size
         rc = err_set(e, ERR_BUSY, "too many big calls wait for their answer");
     if (rc < 0) {
         message_free(&req->base);
-        link_respond_error(l, number, -rc, e->message);
+        link_respond_error(l, number, e);
         return 0;
     }
     struct rpc_call *call = call_new(l, number, req, size);
@@ -421,7 +425,7 @@ static bool link_on_large(void *ctx, uint32_t number, size_t size)
     }
     if (check_share(ctx, size, &e) == 0)
         return true;
-    link_respond_error(ctx, number, ERR_BUSY, e.message);
+    link_respond_error(ctx, number, &e);
     return false;
 }
 

@@ -83,8 +83,8 @@ uint64_t tls_context_trust(const struct tls_context *t);
 
 /* Returns the identity in this context's own certificate; false when it has none. */
 bool tls_context_own(struct tls_context *t, struct tls_identity *ret);
-/* The message of tls_context_check() for a removed node. Agents recognise it in the answers of
- * managers of every version, so it must not change. */
+/* The message of tls_context_check() for a removed node. Agents up to 0.3.0 recognise it, so it
+ * must not change. */
 #define TLS_REMOVED_FORMAT "node %s was removed from the cluster"
 /* 0 while a peer that was accepted once still may speak: not removed, not expired. */
 int tls_context_check(struct tls_context *t, const struct tls_identity *peer,

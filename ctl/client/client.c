@@ -232,10 +232,11 @@ static int no_answer(struct client *c, struct err *e)
 static int no_leader(struct client *c, const Skep__InfoResponse *info, struct err *e)
 {
     c->advice = client_explain(&c->arena, info);
-    return err_set(e, ERR_UNAVAILABLE,
-                   "Error response from daemon: The swarm does not have a leader. It's possible "
-                   "that too few managers are online. Make sure more than half of the managers are "
-                   "online.");
+    return err_relay(
+        e, ERR_UNAVAILABLE, REASON(NONE),
+        "The swarm does not have a leader. It's possible "
+        "that too few managers are online. Make sure more than half of the managers are "
+        "online.");
 }
 
 /* There is a leader, and yet a change is not done: a majority speaks, but does not write. */
@@ -336,8 +337,7 @@ static int refused(struct client *c, const struct client_flight *f, struct err *
             c->advice =
                 f->rc == -ERR_TIMEOUT ? explain_timeout(c, info) : client_explain(&c->arena, info);
     }
-    return err_set(e, (enum err_code) - f->rc, "Error response from daemon: %s",
-                   err_message(&f->e, f->rc));
+    return err_relay(e, (enum err_code) - f->rc, f->e.reason, err_message(&f->e, f->rc));
 }
 
 static int decode(const struct client_request *r, const struct client_flight *f, struct arena *a,

@@ -4,6 +4,7 @@
 
 #include "common/arena.h"
 #include "common/buf.h"
+#include "common/model/engine_text.h"
 
 static int read_all(struct exchange *x, struct buf *b, struct err *e)
 {
@@ -46,8 +47,9 @@ int engine_check(struct exchange *x, struct err *e)
         read_all(x, &b, NULL) == 0 ? json_loadb(buf_str(&b), b.size, JSON_ALLOW_NUL, NULL) : NULL;
     const char *message = json_string_value(json_object_get(answer, "message"));
 
-    rc = err_set(e, code_of(a->status), "Error response from daemon: %s",
-                 message != NULL ? message : "the engine gave no reason");
+    if (message == NULL)
+        message = "the engine gave no reason";
+    rc = err_relay(e, code_of(a->status), engine_text_reason(message), message);
     json_decref(answer);
     return rc;
 }

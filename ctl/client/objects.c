@@ -45,7 +45,7 @@ int context_send(struct context *c, Skep__Method method, const ProtobufCMessage 
 static int explain_unknown_kind(Skep__Kind kind, int rc, struct err *e)
 {
     if (kind != SKEP__KIND__KIND_VOLUME || rc != -ERR_PROTO || e == NULL ||
-        strstr(e->message, "kind: unknown value") == NULL)
+        e->reason != REASON(UNKNOWN_KIND))
         return rc;
     return err_set(e, ERR_UNSUPPORTED,
                    "the managers are too old to manage volumes; upgrade them to 0.3.0");

@@ -2,7 +2,7 @@
 #include <signal.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
+#include "common/model/reason.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"
@@ -59,7 +59,7 @@ static int signal_all(struct ctl *c, const struct compose_containers *list, cons
         struct err e = { 0 };
         int rc = engine_json(c->client, &r, NULL, &e);
 
-        if (rc < 0 && rc != -ERR_NOT_FOUND && strstr(e.message, "is not running") == NULL)
+        if (rc < 0 && rc != -ERR_NOT_FOUND && e.reason != REASON(NOT_RUNNING))
             status = ctl_fail(c, "%s: %s", list->items[i].name, e.message);
     }
     return status;
@@ -168,7 +168,7 @@ static int look_for_starts(struct watch *w, struct context *scratch, struct err 
 
         if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL)
             continue;
-        if (awaited_failure(t->status->error) != NULL)
+        if (reason_is_blocked(task_reason(t)))
             return err_set(e, ERR_PRECONDITION, "a container cannot start: %s", t->status->error);
         waiting |= t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort;
     }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/message.h"
+#include "common/model/reason.h"
 #include "ctl/client/engine.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/session.h"
@@ -175,10 +176,13 @@ static int run_attached(struct session *s, const struct objects *service, int *r
     if (rc < 0 || t == NULL)
         return rc;
     *ret_status = t->status->container != NULL ? t->status->container->exit_code : 0;
-    if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
-        (*ret_status != 0 && strstr(t->status->error, "non-zero exit") != NULL))
+    Skep__Reason reason = task_reason(t);
+    bool ran = reason == REASON(EXITED) || reason == REASON(OUT_OF_MEMORY) ||
+               reason == REASON(STOPPED_UNHEALTHY) || reason == REASON(EVICTED);
+
+    if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE || (*ret_status != 0 && ran))
         return 0;
-    if (strstr(t->status->error, "executable file not found") != NULL)
+    if (reason == REASON(PROGRAM_NOT_FOUND))
         *ret_status = EXIT_NOT_FOUND;
     return err_set(e, ERR_PRECONDITION, "the command failed: %s",
                    t->status->error[0] != '\0' ? t->status->error : t->status->message);

@@ -125,10 +125,10 @@ static int stat_once(struct copy *p, const char *path, json_t **ret, struct err 
     if (rc == 0)
         rc = exchange_answer(x, &answer, e);
     if (rc == 0 && answer->status == 404)
-        rc =
-            err_set(e, ERR_NOT_FOUND,
-                    "Error response from daemon: Could not find the file %.100s in container %.60s",
-                    path, p->task);
+        rc = err_relay(e, ERR_NOT_FOUND, REASON(PATH_NOT_FOUND),
+                       arena_printf(&p->c->arena,
+                                    "Could not find the file %.100s in container %.60s", path,
+                                    p->task));
     else if (rc == 0 && answer->status >= 400)
         rc = err_set(e, ERR_INTERNAL, "%.100s: the engine refuses to look at it", path);
     if (rc == 0 && read_stat(&p->c->arena, answer, ret) < 0)
@@ -317,7 +317,7 @@ static int copy_in(struct copy *p, const char *from, struct err *e)
     struct copy_plan plan;
     int rc = stat_container(p, true, &destination, e);
 
-    if (rc == -ERR_NOT_FOUND && strstr(e->message, "Could not find the file") != NULL)
+    if (rc == -ERR_NOT_FOUND && e->reason == REASON(PATH_NOT_FOUND))
         rc = 0; /* the copy creates the destination */
     if (rc == 0 && stream && !destination.is_dir)
         rc = err_set(e, ERR_INVALID, "destination \"%.60s:%.100s\" must be a directory", p->task,

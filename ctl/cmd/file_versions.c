@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/legacy_text.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret.h"
@@ -231,30 +232,34 @@ static const struct listing listing = {
            "users: {{.Users}}\n",
 };
 
-/* The current version records the last failure, which begins with the number of the failed one. */
-static const char *failure_of(struct arena *a, const Skep__FileVersionListResponse *list,
+/* The current version records the last failure. */
+static const char *failure_of(const Skep__FileVersionListResponse *list,
                               const Skep__FileVersionInfo *info)
 {
     const Skep__FileVersionInfo *current = current_of(list);
-    const char *start = arena_printf(a, "version %" PRIu64 " ", info->version->number);
 
-    return current != NULL && strncmp(current->version->failure, start, strlen(start)) == 0
-               ? current->version->failure + strlen(start)
-               : NULL;
+    if (current == NULL || current->version->failure[0] == '\0')
+        return NULL;
+    const char *rest = NULL;
+    uint64_t number = legacy_failed_version(current->version->failure, &rest);
+
+    if (current->version->failed_number != 0)
+        number = current->version->failed_number;
+    return number == info->version->number ? rest : NULL;
 }
 
 static const char *state_text(struct arena *a, const Skep__FileVersionListResponse *list,
                               const Skep__FileVersionInfo *info)
 {
     const Skep__FileVersion *v = info->version;
-    const char *failure = failure_of(a, list, info);
+    const char *failure = failure_of(list, info);
 
     if (!info->current)
         return failure != NULL ? arena_printf(a, "kept (%s)", failure) : "kept";
     if (v->rollout != NULL)
         return v->rollout->failure[0] != '\0' ? "rolling back" : "rolling out";
     for (size_t i = 0; failure == NULL && i < list->n_versions; i++) {
-        if (failure_of(a, list, list->versions[i]) != NULL)
+        if (failure_of(list, list->versions[i]) != NULL)
             return "current";
     }
     return v->failure[0] != '\0' ? arena_printf(a, "current (%s)", v->failure) : "current";

@@ -374,9 +374,8 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
     int rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
 
     /* `node demote` returns before Raft has removed the member. */
-    for (int i = 0; i < DEMOTION_POLLS && rc == -ERR_PRECONDITION &&
-                    strstr(e->message, "is being demoted") != NULL;
-         i++) {
+    for (int i = 0;
+         i < DEMOTION_POLLS && rc == -ERR_PRECONDITION && e->reason == REASON(NODE_DEMOTING); i++) {
         *e = (struct err){ 0 };
         rc = client_sleep(ctl_client(c), DEMOTION_POLL_MS, e);
         if (rc == 0)

@@ -177,25 +177,11 @@ static int choose_node(struct run *r, struct err *e)
     return rc;
 }
 
-/* Derives the exit status from the engine's error message, the only sign of why the program did not
- * start. docker matches the same strings. */
 static int exit_status(const struct err *e)
 {
-    static const struct {
-        const char *words;
-        int status;
-    } known[] = {
-        { "executable file not found", EXIT_NOT_FOUND },
-        { "no such file or directory", EXIT_NOT_FOUND },
-        { "permission denied", EXIT_NOT_EXECUTABLE },
-        { "is a directory", EXIT_NOT_EXECUTABLE },
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-        if (strstr(e->message, known[i].words) != NULL)
-            return known[i].status;
-    }
-    return EXIT_NOT_RUN;
+    if (e->reason == REASON(PROGRAM_NOT_FOUND))
+        return EXIT_NOT_FOUND;
+    return e->reason == REASON(PROGRAM_NOT_EXECUTABLE) ? EXIT_NOT_EXECUTABLE : EXIT_NOT_RUN;
 }
 
 static int container_run(struct ctl *c)

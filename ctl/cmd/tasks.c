@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
 #include "common/hash.h"
+#include "common/model/reason.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
@@ -281,7 +281,7 @@ static void print_upcoming(struct ctl *c, const struct objects *services)
 
         if (s->spec != NULL && s->spec->schedule != NULL)
             (void)fprintf(c->err, "Schedule of %s: %s\n", service_name(s), schedule_summary(c, s));
-        if (s->update_status != NULL && awaited_is(s->update_status->message))
+        if (reason_is_dependency(update_reason(s->update_status)))
             (void)fprintf(c->err, "The update of %s is %s\n", service_name(s),
                           terminal_line(&c->arena, s->update_status->message));
     }

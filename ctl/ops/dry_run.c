@@ -83,8 +83,8 @@ static int error_of(const Skep__PlanChangeResult *result, struct err *e)
 {
     if (result->code == 0)
         return 0;
-    return err_set(e, (enum err_code)MIN(result->code, (uint32_t)ERR_INTERNAL),
-                   "Error response from daemon: %s", result->error);
+    return err_relay(e, (enum err_code)MIN(result->code, (uint32_t)ERR_INTERNAL), REASON(NONE),
+                     result->error);
 }
 
 /* Earlier removals go with it, because they may free its name. */

@@ -1,6 +1,6 @@
 #include "ctl/ops/promote.h"
 
-#include "common/model/awaited.h"
+#include "common/model/reason.h"
 
 bool service_awaits_promotion(const Skep__Service *s)
 {
@@ -19,7 +19,7 @@ bool service_update_has_failed(const Skep__Service *s)
 bool service_update_is_held(const Skep__Service *s)
 {
     return service_awaits_promotion(s) || service_update_has_failed(s) ||
-           (s->update_status != NULL && awaited_is(s->update_status->message));
+           reason_is_dependency(update_reason(s->update_status));
 }
 
 bool service_update_is_same(const Skep__Service *before, const Skep__Service *now)

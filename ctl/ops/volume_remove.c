@@ -33,8 +33,7 @@ static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)
     const struct timespec pause = { .tv_nsec = IN_USE_PAUSE_MS * 1000000L };
     int rc = engine_json(c->client, &r, NULL, e);
 
-    for (int i = 0;
-         i < IN_USE_TRIES && v->n_claims > 0 && rc < 0 && strstr(e->message, "in use") != NULL;
+    for (int i = 0; i < IN_USE_TRIES && v->n_claims > 0 && rc < 0 && e->reason == REASON(IN_USE);
          i++) {
         (void)nanosleep(&pause, NULL);
         rc = engine_json(c->client, &r, NULL, e);

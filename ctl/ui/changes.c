@@ -13,8 +13,6 @@
 #include "ctl/ops/volume_failover.h"
 #include "ctl/ops/volume_view.h"
 
-#define MANAGER_SAID "Error response from daemon: "
-
 enum { ATTEMPTS_MAX = 5, MESSAGE_WIDTH = 600 };
 
 /* The object of an action, as it was read. */
@@ -191,10 +189,8 @@ static void add_plan(struct context *c, struct ui_action *action, struct target 
         (void)json_object_set_new(answer, "plan", plan);
         return;
     }
-    const char *message = err_message(&e, rc);
+    const char *message = err_bare_message(&e, rc);
 
-    if (strncmp(message, MANAGER_SAID, strlen(MANAGER_SAID)) == 0)
-        message += strlen(MANAGER_SAID);
     (void)json_object_set_new(answer, "refusal",
                               json_string(redact_printable(c->arena, message, MESSAGE_WIDTH)));
 }

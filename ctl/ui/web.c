@@ -53,15 +53,14 @@ static void give_client(struct http_call *w)
 /* Takes the status from Docker's API, but not its wording for scripts. */
 static void fail(struct http_call *w, int rc, const struct err *e)
 {
-    static const char grpc[] = "rpc error: ", description[] = " desc = ";
+    struct err plain = { 0 };
 
+    (void)err_set(&plain, (enum err_code) - rc, "%s", err_bare_message(e, rc));
+    plain.reason = e != NULL ? e->reason : REASON(NONE);
     api_answer_deinit(&w->answer);
-    api_answer_error(&w->answer, &w->arena, rc, e);
-    const char *message = json_string_value(json_object_get(w->answer.json, "message"));
-    const char *plain = message != NULL ? strstr(message, description) : NULL;
-
-    if (plain != NULL && strncmp(message, grpc, strlen(grpc)) == 0)
-        (void)api_answer_message(&w->answer, w->answer.status, "%s", plain + strlen(description));
+    api_answer_error(&w->answer, &w->arena, rc, &plain);
+    if (rc == -ERR_CONFLICT)
+        (void)api_answer_message(&w->answer, w->answer.status, "%s", err_str(rc));
 }
 
 /* Decides from the headers what answers the request. */

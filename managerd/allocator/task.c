@@ -316,6 +316,7 @@ static void explain(const struct core_env *env, const Skep__Task *t, char *reaso
     status.state = SKEP__TASK_STATE__TASK_NEW;
     status.message = text("pending allocation");
     status.error = reason;
+    status.reason = REASON(NO_ADDRESS);
     keep_container(t, &status);
     d.task_id = t->id;
     d.status = &status;

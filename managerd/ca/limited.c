@@ -61,6 +61,7 @@ int ca_limited_check(const struct core_env *env, const Skep__EnrolRequest *req,
         (void)err_set(e, ERR_PERMISSION,
                       "invalid join token: it is not, or no longer, a token of this cluster; "
                       "'ctl swarm join-token worker' on a manager shows the current one");
+        (void)err_because(e, REASON(TOKEN_REFUSED), -ERR_PERMISSION);
         return -ERR_PERMISSION;
     }
     enum limited_state state = limited_token_state(use.token, env->wall_ns);

@@ -300,6 +300,7 @@ static void create_node(struct store_tx *tx, const struct issue_job *j,
     status.address = address;
     if (req->has_agent)
         status.message = (char *)NODE_AWAITS_AGENT_TEXT;
+    status.reason = REASON(AWAITS_AGENT);
     node.id = (char *)j->node_id.s;
     node.spec = &spec;
     node.status = &status;

@@ -327,22 +327,25 @@ static int check_active(struct calls *calls, const struct method *method, struct
         return err_set(e, ERR_UNAVAILABLE,
                        "this manager is still joining the cluster; try again in a moment");
     if (host_membership(calls->host)->phase == MEMBERSHIP_LOCKED)
-        return err_set(e, ERR_PRECONDITION,
-                       "Swarm is encrypted and needs to be unlocked before it can be used. Please "
-                       "use \"ctl swarm unlock\" to unlock it.");
+        return err_because(
+            e, REASON(LOCKED),
+            err_set(e, ERR_PRECONDITION,
+                    "Swarm is encrypted and needs to be unlocked before it can be used. Please "
+                    "use \"ctl swarm unlock\" to unlock it."));
     if (host_check_identity(calls->host, e) < 0)
         return -ERR_PRECONDITION;
     if (host_membership(calls->host)->retry_ms != 0)
         return err_set(e, ERR_UNAVAILABLE, "this manager cannot take part: %s; it tries again",
                        host_join_error(calls->host));
-    if (host_identity(calls->host) != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "This node is not a swarm manager. Worker nodes can't be used to view or "
-                       "modify cluster state. Please run this command on a manager node or promote "
-                       "the current node to a manager.");
-    return err_set(e, ERR_PRECONDITION,
-                   "This node is not a swarm manager. Use \"ctl swarm init\" or \"ctl swarm join\" "
-                   "to connect this node to swarm and try again.");
+    const char *advice =
+        host_identity(calls->host) != NULL
+            ? "Worker nodes can't be used to view or modify cluster state. Please run this command "
+              "on a manager node or promote the current node to a manager."
+            : "Use \"ctl swarm init\" or \"ctl swarm join\" to connect this node to swarm and try "
+              "again.";
+    int rc = err_set(e, ERR_PRECONDITION, "This node is not a swarm manager. %s", advice);
+
+    return err_because(e, REASON(NOT_MANAGER), rc);
 }
 
 /* Forwards or redirects a call to the leader. Returns false when it is answered here. */

@@ -90,6 +90,7 @@ int control_service_promote(const struct control_env *env, const ProtobufCMessag
 
     status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
     status.message = (char *)"update in progress";
+    status.reason = REASON(NONE);
     status.canary_pending = status.awaits_promotion = false;
     service.update_status = &status;
     store_tx_update(tx, &service.base, service.meta->version, 0);

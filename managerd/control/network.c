@@ -373,9 +373,11 @@ static int check_tasks(const struct store *s, const Skep__Network *n, struct err
         const Skep__Task *t = (const Skep__Task *)o;
 
         if (task_uses(s, t, n))
-            return err_set(e, ERR_PRECONDITION, "network %s is in use by %s %s",
-                           object_name(&n->base), task_is_attached(t) ? "container" : "task",
-                           task_is_attached(t) ? t->container_name : t->id);
+            return err_because(
+                e, task_is_attached(t) ? REASON(NETWORK_HAS_CONTAINERS) : REASON(NONE),
+                err_set(e, ERR_PRECONDITION, "network %s is in use by %s %s", object_name(&n->base),
+                        task_is_attached(t) ? "container" : "task",
+                        task_is_attached(t) ? t->container_name : t->id));
     }
     return 0;
 }

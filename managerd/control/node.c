@@ -119,10 +119,12 @@ static int check_removal(const Skep__Node *node, bool force, struct err *e)
                  node_is_shutting_down(node);
 
     if (node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER && node->manager != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "node %s is being demoted and has not left the raft cluster yet; try again "
-                       "in a moment",
-                       node->id);
+        return err_because(
+            e, REASON(NODE_DEMOTING),
+            err_set(e, ERR_PRECONDITION,
+                    "node %s is being demoted and has not left the raft cluster yet; try again "
+                    "in a moment",
+                    node->id));
     if (node->spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER)
         return err_set(e, ERR_PRECONDITION,
                        "node %s is a cluster manager and is a member of the raft cluster. "

@@ -2,6 +2,7 @@
  * (managerd/store/kinds.c), and adds what is not stored. */
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
 
@@ -10,7 +11,7 @@
 /* An agent that has not connected within a minute was switched off after its host joined. */
 static bool awaits_agent(const Skep__Node *node, int64_t now_ns)
 {
-    return node->status != NULL && strcmp(node->status->message, NODE_AWAITS_AGENT_TEXT) == 0 &&
+    return node_reason(node) == REASON(AWAITS_AGENT) &&
            now_ns - node->meta->created_at < AGENT_WAIT_NS;
 }
 

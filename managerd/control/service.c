@@ -465,6 +465,7 @@ static void begin_rollback(const struct control_env *env, const Skep__Service *o
 
     service->update_status->state = SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
     service->update_status->message = (char *)"manually requested rollback";
+    service->update_status->reason = REASON(ROLLBACK_REQUESTED);
     keep_volume_generation(env, old, service);
     release_note_rollback(s, old, service);
     /* A release that never completed counts as older than every rollback of its dependencies. */

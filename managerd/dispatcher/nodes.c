@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/model/reason.h"
 #include "managerd/store/host_name.h"
 #include "common/message.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
 enum { PAUSE_MS_MIN = 2000 };
@@ -54,6 +56,12 @@ static void remove_attached(const struct core_env *env, const char *node_id, str
     }
 }
 
+static void set_reason(Skep__NodeStatus *status, Skep__Reason reason, const char *message)
+{
+    status->reason = reason;
+    status->message = (char *)message;
+}
+
 /* Keeps a node from becoming READY before its engine has answered, or during a reunion. One that is
  * READY stays so while its agent restarts. */
 static void delay_ready(const struct session *s, const Skep__NodeStatus *old,
@@ -64,8 +72,10 @@ static void delay_ready(const struct session *s, const Skep__NodeStatus *old,
         return;
     status->state = old->state;
     status->since = old->since;
-    status->message = s->awaits_engine ? (char *)"the Docker engine has not answered yet"
-                                       : (char *)"waiting for the nodes that fell silent with it";
+    if (s->awaits_engine)
+        set_reason(status, REASON(AWAITS_ENGINE), "the Docker engine has not answered yet");
+    else
+        set_reason(status, REASON(AWAITS_NODES), "waiting for the nodes that fell silent with it");
 }
 
 static bool has_started_successor(const struct store *s, const Skep__Task *t)
@@ -131,15 +141,23 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
     if (status.state != state || status.since == 0)
         status.since = c->since_ns != 0 ? c->since_ns : env->wall_ns;
     status.state = state;
-    status.message = c->left              ? (char *)NODE_LEFT_TEXT
-                     : shutdown           ? (char *)shutdown_text
-                     : !ready             ? (char *)"heartbeat failure"
-                     : engine_down        ? (char *)"no Docker engine runs on this node"
-                     : c->problem != NULL ? c->problem
-                                          : (char *)protobuf_c_empty_string;
+    if (c->left)
+        set_reason(&status, REASON(NODE_LEFT), "left the swarm");
+    else if (shutdown)
+        set_reason(&status, REASON(NODE_SHUT_DOWN), shutdown_text);
+    else if (!ready)
+        set_reason(&status, REASON(NODE_DOWN), "heartbeat failure");
+    else if (engine_down)
+        set_reason(&status, REASON(ENGINE_DOWN), "no Docker engine runs on this node");
+    else if (c->problem != NULL)
+        set_reason(&status, REASON(OTHER), c->problem);
+    else
+        set_reason(&status, REASON(NONE), protobuf_c_empty_string);
     if (c->address[0] != '\0')
         status.address = (char *)c->address;
     delay_ready(session_find(d, node.id), old->status, &status);
+    if (level_of_cluster(env->store) < LEVEL_5) /* it is omitted, and would count as a change */
+        status.reason = REASON(NONE);
     /* Tasks with data go on waiting for a rebooted host until it can run them. */
     if ((engine_down || status.state != state) && old->description != NULL &&
         old->description->shutting_down) {
@@ -160,7 +178,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
 static bool says_left(const Skep__Node *node)
 {
     return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-           strcmp(node->status->message, NODE_LEFT_TEXT) == 0;
+           node_reason(node) == REASON(NODE_LEFT);
 }
 
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node)

@@ -80,6 +80,7 @@ static void clean_volumes(Skep__TaskStatus *status)
 
 static void clean_status(Skep__TaskStatus *status)
 {
+    status->awaited = NULL; /* only the leader writes it */
     clean_volumes(status);
     clean_text(status->message);
     clean_text(status->error);

@@ -1,6 +1,7 @@
 /* Finds the node and the container that an exchange is for. */
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
 #include "managerd/exchange/exchanges.h"
@@ -153,11 +154,13 @@ static int find_task(const struct store *s, const char *ref, struct arena *a,
         rc = find_by_container_name(s, ref, ret, e);
     if (rc < 0 || *ret != NULL)
         return rc;
-    if (store_resolve(s, SKEP__KIND__KIND_TASK, ref, &o, NULL) < 0)
-        return err_set(e, ERR_NOT_FOUND, "No such container: %.80s%s", ref,
-                       store_resolve(s, SKEP__KIND__KIND_SERVICE, ref, &o, NULL) < 0
-                           ? ""
-                           : "; that is a service: name one of its tasks, as 'service ps' does");
+    if (store_resolve(s, SKEP__KIND__KIND_TASK, ref, &o, NULL) < 0) {
+        bool is_service = store_resolve(s, SKEP__KIND__KIND_SERVICE, ref, &o, NULL) == 0;
+
+        rc = err_set(e, ERR_NOT_FOUND, "No such container: %.80s%s", ref,
+                     is_service ? NAMES_SERVICE_HINT : "");
+        return err_because(e, is_service ? REASON(NAMES_SERVICE) : REASON(NONE), rc);
+    }
     *ret = (const Skep__Task *)o;
     return 0;
 }

@@ -153,6 +153,7 @@ void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability avai
     spec.availability = availability;
     if (has_agent)
         status.message = (char *)NODE_AWAITS_AGENT_TEXT;
+    status.reason = REASON(AWAITS_AGENT);
     node.id = (char *)(uintptr_t)id->node.s; /* only read: copied */
     node.spec = &spec;
     node.status = &status;

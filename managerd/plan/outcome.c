@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/message.h"
+#include "common/model/reason.h"
 #include "managerd/plan/slots.h"
 #include "managerd/store/spec.h"
 
@@ -234,7 +234,8 @@ static const char *update_note(struct arena *a, const struct record *r, const Sk
     if (u == NULL || (!r->changed && !service_is_updating(from)))
         return "";
     /* The status names a task of the copy, which means nothing to the reader. */
-    const char *why = r->obstacle != NULL && !awaited_is(u->message) ? r->obstacle : u->message;
+    const char *why =
+        r->obstacle != NULL && !reason_is_dependency(update_reason(u)) ? r->obstacle : u->message;
 
     if (now->meta->spec_version != from->meta->spec_version)
         return arena_printf(a, "the update would fail and be rolled back: %s", why);

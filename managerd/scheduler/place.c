@@ -51,13 +51,14 @@ static void assign(const struct round *r, struct item *item, struct snode *n,
 }
 
 /* Says on the task why it waits. Known to be new. */
-static void explain(const struct round *r, const struct item *item, char *why)
+static void explain(const struct round *r, const struct item *item, Skep__Reason reason, char *why)
 {
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
 
     status.state = SKEP__TASK_STATE__TASK_PENDING;
     status.message = text("pending task scheduling");
     status.error = why;
+    status.reason = reason;
     place_write_status(r, item->id, &status);
 }
 
@@ -98,7 +99,7 @@ static void verify(const struct round *r, struct item *item, const struct volume
     item->group->blocked_by_use |= full;
     char *why = explain_one(filter, &item->group->needs, n->object);
     if (hash_str(why, 0) != item->text_hash)
-        explain(r, item, why);
+        explain(r, item, REASON(NO_SUITABLE_NODE), why);
     free(why);
 }
 
@@ -150,7 +151,7 @@ void explain_group(const struct round *r, struct group *g)
             g->explain_at_ms = now;
             break;
         }
-        explain(r, item, why);
+        explain(r, item, REASON(NO_SUITABLE_NODE), why);
     }
     if (renew && g->explain_at_ms == CORE_NEVER)
         g->explained_ms = now;
@@ -271,7 +272,8 @@ static void place_by_plan(const struct round *r, struct item *item, struct volum
     if (n != NULL)
         assign(r, item, n, &plan);
     else if (plan.why != NULL && hash_str(plan.why, 0) != item->text_hash)
-        explain(r, item, plan.why);
+        explain(r, item, plan.moving ? REASON(VOLUME_MOVING) : REASON(VOLUME_UNAVAILABLE),
+                plan.why);
 }
 
 static void place_with_volumes(const struct round *r, struct item *item, enum choosing *how)

@@ -65,12 +65,17 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
                         move_hint(a, v));
 }
 
+bool volume_is_moving(const Skep__Volume *v)
+{
+    return v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
+}
+
 char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
                            const Skep__Volume *v)
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
 
-    if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    if (volume_is_moving(v))
         return arena_printf(
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
     if (volume_is_missing(v))

@@ -61,6 +61,7 @@ static void wait_for(struct planner *p, char *why)
 {
     p->plan.waits = true;
     p->plan.why = why;
+    p->plan.moving = false;
 }
 
 static void retry_in(const struct planner *p, uint64_t ms)
@@ -72,9 +73,16 @@ static void retry_in(const struct planner *p, uint64_t ms)
         g->retry_at_ms = now_ms + ms;
 }
 
-static char *blocked_by(const struct planner *p, const Skep__Volume *v)
+static void blame(struct planner *p, const Skep__Volume *v)
 {
-    return volume_words_blocked(p->a, p->r->s, p->item->group, v);
+    p->plan.why = volume_words_blocked(p->a, p->r->s, p->item->group, v);
+    p->plan.moving = volume_is_moving(v);
+}
+
+static void wait_for_volume(struct planner *p, const Skep__Volume *v)
+{
+    p->plan.waits = true;
+    blame(p, v);
 }
 
 Skep__VolumeClaim volumes_claim_of(const Skep__Service *service, const struct volume_use *use,
@@ -494,8 +502,10 @@ static void follow(struct planner *p, struct want *w)
 
     if (!is_fresh(w->use) || volume_is_awaited(p->r->s->store, v) || is_leaving(p, v, n) ||
         expects_back(p, w, n)) {
-        wait_for(p, apart && v->operation == NULL ? volume_words_apart(p->a, v, p->anchor)
-                                                  : blocked_by(p, v));
+        if (apart && v->operation == NULL)
+            wait_for(p, volume_words_apart(p->a, v, p->anchor));
+        else
+            wait_for_volume(p, v);
         return;
     }
     if (w->service == p->plan.service)
@@ -520,7 +530,7 @@ enum { RANK_COUNT = 6 };
 static void avoid(struct planner *p, const Skep__Volume *v, const Skep__VolumeHost *host)
 {
     if (host != NULL && !p->plan.waits && !narrow_by(p, is_other_node, host->node_id))
-        wait_for(p, blocked_by(p, v));
+        wait_for_volume(p, v);
 }
 
 /* Keeps the task off nodes where a volume of one of its names is being moved, is awaited, may be
@@ -688,7 +698,7 @@ static void plan_unbound(struct planner *p)
             (void)narrow_by(p, is_untried, p);
     }
     if (p->anchor != NULL && !p->plan.waits)
-        p->plan.why = blocked_by(p, p->anchor);
+        blame(p, p->anchor);
 }
 
 /* A task of a global service, or one that joins the network of another, has its node already. */
@@ -713,7 +723,7 @@ static void plan_bound(struct planner *p, const char *node_id)
 
         if (volume_holds_tasks(&cv->v) || volume_is_awaited(p->r->s->store, &cv->v) ||
             (absent && !is_fresh(use) && !cv->v.released))
-            wait_for(p, blocked_by(p, &cv->v));
+            wait_for_volume(p, &cv->v);
     }
 }
 

@@ -21,6 +21,7 @@ struct volume_plan {
     struct snode **nodes; /* else it may go to these, at least one; NULL: to any */
     size_t node_count;
     char *why;              /* to be said on the task if it gets no node; may be NULL */
+    bool moving;            /* `why` says that a volume is being moved */
     Skep__LeftVolume *left; /* the task will start without this volume's data */
     /* Has the task's own data, and takes the task back although it takes no new ones. It is excused
      * from those filters until volumes_plan_end(). */
@@ -41,6 +42,7 @@ Skep__VolumeClaim volumes_claim_of(const Skep__Service *service, const struct vo
 
 /* ---- volume_words.c: each text says which volume is where, and what the operator can do ---- */
 
+bool volume_is_moving(const Skep__Volume *v);
 /* The task cannot go to v's node. */
 char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
                            const Skep__Volume *v);

@@ -19,8 +19,6 @@
 /* The label of networks that every cluster has. */
 #define NETWORK_PREDEFINED "com.docker.swarm.predefined"
 
-/* The status message that tells a node that left from a lost node. */
-#define NODE_LEFT_TEXT "left the swarm"
 /* The status message of a new node on whose host agentd runs: it is no dedicated manager. */
 #define NODE_AWAITS_AGENT_TEXT "the agent has not connected yet"
 

@@ -7,6 +7,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/crc32c.h"
+#include "common/model/reason.h"
 #include "common/template/task_template.h"
 #include "managerd/store/anonymous.h"
 #include "managerd/store/spec.h"
@@ -527,7 +528,7 @@ bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
     /* Two nodes that were up side by side are two hosts, whatever they say about themselves. */
     if (former != NULL && former->status->since - node->meta->created_at > REJOIN_OVERLAP_NS)
         return false;
-    bool gone = former == NULL || strcmp(former->status->message, NODE_LEFT_TEXT) == 0;
+    bool gone = former == NULL || node_reason(former) == REASON(NODE_LEFT);
 
     /* A host that came back under another name joined after the former node left; a clone did not.
      */

@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/legacy_text.h"
 #include "common/text.h"
 #include "ctl/cli/cli.h"
 #include "ctl/parse/parse.h"
@@ -24,6 +25,7 @@ static void refuse(struct client_flight *f, int code, const char *why)
     f->done = true;
     f->answered = true;
     f->rc = err_set(&f->e, (enum err_code)code, "%s", why);
+    f->e.reason = legacy_error_reason(why); /* as common/rpc does for an older manager */
 }
 
 static const char *id_of(const Skep__Object *o)

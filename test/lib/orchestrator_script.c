@@ -7,10 +7,12 @@
 #include <strings.h>
 
 #include "common/assert.h"
-#include "common/model/awaited.h"
+#include "common/model/legacy_text.h"
 #include "common/model/level.h"
 #include "common/message.h"
+#include "common/model/reason.h"
 #include "common/text.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 #include "test/lib/history_script.h"
 #include "test/lib/secret_script.h"
@@ -127,6 +129,14 @@ static void print_time(struct script *s)
     print(s, "%3" PRIu64 ".%" PRIu64 "  ", ms / 1000, ms % 1000 / 100);
 }
 
+/* Shows a stored reason code only where the text, as older programs read it, gives another one. */
+static const char *code_note(struct script *s, uint32_t stored, Skep__Reason of_text)
+{
+    if (stored == of_text || level_of_cluster(s->world.store) < LEVEL_5)
+        return "";
+    return arena_printf(&s->arena, " [%s]", reason_name(stored));
+}
+
 static void task_changed(struct script *s, const Skep__Task *from, const Skep__Task *to)
 {
     Skep__TaskState was = from->status->state, is = to->status->state;
@@ -135,9 +145,12 @@ static void task_changed(struct script *s, const Skep__Task *from, const Skep__T
         print_time(s);
         print(s, "%s wanted %s\n", task_name(s, to), state_text(s, to->desired_state));
     }
-    if (awaited_is(to->status->error) && strcmp(from->status->error, to->status->error) != 0) {
+    if (reason_is_dependency(task_reason(to)) &&
+        (strcmp(from->status->error, to->status->error) != 0 ||
+         task_reason(from) != task_reason(to))) {
         print_time(s);
-        print(s, "%s %s\n", task_name(s, to), named(s, to->status->error));
+        print(s, "%s %s%s\n", task_name(s, to), named(s, to->status->error),
+              code_note(s, to->status->reason, legacy_task_reason(to->status)));
     }
     if (was == is && from->status->unready != to->status->unready) {
         print_time(s);
@@ -214,9 +227,12 @@ static void service_changed(struct script *s, const Skep__Service *from, const S
                                         (const ProtobufCMessage *)status))
         return;
     print_time(s);
-    print(s, "%s %s: %s\n", to->spec->annotations->name,
+    print(s, "%s %s: %s%s\n", to->spec->annotations->name,
           enum_text(s, &skep__update_status__state__descriptor, (int)status->state, ""),
-          named(s, status->message));
+          named(s, status->message),
+          status->completed_at == 0 && !status->awaits_promotion
+              ? code_note(s, status->reason, legacy_update_reason(status->message))
+              : "");
 }
 
 static void task_created(struct script *s, const Skep__Task *t)

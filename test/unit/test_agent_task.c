@@ -3,6 +3,7 @@
 
 #include "agentd/tasks/core/task.h"
 #include "common/mem.h"
+#include "common/model/legacy_text.h"
 #include "common/prng.h"
 #include "test/lib/unit.h"
 
@@ -463,6 +464,25 @@ static const struct story at_gate[] = {
         DESIRE(SHUTDOWN, NONE, RUNNING), AFTER(TASK_LINGER_MS, STOP, RUNNING) } },
 };
 
+/* The code must say what older programs read from the text. Only a step's own failure has a text
+ * that the test made up. */
+static void check_reason(const struct task *t, const struct line *l, const char *why)
+{
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+    char error[TASK_ERROR_BYTES_MAX];
+    Skep__Reason reason = task_reported_error(t, error);
+
+    status.state = t->state;
+    status.evicted = t->evicted;
+    status.error = error;
+    Skep__Reason of_text = legacy_task_reason(&status);
+
+    if (l->event == TASK_EV_DONE && l->arg == TASK_RESULT_FATAL)
+        ck_assert_msg((reason == REASON(NONE)) == (error[0] == '\0'), "%s: no code", why);
+    else if (of_text != REASON(OTHER) && of_text != REASON(START_FAILED))
+        ck_assert_msg(reason == of_text, "%s: '%s' has the code %d", why, error, (int)reason);
+}
+
 static void step(struct task *t, const struct line *l, uint64_t *now_ms, const char *why, size_t n)
 {
     struct task_event ev = { .type = l->event, .facts = l->facts, .for_networks = l->for_networks };
@@ -486,6 +506,7 @@ static void step(struct task *t, const struct line *l, uint64_t *now_ms, const c
                   (int)t->state, l->want_state);
     if (l->want_error != NULL)
         ck_assert_msg(strcmp(t->error, l->want_error) == 0, "%s: line %zu: '%s'", why, n, t->error);
+    check_reason(t, l, why);
     ck_assert_msg(fx.gone == l->want_gone, "%s: line %zu: gone", why, n);
     ck_assert_msg(fx.cancel == l->want_cancel, "%s: line %zu: cancel", why, n);
     /* Other services may wait for the start of a process that is not healthy yet. */
@@ -626,4 +647,31 @@ TEST_LOOP(task_survives_any_order, 0, 8)
         }
         task_deinit(&t);
     }
+}
+
+static Skep__Reason reason_of_failed(enum task_op op, Skep__Reason of_engine)
+{
+    struct task t;
+    struct task_effects fx;
+    char error[TASK_ERROR_BYTES_MAX];
+    const struct task_event ev = {
+        .type = TASK_EV_DONE, .result = TASK_RESULT_FATAL, .error = "no", .reason = of_engine
+    };
+
+    task_init(&t, NULL, CONTAINER_ABSENT, "");
+    t.op = op;
+    task_step(&t, &ev, &fx);
+    Skep__Reason reason = task_reported_error(&t, error);
+
+    task_deinit(&t);
+    return reason;
+}
+
+TEST(the_step_that_failed_gives_the_reason)
+{
+    ck_assert_int_eq(reason_of_failed(TASK_OP_PULL, REASON(NONE)), REASON(PULL_FAILED));
+    ck_assert_int_eq(reason_of_failed(TASK_OP_CREATE, REASON(NONE)), REASON(START_FAILED));
+    ck_assert_int_eq(reason_of_failed(TASK_OP_CREATE, REASON(IN_USE)), REASON(START_FAILED));
+    ck_assert_int_eq(reason_of_failed(TASK_OP_CREATE, REASON(PROGRAM_NOT_FOUND)),
+                     REASON(PROGRAM_NOT_FOUND));
 }

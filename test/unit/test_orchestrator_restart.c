@@ -220,3 +220,41 @@ TEST_LOOP(the_policy_decides, 0, ARRAY_LEN(allow_cases))
     tasks[slot.task_count++] = &t;
     ck_assert_msg(restart_allowed(&p, &slot, &t) == c->allowed, "%s", c->why);
 }
+
+static bool replaces_one_shot(Skep__Reason reason, const char *error)
+{
+    Skep__RestartPolicy policy = SKEP__RESTART_POLICY__INIT;
+    Skep__TaskSpec task_spec = SKEP__TASK_SPEC__INIT;
+    Skep__ServiceSpec spec = SKEP__SERVICE_SPEC__INIT;
+    Skep__Meta meta = SKEP__META__INIT;
+    Skep__Service service = SKEP__SERVICE__INIT;
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+    Skep__Task t = SKEP__TASK__INIT;
+    const Skep__Task *tasks[] = { &t };
+    struct slot slot = { .tasks = tasks, .task_count = 1 };
+    struct core_env env = { 0 };
+    struct pass p = { .env = &env, .service = &service };
+
+    policy.condition = SKEP__RESTART_CONDITION__RESTART_NONE;
+    policy.may_exit = true;
+    task_spec.restart = &policy;
+    spec.task = &task_spec;
+    service.spec = &spec;
+    service.meta = t.meta = &meta;
+    status.state = SKEP__TASK_STATE__TASK_FAILED;
+    status.reason = reason;
+    status.error = (char *)error;
+    t.status = &status;
+    t.running_at = 1;
+    return restart_allowed(&p, &slot, &t);
+}
+
+TEST(the_code_decides_and_the_text_only_without_one)
+{
+    const char *text = "task: non-zero exit (137): dockerexec: unhealthy container";
+
+    ck_assert(replaces_one_shot(REASON(STOPPED_UNHEALTHY), "reworded"));
+    ck_assert(!replaces_one_shot(REASON(EXITED), text));
+    ck_assert(replaces_one_shot(REASON(NONE), text));
+    ck_assert(!replaces_one_shot(REASON(NONE), "task: non-zero exit (1)"));
+}

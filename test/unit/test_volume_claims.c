@@ -514,7 +514,7 @@ TEST_LOOP(a_claim_follows_a_host_that_joins_again, 0, 5)
     Skep__Node *old = fixture_edit(&rig.f, KIND(NODE), "n1");
 
     old->status->state = SKEP__NODE_STATE__NODE_DOWN;
-    old->status->message = fixture_str(&rig.f, NODE_LEFT_TEXT);
+    old->status->message = fixture_str(&rig.f, "left the swarm");
     core_rig_update(&rig, old);
     replace("db-1", "next");
     add_host("n9", cases[_i].hostname, cases[_i].host_id);

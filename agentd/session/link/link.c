@@ -18,6 +18,7 @@
 #include "common/identity/join_flags.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/model/legacy_text.h"
 #include "common/random.h"
 
 struct link_call {
@@ -59,12 +60,10 @@ static const ProtobufCMessageDescriptor *answer_type(enum session_call kind)
  * later. */
 static bool says_removed(const struct link *l, int rc, const Skep__Response *response)
 {
-    char text[ERR_MESSAGE_BYTES_MAX];
-
     if (response == NULL || (rc != -ERR_PERMISSION && rc != -ERR_UNAUTHENTICATED))
         return false;
-    plain_format(text, sizeof(text), TLS_REMOVED_FORMAT, l->ids->node.s);
-    return strcmp(response->message, text) == 0;
+    return response->reason == REASON(NODE_REMOVED) ||
+           legacy_says_removed(response->message, l->ids->node.s);
 }
 
 static void tell_failure(struct link *l, const struct link_call *call,

@@ -7,7 +7,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/mem.h"
-#include "common/model/ready_check.h"
+#include "common/model/reason.h"
 
 #define UNHEALTHY_TEXT "dockerexec: unhealthy container" /* scripts look for swarm's words */
 
@@ -58,6 +58,12 @@ static const char *message_of(Skep__TaskState state)
     }
 }
 
+static void set_error(struct task *t, Skep__Reason reason, const char *text)
+{
+    t->reason = reason;
+    plain_format(t->error, sizeof(t->error), "%s", text);
+}
+
 void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_phase phase,
                const char *container_id)
 {
@@ -66,7 +72,7 @@ void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_
     t->desired = SKEP__TASK_STATE__TASK_NEW;
     if (reported != NULL) {
         t->state = MAX(t->state, reported->state);
-        plain_format(t->error, sizeof(t->error), "%s", reported->error);
+        set_error(t, task_status_reason(reported), reported->error);
         if (reported->container != NULL) {
             t->container.exit_code = reported->container->exit_code;
             t->container.pid = reported->container->pid;
@@ -90,7 +96,7 @@ void task_configure(struct task *t, const Skep__TaskAssignment *a)
     readiness_init(&t->readiness,
                    spec != NULL && spec->container != NULL ? spec->container->ready_check : NULL,
                    a->task->status);
-    if (strncmp(t->error, READY_ERROR_PREFIX, strlen(READY_ERROR_PREFIX)) == 0)
+    if (t->reason == REASON(NOT_READY))
         t->error[0] = '\0'; /* task_reported_error() derives it again */
     t->evicted = a->task->status != NULL && a->task->status->evicted;
     t->create_late = spec != NULL && spec->resources != NULL &&
@@ -135,9 +141,9 @@ static void move_to(struct task *t, Skep__TaskState state)
     t->retries = 0;
 }
 
-static void fail(struct task *t, const char *why)
+static void fail(struct task *t, Skep__Reason reason, const char *why)
 {
-    plain_format(t->error, sizeof(t->error), "%s", why);
+    set_error(t, reason, why);
     move_to(t, t->state < SKEP__TASK_STATE__TASK_STARTING ? SKEP__TASK_STATE__TASK_REJECTED
                                                           : SKEP__TASK_STATE__TASK_FAILED);
 }
@@ -153,13 +159,17 @@ static void finish_exited(struct task *t)
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
     if (t->health.failing && !c->start_failed)
         cause = ""; /* the check's output is not why it ended */
+    t->reason = REASON(EXITED);
     if (t->unhealthy ||
         (c->health == HEALTH_UNHEALTHY && c->exit_code != 0 && !t->health.failing)) {
         plain_format(unhealthy, sizeof(unhealthy), UNHEALTHY_TEXT "%s%s",
                      cause[0] == '\0' ? "" : ": ", cause);
         cause = unhealthy;
-    } else if (c->oom_killed && c->exit_code != 0 && cause[0] == '\0') /* else it got over it */
+        t->reason = REASON(STOPPED_UNHEALTHY);
+    } else if (c->oom_killed && c->exit_code != 0 && cause[0] == '\0') { /* else it got over it */
         cause = "out of memory";
+        t->reason = REASON(OUT_OF_MEMORY);
+    }
     /* Told to stop with the host or the engine, it may well have ended with 0: that is not what it
      * was for. DEVIATION: Swarm takes it for done. */
     t->evicted = (t->cut_short || t->engine_lost) && !t->unhealthy;
@@ -206,14 +216,20 @@ void task_reported_flags(const struct task *t, Skep__TaskStatus *status)
     status->last_resort = lives && t->health.compose && t->health.unproven && !task_is_unready(t);
 }
 
-void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX])
+Skep__Reason task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX])
 {
-    if (t->health.frozen && !task_is_terminal(t->state))
+    if (t->health.frozen && !task_is_terminal(t->state)) {
         plain_format(ret, TASK_ERROR_BYTES_MAX, HEALTH_FROZEN_ERROR);
-    else if (t->error[0] == '\0' && task_is_unready(t) && t->readiness.reason[0] != '\0')
-        plain_format(ret, TASK_ERROR_BYTES_MAX, READY_ERROR_PREFIX "%s", t->readiness.reason);
-    else
-        plain_format(ret, TASK_ERROR_BYTES_MAX, "%s", t->error);
+        return REASON(FROZEN);
+    }
+    if (t->error[0] == '\0' && task_is_unready(t) && t->readiness.reason[0] != '\0') {
+        plain_format(ret, TASK_ERROR_BYTES_MAX, "not ready: %s", t->readiness.reason);
+        return REASON(NOT_READY);
+    }
+    plain_format(ret, TASK_ERROR_BYTES_MAX, "%s", t->error);
+    if (t->error[0] == '\0')
+        return REASON(NONE);
+    return t->evicted && task_is_terminal(t->state) ? REASON(EVICTED) : t->reason;
 }
 
 static enum task_op op_stop(const struct task *t)
@@ -244,7 +260,7 @@ static enum task_op next_when_unwanted(struct task *t)
         return TASK_OP_NONE;
     if (t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN) {
         t->evicted = true;
-        fail(t,
+        fail(t, REASON(EVICTED),
              t->host_stops
                  ? "the host was shut down"
                  : "stopped by --stop-after-disconnect: the node had no contact with the managers");
@@ -292,7 +308,7 @@ static enum task_op next_when_absent(struct task *t)
 {
     if (t->state > SKEP__TASK_STATE__TASK_READY) {
         t->evicted = true;
-        fail(t, "container was removed behind the agent's back");
+        fail(t, REASON(EVICTED), "container was removed behind the agent's back");
         return TASK_OP_NONE;
     }
     t->container.id[0] = '\0';
@@ -304,7 +320,7 @@ static enum task_op next_when_absent(struct task *t)
 static enum task_op next_when_created(struct task *t)
 {
     if (t->state == SKEP__TASK_STATE__TASK_RUNNING) {
-        fail(t, "container is not running although it was started");
+        fail(t, REASON(START_FAILED), "container is not running although it was started");
         return TASK_OP_NONE;
     }
     if (t->desired < SKEP__TASK_STATE__TASK_RUNNING || t->place_taken ||
@@ -331,6 +347,7 @@ static void note_health(struct task *t)
 
     if (c->health == HEALTH_UNHEALTHY && !t->health.failing) {
         t->health.failing = true;
+        t->reason = REASON(UNHEALTHY);
         plain_format(t->error, sizeof(t->error), HEALTH_ERROR_PREFIX "%s",
                      c->error[0] != '\0' ? c->error : "its health check fails");
     } else if (c->health == HEALTH_HEALTHY && t->health.failing) {
@@ -536,7 +553,7 @@ static void retry_later(struct task *t, const struct task_event *ev, enum task_o
     if ((op == TASK_OP_STOP || op == TASK_OP_KILL) && ev->facts != NULL)
         t->stop_failed = true; /* without an answer it may never have got its signal */
     if (op != TASK_OP_INSPECT && op != TASK_OP_REMOVE && !task_is_terminal(t->state))
-        plain_format(t->error, sizeof(t->error), "%s", ev->error == NULL ? "" : ev->error);
+        set_error(t, REASON(RETRYING), ev->error == NULL ? "" : ev->error);
 }
 
 /* Notes that the container runs: even after a restart of the host or the engine it may then
@@ -583,6 +600,13 @@ static void on_success(struct task *t, const struct task_event *ev, enum task_op
         t->retries = 0; /* before, a look at the container is no progress */
 }
 
+static Skep__Reason reason_of_failure(const struct task_event *ev, enum task_op op)
+{
+    if (ev->reason == REASON(PROGRAM_NOT_FOUND) || ev->reason == REASON(PROGRAM_NOT_EXECUTABLE))
+        return ev->reason;
+    return op == TASK_OP_PULL ? REASON(PULL_FAILED) : REASON(START_FAILED);
+}
+
 static void on_done(struct task *t, const struct task_event *ev)
 {
     enum task_op op = t->op;
@@ -603,7 +627,8 @@ static void on_done(struct task *t, const struct task_event *ev)
              op == TASK_OP_REMOVE || op == TASK_OP_INSPECT)
         retry_later(t, ev, op); /* stopping and removing are never given up */
     else if (!task_is_terminal(t->state) && !t->unassigned)
-        fail(t, ev->error == NULL || ev->error[0] == '\0' ? "engine refused" : ev->error);
+        fail(t, reason_of_failure(ev, op),
+             ev->error == NULL || ev->error[0] == '\0' ? "engine refused" : ev->error);
     if (t->stale && t->container.phase != CONTAINER_ABSENT)
         t->container.phase = CONTAINER_UNKNOWN;
     t->stale = false;

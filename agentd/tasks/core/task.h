@@ -84,6 +84,7 @@ struct task_event {
     Skep__TaskState desired; /* DESIRED */
     enum task_result result; /* DONE */
     const char *error;       /* DONE with RETRY or FATAL; CHECKED: NULL if it passed */
+    Skep__Reason reason;     /* DONE with FATAL: what the engine's message means, if known */
     bool evicted;            /* DONE with FATAL: the task is not at fault, and gets a successor */
     bool for_networks;       /* DONE with RETRY: the networks are not here yet */
     const struct container_facts *facts; /* DONE: what it learnt, or NULL; borrowed */
@@ -100,6 +101,7 @@ struct task {
     Skep__TaskState state, desired;
     const char *message;              /* a static text */
     char error[TASK_ERROR_BYTES_MAX]; /* "" if all is well */
+    Skep__Reason reason;              /* of the error, while there is one */
     struct container_facts container;
     enum task_op op;      /* in flight */
     uint64_t retry_at_ms; /* no operation before; 0 = none. The shell sends TIMER then */
@@ -156,8 +158,9 @@ bool task_needs_checks(const struct task *t);
 bool task_is_unready(const struct task *t);
 /* Sets unready, unhealthy and last_resort. */
 void task_reported_flags(const struct task *t, Skep__TaskStatus *status);
-/* Writes the error that the managers are told: the task's own, or else why it is not ready. */
-void task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX]);
+/* Writes the error that the managers are told: the task's own, or else why it is not ready.
+ * Returns its reason. */
+Skep__Reason task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX]);
 
 /* True for COMPLETE and everything after it. */
 bool task_is_terminal(Skep__TaskState state);

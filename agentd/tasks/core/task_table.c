@@ -587,7 +587,7 @@ void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskS
     ret->local_restarts = t->restart.local_count;
     ret->message = arena_strdup(a, t->message);
     ret->error = arena_alloc(a, TASK_ERROR_BYTES_MAX);
-    task_reported_error(t, ret->error);
+    ret->reason = task_reported_error(t, ret->error);
     task_reported_flags(t, ret);
     ret->ready_failure = arena_strdup(a, t->readiness.reason);
     ret->container = ARENA_NEW(a, Skep__ContainerStatus);

@@ -123,6 +123,7 @@ void job_end(struct job *j, enum task_result result, const char *error)
     struct task_event ev = { .type = TASK_EV_DONE,
                              .now_ms = loop_now_ms(ex->o.loop),
                              .result = result,
+                             .reason = j->reason,
                              .evicted = j->lacks_volume && result == TASK_RESULT_FATAL,
                              .for_networks = j->for_networks && result == TASK_RESULT_RETRY,
                              .facts = j->has_facts ? &facts : NULL };

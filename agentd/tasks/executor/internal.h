@@ -85,6 +85,7 @@ struct job {
     struct image_config image; /* CREATE, of a task with overlay networks */
     struct attach *attach;     /* ATTACH */
     bool for_networks;         /* job_end() with RETRY: it waits for networks */
+    Skep__Reason reason;       /* job_end(): why the engine refused the start */
     bool lacks_volume;         /* job_end(): a volume does not have its data */
     bool has_facts;
     struct container_facts facts;

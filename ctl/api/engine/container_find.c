@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/id.h"
+#include "common/model/reason.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/client/engine.h"
@@ -109,12 +110,9 @@ static int open_container(struct api_request *r, const char *name, const char *p
     }
     if (task)
         rc = open_by_engines(r, name, &why);
-    if (rc == -ERR_NOT_FOUND) {
-        const char *hint = strstr(e->message, "; that is a service");
-
+    if (rc == -ERR_NOT_FOUND)
         (void)err_set(&why, ERR_NOT_FOUND, "No such container: %.120s%s", name,
-                      hint != NULL ? hint : "");
-    }
+                      e->reason == REASON(NAMES_SERVICE) ? NAMES_SERVICE_HINT : "");
     *e = why;
     return rc;
 }

@@ -5,9 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The prefix that ctl/client/client.h puts before a manager's error message. */
-#define MANAGER_SAID "Error response from daemon: "
-
 static const struct {
     int code, status;
     const char *grpc; /* gRPC code to put before a manager's message; NULL: none */
@@ -29,8 +26,8 @@ static const struct {
 
 void api_answer_error(struct api_answer *a, struct arena *arena, int rc, const struct err *e)
 {
-    const char *message = err_message(e, rc);
-    bool said = strncmp(message, MANAGER_SAID, strlen(MANAGER_SAID)) == 0;
+    const char *message = err_bare_message(e, rc);
+    bool said = e != NULL && e->relayed;
     const char *grpc = NULL;
 
     a->status = 500;
@@ -40,10 +37,7 @@ void api_answer_error(struct api_answer *a, struct arena *arena, int rc, const s
             grpc = errors[i].grpc;
         }
     }
-    if (said)
-        message += strlen(MANAGER_SAID);
-    if (strncmp(message, "This node is not a swarm manager", 32) == 0 ||
-        strncmp(message, "Swarm is encrypted", 18) == 0) {
+    if (e != NULL && (e->reason == REASON(NOT_MANAGER) || e->reason == REASON(LOCKED))) {
         a->status = 503;
         grpc = NULL;
     }

@@ -78,7 +78,7 @@ static int remove_network(struct api_request *r, struct err *e)
     int rc;
 
     while ((rc = network_send_remove(r->c, r->names.items[0], e)) == -ERR_PRECONDITION &&
-           strstr(e->message, "is in use by container") != NULL && clock_wall_ns() < until_ns)
+           e->reason == REASON(NETWORK_HAS_CONTAINERS) && clock_wall_ns() < until_ns)
         (void)usleep(NETWORK_RETRY_MS * 1000);
     return rc;
 }
@@ -123,7 +123,6 @@ int api_networks_prune(struct api_request *r, struct api_answer *a, struct err *
  * work, or the engine for a network of its own. */
 int api_network_connect(struct api_request *r, struct api_answer *a, struct err *e)
 {
-    static const char engines[] = "Error response from daemon: "; /* docker adds this itself */
     json_t *body = NULL;
     int rc = api_body(r, &body, e);
 
@@ -144,7 +143,10 @@ int api_network_connect(struct api_request *r, struct api_answer *a, struct err 
     }
     json_decref(body);
     a->status = 200;
-    if (rc < 0 && strncmp(e->message, engines, strlen(engines)) == 0)
-        memmove(e->message, e->message + strlen(engines), strlen(e->message) - strlen(engines) + 1);
+    if (rc < 0 && e->relayed) { /* the engine's words get no gRPC code */
+        const struct err said = *e;
+
+        rc = err_set(e, (enum err_code) - rc, "%s", err_bare_message(&said, rc));
+    }
     return rc;
 }

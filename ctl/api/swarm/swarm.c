@@ -313,9 +313,9 @@ int api_swarm_join(struct api_request *r, struct api_answer *a, struct err *e)
     body.data_path_addr = h.data_path;
     body.availability = h.availability;
     rc = join_call(r, METHOD(SWARM_JOIN), &body.base, NULL, e);
-    if (rc == -ERR_INVALID && strstr(e->message, "join token: ") != NULL)
+    if (rc == -ERR_INVALID && e->reason == REASON(TOKEN_MALFORMED))
         return api_answer_message(a, 500, "invalid join token");
-    if (rc == -ERR_PERMISSION && strstr(e->message, "invalid join token") != NULL)
+    if (rc == -ERR_PERMISSION && e->reason == REASON(TOKEN_REFUSED))
         return api_answer_message(a, 400,
                                   "rpc error: code = InvalidArgument desc = A valid join token is "
                                   "necessary to join this cluster");

@@ -132,6 +132,13 @@ struct spec_diff {
     bool known, body_equal, auth_equal, placement_equal;
 };
 
+/* What a task's or an update's status says while it waits for another service. */
+struct dependency_wait {
+    char *text;
+    Skep__Reason reason;
+    Skep__Awaited *on;
+};
+
 /* One reconciliation pass over one service. */
 struct pass {
     struct orchestrator *o;
@@ -154,8 +161,8 @@ struct pass {
     uint64_t canary_count;       /* slots with the new spec; valid with canaries_counted */
     bool canaries_counted;
     /* Set by order_begin(): */
-    const char *awaited; /* why no task may start yet; NULL: they may */
-    bool frozen;         /* an update waits, and `service` is a copy with the version that runs */
+    const struct dependency_wait *awaited; /* why no task may start yet; NULL: they may */
+    bool frozen; /* an update waits, and `service` is a copy with the version that runs */
     bool watches_others;
 };
 

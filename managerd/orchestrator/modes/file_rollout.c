@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
 #include "common/message.h"
+#include "common/model/reason.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/spec.h"
@@ -41,12 +41,11 @@ static void write_version(const struct watch *w, const ProtobufCMessage *file,
 /* A job has no update that could fail. The updates that wait for it record its failure. */
 static bool blocks_rollout(const struct watch *w, const Skep__Service *job)
 {
-    const char *text =
-        arena_printf(w->arena, AWAITED_FAILURE "%s has failed", object_name(&job->base));
-
     for (const Skep__Service *s = next_service(w, NULL); s != NULL; s = next_service(w, s)) {
-        if (file_is_rolling_out(s, object_id(w->file)) &&
-            strcasestr(s->update_status->message, text) != NULL)
+        const struct awaited on = update_awaited(s->update_status);
+
+        if (file_is_rolling_out(s, object_id(w->file)) && on.reason == REASON(DEPENDENCY_FAILED) &&
+            strcasecmp(on.service, object_name(&job->base)) == 0)
             return true;
     }
     return false;
@@ -177,6 +176,7 @@ static void move_back(const struct watch *w, const Skep__Service *old)
 
     status.state = SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
     status.started_at = w->env->wall_ns;
+    status.reason = REASON(ROTATION_FAILED);
     status.message = arena_printf(w->arena, "update rolled back because of %s %s: %s",
                                   object_kind_str(object_kind(w->file)), object_name(w->file),
                                   w->rollout.failure);
@@ -219,6 +219,7 @@ static void go_back(struct watch *w)
 
     w->version.rollout = NULL;
     w->version.failure = w->rollout.failure;
+    w->version.failed_number = w->version.number;
     if (previous == NULL) { /* it was destroyed */
         write_version(w, w->file, &w->version);
         return;

@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "common/text.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/spec.h"
@@ -49,7 +50,7 @@ static bool rolling_back(state_t state)
 
 enum status_change { CHANGE_STATE, CHANGE_TO_PREVIOUS, CHANGE_AWAIT_PROMOTION };
 
-static void set_status(struct pass *p, state_t state, const char *message,
+static void set_status(struct pass *p, state_t state, Skep__Reason reason, const char *message,
                        enum status_change change)
 {
     Skep__Service service = *p->service;
@@ -66,6 +67,8 @@ static void set_status(struct pass *p, state_t state, const char *message,
         status.completed_at = p->env->wall_ns;
     status.state = state;
     status.message = (char *)message;
+    status.reason = reason;
+    status.awaited = NULL;
     status.canary_pending = status.canary_pending && state == SKEP__UPDATE_STATUS__STATE__PAUSED;
     status.awaits_promotion = change == CHANGE_AWAIT_PROMOTION;
     service.update_status = &status;
@@ -259,15 +262,27 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
 
 /* ---- the whole ---- */
 
+static Skep__Reason reason_of(struct pass *p, const Skep__Task *failure)
+{
+    const Skep__UpdateConfig *config = settings_of_update(p);
+
+    if (failure->status->unhealthy)
+        return REASON(UNHEALTHY);
+    if (!task_dead(failure) && (!task_unassigned(failure) || config->progress_deadline != 0) &&
+        deadline_missed(p, config, failure))
+        return REASON(DEADLINE_EXCEEDED);
+    return REASON(TASK_FAILED);
+}
+
 static const char *message(struct pass *p, const char *what, const Skep__Task *failure)
 {
     const Skep__UpdateConfig *config = settings_of_update(p);
+    Skep__Reason reason = reason_of(p, failure);
     char text[TEXT_SHORT_MAX];
 
-    if (failure->status->unhealthy)
+    if (reason == REASON(UNHEALTHY))
         return arena_printf(&p->o->scratch, "%s because task %s is unhealthy", what, failure->id);
-    if (!task_dead(failure) && (!task_unassigned(failure) || config->progress_deadline != 0) &&
-        deadline_missed(p, config, failure))
+    if (reason == REASON(DEADLINE_EXCEEDED))
         return arena_printf(&p->o->scratch,
                             "%s because task %s did not %s within the progress deadline of %s",
                             what, failure->id, failure->unready_at != 0 ? "become ready" : "start",
@@ -288,7 +303,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK:
         if (!back && release_can_run(p->env->store, p->service->previous_spec) &&
             !release_was_only_tried(p->env->store, p->service, p->service->previous_spec)) {
-            set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED,
+            set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED, reason_of(p, failure),
                        message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
             return REACT_ROLL_BACK;
         }
@@ -299,7 +314,8 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     }
     set_status(
         p, back ? SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED : SKEP__UPDATE_STATUS__STATE__PAUSED,
-        message(p, back ? "rollback paused" : "update paused", failure), CHANGE_STATE);
+        reason_of(p, failure), message(p, back ? "rollback paused" : "update paused", failure),
+        CHANGE_STATE);
     return REACT_PAUSE;
 }
 
@@ -327,7 +343,8 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
     const struct update *u = survey(p, slots, n);
     p->update = u;
     if (u->stale_count > 0 && !u->rollout.active)
-        set_status(p, SKEP__UPDATE_STATUS__STATE__UPDATING, "update in progress", CHANGE_STATE);
+        set_status(p, SKEP__UPDATE_STATUS__STATE__UPDATING, REASON(NONE), "update in progress",
+                   CHANGE_STATE);
     if (u->stale_count > 0)
         start_some(p, u, slots, n);
 }
@@ -344,11 +361,12 @@ void update_end(struct pass *p)
     if (u->stood_count == 0 && u->missing != NULL && react(p, u, u->missing) != REACT_NONE)
         return;
     if (u->stale_count > 0 || canary_needs_promotion(p, u->slot_count))
-        set_status(p, SKEP__UPDATE_STATUS__STATE__PAUSED,
+        set_status(p, SKEP__UPDATE_STATUS__STATE__PAUSED, REASON(AWAITS_PROMOTION),
                    "update paused until its canaries are promoted", CHANGE_AWAIT_PROMOTION);
     else if (rolling_back(u->state))
-        set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED, "rollback completed",
-                   CHANGE_STATE);
+        set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED,
+                   update_reason(p->service->update_status), "rollback completed", CHANGE_STATE);
     else
-        set_status(p, SKEP__UPDATE_STATUS__STATE__COMPLETED, "update completed", CHANGE_STATE);
+        set_status(p, SKEP__UPDATE_STATUS__STATE__COMPLETED, REASON(NONE), "update completed",
+                   CHANGE_STATE);
 }

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "common/model/awaited.h"
+#include "common/model/reason.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 
@@ -16,7 +16,8 @@ struct tally {
     uint64_t ready_count;
     const Skep__Task *failed;  /* a task that failed, whether or not it is restarted */
     const Skep__Task *blocker; /* a task that ended and gets no successor that could be ready */
-    const char *inherited;     /* the failure for which the dependency itself waits */
+    bool failing;              /* its latest attempt failed, or it waits for a service that does */
+    struct awaited inherited;  /* the failure for which the dependency itself waits */
 };
 
 bool dependency_must_complete(const struct pass *p)
@@ -56,10 +57,18 @@ static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t con
            (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
 }
 
+static void inherit(struct tally *y, struct awaited awaited)
+{
+    if (reason_is_blocked(awaited.reason))
+        y->inherited = awaited;
+    if (awaited.reason == REASON(DEPENDENCY_FAILING) || awaited.reason == REASON(DEPENDENCY_ABSENT))
+        y->failing = true;
+}
+
 static void count_slot(struct pass *d, const struct slot *s, condition_t condition, struct tally *y)
 {
     const Skep__Task *ended = NULL;
-    bool alive = false;
+    bool alive = false, failing = false;
 
     for (size_t i = s->task_count; i-- > 0;) {
         const Skep__Task *t = s->tasks[i];
@@ -81,9 +90,12 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
             y->failed = t; /* an optional dependency is no longer awaited */
         if (ended == NULL && task_ended_itself(t))
             ended = t;
-        if (task_wanted(t) && awaited_failure(t->status->error) != NULL)
-            y->inherited = awaited_failure(t->status->error);
+        if (task_wanted(t))
+            inherit(y, task_awaited(t));
+        if (i + 2 >= s->task_count && (task_ended_itself(t) || t->status->unhealthy))
+            failing = true; /* the newest task, or the one that it replaces */
     }
+    y->failing |= failing;
     if (ended == NULL)
         return;
     y->failed = ended;
@@ -121,10 +133,9 @@ static uint64_t needed_count(const struct pass *d)
 
 static struct tally count_slots(struct pass *d, condition_t condition, bool unready_counts)
 {
-    const Skep__UpdateStatus *u = d->service->update_status;
-    struct tally y = { .unready_counts = unready_counts,
-                       .inherited = u != NULL ? awaited_failure(u->message) : NULL };
+    struct tally y = { .unready_counts = unready_counts };
 
+    inherit(&y, update_awaited(d->service->update_status));
     slots_gather(d, service_per_node(d->service));
     for (size_t i = 0; i < d->slot_count; i++) {
         const struct slot *s = &d->slots[i];
@@ -143,8 +154,26 @@ static bool ignores_readiness(const struct pass *p, const Skep__Dependency *on)
             strcmp(on->service, p->service->spec->task->network_of) == 0);
 }
 
-static const char *describe(struct pass *p, const Skep__Dependency *on, const char *suffix)
+static const char *failure_text(struct arena *a, Skep__Reason reason, const Skep__Awaited *on)
 {
+    if (reason == REASON(DEPENDENCY_ABSENT))
+        return " (no such service)";
+    if (reason == REASON(DEPENDENCY_ROLLED_BACK))
+        return ", but it was rolled back";
+    if (reason == REASON(DEPENDENCY_UNPROMOTED))
+        return arena_printf(a, ", but %s has not been promoted", on->service);
+    if (!reason_is_blocked(reason))
+        return "";
+    return arena_printf(a, ", but %s has %s (task %s)", on->service,
+                        reason == REASON(DEPENDENCY_EXITED) ? "exited" : "failed", on->task_id);
+}
+
+static const struct dependency_wait *describe(struct pass *p, const Skep__Dependency *on,
+                                              Skep__Reason reason, const char *culprit,
+                                              const char *task_id)
+{
+    struct arena *a = &p->o->scratch;
+    struct dependency_wait *wait = ARENA_NEW(a, struct dependency_wait);
     const Skep__Service *service = pass_watch(p, on->service);
     const char *goal = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ? "complete"
                        : on->condition == SKEP__DEPENDENCY__CONDITION__HEALTHY ? "be healthy"
@@ -153,7 +182,14 @@ static const char *describe(struct pass *p, const Skep__Dependency *on, const ch
     if (!ignores_readiness(p, on) && service != NULL &&
         service->spec->task->container->ready_check != NULL)
         goal = "be ready";
-    return arena_printf(&p->o->scratch, AWAITED_PREFIX "%s to %s%s", on->service, goal, suffix);
+    wait->reason = reason;
+    wait->on = ARENA_NEW(a, Skep__Awaited);
+    skep__awaited__init(wait->on);
+    wait->on->service = arena_strdup(a, culprit);
+    wait->on->task_id = arena_strdup(a, task_id);
+    wait->text = arena_printf(a, "waiting for service %s to %s%s", on->service, goal,
+                              failure_text(a, reason, wait->on));
+    return wait;
 }
 
 static bool has_ever_run(struct pass *p)
@@ -184,38 +220,40 @@ static bool was_taken_back(struct pass *p, const Skep__Dependency *on, const Ske
 }
 
 /* Returns what is awaited of one dependency, or NULL. */
-static const char *judge(struct pass *p, const Skep__Dependency *on)
+static const struct dependency_wait *judge(struct pass *p, const Skep__Dependency *on)
 {
-    struct arena *a = &p->o->scratch;
     const Skep__Service *service = pass_watch(p, on->service);
 
     if (service == NULL)
-        return on->optional ? NULL : describe(p, on, " (no such service)");
+        return on->optional ? NULL : describe(p, on, REASON(DEPENDENCY_ABSENT), on->service, "");
     if (was_taken_back(p, on, service) &&
         (!on->optional || on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED))
-        return on->optional ? NULL : describe(p, on, AWAITED_FAILURE "it was rolled back");
+        return on->optional ? NULL
+                            : describe(p, on, REASON(DEPENDENCY_ROLLED_BACK), on->service, "");
     if (!service_is_matched(p, service))
-        return describe(p, on, "");
+        return describe(p, on, REASON(DEPENDENCY_AWAITED), on->service, "");
     struct pass d = { .o = p->o,
                       .env = p->env,
                       .service_id = service->id,
                       .service = service,
                       .wake_ms = CORE_NEVER };
     struct tally y = count_slots(&d, on->condition, ignores_readiness(p, on));
+    bool inherits = y.inherited.reason != REASON(NONE);
 
-    if (y.ready_count >= needed_count(&d) ||
-        (on->optional && (y.failed != NULL || y.inherited != NULL)))
+    if (y.ready_count >= needed_count(&d) || (on->optional && (y.failed != NULL || inherits)))
         return NULL;
     if (service->update_status != NULL && service->update_status->awaits_promotion)
-        return describe(p, on,
-                        arena_printf(a, AWAITED_FAILURE "%s" AWAITED_PROMOTION, on->service));
-    if (y.blocker == NULL)
-        return describe(p, on, y.inherited != NULL ? y.inherited : "");
-    bool complete = y.blocker->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+        return describe(p, on, REASON(DEPENDENCY_UNPROMOTED), on->service, "");
+    if (y.blocker != NULL) {
+        bool complete = y.blocker->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
 
-    return describe(p, on,
-                    arena_printf(a, AWAITED_FAILURE "%s has %s" AWAITED_TASK "%s)", on->service,
-                                 complete ? "exited" : "failed", y.blocker->id));
+        return describe(p, on, complete ? REASON(DEPENDENCY_EXITED) : REASON(DEPENDENCY_FAILED),
+                        on->service, y.blocker->id);
+    }
+    if (inherits)
+        return describe(p, on, y.inherited.reason, y.inherited.service, y.inherited.task_id);
+    return describe(p, on, y.failing ? REASON(DEPENDENCY_FAILING) : REASON(DEPENDENCY_AWAITED),
+                    on->service, "");
 }
 
 bool dependency_is_unsettled(struct pass *p)
@@ -252,20 +290,24 @@ bool dependency_never_worked(struct pass *p)
     return false;
 }
 
-const char *dependency_awaited(struct pass *p)
+const struct dependency_wait *dependency_awaited(struct pass *p)
 {
     const Skep__ServiceSpec *spec = p->service->spec;
     Skep__Dependency owner = SKEP__DEPENDENCY__INIT;
-    const char *first = NULL;
+    const struct dependency_wait *worst = NULL;
 
     owner.service = spec->task->network_of;
     for (size_t i = 0; i < spec->n_depends_on + (owner.service[0] != '\0'); i++) {
-        const char *text = judge(p, i < spec->n_depends_on ? spec->depends_on[i] : &owner);
+        const struct dependency_wait *wait =
+            judge(p, i < spec->n_depends_on ? spec->depends_on[i] : &owner);
 
-        if (text != NULL && awaited_failure(text) != NULL)
-            return text;
-        if (first == NULL)
-            first = text;
+        if (wait == NULL)
+            continue;
+        if (reason_is_blocked(wait->reason))
+            return wait;
+        if (worst == NULL ||
+            (worst->reason == REASON(DEPENDENCY_AWAITED) && wait->reason != worst->reason))
+            worst = wait;
     }
-    return first;
+    return worst;
 }

@@ -196,6 +196,7 @@ static bool reject_misfits(const struct core_env *env, struct store_tx *tx, cons
         status.evicted = true;
         status.message = (char *)"task rejected by constraint enforcer";
         status.error = (char *)"assigned node no longer meets constraints";
+        status.reason = REASON(CONSTRAINT_UNMET);
         report(env, tx, t, &status);
     }
     return true;

@@ -8,6 +8,7 @@
  * DEVIATION: SwarmKit stops the old task in the step that creates the new one. */
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 
@@ -24,7 +25,7 @@ bool handover_may_return(const struct pass *p, const Skep__Task *t)
     return settings_allow_handover(p) && t->status->state >= SKEP__TASK_STATE__TASK_STARTING &&
            node != NULL && node->status != NULL &&
            node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-           strcmp(node->status->message, NODE_LEFT_TEXT) != 0 &&
+           node_reason(node) != REASON(NODE_LEFT) &&
            node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
 }
 

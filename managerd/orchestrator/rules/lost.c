@@ -1,6 +1,7 @@
 /* Tells whether a task has lost its node, and from when on it cannot be running there. */
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "common/model/task_lease.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
@@ -97,8 +98,7 @@ bool lost_waits_for_data(struct pass *p, const Skep__Task *t)
         return false;
     if (lost_lease_runs(p, t))
         return true;
-    if (strcmp(node->status->message, NODE_LEFT_TEXT) == 0 ||
-        !settings_write_volume(service_spec_of(p, t)))
+    if (node_reason(node) == REASON(NODE_LEFT) || !settings_write_volume(service_spec_of(p, t)))
         return false;
     if (task_follows_volume(p, t))
         return false; /* a failover has given the host up */

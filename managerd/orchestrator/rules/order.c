@@ -9,8 +9,9 @@
  *   replaced by one of its own version. */
 #include <string.h>
 
-#include "common/model/awaited.h"
+#include "common/model/reason.h"
 #include "managerd/orchestrator/rules/rules.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
 /* ---- which version was let through ---- */
@@ -90,9 +91,17 @@ static void discard_overtaken(struct pass *p)
 
 /* ---- waiting ---- */
 
+/* Tells whether a status has this wait already. Below level 5 the store keeps only the text. */
+static bool is_told(const struct pass *p, const struct dependency_wait *wait, const char *text,
+                    uint32_t reason)
+{
+    return strcmp(text, wait->text) == 0 &&
+           (reason == wait->reason || level_of_cluster(p->env->store) < LEVEL_5);
+}
+
 /* Sets the message of an update that is under way. awaited NULL: the update goes on. Returns true
  * if that changed the service. */
-static bool tell_update(struct pass *p, const char *awaited)
+static bool tell_update(struct pass *p, const struct dependency_wait *awaited)
 {
     Skep__Service service = *p->service;
 
@@ -100,9 +109,12 @@ static bool tell_update(struct pass *p, const char *awaited)
         return false;
     Skep__UpdateStatus status = *service.update_status;
 
-    if (awaited != NULL ? strcmp(status.message, awaited) == 0 : !awaited_is(status.message))
+    if (awaited != NULL ? is_told(p, awaited, status.message, status.reason)
+                        : !reason_is_dependency(update_reason(&status)))
         return false;
-    status.message = (char *)(awaited != NULL ? awaited : "update in progress");
+    status.message = awaited != NULL ? awaited->text : (char *)"update in progress";
+    status.reason = awaited != NULL ? awaited->reason : REASON(NONE);
+    status.awaited = awaited != NULL ? awaited->on : NULL;
     service.update_status = &status;
     store_tx_update(p->tx, &service.base, service.meta->version, 0);
     p->changed = true;
@@ -180,7 +192,7 @@ static bool has_order(const struct pass *p)
 bool order_begin(struct pass *p)
 {
     const Skep__Task *base = NULL;
-    const char *awaited = NULL;
+    const struct dependency_wait *awaited = NULL;
 
     if (!has_order(p))
         return true;
@@ -223,9 +235,11 @@ void order_end(struct pass *p)
             bool idle = task_wanted(t) &&
                         (task_is_placeholder(t) || status.state == SKEP__TASK_STATE__TASK_READY);
 
-            if (!idle || strcmp(status.error, p->awaited) == 0 || !pass_room(p))
+            if (!idle || is_told(p, p->awaited, status.error, status.reason) || !pass_room(p))
                 continue;
-            status.error = (char *)p->awaited;
+            status.error = p->awaited->text;
+            status.reason = p->awaited->reason;
+            status.awaited = p->awaited->on;
             d.task_id = t->id;
             d.status = &status;
             store_tx_task(p->tx, &d);

@@ -6,6 +6,7 @@
  * counts drains, lost nodes and restarts of the engine. */
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 
@@ -53,7 +54,7 @@ static bool interrupted(const Skep__Task *t)
     if (t->status->state == SKEP__TASK_STATE__TASK_REJECTED)
         return t->cause == SKEP__TASK_CAUSE__CAUSE_EVICTED ||
                t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED;
-    return t->running_at != 0 && strstr(t->status->error, "unhealthy container") != NULL;
+    return t->running_at != 0 && task_reason(t) == REASON(STOPPED_UNHEALTHY);
 }
 
 bool restart_allowed_under(const struct pass *p, const struct slot *s, const Skep__Task *t,

@@ -152,7 +152,7 @@ bool dependency_is_unsettled(struct pass *p);
 /* Tells whether a dependency has no task, of any version, that shows that it was ever ready. */
 bool dependency_never_worked(struct pass *p);
 /* Returns the text that says what p's service waits for, or NULL if its dependencies are ready. */
-const char *dependency_awaited(struct pass *p);
+const struct dependency_wait *dependency_awaited(struct pass *p);
 
 /* ---- order.c ---- */
 

@@ -4,7 +4,6 @@
  * it waits for. */
 #include <string.h>
 
-#include "common/model/awaited.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/spec.h"
 
@@ -84,7 +83,8 @@ void shared_network_fit_task(struct pass *p, Skep__Task *t)
     if (owner == NULL) {
         t->desired_state = t->status->state = SKEP__TASK_STATE__TASK_NEW;
         t->status->message = (char *)"created";
-        t->status->error = arena_printf(a, AWAITED_PREFIX "%s to start", name);
+        t->status->error = arena_printf(a, "waiting for service %s to start", name);
+        t->status->reason = REASON(DEPENDENCY_AWAITED);
     }
     t->network_owner = ARENA_NEW(a, Skep__NetworkOwner);
     skep__network_owner__init(t->network_owner);

@@ -1,9 +1,9 @@
 /* Notes which features act at the same moment on one service, or on two that a dependency, a hard
  * affinity or a volume connects. */
+#include "common/model/reason.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/rebalance.h"
 #include "managerd/volumes/plan.h"
-#include "common/model/awaited.h"
 #include "test/sim/mix/life.h"
 
 const char *const mix_feature_names[MIX_FEATURES] = {
@@ -40,7 +40,7 @@ static uint32_t features_of_task(const struct life *l, const struct member *m, c
     bool starts = t->status->state < TASK(RUNNING);
 
     return when(m->role == REPORT, MIX_SCHEDULE) | when(t->status->unready, MIX_UNREADY) |
-           when(awaited_is(t->status->error), MIX_DEPENDENCY) |
+           when(reason_is_dependency(task_reason(t)), MIX_DEPENDENCY) |
            when(starts && t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED, MIX_RESTART) |
            when(starts && (m->follows != NULL || m->avoids != NULL), MIX_AFFINITY) |
            when(node != NULL && node->spec->availability == AVAILABILITY(DRAIN), MIX_DRAIN) |
@@ -66,7 +66,7 @@ static uint32_t features_of(const struct life *l, const struct member *m, const 
                     when(u->state == UPDATE(PAUSED) && !u->awaits_promotion, MIX_FAILED_UPDATE) |
                     when(u->state == UPDATE(ROLLBACK_STARTED), MIX_ROLLBACK) |
                     when(u->canary_pending, MIX_CANARY) |
-                    when(awaited_is(u->message), MIX_DEPENDENCY);
+                    when(reason_is_dependency(update_reason(u)), MIX_DEPENDENCY);
     for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it))
         features |= features_of_task(l, m, t);
     for (enum mix_feature f = 0; f < MIX_FEATURES; f++)
