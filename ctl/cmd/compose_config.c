@@ -22,11 +22,6 @@ static struct project_options options_of(struct ctl *c)
     return o;
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static void print_lines(FILE *out, const struct strings *lines)
 {
     for (size_t i = 0; i < lines->count; i++)
@@ -75,8 +70,7 @@ static bool print_list(struct ctl *c, struct project *p, const struct value *mod
                 (void)fprintf(out, "%s\n", images ? p->services[i].image : p->services[i].name);
         }
     } else if (flags_bool(c->flags, "profiles")) {
-        if (p->profiles.count > 1)
-            qsort(p->profiles.items, p->profiles.count, sizeof(char *), compare_texts);
+        strings_sort(&p->profiles);
         print_lines(out, &p->profiles);
     } else if (flags_bool(c->flags, "environment")) {
         print_lines(out, &p->variables);

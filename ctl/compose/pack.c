@@ -62,11 +62,6 @@ static const char *add_link(struct packer *p, const char *path, Skep__FileTreeEn
     return NULL;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static const char *add_entry(struct packer *p, const char *path, const char *name, uint32_t depth);
 
 static const char *add_children(struct packer *p, const char *path, uint32_t depth)
@@ -82,8 +77,7 @@ static const char *add_children(struct packer *p, const char *path, uint32_t dep
             strings_add(p->arena, &names, arena_strdup(p->arena, x->d_name));
     }
     (void)closedir(d);
-    if (names.count > 1)
-        qsort(names.items, names.count, sizeof(*names.items), compare_names);
+    strings_sort(&names);
     for (size_t i = 0; why == NULL && i < names.count; i++)
         why = add_entry(p, arena_printf(p->arena, "%s/%s", path, names.items[i]), names.items[i],
                         depth);

@@ -239,8 +239,8 @@ int complete_soft_and_hard(struct compose *c, const struct member *m, struct val
     if (m->value->kind == VALUE_NULL)
         return err_set(e, ERR_INVALID, "must be a number, or soft and hard");
     if (m->value->kind == VALUE_TEXT) {
-        value_put(c->arena, record, "soft", compose_number(c->arena, m->value), m);
-        value_put(c->arena, record, "hard", compose_number(c->arena, m->value), m);
+        value_put(c->arena, record, "soft", compose_number(c->arena, m->value, false), m);
+        value_put(c->arena, record, "hard", compose_number(c->arena, m->value, false), m);
     }
     if (value_get(record, "soft") == NULL || value_get(record, "hard") == NULL)
         return err_set(e, ERR_INVALID, "needs both soft and hard");

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/text.h"
 #include "ctl/parse/saved_text.h"
@@ -40,18 +39,6 @@ const char *compose_path(const struct compose *c, const char *path)
                 : parse_absolute_path(c->arena, c->dir, path);
 }
 
-const char *compose_bool(const char *text)
-{
-    static const char *const words[] = { "no", "yes", "off", "on", "n", "y" };
-    bool value;
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (strcasecmp(words[i], text) == 0)
-            return i % 2 == 1 ? "true" : "false";
-    }
-    return text_parse_bool(text, &value, NULL) < 0 ? text : value ? "true" : "false";
-}
-
 void compose_note(struct compose *c, struct strings *list, const char *text)
 {
     if (list->count < COMPOSE_NOTES_MAX && !strings_has(list, text))
@@ -80,31 +67,6 @@ void compose_print_warnings(const struct compose *c, FILE *out)
 
 /* ---- single values ---- */
 
-/* Converts an integer to decimal as docker reads it: only unquoted values and modes may use other
- * bases. Any other text is returned unchanged, and validated where it is used. */
-static const char *number_text(struct arena *a, const struct value *v, enum shape shape)
-{
-    bool negative = v->text[0] == '-';
-    char *digits = arena_strdup(a, v->text + (negative || v->text[0] == '+'));
-    char *to = digits;
-    uint64_t number;
-
-    for (const char *p = digits; v->plain && *p != '\0'; p++) /* allows 1_000 */
-        if (*p != '_')
-            *to++ = *p;
-    if (v->plain)
-        *to = '\0';
-    if ((v->plain || shape == SHAPE_MODE ? text_parse_based(digits, &number, NULL)
-                                         : text_parse_u64(digits, &number, NULL)) < 0)
-        return v->text;
-    return arena_printf(a, "%s%" PRIu64, negative ? "-" : "", number);
-}
-
-const struct value *compose_number(struct arena *a, const struct value *v)
-{
-    return value_plain(a, number_text(a, v, SHAPE_NUMBER));
-}
-
 static const struct value *read_single(struct compose *c, const struct value *v, enum shape shape)
 {
     int64_t bytes;
@@ -114,7 +76,7 @@ static const struct value *read_single(struct compose *c, const struct value *v,
     if (shape == SHAPE_BOOL)
         return value_plain(c->arena, compose_bool(v->text));
     if (shape == SHAPE_NUMBER || shape == SHAPE_MODE)
-        return value_plain(c->arena, number_text(c->arena, v, shape));
+        return compose_number(c->arena, v, shape == SHAPE_MODE);
     if (shape == SHAPE_SIZE && text_parse_bytes(v->text, &bytes, NULL) == 0)
         return value_plain(c->arena, arena_printf(c->arena, "%" PRId64, bytes));
     if ((shape == SHAPE_PATH || shape == SHAPE_PATHS) && !c->verbatim)

@@ -60,12 +60,12 @@ int compose_blame(const struct member *m, const char *where, int rc, struct err 
 /* Makes a path absolute, lexically: "./a/b" and "a/../a/b" become /dir/a/b, and ~ is home. An
  * absolute path is unchanged. */
 const char *compose_path(const struct compose *c, const char *path);
-/* Maps YAML's boolean words, such as yes and off, to "true" or "false". Returns other text
- * unchanged. */
+/* scalars.c: maps YAML's boolean words, such as yes and off, to "true" or "false". Returns other
+ * text unchanged. */
 const char *compose_bool(const char *text);
-/* Returns the text v as a decimal number, if docker reads it as one; else with its text unchanged.
- */
-const struct value *compose_number(struct arena *a, const struct value *v);
+/* Returns an integer in decimal as `docker stack` reads it: only unquoted values and modes may use
+ * other bases. Any other text stays as it is, and is validated where it is used. */
+const struct value *compose_number(struct arena *a, const struct value *v, bool is_mode);
 /* limits.c: the keys of a service that stand for a limit under `deploy`; the last key is NULL. */
 struct limit_key {
     const char *key, *path;

@@ -1,5 +1,5 @@
-/* Reads numbers, booleans, sizes, durations and command lines as Compose does, and spells them as
- * it does. Pure. */
+/* Reads numbers, booleans, sizes, durations and command lines. The expand functions check them as
+ * Compose does, and spell them as it does. Pure. */
 #include "ctl/composefile/project_internal.h"
 
 #include <ctype.h>
@@ -7,35 +7,55 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/text.h"
 
 enum { NUMBER_CHARS_MAX = 64, DOUBLE_DIGITS_MAX = 17 };
 
-/* Returns the digits of an unquoted number without its underscores; "" for any other text. */
-static const char *number_chars(const char *text, char mem[NUMBER_CHARS_MAX])
+const char *compose_bool(const char *text)
 {
-    size_t size = 0;
+    static const char *const words[] = { "no", "yes", "off", "on", "n", "y" };
+    bool value;
 
-    if (strlen(text) >= NUMBER_CHARS_MAX || text[0] == '_')
-        return "";
-    for (; *text != '\0'; text++) {
-        if (*text != '_')
-            mem[size++] = *text;
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        if (strcasecmp(words[i], text) == 0)
+            return i % 2 == 1 ? "true" : "false";
     }
-    mem[size] = '\0';
-    return mem;
+    return text_parse_bool(text, &value, NULL) < 0 ? text : value ? "true" : "false";
 }
 
-/* Returns an integer of any base in decimal; NULL if text is no integer. */
-static const char *integer_text(struct arena *a, const char *text)
+/* YAML allows 1_000. */
+static const char *without_underscores(struct arena *a, const char *text)
 {
-    bool negative = text[0] == '-';
+    char *copy = arena_alloc(a, strlen(text) + 1), *to = copy;
+
+    for (; *text != '\0'; text++) {
+        if (*text != '_')
+            *to++ = *text;
+    }
+    return copy;
+}
+
+/* Returns an integer in decimal; NULL if v is no integer. */
+static const char *integer_text(struct arena *a, const struct value *v, bool any_base)
+{
+    bool negative = v->text[0] == '-';
+    const char *digits = v->text + (negative || v->text[0] == '+');
     uint64_t number;
 
-    if (text_parse_based(text + (negative || text[0] == '+'), &number, NULL) < 0)
+    if (v->plain)
+        digits = without_underscores(a, digits);
+    if ((any_base ? text_parse_based : text_parse_u64)(digits, &number, NULL) < 0)
         return NULL;
-    return arena_printf(a, "%s%" PRIu64, negative && number > 0 ? "-" : "", number);
+    return arena_printf(a, "%s%" PRIu64, negative ? "-" : "", number);
+}
+
+const struct value *compose_number(struct arena *a, const struct value *v, bool is_mode)
+{
+    const char *number = integer_text(a, v, v->plain || is_mode);
+
+    return value_plain(a, number != NULL ? number : v->text);
 }
 
 /* Returns a decimal fraction with the fewest digits that keep its value, as Go's %v prints it; NULL
@@ -67,7 +87,6 @@ static const char *real_text(struct arena *a, const char *text)
 const struct value *scalar_typed(struct arena *a, const struct value *v)
 {
     static const char *const words[] = { "false", "true", "False", "True", "FALSE", "TRUE" };
-    char mem[NUMBER_CHARS_MAX];
 
     if (v->kind != VALUE_TEXT || !v->plain)
         return v;
@@ -75,11 +94,14 @@ const struct value *scalar_typed(struct arena *a, const struct value *v)
         if (strcmp(words[i], v->text) == 0)
             return value_plain(a, words[i % 2]);
     }
-    const char *chars = number_chars(v->text, mem);
-    const char *number = integer_text(a, chars);
+    if (strlen(v->text) >= NUMBER_CHARS_MAX || v->text[0] == '_')
+        return value_text(a, v->text);
+    const char *number = integer_text(a, v, true);
 
     if (number == NULL)
-        number = real_text(a, chars);
+        number = real_text(a, without_underscores(a, v->text));
+    else if (strcmp(number, "-0") == 0)
+        number = "0";
     return number != NULL ? value_plain(a, number) : value_text(a, v->text);
 }
 

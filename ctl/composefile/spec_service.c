@@ -478,11 +478,6 @@ static int set_health(struct service *s, Skep__ContainerSpec *k, struct err *e)
     return 0;
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static bool is_own_service(const struct service *s, const char *name)
 {
     for (size_t i = 0; i < s->more->disabled.count; i++) {
@@ -520,8 +515,7 @@ static int set_rest(struct service *s, struct err *e)
         rc = read_bool(s, s->from->value, "stdin_open", &open_stdin, e);
     k->open_stdin = open_stdin;
     scope_affinities(s);
-    if (k->n_env > 1) /* another order in the file is no change */
-        qsort(k->env, k->n_env, sizeof(*k->env), compare_texts);
+    strings_sort(&(struct strings){ k->n_env, k->env }); /* another order is no change */
     return rc;
 }
 

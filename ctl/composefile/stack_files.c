@@ -45,18 +45,12 @@ static const char *folder_of(struct ctl *c, const char *path)
     return path[0] == '/' ? folder : arena_printf(&c->arena, "%s/%s", cwd, folder);
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static void tell_ignored(struct ctl *c, const struct compose *files)
 {
     struct strings unsupported = files->unsupported;
 
     compose_print_warnings(files, c->err);
-    if (unsupported.count > 0)
-        qsort(unsupported.items, unsupported.count, sizeof(*unsupported.items), compare_texts);
+    strings_sort(&unsupported);
     for (size_t i = 0; i < unsupported.count; i++)
         (void)fprintf(c->err, "%s%s", i == 0 ? "Ignoring unsupported options: " : ", ",
                       unsupported.items[i]);

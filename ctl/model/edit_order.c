@@ -32,17 +32,6 @@ static int parse_dependency(struct arena *a, const char *text, Skep__Dependency 
     return parse_service_name(d->service, e);
 }
 
-static void remove_dependency(Skep__ServiceSpec *s, const char *name)
-{
-    size_t count = s->n_depends_on;
-
-    s->n_depends_on = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(s->depends_on[i]->service, name) != 0)
-            s->depends_on[s->n_depends_on++] = s->depends_on[i];
-    }
-}
-
 int apply_dependencies(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
 {
     Skep__ServiceSpec *s = (Skep__ServiceSpec *)m;
@@ -53,14 +42,15 @@ int apply_dependencies(struct edit *c, const struct field *f, ProtobufCMessage *
 
         if (parse_dependency(c->arena, removed.items[i], &d, e) < 0)
             return edit_bad_value(c, f->remove, removed.items[i]);
-        remove_dependency(s, d.service); /* like other lists, it need not have the entry */
+        /* Like other lists, it need not have the entry. */
+        REMOVE_IF(s->n_depends_on, s->depends_on, strcmp(item->service, d.service) == 0);
     }
     for (size_t i = 0; i < added.count; i++) {
         Skep__Dependency *d = ARENA_NEW(c->arena, Skep__Dependency);
 
         if (parse_dependency(c->arena, added.items[i], d, e) < 0)
             return edit_bad_value(c, edit_add_flag(c, f), added.items[i]);
-        remove_dependency(s, d->service);
+        REMOVE_IF(s->n_depends_on, s->depends_on, strcmp(item->service, d->service) == 0);
         LIST_ADD(c->arena, s->n_depends_on, s->depends_on, d);
     }
     return 0;

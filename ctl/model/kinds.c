@@ -160,11 +160,6 @@ const ProtobufCMessageDescriptor *kind_row_spec_type(const struct kind_row *k)
     return d != NULL && k->fields != NULL ? d->descriptor : NULL;
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 struct strings kind_rows_event_filters(struct arena *a)
 {
     static const char *const common[] = { "event", "label", "scope", "type" };
@@ -177,7 +172,7 @@ struct strings kind_rows_event_filters(struct arena *a)
         if ((k->flags & ROW_EVENTS) != 0)
             keys.items[keys.count++] = arena_strdup(a, k->name);
     }
-    qsort(keys.items, keys.count, sizeof(*keys.items), compare_keys);
+    strings_sort(&keys);
     keys.items[keys.count] = NULL;
     return keys;
 }

@@ -49,6 +49,17 @@ void strings_add(struct arena *a, struct strings *s, const char *text)
     LIST_ADD(a, s->count, s->items, arena_strdup(a, text));
 }
 
+static int compare_strings(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+void strings_sort(struct strings *s)
+{
+    if (s->count > 1)
+        qsort(s->items, s->count, sizeof(*s->items), compare_strings);
+}
+
 bool strings_has(const struct strings *s, const char *text)
 {
     for (size_t i = 0; i < s->count; i++) {

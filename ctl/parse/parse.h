@@ -50,6 +50,7 @@ struct strings {
 };
 void strings_add(struct arena *a, struct strings *s, const char *text);
 bool strings_has(const struct strings *s, const char *text);
+void strings_sort(struct strings *s);
 
 /* Joins the strings, with separator between them. */
 char *strings_join(struct arena *a, const struct strings *s, const char *separator);
