@@ -346,8 +346,9 @@ static int decode(const struct client_request *r, const struct client_flight *f,
     const ProtobufCMessageDescriptor *answer = client_method(r->method)->answer;
     ProtobufCMessage *m;
 
-    if (answer == NULL || ret == NULL)
+    if (ret == NULL)
         return 0;
+    ASSERT(answer != NULL);
     m = client_unpack(a, answer, f->body, f->body_size);
     if (m == NULL)
         return err_set(e, ERR_PROTO,

@@ -1,6 +1,5 @@
 #include "ctl/client/methods.h"
 
-#include "common/assert.h"
 #include "common/mem.h"
 #include "proto/ca.pb-c.h"
 #include "proto/control.pb-c.h"
@@ -76,10 +75,11 @@ static const struct client_method methods[] = {
 
 const struct client_method *client_method(Skep__Method method)
 {
-    const struct client_method *m = methods;
+    static const struct client_method unlisted = { .method = METHOD(NONE) };
 
-    while (m < methods + ARRAY_LEN(methods) && m->method != method)
-        m++;
-    ASSERT(m < methods + ARRAY_LEN(methods));
-    return m;
+    for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
+        if (methods[i].method == method)
+            return &methods[i];
+    }
+    return &unlisted;
 }

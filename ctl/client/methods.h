@@ -22,7 +22,7 @@ struct client_method {
     const ProtobufCMessageDescriptor *answer; /* NULL: ctl does not read it */
 };
 
-/* Asserts that the method has a row. */
+/* Returns a row without flags and without an answer for a method that ctl does not call. */
 const struct client_method *client_method(Skep__Method method);
 
 #endif
