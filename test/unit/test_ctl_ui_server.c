@@ -31,7 +31,7 @@ static int echo(struct api_request *r, struct api_answer *a, struct err *e)
 {
     handled++;
     if (strcmp(r->names.items[0], "bad") == 0)
-        return err_set(e, ERR_INVALID, "Error response from daemon: that is bad");
+        return err_relay(e, ERR_INVALID, REASON(NONE), "that is bad");
     return api_answer_json(a, 200, json_pack("{ss}", "name", r->names.items[0]));
 }
 
