@@ -13,7 +13,7 @@ my %banned = (
     (map { $_ => 'hides errors: parse strictly' } qw(atoi atol atoll atof)),
     strtok => 'keeps hidden state',
     (map { $_ => 'use common/prng or common/random' } qw(rand srand random srandom drand48)),
-    (map { $_ => 'use posix_spawn' } qw(system vfork)),
+    (map { $_ => 'use common/spawn' } qw(system vfork)),
 );
 my %only = (
     (map { $_ => 'common/clock.c' } qw(time clock_gettime gettimeofday)),
@@ -32,6 +32,12 @@ my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'comm
     'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/watch' => 3.5, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
     'ctl/composefile' => 7, 'ctl/stack' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
     'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/ui' => 7.5, 'ctl/api' => 8);
+
+# The product has one way to do each of these. Tests may have their own.
+my %only_in_product = (
+    (map { $_ => 'common/spawn.c' } qw(fork _Fork clone daemon popen posix_spawn posix_spawnp)),
+    MHD_start_daemon => 'ctl/api/http/daemon.c',
+);
 
 my ($clean, $dirty, $bad) = (0, 0, 0);
 
@@ -208,8 +214,8 @@ sub check_calls {
         while ($code[$i] =~ /(?<![\w.>])(\w+)\s*\(/g) {
             my $call = $1;
             finding($file, $i + 1, "$call(): $banned{$call}") if $banned{$call};
-            finding($file, $i + 1, "$call() belongs in $only{$call}")
-                if $only{$call} && $only{$call} ne $file;
+            my $home = $only{$call} // ($file =~ m{^test/} ? undef : $only_in_product{$call});
+            finding($file, $i + 1, "$call() belongs in $home") if $home && $home ne $file;
         }
         finding($file, $i + 1, "typedef struct") if $code[$i] =~ /\btypedef\s+struct\b/;
         finding($file, $i + 1, "a pure core has no static variable")

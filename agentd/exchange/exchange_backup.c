@@ -9,18 +9,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include <utlist.h>
 
-#include "agentd/programs.h"
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/random.h"
+#include "common/spawn.h"
 
 enum { BACKUPS_MAX = 8, REPORT_BYTES_MAX = 128 << 10 };
 
@@ -34,7 +32,7 @@ struct exchange_backup {
     struct id
         aside; /* restore: the copy that keeps the volume's present data; "": there must be none */
     struct volumes_job *job;
-    pid_t pid;         /* of skep-tar; 0: it does not run */
+    struct child tar;
     int data_fd;       /* its standard input or output; -1: closed */
     int report_fd;     /* its standard error, whose end means that it exits; -1: closed */
     struct buf report; /* what it wrote there */
@@ -59,11 +57,8 @@ static void close_fd(struct exchange_backup *b, int *fd)
 /* Returns whether skep-tar succeeded. */
 static bool reap(struct exchange_backup *b)
 {
-    int status = -1;
+    int status = spawn_wait(&b->tar);
 
-    while (b->pid != 0 && waitpid(b->pid, &status, 0) < 0 && errno == EINTR)
-        continue;
-    b->pid = 0;
     close_fd(b, &b->report_fd);
     return status == 0;
 }
@@ -93,8 +88,8 @@ static void end_call(struct exchange_backup *b, int rc, const char *why)
     if (b->job != NULL)
         volumes_cancel(TAKE_PTR(b->job));
     close_fd(b, &b->data_fd);
-    if (b->pid != 0)
-        (void)kill(b->pid, SIGKILL); /* our own child, not yet reaped */
+    if (b->tar.pid != 0)
+        spawn_kill(&b->tar, SIGKILL);
     else
         destroy(b);
 }
@@ -181,7 +176,7 @@ static void receive_output(struct exchange_backup *b)
         exchange_end_write(b->end, data, (size_t)n);
     } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
         close_fd(b, &b->data_fd);
-        if (b->pid == 0)
+        if (b->tar.pid == 0)
             complete(b);
     }
 }
@@ -283,7 +278,7 @@ static void on_report(void *ctx, int fd, uint32_t events)
 
     (void)events;
     if (n > 0 && buf_append(&b->report, data, (size_t)n) < 0)
-        (void)kill(b->pid, SIGKILL);
+        spawn_kill(&b->tar, SIGKILL);
     else if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
         on_exit_of_tar(b);
 }
@@ -301,32 +296,21 @@ static int open_channel(int *ret_ours, int *ret_theirs, struct err *e)
 
 static int spawn_tar(struct exchange_backup *b, const struct volumes_result *copy, struct err *e)
 {
-    CLEANUP_FREE char *program = programs_find("skep-tar");
+    CLEANUP_FREE char *program = spawn_find("skep-tar", e);
     CLEANUP_CLOSE int data = -1;
     CLEANUP_CLOSE int report = -1;
-    const char *const args[] = { "skep-tar", b->restore ? "unpack" : "pack", copy->path,
+    const char *const args[] = { program, b->restore ? "unpack" : "pack", copy->path,
                                  b->restore ? NULL : copy->description, NULL };
-    posix_spawn_file_actions_t actions;
-    pid_t pid = 0;
 
     if (program == NULL)
-        return err_set(e, ERR_NOT_FOUND, "the program skep-tar is missing; reinstall Skep there");
+        return -e->code;
     if (open_channel(&b->data_fd, &data, e) < 0 || open_channel(&b->report_fd, &report, e) < 0 ||
         loop_watch_fd(b->o.x->o.loop, b->report_fd, EPOLLIN, on_report, b) < 0)
         return -ERR_IO;
-    int code = posix_spawn_file_actions_init(&actions);
+    struct spawn s = { .argv = args, .streams = { SPAWN_NULL, SPAWN_NULL, report } };
 
-    if (code != 0)
-        return err_errno(e, code, "cannot run %s", program);
-    code =
-        posix_spawn_file_actions_adddup2(&actions, data, b->restore ? STDIN_FILENO : STDOUT_FILENO);
-    if (code == 0)
-        code = posix_spawn_file_actions_adddup2(&actions, report, STDERR_FILENO);
-    if (code == 0)
-        code = posix_spawn(&pid, program, &actions, NULL, (char *const *)args, environ);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    b->pid = code == 0 ? pid : 0;
-    return code == 0 ? 0 : err_errno(e, code, "cannot run %s", program);
+    s.streams[b->restore ? STDIN_FILENO : STDOUT_FILENO] = data;
+    return spawn_start(&s, &b->tar, e);
 }
 
 static void on_copy(void *ctx, const struct volumes_result *r)

@@ -7,12 +7,12 @@
 
 #include "agentd/networks/engine_bridges.h"
 #include "agentd/networks/linux/netns.h"
-#include "agentd/programs.h"
 #include "agentd/tasks/core/networks.h"
 #include "agentd/session/core/plain.h"
 #include "common/arena.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/spawn.h"
 
 enum { CHECK_REPORT_MS_MAX = 10 * 1000, CHECK_DIFFERENCES_MAX = 256 };
 
@@ -316,7 +316,7 @@ int networks_of_task(struct networks *n, const struct task_entry *en,
 static char *find_gate(const struct networks_options *o)
 {
     return o->gate != NULL && o->gate[0] != '\0' ? realpath(o->gate, NULL)
-                                                 : programs_find("skep-gate");
+                                                 : spawn_find("skep-gate", NULL);
 }
 
 struct networks *networks_new(const struct networks_options *options)

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "ctl/ops/api_program.h"
+#include "common/spawn.h"
 
 static void add_option(struct ctl *c, struct strings *args, const char *name, const char *value)
 {
@@ -25,12 +25,11 @@ static void add_list(struct ctl *c, struct strings *args, const char *name)
 static int execute(struct ctl *c, struct strings *args)
 {
     static const char *const globals[] = { "host", "identity", "log-level" };
-    const char *server = "";
     struct err e = { 0 };
-    int rc = api_program_find(&c->arena, &server, &e);
+    CLEANUP_FREE char *server = spawn_find("skep-api", &e);
 
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
+    if (server == NULL)
+        return ctl_error(c, -e.code, &e);
     for (size_t k = 0; k < ARRAY_LEN(globals); k++)
         add_option(c, args, globals[k], flags_string(c->globals, globals[k]));
     add_option(c, args, "timeout",

@@ -4,14 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/spawn.h"
 #include "common/text.h"
 #include "ctl/client/client.h"
 #include "ctl/cli/cli.h"
@@ -33,46 +32,23 @@ struct copy {
 
 /* ---- tar ---- */
 
-struct tar {
-    pid_t pid;
-    int fd; /* pipe that carries the archive */
-};
-
-/* Starts tar on a pipe. writes: tar creates an archive; otherwise it extracts one. */
-static int tar_start(const char *const argv[], bool writes, struct tar *ret, struct err *e)
+/* Starts tar with a pipe for the archive at its standard input or output. */
+static int tar_start(const char *const argv[], int stream, struct child *ret, struct err *e)
 {
-    posix_spawn_file_actions_t files;
-    int fds[2];
+    struct spawn s = { .argv = argv, .streams = { SPAWN_SAME, SPAWN_SAME, SPAWN_SAME } };
 
-    if (pipe2(fds, O_CLOEXEC) < 0)
-        return err_errno(e, errno, "pipe");
-    (void)fcntl(fds[0], F_SETPIPE_SZ, PIECE_BYTES); /* only an optimization */
-    (void)posix_spawn_file_actions_init(&files);
-    (void)posix_spawn_file_actions_adddup2(&files, fds[writes],
-                                           writes ? STDOUT_FILENO : STDIN_FILENO);
-    int error =
-        posix_spawnp(&ret->pid, "tar", &files, NULL, (char *const *)(uintptr_t)argv, environ);
+    s.streams[stream] = SPAWN_PIPE;
+    int rc = spawn_start(&s, ret, e);
 
-    (void)posix_spawn_file_actions_destroy(&files);
-    (void)close(fds[writes]);
-    ret->fd = fds[!writes];
-    if (error == 0)
-        return 0;
-    (void)close(ret->fd);
-    return err_errno(e, error, "tar");
+    if (rc == 0)
+        (void)fcntl(ret->pipes[stream], F_SETPIPE_SZ, PIECE_BYTES); /* only an optimization */
+    return rc;
 }
 
 /* Waits for tar to exit. On failure tar has already printed the reason. */
-static int tar_end(struct tar *t, struct err *e)
+static int tar_end(struct child *t, struct err *e)
 {
-    int status = 0;
-
-    (void)close(t->fd);
-    while (waitpid(t->pid, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) && WEXITSTATUS(status) == 0
-               ? 0
-               : err_set(e, ERR_IO, "tar could not copy everything");
+    return spawn_wait(t) == 0 ? 0 : err_set(e, ERR_IO, "tar could not copy everything");
 }
 
 static int put_all(int fd, const char *data, size_t size, struct err *e)
@@ -196,13 +172,13 @@ static int extract(struct copy *p, struct exchange *x, const struct copy_plan *p
     const char *argv[] = {
         "tar", "-xpf-", "--no-same-owner", "-C", plan->directory, transform, NULL
     };
-    struct tar t;
+    struct child t;
     struct err why = { 0 };
-    int rc = tar_start(argv, false, &t, e);
+    int rc = tar_start(argv, STDIN_FILENO, &t, e);
 
     if (rc < 0)
         return rc;
-    rc = receive(p, x, t.fd, e);
+    rc = receive(p, x, t.pipes[STDIN_FILENO], e);
     int end = tar_end(&t, &why);
 
     if (end < 0 && (rc == 0 || e->code == ERR_IO))
@@ -284,7 +260,7 @@ static int put_archive(struct copy *p, int fd, const char *directory, struct err
 static int pack(struct copy *p, const char *from, const struct copy_plan *plan, struct err *e)
 {
     const char *directory, *name, *transform = copy_transform(&p->c->arena, plan);
-    struct tar t;
+    struct child t;
     struct err why = { 0 };
 
     copy_split(&p->c->arena, from, &directory, &name);
@@ -298,11 +274,11 @@ static int pack(struct copy *p, const char *from, const struct copy_plan *plan, 
                            "--",
                            name,
                            NULL };
-    int rc = tar_start(argv, true, &t, e);
+    int rc = tar_start(argv, STDOUT_FILENO, &t, e);
 
     if (rc < 0)
         return rc;
-    rc = put_archive(p, t.fd, plan->directory, e);
+    rc = put_archive(p, t.pipes[STDOUT_FILENO], plan->directory, e);
     int end = tar_end(&t, &why);
 
     if (rc == 0 && end < 0)

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "ctl/ops/api_program.h"
+#include "common/spawn.h"
 #include "ctl/ops/program.h"
 
 enum {
@@ -212,13 +213,11 @@ static int wait_for_server(const struct build *w, struct err *e)
     return err_set(e, ERR_TIMEOUT, "skep-api has not started to listen on %s", w->socket);
 }
 
-static int start_server(const struct build *w, pid_t *ret, struct err *e)
+static int start_server(const struct build *w, struct child *ret, struct err *e)
 {
     struct arena *a = w->c->arena;
     const struct client_options o = client_options_of(w->c->client);
-    const char *program = "";
-    struct strings argv = { 0 };
-    int rc = api_program_find(a, &program, e);
+    CLEANUP_FREE char *program = spawn_find("skep-api", e);
     const char *const args[] = {
         program,
         "--log-level=error",
@@ -229,9 +228,9 @@ static int start_server(const struct build *w, pid_t *ret, struct err *e)
         arena_printf(a, "--timeout=%" PRId64 "ns", o.timeout_ns),
         NULL,
     };
+    const struct spawn s = { .argv = args, .streams = { SPAWN_NULL, SPAWN_SAME, SPAWN_SAME } };
 
-    add_all(a, &argv, "", args);
-    return rc < 0 ? rc : program_start(terminated(a, &argv), ret, e);
+    return program != NULL ? spawn_start(&s, ret, e) : -e->code;
 }
 
 /* Replaces the variables that would lead the client to another engine or builder. */
@@ -313,7 +312,7 @@ static int run_build(const struct build *w, struct err *e)
 
 static int build_in_folder(struct build *w, struct err *e)
 {
-    pid_t server = 0;
+    struct child server = { 0 };
     int rc = 0;
 
     w->socket = arena_printf(w->c->arena, "%s/docker.sock", w->folder);
@@ -326,7 +325,8 @@ static int build_in_folder(struct build *w, struct err *e)
         rc = wait_for_server(w, e);
         if (rc == 0)
             rc = run_build(w, e);
-        program_stop(server);
+        spawn_kill(&server, SIGTERM);
+        (void)spawn_wait(&server);
     }
     (void)unlink(w->socket);
     (void)unlink(w->inline_file);

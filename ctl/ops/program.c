@@ -1,12 +1,11 @@
 #include "ctl/ops/program.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
+
+#include "common/spawn.h"
 
 enum { POLL_MS = 200, READ_BYTES = 64 << 10 };
 
@@ -40,52 +39,6 @@ void program_release_signals(void)
         (void)raise(number);
 }
 
-/* outputs: the descriptors for standard output and standard error, or NULL. */
-static int spawn(const struct program *p, const int *outputs, pid_t *ret, struct err *e)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t signals;
-
-    (void)posix_spawn_file_actions_init(&files);
-    (void)posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    for (int i = 0; outputs != NULL && i < 2; i++)
-        (void)posix_spawn_file_actions_adddup2(&files, outputs[i], STDOUT_FILENO + i);
-    (void)posix_spawnattr_init(&attributes);
-    (void)sigemptyset(&signals);
-    (void)posix_spawnattr_setsigmask(&attributes, &signals);
-    (void)sigaddset(&signals, SIGPIPE);
-    (void)sigaddset(&signals, SIGTERM);
-    (void)posix_spawnattr_setsigdefault(&attributes, &signals);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    int error = posix_spawnp(ret, p->argv[0], &files, &attributes, p->argv,
-                             p->env != NULL ? p->env : environ);
-
-    (void)posix_spawnattr_destroy(&attributes);
-    (void)posix_spawn_file_actions_destroy(&files);
-    return error != 0 ? err_errno(e, error, "cannot run %.150s", p->argv[0]) : 0;
-}
-
-static int wait_for(pid_t pid)
-{
-    int status = 0;
-
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
-int program_start(char *const *argv, pid_t *ret, struct err *e)
-{
-    return spawn(&(struct program){ .argv = argv }, NULL, ret, e);
-}
-
-void program_stop(pid_t pid)
-{
-    (void)kill(pid, SIGTERM);
-    (void)wait_for(pid);
-}
-
 static int pass_on(const struct program *p, const int fds[2], struct err *e)
 {
     struct pollfd streams[] = { { .fd = fds[0], .events = POLLIN },
@@ -114,27 +67,18 @@ static int pass_on(const struct program *p, const int fds[2], struct err *e)
 
 int program_run(const struct program *p, struct err *e)
 {
-    int ours[] = { -1, -1 }, theirs[] = { -1, -1 }, rc = 0;
-    pid_t pid = 0;
+    const struct spawn s = { .argv = (const char *const *)p->argv,
+                             .env = (const char *const *)p->env,
+                             .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_PIPE },
+                             .shares_inherited = true };
+    struct child child = { 0 };
+    int rc = spawn_start(&s, &child, e);
 
-    for (size_t i = 0; rc == 0 && i < 2; i++) {
-        int ends[] = { -1, -1 };
-
-        rc = pipe2(ends, O_CLOEXEC) < 0 ? err_errno(e, errno, "pipe") : 0;
-        ours[i] = ends[0];
-        theirs[i] = ends[1];
-    }
     if (rc == 0)
-        rc = spawn(p, theirs, &pid, e);
-    bool started = rc == 0;
+        rc = pass_on(p, &child.pipes[STDOUT_FILENO], e);
+    if (rc < 0)
+        spawn_kill(&child, SIGTERM);
+    int status = spawn_wait(&child);
 
-    mem_cleanup_close(&theirs[0]);
-    mem_cleanup_close(&theirs[1]);
-    if (started)
-        rc = pass_on(p, ours, e);
-    mem_cleanup_close(&ours[0]);
-    mem_cleanup_close(&ours[1]);
-    if (started && rc < 0)
-        program_stop(pid);
-    return rc < 0 ? rc : wait_for(pid);
+    return rc < 0 ? rc : status;
 }

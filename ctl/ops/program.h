@@ -2,9 +2,6 @@
 #ifndef SKEP_CTL_OPS_PROGRAM_H
 #define SKEP_CTL_OPS_PROGRAM_H
 
-#include <stdbool.h>
-#include <sys/types.h>
-
 #include "common/err.h"
 
 struct program {
@@ -18,9 +15,6 @@ struct program {
 
 /* Runs the program without input. Returns its exit status, 128 plus a signal, or -ERR_*. */
 int program_run(const struct program *p, struct err *e) MUST_CHECK;
-/* Starts a program that shares this process's output. program_stop() ends it. */
-int program_start(char *const *argv, pid_t *ret, struct err *e) MUST_CHECK;
-void program_stop(pid_t pid);
 
 /* Between these two calls SIGINT, SIGTERM and SIGHUP end only the program that program_run() waits
  * for. The second call raises the signal again, so the caller can remove its files before. */

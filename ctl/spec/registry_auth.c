@@ -2,14 +2,17 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base64.h"
 #include "common/buf.h"
+#include "common/model/credentials.h"
 #include "common/model/registry_name.h"
+#include "common/spawn.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"
 
-enum { CONFIG_BYTES_MAX = 1 << 20 };
+enum { CONFIG_BYTES_MAX = 1 << 20, HELPER_BYTES_MAX = 1 << 20 };
 
 static const char *member(const json_t *o, const char *key)
 {
@@ -50,14 +53,11 @@ static const char *registry_of(struct arena *a, const char *image)
 static int encode(struct arena *a, json_t *out, const char *registry, const char **ret,
                   struct err *e)
 {
-    (void)json_object_set_new(out, "serveraddress", json_string(registry_name_server(registry)));
-    char *text = json_dumps(out, JSON_COMPACT);
+    const char *encoded = credentials_encode(a, out, registry);
 
-    json_decref(out);
-    if (text == NULL)
+    if (encoded == NULL)
         return err_set(e, ERR_INVALID, "the credentials for %.80s are not UTF-8", registry);
-    *ret = base64_encode(a, text, strlen(text), BASE64_URL);
-    xfree_secret(text, strlen(text));
+    *ret = encoded;
     return 0;
 }
 
@@ -90,23 +90,39 @@ static int encode_entry(struct arena *a, const json_t *entry, const char *regist
     return encode(a, out, registry, ret, e);
 }
 
+/* Runs the helper as docker does: from the user's PATH, and for as long as it asks the user. Leaves
+ * *ret alone if it has no credentials. */
 static int ask_helper(struct arena *a, const char *helper, const char *registry, const char **ret,
                       struct err *e)
 {
-    json_t *answer, *out;
-    int rc = credential_helper_get(a, helper, registry_name_server(registry), &answer, e);
+    CLEANUP_BUF struct buf output = BUF_INIT(HELPER_BYTES_MAX);
+    const char *const argv[] = { arena_printf(a, "docker-credential-%s", helper), "get", NULL };
+    const struct spawn s = { .argv = argv,
+                             .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_SAME },
+                             .input = registry_name_server(registry) };
+    struct child child = { 0 };
 
-    if (rc < 0 || answer == NULL)
+    if (!credentials_is_helper_name(helper))
+        return err_set(e, ERR_INVALID, "\"%.80s\" is no name of a credential helper", helper);
+    int rc = spawn_start(&s, &child, e);
+
+    if (rc == 0)
+        rc = buf_read_all(&output, child.pipes[STDOUT_FILENO], e);
+    bool failed = spawn_wait(&child) != 0;
+    const char *text = buf_str(&output);
+
+    if (rc < 0 || (failed && strstr(text, "credentials not found") != NULL))
         return rc;
-    out = json_object();
-    if (strcmp(member(answer, "Username"), "<token>") == 0) {
-        (void)json_object_set(out, "identitytoken", json_object_get(answer, "Secret"));
-    } else {
-        (void)json_object_set(out, "username", json_object_get(answer, "Username"));
-        (void)json_object_set(out, "password", json_object_get(answer, "Secret"));
-    }
+    if (failed)
+        return err_set(e, ERR_INVALID, "%s for %.80s: %.*s", argv[0], s.input,
+                       (int)strcspn(text, "\n"), text);
+    json_t *answer = json_loads(text, 0, NULL);
+
+    if (answer == NULL)
+        return err_set(e, ERR_INVALID, "%s for %.80s: no JSON", argv[0], s.input);
+    rc = encode(a, credentials_of_helper(answer), registry, ret, e);
     json_decref(answer);
-    return encode(a, out, registry, ret, e);
+    return rc;
 }
 
 static bool has_credentials(const json_t *entry)

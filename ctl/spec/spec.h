@@ -23,10 +23,6 @@ int spec_env(struct ctl *c, struct strings *env, struct err *e) MUST_CHECK;
  * none. text is the content of config.json. */
 int registry_auth(struct arena *a, const char *text, const char *image, const char **ret,
                   struct err *e) MUST_CHECK;
-/* {"Username": …, "Secret": …} as docker-credential-NAME says for a registry; NULL when it has
- * none. */
-int credential_helper_get(struct arena *a, const char *name, const char *server, json_t **ret,
-                          struct err *e) MUST_CHECK;
 /* Reads $DOCKER_AUTH_CONFIG, then $DOCKER_CONFIG/config.json or ~/.docker/config.json. */
 int registry_auth_read(struct ctl *c, const char *image, const char **ret,
                        struct err *e) MUST_CHECK;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base64.h"
+#include "common/model/credentials.h"
 #include "common/model/registry_name.h"
 #include "managerd/control/image_ref.h"
 #include "managerd/store/image_use.h"
@@ -55,17 +56,13 @@ static int check_credentials(const Skep__Cluster *cluster, const Skep__RegistryL
     return 0;
 }
 
-/* A helper's name has no slash, so it can only select a file in the managers' directory. */
 static int check_helper(const Skep__RegistryLoginRequest *req, struct err *e)
 {
-    size_t size =
-        strspn(req->helper, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
-
     if ((req->helper[0] == '\0') == (req->auth[0] == '\0'))
         return err_set(e, ERR_INVALID, "a login needs either credentials or a credential helper");
     if (req->helper[0] == '\0')
         return 0;
-    if (req->helper[size] != '\0' || size > REGISTRY_TEXT_BYTES_MAX)
+    if (!credentials_is_helper_name(req->helper) || strlen(req->helper) > REGISTRY_TEXT_BYTES_MAX)
         return err_set(e, ERR_INVALID,
                        "the helper's name is invalid: give the NAME of docker-credential-NAME, "
                        "without a path or arguments");

@@ -35,7 +35,7 @@ int engine_pause(struct volumes_job *job, const char *id, struct err *e)
 static bool break_deadlock(struct volumes_job *job, const char *id)
 {
     CLEANUP_FREE char *cgroup = freezer_search(id);
-    struct freezer_watchdog watchdog = { 0 };
+    struct child watchdog = { 0 };
     struct err e = { 0 };
 
     if (cgroup == NULL || freezer_set(cgroup, false, &e) < 0 ||

@@ -24,7 +24,7 @@ enum {
 struct member { /* a running container of the volume */
     const char *id;
     char *cgroup; /* NULL: only the engine can pause it */
-    struct freezer_watchdog watchdog;
+    struct child watchdog;
 };
 
 struct pause {

@@ -14,17 +14,16 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/spawn.h"
+
 enum {
-    PEER_FD = 3,
     LINE_BYTES_MAX = 1024,
     OUTPUT_BYTES_MAX = 4096,
     SKIP_BYTES_MAX = 256,
     WAIT_MS = 100,
     GATHER_MS = 2,
-    EXIT_NOT_STARTED = 126,
     RSYNC_EXIT_PARTIAL = 23,
     RSYNC_EXIT_VANISHED = 24,
 };
@@ -36,7 +35,8 @@ struct program {
     const char *const *argv;
     const char *root;          /* an empty folder to mount its root on; NULL: the host's root */
     const struct rsync_run *r; /* with root */
-    int status;                /* its exit status, or 128 and the signal */
+    pid_t parent;
+    int status; /* its exit status, or 128 and the signal */
     uint64_t progress_bytes;
     size_t line_size, output_size;
     char line[LINE_BYTES_MAX];
@@ -45,22 +45,9 @@ struct program {
 
 /* ---- in the child, where only async-signal-safe calls are allowed ---- */
 
-static void child_require(bool ok, const char *what)
-{
-    if (ok)
-        return;
-    const char *parts[] = { "cannot ", what, ": ", strerrordesc_np(errno), "\n" };
-
-    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
-        if (parts[i] != NULL && write(STDERR_FILENO, parts[i], strlen(parts[i])) < 0)
-            break;
-    }
-    _exit(EXIT_NOT_STARTED);
-}
-
 static void child_bind(const char *path, const char *name, unsigned long flags)
 {
-    child_require(
+    spawn_require(
         mkdir(name, 0755) == 0 && mount(path, name, NULL, MS_BIND, NULL) == 0 &&
             mount(NULL, name, NULL, MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV | flags, NULL) == 0,
         "mount a folder for rsync");
@@ -70,9 +57,9 @@ static void child_confine(const struct program *p)
 {
     static const char *const system_dirs[] = { "/usr", "/bin", "/lib", "/lib64" };
 
-    child_require(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0,
+    spawn_require(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0,
                   "create a mount namespace for rsync");
-    child_require(mount("skep", p->root, "tmpfs", MS_NOSUID, "size=64k") == 0 &&
+    spawn_require(mount("skep", p->root, "tmpfs", MS_NOSUID, "size=64k") == 0 &&
                       chdir(p->root) == 0,
                   "mount a root folder for rsync");
     for (size_t i = 0; i < ARRAY_LEN(system_dirs); i++) {
@@ -83,36 +70,23 @@ static void child_confine(const struct program *p)
         child_bind(p->r->from, "from", MS_RDONLY | MS_NOEXEC);
     if (p->r->to != NULL)
         child_bind(p->r->to, "to", MS_NOEXEC);
-    child_require(mkdir("dev", 0755) == 0 && mknod("dev/null", S_IFREG | 0600, 0) == 0 &&
+    spawn_require(mkdir("dev", 0755) == 0 && mknod("dev/null", S_IFREG | 0600, 0) == 0 &&
                       mount("/dev/null", "dev/null", NULL, MS_BIND, NULL) == 0 &&
                       mount(NULL, ".", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) == 0 &&
                       chroot(".") == 0 && chdir("/") == 0,
                   "change the root folder for rsync");
 }
 
-/* fds become the program's descriptors 0 to 3. */
-static void child_main(const struct program *p, const int fds[PEER_FD + 1], pid_t parent)
+/* Nothing of a job may outlive the agent. */
+static void child_prepare(const void *ctx)
 {
-    static const char *const environment[] = { "PATH=/usr/bin:/bin", "LC_ALL=C", NULL };
-    int moved[PEER_FD + 1];
-    sigset_t none;
+    const struct program *p = ctx;
 
-    for (int i = 0; i <= PEER_FD; i++)
-        moved[i] = fcntl(fds[i], F_DUPFD, PEER_FD + 1);
-    for (int i = 0; i <= PEER_FD; i++)
-        child_require(dup2(moved[i], i) == i, "pass a descriptor");
-    closefrom(PEER_FD + 1);
-    child_require(setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
-                      getppid() == parent,
-                  "start a process group");
+    spawn_require(prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == p->parent,
+                  "follow the agent");
     if (p->root != NULL)
         child_confine(p);
     (void)umask(0); /* rsync cannot correct the mode of a socket or a device (manifest.c) */
-    (void)signal(SIGPIPE, SIG_DFL);
-    (void)sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    (void)execve(p->argv[0], (char *const *)p->argv, (char *const *)environment);
-    child_require(false, "run the program");
 }
 
 /* ---- in the job's thread ---- */
@@ -161,49 +135,52 @@ static bool read_output(struct program *p, int fd)
     return true;
 }
 
-static int supervise(struct volumes_job *job, struct program *p, pid_t pid, int output_fd,
+static int supervise(struct volumes_job *job, struct program *p, struct child *child, int output_fd,
                      struct err *e)
 {
-    siginfo_t info = { 0 };
+    bool ended = false;
     int rc = 0;
 
-    while (rc >= 0 && info.si_pid == 0) {
+    while (rc >= 0 && !ended) {
         rc = job_wait(job, output_fd, POLLIN, WAIT_MS, e);
-        bool ended = rc > 0 && !read_output(p, output_fd);
+        bool output_ended = rc > 0 && !read_output(p, output_fd);
 
-        /* The process is not reaped yet, so that its id still names its group below. */
-        if (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT | (ended ? 0 : WNOHANG)) < 0)
-            rc = err_errno(e, errno, "wait for %s", p->argv[0]);
+        ended = spawn_has_ended(child, output_ended);
         job->bytes_done = MAX(job->bytes_done, MIN(p->progress_bytes, job->bytes_total));
     }
-    (void)kill(pid, SIGKILL); /* it may not have its group yet */
-    (void)kill(-pid, SIGKILL);
+    spawn_kill(child, SIGKILL);
     while (read_output(p, output_fd))
         continue;
-    (void)waitpid(pid, NULL, 0);
-    p->status = info.si_code == CLD_EXITED ? info.si_status : 128 + info.si_status;
+    p->status = spawn_wait(child);
     return MIN(rc, 0);
 }
 
 /* Returns 0 when the program has run to its end, whatever its status. */
 static int run(struct volumes_job *job, struct program *p, struct err *e)
 {
-    CLEANUP_CLOSE int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-    bool sends = p->r != NULL && p->r->to == NULL, receives = p->r != NULL && p->r->from == NULL;
-    int pipe_fds[2];
+    static const char *const environment[] = { "PATH=/usr/bin:/bin", "LC_ALL=C", NULL };
+    struct child child;
+    int ends[2];
 
-    if (null_fd < 0 || pipe2(pipe_fds, O_CLOEXEC) < 0)
+    if (pipe2(ends, O_CLOEXEC) < 0)
         return err_errno(e, errno, "cannot start %s", p->argv[0]);
-    CLEANUP_CLOSE int output_fd = pipe_fds[0];
-    const int fds[] = { sends ? p->r->peer_fd : null_fd, sends ? p->r->peer_fd : pipe_fds[1],
-                        pipe_fds[1], receives ? p->r->peer_fd : null_fd };
-    pid_t parent = getpid(), pid = fork();
+    CLEANUP_CLOSE int output_fd = ends[0];
+    struct spawn s = { .argv = p->argv,
+                       .env = environment,
+                       .streams = { SPAWN_NULL, ends[1], ends[1] },
+                       .own_group = true,
+                       .prepare = child_prepare,
+                       .ctx = p };
 
-    if (pid == 0)
-        child_main(p, fds, parent);
-    int rc = pid < 0 ? err_errno(e, errno, "cannot start %s", p->argv[0]) : 0;
-    (void)close(pipe_fds[1]);
-    return rc < 0 ? rc : supervise(job, p, pid, output_fd, e);
+    if (p->r != NULL && p->r->to == NULL)
+        s.streams[STDIN_FILENO] = s.streams[STDOUT_FILENO] = p->r->peer_fd;
+    if (p->r != NULL && p->r->from == NULL)
+        s.extra_fd = &p->r->peer_fd; /* for REMOTE_SHELL */
+    p->parent = getpid();
+    int rc = spawn_start(&s, &child, e);
+
+    (void)close(ends[1]);
+    return rc < 0 ? rc : supervise(job, p, &child, output_fd, e);
 }
 
 static int report(const struct program *p, const char *name, enum err_code code, struct err *e)
@@ -233,7 +210,7 @@ static int rsync_result(const struct program *p, struct err *e)
     /* The pass that follows a live one copies what changed under it. */
     if (p->r->live && (p->status == RSYNC_EXIT_VANISHED || (partial && !cannot_store)))
         return 0;
-    bool lasting = p->status == EXIT_NOT_STARTED || (partial && cannot_store);
+    bool lasting = p->status == SPAWN_EXIT_NOT_STARTED || (partial && cannot_store);
     return report(p, "rsync", lasting ? ERR_PRECONDITION : ERR_UNAVAILABLE, e);
 }
 

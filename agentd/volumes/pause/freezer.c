@@ -7,7 +7,6 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/buf.h"
@@ -117,51 +116,42 @@ bool freezer_is_complete(const char *cgroup)
     return file_has(cgroup, v->state_file, v->complete);
 }
 
-/* Runs in the child of a process with threads, so only async-signal-safe calls are allowed. */
-static void watchdog_main(int agent_fd, const char *path, const char *thaw, uint32_t limit_ms)
+struct watchdog {
+    const char *path, *thaw;
+    uint32_t limit_ms;
+};
+
+/* Runs in the child of a process with threads, so only async-signal-safe calls are allowed. It
+ * keeps the agent's blocked signals, and its standard input ends with the agent. */
+static void watchdog_main(const void *ctx)
 {
+    const struct watchdog *w = ctx;
     struct pollfd agent = { STDIN_FILENO, POLLIN, 0 };
 
     /* Signals for the agent, by its name or its process group, must not reach the watchdog. */
     (void)prctl(PR_SET_NAME, "skep-thaw");
-    (void)setpgid(0, 0);
-    (void)dup2(agent_fd, STDIN_FILENO);
-    closefrom(STDIN_FILENO + 1);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    int fd = open(w->path, O_WRONLY | O_CLOEXEC);
 
-    (void)poll(&agent, 1, (int)limit_ms);
-    _exit(fd < 0 || write(fd, thaw, strlen(thaw)) < 0);
+    (void)poll(&agent, 1, (int)w->limit_ms);
+    _exit(fd < 0 || write(fd, w->thaw, strlen(w->thaw)) < 0);
 }
 
-int freezer_watchdog_start(struct freezer_watchdog *w, const char *cgroup, uint32_t limit_ms,
-                           struct err *e)
+int freezer_watchdog_start(struct child *w, const char *cgroup, uint32_t limit_ms, struct err *e)
 {
     CLEANUP_FREE char *path = control_path(cgroup);
-    const char *thaw = host_version()->thaw;
-    int fds[2];
+    const struct watchdog watchdog = { path, host_version()->thaw, limit_ms };
+    const char *const argv[] = { "skep-thaw", NULL };
+    const struct spawn s = { .argv = argv,
+                             .streams = { SPAWN_PIPE, SPAWN_NULL, SPAWN_NULL },
+                             .own_group = true,
+                             .prepare = watchdog_main,
+                             .ctx = &watchdog };
 
-    if (pipe2(fds, O_CLOEXEC) < 0)
-        return err_errno(e, errno, "cannot create a pipe");
-    pid_t pid = fork();
-
-    if (pid == 0)
-        watchdog_main(fds[0], path, thaw, limit_ms);
-    int rc = pid < 0 ? err_errno(e, errno, "cannot start a process") : 0;
-
-    (void)close(fds[0]);
-    if (rc < 0)
-        (void)close(fds[1]);
-    else
-        *w = (struct freezer_watchdog){ pid, fds[1] };
-    return rc;
+    return spawn_start(&s, w, e);
 }
 
-void freezer_watchdog_stop(struct freezer_watchdog *w)
+void freezer_watchdog_stop(struct child *w)
 {
-    if (w->pid == 0)
-        return;
-    (void)kill(w->pid, SIGKILL);
-    (void)waitpid(w->pid, NULL, 0);
-    (void)close(w->fd);
-    w->pid = 0;
+    spawn_kill(w, SIGKILL);
+    (void)spawn_wait(w);
 }

@@ -7,9 +7,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/types.h>
 
-#include "common/err.h"
+#include "common/spawn.h"
 
 /* Returns the cgroup of the container that has this process, to be freed. Returns NULL if the
  * process is not the container's, or if the agent may not freeze the cgroup. */
@@ -24,14 +23,10 @@ bool freezer_is_set(const char *cgroup);
 /* Tells whether all processes have come to a halt. */
 bool freezer_is_complete(const char *cgroup);
 
-/* A watchdog is a process that thaws a cgroup when its time is over or the agent dies. */
-struct freezer_watchdog {
-    pid_t pid; /* 0: there is none */
-    int fd;
-};
-int freezer_watchdog_start(struct freezer_watchdog *w, const char *cgroup, uint32_t limit_ms,
+/* Starts a watchdog, a process that thaws a cgroup when its time is over or the agent dies. */
+int freezer_watchdog_start(struct child *w, const char *cgroup, uint32_t limit_ms,
                            struct err *e) MUST_CHECK;
 /* Ends the watchdog, if there is one, and leaves the cgroup as it is. */
-void freezer_watchdog_stop(struct freezer_watchdog *w);
+void freezer_watchdog_stop(struct child *w);
 
 #endif

@@ -1,0 +1,57 @@
+/* Starts and ends child processes. A child gets only the descriptors that are named here, no
+ * blocked signal, and the default action for each. Any thread. */
+#ifndef SKEP_COMMON_SPAWN_H
+#define SKEP_COMMON_SPAWN_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "common/err.h"
+
+enum { SPAWN_STREAMS = 3, SPAWN_EXIT_NOT_STARTED = 126 };
+/* What a standard stream can be besides a descriptor. */
+enum { SPAWN_NULL = -1, SPAWN_SAME = -2, SPAWN_PIPE = -3 };
+
+struct spawn {
+    const char *const *argv; /* argv[0] is looked up in PATH, except with prepare */
+    const char *const *env;  /* NULL: that of this process */
+    int streams[SPAWN_STREAMS];
+    const char *input;   /* the whole content of a SPAWN_PIPE to standard input; NULL: none */
+    const int *extra_fd; /* becomes descriptor 3; may be NULL */
+    /* The descriptors that this process was started with stay open, because a user's argument may
+     * name one, as in --file <(...). */
+    bool shares_inherited;
+    /* Without a process group of its own, the child goes on ignoring the terminal's signals if this
+     * process does, as under nohup. */
+    bool own_group;
+    /* Runs in the child before its signals are reset, and need not return. Only async-signal-safe
+     * calls are allowed. It costs a fork(), which is slow in a large process. May be NULL. */
+    void (*prepare)(const void *ctx);
+    const void *ctx;
+};
+
+/* All zeroes stand for no child. */
+struct child {
+    pid_t pid;                /* 0 after spawn_wait() */
+    int pipes[SPAWN_STREAMS]; /* our end of each SPAWN_PIPE, or -1 */
+    int status;               /* after spawn_wait(): the exit status, or 128 plus the signal */
+    int signal;               /* that ended it, or 0 */
+};
+
+int spawn_start(const struct spawn *s, struct child *ret, struct err *e) MUST_CHECK;
+/* For prepare(): unless ok, prints "cannot WHAT" with errno's text, and ends the child with
+ * SPAWN_EXIT_NOT_STARTED. */
+void spawn_require(bool ok, const char *what);
+
+/* Does not reap the child, so its id still names its group for spawn_kill(). */
+bool spawn_has_ended(const struct child *c, bool wait);
+/* Sends a signal to the child and to its own group. */
+void spawn_kill(const struct child *c, int number);
+/* Closes the pipes, waits for the child's end, and returns c->status. */
+int spawn_wait(struct child *c);
+
+/* Finds one of Skep's programs: beside this one, as in the build tree, or where `make install` puts
+ * it. Returns a path to be freed, or NULL. */
+char *spawn_find(const char *name, struct err *e);
+
+#endif
