@@ -192,12 +192,14 @@ int export_init(struct export *x, const struct host *h, const char *image, struc
     CLEANUP_FREE char *name = xasprintf("%s/image-XXXXXX", h->state_dir);
     CLEANUP_FREE char *path = xasprintf("/images/%s/get", image);
     struct spool s = { mkostemp(name, O_CLOEXEC), h->state_dir, 0 };
-    const struct host_call c = { .method = "GET", .path = path, .consume = append, .ctx = &s };
+    const struct engine_client_request c = {
+        .method = "GET", .path = path, .consume = append, .ctx = &s
+    };
 
     if (s.fd < 0)
         return err_errno(e, errno, "export the image to %.100s", h->state_dir);
     (void)unlink(name);
-    int rc = host_call(h, &c, e);
+    int rc = host_call(h, c, e);
 
     if (rc == 0)
         return export_open(x, s.fd, e);

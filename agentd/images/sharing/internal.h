@@ -10,6 +10,7 @@
 #include "agentd/engine/docker/json.h"
 #include "agentd/images/sharing/sharing.h"
 #include "common/buf.h"
+#include "common/engine_client.h"
 #include "common/model/image_name.h"
 #include "common/inbox.h"
 
@@ -47,16 +48,8 @@ struct host {
 };
 void host_init(struct host *h, const struct sharing *s);
 
-struct host_call {
-    const char *method, *path;
-    /* Supplies the body, a tar archive: returns a size, 0 at its end, or -ERR_*. May be NULL. */
-    ssize_t (*produce)(void *ctx, char *data, size_t size, struct err *e);
-    /* Takes the body of a successful answer. If NULL, the body is appended to `answer`. */
-    int (*consume)(void *ctx, const char *data, size_t size, struct err *e);
-    void *ctx;
-    struct buf *answer;
-};
-int host_call(const struct host *h, const struct host_call *c, struct err *e) MUST_CHECK;
+/* Completes c with what is the same for all calls. Every status from 300 on is an error. */
+int host_call(const struct host *h, struct engine_client_request c, struct err *e) MUST_CHECK;
 /* Makes a call without a body. The caller owns *ret, and ret may be NULL. */
 int host_json(const struct host *h, const char *method, const char *path, json_t **ret,
               struct err *e) MUST_CHECK;

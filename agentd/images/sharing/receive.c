@@ -263,13 +263,13 @@ static void discard_unnamed(struct load *l)
 static int load_archive(struct load *l, struct err *e)
 {
     CLEANUP_BUF struct buf answer = BUF_INIT(ANSWER_BYTES_MAX);
-    const struct host_call c = { .method = "POST",
-                                 .path = "/images/load?quiet=1",
-                                 .produce = produce,
-                                 .ctx = l,
-                                 .answer = &answer };
+    const struct engine_client_request c = { .method = "POST",
+                                             .path = "/images/load?quiet=1",
+                                             .produce = produce,
+                                             .ctx = l,
+                                             .answer = &answer };
     char id[IMAGE_LOADED_BYTES_MAX] = "";
-    int rc = host_call(&l->r->host, &c, e);
+    int rc = host_call(&l->r->host, c, e);
 
     if (rc == 0)
         rc = image_loaded(buf_str(&answer), id, e);

@@ -3,12 +3,12 @@
 #include "agentd/volumes/copy/internal.h"
 
 #include <ctype.h>
-#include <curl/curl.h>
 #include <string.h>
 
 #include "agentd/engine/docker/container.h"
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/core/container.h"
+#include "common/engine_client.h"
 #include "common/model/compose_rules.h"
 
 enum {
@@ -21,65 +21,35 @@ enum {
 struct call {
     const char *method, *body;
     bool must_finish; /* is not canceled with its job */
-    long status;
+    int status;
     json_t *answer; /* of a success; the caller frees it */
 };
 
-static size_t on_data(char *data, size_t size, size_t count, void *ctx)
+static bool is_canceled(void *job)
 {
-    return buf_append(ctx, data, size * count) == 0 ? size * count : 0;
-}
-
-static int on_progress(void *ctx, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
-{
-    (void)a, (void)b, (void)c, (void)d;
-    return job_check(ctx, NULL) < 0;
-}
-
-static CURLcode perform(struct volumes_job *job, struct call *c, const char *url,
-                        struct buf *ret_body)
-{
-    CURL *curl = curl_easy_init();
-
-    if (curl == NULL)
-        return CURLE_FAILED_INIT;
-    struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
-
-    /* An option that could not be set makes the call fail. */
-    (void)curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, job->v->o.engine_socket);
-    (void)curl_easy_setopt(curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, c->method);
-    (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    if (c->body != NULL)
-        (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, c->body);
-    (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,
-                           (long)(c->must_finish ? PAUSE_CALL_MS_MAX : CALL_MS_MAX));
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, ret_body);
-    (void)curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
-    (void)curl_easy_setopt(curl, CURLOPT_XFERINFODATA, job);
-    (void)curl_easy_setopt(curl, CURLOPT_NOPROGRESS, c->must_finish ? 1L : 0L);
-    CURLcode code = curl_easy_perform(curl);
-    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &c->status);
-    curl_easy_cleanup(curl);
-    curl_slist_free_all(headers);
-    return code;
+    return job_check(job, NULL) < 0;
 }
 
 /* Every status from 300 on is an error; c->status tells which. */
 static int call_engine(struct volumes_job *job, struct call *c, const char *path, struct err *e)
 {
-    CLEANUP_FREE char *url = xasprintf("http://engine%s", path);
     CLEANUP_BUF struct buf body = BUF_INIT(ANSWER_BYTES_MAX);
-    CURLcode code = perform(job, c, url, &body);
+    const struct engine_client_request http = { .socket = job->v->o.engine_socket,
+                                                .method = c->method,
+                                                .path = path,
+                                                .json = c->body,
+                                                .answer = &body,
+                                                .limit_ms = c->must_finish ? PAUSE_CALL_MS_MAX
+                                                                           : CALL_MS_MAX,
+                                                .is_canceled = c->must_finish ? NULL : is_canceled,
+                                                .owner = job };
+    struct err why = { 0 };
 
-    if (code == CURLE_ABORTED_BY_CALLBACK)
+    c->status = engine_client_call(&http, &why);
+    if (c->status == -ERR_CANCELED)
         return job_check(job, e);
-    if (code != CURLE_OK)
-        return err_set(e, ERR_UNAVAILABLE, "the Docker Engine does not answer: %s",
-                       curl_easy_strerror(code));
+    if (c->status < 0)
+        return err_set(e, ERR_UNAVAILABLE, "%s", why.message);
     if (c->status >= 300)
         return docker_json_error(buf_str(&body), body.size, (unsigned)c->status,
                                  c->status >= 500 ? ERR_UNAVAILABLE : ERR_PRECONDITION, e);
