@@ -9,6 +9,7 @@
 
 #include "common/assert.h"
 #include "common/failpoint.h"
+#include "common/fd.h"
 
 void buf_init(struct buf *b, size_t size_max)
 {
@@ -116,10 +117,8 @@ int buf_read_all(struct buf *b, int fd, struct err *e)
     for (;;) {
         size_t room = MIN(b->size_max - b->size, (size_t)65536);
         uint8_t extra, *to = room > 0 ? buf_reserve(b, room) : &extra;
-        ssize_t got = read(fd, to, room > 0 ? room : 1);
+        ssize_t got = fd_read(fd, to, room > 0 ? room : 1);
 
-        if (got < 0 && errno == EINTR)
-            continue;
         if (got < 0)
             return err_errno(e, errno, "read");
         if (got == 0)
@@ -140,21 +139,6 @@ int buf_read_file(struct buf *b, const char *path, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "%s", path) : 0;
 }
 
-static int write_all(int fd, const char *text, size_t size)
-{
-    while (size > 0) {
-        ssize_t put = write(fd, text, size);
-
-        if (put < 0 && errno == EINTR)
-            continue;
-        if (put < 0)
-            return -1;
-        text += put;
-        size -= (size_t)put;
-    }
-    return 0;
-}
-
 int buf_replace_file(const char *directory, const char *name, const char *text, struct err *e)
 {
     CLEANUP_FREE char *path = xasprintf("%s/%s", directory, name);
@@ -168,7 +152,7 @@ int buf_replace_file(const char *directory, const char *name, const char *text, 
         open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return err_errno(e, errno, "create %s", temporary);
-    if (write_all(fd, text, strlen(text)) < 0 || fsync(fd) < 0 ||
+    if (!fd_write_all(fd, text, strlen(text)) || fsync(fd) < 0 ||
         FAILPOINT("file.replace.written") != 0 || rename(temporary, path) < 0 ||
         fsync(dir_fd) < 0) {
         int errno_value = errno;

@@ -1,11 +1,11 @@
 #include "common/worker.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdlib.h>
 
 #include "common/assert.h"
+#include "common/thread.h"
 
 struct job {
     struct job *next;
@@ -101,7 +101,6 @@ static void *thread_main(void *arg)
 struct worker *worker_new(const char *name, struct inbox *in, uint32_t job_count_max, struct err *e)
 {
     struct worker *w = xcalloc(1, sizeof(*w));
-    sigset_t all, before;
 
     ASSERT(job_count_max > 0);
     w->inbox = in;
@@ -110,13 +109,7 @@ struct worker *worker_new(const char *name, struct inbox *in, uint32_t job_count
     queue_init(&w->finished);
     ASSERT(pthread_mutex_init(&w->lock, NULL) == 0);
     ASSERT(pthread_cond_init(&w->changed, NULL) == 0);
-    /* Signals belong to the main thread. */
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failed = pthread_create(&w->thread, NULL, thread_main, w);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (failed != 0) {
-        (void)err_errno(e, failed, "start thread %s", name);
+    if (thread_start(thread_main, w, &w->thread, e) < 0) {
         (void)pthread_cond_destroy(&w->changed);
         (void)pthread_mutex_destroy(&w->lock);
         free(w);

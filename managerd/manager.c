@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/folder.h"
 #include "common/inbox.h"
 #include "common/lock.h"
 #include "common/log.h"
@@ -195,13 +196,9 @@ static void on_tick(void *ctx, uint64_t now_ms)
 
 static int make_directories(struct manager *m, struct err *e)
 {
-    const char *paths[] = { m->options.state_dir, m->options.run_dir };
+    int rc = folder_make(m->options.state_dir, 0700, e);
 
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-        if (mkdir(paths[i], 0700) < 0 && errno != EEXIST)
-            return err_errno(e, errno, "create %s", paths[i]);
-    }
-    return 0;
+    return rc < 0 ? rc : folder_make(m->options.run_dir, 0700, e);
 }
 
 static int listen_local(struct manager *m, struct err *e)

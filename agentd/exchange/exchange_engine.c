@@ -8,7 +8,6 @@
 #include <strings.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "agentd/engine/docker/http_answer.h"
@@ -16,6 +15,7 @@
 #include "agentd/exchange/core/engine_calls.h"
 #include "agentd/exchange/core/engine_images.h"
 #include "common/assert.h"
+#include "common/fd.h"
 #include "common/model/image_name.h"
 #include "common/rpc/exchange_local.h"
 
@@ -304,16 +304,10 @@ static const struct exchange_end_ops end_ops = { .on_read = on_read,
 
 static int connect_engine(struct exchange_call *c, struct err *e)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
     const char *path = c->o.x->o.engine_socket;
 
-    if (strlen(path) >= sizeof(address.sun_path))
-        return err_set(e, ERR_INVALID, "its engine's socket has too long a path");
-    memcpy(address.sun_path, path, strlen(path) + 1);
-    c->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    c->fd = fd_connect_unix(path, SOCK_NONBLOCK);
     if (c->fd < 0)
-        return err_errno(e, errno, "socket");
-    if (connect(c->fd, (const struct sockaddr *)&address, sizeof(address)) < 0)
         return errno == EAGAIN
                    ? err_set(e, ERR_UNAVAILABLE, "its engine has too many callers waiting")
                    : err_errno(e, errno, "its engine at %s", path);

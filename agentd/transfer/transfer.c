@@ -3,7 +3,6 @@
 #include "agentd/transfer/internal.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -15,6 +14,7 @@
 #include "common/ip.h"
 #include "common/log.h"
 #include "common/text.h"
+#include "common/thread.h"
 
 enum {
     CONNECT_MS_DEFAULT = 15 * 1000,
@@ -90,21 +90,6 @@ static bool has_room(const struct transfer *t, bool incoming)
     return count < TRANSFER_STREAMS_MAX;
 }
 
-/* Returns 0 or an errno value. */
-static int start_thread(struct transfer_stream *s)
-{
-    sigset_t all, before;
-    pthread_t thread;
-
-    (void)sigfillset(&all); /* signals belong to the main thread */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failure = pthread_create(&thread, NULL, stream_main, s);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (failure == 0)
-        (void)pthread_detach(thread);
-    return failure;
-}
-
 /* Starts a stream that is a copy of `init`, and takes its connection. Under the lock. */
 static struct transfer_stream *stream_start(struct transfer *t, const struct transfer_stream *init,
                                             struct err *e)
@@ -120,9 +105,9 @@ static struct transfer_stream *stream_start(struct transfer *t, const struct tra
     bool ready = s->abort_fd >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0;
     s->user_fd = pair[0];
     s->local_fd = pair[1];
-    int failure = ready ? start_thread(s) : errno;
-    if (failure != 0) {
-        (void)err_errno(e, failure, "cannot start a transfer");
+    int rc = ready ? thread_start(stream_main, s, NULL, e)
+                   : err_errno(e, errno, "cannot start a transfer");
+    if (rc < 0) {
         stream_free_if_unused(s);
         return NULL;
     }

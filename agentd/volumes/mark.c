@@ -1,6 +1,5 @@
 #include "agentd/volumes/mark.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/folder.h"
 #include "common/mem.h"
 #include "common/text.h"
 #include "common/model/volume_mark.h"
@@ -34,9 +34,8 @@ static char *path_of(const char *data)
 
 static bool is_empty(DIR *dir)
 {
-    for (const struct dirent *d; (d = readdir(dir)) != NULL;) {
-        if (strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0 &&
-            strcmp(d->d_name, "lost+found") != 0)
+    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
+        if (strcmp(d->d_name, "lost+found") != 0)
             return false;
     }
     return true;
@@ -66,7 +65,7 @@ struct mark mark_read(const char *data)
 {
     CLEANUP_FREE char *path = path_of(data);
     CLEANUP_BUF struct buf text = BUF_INIT(MARK_BYTES_MAX);
-    DIR *dir = opendir(data);
+    CLEANUP_DIR DIR *dir = opendir(data);
     struct mark m = { .unreadable = true };
     struct stat folder, file;
 
@@ -74,7 +73,6 @@ struct mark mark_read(const char *data)
         return m;
     m.unreadable = fstat(dirfd(dir), &folder) < 0;
     m.empty = is_empty(dir);
-    (void)closedir(dir);
     if (m.unreadable || stat(path, &file) < 0) {
         m.unreadable |= errno != ENOENT;
         return m;

@@ -1,14 +1,15 @@
 #include "agentd/volumes/sizes.h"
 
-#include <dirent.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "common/folder.h"
+#include "common/thread.h"
 
 enum {
     DEPTH_MAX = 48, /* deeper folders are not counted: each level takes a descriptor */
@@ -37,7 +38,7 @@ static uint64_t measure_folder(struct volume_sizes *m, int parent, const char *n
 {
     const struct timespec pause = { .tv_nsec = PAUSE_MS * 1000000L };
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    CLEANUP_DIR DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     uint64_t bytes = 0;
     struct stat own, st;
 
@@ -47,18 +48,16 @@ static uint64_t measure_folder(struct volume_sizes *m, int parent, const char *n
     }
     bool known = fstat(fd, &own) == 0;
 
-    for (const struct dirent *d; known && m->refs > 1 && (d = readdir(dir)) != NULL;) {
+    for (const struct dirent *d; known && m->refs > 1 && (d = folder_next(dir)) != NULL;) {
         if (++m->file_count % FILES_PER_PAUSE == 0)
             (void)nanosleep(&pause, NULL);
-        if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
-            fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        if (fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
             continue;
         if (!S_ISDIR(st.st_mode)) /* each hard link counts its share */
             bytes += (uint64_t)st.st_blocks * BLOCK_BYTES / MAX((uint64_t)st.st_nlink, (uint64_t)1);
         else if (st.st_dev == own.st_dev && depth < DEPTH_MAX)
             bytes += measure_folder(m, fd, d->d_name, depth + 1);
     }
-    (void)closedir(dir);
     return bytes;
 }
 
@@ -83,17 +82,15 @@ static void *measure(void *arg)
 struct volume_sizes *volume_sizes_start(struct volume_list *list)
 {
     struct volume_sizes *m = xcalloc(1, sizeof(*m));
-    pthread_t thread;
 
     m->refs = 2;
     m->list = *list;
     *list = (struct volume_list){ 0 };
-    if (pthread_create(&thread, NULL, measure, m) != 0) {
+    if (thread_start(measure, m, NULL, NULL) < 0) {
         m->refs = 1;
         volume_sizes_free(m);
         return NULL;
     }
-    (void)pthread_detach(thread); /* cannot fail with a thread that was just made */
     return m;
 }
 

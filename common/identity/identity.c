@@ -1,6 +1,5 @@
 #include "common/identity/identity.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -10,6 +9,7 @@
 
 #include "common/assert.h"
 #include "common/buf.h"
+#include "common/folder.h"
 #include "common/text.h"
 
 enum {
@@ -184,20 +184,12 @@ static int replace_file(const char *state_dir, const char *name, const char *tex
     return buf_replace_file(directory, name, text, e);
 }
 
-/* A folder that is new lasts only once its parent is synced. */
-static int sync_folder(const char *path, struct err *e)
-{
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    return fd < 0 || fsync(fd) < 0 ? err_errno(e, errno, "fsync %s", path) : 0;
-}
-
 static int make_directory(const char *state_dir, struct err *e)
 {
     CLEANUP_FREE char *directory = path_of(state_dir, "");
 
     if (mkdir(directory, 0700) == 0) {
-        int rc = sync_folder(state_dir, e);
+        int rc = folder_sync(state_dir, e);
 
         if (rc < 0)
             return rc;
@@ -301,18 +293,15 @@ int identity_save_generation(const char *state_dir, uint64_t generation, struct 
 /* Everything, so that no half-written key of a crash stays behind. */
 static int remove_entries(const char *directory, struct err *e)
 {
-    DIR *d = opendir(directory);
+    CLEANUP_DIR DIR *d = opendir(directory);
     int rc = 0;
 
     if (d == NULL)
         return errno == ENOENT ? 0 : err_errno(e, errno, "open %s", directory);
-    for (const struct dirent *entry; rc == 0 && (entry = readdir(d)) != NULL;) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
+    for (const struct dirent *entry; rc == 0 && (entry = folder_next(d)) != NULL;) {
         if (unlinkat(dirfd(d), entry->d_name, 0) < 0 && errno != ENOENT)
             rc = err_errno(e, errno, "remove %s/%s", directory, entry->d_name);
     }
-    (void)closedir(d); /* only read */
     return rc;
 }
 
@@ -331,7 +320,7 @@ int identity_remove(const char *state_dir, struct err *e)
     if (rc < 0)
         return rc;
     if (rmdir(directory) == 0)
-        return sync_folder(state_dir, e); /* so a power cut cannot undo the leave */
+        return folder_sync(state_dir, e); /* so a power cut cannot undo the leave */
     return errno == ENOENT ? 0 : err_errno(e, errno, "remove %s", directory);
 }
 

@@ -2,13 +2,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
+#include "common/fd.h"
+#include "common/folder.h"
 #include "common/tls/crypto.h"
 
 enum { FORMAT = 1, PIECE_BYTES = 256 << 10 };
@@ -23,36 +25,13 @@ struct backup_writer {
     struct sha256 *digest;
 };
 
-static void put(uint8_t *to, uint64_t value, size_t bytes)
-{
-    for (size_t i = 0; i < bytes; i++)
-        to[i] = (uint8_t)(value >> (8 * i));
-}
-
-static uint64_t get(const uint8_t *from, size_t bytes)
-{
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < bytes; i++)
-        value |= (uint64_t)from[i] << (8 * i);
-    return value;
-}
-
 /* ---- writing ---- */
 
 static int append(struct backup_writer *w, const uint8_t *mem, size_t size, struct err *e)
 {
-    while (size > 0) {
-        ssize_t n = write(w->fd, mem, size);
-
-        if (n < 0 && errno != EINTR)
-            return err_errno(e, errno, "write %s", w->path);
-        if (n < 0)
-            continue;
-        mem += n;
-        size -= (size_t)n;
-        w->size += (uint64_t)n;
-    }
+    if (!fd_write_all(w->fd, mem, size))
+        return err_errno(e, errno, "write %s", w->path);
+    w->size += size;
     return 0;
 }
 
@@ -96,10 +75,10 @@ int backup_writer_new(const char *path, const struct backup_header *h,
     w->digest = sha256_new();
     int rc = open_file(w, path, e);
     memcpy(head, magic, sizeof(magic));
-    put(head + 8, FORMAT, 4);
-    put(head + 12, BACKUP_HEADER_BYTES, 4);
-    put(head + 16, h->version, 8);
-    put(head + 24, (uint64_t)h->created_ns, 8);
+    put_u32(head + 8, FORMAT);
+    put_u32(head + 12, BACKUP_HEADER_BYTES);
+    put_u64(head + 16, h->version);
+    put_u64(head + 24, (uint64_t)h->created_ns);
     memcpy(head + 32, h->cluster_id.s, strlen(h->cluster_id.s));
     if (rc == 0)
         rc = backup_writer_add(w, head, sizeof(head), e);
@@ -129,17 +108,6 @@ void backup_writer_abort(struct backup_writer *w)
     writer_free(w);
 }
 
-static int sync_directory(const char *path, struct err *e)
-{
-    CLEANUP_FREE char *copy = xstrdup(path);
-    const char *directory = dirname(copy);
-    CLEANUP_CLOSE int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    if (fd < 0 || fsync(fd) < 0)
-        return err_errno(e, errno, "sync %s", directory);
-    return 0;
-}
-
 /* The file gets its name, durably. */
 static int publish(const struct backup_writer *w, struct err *e)
 {
@@ -149,7 +117,7 @@ static int publish(const struct backup_writer *w, struct err *e)
         return err_errno(e, errno, "sync %s", w->path);
     if (rename(w->temporary, w->path) < 0)
         return err_errno(e, errno, "rename %s to %s", w->temporary, w->path);
-    return sync_directory(w->path, e);
+    return folder_sync_parent(w->path, e);
 }
 
 int backup_writer_commit(struct backup_writer *w, uint64_t *ret_size, struct err *e)
@@ -174,10 +142,8 @@ int backup_writer_commit(struct backup_writer *w, uint64_t *ret_size, struct err
 static int read_at(int fd, const char *path, uint8_t *mem, size_t size, struct err *e)
 {
     while (size > 0) {
-        ssize_t n = read(fd, mem, size);
+        ssize_t n = fd_read(fd, mem, size);
 
-        if (n < 0 && errno == EINTR)
-            continue;
         if (n < 0)
             return err_errno(e, errno, "read %s", path);
         if (n == 0)
@@ -192,10 +158,10 @@ static int read_at(int fd, const char *path, uint8_t *mem, size_t size, struct e
  * that a newer format is not mistaken for damage. */
 static int check_header(const char *path, const uint8_t head[BACKUP_HEADER_BYTES], struct err *e)
 {
-    if (get(head + 8, 4) > FORMAT)
+    if (get_u32(head + 8) > FORMAT)
         return err_set(e, ERR_UNSUPPORTED, "%s was written by a newer version; upgrade managerd",
                        path);
-    if (get(head + 8, 4) != FORMAT || get(head + 12, 4) != BACKUP_HEADER_BYTES)
+    if (get_u32(head + 8) != FORMAT || get_u32(head + 12) != BACKUP_HEADER_BYTES)
         return err_set(e, ERR_CORRUPT, "%s has a header that no version writes", path);
     if (!id_valid((const char *)head + 32))
         return err_set(e, ERR_CORRUPT, "%s: names no cluster", path);
@@ -273,8 +239,8 @@ static int read_open(int fd, const char *path, struct backup_header *ret_header,
         rc = err_errno(e, errno, "seek %s", path);
     if (rc < 0)
         return rc;
-    *ret_header = (struct backup_header){ .version = get(head + 16, 8),
-                                          .created_ns = (int64_t)get(head + 24, 8),
+    *ret_header = (struct backup_header){ .version = get_u64(head + 16),
+                                          .created_ns = (int64_t)get_u64(head + 24),
                                           .cluster_id = id_from_str((const char *)head + 32) };
     body->left = (uint64_t)st.st_size - BACKUP_HEADER_BYTES - BACKUP_DIGEST_BYTES;
     return 0;

@@ -10,6 +10,7 @@
 #include "common/inbox.h"
 #include "common/ip.h"
 #include "common/rpc/rpc_conn.h"
+#include "common/thread.h"
 
 /* A name lookup, which cannot be cancelled. The lookup thread frees it if the dial no longer waits;
  * otherwise the loop thread gets the answer and frees it. */
@@ -98,8 +99,6 @@ static void forget_question(struct rpc_dial *d)
 static void look_up(struct rpc_dial *d)
 {
     struct question *q = xcalloc(1, sizeof(*q));
-    pthread_attr_t detached;
-    pthread_t thread;
 
     forget_question(d);
     d->question = q;
@@ -109,11 +108,8 @@ static void look_up(struct rpc_dial *d)
     q->inbox = d->rpc->inbox;
     memcpy(q->host, d->host, sizeof(q->host));
     memcpy(q->port, d->port, sizeof(q->port));
-    ASSERT(pthread_attr_init(&detached) == 0);
-    ASSERT(pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED) == 0);
-    if (pthread_create(&thread, &detached, ask, q) != 0)
+    if (thread_start(ask, q, NULL, NULL) < 0)
         (void)ask(q); /* no thread is available: resolves here, blocking the loop */
-    (void)pthread_attr_destroy(&detached);
 }
 
 /* ---- dialing ---- */

@@ -7,6 +7,7 @@
 
 #include "common/assert.h"
 #include "common/mem.h"
+#include "common/thread.h"
 
 enum { THREADS_MAX = 16 };
 
@@ -89,7 +90,7 @@ void rpc_handshakes_submit(struct rpc_handshakes *all, struct rpc_handshake *h)
     all->unfinished++;
     /* If no thread can be created, the handshake times out, and the next one tries again. */
     if (all->thread_count < MIN(all->unfinished, all->thread_count_max) &&
-        pthread_create(&all->threads[all->thread_count], NULL, run_steps, all) == 0)
+        thread_start(run_steps, all, &all->threads[all->thread_count], NULL) == 0)
         all->thread_count++;
     (void)pthread_cond_signal(&all->submitted);
     (void)pthread_mutex_unlock(&all->lock);

@@ -4,11 +4,11 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/fd.h"
 #include "common/message.h"
 #include "common/rpc/exchange_local.h"
 #include "common/text.h"
@@ -275,18 +275,16 @@ int exchange_open(struct client *c, const struct exchange_request *r, struct exc
 
 static int connect_agent(const char *path, struct err *e)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = fd_connect_unix(path, 0);
 
-    if (strlen(path) >= sizeof(address.sun_path))
+    if (fd < 0 && errno == ENAMETOOLONG)
         return err_set(e, ERR_INVALID, "%.100s: too long for a socket", path);
-    memcpy(address.sun_path, path, strlen(path) + 1);
-    if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof(address)) < 0)
+    if (fd < 0)
         return err_set(e, ERR_UNAVAILABLE,
                        "this host's agent does not answer at %.100s (%s); see systemctl status "
                        "skep-agentd",
                        path, strerror(errno));
-    return TAKE_FD(fd);
+    return fd;
 }
 
 /* Sends the request to the local agent. Blocking is harmless: the agent reads it at once. */
@@ -296,20 +294,11 @@ static int send_request(int fd, const struct exchange_request *r, struct err *e)
     CLEANUP_ARENA struct arena arena = { 0 };
     Skep__ExchangeRequest request = SKEP__EXCHANGE_REQUEST__INIT;
     Skep__ExchangeFrame f = SKEP__EXCHANGE_FRAME__INIT;
-    size_t sent = 0;
 
     fill(&request, r, &arena);
     f.request = &request;
     int rc = exchange_frame_put(&b, &f, e);
-    while (rc == 0 && sent < b.size) {
-        ssize_t n = send(fd, b.data + sent, b.size - sent, MSG_NOSIGNAL);
-
-        if (n > 0)
-            sent += (size_t)n;
-        else if (errno != EINTR)
-            rc = err_errno(e, errno, "this host's agent");
-    }
-    if (rc == 0 && fcntl(fd, F_SETFL, O_NONBLOCK) < 0)
+    if (rc == 0 && (!fd_send_all(fd, b.data, b.size) || fcntl(fd, F_SETFL, O_NONBLOCK) < 0))
         rc = err_errno(e, errno, "this host's agent");
     return rc;
 }

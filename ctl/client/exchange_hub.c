@@ -1,9 +1,9 @@
 #include "ctl/client/exchange_hub.h"
 
-#include <signal.h>
 #include <string.h>
 
 #include "common/random.h"
+#include "common/thread.h"
 #include "ctl/client/client.h"
 #include "proto/exchange.pb-c.h"
 
@@ -79,8 +79,6 @@ static void hub_free(struct exchange_hub *h)
 
 static int start(struct exchange_hub *h, struct client *c, struct err *e)
 {
-    sigset_t all, before;
-
     h->loop = loop_new(e);
     h->inbox = h->loop != NULL ? inbox_new(h->loop, INBOX_RECORDS_MAX, e) : NULL;
     h->rpc = h->inbox != NULL && c != NULL ? rpc_new(h->loop, e) : NULL;
@@ -88,16 +86,7 @@ static int start(struct exchange_hub *h, struct client *c, struct err *e)
     if (h->inbox == NULL || (c != NULL && h->client == NULL))
         return -e->code;
     (void)pthread_mutex_init(&h->lock, NULL); /* cannot fail */
-    (void)sigfillset(&all);                   /* leaves signals to the caller's threads */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    pthread_t thread;
-    int error = pthread_create(&thread, NULL, run, h);
-
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error != 0)
-        return err_errno(e, error, "start a thread");
-    (void)pthread_detach(thread);
-    return 0;
+    return thread_start(run, h, NULL, e);
 }
 
 struct exchange_hub *exchange_hub_get(struct client *c, struct err *e)

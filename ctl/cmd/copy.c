@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/fd.h"
 #include "common/spawn.h"
 #include "common/text.h"
 #include "ctl/client/client.h"
@@ -53,17 +54,7 @@ static int tar_end(struct child *t, struct err *e)
 
 static int put_all(int fd, const char *data, size_t size, struct err *e)
 {
-    while (size > 0) {
-        ssize_t n = write(fd, data, size);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return err_errno(e, errno, "write the archive");
-        data += n;
-        size -= (size_t)n;
-    }
-    return 0;
+    return fd_write_all(fd, data, size) ? 0 : err_errno(e, errno, "write the archive");
 }
 
 /* ---- the container's end ---- */
@@ -219,10 +210,8 @@ static int send_all(struct copy *p, int fd, struct exchange *x, struct err *e)
     int rc = 0;
 
     for (;;) {
-        ssize_t n = read(fd, data, PIECE_BYTES);
+        ssize_t n = fd_read(fd, data, PIECE_BYTES);
 
-        if (n < 0 && errno == EINTR)
-            continue;
         if (n < 0)
             return err_errno(e, errno, "read the archive");
         if (n > 0)

@@ -11,6 +11,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "common/fd.h"
 #include "common/mem.h"
 #include "ctl/client/client.h"
 #include "ctl/client/engine.h"
@@ -103,17 +104,7 @@ static void *send_input(void *ctx)
 
 static int put(int fd, const char *data, size_t size, struct err *e)
 {
-    while (size > 0) {
-        ssize_t n = write(fd, data, size);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return err_errno(e, errno, "write the output");
-        data += n;
-        size -= (size_t)n;
-    }
-    return 0;
+    return fd_write_all(fd, data, size) ? 0 : err_errno(e, errno, "write the output");
 }
 
 /* Demultiplexes stdout and stderr, which share the stream when there is no terminal. A frame's

@@ -2,13 +2,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/fd.h"
+#include "common/folder.h"
 #include "common/mem.h"
 
 static const char *volatile removed_on_signal;
@@ -64,23 +65,7 @@ int whole_file_open(struct arena *a, const char *path, struct whole_file *ret, s
 
 int whole_file_write(struct whole_file *f, const void *data, size_t size, struct err *e)
 {
-    for (size_t at = 0; at < size;) {
-        ssize_t n = write(f->fd, (const char *)data + at, size - at);
-
-        if (n < 0 && errno != EINTR)
-            return err_errno(e, errno, "cannot write to %s", f->path);
-        at += n > 0 ? (size_t)n : 0;
-    }
-    return 0;
-}
-
-static void sync_directory(const char *path)
-{
-    CLEANUP_FREE char *copy = xstrdup(path);
-    CLEANUP_CLOSE int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    if (fd >= 0)
-        (void)fsync(fd); /* some network file systems cannot sync a directory */
+    return fd_write_all(f->fd, data, size) ? 0 : err_errno(e, errno, "cannot write to %s", f->path);
 }
 
 int whole_file_close(struct whole_file *f, int rc, struct err *e)
@@ -93,10 +78,10 @@ int whole_file_close(struct whole_file *f, int rc, struct err *e)
         return rc;
     if (rc == 0 && rename(f->partial_path, f->path) < 0)
         rc = err_errno(e, errno, "cannot write to %s", f->path);
-    if (rc == 0)
-        sync_directory(f->path);
-    else
+    if (rc < 0)
         (void)unlink(f->partial_path);
+    else
+        (void)folder_sync_parent(f->path, NULL); /* some network file systems cannot */
     removed_on_signal = NULL;
     return rc;
 }

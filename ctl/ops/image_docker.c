@@ -10,10 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/fd.h"
 #include "common/spawn.h"
 #include "ctl/ops/program.h"
 
@@ -198,15 +198,10 @@ static bool is_set(const char *text)
 
 static int wait_for_server(const struct build *w, struct err *e)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-
-    memcpy(address.sun_path, w->socket, strlen(w->socket) + 1);
     for (unsigned waited_ms = 0; waited_ms < SERVER_WAIT_MS; waited_ms += SERVER_POLL_MS) {
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        bool listens = fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
+        CLEANUP_CLOSE int fd = fd_connect_unix(w->socket, 0);
 
-        mem_cleanup_close(&fd);
-        if (listens)
+        if (fd >= 0)
             return 0;
         (void)usleep(SERVER_POLL_MS * 1000);
     }

@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -12,6 +11,7 @@
 
 #include "common/assert.h"
 #include "common/failpoint.h"
+#include "common/folder.h"
 
 enum { DIRECT_ALIGN = 4096, ZERO_CHUNK = 1 << 20 };
 
@@ -86,21 +86,12 @@ static int check_owner(const struct stat *st, const char *path, struct err *e)
     return 0;
 }
 
-/* A new directory exists after its parent is synced. */
-static int sync_parent(const char *path, struct err *e)
-{
-    CLEANUP_FREE char *copy = xstrdup(path);
-    CLEANUP_CLOSE int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    return fd < 0 || fsync(fd) < 0 ? err_errno(e, errno, "fsync the parent of %s", path) : 0;
-}
-
 static int open_dir(struct disk *d, const struct disk_options *o, struct err *e)
 {
     struct stat st;
 
     if (o->create && mkdir(o->path, 0700) == 0) {
-        int rc = sync_parent(o->path, e);
+        int rc = folder_sync_parent(o->path, e);
 
         if (rc < 0)
             return rc;

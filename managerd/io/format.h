@@ -13,6 +13,11 @@
 /* Returns 0 for a known format, -ERR_UNSUPPORTED for a newer one, -ERR_CORRUPT for an invalid
  * one. */
 int format_check(uint32_t format, uint32_t newest) MUST_CHECK;
+/* Completes a header of size bytes: the magic, the format, and a CRC-32C in the last four. */
+void format_finish_header(uint8_t *mem, size_t size, const char magic[8], uint32_t format);
+/* Checks these three, with the results of format_check(). */
+int format_check_header(const uint8_t *mem, size_t size, const char magic[8],
+                        uint32_t newest) MUST_CHECK;
 /* Sets e to say which file is newer than this program, and what to do. Returns -ERR_UNSUPPORTED. */
 int format_newer(const struct disk *d, const char *name, struct err *e);
 

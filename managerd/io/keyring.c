@@ -5,10 +5,10 @@
 #include <sys/mman.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/log.h"
 #include "common/random.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/format.h"
 
 /* File: magic 8, version 4, flags 4, unlock key version 8, salt 32, key count 4, reserved 4,

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/model/level.h"
 #include "common/log.h"
 #include "common/random.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/format.h"
 
 /* The file holds, in bytes: magic 8, feature level 4, key id 4, salt 32, sealed {raft id,

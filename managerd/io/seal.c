@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/err.h"
-#include "managerd/io/bytes.h"
 
 enum { SCOPE_TEXT_BYTES_MAX = 256 };
 

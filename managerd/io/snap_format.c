@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/format.h"
 #include "managerd/raft/codec.h"
 
@@ -13,7 +13,6 @@ enum {
     FORMAT_NEWEST = 1,
     AT_CLUSTER = 72,
     AT_NODE = 136,
-    AT_HEADER_CRC = SNAP_HEADER_BYTES - 4,
     VOUCHED_BYTES = SNAP_PIECE_HEADER_BYTES - 4 + SHA256_BYTES,
 };
 
@@ -22,8 +21,6 @@ static const char magic[8] = { 'S', 'K', 'E', 'P', 'S', 'N', 'P', '\n' };
 void snap_header_encode(const struct snap_header *h, uint8_t mem[SNAP_HEADER_BYTES])
 {
     memset(mem, 0, SNAP_HEADER_BYTES);
-    memcpy(mem, magic, sizeof(magic));
-    put_u32(mem + 8, FORMAT_NEWEST);
     put_u32(mem + 12, h->key_id);
     put_u32(mem + 16, h->meta_size);
     put_u64(mem + 24, h->index);
@@ -31,17 +28,14 @@ void snap_header_encode(const struct snap_header *h, uint8_t mem[SNAP_HEADER_BYT
     memcpy(mem + 40, h->salt, SEAL_SALT_BYTES);
     memcpy(mem + AT_CLUSTER, h->cluster_id, sizeof(h->cluster_id));
     memcpy(mem + AT_NODE, h->node_id, sizeof(h->node_id));
-    put_u32(mem + AT_HEADER_CRC, crc32c(0, mem, AT_HEADER_CRC));
+    format_finish_header(mem, SNAP_HEADER_BYTES, magic, FORMAT_NEWEST);
 }
 
 int snap_header_decode(const uint8_t mem[SNAP_HEADER_BYTES], struct snap_header *ret_h)
 {
     struct snap_header h = { 0 };
+    int rc = format_check_header(mem, SNAP_HEADER_BYTES, magic, FORMAT_NEWEST);
 
-    if (memcmp(mem, magic, sizeof(magic)) != 0 ||
-        get_u32(mem + AT_HEADER_CRC) != crc32c(0, mem, AT_HEADER_CRC))
-        return -ERR_CORRUPT;
-    int rc = format_check(get_u32(mem + 8), FORMAT_NEWEST);
     if (rc < 0)
         return rc;
     h.key_id = get_u32(mem + 12);

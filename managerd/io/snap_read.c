@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/io/bytes.h"
+#include "common/bytes.h"
 #include "managerd/io/format.h"
 #include "managerd/io/snap_format.h"
 

@@ -1,10 +1,9 @@
 /* Writes a snapshot file under a temporary name, until it is complete. */
-#include <errno.h>
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/random.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/snap_format.h"
 
 struct snap_writer {

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/format.h"
 
 enum {
@@ -12,7 +12,6 @@ enum {
     AT_CLUSTER = 80,
     AT_NODE = 144,
     AT_FILE_BYTES = 208,
-    AT_HEADER_CRC = WAL_HEADER_BYTES - 4,
     VOUCHED_BYTES = WAL_RECORD_HEADER_BYTES - 4 + 8 + SEAL_TAG_BYTES,
 };
 
@@ -20,13 +19,11 @@ static const char magic[8] = { 'S', 'K', 'E', 'P', 'W', 'A', 'L', '\n' };
 
 static_assert(AT_NODE - AT_CLUSTER == WAL_SCOPE_ID_BYTES_MAX + 1, "ids fit the header");
 static_assert(AT_NODE + WAL_SCOPE_ID_BYTES_MAX + 1 == AT_FILE_BYTES, "ids fit the header");
-static_assert(AT_FILE_BYTES + 4 <= AT_HEADER_CRC, "and so does the size");
+static_assert(AT_FILE_BYTES + 4 <= WAL_HEADER_BYTES - 4, "and so does the size");
 
 void wal_header_encode(const struct wal_header *h, uint8_t mem[WAL_HEADER_BYTES])
 {
     memset(mem, 0, WAL_HEADER_BYTES);
-    memcpy(mem, magic, sizeof(magic));
-    put_u32(mem + 8, FORMAT_NEWEST);
     put_u32(mem + 12, h->key_id);
     put_u64(mem + 16, h->sequence);
     put_u64(mem + 24, h->previous_end);
@@ -35,17 +32,14 @@ void wal_header_encode(const struct wal_header *h, uint8_t mem[WAL_HEADER_BYTES]
     memcpy(mem + AT_CLUSTER, h->cluster_id, sizeof(h->cluster_id));
     memcpy(mem + AT_NODE, h->node_id, sizeof(h->node_id));
     put_u32(mem + AT_FILE_BYTES, h->file_bytes);
-    put_u32(mem + AT_HEADER_CRC, crc32c(0, mem, AT_HEADER_CRC));
+    format_finish_header(mem, WAL_HEADER_BYTES, magic, FORMAT_NEWEST);
 }
 
 int wal_header_decode(const uint8_t mem[WAL_HEADER_BYTES], struct wal_header *ret_h)
 {
     struct wal_header h = { 0 };
+    int rc = format_check_header(mem, WAL_HEADER_BYTES, magic, FORMAT_NEWEST);
 
-    if (memcmp(mem, magic, sizeof(magic)) != 0 ||
-        get_u32(mem + AT_HEADER_CRC) != crc32c(0, mem, AT_HEADER_CRC))
-        return -ERR_CORRUPT;
-    int rc = format_check(get_u32(mem + 8), FORMAT_NEWEST);
     if (rc < 0)
         return rc;
     h.key_id = get_u32(mem + 12);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/io/bytes.h"
+#include "common/bytes.h"
 #include "managerd/io/disk.h"
 #include "managerd/io/wal_format.h"
 

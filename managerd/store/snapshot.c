@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/hash.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
@@ -89,21 +90,6 @@ void graveyard_close(struct graveyard *y)
     free(y);
 }
 
-static void put_head(uint8_t *to, size_t size)
-{
-    for (int i = 0; i < RECORD_HEAD_BYTES; i++)
-        to[i] = (uint8_t)(size >> (8 * i));
-}
-
-static size_t get_head(const uint8_t *from)
-{
-    size_t size = 0;
-
-    for (int i = 0; i < RECORD_HEAD_BYTES; i++)
-        size |= (size_t)from[i] << (8 * i);
-    return size;
-}
-
 /* ---- taking ---- */
 
 static void pack_request(const struct request *r, struct store_snapshot *snap)
@@ -127,7 +113,7 @@ static void pack_request(const struct request *r, struct store_snapshot *snap)
         snap->requests_capacity = 2 * (snap->requests_size + RECORD_HEAD_BYTES + size);
         snap->requests = xrealloc(snap->requests, snap->requests_capacity);
     }
-    put_head(snap->requests + snap->requests_size, size);
+    put_u32(snap->requests + snap->requests_size, (uint32_t)size);
     (void)skep__snapshot_record__pack(&record,
                                       snap->requests + snap->requests_size + RECORD_HEAD_BYTES);
     snap->requests_size += RECORD_HEAD_BYTES + size;
@@ -135,7 +121,7 @@ static void pack_request(const struct request *r, struct store_snapshot *snap)
 
 static void pack_record(const Skep__SnapshotRecord *record, size_t size, uint8_t *to)
 {
-    put_head(to, size);
+    put_u32(to, (uint32_t)size);
     size_t written = skep__snapshot_record__pack(record, to + RECORD_HEAD_BYTES);
     ASSERT(written == size);
 }
@@ -352,7 +338,7 @@ static int load_record(struct store *s, const uint8_t *mem, size_t size, struct 
 /* Size of the record that begins at mem, head included; 0: the head is not complete. */
 static size_t whole_size(const uint8_t *mem, size_t size)
 {
-    return size < RECORD_HEAD_BYTES ? 0 : RECORD_HEAD_BYTES + get_head(mem);
+    return size < RECORD_HEAD_BYTES ? 0 : RECORD_HEAD_BYTES + (size_t)get_u32(mem);
 }
 
 static void partial_add(struct store_loader *l, const uint8_t *mem, size_t size)

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/recovery/backup_file.h"
 #include "common/tls/crypto.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/member.h"
 #include "test/lib/tmpdir.h"
 

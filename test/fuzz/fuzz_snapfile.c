@@ -10,8 +10,8 @@
 
 #include "common/assert.h"
 #include "common/buf.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/snap_format.h"
 #include "test/lib/tmpdir.h"
 

@@ -7,8 +7,8 @@
 
 #include "common/assert.h"
 #include "common/buf.h"
+#include "common/bytes.h"
 #include "common/clock.h"
-#include "managerd/io/bytes.h"
 #include "managerd/raft/codec.h"
 #include "proto/raft.pb-c.h"
 #include "test/lib/tmpdir.h"

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/hash.h"
 #include "common/crc32c.h"
 #include "common/model/level.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/raft_disk.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"

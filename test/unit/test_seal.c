@@ -4,8 +4,8 @@
 #include <openssl/hmac.h>
 #include <string.h>
 
+#include "common/bytes.h"
 #include "common/err.h"
-#include "managerd/io/bytes.h"
 #include "managerd/io/seal.h"
 #include "test/lib/unit.h"
 

@@ -6,8 +6,8 @@
 
 #include "common/assert.h"
 #include "common/buf.h"
+#include "common/bytes.h"
 #include "common/crc32c.h"
-#include "managerd/io/bytes.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 #include "test/lib/walmodel.h"

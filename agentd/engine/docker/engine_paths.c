@@ -1,6 +1,5 @@
 #include "agentd/engine/docker/engine_paths.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/core/stand_in.h"
+#include "common/folder.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -73,14 +73,11 @@ static bool add_if_database(struct engine_paths *p, int descriptors, const char 
 static bool add_folder_of(struct engine_paths *p, const char *pid)
 {
     CLEANUP_FREE char *path = xasprintf("/proc/%s/fd", pid);
-    DIR *d = opendir(path);
+    CLEANUP_DIR DIR *d = opendir(path);
     bool found = false;
 
-    if (d == NULL)
-        return false;
-    for (const struct dirent *de = readdir(d); de != NULL && !found; de = readdir(d))
+    for (const struct dirent *de; !found && (de = folder_next(d)) != NULL;)
         found = add_if_database(p, dirfd(d), de->d_name);
-    (void)closedir(d);
     return found;
 }
 
@@ -90,15 +87,12 @@ static bool add_folder_of(struct engine_paths *p, const char *pid)
  */
 static bool add_containerd_folders(struct engine_paths *p)
 {
-    DIR *d = opendir("/proc");
+    CLEANUP_DIR DIR *d = opendir("/proc");
     bool found = false;
 
-    if (d == NULL)
-        return false;
-    for (const struct dirent *de = readdir(d); de != NULL; de = readdir(d))
+    for (const struct dirent *de; (de = folder_next(d)) != NULL;)
         if (de->d_name[0] >= '1' && de->d_name[0] <= '9' && is_containerd(de->d_name))
             found |= add_folder_of(p, de->d_name);
-    (void)closedir(d);
     return found;
 }
 
@@ -111,7 +105,7 @@ static void add_images(struct engine_paths *p, const char *root, const char *dri
                                          "layerdb/tmp" };
     CLEANUP_FREE char *images = xasprintf("%s/image", root);
     CLEANUP_FREE char *own = xasprintf("%s/%s", images, driver);
-    DIR *d = driver[0] != '\0' && access(own, F_OK) == 0 ? opendir(images) : NULL;
+    CLEANUP_DIR DIR *d = driver[0] != '\0' && access(own, F_OK) == 0 ? opendir(images) : NULL;
 
     if (d == NULL) { /* the containerd image store has no such folder */
         add(p, images);
@@ -121,11 +115,10 @@ static void add_images(struct engine_paths *p, const char *root, const char *dri
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         add_below(p, own, parts[i]);
     size_t count = 0; /* of what earlier storage drivers left; other paths need room too */
-    for (const struct dirent *de = readdir(d); de != NULL; de = readdir(d)) {
+    for (const struct dirent *de; (de = folder_next(d)) != NULL;) {
         if (de->d_name[0] != '.' && strcmp(de->d_name, driver) != 0 && count++ < OTHER_DRIVERS_MAX)
             add_below(p, images, de->d_name);
     }
-    (void)closedir(d);
 }
 
 void engine_paths_add_readable(struct engine_paths *p)

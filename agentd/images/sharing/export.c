@@ -10,6 +10,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/fd.h"
+
 enum {
     ENTRIES_MAX = 8192,
     SPARE_BYTES = 64 << 20, /* stay free, because a manager's log may be on the same disk */
@@ -177,13 +179,8 @@ static int append(void *ctx, const char *data, size_t size, struct err *e)
             return err_set(e, ERR_NO_SPACE, "too little space left in %.100s to export the image",
                            s->folder);
     }
-    for (size_t done = 0; done < size;) {
-        ssize_t n = write(s->fd, data + done, size - done);
-
-        if (n < 0 && errno != EINTR)
-            return err_errno(e, errno, "export the image to %.100s", s->folder);
-        done += n > 0 ? (size_t)n : 0;
-    }
+    if (!fd_write_all(s->fd, data, size))
+        return err_errno(e, errno, "export the image to %.100s", s->folder);
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "common/image/digest.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/thread.h"
 
 enum {
     PAUSE_MS_MIN = 50,
@@ -192,9 +193,9 @@ static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *an
     r->containerd = images_in_containerd(s->o.images);
     r->greeting_ms = f->of_cluster ? -1 : REGISTRY_GREETING_MS;
     f->reception = r;
-    if (pthread_create(&f->thread, NULL, run, f) != 0) {
+    if (thread_start(run, f, &f->thread, &f->why) < 0) {
         reception_free(f);
-        end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "cannot start a thread"));
+        end_later(f, -ERR_UNAVAILABLE);
     }
 }
 

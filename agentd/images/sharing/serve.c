@@ -9,6 +9,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/thread.h"
 
 enum {
     CONNECT_MS = 20 * 1000, /* an unused grant is dropped after this time */
@@ -211,7 +212,7 @@ static void on_stream(void *ctx, struct transfer_stream *stream)
     }
     v->stream = stream;
     host_init(&v->host, v->s);
-    if (pthread_create(&v->thread, NULL, run, v) != 0)
+    if (thread_start(run, v, &v->thread, NULL) < 0)
         transfer_close(TAKE_PTR(v->stream));
 }
 

@@ -2,9 +2,10 @@
 #include "agentd/images/sharing/internal.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+
+#include "common/fd.h"
 
 enum { FRAME_BYTES_MAX = SHARING_CONFIG_BYTES_MAX + (64 << 10) };
 
@@ -17,22 +18,13 @@ static int broken(struct transfer_stream *s, struct err *e)
 
 int stream_write(struct transfer_stream *s, const void *data, size_t size, struct err *e)
 {
-    for (size_t done = 0; done < size;) {
-        ssize_t n = send(transfer_fd(s), (const char *)data + done, size - done, MSG_NOSIGNAL);
-
-        if (n < 0 && errno != EINTR)
-            return broken(s, e);
-        done += n > 0 ? (size_t)n : 0;
-    }
-    return 0;
+    return fd_send_all(transfer_fd(s), data, size) ? 0 : broken(s, e);
 }
 
 ssize_t stream_read(struct transfer_stream *s, void *data, size_t size, struct err *e)
 {
-    ssize_t n;
+    ssize_t n = fd_read(transfer_fd(s), data, size);
 
-    while ((n = recv(transfer_fd(s), data, size, 0)) < 0 && errno == EINTR)
-        ;
     return n > 0 ? n : broken(s, e);
 }
 

@@ -1,10 +1,10 @@
 /* Measures the free space of folders on a thread of its own. */
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
 #include "agentd/images/space/internal.h"
+#include "common/thread.h"
 
 struct measurement {
     atomic_uint refs; /* the loop's and the thread's */
@@ -53,19 +53,17 @@ static void *measure(void *arg)
 struct measurement *measurement_start(char *const *folders, size_t count, bool was_full)
 {
     struct measurement *p = xcalloc(1, sizeof(*p));
-    pthread_t thread;
 
     p->refs = 2;
     p->was_full = was_full;
     p->worst = "";
     for (; p->count < count; p->count++)
         p->folders[p->count] = xstrdup(folders[p->count]);
-    if (pthread_create(&thread, NULL, measure, p) != 0) {
+    if (thread_start(measure, p, NULL, NULL) < 0) {
         p->refs = 1;
         measurement_free(p);
         return NULL;
     }
-    (void)pthread_detach(thread); /* cannot fail with a thread that was just made */
     return p;
 }
 

@@ -5,7 +5,6 @@
  * handling. */
 #include "agentd/networks/attached/internal.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -23,6 +22,7 @@
 #include "agentd/tasks/core/gate.h"
 #include "agentd/session/core/plain.h"
 #include "common/buf.h"
+#include "common/folder.h"
 #include "common/log.h"
 #include "common/message.h"
 #include "common/random.h"
@@ -672,9 +672,9 @@ void attached_session(struct attached *a)
 void attached_turn_away(struct attached *a)
 {
     static const char why[] = "this host is in no swarm, so the container has no networks there";
-    DIR *d = opendir(a->dir);
+    CLEANUP_DIR DIR *d = opendir(a->dir);
 
-    for (struct dirent *entry; d != NULL && (entry = readdir(d)) != NULL;) {
+    for (const struct dirent *entry; (entry = folder_next(d)) != NULL;) {
         CLEANUP_CLOSE int fd = -1;
         char text[1 + sizeof(why)];
 
@@ -684,8 +684,6 @@ void attached_turn_away(struct attached *a)
         if (write(fd, text, strlen(text)) > 0)
             log_warn("attached", "id=%s error=\"%s\" next=end_it", entry->d_name, why);
     }
-    if (d != NULL)
-        (void)closedir(d);
 }
 
 /* ---- life ---- */
@@ -694,13 +692,11 @@ void attached_turn_away(struct attached *a)
  * that they are gone. */
 static bool has_any(const char *dir)
 {
-    DIR *d = opendir(dir);
+    CLEANUP_DIR DIR *d = opendir(dir);
     bool any = false;
 
-    for (struct dirent *entry; d != NULL && (entry = readdir(d)) != NULL;)
+    for (const struct dirent *entry; (entry = folder_next(d)) != NULL;)
         any = any || id_valid(entry->d_name);
-    if (d != NULL)
-        (void)closedir(d);
     return any;
 }
 

@@ -4,13 +4,13 @@
  */
 #include "agentd/networks/attached/internal.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <sys/stat.h>
 
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/files/files.h"
 #include "agentd/session/core/plain.h"
+#include "common/folder.h"
 
 #define CONTAINER_FILE "container" /* holds the container's id */
 
@@ -100,11 +100,9 @@ void attached_release(struct attached_container *c)
 
 void attached_load_adopted(struct attached *a)
 {
-    DIR *d = opendir(a->dir);
+    CLEANUP_DIR DIR *d = opendir(a->dir);
 
-    if (d == NULL)
-        return;
-    for (struct dirent *entry; (entry = readdir(d)) != NULL;) {
+    for (const struct dirent *entry; (entry = folder_next(d)) != NULL;) {
         if (!id_valid(entry->d_name))
             continue;
         CLEANUP_FREE char *id = attached_read(a, entry->d_name, CONTAINER_FILE);
@@ -114,5 +112,4 @@ void attached_load_adopted(struct attached *a)
         if (id != NULL && label != NULL && container_id_valid(id))
             add(a, entry->d_name, id, label)->running = true;
     }
-    (void)closedir(d);
 }

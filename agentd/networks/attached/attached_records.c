@@ -2,7 +2,6 @@
  * cannot hold that, because a container's labels are immutable. */
 #include "agentd/networks/attached/internal.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,14 +19,9 @@ char *attached_read(const struct attached *a, const char *task_id, const char *n
 int attached_write(const struct attached_container *c, const char *name, const char *text,
                    struct err *e)
 {
-    CLEANUP_FREE char *path = xasprintf("%s/%s/%s", c->a->dir, c->id, name);
-    CLEANUP_FREE char *fresh = xasprintf("%s.new", path);
-    CLEANUP_CLOSE int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    ssize_t size = (ssize_t)strlen(text);
+    CLEANUP_FREE char *folder = xasprintf("%s/%s", c->a->dir, c->id);
 
-    if (fd < 0 || write(fd, text, (size_t)size) != size || fsync(fd) < 0 || rename(fresh, path) < 0)
-        return err_errno(e, errno, "write %s", path);
-    return 0;
+    return buf_replace_file(folder, name, text, e);
 }
 
 bool attached_any_changed(const struct attached *a)

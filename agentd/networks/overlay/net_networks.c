@@ -3,11 +3,11 @@
  * all networks share on the host (egress, published ports, encryption). */
 #include "agentd/networks/overlay/net_internal.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "agentd/networks/linux/netns.h"
+#include "common/folder.h"
 #include "common/id.h"
 #include "common/log.h"
 #include "common/text.h"
@@ -365,9 +365,9 @@ static void sync_host(struct net *n)
  * then: a resolver waits for seconds, but gives up at once when nobody listens. */
 void networks_await(struct net *n)
 {
-    DIR *d = opendir(n->pin_dir);
+    CLEANUP_DIR DIR *d = opendir(n->pin_dir);
 
-    for (struct dirent *x; d != NULL && (x = readdir(d)) != NULL;) {
+    for (const struct dirent *x; (x = folder_next(d)) != NULL;) {
         CLEANUP_FREE char *path = xasprintf("%s/%s", n->pin_dir, x->d_name);
         CLEANUP_CLOSE int ns = -1;
         struct err e = { 0 };
@@ -377,8 +377,6 @@ void networks_await(struct net *n)
         if (dns_await(n->dns, x->d_name, ns, &e) < 0)
             log_warn("net.failed", "network=%s error=\"%s\" retry=yes", x->d_name, e.message);
     }
-    if (d != NULL)
-        (void)closedir(d);
 }
 
 /* ---- all ---- */
@@ -398,10 +396,10 @@ static void sweep_pin(struct net *n, const char *id)
 
 static void sweep_pins(struct net *n)
 {
-    DIR *d = opendir(n->pin_dir);
+    CLEANUP_DIR DIR *d = opendir(n->pin_dir);
 
     n->pins_swept = true;
-    for (struct dirent *x; d != NULL && (x = readdir(d)) != NULL;) {
+    for (const struct dirent *x; (x = folder_next(d)) != NULL;) {
         char id[LINK_ALIAS_BYTES];
         size_t size = strcspn(x->d_name, ".");
 
@@ -418,8 +416,6 @@ static void sweep_pins(struct net *n)
             netns_unpin(path);
         }
     }
-    if (d != NULL)
-        (void)closedir(d);
 }
 
 static void remove_gone(struct net *n)

@@ -19,6 +19,7 @@
 #include "agentd/session/core/plain.h"
 #include "agentd/tasks/core/volume.h"
 #include "common/clock.h"
+#include "common/folder.h"
 #include "common/model/compose_rules.h"
 #include "common/message.h"
 
@@ -90,14 +91,7 @@ bool job_guard_ready(struct job *j)
 
 /* ---- on the thread ---- */
 
-/* Makes a directory with the mode that Docker gives it, whatever this process's umask; leaves an
- * existing one as it is. */
-static int make_folder(const char *path)
-{
-    return mkdir(path, 0755) == 0 ? chmod(path, 0755) : errno == EEXIST ? 0 : -1;
-}
-
-/* mkdir -p */
+/* Works like mkdir -p, with the mode that Docker gives. A failure leaves its reason in errno. */
 static int make_path(const char *path)
 {
     CLEANUP_FREE char *copy = xstrdup(path);
@@ -106,11 +100,11 @@ static int make_path(const char *path)
         if (*at != '/')
             continue;
         *at = '\0';
-        if (make_folder(copy) < 0)
+        if (folder_make(copy, 0755, NULL) < 0)
             return -1;
         *at = '/';
     }
-    return make_folder(copy);
+    return folder_make(copy, 0755, NULL);
 }
 
 static void check_bind(struct bind_check *c, const struct guard *g, const struct container_bind *b)

@@ -1,7 +1,6 @@
 #include "agentd/tasks/files/files.h"
 
 #include <inttypes.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -10,13 +9,14 @@
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "agentd/tasks/files/tree.h"
 #include "agentd/tasks/core/gate.h"
+#include "common/fd.h"
+#include "common/folder.h"
 #include "common/id.h"
 
 #define GATE_MARK "gate-open"
@@ -38,32 +38,17 @@ static int mount_tmpfs(const char *dir, const char *more)
     return mount("tmpfs", dir, "tmpfs", MS_NODEV | MS_NOSUID | MS_NOEXEC, options);
 }
 
-static bool is_empty(const char *path)
-{
-    DIR *d = opendir(path);
-    int count = 0;
-
-    while (d != NULL && readdir(d) != NULL)
-        count++;
-    if (d != NULL)
-        (void)closedir(d);
-    return d != NULL && count == 2; /* "." and ".." */
-}
-
 /* Returns whether the engine sees what is mounted here: the process that listens on its socket is
  * in this process's mount namespace. */
 static bool engine_sees_mounts(const char *engine_socket)
 {
-    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    struct sockaddr_un to = { .sun_family = AF_UNIX };
+    CLEANUP_CLOSE int fd = fd_connect_unix(engine_socket, SOCK_NONBLOCK);
     struct ucred peer = { .pid = 0 };
     socklen_t size = sizeof(peer);
     struct stat own, other;
     char path[48];
 
-    (void)snprintf(to.sun_path, sizeof(to.sun_path), "%s", engine_socket);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) < 0 ||
-        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0 || peer.pid <= 0)
+    if (fd < 0 || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0 || peer.pid <= 0)
         return false;
     (void)snprintf(path, sizeof(path), "/proc/%d/ns/mnt", (int)peer.pid);
     return stat("/proc/self/ns/mnt", &own) == 0 && stat(path, &other) == 0 &&
@@ -77,7 +62,7 @@ static void mount_without_swap(const char *dir, const char *parent, const char *
     struct stat own, above;
 
     if (stat(dir, &own) == 0 && stat(parent, &above) == 0 && own.st_dev == above.st_dev &&
-        is_empty(dir) && engine_sees_mounts(engine_socket))
+        !folder_has_entries(dir) && engine_sees_mounts(engine_socket))
         (void)mount_tmpfs(dir, ",noswap"); /* noswap needs Linux 6.4 */
 }
 
@@ -190,18 +175,14 @@ static int label_one(const char *path, const char *label, struct err *e)
  * implies that its files are done. */
 static int label_in(const char *path, const char *label, struct err *e)
 {
-    DIR *d = opendir(path);
+    CLEANUP_DIR DIR *d = opendir(path);
     int rc = d == NULL ? err_errno(e, errno, "open %s", path) : 0;
 
-    for (struct dirent *x; rc == 0 && (x = readdir(d)) != NULL;) {
+    for (const struct dirent *x; rc == 0 && (x = folder_next(d)) != NULL;) {
         CLEANUP_FREE char *inner = xasprintf("%s/%s", path, x->d_name);
 
-        if (strcmp(x->d_name, ".") == 0 || strcmp(x->d_name, "..") == 0)
-            continue;
         rc = x->d_type == DT_DIR ? label_in(inner, label, e) : label_one(inner, label, e);
     }
-    if (d != NULL)
-        (void)closedir(d);
     return rc == 0 ? label_one(path, label, e) : rc;
 }
 
@@ -285,22 +266,20 @@ static void wipe_file(int dir_fd, const char *name)
 static void wipe_dir(int parent_fd, const char *name)
 {
     int fd = openat(parent_fd, name, O_DIRECTORY | O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    DIR *d = fd < 0 ? NULL : fdopendir(fd);
+    CLEANUP_DIR DIR *d = fd < 0 ? NULL : fdopendir(fd);
 
     if (d == NULL) {
-        if (fd >= 0)
-            (void)close(fd);
+        mem_cleanup_close(&fd);
         return;
     }
-    for (const struct dirent *x; (x = readdir(d)) != NULL;) {
+    for (const struct dirent *x; (x = folder_next(d)) != NULL;) {
         if (x->d_type == DT_REG)
             wipe_file(fd, x->d_name);
         else if (x->d_type != DT_DIR)
             (void)unlinkat(fd, x->d_name, 0);
-        else if (strcmp(x->d_name, ".") != 0 && strcmp(x->d_name, "..") != 0)
+        else
             wipe_dir(fd, x->d_name);
     }
-    (void)closedir(d);
     (void)unlinkat(parent_fd, name, AT_REMOVEDIR); /* what stays is swept later */
 }
 
@@ -313,16 +292,12 @@ void files_wipe(const char *dir, const char *task_id)
 
 void files_sweep(const char *dir, bool (*keep)(void *ctx, const char *task_id), void *ctx)
 {
-    DIR *d = opendir(dir);
-    struct dirent *entry;
+    CLEANUP_DIR DIR *d = opendir(dir);
 
-    if (d == NULL)
-        return;
-    while ((entry = readdir(d)) != NULL) {
+    for (const struct dirent *entry; (entry = folder_next(d)) != NULL;) {
         if (entry->d_type == DT_LNK && faccessat(dirfd(d), entry->d_name, F_OK, 0) < 0)
             (void)unlinkat(dirfd(d), entry->d_name, 0); /* the heir is gone */
         else if (id_valid(entry->d_name) && !keep(ctx, entry->d_name))
             files_wipe(dir, entry->d_name);
     }
-    (void)closedir(d);
 }

@@ -6,25 +6,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/fd.h"
 #include "common/model/file_tree.h"
 #include "common/mem.h"
 
 int tree_create_file(int dir_fd, const char *name, const void *data, size_t size)
 {
-    int fd = openat(dir_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0400);
+    CLEANUP_CLOSE int fd =
+        openat(dir_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0400);
 
-    for (size_t at = 0; fd >= 0 && at < size;) {
-        ssize_t n = write(fd, (const char *)data + at, size - at);
-        int reason = errno;
-
-        if (n < 0 && reason != EINTR) {
-            (void)close(fd);
-            errno = reason;
-            return -1;
-        }
-        at += n > 0 ? (size_t)n : 0;
-    }
-    return fd;
+    return fd >= 0 && fd_write_all(fd, data, size) ? TAKE_FD(fd) : -1;
 }
 
 static int create_folder(int dir_fd, const char *name)

@@ -2,7 +2,6 @@
  * share its mount namespace, the only one that a container never shares with others. */
 #include "agentd/tasks/ready/internal.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -11,6 +10,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "common/folder.h"
 
 enum { LISTENERS_MAX = 64 }; /* on one port, with SO_REUSEPORT */
 
@@ -121,11 +122,9 @@ static bool holds(int pid, const struct listeners *l)
     bool found = false;
 
     (void)snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-    DIR *dir = opendir(path);
+    CLEANUP_DIR DIR *dir = opendir(path);
 
-    if (dir == NULL)
-        return false;
-    for (const struct dirent *d = readdir(dir); d != NULL && !found; d = readdir(dir)) {
+    for (const struct dirent *d; !found && (d = folder_next(dir)) != NULL;) {
         char target[48] = "";
 
         if (readlinkat(dirfd(dir), d->d_name, target, sizeof(target) - 1) < 0 ||
@@ -134,7 +133,6 @@ static bool holds(int pid, const struct listeners *l)
         for (size_t i = 0; i < l->count; i++)
             found |= l->inodes[i] == strtoul(target + strlen(prefix), NULL, 10);
     }
-    (void)closedir(dir);
     return found;
 }
 
@@ -145,16 +143,13 @@ bool processes_listen(int proc_fd, uint16_t port)
 
     read_listeners(proc_fd, "net/tcp", port, &l);
     read_listeners(proc_fd, "net/tcp6", port, &l);
-    DIR *dir = l.count > 0 ? opendir("/proc") : NULL;
+    CLEANUP_DIR DIR *dir = l.count > 0 ? opendir("/proc") : NULL;
 
-    if (dir == NULL)
-        return false;
-    for (const struct dirent *d = readdir(dir); d != NULL && !found; d = readdir(dir)) {
+    for (const struct dirent *d; !found && (d = folder_next(dir)) != NULL;) {
         int pid = (int)strtol(d->d_name, NULL, 10);
 
         found = pid > 0 && processes_include(proc_fd, pid) && holds(pid, &l);
     }
-    (void)closedir(dir);
     return found;
 }
 

@@ -9,7 +9,6 @@
 #include "agentd/volumes/copy/internal.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/folder.h"
 
 /* Lies next to the _data of an activated volume, and names the copy that it was. */
 #define ORIGIN_FILE "skep-origin"
@@ -69,13 +69,6 @@ static char *parent_of(const char *path)
     return xstrdup(dirname(scratch));
 }
 
-static int sync_parent(const char *path, struct err *e)
-{
-    CLEANUP_FREE char *parent = parent_of(path);
-
-    return sync_folder(parent, e);
-}
-
 static int rename_state(const char *dir, const char *from, const char *to, struct err *e)
 {
     CLEANUP_FREE char *from_path = xasprintf("%s/%s", dir, from);
@@ -83,7 +76,7 @@ static int rename_state(const char *dir, const char *from, const char *to, struc
 
     if (rename(from_path, to_path) < 0)
         return err_errno(e, errno, "rename %s", from_path);
-    return sync_folder(dir, e);
+    return folder_sync(dir, e);
 }
 
 /* Gives a former state the name that is free, which undoes or completes an exchange. */
@@ -118,8 +111,8 @@ static int locate(struct volumes_job *job, const char *id, struct copy *ret, str
     (void)pthread_mutex_unlock(&exchanging);
     if (rc < 0 || folder_exists(copies))
         return rc;
-    rc = make_folder(copies, 0700, e);
-    return rc < 0 ? rc : sync_parent(copies, e);
+    rc = folder_make(copies, 0700, e);
+    return rc < 0 ? rc : folder_sync_parent(copies, e);
 }
 
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
@@ -161,12 +154,12 @@ int copy_commit(const struct copy *c, struct err *e)
     int rc;
 
     if (renameat2(AT_FDCWD, c->partial, AT_FDCWD, c->whole, flags) == 0)
-        rc = sync_folder(c->dir, e);
+        rc = folder_sync(c->dir, e);
     else if (flags != 0 && (errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP))
         rc = exchange_in_steps(c->dir, e);
     else
         rc = err_errno(e, errno, "rename %s", c->partial);
-    return rc < 0 ? rc : sync_parent(c->dir, e);
+    return rc < 0 ? rc : folder_sync_parent(c->dir, e);
 }
 
 int copy_read_mark(const char *dir, struct mark *ret, struct err *e)
@@ -194,7 +187,7 @@ static int remove_copy(struct volumes_job *job, const struct copy *c, struct err
 
     /* An interrupted removal must not leave something that looks whole. */
     if (rc == 0 && rename(c->whole, removed) == 0)
-        rc = sync_folder(c->dir, e);
+        rc = folder_sync(c->dir, e);
     (void)unlink(stamps); /* or rm reports why not */
     return rc < 0 ? rc : remove_tree(job, c->dir, e);
 }
@@ -224,16 +217,15 @@ int copy_remove_temporary(struct volumes_job *job, struct err *e)
 
     while (rc == 0 && (copies = copies_folder(job, false, e)) == NULL)
         rc = job_wait(job, -1, 0, ENGINE_RETRY_MS, e);
-    DIR *dir = copies != NULL ? opendir(copies) : NULL;
+    CLEANUP_DIR DIR *dir = copies != NULL ? opendir(copies) : NULL;
     if (dir == NULL)
         return rc;
-    for (const struct dirent *d; rc == 0 && (d = readdir(dir)) != NULL;) {
+    for (const struct dirent *d; rc == 0 && (d = folder_next(dir)) != NULL;) {
         CLEANUP_FREE char *path = xasprintf("%s/%s", copies, d->d_name);
 
         if (strncmp(d->d_name, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0)
             rc = remove_tree(job, path, e);
     }
-    (void)closedir(dir);
     return rc;
 }
 
@@ -263,17 +255,17 @@ int copy_check_name(struct volumes_job *job, struct err *e)
 static int make_whole(const struct copy *c, const char *description, struct err *e)
 {
     CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c->whole);
-    int rc = make_folder(c->dir, 0700, e);
+    int rc = folder_make(c->dir, 0700, e);
 
     if (rc == 0)
-        rc = make_folder(c->whole, 0700, e);
+        rc = folder_make(c->whole, 0700, e);
     if (rc == 0 && unlink(stamps) < 0 && errno != ENOENT)
         rc = err_errno(e, errno, "remove %s", stamps);
     if (rc == 0)
         rc = buf_replace_file(c->whole, DESCRIPTION_FILE, description, e);
     if (rc == 0)
-        rc = sync_folder(c->dir, e);
-    return rc < 0 ? rc : sync_parent(c->dir, e);
+        rc = folder_sync(c->dir, e);
+    return rc < 0 ? rc : folder_sync_parent(c->dir, e);
 }
 
 int copy_new(struct volumes_job *job, struct err *e)
@@ -290,7 +282,7 @@ int copy_new(struct volumes_job *job, struct err *e)
     if (rc < 0)
         return rc;
     job->path = xstrdup(c.whole_data);
-    return make_folder(c.whole_data, 0755, e);
+    return folder_make(c.whole_data, 0755, e);
 }
 
 /* Identifies a copy's folder, also after it has been renamed. */
@@ -360,7 +352,7 @@ int copy_activate(struct volumes_job *job, struct err *e)
     if (rc < 0)
         return rc;
     if (!folder_exists(c.whole_data) && is_activated(job, &volume))
-        return sync_parent(volume.path, e);
+        return folder_sync_parent(volume.path, e);
     if (!folder_exists(c.whole_data))
         return err_set(e, ERR_NOT_FOUND, "the host has no complete copy %s of volume %s",
                        job->copy_id, job->volume);
@@ -385,8 +377,8 @@ int copy_activate(struct volumes_job *job, struct err *e)
     if (rc == 0 && rename(c.whole_data, volume.path) < 0)
         rc = err_errno(e, errno, "cannot move the copy into volume %s", job->volume);
     if (rc == 0)
-        rc = sync_folder(volume_dir, e);
-    return rc < 0 ? rc : sync_parent(volume_dir, e);
+        rc = folder_sync(volume_dir, e);
+    return rc < 0 ? rc : folder_sync_parent(volume_dir, e);
 }
 
 /* ---- from a volume to a copy ---- */
@@ -407,7 +399,7 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
         rc = identity_write(job, c->whole_data, volume->path, mark_read(volume->path), e);
     if (rc == 0 && rename(volume->path, c->whole_data) < 0)
         return err_errno(e, errno, "cannot set volume %s aside", job->volume);
-    return rc < 0 ? rc : sync_folder(c->whole, e);
+    return rc < 0 ? rc : folder_sync(c->whole, e);
 }
 
 static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e)
@@ -424,7 +416,7 @@ static int set_aside(struct volumes_job *job, const struct copy *c, struct err *
         mark_remove(volume.path);
     /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */
     if (rc == 0)
-        rc = make_folder(volume.path, 0755, e);
+        rc = folder_make(volume.path, 0755, e);
     if (rc == 0)
         rc = engine_remove_ended_tasks(job, e);
     return rc < 0 ? rc : engine_volume_remove(job, e);

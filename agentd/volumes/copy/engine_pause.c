@@ -3,13 +3,13 @@
  * next agent resumes it after a crash. */
 #include "agentd/volumes/copy/internal.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "agentd/engine/docker/container.h"
 #include "agentd/volumes/pause/freezer.h"
+#include "common/folder.h"
 #include "common/log.h"
 
 enum { EXEC_START_MS = 1000, REFREEZE_MS_MAX = 2000 };
@@ -17,7 +17,7 @@ enum { EXEC_START_MS = 1000, REFREEZE_MS_MAX = 2000 };
 int engine_pause(struct volumes_job *job, const char *id, struct err *e)
 {
     CLEANUP_FREE char *record = xasprintf("%s/%s", job->v->paused_dir, id);
-    int rc = make_folder(job->v->paused_dir, 0700, e);
+    int rc = folder_make(job->v->paused_dir, 0700, e);
 
     if (rc < 0)
         return rc;
@@ -67,17 +67,16 @@ static bool resume(struct volumes_job *job, const char *id)
 
 bool engine_resume_all(struct volumes_job *job)
 {
-    DIR *dir = opendir(job->v->paused_dir);
+    CLEANUP_DIR DIR *dir = opendir(job->v->paused_dir);
     bool all = true;
 
     if (dir == NULL)
         return errno == ENOENT;
-    for (const struct dirent *d; (d = readdir(dir)) != NULL;) {
+    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
         if (container_id_valid(d->d_name) && !resume(job, d->d_name))
             all = false;
         else
             (void)unlinkat(dirfd(dir), d->d_name, 0); /* resuming twice does no harm */
     }
-    (void)closedir(dir);
     return all;
 }

@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "agentd/volumes/disk_room.h"
 #include "common/text.h"
+#include "common/thread.h"
 
 enum { WAIT_MS = 200, LIVE_PASSES_MAX = 3, PAUSE_GROWTH = 3 };
 
@@ -71,12 +72,11 @@ static int source_open(struct pass *p, struct err *e)
     p->server.expected = job->expected;
     p->server.consistency = job->consistency;
     p->server.cancel_fd = job->cancel_fd;
-    int failure = pthread_create(&p->server.thread, NULL, server_main, p);
-    if (failure == 0)
+    if (thread_start(server_main, p, &p->server.thread, e) == 0)
         return 0;
     (void)close(pair[0]);
     (void)close(pair[1]);
-    return err_errno(e, failure, "cannot start a thread");
+    return -ERR_BUSY;
 }
 
 /* Closes the connection. Returns the source's failure, which a broken stream may stand for. */
@@ -433,7 +433,7 @@ static int make_partial(const struct copy *c, struct err *e)
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < ARRAY_LEN(folders); i++)
-        rc = make_folder(folders[i], 0700, e);
+        rc = folder_make(folders[i], 0700, e);
     return rc;
 }
 

@@ -1,10 +1,10 @@
 /* Checks and writes the marks of volumes and copies (agentd/volumes/mark.h), and reads them all for
  * the inventory. */
-#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "agentd/volumes/copy/internal.h"
+#include "common/folder.h"
 #include "common/mem.h"
 #include "common/random.h"
 #include "common/model/volume_mark.h"
@@ -102,10 +102,10 @@ int identity_check_aside(const struct volumes_job *job, const char *data, struct
 
 static void survey_copies(struct volumes_survey *s, const char *copies)
 {
-    DIR *dir = opendir(copies);
+    CLEANUP_DIR DIR *dir = opendir(copies);
 
     s->has_all_copies = dir != NULL || !folder_exists(copies);
-    for (const struct dirent *d; dir != NULL && (d = readdir(dir)) != NULL;) {
+    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
         CLEANUP_FREE char *copy = xasprintf("%s/%s", copies, d->d_name);
         struct mark m = { 0 };
         int found = id_valid(d->d_name) ? copy_read_mark(copy, &m, NULL) : 0;
@@ -120,8 +120,6 @@ static void survey_copies(struct volumes_survey *s, const char *copies)
         s->copies = xrealloc_array(s->copies, s->copy_count + 1, sizeof(*s->copies));
         s->copies[s->copy_count++] = (struct surveyed_copy){ id_from_str(d->d_name), m };
     }
-    if (dir != NULL)
-        (void)closedir(dir);
 }
 
 int identity_survey(struct volumes_job *job, struct err *e)

@@ -10,6 +10,7 @@
 
 #include "agentd/volumes/copy/volumes.h"
 #include "common/buf.h"
+#include "common/folder.h"
 #include "common/inbox.h"
 
 #define CONSISTENCY_LIVE SKEP__VOLUME_STEP__CONSISTENCY__LIVE
@@ -204,14 +205,9 @@ char *tree_path(const struct tree_entry *f);
 bool tree_sync_file(const struct tree_entry *f);
 /* Writes everything on the file system of `path` to disk. */
 int tree_sync(const char *path, struct err *e) MUST_CHECK;
-int sync_folder(const char *path, struct err *e) MUST_CHECK;
 /* Returns "UID.GID" if the path is in the folder of an engine with userns-remap, and else "". To be
  * freed. */
 char *id_range_of(const char *path);
-int make_folder(const char *path, mode_t mode, struct err *e) MUST_CHECK;
-bool folder_exists(const char *path);
-/* A missing folder has none; one that cannot be read counts as having some. */
-bool folder_has_entries(const char *path);
 
 /* ---- manifest.c ---- */
 

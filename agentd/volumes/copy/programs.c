@@ -304,7 +304,7 @@ int rsync_run(struct volumes_job *job, struct rsync_run *r, struct err *e)
                                   "/to/", NULL };
     CLEANUP_FREE char *root = xasprintf("%s/root", job->v->own_dir);
     struct program p = { .argv = local, .root = root, .r = r };
-    int rc = make_folder(root, 0700, e);
+    int rc = folder_make(root, 0700, e);
 
     memcpy(with_skips, receive, sizeof(receive));
     memcpy(with_skips + ARRAY_LEN(receive), r->skips, r->skip_count * sizeof(r->skips[0]));

@@ -2,13 +2,13 @@
  * versions compare digests, so its definition must not change. */
 #include "agentd/volumes/copy/internal.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agentd/volumes/copy/stamps.h"
+#include "common/folder.h"
 #include "common/hash.h"
 
 enum {
@@ -102,15 +102,10 @@ static int walk_entry(struct walker *k, int dir_fd, const struct dirent *d,
     return rc == 0 && k->w->on_entry != NULL ? k->w->on_entry(k->w->ctx, &f, e) : rc;
 }
 
-static bool is_dots(const char *name)
-{
-    return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
-}
-
 /* Closes fd. */
 static int walk_folder(struct walker *k, int fd, struct tree_entry *folder, struct err *e)
 {
-    DIR *dir = fdopendir(fd);
+    CLEANUP_DIR DIR *dir = fdopendir(fd);
     int rc = 0;
 
     if (dir == NULL) {
@@ -121,7 +116,7 @@ static int walk_folder(struct walker *k, int fd, struct tree_entry *folder, stru
     k->depth++;
     while (rc == 0) {
         errno = 0;
-        const struct dirent *d = readdir(dir);
+        const struct dirent *d = folder_next(dir);
 
         if (d == NULL) {
             rc = errno == 0 ? 0 : err_errno(e, errno, "read a folder in %s", k->path);
@@ -129,11 +124,10 @@ static int walk_folder(struct walker *k, int fd, struct tree_entry *folder, stru
         }
         if (++k->entries % ENTRIES_PER_CHECK == 0)
             rc = job_check(k->job, e);
-        if (rc == 0 && !is_dots(d->d_name))
+        if (rc == 0)
             rc = walk_entry(k, fd, d, folder, e);
     }
     k->depth--;
-    (void)closedir(dir);
     return rc;
 }
 
@@ -186,20 +180,6 @@ int tree_sync(const char *path, struct err *e)
     return fd >= 0 && syncfs(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", path);
 }
 
-int sync_folder(const char *path, struct err *e)
-{
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    return fd >= 0 && fsync(fd) == 0 ? 0 : err_errno(e, errno, "write %s to disk", path);
-}
-
-int make_folder(const char *path, mode_t mode, struct err *e)
-{
-    if (mkdir(path, mode) == 0 ? chmod(path, mode) == 0 : errno == EEXIST)
-        return 0;
-    return err_errno(e, errno, "cannot create %s", path);
-}
-
 /* The engine gives its folder UID.GID to that group. A data-root such as /srv/20.10 has another. */
 static bool has_group(const char *path, const char *end, const char *gid)
 {
@@ -221,24 +201,4 @@ char *id_range_of(const char *path)
             return xasprintf("%.*s", (int)size, at + 1);
     }
     return xstrdup("");
-}
-
-bool folder_exists(const char *path)
-{
-    struct stat st;
-
-    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
-}
-
-bool folder_has_entries(const char *path)
-{
-    DIR *dir = opendir(path);
-    bool found = false;
-
-    if (dir == NULL)
-        return errno != ENOENT;
-    for (const struct dirent *d; !found && (d = readdir(dir)) != NULL;)
-        found = !is_dots(d->d_name);
-    (void)closedir(dir);
-    return found;
 }

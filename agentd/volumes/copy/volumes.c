@@ -2,13 +2,13 @@
 #include "agentd/volumes/copy/internal.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <utlist.h>
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/thread.h"
 #include "common/utf8.h"
 
 enum {
@@ -113,7 +113,7 @@ static void *job_main(void *arg)
     struct volumes_result *r = &job->result;
 
     if (job->run != identity_survey && job->run != identity_mark)
-        r->rc = make_folder(job->v->own_dir, 0700, &r->err);
+        r->rc = folder_make(job->v->own_dir, 0700, &r->err);
     if (r->rc == 0)
         r->rc = job->run(job, &r->err);
     inbox_post(job->v->inbox, on_finished, job->v, job);
@@ -122,21 +122,18 @@ static void *job_main(void *arg)
 
 static void job_start(struct volumes_job *job)
 {
-    sigset_t all, before;
+    struct err *e = &job->result.err;
 
     job->started = true;
     job->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int failure = job->cancel_fd < 0 ? errno : 0;
-    (void)sigfillset(&all); /* signals belong to the main thread */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    if (failure == 0)
-        failure = pthread_create(&job->thread, NULL, job_main, job);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    job->has_thread = failure == 0;
+    int rc = job->cancel_fd >= 0
+                 ? thread_start(job_main, job, &job->thread, e)
+                 : err_set(e, ERR_BUSY, "cannot start a thread: %s", strerror(errno));
+
+    job->has_thread = rc == 0;
     if (job->has_thread)
         return;
-    job->result.rc =
-        err_set(&job->result.err, ERR_BUSY, "cannot start a thread: %s", strerror(failure));
+    job->result.rc = rc;
     inbox_post(job->v->inbox, on_finished, job->v, job);
 }
 

@@ -1,6 +1,5 @@
 #include "agentd/volumes/pause/freezer.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/folder.h"
 #include "common/mem.h"
 
 enum { FILE_BYTES_MAX = 64 << 10 };
@@ -72,14 +72,11 @@ char *freezer_find(const char *container_id, int pid)
 
 char *freezer_search(const char *container_id)
 {
-    DIR *dir = opendir("/proc");
+    CLEANUP_DIR DIR *dir = opendir("/proc");
     char *cgroup = NULL;
 
-    if (dir == NULL)
-        return NULL;
-    for (const struct dirent *d; cgroup == NULL && (d = readdir(dir)) != NULL;)
+    for (const struct dirent *d; cgroup == NULL && (d = folder_next(dir)) != NULL;)
         cgroup = freezer_find(container_id, (int)strtol(d->d_name, NULL, 10));
-    (void)closedir(dir);
     return cgroup;
 }
 

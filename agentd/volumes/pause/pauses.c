@@ -2,7 +2,6 @@
  * folder. The link is named ID.frozen during a pause, and ID.thawed after it. */
 #include "agentd/volumes/pause/pauses.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <pthread.h>
@@ -16,6 +15,7 @@
 #include "agentd/volumes/core/check_tally.h"
 #include "common/assert.h"
 #include "common/clock.h"
+#include "common/folder.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/text.h"
@@ -169,13 +169,12 @@ struct pauses *pauses_new(const char *run_dir)
 
     ASSERT(pthread_mutex_init(&p->lock, NULL) == 0);
     p->dir = xasprintf("%s/pauses", run_dir);
-    DIR *dir = opendir(p->dir);
+    CLEANUP_DIR DIR *dir = opendir(p->dir);
 
     if (dir == NULL)
         return p;
-    for (const struct dirent *d; (d = readdir(dir)) != NULL;)
+    for (const struct dirent *d; (d = folder_next(dir)) != NULL;)
         load_link(p, dirfd(dir), d->d_name);
-    (void)closedir(dir);
     (void)pauses_thaw_all(p);
     return p;
 }

@@ -11,6 +11,7 @@
 #include "agentd/volumes/tar/tar.h"
 #include "common/clock.h"
 #include "common/crc32c.h"
+#include "common/fd.h"
 #include "common/mem.h"
 
 struct packer {
@@ -34,13 +35,8 @@ static int fail(struct archive *a, const char *what, struct err *e)
 
 static bool flush(struct packer *p)
 {
-    for (size_t at = 0; at < p->buffered;) {
-        ssize_t n = write(p->fd, p->buffer + at, p->buffered - at);
-
-        if (n < 0 && errno != EINTR)
-            return false;
-        at += n > 0 ? (size_t)n : 0;
-    }
+    if (!fd_write_all(p->fd, p->buffer, p->buffered))
+        return false;
     p->buffered = 0;
     return true;
 }

@@ -13,6 +13,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "common/fd.h"
 #include "common/mem.h"
 
 enum { BACKLOG = 128, SOCKET_MODE = 0660 };
@@ -55,17 +56,14 @@ static bool is_host_socket(int fd)
 /* ---- by name ---- */
 
 /* Removes a socket file that a dead process left behind. Fails if another process listens on it. */
-static int remove_stale(const struct sockaddr_un *address, struct err *e)
+static int remove_stale(const char *path, struct err *e)
 {
-    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    CLEANUP_CLOSE int fd = fd_connect_unix(path, 0);
 
-    if (fd < 0)
-        return err_errno(e, errno, "socket");
-    if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0)
-        return err_set(e, ERR_BUSY, "unix://%.100s: another process listens there",
-                       address->sun_path);
-    if (errno == ECONNREFUSED && unlink(address->sun_path) < 0)
-        return err_errno(e, errno, "remove %.100s", address->sun_path);
+    if (fd >= 0)
+        return err_set(e, ERR_BUSY, "unix://%.100s: another process listens there", path);
+    if (errno == ECONNREFUSED && unlink(path) < 0)
+        return err_errno(e, errno, "remove %.100s", path);
     return 0;
 }
 
@@ -79,7 +77,7 @@ static int listen_unix(const char *path, int *ret, struct err *e)
         return err_set(e, ERR_INVALID, "unix://%.100s: needs an absolute path of at most %zu bytes",
                        path, sizeof(address.sun_path) - 1);
     memcpy(address.sun_path, path, strlen(path) + 1);
-    int rc = remove_stale(&address, e);
+    int rc = remove_stale(path, e);
     if (rc < 0)
         return rc;
     mode_t mask = umask(0777);

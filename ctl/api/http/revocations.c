@@ -6,6 +6,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/thread.h"
 #include "ctl/client/objects.h"
 
 struct refused {
@@ -113,7 +114,6 @@ struct users *users_new(struct context *c, const struct client_options *o,
 {
     struct users *u = xcalloc(1, sizeof(*u));
     Skep__Cluster *cluster = NULL;
-    pthread_t thread;
     int rc = cluster_get(c, &cluster, e);
 
     u->options = *o;
@@ -122,12 +122,8 @@ struct users *users_new(struct context *c, const struct client_options *o,
     (void)pthread_mutex_init(&u->lock, NULL);
     if (rc == 0)
         take(u, cluster);
-    if (rc == 0 && pthread_create(&thread, NULL, run, u) != 0)
-        rc = err_set(e, ERR_BUSY, "no thread to follow the cluster's users with");
-    if (rc == 0) {
-        (void)pthread_detach(thread);
+    if (rc == 0 && thread_start(run, u, NULL, e) == 0)
         return u;
-    }
     free(u->list);
     free(u);
     return NULL;

@@ -1,6 +1,5 @@
 #include "ctl/api/http/splice.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
@@ -8,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/fd.h"
 #include "common/mem.h"
 #include "ctl/api/http/frames.h"
 
@@ -28,28 +28,13 @@ static void *send_input(void *ctx)
     ssize_t n;
     int rc = 0;
 
-    while (rc == 0 && ((n = read(s->fd, data, sizeof(data))) > 0 || (n < 0 && errno == EINTR)))
+    while (rc == 0 && (n = fd_read(s->fd, data, sizeof(data))) > 0)
         rc = n > 0 ? exchange_write(s->x, data, (size_t)n, NULL) : 0;
     if (rc == 0)
         rc = exchange_end(s->x, NULL);
     if (rc == 0 && poll(&p, 1, -1) > 0) /* HUP: both directions are closed */
         exchange_cancel(s->x);
     return NULL;
-}
-
-static bool put(int fd, const uint8_t *data, size_t size)
-{
-    while (size > 0) {
-        ssize_t n = send(fd, data, size, MSG_NOSIGNAL);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return false;
-        data += n;
-        size -= (size_t)n;
-    }
-    return true;
 }
 
 /* Copies the engine's output to the client. If the exchange breaks, the client gets an error frame:
@@ -66,14 +51,14 @@ static void send_output(const struct splice *s)
         size += (size_t)n;
         size_t whole = frames_whole(data, size, &raw);
 
-        if (!put(s->fd, data, whole))
+        if (!fd_send_all(s->fd, data, whole))
             return;
         size -= whole;
         memmove(data, data + whole, size);
     }
     if (n < 0 && !raw)
         size = frames_error(err_message(&e, (int)n), data);
-    (void)put(s->fd, data, size);
+    (void)fd_send_all(s->fd, data, size);
 }
 
 void splice_both(int fd, const void *early, size_t size, struct exchange *x)

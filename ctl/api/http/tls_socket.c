@@ -8,28 +8,14 @@
 
 #include "common/assert.h"
 #include "common/clock.h"
+#include "common/fd.h"
 
 enum { PIECE_BYTES = 16 << 10, REFUSAL_WAIT_MS = 1000 };
-
-static bool send_all(int fd, const uint8_t *data, size_t size)
-{
-    while (size > 0) {
-        ssize_t n = send(fd, data, size, MSG_NOSIGNAL);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        data += n;
-        size -= (size_t)n;
-    }
-    return true;
-}
 
 /* Sends the content of b and empties it. */
 static bool send_buffer(int fd, struct buf *b)
 {
-    bool sent = send_all(fd, b->data, b->size);
+    bool sent = fd_send_all(fd, b->data, b->size);
 
     buf_clear(b);
     return sent;
@@ -127,7 +113,7 @@ static void *relay_input(void *ctx)
 
     do
         size = read_from_client(r, data);
-    while (size > 0 && send_all(r->plain_fd, data, size));
+    while (size > 0 && fd_send_all(r->plain_fd, data, size));
     if (r->tls->peer.closed) { /* a half-close: the client may still read the answer */
         struct pollfd p = { .fd = r->fd, .events = POLLRDHUP };
 

@@ -9,6 +9,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/thread.h"
 #include "common/tls/x509.h"
 #include "ctl/api/http/tls_socket.h"
 #include "ctl/api/http/revocations.h"
@@ -241,7 +242,6 @@ static void *listen_on(void *ctx)
     for (;;) {
         int fd = accept4(f->fd, NULL, NULL, SOCK_CLOEXEC);
         struct tls_connection *l;
-        pthread_t thread;
 
         if (fd < 0) {
             (void)usleep(ACCEPT_PAUSE_US); /* most likely out of file descriptors */
@@ -258,10 +258,8 @@ static void *listen_on(void *ctx)
         (void)pthread_mutex_lock(&f->lock);
         memcpy(l->root, f->root, sizeof(l->root));
         (void)pthread_mutex_unlock(&f->lock);
-        if (pthread_create(&thread, NULL, serve, l) == 0) {
-            (void)pthread_detach(thread);
+        if (thread_start(serve, l, NULL, NULL) == 0)
             continue;
-        }
         atomic_fetch_sub(&f->count, 1);
         (void)close(fd);
         free(l);
@@ -273,7 +271,6 @@ struct tls_terminator *tls_terminator_new(struct context *c, const struct tls_te
                                           struct err *e)
 {
     struct tls_terminator *f = xcalloc(1, sizeof(*f));
-    pthread_t thread;
     int rc;
 
     f->fd = o->fd;
@@ -288,13 +285,12 @@ struct tls_terminator *tls_terminator_new(struct context *c, const struct tls_te
         f->users = users_new(c, o->managers, on_cluster, f, e);
         rc = f->users != NULL ? 0 : -e->code;
     }
-    if (rc == 0 && pthread_create(&thread, NULL, listen_on, f) != 0)
-        rc = err_set(e, ERR_BUSY, "no thread to listen with");
+    if (rc == 0)
+        rc = thread_start(listen_on, f, NULL, e);
     if (rc < 0) {
         tls_context_free(f->tls);
         free(f);
         return NULL;
     }
-    (void)pthread_detach(thread);
     return f;
 }

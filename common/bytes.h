@@ -1,6 +1,6 @@
-/* Little-endian integers in byte arrays: what every file format of this folder is made of. */
-#ifndef SKEP_MANAGERD_IO_BYTES_H
-#define SKEP_MANAGERD_IO_BYTES_H
+/* Little-endian integers in byte arrays: what Skep's file formats are made of. Pure. */
+#ifndef SKEP_COMMON_BYTES_H
+#define SKEP_COMMON_BYTES_H
 
 #include <endian.h>
 #include <stdint.h>

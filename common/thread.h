@@ -1,0 +1,12 @@
+/* Starts threads that leave the process's signals to the main thread. Any thread. */
+#ifndef SKEP_COMMON_THREAD_H
+#define SKEP_COMMON_THREAD_H
+
+#include <pthread.h>
+
+#include "common/err.h"
+
+/* The thread is detached if ret_thread is NULL. Fails with -ERR_BUSY when resources are short. */
+int thread_start(void *(*run)(void *), void *ctx, pthread_t *ret_thread, struct err *e) MUST_CHECK;
+
+#endif
