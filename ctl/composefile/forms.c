@@ -595,10 +595,12 @@ int complete_external_volume(struct compose *c, const struct member *m, struct v
                              struct err *e)
 {
     int rc = complete_external(c, m, to, e);
-    const struct value *record = rc == 0 ? to->members[to->count - 1].value : NULL;
-    bool is_external = value_is(record, "external", "true");
 
-    for (size_t i = 0; is_external && i < record->count; i++) {
+    if (rc < 0)
+        return rc;
+    const struct value *record = to->members[to->count - 1].value;
+
+    for (size_t i = 0; value_is(record, "external", "true") && i < record->count; i++) {
         const char *key = record->members[i].key;
 
         if (strcmp(key, "name") != 0 && strcmp(key, "external") != 0)
@@ -606,5 +608,5 @@ int complete_external_volume(struct compose *c, const struct member *m, struct v
                            "external and %s exclude each other: what is external exists already",
                            key);
     }
-    return rc;
+    return 0;
 }
