@@ -4,6 +4,7 @@
 
 #include "common/message.h"
 #include "common/model/legacy_text.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret.h"

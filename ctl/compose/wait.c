@@ -5,6 +5,7 @@
 
 #include "common/model/awaited.h"
 #include "common/message.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/compose/deployed.h"
@@ -81,7 +82,7 @@ int wait_for_change(struct ctl *c, uint64_t *version, struct err *e)
     return rc;
 }
 
-static bool node_is_down(const struct objects *nodes, const char *id)
+static bool is_on_down_node(const struct objects *nodes, const char *id)
 {
     const Skep__Node *n = objects_node(nodes, id);
 
@@ -137,8 +138,9 @@ static void judge_service(struct waiter *w, struct watched *x, const struct obje
         const Skep__Task *t = tasks->items[i]->task;
 
         if (strcmp(t->service_id, x->now->id) == 0)
-            j.tasks[j.task_count++] = (struct judged_task){ t, is_current(w, &known, x->now, t),
-                                                            node_is_down(&w->nodes, t->node_id) };
+            j.tasks[j.task_count++] =
+                (struct judged_task){ t, is_current(w, &known, x->now, t),
+                                      is_on_down_node(&w->nodes, t->node_id) };
     }
     x->verdict = judge(&j);
 }
@@ -600,7 +602,7 @@ int wait_stopped_within(struct ctl *c, const struct objects *services,
 
             if (t->status == NULL || t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED ||
                 t->status->state > SKEP__TASK_STATE__TASK_RUNNING ||
-                node_is_down(&nodes, t->node_id) || is_of_later_start(services, t))
+                is_on_down_node(&nodes, t->node_id) || is_of_later_start(services, t))
                 continue;
             left = true;
             uint64_t waited_ms = client_now_ms(c->client) - began_ms;

@@ -1,20 +1,7 @@
 #include "ctl/ops/promote.h"
 
 #include "common/model/reason.h"
-
-bool service_awaits_promotion(const Skep__Service *s)
-{
-    return s->update_status != NULL && s->update_status->awaits_promotion;
-}
-
-bool service_update_has_failed(const Skep__Service *s)
-{
-    const Skep__UpdateStatus *u = s->update_status;
-
-    return u != NULL && !u->awaits_promotion &&
-           (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-            u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED);
-}
+#include "common/model/service.h"
 
 bool service_update_is_held(const Skep__Service *s)
 {

@@ -4,10 +4,6 @@
 
 #include "ctl/client/objects.h"
 
-/* Tells whether the service's update is paused until service_send_promote() or a rollback. */
-bool service_awaits_promotion(const Skep__Service *s);
-/* Tells whether a failure has paused the update or the rollback. */
-bool service_update_has_failed(const Skep__Service *s);
 /* Tells whether the update is paused for either reason, or waits for a dependency. */
 bool service_update_is_held(const Skep__Service *s);
 /* Tells whether no other update has begun since `before` was read, which may be NULL. */

@@ -6,6 +6,7 @@
 #include "common/model/awaited.h"
 #include "common/clock.h"
 #include "common/id.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/service.h"
 #include "ctl/ui/action.h"
 #include "ctl/ops/history.h"
 #include "ctl/ops/node.h"

@@ -134,7 +134,7 @@ static size_t put_services(struct exposition *x, const struct store *s,
          o = store_next(s, o)) {
         const Skep__Service *service = (const Skep__Service *)o;
 
-        if (!service_spec_is_job(service->spec))
+        if (!service_is_job(service->spec))
             describe_service(s, service, &budget, &rows[count++]);
     }
     qsort(rows, count, sizeof(*rows), compare_services);

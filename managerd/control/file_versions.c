@@ -170,7 +170,7 @@ static bool is_failing(const struct core_env *env, const Skep__Service *v)
     bool fails = false, works = false;
     struct store_iter it;
 
-    if (v->run_state != SKEP__RUN_STATE__RUN_ACTIVE && release_is_paused(v))
+    if (v->run_state != SKEP__RUN_STATE__RUN_ACTIVE && service_is_paused(v))
         return true; /* its update stays paused, without trying the new version */
 
     for (const Skep__Task *t = store_service_tasks(env->store, v->id, &it); t != NULL;
@@ -187,7 +187,7 @@ static bool is_failing(const struct core_env *env, const Skep__Service *v)
                  (wanted && (t->status->unready || t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED));
         works |= wanted && task_serves(t) && !just_restarted;
         works |= state == SKEP__TASK_STATE__TASK_COMPLETE &&
-                 (service_spec_may_exit(v->spec) || service_spec_is_job(v->spec));
+                 (service_may_exit(v->spec) || service_is_job(v->spec));
     }
     return fails && !works;
 }
@@ -252,7 +252,7 @@ static int move_services(const struct control_env *env, const char *stack,
         bytes += ACTION_BYTES +
                  control_service_follow(env, v,
                                         file_spec_moved(env->arena, v->spec, file, object_id(file)),
-                                        held && release_is_paused(v), tx);
+                                        held && service_is_paused(v), tx);
         if (bytes > PUT_BYTES_MAX || store_tx_action_count(tx) > STORE_TX_ACTIONS_MAX)
             return err_set(e, ERR_TOO_BIG,
                            "%s %s: one update can move only %zu of its services; pin the others to "
@@ -356,7 +356,7 @@ static void add_users(const struct control_env *env, Skep__FileVersionInfo *info
         user->service_id = v->id;
         user->service_name = v->spec->annotations->name;
         user->pinned = !file_is_followed(v->spec, info->id);
-        user->job = service_spec_is_job(v->spec);
+        user->job = service_is_job(v->spec);
         info->users[info->n_users++] = user;
     }
 }

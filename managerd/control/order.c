@@ -137,7 +137,7 @@ static bool never_completes(const struct store *s, const Skep__Dependency *on)
     const Skep__Service *service = find_service(s, on->service);
 
     return on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
-           !service_spec_is_job(service->spec) &&
+           !service_is_job(service->spec) &&
            service->spec->task->restart->condition == SKEP__RESTART_CONDITION__RESTART_ANY;
 }
 
@@ -216,7 +216,7 @@ bool order_has_failed(const struct store *s, const Skep__Service *service)
 {
     struct store_iter it;
 
-    if (!service_spec_may_exit(service->spec) || service_spec_is_job(service->spec))
+    if (!service_may_exit(service->spec) || service_is_job(service->spec))
         return false;
     if (service_rolled_back(service))
         return true;

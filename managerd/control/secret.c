@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/service.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
@@ -252,7 +253,7 @@ static int refuse_needed(const struct store *s, const ProtobufCMessage *file, st
             continue;
         if (service->update_status->awaits_promotion)
             advice = "first run ctl service promote";
-        else if (release_is_paused(service))
+        else if (service_is_paused(service))
             advice = "that has failed, so first correct or remove the service";
         return err_set(
             e, ERR_PRECONDITION,

@@ -225,7 +225,7 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
     /* A rollback, too, can lead from a spec that worked to one that does not. */
     return release_proven(s, service) != NULL &&
            release_has_completed(s, service, service->previous_spec) &&
-           (release_is_paused(service) || !release_has_completed(s, service, service->spec));
+           (service_is_paused(service) || !release_has_completed(s, service, service->spec));
 }
 
 /* Restores the previous spec after validating it again: the objects and ports that it names may be
@@ -392,10 +392,9 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
 /* Tells whether spec is already in effect. Submitting the same spec restarts a paused update. */
 static bool is_in_place(const Skep__Service *old, const Skep__ServiceSpec *spec)
 {
-    return !release_is_paused(old) && specs_equal(old->spec, spec) &&
+    return !service_is_paused(old) && specs_equal(old->spec, spec) &&
            /* Earlier releases did not record this; deploying their jobs again must not run them. */
-           (old->spec->fixed_restart_delay == spec->fixed_restart_delay ||
-            service_spec_is_job(spec));
+           (old->spec->fixed_restart_delay == spec->fixed_restart_delay || service_is_job(spec));
 }
 
 /* Tells whether the orchestrator may find tasks to replace, including those left by an earlier
@@ -525,7 +524,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     if (req->rollback)
         rollback_warn(env, old->spec, service.spec, subject);
     order_warn(env, service.spec, subject);
-    if (service_spec_is_job(service.spec)) {
+    if (service_is_job(service.spec)) {
         service.job_iteration += service.spec->schedule == NULL; /* runs have their own numbers */
         service.update_status = NULL; /* jobs have no updater that would complete it */
     }
@@ -546,7 +545,7 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     status.started_at = env->core->wall_ns;
     service.spec = spec;
     service.update_status =
-        service_spec_is_job(spec) || file_run_stands(env->core->store, old) ? NULL : &status;
+        service_is_job(spec) || file_run_stands(env->core->store, old) ? NULL : &status;
     service.job_iteration += file_job_runs_again(env->core->store, old);
     keep_release(env->core->store, old, &service);
     keep_previous(env, old, &service);

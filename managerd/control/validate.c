@@ -177,7 +177,7 @@ static int check_mode(const Skep__ServiceSpec *spec, struct err *e)
         rc = validate_affinities(spec, e);
     if (rc < 0)
         return rc;
-    if (!service_spec_is_job(spec)) {
+    if (!service_is_job(spec)) {
         rc = check_update("update", spec->update, e);
         return rc == 0 ? check_update("rollback", spec->rollback, e) : rc;
     }

@@ -14,7 +14,7 @@
 
 /* Tells whether the node's agent has to run t: the task is at least ASSIGNED to that node. Leaves
  * out attached containers, which the agent knows by itself. */
-static bool task_is_assigned(const Skep__Task *t, const char *node_id)
+static bool belongs_to_node(const Skep__Task *t, const char *node_id)
 {
     return strcmp(t->node_id, node_id) == 0 && t->status != NULL && !task_is_attached(t) &&
            t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED;
@@ -290,7 +290,7 @@ static void answer_complete(struct session *s, struct assignments *an)
     }
     for (t = store_node_tasks(an->env->store, s->node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
-        if (strcmp(t->id, s->resume_after) <= 0 || !task_is_assigned(t, s->node_id))
+        if (strcmp(t->id, s->resume_after) <= 0 || !belongs_to_node(t, s->node_id))
             continue;
         if (!answer_task(s, an, t)) {
             an->out->more = true;
@@ -312,7 +312,7 @@ static void answer_changes(struct session *s, struct assignments *an)
     {
         const Skep__Task *t = store_task(an->env->store, k->id);
 
-        if (t != NULL && task_is_assigned(t, s->node_id)) {
+        if (t != NULL && belongs_to_node(t, s->node_id)) {
             if (!answer_task(s, an, t)) {
                 an->out->more = true;
                 return;

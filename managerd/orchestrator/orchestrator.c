@@ -75,7 +75,7 @@ static void on_service(struct orchestrator *o, const struct store_event *ev)
 static bool successor_advanced(const Skep__Task *from, const Skep__Task *to)
 {
     return to->desired_state == SKEP__TASK_STATE__TASK_READY &&
-           (task_lacks_address(to) || task_unassigned(from) != task_unassigned(to) ||
+           (task_lacks_address(to) || !task_is_assigned(from) != !task_is_assigned(to) ||
             (from->status->state < SKEP__TASK_STATE__TASK_READY &&
              to->status->state >= SKEP__TASK_STATE__TASK_READY));
 }
@@ -96,12 +96,12 @@ static bool task_matters(const struct watched *w, const struct store_event *ev)
     if (to->status->n_volumes != from->status->n_volumes ||
         to->status->unhealthy != from->status->unhealthy)
         return true;
-    if (to->move != NULL && task_unassigned(to) && to->status->error[0] != '\0')
+    if (to->move != NULL && !task_is_assigned(to) && to->status->error[0] != '\0')
         return true; /* the move finds no node */
     if (to->awaits_dependencies && to->status->state == SKEP__TASK_STATE__TASK_READY)
         return true; /* its agent's report has replaced the text that says what it waits for */
-    if (task_dead(to))
-        return !task_dead(from) || from->status->state != to->status->state;
+    if (task_has_ended(to))
+        return !task_has_ended(from) || from->status->state != to->status->state;
     return (w->updating || to->cause != SKEP__TASK_CAUSE__CAUSE_CREATED) &&
            task_serves(to) != task_serves(from);
 }
@@ -398,7 +398,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
 
     arena_reset(&o->scratch);
     o->pass_count++;
-    w->global = p.service != NULL && service_per_node(p.service);
+    w->global = p.service != NULL && service_is_global(p.service->spec);
     w->updating = p.service != NULL && service_is_updating(p.service);
     if (!pass_room(&p))
         return false;

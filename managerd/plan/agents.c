@@ -49,7 +49,7 @@ static void find_awaited(struct ideal_agents *a, const struct store *s,
             (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, on->service);
 
         if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
-            service_spec_may_exit(service->spec) &&
+            service_may_exit(service->spec) &&
             service->spec->task->restart->condition != SKEP__RESTART_CONDITION__RESTART_ANY &&
             !is_awaited(a, service->id))
             map_add(&a->awaited, hash_str(service->id, 0), arena_strdup(&a->arena, service->id));

@@ -67,7 +67,7 @@ static struct record *remember(struct outcome *o, const Skep__Service *service)
     for (const Skep__Task *t = store_service_tasks(o->store, service->id, &it); t != NULL;
          t = store_iter_next(&it))
         r->before.tasks[r->before.task_count++] = object_ref(t);
-    r->busy = service_is_updating(service) || service_spec_is_job(service->spec);
+    r->busy = service_is_updating(service) || service_is_job(service->spec);
     for (size_t i = 0; i < r->before.task_count; i++)
         r->busy |= r->before.tasks[i]->awaits_dependencies &&
                    r->before.tasks[i]->desired_state == SKEP__TASK_STATE__TASK_READY;

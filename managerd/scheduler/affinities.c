@@ -13,7 +13,7 @@ struct repeller {
     struct affinity rule;
 };
 
-struct verdict {
+struct finding {
     const char *refusal; /* the first hard rule that the node breaks, or NULL */
     uint32_t weight;     /* of the soft rules that do not name the group's own service */
     /* Of those that do name it, the weights that other services' tasks on the node decide: */
@@ -27,7 +27,7 @@ struct affinities {
 
     const struct group *group; /* whom the rest is about; NULL: nobody */
     bool apply;
-    struct verdict *nodes; /* by index */
+    struct finding *nodes; /* by index */
     size_t node_capacity;
     struct arena texts;
     const char *unmet;
@@ -186,7 +186,7 @@ static bool mark_named(const struct scheduler *s, const struct affinity *rule,
 static void refuse(const struct scheduler *s, bool marked, const char *reason)
 {
     for (size_t i = 0; i < s->nodes.capacity; i++) {
-        struct verdict *v = &s->affinities->nodes[i];
+        struct finding *v = &s->affinities->nodes[i];
 
         if (v->marked == marked && v->refusal == NULL)
             v->refusal = reason;
@@ -324,7 +324,7 @@ static void apply_soft(const struct scheduler *s, const struct group *g,
     else if (own)
         a->weight_on_own += rule->weight;
     for (size_t i = 0; i < s->nodes.capacity; i++) {
-        struct verdict *v = &a->nodes[i];
+        struct finding *v = &a->nodes[i];
 
         if (!own)
             v->weight += v->marked != rule->apart ? rule->weight : 0;
@@ -446,7 +446,7 @@ uint32_t affinities_weight(const struct group *g, const struct snode *n)
 
     if (!a->apply)
         return 0;
-    const struct verdict *v = &a->nodes[n->index];
+    const struct finding *v = &a->nodes[n->index];
     uint32_t weight = v->weight;
 
     if (a->weight_on_own > 0)

@@ -340,8 +340,7 @@ static bool is_shared(const struct planner *p, const struct volume_use *use)
 
     /* A job, such as a nightly backup, follows the data and draws no further replica to it. */
     for (size_t i = 0; i < named->service_count; i++) {
-        if (named->services[i] == p->plan.service ||
-            !service_spec_is_job(named->services[i]->spec) ||
+        if (named->services[i] == p->plan.service || !service_is_job(named->services[i]->spec) ||
             (!use->one_writer && writes_to(p, named->services[i], use->name)))
             count++;
     }
@@ -384,7 +383,7 @@ static struct want find_want(const struct planner *p, const Skep__Service *servi
     struct want w = { .service = service, .use = use };
 
     find_own(p, &w);
-    if (w.own && service == p->plan.service && !service_spec_is_job(service->spec) &&
+    if (w.own && service == p->plan.service && !service_is_job(service->spec) &&
         was_never_used(p, &w.data.items[0]->v))
         return (struct want){ .service = service, .use = use, .void_claim = true };
     if (w.own)

@@ -97,7 +97,7 @@ static bool has_dependents(const struct store *s, const Skep__Service *service)
 
 bool file_job_runs_again(const struct store *s, const Skep__Service *service)
 {
-    return service_spec_is_job(service->spec) && service->spec->schedule == NULL &&
+    return service_is_job(service->spec) && service->spec->schedule == NULL &&
            has_dependents(s, service);
 }
 
@@ -106,7 +106,7 @@ bool file_run_stands(const struct store *s, const Skep__Service *service)
     const Skep__Task *last = NULL;
     struct store_iter it;
 
-    if (!service_spec_may_exit(service->spec) || release_is_pending(service))
+    if (!service_may_exit(service->spec) || release_is_pending(service))
         return false;
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
@@ -126,7 +126,7 @@ bool file_run_counts(const struct store *s, const Skep__Service *service, const 
     size_t count = file_use_count(service->spec);
     struct store_iter it;
 
-    if (service->update_status != NULL || service_spec_is_job(service->spec) || r == NULL ||
+    if (service->update_status != NULL || service_is_job(service->spec) || r == NULL ||
         count == 0 || file_use_count(r->spec) != count)
         return false;
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;

@@ -29,22 +29,14 @@ bool release_same_tasks(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
                          (const ProtobufCMessage *)b->endpoint);
 }
 
-bool release_is_paused(const Skep__Service *service)
-{
-    const Skep__UpdateStatus *u = service->update_status;
-
-    return u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-                         u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED);
-}
-
 bool release_is_pending(const Skep__Service *service)
 {
-    return service_is_updating(service) || release_is_paused(service);
+    return service_is_updating(service) || service_is_paused(service);
 }
 
 bool release_is_held(const Skep__Service *service)
 {
-    return release_is_paused(service) ||
+    return service_is_paused(service) ||
            (service->update_status != NULL && service->update_status->canary_pending);
 }
 

@@ -8,8 +8,6 @@
 /* Tells whether two specs run the same tasks, apart from placement and registry credentials. */
 bool release_same_tasks(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 
-/* Tells whether an update or a rollback has failed, or waits for a promotion. */
-bool release_is_paused(const Skep__Service *service);
 /* Tells whether an update or a rollback is under way or paused. */
 bool release_is_pending(const Skep__Service *service);
 /* Tells whether the current spec must not spread: it is paused, or limited to its canaries. */

@@ -24,17 +24,6 @@ bool network_encrypted(const Skep__NetworkSpec *spec)
     return value != NULL && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0;
 }
 
-bool node_is_shutting_down(const Skep__Node *node)
-{
-    return node != NULL && node->description != NULL && node->description->shutting_down &&
-           node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED;
-}
-
-bool node_disk_full(const Skep__Node *node)
-{
-    return node->description != NULL && node->description->disk_full[0] != '\0';
-}
-
 const char *node_data_path(const Skep__Node *node)
 {
     if (node->description != NULL && node->description->network != NULL &&
@@ -71,16 +60,6 @@ bool task_has_address(const Skep__Task *t, const char *network_id, const struct 
     return false;
 }
 
-bool task_serves(const Skep__Task *t)
-{
-    return t->status->state == SKEP__TASK_STATE__TASK_RUNNING && !t->status->unready;
-}
-
-bool task_is_attached(const Skep__Task *t)
-{
-    return t->container_name[0] != '\0';
-}
-
 Skep__TaskState task_shown_desired(const struct store *s, const Skep__Task *t)
 {
     if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || task_is_attached(t) ||
@@ -104,40 +83,40 @@ bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint)
     return false;
 }
 
-bool service_spec_is_job(const Skep__ServiceSpec *spec)
-{
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
-           spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-}
-
-bool service_is_updating(const Skep__Service *service)
-{
-    const Skep__UpdateStatus *status = service->update_status;
-
-    return status != NULL && (status->state == SKEP__UPDATE_STATUS__STATE__UPDATING ||
-                              status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
-}
-
-bool service_spec_may_exit(const Skep__ServiceSpec *spec)
-{
-    return spec->task != NULL && spec->task->restart != NULL && spec->task->restart->may_exit;
-}
-
-bool task_is_placeholder(const Skep__Task *t)
-{
-    return t->network_owner != NULL && t->network_owner->task_id[0] == '\0';
-}
-
-bool service_rolled_back(const Skep__Service *service)
-{
-    return service->update_status != NULL && service->previous_spec == NULL &&
-           service->update_status->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
-}
-
 bool service_update_brought_spec(const struct store *s, const Skep__Service *service)
 {
     const Skep__Revision *r = store_revision(s, service->id, service->meta->spec_version);
 
     return service->update_status != NULL && r != NULL &&
            service->update_status->started_at <= r->meta->created_at;
+}
+
+static const Skep__Node *find_node(const void *store, const char *id)
+{
+    return store_node(store, id);
+}
+
+static const Skep__ServiceSpec *find_spec(const void *store, const Skep__Task *t)
+{
+    const Skep__Revision *r = store_revision(store, t->service_id, t->spec_version);
+
+    return r != NULL ? r->spec : NULL;
+}
+
+struct verdict store_verdict(struct arena *a, const struct store *s, const Skep__Service *service,
+                             int64_t now_ns)
+{
+    size_t count = store_service_task_count(s, service->id);
+    struct verdict_input in = { .service = service,
+                                .tasks = arena_array(a, count + 1, sizeof(const Skep__Task *)),
+                                .now_ns = now_ns,
+                                .find_node = find_node,
+                                .find_spec = find_spec,
+                                .data = s };
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it))
+        in.tasks[in.task_count++] = t;
+    return verdict_of(a, &in);
 }

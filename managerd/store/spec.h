@@ -1,5 +1,5 @@
 /* Interprets valid specs for all cores: whether a network is an overlay or encrypted, whether a
- * service publishes through the ingress network or is a job. Specs are as validation left them
+ * service publishes through the ingress network. Specs are as validation left them
  * (managerd/control): every network names its driver. */
 #ifndef SKEP_MANAGERD_STORE_SPEC_H
 #define SKEP_MANAGERD_STORE_SPEC_H
@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "common/ip.h"
+#include "common/model/verdict.h"
 #include "managerd/store/store.h"
 
 #define DEFAULT_RESTART_DELAY_NS (INT64_C(5) * 1000000000)
@@ -31,41 +32,26 @@ bool network_encrypted(const Skep__NetworkSpec *spec);
 
 /* Returns the address to which VXLAN packets for the node go; "" = not known yet. */
 const char *node_data_path(const Skep__Node *node);
-/* Tells whether the node has said that its engine has no room for more. */
-bool node_disk_full(const Skep__Node *node);
-/* Tells whether the node's host has announced its shutdown, and is not DOWN yet. The node is then
- * DISCONNECTED, although its agent and its tasks still answer. NULL is allowed. */
-bool node_is_shutting_down(const Skep__Node *node);
 
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);
-bool service_spec_is_job(const Skep__ServiceSpec *spec);
-/* Tells whether the service has Compose's restart policy "no" or "on-failure". */
-bool service_spec_may_exit(const Skep__ServiceSpec *spec);
-/* Tells whether t runs and passes its health and readiness checks, if it has any. */
-bool task_serves(const Skep__Task *t);
-/* Tells whether t only waits for the task whose network it would join. It never gets a node. */
-bool task_is_placeholder(const Skep__Task *t);
 
 /* Returns the fixed address that the service asks for in this network (NULL: in any), or NULL. */
 const char *service_spec_address(const Skep__ServiceSpec *spec, const char *network_id);
 /* Tells whether t was given this address and has not ended. */
 bool task_has_address(const Skep__Task *t, const char *network_id, const struct ip *ip);
 
-/* Tells whether t stands for a user's own container in attachable networks, without a service. */
-bool task_is_attached(const Skep__Task *t);
-
 /* Returns the desired state that reads show. A started task on a node that is down may stay wanted,
  * in case its host comes back. It shows as SHUTDOWN meanwhile, as in Swarm: proxies such as Traefik
  * send requests to every running task whose desired state is RUNNING. */
 Skep__TaskState task_shown_desired(const struct store *s, const Skep__Task *t);
 
-/* Tells whether an update or a rollback is under way: neither paused nor over. */
-bool service_is_updating(const Skep__Service *service);
-/* Tells whether the service's last update failed and was rolled back automatically. */
-bool service_rolled_back(const Skep__Service *service);
 /* Tells whether the update or rollback in the service's status began with its current spec. If not,
  * the orchestrator found an outdated task later, e.g. on a node that came back. */
 bool service_update_brought_spec(const struct store *s, const Skep__Service *service);
+
+/* Judges a service of the store. The result points into the arena and the store. */
+struct verdict store_verdict(struct arena *a, const struct store *s, const Skep__Service *service,
+                             int64_t now_ns);
 
 #endif

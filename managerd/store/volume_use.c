@@ -542,7 +542,7 @@ bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
 uint64_t volume_claim_slot(const Skep__Service *service, const struct volume_use *use,
                            uint64_t slot)
 {
-    return service_spec_is_job(service->spec) && !use->per_slot ? 0 : slot;
+    return service_is_job(service->spec) && !use->per_slot ? 0 : slot;
 }
 
 bool volume_has_claim(const Skep__Volume *v, const char *service_name, uint64_t claim_slot)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/host_shutdown.h"
+#include "common/model/node.h"
 #include "common/text.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
@@ -372,7 +373,7 @@ static void look_at(struct round *o, const Skep__Volume *v)
         leave_node(o, v);
     if (v->operation != NULL || !settings.in_use)
         return;
-    if (node_is_lost(holder)) {
+    if (node_is_down(holder)) {
         if (settings.policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER)
             fail_over(o, v);
     } else if (settings.standby_ns == 0 && !volume_is_missing(v)) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/volumes/internal.h"
+#include "common/model/node.h"
 #include "managerd/store/volume_identity.h"
 
 static char *key_of(struct run *r, const Skep__VolumeCopy *c)
@@ -47,7 +48,7 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
         Skep__VolumeMark former = SKEP__VOLUME_MARK__INIT;
 
         if ((!c->in_engine && !c->removing) || volume_spares_copy(r->env->store, v, c) ||
-            node_is_lost(store_node(r->env->store, c->host->node_id)) || awaits_source(r, v, c))
+            node_is_down(store_node(r->env->store, c->host->node_id)) || awaits_source(r, v, c))
             continue;
         if (c->in_engine && (is_claimed_there(r, v, c) || run_in_use(r, v, c->host->node_id)))
             continue;

@@ -33,20 +33,3 @@ Skep__VolumeCopy *copy_find(const Skep__Volume *v, const char *copy_id)
     }
     return NULL;
 }
-
-bool node_is_ready(const Skep__Node *node)
-{
-    return node != NULL && node->status != NULL &&
-           node->status->state == SKEP__NODE_STATE__NODE_READY;
-}
-
-bool node_is_lost(const Skep__Node *node)
-{
-    return node == NULL ||
-           (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN);
-}
-
-bool node_is_drained(const Skep__Node *node)
-{
-    return node != NULL && node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
-}

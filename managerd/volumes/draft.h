@@ -14,9 +14,4 @@ void draft_drop_copy(Skep__Volume *draft, const char *copy_id);
 /* Returns NULL when there is no such copy. */
 Skep__VolumeCopy *copy_find(const Skep__Volume *v, const char *copy_id);
 
-/* These take NULL for a node that was removed. A DISCONNECTED node is neither ready nor lost. */
-bool node_is_ready(const Skep__Node *node);
-bool node_is_lost(const Skep__Node *node);
-bool node_is_drained(const Skep__Node *node);
-
 #endif

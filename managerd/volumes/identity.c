@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/node.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/internal.h"
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/crc32c.h"
+#include "common/model/node.h"
 #include "managerd/store/registry_logins.h"
 #include "managerd/volumes/internal.h"
 
@@ -75,7 +76,7 @@ void images_want_steps(struct run *r, const Skep__Volume *v)
     if (is_live_copy(v->operation))
         want_images(r, v, v->operation->target->node_id, v->operation->id);
     /* These steps belong to no refresh, so a slow or failed pull does not affect the copy. */
-    if (standby != NULL && !node_is_lost(store_node(r->env->store, standby->host->node_id)))
+    if (standby != NULL && !node_is_down(store_node(r->env->store, standby->host->node_id)))
         want_images(r, v, standby->host->node_id, standby->host->node_id);
 }
 

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "common/model/node.h"
+
 /* ---- running ---- */
 
 static void list_volumes(struct run *r)
@@ -30,7 +32,7 @@ static void note_loss(struct run *r, const Skep__Volume *v)
 {
     const Skep__Node *holder = store_node(r->env->store, v->holder->node_id);
     struct memo *memo = run_memo(r, v);
-    bool lost = node_is_lost(holder);
+    bool lost = node_is_down(holder);
     int64_t since = lost && holder != NULL ? holder->status->since : memo->lost_since;
 
     if (lost && (!memo->lost || since != memo->lost_since))

@@ -132,18 +132,18 @@ static const char *node_trouble(struct run *r, const Skep__Volume *v)
     bool move = op->type == VOLUME_TYPE(MOVE);
 
     /* While the tasks are down, a silent target is not waited for: they can run on the source. */
-    if (node_is_lost(target) || (move && op->holds_tasks && !node_is_ready(target)))
+    if (node_is_down(target) || (move && op->holds_tasks && !node_is_ready(target)))
         return arena_printf(&r->arena, "node %s was lost", op->target->hostname);
     /* From the end of the last pass on, the target has all the data. */
     if (op->phase == VOLUME_PHASE(ACTIVATING) ||
         (op->phase == VOLUME_PHASE(SYNCING) && operation_result(r->m, v)->done))
         return NULL;
     if (op->type == VOLUME_TYPE(FAILOVER))
-        return node_is_lost(source) || volume_is_missing(v) || op->forced
+        return node_is_down(source) || volume_is_missing(v) || op->forced
                    ? NULL
                    : arena_printf(&r->arena, "node %s is back, with newer data",
                                   op->source->hostname);
-    if (node_is_lost(source))
+    if (node_is_down(source))
         return arena_printf(&r->arena, "node %s was lost", op->source->hostname);
     if (move && op->automatic && !op->holds_tasks && !node_is_drained(source) &&
         !is_any_misplaced(r, v))
@@ -302,7 +302,7 @@ static void leave_after_failover(struct run *r, Skep__Volume *draft, const Skep_
     if (volume_is_missing(draft) || op->aside_id[0] != '\0')
         return;
     Skep__VolumeCopy *left = volume_supersede(r->env, &r->arena, draft, draft);
-    if (source != NULL && node_is_lost(source))
+    if (source != NULL && node_is_down(source))
         left->taken_at = source->status->since;
 }
 
@@ -362,7 +362,7 @@ static bool phase_is_done(struct run *r, const Skep__Volume *v)
         return operation_result(r->m, v)->done;
     if (op->type == VOLUME_TYPE(MOVE))
         return !run_in_use(r, v, op->source->node_id);
-    if (!node_is_lost(store_node(r->env->store, op->source->node_id)))
+    if (!node_is_down(store_node(r->env->store, op->source->node_id)))
         return in_the_way(v) == NULL && !run_in_use(r, v, op->source->node_id);
     const struct plan p = plan_gather(r->env, &r->arena, v);
 

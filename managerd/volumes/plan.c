@@ -274,7 +274,7 @@ static int check_movable(const struct plan *p, struct err *e)
     const Skep__Volume *v = p->volumes[0];
     const Skep__Node *source = store_node(p->env->store, v->holder->node_id);
 
-    if (node_is_lost(source))
+    if (node_is_down(source))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is on node %s, which is down; start that node, or %s",
                        volume_name(v), v->holder->hostname, way_out(p, v, "restore a backup"));
@@ -395,7 +395,7 @@ static int refuse_apart(const struct plan *p, const Skep__Volume *other, struct 
 int plan_failover(struct plan *p, struct err *e)
 {
     const Skep__Volume *v = p->volumes[0];
-    bool down = node_is_lost(store_node(p->env->store, v->holder->node_id));
+    bool down = node_is_down(store_node(p->env->store, v->holder->node_id));
     bool named = p->from != NULL;
     int rc = check_idle(p, e);
 
@@ -406,7 +406,7 @@ int plan_failover(struct plan *p, struct err *e)
     const Skep__VolumeCopy *copy = p->from;
     const Skep__Node *target = store_node(p->env->store, copy->host->node_id);
 
-    if (node_is_lost(target))
+    if (node_is_down(target))
         return err_set(e, ERR_PRECONDITION,
                        "the standby copy of volume %s is on node %s, which is down too",
                        volume_name(v), copy->host->hostname);

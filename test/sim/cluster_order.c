@@ -92,7 +92,7 @@ static int check_once(const struct world *w, const Skep__Service *s, const Skep_
     const Skep__TaskSpec *task = spec_of(w, t)->task;
     struct store_iter it;
 
-    if (!service_spec_may_exit(spec_of(w, t)) ||
+    if (!service_may_exit(spec_of(w, t)) ||
         task->restart->condition == SKEP__RESTART_CONDITION__RESTART_ANY)
         return 0;
     for (const Skep__Task *o = store_slot_tasks(w->store, s->id, t->slot, &it);

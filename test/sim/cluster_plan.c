@@ -264,7 +264,7 @@ static int compare_service(const struct world *w, const struct world_plan *p,
     const char *name = object_name(&service->base);
     const Skep__PlanService *said = NULL;
 
-    if (service_spec_is_job(service->spec) || world_runs_once(service->spec))
+    if (service_is_job(service->spec) || world_runs_once(service->spec))
         return 0; /* its tasks do not stay to be counted */
     for (size_t i = 0; i < p->answer.n_services; i++) {
         const Skep__PlanService *s = p->answer.services[i];

@@ -2,6 +2,9 @@
 #ifndef SKEP_MANAGERD_ORCHESTRATOR_BASE_BASE_H
 #define SKEP_MANAGERD_ORCHESTRATOR_BASE_BASE_H
 
+#include "common/model/node.h"
+#include "common/model/service.h"
+#include "common/model/task.h"
 #include "managerd/orchestrator/base/state.h"
 #include "managerd/store/matcher.h"
 #include "managerd/store/release.h"
@@ -59,44 +62,16 @@ const Skep__Service *pass_watch(struct pass *p, const char *name);
 
 /* ---- slot.c ---- */
 
-static inline bool task_wanted(const Skep__Task *t)
-{
-    return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN;
-}
-
-static inline bool task_dead(const Skep__Task *t)
-{
-    return t->status->state > SKEP__TASK_STATE__TASK_RUNNING;
-}
-
-static inline bool task_unassigned(const Skep__Task *t)
-{
-    return t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED;
-}
-
 /* Nothing of it is or will be on a node. */
 static inline bool task_over(const Skep__Task *t)
 {
-    return task_dead(t) || (task_unassigned(t) && !task_wanted(t));
-}
-
-/* The task failed or completed, and nothing outside it was the reason. */
-static inline bool task_ended_itself(const Skep__Task *t)
-{
-    return !t->status->evicted && (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE ||
-                                   t->status->state == SKEP__TASK_STATE__TASK_FAILED ||
-                                   t->status->state == SKEP__TASK_STATE__TASK_REJECTED);
+    return task_has_ended(t) || (!task_is_assigned(t) && !task_is_wanted(t));
 }
 
 /* The allocator has tried, and has no address for the task. */
 static inline bool task_lacks_address(const Skep__Task *t)
 {
     return t->status->state == SKEP__TASK_STATE__TASK_NEW && t->status->error[0] != '\0';
-}
-
-static inline bool node_disconnected(const Skep__Node *node)
-{
-    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED;
 }
 
 /* Fills p->slots with the service's tasks, by slot number or by node. */
@@ -107,8 +82,6 @@ bool slot_live(const struct slot *s);
 /* Tells whether t was given up without success before an operator last started the service. Its
  * slot then gets a new task, whatever the restart policy says. */
 bool task_stopped_before_start(const struct pass *p, const Skep__Task *t);
-/* Tells whether t's process runs, healthy or not. */
-bool task_started(const Skep__Task *t);
 
 /* ---- service.c ---- */
 
@@ -119,8 +92,6 @@ bool service_fits_node(const struct pass *p, const Skep__Node *node);
 bool service_is_matched(struct pass *p, const Skep__Service *service);
 /* Desired state of a task that is not held back. */
 Skep__TaskState service_goal(const Skep__Service *service);
-/* Tells whether the service has a slot per node: it is global, or a global job. */
-bool service_per_node(const Skep__Service *service);
 /* Tells whether t's spec is the current one, apart from placement and registry credentials. */
 bool service_task_same_body(struct pass *p, const Skep__Task *t);
 /* Tells whether t's spec differs from the service's current one (swarmkit IsTaskDirty). */

@@ -53,10 +53,10 @@ void nodes_note(struct orchestrator *o, const Skep__Node *node)
     k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ||
                  node_is_shutting_down(node);
     o->drained_count += k->drained;
-    k->usable = node_usable(node) && !node_disconnected(node);
+    k->usable = node_usable(node) && !node_is_disconnected(node);
     o->node_returned |= k->missing && k->usable;
     o->missing_count -= k->missing;
-    k->missing = node_disconnected(node) && !k->drained &&
+    k->missing = node_is_disconnected(node) && !k->drained &&
                  node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
     o->missing_count += k->missing;
 }

@@ -41,7 +41,7 @@ bool service_is_matched(struct pass *p, const Skep__Service *service)
     struct matches x = matcher_of_service(p->env->matcher, service);
 
     if (x.table == NULL ||
-        (!service_per_node(service) && !has_other_placement(p->env->store, service)) ||
+        (!service_is_global(service->spec) && !has_other_placement(p->env->store, service)) ||
         matches_complete(&x))
         return true;
     p->wake_ms = MIN(p->wake_ms, p->env->now_ms + MATCHER_RETRY_MS);
@@ -50,14 +50,8 @@ bool service_is_matched(struct pass *p, const Skep__Service *service)
 
 Skep__TaskState service_goal(const Skep__Service *service)
 {
-    return service_spec_is_job(service->spec) ? SKEP__TASK_STATE__TASK_COMPLETE
-                                              : SKEP__TASK_STATE__TASK_RUNNING;
-}
-
-bool service_per_node(const Skep__Service *service)
-{
-    return service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-           service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    return service_is_job(service->spec) ? SKEP__TASK_STATE__TASK_COMPLETE
+                                         : SKEP__TASK_STATE__TASK_RUNNING;
 }
 
 /* ---- differences ---- */
@@ -124,8 +118,7 @@ bool service_task_stale(struct pass *p, const Skep__Task *t)
                   t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
 
     /* A one-shot task does not run again for new credentials or another node. */
-    if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
-        service_spec_may_exit(p->service->spec))
+    if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && service_may_exit(p->service->spec))
         return !d->body_equal && !file_run_counts(p->env->store, p->service, t);
     if (!d->body_equal || (!d->auth_equal && !pulled))
         return true;

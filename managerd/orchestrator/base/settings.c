@@ -112,12 +112,12 @@ void settings_read(struct pass *p)
     struct store_iter it;
 
     read_revision(p, p->service);
-    if (!p->frozen && !release_is_paused(p->service))
+    if (!p->frozen && !service_is_paused(p->service))
         return;
     /* Slots keep older revisions now, whose data needs protection even if the new one has none. */
     for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it); t != NULL;
          t = store_iter_next(&it)) {
-        bool unseen = task_wanted(t) && t->spec_version != current && t->spec_version != last;
+        bool unseen = task_is_wanted(t) && t->spec_version != current && t->spec_version != last;
         const Skep__Revision *r = unseen ? store_task_revision(p->env->store, t) : NULL;
 
         if (r == NULL)
@@ -135,7 +135,7 @@ void settings_read(struct pass *p)
 /* The lowest numbers have had their data for longest, and Compose keeps them too. */
 bool settings_keep_low_slots(const struct pass *p)
 {
-    return !service_per_node(p->service) &&
+    return !service_is_global(p->service->spec) &&
            (compose_rules_apply(p->service->spec) || volume_keeps_slots(p->env->store, p->service));
 }
 

@@ -76,16 +76,6 @@ bool slot_live(const struct slot *s)
 
 bool task_stopped_before_start(const struct pass *p, const Skep__Task *t)
 {
-    return t->start_count != p->service->start_count && !task_wanted(t) &&
+    return t->start_count != p->service->start_count && !task_is_wanted(t) &&
            t->status->state != SKEP__TASK_STATE__TASK_COMPLETE;
-}
-
-bool task_started(const Skep__Task *t)
-{
-    const Skep__TaskStatus *s = t->status;
-
-    /* A container with a health check stays STARTING until it is healthy. */
-    return s->state == SKEP__TASK_STATE__TASK_RUNNING ||
-           (s->state == SKEP__TASK_STATE__TASK_STARTING && s->container != NULL &&
-            s->container->pid != 0);
 }

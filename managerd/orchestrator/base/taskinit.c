@@ -21,6 +21,6 @@ void taskinit_load(void *core, const struct store *s, const Skep__Task *t)
 {
     if (!task_is_attached(t) && store_service(s, t->service_id) == NULL)
         (void)queue_watch(core, t->service_id);
-    if (t->node_id[0] != '\0' && !task_dead(t) && store_node(s, t->node_id) == NULL)
+    if (t->node_id[0] != '\0' && !task_has_ended(t) && store_node(s, t->node_id) == NULL)
         queue_touch_node(core, t->node_id);
 }

@@ -79,11 +79,11 @@ static bool has_failed(const struct watch *w, const Skep__Service *s)
         return file_lagging_id(s->spec, w->file) != NULL &&
                (service_rolled_back(s) || rejected_canaries(w, s)) &&
                s->meta->spec_version > w->rollout.since_version;
-    if (service_spec_is_job(s->spec)) /* a deployment reports the failure of its own jobs */
+    if (service_is_job(s->spec)) /* a deployment reports the failure of its own jobs */
         return !file_stack_has(w->rollout.stack, s->spec->annotations) &&
                !file_is_followed(s->previous_spec, id) && blocks_rollout(w, s);
     /* If the previous spec has the version too, the update that failed was a later one. */
-    return release_is_paused(s) && !s->update_status->awaits_promotion &&
+    return service_is_paused(s) && !s->update_status->awaits_promotion &&
            !file_is_followed(s->previous_spec, id);
 }
 
@@ -158,7 +158,7 @@ static bool has_lost_port(const struct watch *w, const Skep__Service *s)
  */
 static Skep__ServiceSpec *spec_before_deploy(const struct watch *w, const Skep__Service *s)
 {
-    if (!file_stack_has(w->rollout.stack, s->spec->annotations) || service_spec_is_job(s->spec) ||
+    if (!file_stack_has(w->rollout.stack, s->spec->annotations) || service_is_job(s->spec) ||
         file_is_followed(s->previous_spec, object_id(w->file)) ||
         !release_can_run(w->env->store, s->previous_spec) ||
         release_was_only_tried(w->env->store, s, s->previous_spec))
@@ -200,15 +200,14 @@ static void move_back(const struct watch *w, const Skep__Service *old)
     }
     /* Without a previous spec a service counts as failed, which holds up those that wait for it to
      * complete. That is right after a deployment, but not when only the file has changed. */
-    if (!service_spec_may_exit(old->spec) ||
-        file_stack_has(w->rollout.stack, old->spec->annotations) ||
+    if (!service_may_exit(old->spec) || file_stack_has(w->rollout.stack, old->spec->annotations) ||
         file_is_used(old->previous_spec, object_id(w->file))) {
         service.previous_spec = NULL;
         service.previous_spec_version = 0;
     }
     bool stands = old->update_status == NULL && file_run_stands(w->env->store, old);
 
-    service.update_status = service_spec_is_job(old->spec) || stands ? NULL : &status;
+    service.update_status = service_is_job(old->spec) || stands ? NULL : &status;
     store_tx_update(w->tx, &service.base, old->meta->version, 0);
 }
 

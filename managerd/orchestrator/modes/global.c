@@ -30,7 +30,7 @@ static void stop_slot(struct pass *p, const struct slot *s, const Skep__Node *no
     for (size_t i = 0; i < s->task_count && pass_room(p); i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) &&
+        if (task_is_wanted(t) &&
             !(fits && (t == s->unreachable || (drain_keeps(p, t) && !task_lost(p, t)))))
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
     }

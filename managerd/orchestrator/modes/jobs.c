@@ -28,7 +28,7 @@ static void hide_old(struct pass *p, struct slot *s, size_t limit)
 
     for (size_t i = s->task_count; i-- > 0 && pass_room(p);) {
         const Skep__Task *t = s->tasks[i];
-        bool ended = task_dead(t) && t->desired_state < SKEP__TASK_STATE__TASK_REMOVE;
+        bool ended = task_has_ended(t) && t->desired_state < SKEP__TASK_STATE__TASK_REMOVE;
 
         if (!is_current(p, t) && (!ended || ++old > limit))
             reaper_discard(p, t);
@@ -55,7 +55,7 @@ static bool slot_completed(const struct slot *s)
 static void stop_others(struct pass *p, struct slot *s)
 {
     for (size_t i = 0; i < s->task_count && pass_room(p); i++) {
-        if (task_wanted(s->tasks[i]) && !task_dead(s->tasks[i]))
+        if (task_is_wanted(s->tasks[i]) && !task_has_ended(s->tasks[i]))
             pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
 }

@@ -45,7 +45,7 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
         MAX(r->config->monitor, UNPLACED_NS) + p->service->spec->task->container->stop_grace_period;
     const Skep__UpdateStatus *status = p->service->update_status;
 
-    if (!task_unassigned(t) || !task_wanted(t))
+    if (task_is_assigned(t) || !task_is_wanted(t))
         return false;
     if (volume_moves_for(p->env->store, t)) {
         if (!p->env->no_scheduled_runs) /* a plan would poll a stalled move without end */
@@ -97,7 +97,7 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
         bool done = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
-                    service_spec_may_exit(p->service->spec);
+                    service_may_exit(p->service->spec);
 
         if (service_task_in_update(p, t) && !done && ended_early(r, t) &&
             (r->whole || (updated != NULL && t->attempt >= updated->attempt)))
@@ -107,7 +107,7 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
         return failure;
     if (sickened_early(p, r, s->clean) && !has_stood(p, r, s))
         return s->clean;
-    if (!task_unassigned(s->clean))
+    if (task_is_assigned(s->clean))
         return !has_stood(p, r, s) && deadline_missed(p, r->config, s->clean) ? s->clean : NULL;
     return s->clean->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && unplaced(p, r, s->clean) ? s->clean
                                                                                           : NULL;
@@ -139,7 +139,7 @@ static bool slot_stale(struct pass *p, const struct slot *s, const Skep__Task *u
         return service_task_stale(p, slot_newest(s));
     bool stale = false;
     for (size_t i = 0; i < s->task_count; i++) {
-        if (!task_wanted(s->tasks[i]))
+        if (!task_is_wanted(s->tasks[i]))
             continue;
         if (!service_task_stale(p, s->tasks[i]) && (s->stale_count == 0 || updated != NULL))
             return false; /* the restart supervisor's: it died, or lost its node */
@@ -153,7 +153,7 @@ static int64_t settled_at(const Skep__Task *t)
 {
     if (t->running_at != 0)
         return t->running_at;
-    return task_dead(t) ? t->status->applied_at : 0;
+    return task_has_ended(t) ? t->status->applied_at : 0;
 }
 
 /* Keeps a slot that failed or stood the test busy for the rest of the update delay. Times count

@@ -63,7 +63,7 @@ static const Skep__Task *successor_of(const struct store *s, const char *service
     for (const Skep__Task *t = store_slot_tasks(s, service_id, m->slot, &it);
          t != NULL && t->slot == m->slot; t = store_iter_next(&it)) {
         if (t->move != NULL && !t->move->drain && strcmp(t->move->from_task_id, m->task_id) == 0 &&
-            task_wanted(t))
+            task_is_wanted(t))
             return t;
     }
     return NULL;
@@ -114,7 +114,7 @@ static void review_moves(struct work *w)
     for (size_t i = 0; i < count; i++) {
         const Skep__Task *old = store_task(s, moves[i]->task_id);
         const Skep__Task *t = successor_of(s, w->p->service_id, moves[i]);
-        bool stays = old != NULL && task_wanted(old);
+        bool stays = old != NULL && task_is_wanted(old);
 
         if (t != NULL && stays)
             w->status.moving[w->status.n_moving++] = moves[i];
@@ -134,7 +134,7 @@ static bool is_drained(const struct work *w)
         for (size_t k = 0; k < w->slots[i]->task_count; k++) {
             const Skep__Task *t = w->slots[i]->tasks[k];
 
-            if (task_wanted(t) && drain_keeps(w->p, t))
+            if (task_is_wanted(t) && drain_keeps(w->p, t))
                 return true;
         }
     }
@@ -146,7 +146,7 @@ static bool has_moved(const struct work *w, const struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__TaskMove *move = s->tasks[i]->move;
 
-        if (move != NULL && move->rebalancing == w->status.number && task_wanted(s->tasks[i]))
+        if (move != NULL && move->rebalancing == w->status.number && task_is_wanted(s->tasks[i]))
             return true;
     }
     return false;
@@ -354,7 +354,7 @@ static void advance(struct work *w)
             (char *)(is_drained(w) ? "waiting for a drain" : "waiting for its update");
         return;
     }
-    if (release_is_paused(p->service)) {
+    if (service_is_paused(p->service)) {
         end(w, STATE(COMPLETED), "its tasks stay while its update is paused");
         return;
     }

@@ -51,7 +51,7 @@ static const char *only_node(const struct slot *s)
     if (s->wanted_count != 1)
         return "";
     for (size_t i = 0; i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]) && !s->tasks[i]->status->unready)
+        if (task_is_wanted(s->tasks[i]) && !s->tasks[i]->status->unready)
             node = s->tasks[i]->node_id;
     }
     return node;
@@ -87,7 +87,7 @@ static int by_number(const void *a, const void *b)
 static bool has_version_after(const struct slot *s, uint64_t version)
 {
     for (size_t i = 0; i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]) && s->tasks[i]->spec_version > version)
+        if (task_is_wanted(s->tasks[i]) && s->tasks[i]->spec_version > version)
             return true;
     }
     return false;

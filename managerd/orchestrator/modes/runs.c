@@ -38,11 +38,11 @@ static const Skep__Revision *kept_revision(const struct pass *p, const struct sl
     for (size_t i = s->task_count; i-- > 0;) {
         const Skep__Task *o = s->tasks[i];
 
-        if (task_wanted(o) && !task_dead(o) && !task_lost(p, o))
+        if (task_is_wanted(o) && !task_has_ended(o) && !task_lost(p, o))
             t = o;
     }
     const Skep__Revision *r = store_task_revision(p->env->store, t);
-    bool runs = t->status->state >= SKEP__TASK_STATE__TASK_STARTING && !task_dead(t);
+    bool runs = t->status->state >= SKEP__TASK_STATE__TASK_STARTING && !task_has_ended(t);
 
     /* The successor of an evicted task could not start without a secret that was destroyed. */
     if (r != NULL && task_lost(p, t) && !release_can_run(p->env->store, r->spec))
@@ -106,7 +106,7 @@ static bool is_lost(struct pass *p, const struct slot *s)
 
 static bool awaits_correction(struct pass *p, const Skep__Task *t)
 {
-    return task_wanted(t) && t->status->state < SKEP__TASK_STATE__TASK_STARTING &&
+    return task_is_wanted(t) && t->status->state < SKEP__TASK_STATE__TASK_STARTING &&
            service_task_stale(p, t);
 }
 
@@ -145,7 +145,7 @@ static void stop_tasks(struct pass *p, struct slot *s)
     for (size_t i = 0; i < s->task_count && pass_room(p); i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && t->status->state != SKEP__TASK_STATE__TASK_COMPLETE) {
+        if (task_is_wanted(t) && t->status->state != SKEP__TASK_STATE__TASK_COMPLETE) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
             s->touched = true;
         }
@@ -189,7 +189,7 @@ static bool is_busy(struct pass *p, const Skep__ScheduleStatus *status)
         for (size_t k = 0; k < p->slots[i].task_count; k++) {
             const Skep__Task *t = p->slots[i].tasks[k];
 
-            if (lost_lease_runs(p, t) || (!task_over(t) && (task_wanted(t) || !lost_host(p, t))))
+            if (lost_lease_runs(p, t) || (!task_over(t) && (task_is_wanted(t) || !lost_host(p, t))))
                 return true;
         }
     }

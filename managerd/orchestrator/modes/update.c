@@ -125,7 +125,7 @@ static void stop_wanted(struct pass *p, struct slot *s, bool lame)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && (!lame || task_dead(t) || task_lost(p, t)))
+        if (task_is_wanted(t) && (!lame || task_has_ended(t) || task_lost(p, t)))
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
 }
@@ -141,13 +141,13 @@ static void keep_one_stale(struct pass *p, struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && !task_dead(t) && !task_lost(p, t) &&
+        if (task_is_wanted(t) && !task_has_ended(t) && !task_lost(p, t) &&
             (best == NULL || t->status->state > best->status->state ||
              (task_serves(t) && !task_serves(best))))
             best = t;
     }
     for (size_t i = 0; i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]) && s->tasks[i] != best)
+        if (task_is_wanted(s->tasks[i]) && s->tasks[i] != best)
             pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
     s->touched = true;
@@ -169,7 +169,7 @@ static void tidy(struct pass *p, struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && t != s->clean && !handover_keeps(p, s, t) &&
+        if (task_is_wanted(t) && t != s->clean && !handover_keeps(p, s, t) &&
             (running || t->status->state != SKEP__TASK_STATE__TASK_RUNNING ||
              !service_task_stale(p, t))) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
@@ -182,7 +182,8 @@ static void tidy(struct pass *p, struct slot *s)
 static bool slot_alive(const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]) && !task_dead(s->tasks[i]) && !task_unassigned(s->tasks[i]))
+        if (task_is_wanted(s->tasks[i]) && !task_has_ended(s->tasks[i]) &&
+            task_is_assigned(s->tasks[i]))
             return true;
     }
     return false;
@@ -268,7 +269,7 @@ static Skep__Reason reason_of(struct pass *p, const Skep__Task *failure)
 
     if (failure->status->unhealthy)
         return REASON(UNHEALTHY);
-    if (!task_dead(failure) && (!task_unassigned(failure) || config->progress_deadline != 0) &&
+    if (!task_has_ended(failure) && (task_is_assigned(failure) || config->progress_deadline != 0) &&
         deadline_missed(p, config, failure))
         return REASON(DEADLINE_EXCEEDED);
     return REASON(TASK_FAILED);
@@ -338,7 +339,7 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
         if (!slots[i]->away && slots[i]->successor == NULL)
             tidy(p, slots[i]);
     }
-    if (!pass_room(p) || p->update_paused || p->frozen || release_is_paused(p->service))
+    if (!pass_room(p) || p->update_paused || p->frozen || service_is_paused(p->service))
         return;
     const struct update *u = survey(p, slots, n);
     p->update = u;

@@ -22,7 +22,7 @@ static bool backs_off(const struct pass *p)
 
 uint32_t backoff_failures(const struct pass *p, const Skep__Task *ended)
 {
-    int64_t end = task_dead(ended) ? ended->status->applied_at : p->env->wall_ns;
+    int64_t end = task_has_ended(ended) ? ended->status->applied_at : p->env->wall_ns;
     bool recovered = ended->running_at != 0 && end - ended->running_at >= BACKOFF_MAX_NS;
     uint32_t before = recovered ? 0 : ended->failures;
 

@@ -26,7 +26,7 @@ static bool is_canary(struct pass *p, const struct slot *s)
 
         if (t->desired_state >= SKEP__TASK_STATE__TASK_REMOVE)
             continue;
-        if ((newest || task_wanted(t)) && is_new(p, t) && !service_task_stale(p, t))
+        if ((newest || task_is_wanted(t)) && is_new(p, t) && !service_task_stale(p, t))
             return true;
         newest = false;
     }

@@ -46,7 +46,7 @@ bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Ske
     int64_t limit = deadline_of(p, config);
     int64_t since = waits_since(t);
 
-    if ((t->running_at != 0 && !t->status->unready) || task_dead(t) || status == NULL ||
+    if ((t->running_at != 0 && !t->status->unready) || task_has_ended(t) || status == NULL ||
         p->awaited != NULL)
         return false;
     if (t->running_at == 0)

@@ -45,7 +45,7 @@ static bool is_current(struct pass *d, const Skep__Task *t)
 static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t condition,
                       bool unready_counts)
 {
-    bool alive = task_wanted(t) && !task_lost(d, t);
+    bool alive = task_is_wanted(t) && !task_lost(d, t);
 
     if (condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
         return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
@@ -84,13 +84,13 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
             y->ready_count++;
             return;
         }
-        alive |= task_wanted(t);
-        if (task_wanted(t) && t->status->unhealthy &&
+        alive |= task_is_wanted(t);
+        if (task_is_wanted(t) && t->status->unhealthy &&
             condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
             y->failed = t; /* an optional dependency is no longer awaited */
         if (ended == NULL && task_ended_itself(t))
             ended = t;
-        if (task_wanted(t))
+        if (task_is_wanted(t))
             inherit(y, task_awaited(t));
         if (i + 2 >= s->task_count && (task_ended_itself(t) || t->status->unhealthy))
             failing = true; /* the newest task, or the one that it replaces */
@@ -104,7 +104,7 @@ static void count_slot(struct pass *d, const struct slot *s, condition_t conditi
         service_is_updating(d->service) && ended->spec_version != d->service->meta->spec_version;
 
     if ((!alive && !retried) ||
-        (release_is_paused(d->service) && condition != SKEP__DEPENDENCY__CONDITION__COMPLETED))
+        (service_is_paused(d->service) && condition != SKEP__DEPENDENCY__CONDITION__COMPLETED))
         y->blocker = ended;
 }
 
@@ -136,7 +136,7 @@ static struct tally count_slots(struct pass *d, condition_t condition, bool unre
     struct tally y = { .unready_counts = unready_counts };
 
     inherit(&y, update_awaited(d->service->update_status));
-    slots_gather(d, service_per_node(d->service));
+    slots_gather(d, service_is_global(d->service->spec));
     for (size_t i = 0; i < d->slot_count; i++) {
         const struct slot *s = &d->slots[i];
 

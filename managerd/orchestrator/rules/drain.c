@@ -75,7 +75,7 @@ static enum turn turn_of(const struct store *s, const Skep__Node *node,
 
     if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL)
         return TURN_GLOBAL;
-    if (!node_is_shutting_down(node) || service_spec_is_job(service->spec))
+    if (!node_is_shutting_down(node) || service_is_job(service->spec))
         return TURN_MOVING;
     const struct volume_uses uses = volume_uses_of_task(&a, s, t);
 
@@ -130,7 +130,7 @@ bool drain_keeps(const struct pass *p, const Skep__Task *t)
     if (turn != TURN_MOVING)
         return has_work_before(p->env->store, node, turn);
     /* Nothing tells how long a job takes, so only a deadline makes it safe to wait for one. */
-    if (service_spec_is_job(service->spec))
+    if (service_is_job(service->spec))
         return node->drain_deadline != 0;
     return task_serves(t);
 }

@@ -8,8 +8,9 @@ static const Skep__Task *waiting_task(const struct pass *p, const struct slot *s
     for (size_t i = 0; i < s->task_count && !s->touched && s->successor == NULL; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && t->network_owner == NULL && drain_keeps(p, t) && !task_lost(p, t) &&
-            !task_awaits_volume_move(p->env->store, t) && drain_moves_first(p, t))
+        if (task_is_wanted(t) && t->network_owner == NULL && drain_keeps(p, t) &&
+            !task_lost(p, t) && !task_awaits_volume_move(p->env->store, t) &&
+            drain_moves_first(p, t))
             return t;
     }
     return NULL;

@@ -37,7 +37,7 @@ static bool orphan_all(const struct core_env *env, struct store_tx *tx, const ch
          t = store_iter_next(&it)) {
         Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
 
-        if (task_dead(t) && !task_is_attached(t))
+        if (task_has_ended(t) && !task_is_attached(t))
             continue; /* how it ended stays known: completed jobs are counted */
         if (!room(tx))
             return false;
@@ -126,7 +126,8 @@ static bool judge_constraints(const struct core_env *env, const Skep__Revision *
 /* Assigned, wanted and not finished. */
 static bool concerns(const Skep__Task *t)
 {
-    return t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED && !task_dead(t) && task_wanted(t);
+    return t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED && !task_has_ended(t) &&
+           task_is_wanted(t);
 }
 
 /* Tells whether t is held back beside the task that it replaces, whose resources it may take over.
@@ -232,7 +233,7 @@ bool enforcer_overbooked(const struct core_env *env, const char *node_id)
          t = store_iter_next(&it)) {
         const Skep__Revision *r = store_task_revision(env->store, t);
 
-        if (task_unassigned(t) || task_dead(t) || r == NULL || r->spec->task == NULL)
+        if (!task_is_assigned(t) || task_has_ended(t) || r == NULL || r->spec->task == NULL)
             continue;
         if (!fits(&left, reserved(r->spec->task)))
             return true;

@@ -33,7 +33,7 @@ bool handover_may_return(const struct pass *p, const Skep__Task *t)
 static const Skep__Task *placed_successor(const struct slot *s)
 {
     for (size_t i = s->task_count; i-- > 0 && s->tasks[i] != s->unreachable;) {
-        if (task_wanted(s->tasks[i]) && !task_unassigned(s->tasks[i]))
+        if (task_is_wanted(s->tasks[i]) && task_is_assigned(s->tasks[i]))
             return s->tasks[i];
     }
     return NULL;
@@ -89,7 +89,7 @@ bool handover_keeps(struct pass *p, const struct slot *s, const Skep__Task *t)
         return true;
     /* After the last attempt that the restart policy allows, t would be replaced anew. */
     return may_keep_slot(p, s, next) && !task_serves(next) &&
-           (!task_dead(next) || restart_allowed(p, s, next));
+           (!task_has_ended(next) || restart_allowed(p, s, next));
 }
 
 /* Tells whether t was started in place of a task whose host has returned in time. */
@@ -131,7 +131,7 @@ const Skep__Task *handover_serving(const struct pass *p, const struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (task_wanted(t) && t->status->state == SKEP__TASK_STATE__TASK_RUNNING &&
+        if (task_is_wanted(t) && t->status->state == SKEP__TASK_STATE__TASK_RUNNING &&
             !task_lost(p, t))
             return t;
     }

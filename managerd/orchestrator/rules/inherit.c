@@ -24,7 +24,7 @@ static bool has_started(const Skep__Task *t)
 static const Skep__Task *incumbent(const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
-        if (task_wanted(s->tasks[i]) && has_started(s->tasks[i]))
+        if (task_is_wanted(s->tasks[i]) && has_started(s->tasks[i]))
             return s->tasks[i];
     }
     return NULL;
@@ -53,7 +53,7 @@ static bool has_other_volume(const struct pass *p, const Skep__Task *t)
 
 static bool may_start(const Skep__Task *t)
 {
-    return t->desired_state > SKEP__TASK_STATE__TASK_READY && !task_unassigned(t);
+    return t->desired_state > SKEP__TASK_STATE__TASK_READY && task_is_assigned(t);
 }
 
 static bool record_task(struct pass *p, const Skep__Task *t, Skep__Service *service)
@@ -131,7 +131,7 @@ static void remove_former_users(struct pass *p, const Skep__ReplicaVolume *v)
 {
     for (const struct slot *s = p->slots; s < p->slots + p->slot_count; s++) {
         for (size_t i = 0; i + 1 < s->task_count; i++) {
-            if (anonymous_is_mounted(s->tasks[i], v->name) && !task_wanted(s->tasks[i]) &&
+            if (anonymous_is_mounted(s->tasks[i], v->name) && !task_is_wanted(s->tasks[i]) &&
                 pass_room(p))
                 pass_desire(p, s->tasks[i], SKEP__TASK_STATE__TASK_REMOVE);
         }
@@ -166,7 +166,7 @@ bool inherit_record(struct pass *p)
 
     if (!applies(p))
         return false;
-    slots_gather(p, service_per_node(p->service));
+    slots_gather(p, service_is_global(p->service->spec));
     for (size_t i = 0; i < p->slot_count && pass_room(p); i++)
         changed |= record_slot(p, &p->slots[i], &service);
     if (!changed && !forget_left(p, &service))
@@ -217,7 +217,7 @@ bool inherit_restarts(const struct pass *p)
     for (const Skep__Task *t = count > 0 ? store_service_tasks(p->env->store, p->service_id, &it)
                                          : NULL;
          t != NULL; t = store_iter_next(&it)) {
-        if (!task_dead(t) && service_spec_of(p, t)->task->restart_count != count &&
+        if (!task_has_ended(t) && service_spec_of(p, t)->task->restart_count != count &&
             container_fits(p, t))
             return true;
     }
@@ -256,7 +256,8 @@ static void pass_container(struct pass *p, const struct slot *s, Skep__Task *t)
         strcmp(network_container(from), network_container(t)) != 0 || !container_fits(p, from) ||
         has_other_volume(p, from))
         return;
-    if (t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && settings_start_first(p) && !task_dead(from))
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED && settings_start_first(p) &&
+        !task_has_ended(from))
         return; /* the two tasks run side by side */
     t->former_container_id = from->status->container->container_id;
     t->former_node_id = from->node_id;

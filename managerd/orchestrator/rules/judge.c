@@ -33,12 +33,12 @@ void slot_judge(struct pass *p, struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (!task_wanted(t))
+        if (!task_is_wanted(t))
             continue;
         s->wanted_count++;
         drain_watch(p, t);
-        living_count += !task_dead(t);
-        if (task_dead(t)) {
+        living_count += !task_has_ended(t);
+        if (task_has_ended(t)) {
             if (!restart_hold_over(p, s, t))
                 s->parked = t;
         } else if (task_lost(p, t)) {

@@ -19,7 +19,7 @@ enum {
 
 bool task_follows_volume(const struct pass *p, const Skep__Task *t)
 {
-    if (p->o->unsettled_count == 0 || task_unassigned(t))
+    if (p->o->unsettled_count == 0 || !task_is_assigned(t))
         return false;
     /* A sidecar always watches its owner. */
     if (p->o->watching_count > 0 && volume_any_sidecar(p->env->store, t, volume_evicts_task))
@@ -68,7 +68,7 @@ bool lost_lease_runs(struct pass *p, const Skep__Task *t)
 {
     uint64_t wait_ms = lost_lease_ms(p, t);
 
-    if (wait_ms == 0 || task_unassigned(t))
+    if (wait_ms == 0 || !task_is_assigned(t))
         return false;
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
@@ -76,7 +76,7 @@ bool lost_lease_runs(struct pass *p, const Skep__Task *t)
     if (t->status->state == SKEP__TASK_STATE__TASK_ORPHANED)
         return node == NULL &&
                !pass_elapsed(p, t->status->applied_at, (int64_t)wait_ms * NS_PER_MS);
-    if (task_dead(t))
+    if (task_has_ended(t))
         return false;
     if (node == NULL || node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
         return true;

@@ -42,7 +42,7 @@ static bool nodes_may_return(struct pass *p)
 
 static bool is_refused(const Skep__Task *t)
 {
-    return task_unassigned(t) && t->status->error[0] != '\0';
+    return !task_is_assigned(t) && t->status->error[0] != '\0';
 }
 
 static bool finds_no_node(struct pass *p, const Skep__Task *t)
@@ -53,7 +53,7 @@ static bool finds_no_node(struct pass *p, const Skep__Task *t)
          (t->node_id[0] == '\0' && neighbour_is_in_transit(p, t))))
         return false;
     return (is_refused(t) && !nodes_may_return(p)) ||
-           (task_unassigned(t) && pass_waited(p, t->meta->created_at, UNPLACED_NS));
+           (!task_is_assigned(t) && pass_waited(p, t->meta->created_at, UNPLACED_NS));
 }
 
 /* Tells whether the successor t, which does not serve, is no longer worth waiting for. */
@@ -69,7 +69,7 @@ static bool takes_place(struct pass *p, const struct slot *s)
 
     if (s->successor != NULL || s->move_begun)
         return true;
-    if (t == NULL || t->move == NULL || !task_wanted(t) || task_dead(t))
+    if (t == NULL || t->move == NULL || !task_is_wanted(t) || task_has_ended(t))
         return false;
     if (!task_serves(t))
         return !is_stuck(p, t);
@@ -165,7 +165,7 @@ static void tend_drain(struct pass *p, struct slot *s, const Skep__Task *old)
     const Skep__Task *t = s->successor;
     bool patient = drain_is_patient(p, old), failed = task_ended_itself(t);
 
-    if (!task_dead(t) && !task_lost(p, t)) {
+    if (!task_has_ended(t) && !task_lost(p, t)) {
         /* The old task may have the only address that t can get. */
         if (task_lacks_address(t) || (!patient && is_stuck(p, t)))
             stop(p, s, old);
@@ -181,14 +181,14 @@ static bool has_taken_over(const struct pass *p, const Skep__Task *t)
 {
     return task_serves(t) && !task_lost(p, t) &&
            (nodes_is_well(p->o, t->node_id) ||
-            (drain_keeps(p, t) && !node_disconnected(store_node(p->env->store, t->node_id))));
+            (drain_keeps(p, t) && !node_is_disconnected(store_node(p->env->store, t->node_id))));
 }
 
 void move_tend(struct pass *p, struct slot *s)
 {
     const Skep__Task *t = slot_newest(s);
 
-    if (t == NULL || t->move == NULL || !task_wanted(t) || !pass_room(p))
+    if (t == NULL || t->move == NULL || !task_is_wanted(t) || !pass_room(p))
         return;
     const Skep__Task *old = handover_serving(p, s);
 
@@ -210,6 +210,6 @@ void move_tend(struct pass *p, struct slot *s)
         stop(p, s, old);
     else if (t->move->drain)
         tend_drain(p, s, old);
-    else if (task_dead(t) || task_lost(p, t) || is_stuck(p, t))
+    else if (task_has_ended(t) || task_lost(p, t) || is_stuck(p, t))
         stop(p, s, t);
 }

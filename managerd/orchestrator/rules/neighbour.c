@@ -41,7 +41,7 @@ static bool follows_back(const struct pass *p, const Skep__Task *first, const Sk
             const Skep__Revision *r = store_task_revision(p->env->store, o);
             size_t at = 0;
 
-            if (r == NULL || !task_wanted(o) || !follows(chain[i], r->spec))
+            if (r == NULL || !task_is_wanted(o) || !follows(chain[i], r->spec))
                 continue;
             if (o == t || count == CHAIN_MAX)
                 return true;
@@ -68,7 +68,7 @@ static bool is_leaving(const struct pass *p, const Skep__Task *other, const Skep
             v->operation->type == SKEP__VOLUME_OPERATION__TYPE__MOVE)
             return true;
     }
-    if (!task_wanted(other) || task_dead(other))
+    if (!task_is_wanted(other) || task_has_ended(other))
         return false;
     return task_awaits_volume_move(s, other) ||
            (other->network_owner == NULL && !follows_back(p, other, t));
@@ -102,10 +102,10 @@ static bool is_in_transit(const struct store *s, const Skep__Service *service)
 
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
-        if (!task_wanted(t) || task_dead(t))
+        if (!task_is_wanted(t) || task_has_ended(t))
             continue;
         if (task_awaits_volume_move(s, t) ||
-            (t->running_at == 0 && (!task_unassigned(t) || volume_moves_for(s, t))))
+            (t->running_at == 0 && (task_is_assigned(t) || volume_moves_for(s, t))))
             return true;
     }
     return false;

@@ -21,7 +21,7 @@ static bool let_through(const Skep__Task *t)
     Skep__TaskState state = t->status->state;
 
     return !t->awaits_dependencies || t->running_at != 0 ||
-           (task_wanted(t) && t->desired_state >= SKEP__TASK_STATE__TASK_RUNNING) ||
+           (task_is_wanted(t) && t->desired_state >= SKEP__TASK_STATE__TASK_RUNNING) ||
            (state >= SKEP__TASK_STATE__TASK_STARTING && state <= SKEP__TASK_STATE__TASK_COMPLETE) ||
            (state == SKEP__TASK_STATE__TASK_FAILED && !t->status->evicted);
 }
@@ -38,9 +38,9 @@ static bool outranks(const Skep__Task *a, const Skep__Task *b)
 {
     if (b == NULL)
         return true;
-    if (task_wanted(a) != task_wanted(b))
-        return task_wanted(a);
-    if (task_wanted(a) && (a->running_at != 0) != (b->running_at != 0))
+    if (task_is_wanted(a) != task_is_wanted(b))
+        return task_is_wanted(a);
+    if (task_is_wanted(a) && (a->running_at != 0) != (b->running_at != 0))
         return a->running_at != 0;
     return a->spec_version > b->spec_version;
 }
@@ -59,9 +59,9 @@ static bool is_released(struct pass *p, const Skep__Task **ret_base)
 
             if (!counts(p, t) || !let_through(t))
                 continue;
-            if (service_task_in_update(p, t) || (task_wanted(t) && service_task_same_body(p, t)))
+            if (service_task_in_update(p, t) || (task_is_wanted(t) && service_task_same_body(p, t)))
                 return true;
-            if ((newest || task_wanted(t)) && outranks(t, base) &&
+            if ((newest || task_is_wanted(t)) && outranks(t, base) &&
                 store_task_revision(p->env->store, t) != NULL)
                 base = t;
             newest = false;
@@ -196,7 +196,7 @@ bool order_begin(struct pass *p)
 
     if (!has_order(p))
         return true;
-    slots_gather(p, service_per_node(p->service));
+    slots_gather(p, service_is_global(p->service->spec));
     discard_overtaken(p);
     if (p->changed || p->full)
         return false;
@@ -232,7 +232,7 @@ void order_end(struct pass *p)
             Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
 
             /* Until a task is prepared, its status belongs to the scheduler and the agent. */
-            bool idle = task_wanted(t) &&
+            bool idle = task_is_wanted(t) &&
                         (task_is_placeholder(t) || status.state == SKEP__TASK_STATE__TASK_READY);
 
             if (!idle || is_told(p, p->awaited, status.error, status.reason) || !pass_room(p))

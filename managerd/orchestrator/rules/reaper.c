@@ -21,8 +21,8 @@ void reaper_discard(struct pass *p, const Skep__Task *t)
 {
     /* A task that waits for a node may just be given one: REMOVE first, so that the scheduler and
      * the agent see it, then deletion. */
-    if (task_dead(t) ||
-        (task_unassigned(t) && t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) ||
+    if (task_has_ended(t) ||
+        (!task_is_assigned(t) && t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) ||
         (t->node_id[0] != '\0' && store_node(p->env->store, t->node_id) == NULL))
         reaper_remove(p, t);
     else
@@ -75,7 +75,7 @@ static bool completed(const Skep__Task *t)
 
 static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
 {
-    bool newest = true, job = service_spec_is_job(p->service->spec);
+    bool newest = true, job = service_is_job(p->service->spec);
     const Skep__RestartPolicy *policy = p->service->spec->task->restart;
     bool windowed = policy != NULL && policy->max_attempts > 0 && policy->window > 0;
     size_t kept = 0, restart_count = 0;
@@ -90,7 +90,7 @@ static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
         }
         bool tells = newest && s->wanted_count == 0;
         newest = false;
-        if (task_wanted(t) || !task_over(t) || (job && completed(t)))
+        if (task_is_wanted(t) || !task_over(t) || (job && completed(t)))
             continue;
         /* Evictions must not push the restarts that a window counts out of the history. */
         bool counted =

@@ -10,10 +10,9 @@ static const Skep__Task *stop_failed(struct pass *p, struct slot *s)
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (!task_wanted(t) || t == s->parked || (!task_dead(t) && !task_lost(p, t)))
+        if (!task_is_wanted(t) || t == s->parked || (!task_has_ended(t) && !task_lost(p, t)))
             continue;
-        if (service_spec_is_job(p->service->spec) &&
-            t->status->state == SKEP__TASK_STATE__TASK_COMPLETE)
+        if (service_is_job(p->service->spec) && t->status->state == SKEP__TASK_STATE__TASK_COMPLETE)
             continue;
         if (handover_keeps(p, s, t))
             continue;
@@ -38,7 +37,7 @@ static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
     bool alone = s->unreachable == NULL && (s->stale_count == 0 || !settings_hold_back(p));
 
     if ((!own || restart_policy(p, version)->delay == 0) && alone && !restart_stopping(p, s) &&
-        (task_dead(failed) || lost_host(p, failed)))
+        (task_has_ended(failed) || lost_host(p, failed)))
         plan.desired = service_goal(p->service);
     new_task(p, s, &plan);
 }
@@ -47,7 +46,8 @@ static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
 static bool outlived(const struct pass *p, const struct slot *s, const Skep__Task *t)
 {
     for (size_t i = s->task_count; i-- > 0 && s->tasks[i]->attempt > t->attempt;) {
-        if (task_wanted(s->tasks[i]) && !task_dead(s->tasks[i]) && !task_lost(p, s->tasks[i]))
+        if (task_is_wanted(s->tasks[i]) && !task_has_ended(s->tasks[i]) &&
+            !task_lost(p, s->tasks[i]))
             return true;
     }
     return false;
@@ -72,7 +72,7 @@ void replace_ended(struct pass *p, struct slot *s)
                     ((!settings_start_first(p) && !settings_allow_handover(p)) ||
                      service_task_stale(p, failed) || outlived(p, s, failed)));
     /* A move ends with a start, whatever the restart policy says. */
-    bool moves = failed != NULL && !task_dead(failed) && task_follows_volume(p, failed);
+    bool moves = failed != NULL && !task_has_ended(failed) && task_follows_volume(p, failed);
 
     if (failed != NULL && !covered &&
         (moves || restart_allowed_under(p, s, failed, revision_after(p, failed))))
@@ -80,8 +80,8 @@ void replace_ended(struct pass *p, struct slot *s)
     for (size_t i = 0; p->awaited == NULL && i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (t->desired_state != SKEP__TASK_STATE__TASK_READY || task_dead(t) || task_lost(p, t) ||
-            (s->clean != NULL && t != s->clean))
+        if (t->desired_state != SKEP__TASK_STATE__TASK_READY || task_has_ended(t) ||
+            task_lost(p, t) || (s->clean != NULL && t != s->clean))
             continue;
         if (restart_hold_over(p, s, t) && handover_to(p, s, t) && !writer_must_wait(p, s)) {
             pass_desire(p, t, service_goal(p->service));

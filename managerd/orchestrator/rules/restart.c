@@ -32,7 +32,7 @@ uint64_t restart_total(const Skep__Task *t, uint64_t version)
 static uint64_t restarts_within(const struct pass *p, const struct slot *s, const Skep__Task *t,
                                 uint64_t version)
 {
-    int64_t failed_at = task_dead(t) ? t->status->applied_at : p->env->wall_ns;
+    int64_t failed_at = task_has_ended(t) ? t->status->applied_at : p->env->wall_ns;
     uint64_t count = 0;
 
     for (size_t i = 0; i < s->task_count; i++) {
@@ -65,7 +65,7 @@ bool restart_allowed_under(const struct pass *p, const struct slot *s, const Ske
 
     /* The task never ran, and the network that it was to join has changed. */
     if (task_is_placeholder(t) ||
-        (t->running_at == 0 && !completed && task_wanted(t) && shared_network_changed(p, t)))
+        (t->running_at == 0 && !completed && task_is_wanted(t) && shared_network_changed(p, t)))
         return true;
     if (r->condition == SKEP__RESTART_CONDITION__RESTART_NONE && r->may_exit)
         return interrupted(t);
@@ -77,7 +77,7 @@ bool restart_allowed_under(const struct pass *p, const struct slot *s, const Ske
         return true;
     /* "any" means "on-failure" for jobs: what completed is done. */
     if (completed && (r->condition == SKEP__RESTART_CONDITION__RESTART_ON_FAILURE ||
-                      service_spec_is_job(p->service->spec)))
+                      service_is_job(p->service->spec)))
         return false;
     if (r->max_attempts == 0)
         return true;
@@ -101,7 +101,8 @@ bool restart_finished(struct pass *p, const struct slot *s, const Skep__Task *t)
 /* Tells whether an older task was told to stop and may still run; its replacement waits for it. */
 static bool still_stopping(struct pass *p, const Skep__Task *old)
 {
-    return !task_wanted(old) && !task_dead(old) && !task_unassigned(old) && !lost_host(p, old);
+    return !task_is_wanted(old) && !task_has_ended(old) && task_is_assigned(old) &&
+           !lost_host(p, old);
 }
 
 bool restart_stopping(struct pass *p, const struct slot *s)

@@ -33,8 +33,7 @@ uint64_t revision_after(struct pass *p, const Skep__Task *t)
 {
     uint64_t current = p->service->meta->spec_version;
 
-    if (t->spec_version == current || service_spec_is_job(p->service->spec) ||
-        rollback_takes_slot(p))
+    if (t->spec_version == current || service_is_job(p->service->spec) || rollback_takes_slot(p))
         return current;
     /* A task stays through a change of placement or credentials, but its successor needs them. */
     bool same_tasks = service_task_same_body(p, t);
@@ -78,16 +77,17 @@ void revision_withdraw_trial(struct pass *p, struct slot *s)
 
     if (s->wanted_count < 2 || s->touched || service_is_updating(p->service))
         return;
-    while (!task_wanted(s->tasks[at]))
+    while (!task_is_wanted(s->tasks[at]))
         at++;
     const Skep__Task *old = s->tasks[at];
-    bool ended = release_is_paused(p->service) && (task_dead(old) || task_lost(p, old));
+    bool ended = service_is_paused(p->service) && (task_has_ended(old) || task_lost(p, old));
     if (old->running_at == 0 || (!ended && !drain_keeps(p, old)))
         return;
     while (++at < s->task_count) {
         const Skep__Task *t = s->tasks[at];
 
-        if (task_wanted(t) && !task_serves(t) && revision_after(p, t) != revision_after(p, old)) {
+        if (task_is_wanted(t) && !task_serves(t) &&
+            revision_after(p, t) != revision_after(p, old)) {
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
             s->touched = true;
         }

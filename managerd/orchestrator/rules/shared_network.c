@@ -14,7 +14,7 @@ static uint64_t first_live_slot(const struct store *s, const Skep__Service *serv
 
     for (const Skep__Task *t = store_slot_tasks(s, service->id, from, &it); t != NULL;
          t = store_iter_next(&it)) {
-        if (task_wanted(t))
+        if (task_is_wanted(t))
             return t->slot;
     }
     return 0;
@@ -38,7 +38,7 @@ static bool owner_has_ended(const struct store *s, const Skep__Task *t)
     const Skep__Task *owner = store_task(s, t->network_owner->task_id);
 
     /* A container that its agent has restarted has a new namespace. */
-    return owner == NULL || !task_wanted(owner) || task_dead(owner) ||
+    return owner == NULL || !task_is_wanted(owner) || task_has_ended(owner) ||
            owner->status->local_restarts != t->network_owner->local_restarts;
 }
 
@@ -55,7 +55,7 @@ static const Skep__Task *find_owner(const struct pass *p, const Skep__Task *t)
 
     if (service == NULL)
         return NULL;
-    bool per_node = service_per_node(p->service);
+    bool per_node = service_is_global(p->service->spec);
 
     if (!per_node && service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
         service->spec->replicated->replicas > 0)
@@ -63,7 +63,7 @@ static const Skep__Task *find_owner(const struct pass *p, const Skep__Task *t)
     for (const Skep__Task *o = per_node ? store_node_tasks(s, t->node_id, &it)
                                         : store_slot_tasks(s, service->id, slot, &it);
          o != NULL && (slot == 0 || o->slot == slot); o = store_iter_next(&it)) {
-        if (strcmp(o->service_id, service->id) == 0 && task_wanted(o) && task_started(o) &&
+        if (strcmp(o->service_id, service->id) == 0 && task_is_wanted(o) && task_started(o) &&
             !lost_with_node(p, o) && !owner_has_ended(s, o) &&
             !nodes_is_drained(p->o, o->node_id) && (best == NULL || o->attempt > best->attempt))
             best = o;

@@ -16,7 +16,7 @@ static bool may_run(struct pass *p, const Skep__Task *t)
 {
     if (t->desired_state <= SKEP__TASK_STATE__TASK_READY)
         return false;
-    if (task_wanted(t) && !task_dead(t))
+    if (task_is_wanted(t) && !task_has_ended(t))
         return lost_lease_ms(p, t) != 0 || !task_lost(p, t);
     if (lost_lease_ms(p, t) != 0)
         return lost_lease_runs(p, t);

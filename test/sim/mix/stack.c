@@ -1,6 +1,7 @@
 /* Draws the services of a seed, and their good and bad versions. */
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/service.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/mix/life.h"
 
@@ -194,7 +195,7 @@ static void create(struct life *l, struct member *m, uint64_t cast)
         draw(l, spec, "volume_standby=8s", MOUNT(1, "wal"));
     if (m->role == REPORT)
         draw_schedule(l, spec);
-    else if (!service_spec_is_job(spec))
+    else if (!service_is_job(spec))
         draw_updates(l, m, spec);
     if (m->role == WEB || m->role == API || m->role == REPORT || (m->role == LONE && l->has_ring))
         draw_placement(l, m, spec, cast);

@@ -1,5 +1,6 @@
 /* Checks U3: no planned action takes a start-first service below its replicas, or stops a task
  * earlier than the one that it follows. */
+#include "common/model/service.h"
 #include "managerd/store/release.h"
 #include "test/sim/mix/life.h"
 
@@ -94,7 +95,7 @@ void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
     const Skep__Node *node = store_node(l->world.store, t->node_id);
 
     /* A lost host is not planned, and `service stop` asks for exactly this. */
-    if (service_spec_is_job(service->spec) || !is_ready(node) ||
+    if (service_is_job(service->spec) || !is_ready(node) ||
         service->run_state != SKEP__RUN_STATE__RUN_ACTIVE || life_may_predate(l, l->disturbed_ms))
         return;
     const struct successors s = successors_of(l, m, t);

@@ -2,6 +2,7 @@
  * and how each update was reported to end. It tells versions apart by image and secret, and never
  * by the leader's revisions. */
 #include "common/assert.h"
+#include "common/model/service.h"
 #include "managerd/store/file_versions.h"
 #include "test/sim/mix/life.h"
 
@@ -182,8 +183,7 @@ static bool may_start(const struct life *l, const struct member *m, const struct
         return true;
     /* A first start and a job have no old version that could serve meanwhile, so they accept any
      * release of a server. They never accept another release's migration. */
-    if (m->needs->role != MIGRATE &&
-        (v->release == 1 || service_spec_is_job(life_service(l, m)->spec)))
+    if (m->needs->role != MIGRATE && (v->release == 1 || service_is_job(life_service(l, m)->spec)))
         return m->needs->worked != 0;
     return (m->accepts[v->release] & m->needs->worked) != 0;
 }
@@ -203,7 +203,7 @@ void mix_versions_task(struct life *l, struct member *m, const Skep__Task *from,
                    to->id, m->name, m->needs->name);
     if (from != NULL || life_may_predate(l, m->commanded_ms))
         return;
-    if (!service_spec_is_job(life_spec_of(l, to))) /* a job has no update */
+    if (!service_is_job(life_spec_of(l, to))) /* a job has no update */
         check_gain(l, m, to, v);
     if (lacks_secret(l, v))
         life_break(l, "F7: task %.6s of %s needs a secret that was removed", to->id, m->name);

@@ -1,0 +1,76 @@
+#include "common/model/service.h"
+
+#include "common/message.h"
+
+bool service_is_job(const Skep__ServiceSpec *spec)
+{
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
+           spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+}
+
+bool service_is_global(const Skep__ServiceSpec *spec)
+{
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+           spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+}
+
+bool service_may_exit(const Skep__ServiceSpec *spec)
+{
+    return spec->task != NULL && spec->task->restart != NULL && spec->task->restart->may_exit;
+}
+
+bool service_may_complete(const Skep__ServiceSpec *spec)
+{
+    const Skep__RestartPolicy *policy = spec->task != NULL ? spec->task->restart : NULL;
+
+    return service_is_job(spec) ||
+           (policy != NULL && policy->condition != SKEP__RESTART_CONDITION__RESTART_ANY);
+}
+
+bool service_specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    if (a->task == NULL || b->task == NULL)
+        return false;
+    Skep__TaskSpec x = *a->task, y = *b->task;
+
+    x.placement = y.placement = NULL;
+    return message_equal(&x.base, &y.base) && message_equal((const ProtobufCMessage *)a->endpoint,
+                                                            (const ProtobufCMessage *)b->endpoint);
+}
+
+Skep__UpdateStatus__State service_update_state(const Skep__Service *s)
+{
+    return s->update_status != NULL ? s->update_status->state : SKEP__UPDATE_STATUS__STATE__NONE;
+}
+
+bool service_is_updating(const Skep__Service *s)
+{
+    return service_update_state(s) == SKEP__UPDATE_STATUS__STATE__UPDATING ||
+           service_update_state(s) == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+}
+
+bool service_is_paused(const Skep__Service *s)
+{
+    return service_update_state(s) == SKEP__UPDATE_STATUS__STATE__PAUSED ||
+           service_update_state(s) == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED;
+}
+
+bool service_awaits_promotion(const Skep__Service *s)
+{
+    return s->update_status != NULL && s->update_status->awaits_promotion;
+}
+
+bool service_update_has_failed(const Skep__Service *s)
+{
+    return service_is_paused(s) && !service_awaits_promotion(s);
+}
+
+bool service_in_rollback(const Skep__Service *s)
+{
+    return service_update_state(s) >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+}
+
+bool service_rolled_back(const Skep__Service *s)
+{
+    return service_in_rollback(s) && s->previous_spec == NULL;
+}
