@@ -7,6 +7,7 @@
 
 #include "agentd/engine/docker/json.h"
 #include "common/model/host_access.h"
+#include "common/text_list.h"
 
 enum {
     RUNTIMES_MAX = 32,
@@ -159,14 +160,9 @@ static void add_devices(struct list_of_names *l, struct arena *a, const char *ro
         add(l, a, found.items[i]);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static char **sorted(struct list_of_names *l, struct arena *a, size_t *ret_count)
 {
-    qsort((void *)l->items, l->count, sizeof(char *), compare_names);
+    qsort((void *)l->items, l->count, sizeof(char *), text_list_compare);
     *ret_count = l->count;
     return l->count == 0 ? NULL
                          : (char **)arena_dup(a, (void *)l->items, l->count * sizeof(char *));

@@ -11,6 +11,7 @@
 #include "common/buf.h"
 #include "common/folder.h"
 #include "common/text.h"
+#include "common/text_list.h"
 
 enum {
     MANAGERS_FILE_BYTES_MAX = IDENTITY_MANAGERS_MAX * (IDENTITY_ADDRESS_CHARS_MAX + 1),
@@ -220,15 +221,6 @@ int identity_save(const char *state_dir, const char *node_pem, const char *root_
     return rc == 0 ? replace_file(state_dir, "node.pem", node_pem, e) : rc;
 }
 
-static bool is_among(const char *address, char *const *addresses, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(addresses[i], address) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* Saves the addresses that `named` is about to replace on disk as former managers. */
 static int save_former(const char *state_dir, char *const *named, size_t count, struct err *e)
 {
@@ -238,7 +230,7 @@ static int save_former(const char *state_dir, char *const *named, size_t count, 
 
     all_count += load_addresses(state_dir, "managers.former", all + all_count);
     for (size_t i = 0, kept = 0; i < all_count && kept < IDENTITY_MANAGERS_MAX; i++) {
-        if (is_among(all[i], named, count) || is_among(all[i], all, i))
+        if (text_list_has(named, count, all[i]) || text_list_has(all, i, all[i]))
             continue;
         ASSERT(buf_printf(&b, "%s\n", all[i]) == 0); /* each address is short enough */
         kept++;

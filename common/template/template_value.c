@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/template/template_tree.h"
+#include "common/text_list.h"
 
 bool template_truth(const json_t *v)
 {
@@ -27,11 +28,6 @@ bool template_truth(const json_t *v)
     default:
         return false;
     }
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 /* ---- values that are more than their JSON, see template.h ---- */
@@ -69,7 +65,7 @@ const char **template_keys(json_t *object, size_t *ret_count)
             keys[count++] = key;
     }
     if (fields == NULL)
-        qsort(keys, count, sizeof(*keys), compare_keys);
+        qsort(keys, count, sizeof(*keys), text_list_compare);
     else
         count = MIN(count, (size_t)json_integer_value(fields));
     *ret_count = count;

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/buf.h"
+#include "common/json_member.h"
 #include "ctl/show/terminal.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
@@ -44,10 +45,10 @@ static void print_line(FILE *out, json_t *event, int64_t ns)
          at = json_object_iter_next(attributes, at)) {
         const char *key = json_object_iter_key(at);
 
-        strings_add(&a, &pairs, arena_printf(&a, "%s=%s", key, compose_text(attributes, key)));
+        strings_add(&a, &pairs, arena_printf(&a, "%s=%s", key, json_member_text(attributes, key)));
     }
-    const char *rest = arena_printf(&a, "%s %s (%s)", compose_text(event, "action"),
-                                    compose_text(event, "id"), strings_join(&a, &pairs, ", "));
+    const char *rest = arena_printf(&a, "%s %s (%s)", json_member_text(event, "action"),
+                                    json_member_text(event, "id"), strings_join(&a, &pairs, ", "));
 
     (void)fprintf(out, "%s.%06" PRId64 " container %s\n", when, ns % TEXT_NS_PER_S / 1000,
                   terminal_line(&a, rest));
@@ -58,10 +59,10 @@ static void print_event(struct follower *f, const json_t *from, int64_t ns)
     static const char own[] = "com.docker.";
     const json_t *actor = json_object_get(from, "Actor");
     json_t *labels = json_object_get(actor, "Attributes");
-    const char *service = compose_text(labels, PROJECT_LABEL_SERVICE);
+    const char *service = json_member_text(labels, PROJECT_LABEL_SERVICE);
     char when[TEXT_TIME_MAX];
 
-    if (strcmp(compose_text(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0 ||
+    if (strcmp(json_member_text(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0 ||
         (f->project.named.count > 0 && !strings_has(&f->project.named, service)))
         return;
     json_t *attributes = json_object();
@@ -70,9 +71,10 @@ static void print_event(struct follower *f, const json_t *from, int64_t ns)
         if (strncmp(json_object_iter_key(at), own, strlen(own)) != 0)
             (void)json_object_set(attributes, json_object_iter_key(at), json_object_iter_value(at));
     }
-    json_t *event = json_pack("{ss,so,ss,ss,ss,ss}", "action", compose_text(from, "Action"),
-                              "attributes", attributes, "id", compose_text(actor, "ID"), "service",
-                              service, "time", text_format_time(when, ns), "type", "container");
+    json_t *event =
+        json_pack("{ss,so,ss,ss,ss,ss}", "action", json_member_text(from, "Action"), "attributes",
+                  attributes, "id", json_member_text(actor, "ID"), "service", service, "time",
+                  text_format_time(when, ns), "type", "container");
 
     if (flags_bool(f->c->flags, "json")) {
         (void)json_dumpf(event, f->c->out, JSON_COMPACT);

@@ -2,6 +2,7 @@
 #include <regex.h>
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"
@@ -25,7 +26,7 @@ static int print_rows(struct ctl *c, const struct listing *l, json_t *rows, cons
 
     if (flags_bool(c->flags, "quiet")) {
         for (size_t i = 0; i < json_array_size(rows); i++) {
-            const char *text = compose_text(json_array_get(rows, i), key);
+            const char *text = json_member_text(json_array_get(rows, i), key);
 
             if (!strings_has(&said, text))
                 (void)fprintf(c->out, "%s\n", text);
@@ -140,7 +141,7 @@ static json_t *image_row(struct ctl *c, const struct compose_container *k, const
 {
     struct arena *a = &c->arena;
     const char *name = compose_label(k->service->spec, STACK_LABEL_IMAGE);
-    const char *id = compose_text(image, "Id"), *created = compose_text(image, "Created");
+    const char *id = json_member_text(image, "Id"), *created = json_member_text(image, "Created");
     const char *hex = strchr(id, ':') != NULL ? strchr(id, ':') + 1 : id;
     json_int_t size = json_integer_value(json_object_get(image, "Size"));
     char age[TEXT_SHORT_MAX], bytes[TEXT_SHORT_MAX];
@@ -162,12 +163,12 @@ static json_t *image_row(struct ctl *c, const struct compose_container *k, const
                       ? text_format_ago(age, c->now_ns - created_at)
                       : "N/A";
     }
-    return json_pack("{ss,ss,ss,ss,ss++,so,ss}", "ID", id, "ContainerName", k->name, "Repository",
-                     repository, "Tag", tagged ? colon + 1 : "<none>", "Platform",
-                     compose_text(image, "Os"), "/", compose_text(image, "Architecture"), "Size",
-                     wants_json(c) ? json_integer(size)
-                                   : json_string(text_format_bytes(bytes, size)),
-                     "Created", created);
+    return json_pack(
+        "{ss,ss,ss,ss,ss++,so,ss}", "ID", id, "ContainerName", k->name, "Repository", repository,
+        "Tag", tagged ? colon + 1 : "<none>", "Platform", json_member_text(image, "Os"), "/",
+        json_member_text(image, "Architecture"), "Size",
+        wants_json(c) ? json_integer(size) : json_string(text_format_bytes(bytes, size)), "Created",
+        created);
 }
 
 static int compose_images(struct ctl *c)

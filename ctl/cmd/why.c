@@ -1,18 +1,12 @@
 /* Implements `service why` and `task why`. */
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/why.h"
 #include "ctl/show/output.h"
 
 enum { EXIT_NOT_WORKING = 2, EXIT_WAITING = 3 };
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 static void print_list(FILE *out, const char *prefix, const json_t *o, const char *key)
 {
@@ -27,21 +21,22 @@ static void print_answer(FILE *out, const json_t *answer)
     const json_t *checks = json_object_get(answer, "Checks");
     const json_t *failure = json_object_get(answer, "LastFailure");
 
-    (void)fprintf(out, "%s\n", text_of(answer, "Verdict"));
+    (void)fprintf(out, "%s\n", json_member_text(answer, "Verdict"));
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *check = json_array_get(checks, i);
-        const char *status = text_of(check, "Status");
+        const char *status = json_member_text(check, "Status");
 
-        (void)fprintf(out, "%s  %-13s %-8s %s\n", i == 0 ? "\n" : "", text_of(check, "Name"),
-                      strcmp(status, "note") == 0 ? "-" : status, text_of(check, "Text"));
+        (void)fprintf(out, "%s  %-13s %-8s %s\n", i == 0 ? "\n" : "",
+                      json_member_text(check, "Name"), strcmp(status, "note") == 0 ? "-" : status,
+                      json_member_text(check, "Text"));
         print_list(out, "      ", check, "Details");
     }
-    if (text_of(answer, "LastChange")[0] != '\0')
-        (void)fprintf(out, "\nLast change:  %s\n", text_of(answer, "LastChange"));
+    if (json_member_text(answer, "LastChange")[0] != '\0')
+        (void)fprintf(out, "\nLast change:  %s\n", json_member_text(answer, "LastChange"));
     if (json_is_object(failure))
-        (void)fprintf(out, "Last failure: %s (task %.12s), %s: %s\n", text_of(failure, "Task"),
-                      text_of(failure, "TaskID"), text_of(failure, "Ago"),
-                      text_of(failure, "Error"));
+        (void)fprintf(out, "Last failure: %s (task %.12s), %s: %s\n",
+                      json_member_text(failure, "Task"), json_member_text(failure, "TaskID"),
+                      json_member_text(failure, "Ago"), json_member_text(failure, "Error"));
     print_list(out, "  | ", failure, "Output");
     print_list(out, "Not checked:  ", answer, "NotChecked");
 }
@@ -59,7 +54,7 @@ static int run(struct ctl *c,
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    const char *word = text_of(answer, "Status");
+    const char *word = json_member_text(answer, "Status");
     int status = strcmp(word, "ok") == 0        ? 0
                  : strcmp(word, "waiting") == 0 ? EXIT_WAITING
                                                 : EXIT_NOT_WORKING;

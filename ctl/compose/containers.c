@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
 
@@ -96,7 +97,7 @@ int containers_image(struct ctl *c, const struct compose_container *k, json_t **
     int rc = engine_json(c->client, &r, &container, e);
 
     if (rc == 0)
-        rc = compose_node_image(c, k->task->node_id, compose_text(container, "Image"), ret, e);
+        rc = compose_node_image(c, k->task->node_id, json_member_text(container, "Image"), ret, e);
     json_decref(container);
     return rc;
 }
@@ -113,11 +114,4 @@ int compose_node_image(struct ctl *c, const char *node_id, const char *image, js
     };
 
     return engine_json(c->client, &r, ret, e);
-}
-
-const char *compose_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-
-    return text != NULL ? text : "";
 }

@@ -37,7 +37,5 @@ int containers_image(struct ctl *c, const struct compose_container *k, json_t **
 /* Inspects an image on a node. The caller owns *ret. */
 int compose_node_image(struct ctl *c, const char *node_id, const char *image, json_t **ret,
                        struct err *e) MUST_CHECK;
-/* Returns a text in an engine's answer, or "". */
-const char *compose_text(const json_t *object, const char *key);
 
 #endif

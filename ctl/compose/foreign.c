@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
@@ -49,32 +50,32 @@ static void add_container(struct foreign *f, const json_t *o)
     struct arena *a = &f->project->ctl->arena;
     const json_t *labels = json_object_get(o, "Labels"), *mounts = json_object_get(o, "Mounts");
     const char *name = json_string_value(json_array_get(json_object_get(o, "Names"), 0));
-    const char *state = compose_text(o, "State");
+    const char *state = json_member_text(o, "State");
     struct foreign_container *k = ARENA_NEW(a, struct foreign_container);
 
-    k->id = engine_quote(a, compose_text(o, "Id"));
+    k->id = engine_quote(a, json_member_text(o, "Id"));
     k->name = name != NULL ? terminal_line(a, arena_strdup(a, name + strspn(name, "/"))) : k->id;
-    k->service = arena_strdup(a, compose_text(labels, PROJECT_LABEL_SERVICE));
-    k->image = arena_strdup(a, compose_text(o, "Image"));
-    k->image_id = engine_quote(a, compose_text(o, "ImageID"));
+    k->service = arena_strdup(a, json_member_text(labels, PROJECT_LABEL_SERVICE));
+    k->image = arena_strdup(a, json_member_text(o, "Image"));
+    k->image_id = engine_quote(a, json_member_text(o, "ImageID"));
     k->runs =
         strcmp(state, "exited") != 0 && strcmp(state, "created") != 0 && strcmp(state, "dead") != 0;
-    k->one_off = strcmp(compose_text(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0;
-    if (text_parse_u64(compose_text(labels, "com.docker.compose.container-number"), &k->number,
+    k->one_off = strcmp(json_member_text(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0;
+    if (text_parse_u64(json_member_text(labels, "com.docker.compose.container-number"), &k->number,
                        NULL) < 0 ||
         k->number == 0)
         k->number = 1;
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         const json_t *mount = json_array_get(mounts, i);
 
-        if (volume_name_is_random(compose_text(mount, "Name")) &&
-            compose_volume_find(f->project, compose_text(mount, "Name")) == NULL)
+        if (volume_name_is_random(json_member_text(mount, "Name")) &&
+            compose_volume_find(f->project, json_member_text(mount, "Name")) == NULL)
             kv_set(a, &k->volume_count, &k->volumes,
-                   arena_strdup(a, compose_text(mount, "Destination")),
-                   arena_strdup(a, compose_text(mount, "Name")));
+                   arena_strdup(a, json_member_text(mount, "Destination")),
+                   arena_strdup(a, json_member_text(mount, "Name")));
     }
     if (f->dir[0] == '\0')
-        f->dir = arena_strdup(a, compose_text(labels, PROJECT_LABEL ".working_dir"));
+        f->dir = arena_strdup(a, json_member_text(labels, PROJECT_LABEL ".working_dir"));
     LIST_ADD(a, f->count, f->containers, k);
 }
 
@@ -321,8 +322,8 @@ int foreign_remove(const struct foreign *f, struct err *e)
         const json_t *o = json_array_get(networks, i);
         struct err why = { 0 };
 
-        r.path =
-            arena_printf(&c->arena, "/networks/%s", engine_quote(&c->arena, compose_text(o, "Id")));
+        r.path = arena_printf(&c->arena, "/networks/%s",
+                              engine_quote(&c->arena, json_member_text(o, "Id")));
         if (json_object_get(json_object_get(o, "Labels"), STACK_LABEL) == NULL &&
             engine_json(c->client, &r, NULL, &why) < 0)
             (void)fprintf(c->err, "A network of docker compose stays on %s: %s\n",

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/image/digest.h"
+#include "common/json_member.h"
 #include "common/text.h"
 #include "ctl/compose/containers.h"
 #include "ctl/spec/local_engine.h"
@@ -13,7 +14,7 @@ static int64_t time_of(const json_t *object, const char *key)
 {
     int64_t ns = 0;
 
-    return text_parse_time(compose_text(object, key), &ns, NULL) == 0 && ns > 0 ? ns : 0;
+    return text_parse_time(json_member_text(object, key), &ns, NULL) == 0 && ns > 0 ? ns : 0;
 }
 
 /* Takes ownership of the engine's answer. */
@@ -23,7 +24,7 @@ static struct local_image *describe(struct arena *a, json_t *answer)
     const json_t *digests = json_object_get(answer, "RepoDigests");
     int64_t tagged_at = time_of(json_object_get(answer, "Metadata"), "LastTagTime");
 
-    image->architecture = arena_strdup(a, compose_text(answer, "Architecture"));
+    image->architecture = arena_strdup(a, json_member_text(answer, "Architecture"));
     image->loaded = tagged_at == 0;
     image->changed_at = image->loaded ? time_of(answer, "Created") : tagged_at;
     image_digest(answer, image->hex);

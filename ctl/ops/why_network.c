@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/ops/why_internal.h"
 
 enum { NAMES_MAX = 3, RESULTS_MAX = 16 };
@@ -191,13 +192,6 @@ unsigned why_port_to_try(const struct why_facts *f)
 
 /* ---- queries and connections ---- */
 
-static const char *text_at(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
-
 static json_int_t number_at(const json_t *o, const char *key)
 {
     return json_integer_value(json_object_get(o, key));
@@ -206,27 +200,28 @@ static json_int_t number_at(const json_t *o, const char *key)
 /* Returns "10.0.1.2:80 in network shop" or "port 8080". */
 static const char *destination_of(struct arena *a, const json_t *result)
 {
-    const char *network = text_at(result, "Network");
+    const char *network = json_member_text(result, "Network");
 
-    if (strcmp(text_at(result, "Kind"), "name") == 0)
+    if (strcmp(json_member_text(result, "Kind"), "name") == 0)
         return arena_printf(a, "the name server of network %s", network);
     if (network[0] == '\0')
         return arena_printf(a, "port %lld", number_at(result, "Port"));
-    return arena_printf(a, "%s:%lld in network %s", text_at(result, "Address"),
+    return arena_printf(a, "%s:%lld in network %s", json_member_text(result, "Address"),
                         number_at(result, "Port"), network);
 }
 
 static const char *failure_of(struct arena *a, const json_t *result)
 {
-    const char *to = destination_of(a, result), *from = text_at(result, "From");
+    const char *to = destination_of(a, result), *from = json_member_text(result, "From");
     const char *what = "a connection to";
 
-    if (strcmp(text_at(result, "Kind"), "name") == 0)
+    if (strcmp(json_member_text(result, "Kind"), "name") == 0)
         what = "a query to";
     else if (number_at(result, "Failed") < number_at(result, "Tried"))
         what = "one of several connections to";
     return arena_printf(a, "%s %s%s%s failed: %s", what, to,
-                        from[0] != '\0' ? " from a task of " : "", from, text_at(result, "Error"));
+                        from[0] != '\0' ? " from a task of " : "", from,
+                        json_member_text(result, "Error"));
 }
 
 struct reached {
@@ -248,7 +243,7 @@ static struct reached note_results(struct why_answer *w, struct problems *p, con
         for (size_t k = 0; k < json_array_size(all) && k < RESULTS_MAX; k++) {
             const json_t *result = json_array_get(all, k);
 
-            if (strcmp(text_at(result, "Kind"), kind) != 0)
+            if (strcmp(json_member_text(result, "Kind"), kind) != 0)
                 continue;
             if (number_at(result, "Failed") > 0) {
                 note(w->a, p, failure_of(w->a, result), node);
@@ -256,7 +251,7 @@ static struct reached note_results(struct why_answer *w, struct problems *p, con
             } else if (number_at(result, "Tried") <= 0) {
                 note(w->a, &skipped,
                      arena_printf(w->a, "%s: %s", destination_of(w->a, result),
-                                  text_at(result, "Error")),
+                                  json_member_text(result, "Error")),
                      node);
             } else if (passed == NULL) {
                 passed = result;

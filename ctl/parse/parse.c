@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/text.h"
+#include "common/text_list.h"
 #include "ctl/parse/saved_text.h"
 
 #define BLANKS " \t\r\n" /* what separates shell words */
@@ -49,15 +50,10 @@ void strings_add(struct arena *a, struct strings *s, const char *text)
     LIST_ADD(a, s->count, s->items, arena_strdup(a, text));
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void strings_sort(struct strings *s)
 {
     if (s->count > 1)
-        qsort(s->items, s->count, sizeof(*s->items), compare_strings);
+        qsort(s->items, s->count, sizeof(*s->items), text_list_compare);
 }
 
 bool strings_has(const struct strings *s, const char *text)

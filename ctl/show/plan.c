@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/client/objects.h"
 #include "ctl/ops/spec_diff.h"
 
@@ -17,13 +18,6 @@ struct printer {
     struct arena arena;
     bool cut;
 };
-
-static const char *text_at(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 static long long count_at(const json_t *service, const char *key)
 {
@@ -50,7 +44,8 @@ static void print_changes(struct printer *p, const json_t *changes)
     for (int all = 0; all <= 1 && count == 0; all++) {
         for (size_t i = 0; i < json_array_size(changes); i++) {
             const json_t *o = json_array_get(changes, i);
-            const struct spec_change c = { text_at(o, "Field"), text_at(o, "Item"),
+            const struct spec_change c = { json_member_text(o, "Field"),
+                                           json_member_text(o, "Item"),
                                            json_string_value(json_object_get(o, "Old")),
                                            json_string_value(json_object_get(o, "New")) };
 
@@ -66,15 +61,15 @@ static void print_changes(struct printer *p, const json_t *changes)
 /* Returns the end of the sentence "start 2 tasks". Tasks with the same end share a line. */
 static const char *fate_of(struct arena *a, const json_t *task)
 {
-    const char *from = text_at(task, "OldNode"), *to = text_at(task, "Node");
-    const char *node = from[0] != '\0' ? from : to, *waits = text_at(task, "Waits");
+    const char *from = json_member_text(task, "OldNode"), *to = json_member_text(task, "Node");
+    const char *node = from[0] != '\0' ? from : to, *waits = json_member_text(task, "Waits");
     const char *where = node[0] != '\0' ? arena_printf(a, " on %s", node) : "";
 
     if (from[0] != '\0' && to[0] != '\0' && strcmp(from, to) != 0)
         where = arena_printf(a, ", moving from %s to %s", from, to);
     if (waits[0] == '\0')
         return where;
-    if (strcmp(text_at(task, "Action"), "replace") != 0)
+    if (strcmp(json_member_text(task, "Action"), "replace") != 0)
         return arena_printf(a, "%s, which would wait: %s", where, waits);
     return arena_printf(
         a, "%s; the old would %s and the new would wait: %s", where,
@@ -87,7 +82,7 @@ static void print_group(struct printer *p, const char *name, const json_t *tasks
     size_t count = json_array_size(tasks);
     bool named = count <= SLOTS_MAX && json_integer_value(json_object_get(first, "Slot")) != 0;
 
-    (void)fprintf(p->out, "  %s ", text_at(first, "Action"));
+    (void)fprintf(p->out, "  %s ", json_member_text(first, "Action"));
     for (size_t i = 0; named && i < count; i++)
         (void)fprintf(p->out, "%s%s.%lld", i > 0 ? ", " : "", name,
                       json_integer_value(json_object_get(json_array_get(tasks, i), "Slot")));
@@ -105,9 +100,10 @@ static json_t *group_tasks(struct arena *a, const json_t *tasks)
         for (size_t i = 0; i < json_array_size(tasks); i++) {
             json_t *task = json_array_get(tasks, i);
 
-            if ((text_at(task, "Waits")[0] != '\0') != waiting)
+            if ((json_member_text(task, "Waits")[0] != '\0') != waiting)
                 continue;
-            const char *key = arena_printf(a, "%s%s", text_at(task, "Action"), fate_of(a, task));
+            const char *key =
+                arena_printf(a, "%s%s", json_member_text(task, "Action"), fate_of(a, task));
 
             if (json_object_get(groups, key) == NULL)
                 (void)json_object_set_new(groups, key, json_array());
@@ -125,10 +121,10 @@ static void print_tasks(struct printer *p, const json_t *service)
     long long outdated = count_at(service, "Outdated");
     void *at = json_object_iter(groups);
 
-    if (left == 0 && outdated == 0 && strcmp(text_at(service, "Action"), "update") == 0)
+    if (left == 0 && outdated == 0 && strcmp(json_member_text(service, "Action"), "update") == 0)
         (void)fprintf(p->out, "  no task is replaced\n");
     for (int i = 0; at != NULL && i < TASK_LINES_MAX; i++, at = json_object_iter_next(groups, at)) {
-        print_group(p, text_at(service, "Name"), json_object_iter_value(at));
+        print_group(p, json_member_text(service, "Name"), json_object_iter_value(at));
         left -= (long long)json_array_size(json_object_iter_value(at));
     }
     print_more(p, "  ", left, "task");
@@ -142,7 +138,7 @@ static void print_tasks(struct printer *p, const json_t *service)
 
 static bool is_changed(const json_t *service)
 {
-    return strcmp(text_at(service, "Action"), "none") != 0;
+    return strcmp(json_member_text(service, "Action"), "none") != 0;
 }
 
 /* Returns why the service would wait, or "". */
@@ -151,20 +147,20 @@ static const char *obstacle_of(const json_t *service)
     const json_t *tasks = json_object_get(service, "Tasks");
 
     for (size_t i = 0; i < json_array_size(tasks); i++) {
-        if (text_at(json_array_get(tasks, i), "Waits")[0] != '\0')
-            return text_at(json_array_get(tasks, i), "Waits");
+        if (json_member_text(json_array_get(tasks, i), "Waits")[0] != '\0')
+            return json_member_text(json_array_get(tasks, i), "Waits");
     }
-    return text_at(service, "Note");
+    return json_member_text(service, "Note");
 }
 
 static void print_service(struct printer *p, const json_t *s, bool detailed)
 {
-    const char *summary = detailed ? "" : text_at(s, "Summary");
-    const char *note = detailed ? text_at(s, "Note") : obstacle_of(s);
+    const char *summary = detailed ? "" : json_member_text(s, "Summary");
+    const char *note = detailed ? json_member_text(s, "Note") : obstacle_of(s);
 
     (void)fprintf(p->out, "%s service %s%s%s\n",
-                  is_changed(s) ? text_title(&p->arena, text_at(s, "Action")) : "Keep",
-                  text_at(s, "Name"), summary[0] != '\0' ? ": " : "", summary);
+                  is_changed(s) ? text_title(&p->arena, json_member_text(s, "Action")) : "Keep",
+                  json_member_text(s, "Name"), summary[0] != '\0' ? ": " : "", summary);
     if (detailed) {
         print_changes(p, json_object_get(s, "Changes"));
         print_tasks(p, s);
@@ -175,13 +171,14 @@ static void print_service(struct printer *p, const json_t *s, bool detailed)
 
 static bool is_listed(const json_t *service)
 {
-    return is_changed(service) || text_at(service, "Note")[0] != '\0';
+    return is_changed(service) || json_member_text(service, "Note")[0] != '\0';
 }
 
 /* Among many services, those that wait or are removed come first. */
 static bool is_urgent(const json_t *service)
 {
-    return obstacle_of(service)[0] != '\0' || strcmp(text_at(service, "Action"), "remove") == 0;
+    return obstacle_of(service)[0] != '\0' ||
+           strcmp(json_member_text(service, "Action"), "remove") == 0;
 }
 
 static void print_services(struct printer *p, const json_t *services)
@@ -216,11 +213,11 @@ static bool print_objects(struct printer *p, const json_t *objects)
     for (size_t i = 0; i < json_array_size(objects); i++) {
         const json_t *o = json_array_get(objects, i);
 
-        builds |= strcmp(text_at(o, "Action"), "build") == 0;
+        builds |= strcmp(json_member_text(o, "Action"), "build") == 0;
         if (i >= LINES_MAX)
             continue;
-        (void)fprintf(p->out, "%s %s %s\n", text_title(&p->arena, text_at(o, "Action")),
-                      text_at(o, "Kind"), text_at(o, "Name"));
+        (void)fprintf(p->out, "%s %s %s\n", text_title(&p->arena, json_member_text(o, "Action")),
+                      json_member_text(o, "Kind"), json_member_text(o, "Name"));
         print_changes(p, json_object_get(o, "Changes"));
     }
     print_more(p, "", (long long)json_array_size(objects) - LINES_MAX, "object");
@@ -266,8 +263,8 @@ void plan_print(FILE *out, const json_t *report)
     print_totals(&p, json_object_get(report, "Services"));
     if (builds)
         (void)fprintf(out, "The plan assumes that each build gives a new image.\n");
-    if (text_at(report, "Incomplete")[0] != '\0')
-        (void)fprintf(out, "The plan is incomplete: %s\n", text_at(report, "Incomplete"));
+    if (json_member_text(report, "Incomplete")[0] != '\0')
+        (void)fprintf(out, "The plan is incomplete: %s\n", json_member_text(report, "Incomplete"));
     (void)fprintf(out, "Dry run: nothing was changed.%s\n",
                   p.cut ? " Add --format json for the details." : "");
     arena_deinit(&p.arena);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/arena.h"
+#include "common/json_member.h"
 #include "common/text.h"
 
 enum { LINES_MAX = 30, NAMES_MAX = 5 };
@@ -15,13 +16,6 @@ struct printer {
     struct arena arena;
     bool cut;
 };
-
-static const char *text_at(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 static long long number_at(const json_t *o, const char *key)
 {
@@ -69,9 +63,9 @@ static void print_managers(struct printer *p, const json_t *m)
 
 static enum fate fate_of(const json_t *task)
 {
-    if (strcmp(text_at(task, "Action"), "stop") == 0)
+    if (strcmp(json_member_text(task, "Action"), "stop") == 0)
         return FATE_STOPS;
-    return text_at(task, "Waits")[0] != '\0' ? FATE_WAITS : FATE_MOVES;
+    return json_member_text(task, "Waits")[0] != '\0' ? FATE_WAITS : FATE_MOVES;
 }
 
 static long long count_of(const json_t *service, enum fate fate)
@@ -87,12 +81,13 @@ static long long count_of(const json_t *service, enum fate fate)
 /* Returns what follows a task's name. Tasks of a service with the same text share a line. */
 static const char *whereabouts(struct arena *a, const json_t *task)
 {
-    const char *from = text_at(task, "OldNode"), *to = text_at(task, "Node");
+    const char *from = json_member_text(task, "OldNode"), *to = json_member_text(task, "Node");
     const char *on = from[0] != '\0' ? arena_printf(a, " on %s", from) : "";
 
     if (fate_of(task) != FATE_MOVES)
-        return fate_of(task) == FATE_STOPS ? on
-                                           : arena_printf(a, "%s: %s", on, text_at(task, "Waits"));
+        return fate_of(task) == FATE_STOPS
+                   ? on
+                   : arena_printf(a, "%s: %s", on, json_member_text(task, "Waits"));
     if (from[0] == '\0' || strcmp(from, to) == 0)
         return arena_printf(a, " starts on %s", to);
     return arena_printf(a, " from %s to %s", from, to);
@@ -102,7 +97,7 @@ static const char *whereabouts(struct arena *a, const json_t *task)
 static json_t *group_tasks(struct arena *a, const json_t *service, enum fate fate)
 {
     const json_t *tasks = json_object_get(service, "Tasks");
-    const char *name = text_at(service, "Name");
+    const char *name = json_member_text(service, "Name");
     json_t *groups = json_object();
 
     for (size_t i = 0; i < json_array_size(tasks); i++) {
@@ -170,20 +165,20 @@ static const char *used_by(struct printer *p, const json_t *o)
 static const char *standby_text(struct printer *p, const json_t *volume)
 {
     const json_t *copy = json_object_get(volume, "Standby");
-    const char *node = text_at(copy, "Node");
+    const char *node = json_member_text(copy, "Node");
 
     if (!json_is_object(copy))
         return "it has no standby copy";
     if (!json_is_true(json_object_get(copy, "Reachable")))
         return arena_printf(&p->arena, "its standby copy on %s would be out of reach too", node);
-    if (strcmp(text_at(volume, "Outcome"), "failover") == 0)
+    if (strcmp(json_member_text(volume, "Outcome"), "failover") == 0)
         return arena_printf(
             &p->arena,
             "it would fail over to its standby copy on %s, taken %s; later writes would be lost",
             node, ago(p, copy));
     return arena_printf(
         &p->arena, "its standby copy on %s was taken %s; `ctl volume failover %s` would use it",
-        node, ago(p, copy), text_at(volume, "Name"));
+        node, ago(p, copy), json_member_text(volume, "Name"));
 }
 
 static void print_volume(struct printer *p, const json_t *v)
@@ -191,11 +186,11 @@ static void print_volume(struct printer *p, const json_t *v)
     const json_t *backup = json_object_get(v, "Backup");
     char size[TEXT_SHORT_MAX];
 
-    (void)fprintf(p->out, "  %s on %s, ", text_at(v, "Name"), text_at(v, "Node"));
+    (void)fprintf(p->out, "  %s on %s, ", json_member_text(v, "Name"), json_member_text(v, "Node"));
     if (number_at(v, "Size") > 0)
         (void)fprintf(p->out, "%s, ", text_format_bytes(size, number_at(v, "Size")));
     (void)fprintf(p->out, "%s: %s", used_by(p, v), standby_text(p, v));
-    if (strcmp(text_at(v, "Outcome"), "fresh") == 0)
+    if (strcmp(json_member_text(v, "Outcome"), "fresh") == 0)
         (void)fprintf(p->out, "; its tasks would go on without this data");
     if (json_is_object(backup))
         (void)fprintf(p->out, "; it was backed up %s", ago(p, backup));
@@ -204,7 +199,7 @@ static void print_volume(struct printer *p, const json_t *v)
 
 static void print_image(struct printer *p, const json_t *image)
 {
-    (void)fprintf(p->out, "  %s, %s: no other node has a copy\n", text_at(image, "Name"),
+    (void)fprintf(p->out, "  %s, %s: no other node has a copy\n", json_member_text(image, "Name"),
                   used_by(p, image));
 }
 
@@ -231,7 +226,7 @@ void what_if_print(FILE *out, const json_t *report)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         if (json_is_true(json_object_get(json_array_get(nodes, i), "AlreadyDown")))
             (void)fprintf(out, "Node %s is down already.\n",
-                          text_at(json_array_get(nodes, i), "Hostname"));
+                          json_member_text(json_array_get(nodes, i), "Hostname"));
     }
     print_managers(&p, json_object_get(report, "Managers"));
     for (int fate = 0; fate < FATE_COUNT; fate++)
@@ -241,8 +236,9 @@ void what_if_print(FILE *out, const json_t *report)
     if (tasks == 0 || volumes + images == 0)
         (void)fprintf(out, "\n%s%s", tasks == 0 ? "No task would be affected.\n" : "",
                       volumes + images == 0 ? "No volume or image would be out of reach.\n" : "");
-    if (text_at(report, "Incomplete")[0] != '\0')
-        (void)fprintf(out, "The report is incomplete: %s\n", text_at(report, "Incomplete"));
+    if (json_member_text(report, "Incomplete")[0] != '\0')
+        (void)fprintf(out, "The report is incomplete: %s\n",
+                      json_member_text(report, "Incomplete"));
     if (p.cut)
         (void)fprintf(out, "Add --format json for the details.\n");
     arena_deinit(&p.arena);

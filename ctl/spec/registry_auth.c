@@ -6,6 +6,7 @@
 
 #include "common/base64.h"
 #include "common/buf.h"
+#include "common/json_member.h"
 #include "common/model/credentials.h"
 #include "common/model/registry_name.h"
 #include "common/spawn.h"
@@ -13,13 +14,6 @@
 #include "ctl/cli/cli.h"
 
 enum { CONFIG_BYTES_MAX = 1 << 20, HELPER_BYTES_MAX = 1 << 20 };
-
-static const char *member(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 /* The entry of "auths" for a registry: with or without scheme and path. */
 static const json_t *find_entry(const json_t *auths, const char *registry)
@@ -65,10 +59,10 @@ static int encode_entry(struct arena *a, const json_t *entry, const char *regist
                         const char **ret, struct err *e)
 {
     json_t *out = json_object();
-    char *plain = base64_decode(a, member(entry, "auth"), NULL);
+    char *plain = base64_decode(a, json_member_text(entry, "auth"), NULL);
     char *colon = plain != NULL ? strchr(plain, ':') : NULL;
 
-    if (member(entry, "auth")[0] != '\0' && colon == NULL) {
+    if (json_member_text(entry, "auth")[0] != '\0' && colon == NULL) {
         json_decref(out);
         return err_set(e, ERR_INVALID, "the docker configuration's entry for %.80s is damaged",
                        registry);
@@ -77,16 +71,18 @@ static int encode_entry(struct arena *a, const json_t *entry, const char *regist
         *colon = '\0';
         (void)json_object_set_new(out, "username", json_string(plain));
         (void)json_object_set_new(out, "password", json_string(colon + 1));
-    } else if (member(entry, "username")[0] != '\0') {
-        (void)json_object_set_new(out, "username", json_string(member(entry, "username")));
-        (void)json_object_set_new(out, "password", json_string(member(entry, "password")));
+    } else if (json_member_text(entry, "username")[0] != '\0') {
+        (void)json_object_set_new(out, "username",
+                                  json_string(json_member_text(entry, "username")));
+        (void)json_object_set_new(out, "password",
+                                  json_string(json_member_text(entry, "password")));
     }
-    if (member(entry, "registrytoken")[0] != '\0')
+    if (json_member_text(entry, "registrytoken")[0] != '\0')
         (void)json_object_set_new(out, "registrytoken",
-                                  json_string(member(entry, "registrytoken")));
-    if (member(entry, "identitytoken")[0] != '\0')
+                                  json_string(json_member_text(entry, "registrytoken")));
+    if (json_member_text(entry, "identitytoken")[0] != '\0')
         (void)json_object_set_new(out, "identitytoken",
-                                  json_string(member(entry, "identitytoken")));
+                                  json_string(json_member_text(entry, "identitytoken")));
     return encode(a, out, registry, ret, e);
 }
 
@@ -127,8 +123,10 @@ static int ask_helper(struct arena *a, const char *helper, const char *registry,
 
 static bool has_credentials(const json_t *entry)
 {
-    return member(entry, "auth")[0] != '\0' || member(entry, "username")[0] != '\0' ||
-           member(entry, "identitytoken")[0] != '\0' || member(entry, "registrytoken")[0] != '\0';
+    return json_member_text(entry, "auth")[0] != '\0' ||
+           json_member_text(entry, "username")[0] != '\0' ||
+           json_member_text(entry, "identitytoken")[0] != '\0' ||
+           json_member_text(entry, "registrytoken")[0] != '\0';
 }
 
 int registry_auth(struct arena *a, const char *text, const char *image, const char **ret,
@@ -146,10 +144,11 @@ int registry_auth(struct arena *a, const char *text, const char *image, const ch
         return err_set(e, ERR_INVALID, "the docker configuration is not JSON: line %d: %.100s",
                        why.line, why.text);
     entry = find_entry(json_object_get(config, "auths"), registry);
-    helper = member(json_object_get(config, "credHelpers"), registry_name_server(registry));
+    helper =
+        json_member_text(json_object_get(config, "credHelpers"), registry_name_server(registry));
     bool own = helper[0] != '\0'; /* this registry's */
     if (!own)
-        helper = member(config, "credsStore");
+        helper = json_member_text(config, "credsStore");
     if (helper[0] != '\0')
         rc = ask_helper(a, helper, registry, ret, e);
     if (helper[0] != '\0' && rc < 0 && entry == NULL && !own)

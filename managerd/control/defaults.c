@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_list.h"
 #include "managerd/store/spec.h"
 
 /* Sets *field to a fresh message when it is unset. */
@@ -22,11 +23,6 @@ static int compare_keys(const void *a, const void *b)
     int order = strcmp((*x)->key, (*y)->key);
 
     return order != 0 ? order : strcmp((*x)->value, (*y)->value);
-}
-
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 static int compare_mounts(const void *a, const void *b)
@@ -128,7 +124,7 @@ static size_t normalise_capabilities(char **caps, size_t count, struct arena *a)
             upper = arena_printf(a, "CAP_%s", upper);
         caps[i] = upper;
     }
-    sort(caps, count, compare_strings);
+    sort(caps, count, text_list_compare);
     for (size_t i = 0; i < count; i++) {
         if (kept == 0 || strcmp(caps[kept - 1], caps[i]) != 0)
             caps[kept++] = caps[i];

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/hash.h"
+#include "common/text_list.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/rollback.h"
@@ -126,11 +127,6 @@ static bool list_tasks_of_service(const struct control_env *env, const Skep__Obj
     return true;
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Looks tasks' services up in a sorted list: `stack ps` may name thousands. */
 static void list_all(const struct control_env *env, const Skep__ObjectListRequest *req,
                      struct page *p)
@@ -142,12 +138,12 @@ static void list_all(const struct control_env *env, const Skep__ObjectListReques
     const ProtobufCMessage *o;
 
     if (ids != NULL)
-        qsort(ids, count, sizeof(*ids), compare_texts);
+        qsort(ids, count, sizeof(*ids), text_list_compare);
     f.n_service_ids = 0;
     for (o = store_after(env->core->store, req->kind, req->after_id); o != NULL;
          o = store_next(env->core->store, o)) {
         if (ids != NULL && bsearch(&((const Skep__Task *)o)->service_id, ids, count, sizeof(*ids),
-                                   compare_texts) == NULL)
+                                   text_list_compare) == NULL)
             continue;
         const ProtobufCMessage *shown =
             kind_is_file(req->kind) ? control_file_listed(env->arena, &f, o) : o;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/model/image_name.h"
+#include "common/text_list.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -68,15 +69,6 @@ static struct image_note *note(struct image_sources *s, const struct image_sourc
     return n;
 }
 
-static bool is_among(const char *text, char *const *list, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(list[i], text) == 0)
-            return true;
-    }
-    return false;
-}
-
 static bool task_names(const struct store *s, const Skep__Task *t, const char *image)
 {
     const Skep__Revision *r = store_task_revision(s, t);
@@ -94,7 +86,7 @@ static bool is_entitled(const struct store *s, const char *node_id, const char *
             return true;
     }
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if (strcmp(m->reference, image) == 0 && is_among(node_id, m->keepers, m->n_keepers))
+        if (strcmp(m->reference, image) == 0 && text_list_has(m->keepers, m->n_keepers, node_id))
             return true;
     }
     return false;
@@ -116,7 +108,7 @@ static bool can_serve(const struct search *h, const Skep__Node *n)
            (n->status->state == SKEP__NODE_STATE__NODE_READY || node_is_shutting_down(n)) &&
            level_of_node(n) >= LEVEL_4 && !n->description->engine_down &&
            n->status->address[0] != '\0' &&
-           !is_among(n->id, h->req->failed_nodes, h->req->n_failed_nodes) &&
+           !text_list_has(h->req->failed_nodes, h->req->n_failed_nodes, n->id) &&
            (image_name_is_cluster(h->req->image) ||
             strcmp(architecture(n), architecture(h->asker)) == 0);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/image_name.h"
+#include "common/text_list.h"
 #include "managerd/store/image_use.h"
 
 enum { ID_DIGITS = 12 }; /* as `docker images` shows an id; a spec may name an image by these */
@@ -42,11 +43,6 @@ static void add_spec(struct keys *k, const Skep__ServiceSpec *spec)
 {
     if (spec != NULL && spec->task != NULL && spec->task->container != NULL)
         k->list[k->count++] = key_of(k->arena, spec->task->container->image);
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 /* An image of the cluster cannot be pulled again, so it stays for every kept revision too, and a
@@ -89,7 +85,7 @@ static struct keys needed_keys(const struct store *s, const char *node_id, struc
             add_spec(&k, r->spec);
     }
     add_cluster_images(&k, s, node_id);
-    qsort(k.list, k.count, sizeof(*k.list), compare_keys);
+    qsort(k.list, k.count, sizeof(*k.list), text_list_compare);
     return k;
 }
 
@@ -101,7 +97,7 @@ static bool is_needed(const struct keys *k, const char *names)
          name = strtok_r(NULL, " ", &rest)) {
         const char *key = key_of(k->arena, name);
 
-        if (bsearch(&key, k->list, k->count, sizeof(*k->list), compare_keys) != NULL)
+        if (bsearch(&key, k->list, k->count, sizeof(*k->list), text_list_compare) != NULL)
             return true;
     }
     return false;

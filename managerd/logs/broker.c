@@ -5,6 +5,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/text_list.h"
 #include "common/utf8.h"
 
 struct message {
@@ -148,20 +149,11 @@ static void give_back(struct log_broker *b, void *call)
 
 /* ---- what is selected ---- */
 
-static bool listed(char *const *ids, size_t count, const char *id)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(ids[i], id) == 0)
-            return true;
-    }
-    return false;
-}
-
 static bool selected(const Skep__LogsOpenRequest *r, const Skep__Task *t)
 {
-    return listed(r->service_ids, r->n_service_ids, t->service_id) ||
-           listed(r->task_ids, r->n_task_ids, t->id) ||
-           (t->node_id[0] != '\0' && listed(r->node_ids, r->n_node_ids, t->node_id));
+    return text_list_has(r->service_ids, r->n_service_ids, t->service_id) ||
+           text_list_has(r->task_ids, r->n_task_ids, t->id) ||
+           (t->node_id[0] != '\0' && text_list_has(r->node_ids, r->n_node_ids, t->node_id));
 }
 
 static void warn(struct subscription *s, const char *what, const char *id, const char *why)

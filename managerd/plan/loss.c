@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/task_lease.h"
+#include "common/text_list.h"
 #include "managerd/plan/slots.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/spec.h"
@@ -12,14 +13,9 @@
 
 enum { FENCE_BEATS = 6 }; /* the longest wait of managerd/orchestrator/rules/lost.c */
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static bool is_named(const struct loss *l, const char *node_id)
 {
-    return bsearch(&node_id, l->node_ids, l->node_count, sizeof(char *), by_text) != NULL;
+    return bsearch(&node_id, l->node_ids, l->node_count, sizeof(char *), text_list_compare) != NULL;
 }
 
 static bool is_gone(const struct store *s, const char *node_id)
@@ -215,7 +211,7 @@ static Skep__LostImage *lost_image(const struct loss *l, const Skep__Image *imag
     skep__lost_image__init(ret);
     ret->name = arena_strdup(l->arena, image->name);
     ret->reference = arena_strdup(l->arena, image->reference);
-    qsort(users, count, sizeof(char *), by_text);
+    qsort(users, count, sizeof(char *), text_list_compare);
     ret->services = arena_dup(l->arena, users, (count + 1) * sizeof(char *));
     ret->n_services = count;
     return ret;
@@ -249,7 +245,8 @@ static void wait_for_image(struct arena *a, const Skep__LostImage *image, Skep__
 {
     const char *name = s->name;
 
-    if (bsearch(&name, image->services, image->n_services, sizeof(char *), by_text) == NULL)
+    if (bsearch(&name, image->services, image->n_services, sizeof(char *), text_list_compare) ==
+        NULL)
         return;
     char *reason = arena_printf(a, "no remaining node has the image %s", image->name);
 
@@ -268,7 +265,7 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
 {
     l->node_ids = arena_dup(l->arena, node_ids, count * sizeof(char *));
     l->node_count = count;
-    qsort(l->node_ids, count, sizeof(char *), by_text);
+    qsort(l->node_ids, count, sizeof(char *), text_list_compare);
     for (size_t i = 0; i < count; i++) {
         int rc = fail_node(l->sandbox, node_ids[i], e);
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_list.h"
 #include "managerd/store/volume_use.h"
 
 #include "common/model/image_name.h"
@@ -60,11 +61,6 @@ static void add(struct image_digests *d, const Skep__ServiceSpec *spec)
         d->hex[d->count++] = hex;
 }
 
-static int compare(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 struct image_digests image_digests_needed(const struct store *s, struct arena *a)
 {
     size_t room =
@@ -79,11 +75,12 @@ struct image_digests image_digests_needed(const struct store *s, struct arena *a
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_REVISION); o != NULL;
          o = store_next(s, o))
         add(&d, ((const Skep__Revision *)o)->spec);
-    qsort(d.hex, d.count, sizeof(*d.hex), compare);
+    qsort(d.hex, d.count, sizeof(*d.hex), text_list_compare);
     return d;
 }
 
 bool image_digests_have(const struct image_digests *d, const char *hex)
 {
-    return hex != NULL && bsearch(&hex, d->hex, d->count, sizeof(*d->hex), compare) != NULL;
+    return hex != NULL &&
+           bsearch(&hex, d->hex, d->count, sizeof(*d->hex), text_list_compare) != NULL;
 }

@@ -7,6 +7,7 @@
 
 #include "agentd/engine/docker/json.h"
 #include "common/model/level.h"
+#include "common/text_list.h"
 
 struct engine_call *info_get(struct engine *en, struct docker_reply to, struct err *e)
 {
@@ -132,11 +133,6 @@ static int compare_kinds(const void *a, const void *b)
     return strcmp((*(Skep__NamedCount *const *)a)->kind, (*(Skep__NamedCount *const *)b)->kind);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Finds or adds the generic resource of this kind. Returns NULL for an empty kind, or when there
  * are too many. */
 static Skep__NamedCount *find_kind(struct arena *a, Skep__Resources *r, const char *kind)
@@ -198,7 +194,7 @@ static void parse_generic(const json_t *info, struct arena *a, Skep__Resources *
     }
     for (i = 0; i < r->n_generic; i++) {
         if (r->generic[i]->n_names > 1)
-            qsort(r->generic[i]->names, r->generic[i]->n_names, sizeof(char *), compare_names);
+            qsort(r->generic[i]->names, r->generic[i]->n_names, sizeof(char *), text_list_compare);
     }
     qsort(r->generic, r->n_generic, sizeof(r->generic[0]), compare_kinds);
 }

@@ -6,17 +6,11 @@
 #include "agentd/tasks/core/gate.h"
 #include "agentd/tasks/core/networks.h"
 #include "agentd/session/core/plain.h"
+#include "common/json_member.h"
 
 enum { PORT_OPEN_FIRST = 32768, PORT_OPEN_COUNT = 28232 }; /* Docker's ephemeral port range */
 
 /* ---- what a body asks for ---- */
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 static bool is_engines_own(const char *mode)
 {
@@ -35,7 +29,7 @@ static json_t *endpoints_of(const json_t *body)
 
 size_t attached_networks(const json_t *body, const char *ret[ATTACHED_NETWORKS_MAX])
 {
-    const char *mode = text_of(json_object_get(body, "HostConfig"), "NetworkMode"), *name;
+    const char *mode = json_member_text(json_object_get(body, "HostConfig"), "NetworkMode"), *name;
     json_t *endpoint;
     size_t count = 0;
 
@@ -140,7 +134,7 @@ static const json_t *endpoint_for(const json_t *endpoints, const Skep__NetworkHe
 
 static void add_address(json_t *list, const json_t *endpoint, const char *key)
 {
-    const char *address = text_of(json_object_get(endpoint, "IPAMConfig"), key);
+    const char *address = json_member_text(json_object_get(endpoint, "IPAMConfig"), key);
 
     if (address[0] != '\0')
         (void)json_array_append_new(list, json_string(address));
@@ -192,14 +186,14 @@ static void plan_dns(json_t *host, const struct container_overlay *o)
 static void add_port(json_t *all, const char *key, const json_t *binding, uint16_t *chance)
 {
     const char *slash = strchr(key, '/');
-    long published = strtol(text_of(binding, "HostPort"), NULL, 10);
+    long published = strtol(json_member_text(binding, "HostPort"), NULL, 10);
 
     if (published == 0)
         published = PORT_OPEN_FIRST + (*chance)++ % PORT_OPEN_COUNT;
     (void)json_array_append_new(
         all, json_pack("{sIsIssss}", "target", (json_int_t)strtol(key, NULL, 10), "published",
                        (json_int_t)published, "protocol", slash != NULL ? slash + 1 : "tcp",
-                       "host_ip", text_of(binding, "HostIp")));
+                       "host_ip", json_member_text(binding, "HostIp")));
 }
 
 /* Lists the ports to publish: "PortBindings": {"80/tcp": [{…}]} and, with `docker run -P`, all
@@ -266,7 +260,7 @@ static int plan_labels(json_t *body, const Skep__AttachableResponse *networks,
     for (size_t i = 0; i < networks->n_networks; i++)
         (void)json_array_append_new(
             list, describe_network(endpoint_for(endpoints_of(body), networks->networks[i]),
-                                   text_of(body, "Hostname"), networks->networks[i]));
+                                   json_member_text(body, "Hostname"), networks->networks[i]));
     move_sysctls(body, to);
     CLEANUP_FREE char *text = json_dumps(to, JSON_COMPACT);
     json_decref(to);
@@ -345,7 +339,7 @@ bool attached_has_local_exit(const json_t *container, const json_t *networks)
     for (size_t i = 0; i < json_array_size(networks); i++) {
         const json_t *network = json_array_get(networks, i);
 
-        if (json_object_get(own, text_of(network, "Name")) != NULL &&
+        if (json_object_get(own, json_member_text(network, "Name")) != NULL &&
             !json_is_true(json_object_get(network, "Internal")))
             return true;
     }
@@ -359,7 +353,8 @@ static size_t find_network(const json_t *networks, const char *ref)
     for (; i < json_array_size(networks); i++) {
         const json_t *o = json_array_get(networks, i);
 
-        if (strcmp(text_of(o, "name"), ref) == 0 || strcmp(text_of(o, "id"), ref) == 0)
+        if (strcmp(json_member_text(o, "name"), ref) == 0 ||
+            strcmp(json_member_text(o, "id"), ref) == 0)
             break;
     }
     return i;
@@ -426,9 +421,9 @@ static Skep__PortConfig *parse_port(struct arena *a, const json_t *o)
     p->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_HOST;
     p->target_port = (uint32_t)json_integer_value(json_object_get(o, "target"));
     p->published_port = (uint32_t)json_integer_value(json_object_get(o, "published"));
-    p->host_ip = arena_strdup(a, text_of(o, "host_ip"));
+    p->host_ip = arena_strdup(a, json_member_text(o, "host_ip"));
     for (int i = 0; i < (int)ARRAY_LEN(protocols); i++)
-        if (strcmp(text_of(o, "protocol"), protocols[i]) == 0)
+        if (strcmp(json_member_text(o, "protocol"), protocols[i]) == 0)
             p->protocol = (Skep__Protocol)i;
     return p;
 }
@@ -445,7 +440,7 @@ static void parse_sysctls(struct arena *a, json_t *sysctls, struct attached_to *
 
         skep__key_value__init(pair);
         pair->key = arena_strdup(a, key);
-        pair->value = arena_strdup(a, text_of(sysctls, key));
+        pair->value = arena_strdup(a, json_member_text(sysctls, key));
         ret->sysctls[ret->sysctl_count++] = pair;
     }
 }
@@ -464,7 +459,7 @@ int attached_parse(const char *label, struct arena *a, struct attached_to *ret, 
         if (i >= count)
             break;
         skep__network_attachment__init(at);
-        at->network_id = arena_strdup(a, text_of(item, "id"));
+        at->network_id = arena_strdup(a, json_member_text(item, "id"));
         at->aliases = texts_in(a, item, "aliases", &at->n_aliases);
         at->addresses = texts_in(a, item, "addresses", &at->n_addresses);
         ret->networks[ret->network_count++] = at;

@@ -195,13 +195,6 @@ int nft_list(struct nft *n, const char *table, struct nft_listing *ret, struct e
     return nft_listing_read(&n->netlink, table, ret, e);
 }
 
-const char *nft_json_text(const json_t *object, const char *key)
-{
-    const char *s = json_string_value(json_object_get(object, key));
-
-    return s != NULL ? s : "";
-}
-
 static void on_generation(void *ctx, const struct nlmsghdr *m)
 {
     if (m != NULL)

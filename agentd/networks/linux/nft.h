@@ -35,8 +35,6 @@ int nft_dump_family(struct nft *n, const char *family, const char *table, json_t
 int nft_chains(struct nft *n, json_t **ret, struct err *e) MUST_CHECK;
 /* Reads a table as nft_listing_read() does. For tables that may have thousands of elements. */
 int nft_list(struct nft *n, const char *table, struct nft_listing *ret, struct err *e) MUST_CHECK;
-/* Returns a member of a listed object, or "". */
-const char *nft_json_text(const json_t *object, const char *key);
 /* Reads nftables' generation, which every transaction in the namespace raises, also those of other
  * programs. An equal number means that nothing has changed. To be called every few seconds. */
 int nft_generation(struct nft *n, uint32_t *ret, struct err *e) MUST_CHECK;

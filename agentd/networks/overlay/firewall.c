@@ -5,6 +5,7 @@
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/names.h"
+#include "common/json_member.h"
 
 #define OUR_TABLES "skep"
 
@@ -17,8 +18,8 @@ enum verdict { GOES_ON, PASSES, DROPS, RETURNS };
 /* Returns the packet's value for an expression; NULL when it is unknown. */
 static const char *value_of(const json_t *left, const struct firewall_packet *p)
 {
-    const char *meta = nft_json_text(json_object_get(left, "meta"), "key");
-    const char *ct = nft_json_text(json_object_get(left, "ct"), "key");
+    const char *meta = json_member_text(json_object_get(left, "meta"), "key");
+    const char *ct = json_member_text(json_object_get(left, "ct"), "key");
 
     if (strcmp(meta, "iifname") == 0 || strcmp(meta, "iif") == 0)
         return p->in;
@@ -55,7 +56,7 @@ static bool contains(const json_t *right, const char *value)
 static bool matches(const json_t *match, const struct firewall_packet *p)
 {
     const char *value = value_of(json_object_get(match, "left"), p),
-               *op = nft_json_text(match, "op");
+               *op = json_member_text(match, "op");
 
     return value != NULL &&
            contains(json_object_get(match, "right"), value) == (strcmp(op, "!=") != 0);
@@ -65,8 +66,9 @@ static bool matches(const json_t *match, const struct firewall_packet *p)
  * decision. */
 static bool names_links(const json_t *match)
 {
-    return strncmp(nft_json_text(match, "right"), NAMES_HOST_LINK, strlen(NAMES_HOST_LINK)) == 0 &&
-           strcmp(nft_json_text(match, "op"), "!=") != 0;
+    return strncmp(json_member_text(match, "right"), NAMES_HOST_LINK, strlen(NAMES_HOST_LINK)) ==
+               0 &&
+           strcmp(json_member_text(match, "op"), "!=") != 0;
 }
 
 struct walk {
@@ -87,7 +89,7 @@ static enum verdict follow(struct walk *w, const char *name, const json_t *value
         return RETURNS;
     if (strcmp(name, "jump") != 0 && strcmp(name, "goto") != 0)
         return GOES_ON;
-    enum verdict v = walk_chain(w, nft_json_text(value, "target"));
+    enum verdict v = walk_chain(w, json_member_text(value, "target"));
     if (v == RETURNS)
         v = GOES_ON;
     return v == GOES_ON && strcmp(name, "goto") == 0 ? RETURNS : v;
@@ -160,7 +162,7 @@ static enum verdict walk_chain(struct walk *w, const char *chain)
     {
         const json_t *rule = json_object_get(item, "rule");
 
-        if (v == GOES_ON && rule != NULL && strcmp(nft_json_text(rule, "chain"), chain) == 0)
+        if (v == GOES_ON && rule != NULL && strcmp(json_member_text(rule, "chain"), chain) == 0)
             v = walk_rule(w, rule);
     }
     w->depth--;
@@ -178,8 +180,8 @@ bool firewall_nft_drops(const json_t *objects, const char *chain, const struct f
     {
         const json_t *c = json_object_get(item, "chain");
 
-        if ((v == GOES_ON || v == RETURNS) && strcmp(nft_json_text(c, "name"), chain) == 0)
-            v = strcmp(nft_json_text(c, "policy"), "drop") == 0 ? DROPS : PASSES;
+        if ((v == GOES_ON || v == RETURNS) && strcmp(json_member_text(c, "name"), chain) == 0)
+            v = strcmp(json_member_text(c, "policy"), "drop") == 0 ? DROPS : PASSES;
     }
     return v == DROPS;
 }
@@ -210,19 +212,21 @@ static void say(struct looking *l, const char *family, const char *table, const 
  * looks after. */
 static bool concerns(const json_t *chain)
 {
-    const char *family = nft_json_text(chain, "family"), *table = nft_json_text(chain, "table");
+    const char *family = json_member_text(chain, "family"),
+               *table = json_member_text(chain, "table");
 
-    return strcmp(nft_json_text(chain, "hook"), "forward") == 0 &&
+    return strcmp(json_member_text(chain, "hook"), "forward") == 0 &&
            (strcmp(family, "ip") == 0 || strcmp(family, "inet") == 0) &&
            strncmp(table, OUR_TABLES, strlen(OUR_TABLES)) != 0 &&
            !(strcmp(family, "ip") == 0 && strcmp(table, "filter") == 0 &&
-             strcmp(nft_json_text(chain, "name"), "FORWARD") == 0);
+             strcmp(json_member_text(chain, "name"), "FORWARD") == 0);
 }
 
 static int look_at_chain(struct looking *l, const json_t *chain, struct err *e)
 {
-    const char *family = nft_json_text(chain, "family"), *table = nft_json_text(chain, "table");
-    const char *name = nft_json_text(chain, "name");
+    const char *family = json_member_text(chain, "family"),
+               *table = json_member_text(chain, "table");
+    const char *name = json_member_text(chain, "name");
     json_t *objects = NULL;
     int rc = nft_dump_family(l->nft, family, table, &objects, e);
 

@@ -10,6 +10,7 @@
 
 #include "agentd/networks/overlay/names.h"
 #include "common/buf.h"
+#include "common/json_member.h"
 
 #define PATTERN NAMES_HOST_LINK "*"
 #define CHAIN "FORWARD"
@@ -36,7 +37,7 @@ static bool has_chain(const json_t *all, const char *name)
 
     json_array_foreach(all, i, item)
     {
-        if (strcmp(nft_json_text(json_object_get(item, "chain"), "name"), name) == 0)
+        if (strcmp(json_member_text(json_object_get(item, "chain"), "name"), name) == 0)
             return true;
     }
     return false;
@@ -52,7 +53,7 @@ static struct rules rules_of(const json_t *all, const char *chain)
     {
         const json_t *rule = json_object_get(item, "rule");
 
-        if (rule != NULL && strcmp(nft_json_text(rule, "chain"), chain) == 0)
+        if (rule != NULL && strcmp(json_member_text(rule, "chain"), chain) == 0)
             r.items[r.count++] = rule;
     }
     return r;
@@ -77,7 +78,7 @@ static const char *target(const json_t *rule)
 {
     const json_t *jump = statement(rule, "jump");
 
-    return nft_json_text(jump != NULL ? jump : statement(rule, "goto"), "target");
+    return json_member_text(jump != NULL ? jump : statement(rule, "goto"), "target");
 }
 
 /* Tells whether a rule is `iifname "sk*" [counter] accept` with nothing else but the given number
@@ -87,9 +88,9 @@ static bool accepts(const json_t *rule, const char *key, size_t extensions)
     const json_t *match = statement(rule, "match");
     size_t parts = json_array_size(json_object_get(rule, "expr"));
 
-    return strcmp(nft_json_text(json_object_get(json_object_get(match, "left"), "meta"), "key"),
+    return strcmp(json_member_text(json_object_get(json_object_get(match, "left"), "meta"), "key"),
                   key) == 0 &&
-           strcmp(nft_json_text(match, "right"), PATTERN) == 0 &&
+           strcmp(json_member_text(match, "right"), PATTERN) == 0 &&
            statement(rule, "accept") != NULL &&
            (extensions == 0) == (statement(rule, "xt") == NULL) &&
            parts == 2 + extensions + (size_t)(statement(rule, "counter") != NULL);
@@ -99,9 +100,9 @@ static bool accepts(const json_t *rule, const char *key, size_t extensions)
  * does not show. Rules get the latter when iptables saves and restores them. */
 static bool is_ours(const json_t *rule)
 {
-    const char *extension = nft_json_text(statement(rule, "xt"), "name");
+    const char *extension = json_member_text(statement(rule, "xt"), "name");
 
-    return strcmp(nft_json_text(rule, "comment"), COMMENT) == 0 ||
+    return strcmp(json_member_text(rule, "comment"), COMMENT) == 0 ||
            ((extension[0] == '\0' || strcmp(extension, "comment") == 0) &&
             (accepts(rule, keys[0], 1) || accepts(rule, keys[1], 1)));
 }
@@ -113,7 +114,7 @@ static bool refuses_all(const json_t *rule)
     const json_t *extension = statement(rule, "xt");
     bool refuses = statement(rule, "drop") != NULL || statement(rule, "reject") != NULL ||
                    json_is_null(extension) ||
-                   strcmp(nft_json_text(extension, "name"), "REJECT") == 0;
+                   strcmp(json_member_text(extension, "name"), "REJECT") == 0;
 
     return refuses && json_array_size(json_object_get(rule, "expr")) ==
                           1 + (size_t)(statement(rule, "counter") != NULL);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/mem.h"
 
 struct telling {
@@ -65,13 +66,6 @@ void volume_paths(const struct volume_options *v, volume_path_fn *to, void *ctx)
 
 /* ---- a volume that exists already ---- */
 
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
-
 /* Returns the first key of a whose value is not the same in b, or NULL. */
 static const char *first_difference(json_t *a, const json_t *b)
 {
@@ -89,7 +83,7 @@ static const char *first_difference(json_t *a, const json_t *b)
 /* The engine may report a plugin with another tag or name, so only "local" is compared. */
 static bool is_local(const json_t *volume)
 {
-    const char *driver = text_of(volume, "Driver");
+    const char *driver = json_member_text(volume, "Driver");
 
     return driver[0] == '\0' || strcmp(driver, "local") == 0;
 }
@@ -108,7 +102,7 @@ static char *describe_difference(const json_t *asked, const json_t *found)
     if (is_local(asked) && json_object_size(wanted) == 0 && !same_labels)
         return NULL;
     if (is_local(asked) != is_local(found))
-        return xasprintf("the driver %.30s", text_of(found, "Driver"));
+        return xasprintf("the driver %.30s", json_member_text(found, "Driver"));
     /* Engines do not know the options of a plugin's volume that another host created. */
     if (!is_local(found) && json_object_size(has) == 0)
         return NULL;
@@ -123,14 +117,14 @@ int volume_check_created(const char *request, const char *answer, size_t size, s
 {
     json_t *asked = json_loads(request, 0, NULL), *found = json_loadb(answer, size, 0, NULL);
     CLEANUP_FREE char *difference =
-        text_of(found, "Driver")[0] != '\0' ? describe_difference(asked, found) : NULL;
+        json_member_text(found, "Driver")[0] != '\0' ? describe_difference(asked, found) : NULL;
     int rc = 0;
 
     if (difference != NULL)
         rc = err_set(e, ERR_CONFLICT,
                      "volume %.64s exists on this node with %s, and volumes cannot be changed: use "
                      "a new volume name, or restore the old settings",
-                     text_of(asked, "Name"), difference);
+                     json_member_text(asked, "Name"), difference);
     json_decref(asked);
     json_decref(found);
     return rc;

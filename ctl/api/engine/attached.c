@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/ip.h"
+#include "common/json_member.h"
 #include "common/model/task_name.h"
 #include "ctl/api/engine/host_overlays.h"
 #include "ctl/json/json.h"
@@ -19,13 +20,6 @@
 #define MEMBER_ATTACHED_TO "SkepAttachedTo"
 
 enum { SHORT_ID_CHARS = 12 };
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 /* ---- networks ---- */
 
@@ -59,8 +53,8 @@ static json_t *endpoint_json(const char *network_id, const Skep__Task *t)
             add_address(o, at->addresses[k]);
     }
     if (t != NULL && t->service_id[0] != '\0') /* Swarm's agent asks its engine for that address */
-        (void)json_object_set_new(o, "IPAMConfig",
-                                  json_pack("{ss}", "IPv4Address", text_of(o, "IPAddress")));
+        (void)json_object_set_new(
+            o, "IPAMConfig", json_pack("{ss}", "IPv4Address", json_member_text(o, "IPAddress")));
     return o;
 }
 
@@ -72,8 +66,8 @@ static const char *name_of(struct context *c, const json_t *asked, const char *n
 
     json_array_foreach((json_t *)asked, i, item)
     {
-        if (strcmp(text_of(item, "id"), network_id) == 0)
-            return arena_strdup(c->arena, text_of(item, "name"));
+        if (strcmp(json_member_text(item, "id"), network_id) == 0)
+            return arena_strdup(c->arena, json_member_text(item, "name"));
     }
     return network_get(c, network_id, &n, NULL) == 0 ? n->spec->annotations->name : network_id;
 }
@@ -105,11 +99,11 @@ static json_t *attached_json(struct context *c, const char *label, const char *c
     }
     json_array_foreach(t == NULL ? asked : NULL, i, item)
     {
-        json_t *endpoint = endpoint_json(text_of(item, "id"), t);
+        json_t *endpoint = endpoint_json(json_member_text(item, "id"), t);
 
         (void)json_array_extend(json_object_get(endpoint, "Aliases"),
                                 json_object_get(item, "aliases"));
-        add_network(all, text_of(item, "name"), endpoint, container_id);
+        add_network(all, json_member_text(item, "name"), endpoint, container_id);
     }
     json_decref(to);
     return all;
@@ -121,7 +115,7 @@ static void set_networks(json_t *container, json_t *networks)
     json_t *host = json_object_get(container, "HostConfig");
     const char *first = json_object_iter_key(json_object_iter(networks));
 
-    if (first != NULL && strcmp(text_of(host, "NetworkMode"), "none") == 0)
+    if (first != NULL && strcmp(json_member_text(host, "NetworkMode"), "none") == 0)
         json_set_string(host, "NetworkMode", first);
     if (first != NULL && json_is_object(settings)) {
         (void)json_object_del(json_object_get(settings, "Networks"), "none");
@@ -139,7 +133,8 @@ static const json_t *ports_of(const json_t *to)
 
 static const char *host_ip(const json_t *port)
 {
-    return text_of(port, "host_ip")[0] != '\0' ? text_of(port, "host_ip") : "0.0.0.0";
+    return json_member_text(port, "host_ip")[0] != '\0' ? json_member_text(port, "host_ip")
+                                                        : "0.0.0.0";
 }
 
 /* Tells whether the engine publishes the ports of a listed or inspected container, as it does
@@ -170,10 +165,11 @@ static void list_ports(json_t *container, const char *label)
 
     json_array_foreach((json_t *)ports_of(to), i, port)
     {
-        (void)json_array_append_new(
-            list, json_pack("{ss,sO,sO,ss}", "IP", host_ip(port), "PrivatePort",
-                            json_object_get(port, "target"), "PublicPort",
-                            json_object_get(port, "published"), "Type", text_of(port, "protocol")));
+        (void)json_array_append_new(list,
+                                    json_pack("{ss,sO,sO,ss}", "IP", host_ip(port), "PrivatePort",
+                                              json_object_get(port, "target"), "PublicPort",
+                                              json_object_get(port, "published"), "Type",
+                                              json_member_text(port, "protocol")));
     }
     if (json_array_size(list) > 0 && !engine_publishes(container))
         (void)json_object_set(container, "Ports", list);
@@ -191,7 +187,7 @@ static void inspect_ports(struct context *c, json_t *container, const char *labe
     {
         const char *key = arena_printf(c->arena, "%d/%s",
                                        (int)json_integer_value(json_object_get(port, "target")),
-                                       text_of(port, "protocol"));
+                                       json_member_text(port, "protocol"));
         const char *published = arena_printf(
             c->arena, "%d", (int)json_integer_value(json_object_get(port, "published")));
 
@@ -212,7 +208,8 @@ static void inspect_ports(struct context *c, json_t *container, const char *labe
 static void drop_mounts(json_t *list, const char *key)
 {
     for (size_t i = json_array_size(list); i-- > 0;)
-        if (strncmp(text_of(json_array_get(list, i), key), GATE_FOLDER, strlen(GATE_FOLDER)) == 0)
+        if (strncmp(json_member_text(json_array_get(list, i), key), GATE_FOLDER,
+                    strlen(GATE_FOLDER)) == 0)
             (void)json_array_remove(list, i);
 }
 
@@ -234,7 +231,7 @@ static bool has_overlays(const json_t *container)
 
     json_array_foreach(json_object_get(container, "Mounts"), i, mount)
     {
-        if (strncmp(text_of(mount, "Destination"), GATE_FOLDER, strlen(GATE_FOLDER)) == 0)
+        if (strncmp(json_member_text(mount, "Destination"), GATE_FOLDER, strlen(GATE_FOLDER)) == 0)
             return true;
     }
     return json_object_get(container, MEMBER_ATTACHED) != NULL;
@@ -282,7 +279,7 @@ static void ask_managers(struct context *c, const json_t *list, struct known *k)
     f.service_ids = arena_array(c->arena, json_array_size(list) + 1, sizeof(char *));
     json_array_foreach((json_t *)list, i, container)
     {
-        const char *id = text_of(json_object_get(container, "Labels"), LABEL_SERVICE);
+        const char *id = json_member_text(json_object_get(container, "Labels"), LABEL_SERVICE);
 
         if (has_overlays(container) && json_object_get(seen, id) == NULL &&
             json_object_set_new(seen, id, json_true()) == 0)
@@ -297,11 +294,12 @@ static void ask_managers(struct context *c, const json_t *list, struct known *k)
 
 static const char *task_id_of(const json_t *labels, const json_t *name)
 {
-    const char *heir = task_name_heir(json_string_value(name), text_of(labels, LABEL_TASK_NAME));
+    const char *heir =
+        task_name_heir(json_string_value(name), json_member_text(labels, LABEL_TASK_NAME));
 
-    if (text_of(labels, LABEL_ATTACHED_TO)[0] != '\0')
-        return text_of(labels, LABEL_ATTACHED);
-    return heir != NULL ? heir : text_of(labels, LABEL_TASK);
+    if (json_member_text(labels, LABEL_ATTACHED_TO)[0] != '\0')
+        return json_member_text(labels, LABEL_ATTACHED);
+    return heir != NULL ? heir : json_member_text(labels, LABEL_TASK);
 }
 
 struct attachment {
@@ -313,12 +311,12 @@ struct attachment {
 static struct attachment take_attachment(struct arena *a, json_t *container, const json_t *labels,
                                          const json_t *name)
 {
-    struct attachment at = { .to = text_of(labels, LABEL_ATTACHED_TO) };
+    struct attachment at = { .to = json_member_text(labels, LABEL_ATTACHED_TO) };
 
     at.task_id = task_id_of(labels, name);
     if (json_object_get(container, MEMBER_ATTACHED) != NULL) {
-        at.task_id = arena_strdup(a, text_of(container, MEMBER_ATTACHED));
-        at.to = arena_strdup(a, text_of(container, MEMBER_ATTACHED_TO));
+        at.task_id = arena_strdup(a, json_member_text(container, MEMBER_ATTACHED));
+        at.to = arena_strdup(a, json_member_text(container, MEMBER_ATTACHED_TO));
         (void)json_object_del(container, MEMBER_ATTACHED);
         (void)json_object_del(container, MEMBER_ATTACHED_TO);
     }
@@ -333,9 +331,9 @@ static void show_listed(struct context *c, json_t *o, const struct known *k)
     const Skep__Task *t = known_task(k, at.task_id);
 
     drop_mounts(json_object_get(o, "Mounts"), "Destination");
-    if (to[0] != '\0' && strcmp(text_of(o, "State"), "running") == 0)
+    if (to[0] != '\0' && strcmp(json_member_text(o, "State"), "running") == 0)
         list_ports(o, to);
-    set_networks(o, attached_json(c, to, text_of(o, "Id"), t, k->networks));
+    set_networks(o, attached_json(c, to, json_member_text(o, "Id"), t, k->networks));
 }
 
 void attached_show_listed(struct api_request *r, json_t *list)
@@ -382,7 +380,7 @@ void attached_show_inspected(struct api_request *r, json_t *o)
     }
     if (to[0] != '\0' && json_is_true(json_object_get(json_object_get(o, "State"), "Running")))
         inspect_ports(r->c, o, to);
-    set_networks(o, attached_json(r->c, to, text_of(o, "Id"), t, k.networks));
+    set_networks(o, attached_json(r->c, to, json_member_text(o, "Id"), t, k.networks));
     json_decref(k.places);
     json_decref(k.networks);
 }
@@ -436,7 +434,7 @@ int attached_show_tasks(struct api_request *r, const Skep__Network *n, json_t *n
         const Skep__Task *t = tasks.items[i]->task;
 
         if (t->status != NULL && t->status->state == running && t->status->container != NULL)
-            add_container(all, t, text_of(names, t->service_id), n->id);
+            add_container(all, t, json_member_text(names, t->service_id), n->id);
     }
     (void)json_object_update(all, json_object_get(network, "Containers"));
     if (json_object_size(all) > 0)

@@ -2,6 +2,7 @@
  * this request. An older engine takes only one, so the others are connected afterwards. */
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/client/engine.h"
@@ -37,7 +38,7 @@ static int connect_all(struct api_request *r, const char *id, json_t *endpoints,
 static bool take_others(struct arena *a, json_t *body, const char *refused, json_t *others)
 {
     json_t *all = json_object_get(json_object_get(body, "NetworkingConfig"), "EndpointsConfig");
-    const char *mode = json_text(json_object_get(body, "HostConfig"), "NetworkMode"), *name;
+    const char *mode = json_member_text(json_object_get(body, "HostConfig"), "NetworkMode"), *name;
     const char *list = arena_printf(a, " %s,", refused);
     bool has_first = strstr(list, arena_printf(a, " %s,", mode)) != NULL;
     size_t before = json_object_size(others);
@@ -72,7 +73,7 @@ static int create_in_steps(struct api_request *r, json_t *body, json_t **ret, st
         refusal = rc < 0 ? strstr(e->message, ONLY_ONE_NETWORK) : NULL;
     } while (refusal != NULL &&
              take_others(r->c->arena, body, refusal + strlen(ONLY_ONE_NETWORK), others));
-    const char *id = json_text(created, "Id");
+    const char *id = json_member_text(created, "Id");
 
     if (rc == 0)
         rc = connect_all(r, id, others, e);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/text.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
@@ -85,7 +86,7 @@ static bool is_in_network(const json_t *container, const struct strings *wanted)
             const char *ref = wanted->items[i];
 
             if (strcmp(name, ref) == 0 ||
-                strncmp(json_text(endpoint, "NetworkID"), ref, strlen(ref)) == 0)
+                strncmp(json_member_text(endpoint, "NetworkID"), ref, strlen(ref)) == 0)
                 return true;
         }
     }
@@ -103,7 +104,7 @@ static bool has_port(const json_t *container, const struct container_filter *f)
             uint64_t number = (uint64_t)json_integer_value(json_object_get(port, p->member));
 
             if (number >= p->first && number <= p->last &&
-                strcasecmp(json_text(port, "Type"), p->protocol) == 0)
+                strcasecmp(json_member_text(port, "Type"), p->protocol) == 0)
                 return true;
         }
     }
@@ -118,7 +119,7 @@ bool container_filter_matches(const struct container_filter *f, const json_t *co
     for (size_t i = 0; i < f->node_labels.count; i++) {
         const char *rest = f->node_labels.items[i]; /* "" or "=NAME" */
 
-        if (rest[0] == '=' && strcmp(rest + 1, json_text(labels, NODE_LABEL)) != 0)
+        if (rest[0] == '=' && strcmp(rest + 1, json_member_text(labels, NODE_LABEL)) != 0)
             return false;
     }
     return !(task ? f->no_tasks : f->tasks_only) &&

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/id.h"
+#include "common/json_member.h"
 #include "common/model/reason.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
@@ -48,11 +49,11 @@ static int open_here(struct api_request *r, const char *name, struct err *e)
  * `docker rm -f db` must not hit a container whose id happens to begin with "db". */
 static bool is_called(const json_t *container, const char *name)
 {
-    const char *own = json_text(container, "Name");
+    const char *own = json_member_text(container, "Name");
 
     return (own[0] == '/' && strcmp(own + 1, name) == 0) ||
            (strlen(name) >= ENGINE_ID_CHARS_MIN &&
-            strncmp(json_text(container, "Id"), name, strlen(name)) == 0);
+            strncmp(json_member_text(container, "Id"), name, strlen(name)) == 0);
 }
 
 /* Asks all hosts. A host that does not answer is left out, as it is in the list of containers. */

@@ -2,6 +2,7 @@
  * filters and the limit to that list. */
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "ctl/api/engine/container_filter.h"
@@ -50,14 +51,14 @@ static void refine(struct listing *l, int64_t at_ns)
         const struct subrequest q = { .node = en->node_id,
                                       .method = "GET",
                                       .path = arena_printf(l->r->c->arena, "/containers/%s/json",
-                                                           json_text(en->container, "Id")),
+                                                           json_member_text(en->container, "Id")),
                                       .limit_ms = ENGINE_LIMIT_MS };
         json_t *o = NULL;
         struct err e = { 0 };
         int rc = subrequest_send(l->r, &q, &o, &e);
 
         if (rc == 0)
-            rc = text_parse_time(json_text(o, "Created"), &en->created_ns, NULL);
+            rc = text_parse_time(json_member_text(o, "Created"), &en->created_ns, NULL);
         json_decref(o);
         l->inspects = rc == -ERR_TIMEOUT ? INSPECTS_MAX : l->inspects + 1;
     }
@@ -73,7 +74,7 @@ static int keep_beside(struct listing *l, const struct strings *names, bool befo
         int rc = container_find(l->r, names->items[i], &named, e);
 
         if (rc == 0)
-            rc = text_parse_time(json_text(named, "Created"), &at_ns, e);
+            rc = text_parse_time(json_member_text(named, "Created"), &at_ns, e);
         json_decref(named);
         if (rc < 0)
             return rc;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/log.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
@@ -11,7 +12,7 @@
 /* Tells whether a network is host-local: an engine in a Docker Swarm lists that swarm's too. */
 static bool is_local(const json_t *network)
 {
-    return strcmp(json_text(network, "Scope"), "local") == 0;
+    return strcmp(json_member_text(network, "Scope"), "local") == 0;
 }
 
 static int ask(struct api_request *r, const char *method, const char *path, json_t **ret,
@@ -68,7 +69,7 @@ bool host_network_exists(struct api_request *r, const char *name)
 {
     json_t *found = NULL;
     bool exists = name[0] != '\0' && ask_for(r, name, &found) == 0 &&
-                  strcmp(json_text(found, "Name"), name) == 0;
+                  strcmp(json_member_text(found, "Name"), name) == 0;
 
     json_decref(found);
     return exists;

@@ -2,6 +2,7 @@
  * more. */
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/subrequest.h"
 #include "ctl/api/engine/handlers.h"
@@ -42,11 +43,11 @@ static bool matches_labels(const json_t *volume, const struct strings *filters)
  * prune, this one leaves out volumes of other drivers and those with options. */
 static bool is_anonymous(const json_t *volume)
 {
-    const char *name = json_text(volume, "Name");
+    const char *name = json_member_text(volume, "Name");
 
     return strlen(name) == ANONYMOUS_NAME_CHARS &&
            strspn(name, "0123456789abcdef") == ANONYMOUS_NAME_CHARS &&
-           strcmp(json_text(volume, "Driver"), "local") == 0 &&
+           strcmp(json_member_text(volume, "Driver"), "local") == 0 &&
            json_object_size(json_object_get(volume, "Options")) == 0;
 }
 
@@ -62,7 +63,7 @@ static json_t *volume_sizes(struct api_request *r)
         return sizes;
     json_array_foreach(json_object_get(usage, "Volumes"), i, volume)
     {
-        (void)json_object_set(sizes, json_text(volume, "Name"),
+        (void)json_object_set(sizes, json_member_text(volume, "Name"),
                               json_object_get(json_object_get(volume, "UsageData"), "Size"));
     }
     json_decref(usage);
@@ -84,7 +85,7 @@ static int prune_anonymous(struct api_request *r, const struct strings *labels,
 
     json_array_foreach(json_object_get(list, "Volumes"), i, volume)
     {
-        const char *name = json_text(volume, "Name");
+        const char *name = json_member_text(volume, "Name");
 
         if (rc < 0 || !is_anonymous(volume) || !matches_labels(volume, labels))
             continue;
@@ -141,7 +142,7 @@ int api_volumes_prune(struct api_request *r, struct api_answer *a, struct err *e
     if (rc == 0)
         rc = subrequest_send(r, &(struct subrequest){ .method = "GET", .path = "/version" },
                              &engine, e);
-    bool spares = strverscmp(json_text(engine, "ApiVersion"), "1.42") >= 0;
+    bool spares = strverscmp(json_member_text(engine, "ApiVersion"), "1.42") >= 0;
 
     json_decref(engine);
     if (rc < 0)

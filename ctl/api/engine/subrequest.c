@@ -2,16 +2,10 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/http/hangup.h"
 #include "ctl/client/engine.h"
-
-const char *json_text(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return text != NULL ? text : "";
-}
 
 bool engine_is_up(const Skep__Node *n)
 {
@@ -53,7 +47,7 @@ static int refusal(int status, const json_t *body, struct err *e)
                          : status == 404 ? ERR_NOT_FOUND
                          : status == 409 ? ERR_EXISTS
                                          : ERR_INTERNAL;
-    const char *message = json_text(body, "message");
+    const char *message = json_member_text(body, "message");
 
     return err_set(e, code, "%s", message[0] != '\0' ? message : "the engine gave no reason");
 }

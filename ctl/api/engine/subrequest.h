@@ -33,8 +33,6 @@ struct host_replies {
 int subrequest_send_all(struct api_request *r, const struct subrequest *q, struct host_replies *ret,
                         struct err *e) MUST_CHECK;
 void host_replies_deinit(struct host_replies *replies);
-/* Returns a string member of an object; "" when there is none. */
-const char *json_text(const json_t *o, const char *key);
 /* Builds "PATH?filters=...&..." from filters of the form "key=value" and the request's parameters,
  * without those named in `omit` (NULL-terminated). */
 const char *subrequest_path(struct api_request *r, const char *path, const struct strings *filters,

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_engine.h"
 #include "ctl/api/engine/subrequest.h"
@@ -62,7 +63,7 @@ static const char *engine_version_of(struct api_request *r, const Skep__InfoResp
         o->node->description != NULL && o->node->description->engine != NULL)
         return o->node->description->engine->version;
     json_t *answer = r->agent_socket != NULL ? host_engine_describe(r, "/version") : NULL;
-    const char *version = arena_strdup(r->c->arena, json_text(answer, "Version"));
+    const char *version = arena_strdup(r->c->arena, json_member_text(answer, "Version"));
 
     json_decref(answer);
     return version;
@@ -137,7 +138,7 @@ int api_info(struct api_request *r, struct api_answer *a, struct err *e)
         json_decref(all);
         all = without_engine();
     }
-    const char *engine = json_text(all, "ServerVersion");
+    const char *engine = json_member_text(all, "ServerVersion");
 
     if (engine[0] == '\0' && info->is_manager && info->quorum)
         engine = engine_version_of(r, info);
