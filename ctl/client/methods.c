@@ -8,6 +8,7 @@
 #include "proto/health.pb-c.h"
 #include "proto/history.pb-c.h"
 #include "proto/plan.pb-c.h"
+#include "proto/problems.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 #include "proto/why.pb-c.h"
 
@@ -38,6 +39,7 @@ static const struct client_method methods[] = {
     { METHOD(OBJECT_GET), CALL_IN_DRY_RUN, &skep__object_get_response__descriptor },
     { METHOD(OBJECT_LIST), CALL_IN_DRY_RUN, &skep__object_list_response__descriptor },
     { METHOD(PLACEMENT_EXPLAIN), CALL_IS_NEW, &skep__placement_explain_response__descriptor },
+    { METHOD(PROBLEM_LIST), CALL_IS_NEW, &skep__problem_list_response__descriptor },
     { METHOD(PLAN), CALL_IS_NEW | CALL_IN_DRY_RUN, &skep__plan_response__descriptor },
     { METHOD(REGISTRY_LOGIN), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
     { METHOD(REGISTRY_LOGOUT), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },

@@ -11,6 +11,7 @@
 #include "ctl/show/terminal.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/cluster.h"
+#include "ctl/ops/problems.h"
 
 /* ---- json ---- */
 
@@ -159,6 +160,16 @@ static void warn_of_fresh(struct ctl *c, const Skep__InfoResponse *info)
                   "'ctl service update --volume-policy wait NAME'; 'fresh' keeps it as it is.\n");
 }
 
+static void warn_of_frozen(struct ctl *c)
+{
+    const Skep__ProblemListResponse *list = NULL;
+    struct err e = { 0 };
+
+    (void)fflush(c->out);
+    if (problems_get(ctl_context(c), &list, &e) == 0 && list->frozen)
+        (void)fprintf(c->err, "\nWARNING: " PROBLEMS_FROZEN_TEXT "\n'ctl status' says why.\n");
+}
+
 static int system_info(struct ctl *c)
 {
     Skep__InfoResponse *info = NULL;
@@ -175,6 +186,8 @@ static int system_info(struct ctl *c)
     print_info(c, info);
     print_host(c->out, info);
     warn_of_fresh(c, info);
+    if (info->is_manager && info->quorum)
+        warn_of_frozen(c);
     if (info->is_manager && !info->quorum && info->state != SKEP__INFO_RESPONSE__STATE__INACTIVE) {
         (void)fflush(c->out);
         (void)fprintf(c->err, "\nWARNING: The swarm does not have a leader.\n%s",

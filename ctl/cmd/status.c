@@ -1,0 +1,125 @@
+/* Implements `status`, which shows the cluster's problems on one screen. */
+#include <string.h>
+
+#include "common/text.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/problems.h"
+#include "ctl/ops/redact.h"
+#include "ctl/show/output.h"
+
+enum { EXIT_FAULTY = 2, EXIT_UNSURE = 3 };
+enum { OPEN_MAX = 8, DETAILS_MAX = 4, RECENT_MAX = 3, UNCHECKED_MAX = 3, TEXT_WIDTH_MAX = 400 };
+
+static int exit_status(const Skep__ProblemListResponse *list)
+{
+    if (problems_healthy(list))
+        return 0;
+    if (list->frozen || (list->n_open > 0 && problem_is_fault(list->open[0])))
+        return EXIT_FAULTY;
+    return EXIT_UNSURE;
+}
+
+static const char *safe(struct ctl *c, const char *text)
+{
+    return redact_printable(&c->arena, text, TEXT_WIDTH_MAX);
+}
+
+static const char *plural(size_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+/* Returns "node w1 is down". */
+static const char *sentence_of(struct ctl *c, const Skep__Problem *p)
+{
+    if (strcmp(p->kind, "cluster") == 0)
+        return safe(c, arena_printf(&c->arena, "the cluster %s", p->summary));
+    return safe(c, arena_printf(&c->arena, "%s %s %s", p->kind, p->name, p->summary));
+}
+
+static void print_headline(FILE *out, const Skep__ProblemListResponse *list)
+{
+    size_t count = list->n_open + list->open_omitted;
+
+    if (problems_healthy(list))
+        (void)fprintf(out, "The cluster is healthy: %u node%s, %u service%s.\n", list->nodes,
+                      plural(list->nodes), list->services, plural(list->services));
+    else if (count > 0)
+        (void)fprintf(out, "The cluster has %zu problem%s.\n", count, plural(count));
+    else
+        (void)fprintf(out, "No problem is known, but not everything was checked.\n");
+    if (list->frozen)
+        (void)fprintf(out, PROBLEMS_FROZEN_TEXT "\n");
+}
+
+static void print_rest(FILE *out, size_t count, size_t shown)
+{
+    if (count > shown)
+        (void)fprintf(out, "  and %zu more; see 'ctl status --format json'\n", count - shown);
+}
+
+static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
+{
+    size_t shown = MIN(list->n_open, (size_t)OPEN_MAX);
+    char ago[TEXT_SHORT_MAX];
+
+    if (shown > 0)
+        (void)fputc('\n', c->out);
+    for (size_t i = 0; i < shown; i++) {
+        const Skep__Problem *p = list->open[i];
+
+        (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p), sentence_of(c, p),
+                      text_format_ago(ago, MAX(list->now - p->started_at, 0)));
+        if (i < DETAILS_MAX && p->detail[0] != '\0')
+            (void)fprintf(c->out, "  %-9s %s\n", "", safe(c, p->detail));
+    }
+    print_rest(c->out, list->n_open + list->open_omitted, shown);
+}
+
+static void print_status(struct ctl *c, const Skep__ProblemListResponse *list)
+{
+    char ago[TEXT_SHORT_MAX];
+
+    print_headline(c->out, list);
+    print_open(c, list);
+    if (list->n_unchecked > 0)
+        (void)fprintf(c->out, "\nNot checked:\n");
+    for (size_t i = 0; i < list->n_unchecked && i < UNCHECKED_MAX; i++)
+        (void)fprintf(c->out, "  %s\n", safe(c, list->unchecked[i]));
+    print_rest(c->out, list->n_unchecked, UNCHECKED_MAX);
+    if (list->n_recent > 0)
+        (void)fprintf(c->out, "\nEnded in the last hour:\n");
+    for (size_t i = 0; i < list->n_recent && i < RECENT_MAX; i++)
+        (void)fprintf(c->out, "  %s (ended %s)\n", sentence_of(c, list->recent[i]),
+                      text_format_ago(ago, MAX(list->now - list->recent[i]->ended_at, 0)));
+    print_rest(c->out, list->n_recent, RECENT_MAX);
+}
+
+static int system_status(struct ctl *c)
+{
+    const Skep__ProblemListResponse *list = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    int rc = problems_get(ctl_context(c), &list, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (flags_given(c->flags, "format"))
+        rc = output_object(c, problems_json(&c->arena, list));
+    else
+        print_status(c, list);
+    return rc != 0 ? rc : exit_status(list);
+}
+
+/* clang-format off */
+const struct cmd command_status = {
+    .name = "status", .run = system_status,
+    .summary = "Show what is wrong in the cluster",
+    .details = "Lists the open problems, the worst first, and those that ended in the last hour. The exit status is 0 "
+               "if the cluster is healthy, 2 if something has failed, 3 if something only waits or was not checked, "
+               "and 1 if the command itself failed.",
+    OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json")),
+};
+/* clang-format on */

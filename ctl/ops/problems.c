@@ -1,0 +1,98 @@
+#include "ctl/ops/problems.h"
+
+#include "common/text.h"
+#include "ctl/ops/redact.h"
+
+enum { TEXT_WIDTH_MAX = 1000 };
+
+static const Skep__ProblemListResponse *list_of_old_manager(struct context *c)
+{
+    Skep__ProblemListResponse *list = ARENA_NEW(c->arena, Skep__ProblemListResponse);
+    char *text = arena_strdup(c->arena, "A manager is too old to list the cluster's problems. "
+                                        "Upgrade all managers.");
+
+    skep__problem_list_response__init(list);
+    list->now = c->now_ns;
+    LIST_ADD(c->arena, list->n_unchecked, list->unchecked, text);
+    return list;
+}
+
+int problems_get(struct context *c, const Skep__ProblemListResponse **ret, struct err *e)
+{
+    const Skep__ProblemListRequest body = SKEP__PROBLEM_LIST_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+    int rc = context_send(c, METHOD(PROBLEM_LIST), &body.base, &answer, e);
+
+    if (rc < 0 && rc != -ERR_UNSUPPORTED)
+        return rc;
+    *ret = rc == 0 ? (const Skep__ProblemListResponse *)answer : list_of_old_manager(c);
+    return 0;
+}
+
+bool problem_is_fault(const Skep__Problem *p)
+{
+    return p->severity != SKEP__PROBLEM__SEVERITY__NOTICE;
+}
+
+bool problems_healthy(const Skep__ProblemListResponse *list)
+{
+    return list->n_open == 0 && list->open_omitted == 0 && list->n_unchecked == 0 && !list->frozen;
+}
+
+static json_t *text_json(struct arena *a, const char *text)
+{
+    return json_string(redact_printable(a, text, TEXT_WIDTH_MAX));
+}
+
+static json_t *time_json(int64_t ns)
+{
+    char text[TEXT_TIME_MAX];
+
+    return ns > 0 ? json_string(text_format_time(text, ns)) : json_null();
+}
+
+const char *problem_severity_name(const Skep__Problem *p)
+{
+    if (!problem_is_fault(p))
+        return "notice";
+    return p->severity == SKEP__PROBLEM__SEVERITY__WARNING ? "warning" : "critical";
+}
+
+static json_t *rows_json(struct arena *a, Skep__Problem *const *problems, size_t count)
+{
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < count; i++) {
+        const Skep__Problem *p = problems[i];
+        json_t *row = json_object();
+
+        (void)json_object_set_new(row, "Code", text_json(a, p->code));
+        (void)json_object_set_new(row, "Severity", json_string(problem_severity_name(p)));
+        (void)json_object_set_new(row, "Kind", text_json(a, p->kind));
+        (void)json_object_set_new(row, "ID", text_json(a, p->id));
+        (void)json_object_set_new(row, "Name", text_json(a, p->name));
+        (void)json_object_set_new(row, "Summary", text_json(a, p->summary));
+        (void)json_object_set_new(row, "Detail", text_json(a, p->detail));
+        (void)json_object_set_new(row, "StartedAt", time_json(p->started_at));
+        (void)json_object_set_new(row, "EndedAt", time_json(p->ended_at));
+        (void)json_array_append_new(rows, row);
+    }
+    return rows;
+}
+
+json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list)
+{
+    json_t *o = json_object(), *unchecked = json_array();
+
+    for (size_t i = 0; i < list->n_unchecked; i++)
+        (void)json_array_append_new(unchecked, text_json(a, list->unchecked[i]));
+    (void)json_object_set_new(o, "Healthy", json_boolean(problems_healthy(list)));
+    (void)json_object_set_new(o, "Frozen", json_boolean(list->frozen));
+    (void)json_object_set_new(o, "Problems", rows_json(a, list->open, list->n_open));
+    (void)json_object_set_new(o, "Recent", rows_json(a, list->recent, list->n_recent));
+    (void)json_object_set_new(o, "Omitted", json_integer(list->open_omitted));
+    (void)json_object_set_new(o, "Unchecked", unchecked);
+    (void)json_object_set_new(o, "Nodes", json_integer(list->nodes));
+    (void)json_object_set_new(o, "Services", json_integer(list->services));
+    return o;
+}

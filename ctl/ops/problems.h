@@ -1,0 +1,30 @@
+/* Reads the leader's list of the cluster's problems, for commands and the web page. */
+#ifndef SKEP_CTL_OPS_PROBLEMS_H
+#define SKEP_CTL_OPS_PROBLEMS_H
+
+#include <jansson.h>
+
+#include "ctl/client/objects.h"
+#include "proto/problems.pb-c.h"
+
+#define PROBLEMS_FROZEN_TEXT                                                                       \
+    "The cluster's state is frozen: what is shown of nodes and tasks may be out of date, and the " \
+    "tasks of a failed node are not replaced."
+
+/* The list lives in the context's arena. A manager that is too old to keep one yields a list that
+ * says so under `unchecked`. */
+int problems_get(struct context *c, const Skep__ProblemListResponse **ret,
+                 struct err *e) MUST_CHECK;
+
+/* Tells whether a problem is a fault, and not only something that waits. Pure, like the rest. */
+bool problem_is_fault(const Skep__Problem *p);
+const char *problem_severity_name(const Skep__Problem *p);
+/* Tells whether no problem is open and everything was checked. */
+bool problems_healthy(const Skep__ProblemListResponse *list);
+/* Returns {Healthy, Frozen, Problems, Recent, Omitted, Unchecked, Nodes, Services}, which the
+ * caller owns. A problem is {Code, Severity, Kind, ID, Name, Summary, Detail, StartedAt, EndedAt}.
+ * Severity is "notice", "warning" or "critical", times are RFC 3339 or null, and texts are safe to
+ * print. */
+json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list);
+
+#endif
