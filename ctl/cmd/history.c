@@ -2,10 +2,12 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/json_member.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/history.h"
 #include "ctl/show/output.h"
 #include "ctl/show/progress.h"
+#include "ctl/show/terminal.h"
 
 /* ---- history ---- */
 
@@ -22,6 +24,20 @@ static const struct listing listing = {
            "message: {{.Message}}\nchange: {{.Change}}\n",
 };
 
+/* Says why revisions are paused, since that outcome covers both failures and waiting canaries. The
+ * notes go to standard error, because scripts read the table. */
+static void explain_pauses(struct ctl *c, const json_t *rows)
+{
+    (void)fflush(c->out);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        if (strcmp(json_member_text(row, "Outcome"), "paused") == 0)
+            (void)fprintf(c->err, "Note: revision %s: %s\n", json_member_text(row, "Revision"),
+                          terminal_line(&c->arena, json_member_text(row, "Message")));
+    }
+}
+
 static int show_history(struct ctl *c, enum history_of of)
 {
     struct err e = { 0 };
@@ -31,7 +47,14 @@ static int show_history(struct ctl *c, enum history_of of)
         return CMD_EXIT_FAILED;
     int rc = history_rows(ctl_context(c), of, flags_arg(c->flags, 0), &rows, &e);
 
-    return rc < 0 ? ctl_error(c, rc, &e) : output_rows(c, &listing, rows);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    int status = output_rows(c, &listing, json_incref(rows));
+
+    if (!flags_given(c->flags, "format"))
+        explain_pauses(c, rows);
+    json_decref(rows);
+    return status;
 }
 
 static int service_history(struct ctl *c)

@@ -2,16 +2,20 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/verdict.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/redact.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/task.h"
 #include "ctl/show/pretty.h"
 #include "ctl/show/schedule.h"
+
+enum { NOTES_MAX = 10, NOTE_WIDTH_MAX = 200 };
 
 /* ---- ls ---- */
 
@@ -98,6 +102,45 @@ static int compare_services(const void *a, const void *b)
     return text_compare_natural(service_name(x->service), service_name(y->service));
 }
 
+static bool has_state(const Skep__ServiceStatus *status, enum verdict_state state)
+{
+    return strcmp(status->state, verdict_state_name(state)) == 0;
+}
+
+/* Returns what the numbers of replicas do not tell about a service, or NULL. */
+static const char *note_of(const Skep__Service *s, const Skep__ServiceStatus *status)
+{
+    if (status == NULL || s->spec == NULL)
+        return NULL;
+    if (has_state(status, VERDICT_COMPLETED))
+        return service_is_job(s->spec) ? NULL : "it has completed";
+    if (has_state(status, VERDICT_UPDATE_FAILED) || has_state(status, VERDICT_CANARY))
+        return status->cause;
+    bool unwell = has_state(status, VERDICT_WAITING) || has_state(status, VERDICT_DEGRADED) ||
+                  has_state(status, VERDICT_FAILED);
+
+    return unwell && status->running >= status->desired ? status->cause : NULL;
+}
+
+/* The notes go to standard error, because scripts read the table. */
+static void print_notes(struct ctl *c, const struct objects *list)
+{
+    size_t count = 0;
+
+    (void)fflush(c->out);
+    for (size_t i = 0; i < list->count; i++) {
+        const Skep__Service *s = list->items[i]->service;
+        const char *note = note_of(s, find_status(list, s->id));
+
+        if (note != NULL && count++ < NOTES_MAX)
+            (void)fprintf(c->err, "Note: %s: %s\n", service_name(s),
+                          redact_printable(&c->arena, note, NOTE_WIDTH_MAX));
+    }
+    if (count > NOTES_MAX)
+        (void)fprintf(c->err, "Note: and %zu more; 'ctl status' lists the problems\n",
+                      count - NOTES_MAX);
+}
+
 int services_print(struct ctl *c, const struct objects *list)
 {
     json_t *rows = json_array();
@@ -108,7 +151,11 @@ int services_print(struct ctl *c, const struct objects *list)
         if (list->items[i]->service->spec != NULL)
             json_array_append_new(rows, service_row(c, list->items[i]->service, list));
     }
-    return output_rows(c, kind_row(SKEP__KIND__KIND_SERVICE)->listing, rows);
+    int status = output_rows(c, kind_row(SKEP__KIND__KIND_SERVICE)->listing, rows);
+
+    if (!flags_given(c->flags, "format") && !flags_bool(c->flags, "quiet"))
+        print_notes(c, list);
+    return status;
 }
 
 static int service_ls(struct ctl *c)

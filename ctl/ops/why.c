@@ -6,6 +6,7 @@
 
 #include "common/rpc/exchange_local.h"
 #include "ctl/client/engine.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/task.h"
 #include "ctl/ops/task_output.h"
@@ -36,9 +37,7 @@ static void ask_scheduler(struct context *c, struct why_facts *f, const struct w
     if (i < slots->count) {
         body.spec_version = slots->items[i].task->spec_version;
         body.node_id = slots->items[i].task->node_id;
-    } else if (slots->count > 0 ||
-               (f->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
-                f->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB)) {
+    } else if (slots->count > 0 || !service_is_global(f->service->spec)) {
         return; /* only a global service has no task when no node is suitable */
     }
     body.service_id = f->service->id;
@@ -59,8 +58,15 @@ static void choose_node(struct why_facts *f, const Skep__Node *n, bool bystander
         if (f->reports[i].node == n)
             return;
     }
-    if (f->report_count < AGENTS_MAX && why_node_is_up(n))
-        f->reports[f->report_count++] = (struct why_report){ .node = n, .bystander = bystander };
+    if (f->report_count == AGENTS_MAX)
+        return;
+    struct why_report report = { .node = n, .bystander = bystander };
+
+    if (!node_is_ready(n)) {
+        report.error = "the node is not ready";
+        report.timed_out = true;
+    }
+    f->reports[f->report_count++] = report;
 }
 
 /* Chooses the nodes that run the tasks, and then others that publish the service's ports or may
@@ -81,7 +87,7 @@ static void choose_nodes(struct context *c, struct why_facts *f)
     for (size_t i = 0; i < f->nodes.count; i++) {
         const Skep__Node *n = f->nodes.items[i]->node;
 
-        if (n->description != NULL && n->description->network != NULL)
+        if (node_is_ready(n) && n->description != NULL && n->description->network != NULL)
             choose_node(f, n, !mesh);
     }
 }
@@ -166,7 +172,7 @@ static void read_output(struct context *c, struct why_facts *f, const Skep__Task
 
     if (t == NULL || t->status->state == SKEP__TASK_STATE__TASK_REJECTED)
         return;
-    if (!why_node_is_up(objects_node(&f->nodes, t->node_id))) {
+    if (!node_is_ready(objects_node(&f->nodes, t->node_id))) {
         f->output_error = "its node is down";
         return;
     }
@@ -180,7 +186,7 @@ static void read_output(struct context *c, struct why_facts *f, const Skep__Task
 
 /* ---- the question ---- */
 
-static int list_objects(struct context *c, struct why_facts *f, struct err *e)
+static int list_tasks(struct context *c, struct why_facts *f, struct err *e)
 {
     Skep__ObjectFilter filter = SKEP__OBJECT_FILTER__INIT;
     char *id = f->service->id;
@@ -189,11 +195,30 @@ static int list_objects(struct context *c, struct why_facts *f, struct err *e)
     filter.n_service_ids = 1;
     int rc = object_list(c, SKEP__KIND__KIND_TASK, &filter, &f->tasks, e);
 
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &f->nodes, e);
-    if (rc == 0 && f->service->spec->task->n_networks > 0)
-        rc = object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &f->networks, e);
-    return rc;
+    if (rc < 0)
+        return rc;
+    struct revisions known = { 0 };
+
+    f->specs = arena_array(c->arena, f->tasks.count + 1, sizeof(Skep__ServiceSpec *));
+    for (size_t i = 0; i < f->tasks.count; i++)
+        f->specs[i] = revisions_find(c, &known, f->tasks.items[i]->task, f->service);
+    return 0;
+}
+
+static void read_dependency(struct context *c, struct why_facts *f, const struct why_slots *slots)
+{
+    struct awaited on = update_awaited(f->service->update_status);
+    Skep__Service *service = NULL;
+    struct err e = { 0 };
+
+    for (size_t i = 0; i < slots->count && on.service[0] == '\0'; i++)
+        on = task_awaited(slots->items[i].task);
+    if (on.service[0] == '\0' || service_get(c, on.service, &service, &e) < 0)
+        return;
+    struct why_facts other = { .now_ns = f->now_ns, .service = service, .nodes = f->nodes };
+
+    if (list_tasks(c, &other, &e) == 0)
+        f->dependency = arena_dup(c->arena, &other, sizeof(other));
 }
 
 struct question {
@@ -210,7 +235,11 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
 
     f.service = service;
     if (rc == 0)
-        rc = list_objects(c, &f, e);
+        rc = list_tasks(c, &f, e);
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &f.nodes, e);
+    if (rc == 0 && service->spec->task->n_networks > 0)
+        rc = object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &f.networks, e);
     if (rc < 0)
         return rc;
     for (size_t i = 0; task_id != NULL && i < f.tasks.count; i++) {
@@ -223,7 +252,11 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
 
     ask_scheduler(c, &f, &slots);
     ask_agents(c, &f);
-    read_output(c, &f, slots.failed);
+    read_output(c, &f, slots.verdict.last_failure);
+    read_dependency(c, &f, &slots);
+    rc = problems_get(c, &f.problems, e);
+    if (rc < 0)
+        f.problems_error = error_text(c, e, rc);
     *ret = why_judge(c->arena, &f);
     for (size_t i = 0; i < f.report_count; i++) {
         json_decref(f.reports[i].answer);

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "ctl/client/objects.h"
+#include "proto/problems.pb-c.h"
 #include "proto/why.pb-c.h"
 
 /* These two ask the managers and some agents, and wait a few seconds at most for an agent. With
@@ -29,9 +30,13 @@ struct why_report {
 struct why_facts {
     int64_t now_ns;
     const Skep__Service *service;
-    const Skep__Task *task; /* NULL: the question is about the whole service */
-    struct objects tasks;   /* all of the service */
+    const Skep__Task *task;          /* NULL: the question is about the whole service */
+    struct objects tasks;            /* all of the service */
+    const Skep__ServiceSpec **specs; /* of each task; NULL where its revision is gone */
     struct objects nodes, networks;
+    const struct why_facts *dependency;        /* the service that it waits for, or NULL */
+    const Skep__ProblemListResponse *problems; /* of the cluster; NULL with problems_error */
+    const char *problems_error;
     const Skep__PlacementExplainResponse *placement; /* NULL: not asked, or placement_error */
     const char *placement_error;
     struct why_report *reports;

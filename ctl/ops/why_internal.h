@@ -4,6 +4,7 @@
 #ifndef SKEP_CTL_OPS_WHY_INTERNAL_H
 #define SKEP_CTL_OPS_WHY_INTERNAL_H
 
+#include "common/model/verdict.h"
 #include "ctl/ops/why.h"
 
 enum { WHY_DETAILS_MAX = 4 }; /* causes that one check lists */
@@ -35,20 +36,18 @@ struct why_slot {
 struct why_slots {
     struct why_slot *items;
     size_t count;
-    size_t serving_count;     /* tasks that run and are ready, old ones of an update too */
-    const Skep__Task *failed; /* the task that failed last, or NULL */
+    size_t serving_count; /* tasks that run and are ready, old ones of an update too */
+    struct verdict verdict;
 };
 
-/* why_tasks.c: judges the current task of each slot, or only f->task. */
+/* why_tasks.c: describes each replica, or only f->task. */
 struct why_slots why_slots_of(struct arena *a, const struct why_facts *f);
 bool why_task_serves(const struct why_facts *f, const Skep__Task *t);
-/* Returns why a task has ended. */
+/* Returns why a task has failed or exited. */
 const char *why_end_of(const Skep__Task *t);
 /* Returns "web.1 on w1". */
 const char *why_task_label(struct arena *a, const struct why_facts *f, const Skep__Task *t);
 const char *why_node_name(const struct why_facts *f, const char *node_id);
-bool why_node_is_up(const Skep__Node *n);
-bool why_is_job(const Skep__ServiceSpec *spec);
 
 /* why_judge.c */
 struct why_answer {

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
 #include "common/model/compose_rules.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
@@ -194,97 +193,109 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
 
 /* ---- the service as a whole ---- */
 
-static void add_update(struct why_answer *w)
+static void add_dependency(struct why_answer *w, const struct why_facts *other)
 {
-    const Skep__UpdateStatus *u = w->f->service->update_status;
-    const char *name = service_name(w->f->service);
-    const char *stack = compose_label(w->f->service->spec, STACK_LABEL);
+    const struct verdict v = why_slots_of(w->a, other).verdict;
+    const char *name = service_name(other->service);
 
-    if (u == NULL || u->state == SKEP__UPDATE_STATUS__STATE__NONE ||
-        u->state == SKEP__UPDATE_STATUS__STATE__COMPLETED)
-        return;
-    const char *text = u->message[0] != '\0' ? u->message : text_update_state(u->state);
-
-    if (u->awaits_promotion)
-        (void)why_add(w, "Update", WHY_WAITING,
-                      arena_printf(w->a,
-                                   "the update is paused after its canaries; run 'ctl service "
-                                   "promote %s' or 'ctl service rollback %s'",
-                                   name, name));
-    else if (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-             u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED)
-        why_append(w, why_add(w, "Update", WHY_FAILED, text), "%s",
-                   stack == NULL
-                       ? "correct the service with 'ctl service update', or roll it back"
-                       : arena_printf(w->a,
-                                      "deploy a corrected stack, or run 'ctl stack rollback %s'",
-                                      stack));
-    else if (u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
-        (void)why_add(w, "Update", WHY_NOTE, text);
-    else
-        (void)why_add(w, "Update", awaited_failure(text) != NULL ? WHY_FAILED : WHY_WAITING, text);
+    if (verdict_health(v.state) == HEALTH_FAULTY)
+        (void)why_add(w, "Dependencies", WHY_NOTE,
+                      arena_printf(w->a, "%s has a problem: %s", name, v.cause.text));
+    else if (v.last_failure != NULL)
+        (void)why_add(
+            w, "Dependencies", WHY_NOTE,
+            arena_printf(w->a, "the last failure of %s: %s", name, why_end_of(v.last_failure)));
 }
 
-static void add_schedule(struct why_answer *w)
+static void add_update(struct why_answer *w, const struct verdict *v)
+{
+    const char *name = service_name(w->f->service), *text = v->update_cause.text;
+    const char *stack = compose_label(w->f->service->spec, STACK_LABEL);
+
+    if (v->update == UPDATE_CANARY)
+        text = arena_printf(w->a,
+                            "the update is paused after its canaries; run 'ctl service "
+                            "promote %s' or 'ctl service rollback %s'",
+                            name, name);
+    if (v->update == UPDATE_FAILED && stack != NULL)
+        why_append(w, why_add(w, "Update", WHY_FAILED, text),
+                   "deploy a corrected stack, or run 'ctl stack rollback %s'", stack);
+    else if (v->update == UPDATE_FAILED)
+        why_append(w, why_add(w, "Update", WHY_FAILED, text),
+                   "correct the service with 'ctl service update', or roll it back");
+    else if (v->update == UPDATE_ROLLED_BACK)
+        (void)why_add(w, "Update", WHY_NOTE, text);
+    else if (v->update != UPDATE_NONE)
+        (void)why_add(w, "Update", v->update == UPDATE_BLOCKED ? WHY_FAILED : WHY_WAITING, text);
+}
+
+static void add_schedule(struct why_answer *w, const struct verdict *v)
 {
     const Skep__ScheduleStatus *s = w->f->service->schedule_status;
     char time[TEXT_TIME_MAX];
 
-    if (s != NULL && s->error[0] != '\0')
-        (void)why_add(w, "Schedule", WHY_FAILED, s->error);
-    else if (s == NULL || s->next_at == 0)
-        (void)why_add(w, "Schedule", WHY_WAITING, "the next run is not planned yet");
-    else
+    if (v->schedule != SCHEDULE_OK && v->schedule != SCHEDULE_FAILED)
+        (void)why_add(w, "Schedule", WHY_FAILED, v->schedule_cause.text);
+    else if (s != NULL && s->next_at != 0)
         (void)why_add(
             w, "Schedule", WHY_OK,
             arena_printf(w->a, "the next run is at %s", text_format_time(time, s->next_at)));
-    for (size_t i = s != NULL ? s->n_runs : 0; i-- > 0;) {
-        const Skep__ScheduleRun *run = s->runs[i];
-        bool failed = run->state == SKEP__SCHEDULE_RUN__STATE__FAILED ||
-                      run->state == SKEP__SCHEDULE_RUN__STATE__TIMED_OUT;
-
-        if (!failed && run->state != SKEP__SCHEDULE_RUN__STATE__SUCCEEDED)
-            continue;
-        (void)why_add(w, "Last run", failed ? WHY_FAILED : WHY_OK,
-                      arena_printf(w->a, "the last run %s%s%s", text_run_state(run->state),
-                                   run->error[0] != '\0' ? ": " : "", run->error));
-        break;
-    }
+    if (v->schedule == SCHEDULE_FAILED)
+        (void)why_add(w, "Last run", WHY_FAILED, v->schedule_cause.text);
+    else if (v->schedule == SCHEDULE_OK && v->last_success_ns != 0)
+        (void)why_add(w, "Last run", WHY_OK, "the last run succeeded");
 }
 
-/* Explains tasks that the service should have and that do not exist. */
-static void add_missing(struct why_answer *w, const struct why_slots *slots)
+/* Adds what the verdict knows beyond the steps of the tasks that exist. */
+static void add_service(struct why_answer *w, const struct verdict *v)
 {
-    const Skep__ServiceSpec *spec = w->f->service->spec;
     const char *fix = nearest_fix(w->f->placement);
 
-    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED) {
-        if (slots->count < spec->replicated->replicas)
-            (void)why_add(w, "Created", WHY_WAITING,
-                          arena_printf(w->a, "only %zu of %s exist yet", slots->count,
-                                       why_count(w->a, spec->replicated->replicas, "task")));
-    } else if (slots->count == 0 && spec->schedule == NULL && fix != NULL) {
+    if (v->replica_count == 0 && fix != NULL)
         add_losses(w, why_add(w, "Placed", WHY_FAILED,
                               arena_printf(w->a, "no node is suitable: %s", fix)));
-    } else if (slots->count == 0 && spec->schedule == NULL) {
-        (void)why_add(w, "Created", WHY_WAITING, "the service has no task yet");
+    add_update(w, v);
+    add_schedule(w, v);
+    if (verdict_health(v->state) != HEALTH_PENDING || w->status >= WHY_WAITING)
+        return;
+    const char *text = v->cause.text;
+
+    if (v->replica_count < v->replicas_desired)
+        text = arena_printf(w->a, "only %zu of %s exist yet", v->replica_count,
+                            why_count(w->a, v->replicas_desired, "task"));
+    (void)why_add(w, "Created", WHY_WAITING, text);
+}
+
+/* The leader's problems are notes, because they outlast their causes: the checks see the present.
+ */
+static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *list)
+{
+    if (list->frozen)
+        (void)why_add(w, "Cluster", WHY_WAITING,
+                      "the cluster's state is frozen and may be out of date; see 'ctl status'");
+    for (size_t i = 0; w->f->task == NULL && i < list->n_open; i++) {
+        const Skep__Problem *p = list->open[i];
+
+        if (strcmp(p->id, w->f->service->id) != 0)
+            continue;
+        json_t *details = why_add(w, "Problem", WHY_NOTE,
+                                  arena_printf(w->a, "%s %s (%s)", p->name, p->summary, p->code));
+
+        if (p->detail[0] != '\0' && w->status < WHY_FAILED) /* else a check has given the cause */
+            why_append(w, details, "%s", p->detail);
     }
 }
 
 /* Returns why nothing is meant to run, or NULL. */
-static const char *stopped_text(struct arena *a, const struct why_facts *f)
+static const char *stopped_text(struct arena *a, const struct why_facts *f, const struct verdict *v)
 {
-    const Skep__ServiceSpec *spec = f->service->spec;
-
-    if (f->task != NULL)
-        return f->task->status != NULL && f->task->status->state == SKEP__TASK_STATE__TASK_SHUTDOWN
-                   ? "it was shut down, by an update, a drain or an operator"
-                   : NULL;
-    if (f->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
-        return arena_printf(a, "run 'ctl service start %s' to start it", service_name(f->service));
-    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas == 0)
+    if (f->task != NULL && task_state(f->task) == SKEP__TASK_STATE__TASK_SHUTDOWN)
+        return "it was shut down, by an update, a drain or an operator";
+    if (f->task != NULL || v->state != VERDICT_STOPPED)
+        return NULL;
+    if (f->service->run_state == SKEP__RUN_STATE__RUN_ACTIVE)
         return "it is scaled to 0 replicas";
-    return NULL;
+    return arena_printf(a, "run 'ctl service start %s' to start it", service_name(f->service));
 }
 
 /* ---- the answer ---- */
@@ -294,7 +305,7 @@ static const char *good_news(struct why_answer *w, const struct why_slots *slots
     size_t complete = 0;
 
     for (size_t i = 0; i < slots->count; i++)
-        complete += slots->items[i].task->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+        complete += task_completed(slots->items[i].task);
     if (w->f->task != NULL)
         return complete > 0 ? "it has completed" : "it runs";
     if (slots->count == 0)
@@ -306,7 +317,7 @@ static const char *good_news(struct why_answer *w, const struct why_slots *slots
                         slots->count == 1 ? "s" : "");
 }
 
-static const char *verdict_of(struct why_answer *w, const struct why_slots *slots)
+static const char *headline(struct why_answer *w, const struct why_slots *slots)
 {
     const struct why_facts *f = w->f;
     const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
@@ -362,24 +373,27 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
     };
     const struct why_slots slots = why_slots_of(a, f);
 
-    w.verdict = stopped_text(a, f);
+    w.verdict = stopped_text(a, f, &slots.verdict);
     if (w.verdict != NULL) {
         w.status = WHY_STOPPED;
     } else {
         for (int step = 0; step < STEP_DONE; step++)
             add_step(&w, &slots, (enum why_step)step);
-        if (f->task == NULL) {
-            add_missing(&w, &slots);
-            add_update(&w);
-        }
-        if (f->task == NULL && f->service->spec->schedule != NULL)
-            add_schedule(&w);
+        if (f->task == NULL)
+            add_service(&w, &slots.verdict);
+        if (f->dependency != NULL)
+            add_dependency(&w, f->dependency);
         why_add_network(&w, &slots);
     }
+    if (f->problems != NULL)
+        add_problems(&w, f->problems);
+    if (f->problems_error != NULL)
+        why_append(&w, w.unchecked, "the cluster's problems: %s", f->problems_error);
     return json_pack(
-        "{so so ss so sI so so so so so}", "Service", safe(a, service_name(f->service)), "TaskID",
-        safe(a, f->task != NULL ? f->task->id : ""), "Status", status_words[w.status], "Verdict",
-        safe(a, verdict_of(&w, &slots)), "Running", (json_int_t)slots.serving_count, "Checks",
-        w.checks, "Placement", placement_json(a, f->placement), "LastChange", change_json(&w),
-        "LastFailure", failure_json(&w, slots.failed), "NotChecked", w.unchecked);
+        "{so so ss ss so sI so so so so so}", "Service", safe(a, service_name(f->service)),
+        "TaskID", safe(a, f->task != NULL ? f->task->id : ""), "Status", status_words[w.status],
+        "State", verdict_state_name(slots.verdict.state), "Verdict", safe(a, headline(&w, &slots)),
+        "Running", (json_int_t)slots.serving_count, "Checks", w.checks, "Placement",
+        placement_json(a, f->placement), "LastChange", change_json(&w), "LastFailure",
+        failure_json(&w, slots.verdict.last_failure), "NotChecked", w.unchecked);
 }

@@ -109,6 +109,9 @@ static void note_sockets(struct why_answer *w, struct problems *p, const json_t 
     const char *open = ports_text(w->a, task, "Open"), *closed = ports_text(w->a, task, "Closed");
     const char *loopback = ports_text(w->a, task, "Loopback");
 
+    /* Without an overlay network or a published port, a task is not meant to have clients. */
+    if (loopback[0] == '\0' && open[0] == '\0' && why_overlay_count(w->f) > 0)
+        loopback = ports_text(w->a, task, "Local");
     if (closed[0] != '\0')
         note(w->a, p,
              arena_printf(w->a, "nothing listens on the target port %s%s%s", closed,
@@ -124,7 +127,7 @@ static void note_sockets(struct why_answer *w, struct problems *p, const json_t 
 static void add_sockets(struct why_answer *w, const struct why_slots *slots, bool published)
 {
     struct problems p = { 0 };
-    const char *open = "";
+    const json_t *first = NULL;
     size_t seen = 0;
 
     for (size_t i = 0; i < w->f->report_count; i++) {
@@ -136,10 +139,14 @@ static void add_sockets(struct why_answer *w, const struct why_slots *slots, boo
             if (t == NULL || !why_task_serves(w->f, t))
                 continue;
             if (seen++ == 0)
-                open = ports_text(w->a, json_array_get(tasks, k), "Open");
+                first = json_array_get(tasks, k);
             note_sockets(w, &p, json_array_get(tasks, k), why_task_label(w->a, w->f, t));
         }
     }
+    const char *open = ports_text(w->a, first, "Open"), *local = ports_text(w->a, first, "Local");
+
+    if (open[0] == '\0' && local[0] != '\0')
+        open = arena_printf(w->a, "%s, only at localhost", local);
     if (seen > 0 && (published || p.count > 0))
         add_check(
             w, "Listening", &p,
@@ -322,19 +329,18 @@ static void add_name(struct why_answer *w)
 
     for (size_t i = 0; network == NULL; i++)
         network = overlay_name(w->f, i);
-    if (count > 1)
-        network = arena_printf(w->a, "%s and %zu more", network, count - 1);
+    network =
+        count > 1 ? why_count(w->a, count, "network") : arena_printf(w->a, "network %s", network);
     size_t known = note_tables(w, &p, false);
     size_t resolved = note_results(w, &p, "name").node_count;
 
     if (resolved > 0)
         add_check(w, "Name", &p,
-                  arena_printf(w->a, "%s resolves in network %s on %s", name, network,
+                  arena_printf(w->a, "%s resolves in %s on %s", name, network,
                                why_count(w->a, resolved, "node")));
     else if (known + p.count > 0)
         add_check(w, "Name", &p,
-                  arena_printf(w->a, "%s is known in network %s on %s with its tasks", name,
-                               network, why_count(w->a, known, "node")));
+                  arena_printf(w->a, "the name %s is registered in %s", name, network));
 }
 
 static void add_connection(struct why_answer *w)
@@ -377,8 +383,8 @@ static void add_mesh(struct why_answer *w)
             if (strcmp(net->closed_ports[k]->service_id, w->f->service->id) == 0)
                 fault = net->closed_ports[k]->reason;
         }
-        if (!why_node_is_up(n) || net == NULL)
-            note(w->a, &left_out, why_node_is_up(n) ? "no overlay networks" : "down", node_name(n));
+        if (!node_is_ready(n) || net == NULL)
+            note(w->a, &left_out, node_is_ready(n) ? "no overlay networks" : "down", node_name(n));
         else if (fault != NULL)
             note(w->a, &p, fault, node_name(n));
         else
@@ -424,7 +430,7 @@ static void add_gaps(struct why_answer *w, bool published)
     size_t up = 0;
 
     for (size_t i = 0; i < f->nodes.count; i++)
-        up += why_node_is_up(f->nodes.items[i]->node);
+        up += node_is_ready(f->nodes.items[i]->node);
     for (size_t i = 0; i < f->report_count; i++)
         incomplete |= json_is_true(json_object_get(f->reports[i].reached, "Incomplete"));
     for (size_t i = 0; published && i < f->service->endpoint->n_ports; i++)

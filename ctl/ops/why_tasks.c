@@ -1,34 +1,13 @@
-/* Finds the step at which each task of a service stands, and why. Pure. */
+/* Sorts the replicas of a service's verdict by the step at which each stands, and words their
+ * causes. Whether a replica is well is decided in common/model/verdict.c. Pure. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
 #include "common/text.h"
-#include "ctl/ops/task.h"
 #include "ctl/ops/why_internal.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
-/* The managers' longest back-off. A task that has run for this long has recovered. */
-#define RECOVERED_NS (60 * TEXT_NS_PER_S)
-#define MARGIN_NS (5 * TEXT_NS_PER_S)
-
-bool why_is_job(const Skep__ServiceSpec *spec)
-{
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
-           spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-}
-
-static bool is_per_node(const Skep__ServiceSpec *spec)
-{
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-           spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-}
-
-bool why_node_is_up(const Skep__Node *n)
-{
-    return n != NULL && n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY;
-}
+#define BACKOFF_MAX_NS (60 * TEXT_NS_PER_S)
 
 const char *why_node_name(const struct why_facts *f, const char *node_id)
 {
@@ -41,115 +20,70 @@ const char *why_task_label(struct arena *a, const struct why_facts *f, const Ske
 {
     const char *name = service_name(f->service);
 
-    if (!is_per_node(f->service->spec))
+    if (!service_is_global(f->service->spec))
         name = arena_printf(a, "%s.%" PRIu64, name, t->slot);
     if (t->node_id[0] == '\0')
         return name;
     return arena_printf(a, "%s on %s", name, why_node_name(f, t->node_id));
 }
 
-static bool is_wanted(const Skep__Task *t)
-{
-    return t->desired_state <= S(COMPLETE);
-}
-
-static bool has_failed(const Skep__Task *t)
-{
-    return t->status->state == S(FAILED) || t->status->state == S(REJECTED);
-}
-
 bool why_task_serves(const struct why_facts *f, const Skep__Task *t)
 {
-    return t->status != NULL && t->status->state == S(RUNNING) && !t->status->unready &&
-           is_wanted(t) && why_node_is_up(objects_node(&f->nodes, t->node_id));
+    return task_serves(t) && task_is_wanted(t) &&
+           !node_is_down(objects_node(&f->nodes, t->node_id));
 }
 
 const char *why_end_of(const Skep__Task *t)
 {
-    if (t->status->error[0] != '\0')
-        return t->status->error;
-    if (t->status->state == S(COMPLETE))
-        return "the program exited with status 0";
-    return t->status->state == S(ORPHANED) ? "the node was lost" : "the task was shut down";
+    if (task_error(t)[0] != '\0')
+        return task_error(t);
+    return reason_sentence(task_completed(t) ? REASON(COMPLETED) : REASON(OTHER));
 }
 
-/* ---- one task ---- */
-
-static struct why_slot at(enum why_step step, enum why_status status, const char *cause)
+static enum why_step step_of(const struct cause *cause)
 {
-    return (struct why_slot){ .step = step, .status = status, .cause = cause };
+    const Skep__Task *t = cause->task;
+    Skep__Reason reason = cause->reason;
+
+    if (reason_is_dependency(reason))
+        return STEP_DEPENDENCIES;
+    if (reason == REASON(NO_ADDRESS))
+        return STEP_ADDRESS;
+    if (reason == REASON(VOLUME_MOVING) || reason == REASON(VOLUME_UNAVAILABLE))
+        return STEP_VOLUMES;
+    if (reason == REASON(NODE_DOWN) || !task_is_assigned(t))
+        return STEP_PLACED;
+    if (reason == REASON(PULL_FAILED) || task_state(t) < S(READY))
+        return STEP_PULLED;
+    if (reason == REASON(STOPPED_UNHEALTHY))
+        return STEP_HEALTHY;
+    if (!task_is_live(t))
+        return STEP_STARTED;
+    if (t->status->unready && !t->status->unhealthy)
+        return STEP_READY;
+    return task_started(t) ? STEP_HEALTHY : STEP_STARTED;
 }
 
-static struct why_slot judge_end(const Skep__Task *t)
+/* Says what happens to a task that is on its way and has no error. */
+static const char *progress_text(const struct why_facts *f, const Skep__Task *t, enum why_step step)
 {
-    const char *error = t->status->error;
-    enum why_step step = STEP_STARTED;
-
-    if (t->status->state == S(REJECTED) &&
-        (strstr(error, "No such image") != NULL || strstr(error, "pull") != NULL))
-        step = STEP_PULLED;
-    else if (strstr(error, "unhealthy container") != NULL)
-        step = STEP_HEALTHY;
-    return at(step, WHY_FAILED, why_end_of(t));
-}
-
-static struct why_slot judge_unplaced(const Skep__Task *t)
-{
-    const char *error = t->status->error;
-
-    if (error[0] == '\0')
-        return at(STEP_PLACED, WHY_WAITING, "the scheduler has not chosen a node yet");
-    if (t->status->state == S(NEW))
-        return at(STEP_ADDRESS, WHY_FAILED, error);
-    if (strncmp(error, "volume ", strlen("volume ")) == 0)
-        return at(STEP_VOLUMES, strstr(error, " is being moved ") ? WHY_WAITING : WHY_FAILED,
-                  error);
-    if (strncmp(error, "waiting ", strlen("waiting ")) == 0)
-        return at(STEP_PLACED, WHY_WAITING, error);
-    struct why_slot slot = at(STEP_PLACED, WHY_FAILED, error);
-
-    slot.unplaced = true;
-    return slot;
-}
-
-static struct why_slot judge_placed(struct arena *a, const Skep__Task *t)
-{
-    const Skep__TaskStatus *s = t->status;
-
-    if (s->unhealthy)
-        return at(STEP_HEALTHY, WHY_FAILED, s->error);
-    if (s->unready && s->ready_failure[0] != '\0')
-        return at(STEP_READY, WHY_FAILED,
-                  arena_printf(a, "the readiness check fails: %s", s->ready_failure));
-    if (s->state == S(RUNNING) && !s->unready)
-        return at(STEP_DONE, WHY_OK, NULL);
-    if (s->unready)
-        return at(STEP_READY, WHY_WAITING, "the readiness check has not passed yet");
-    if (s->error[0] != '\0')
-        return at(s->state < S(READY) ? STEP_PULLED : STEP_STARTED, WHY_WAITING, s->error);
-    if (s->state < S(PREPARING))
-        return at(STEP_PULLED, WHY_WAITING, "the node has not begun to prepare the task");
-    if (s->state == S(PREPARING))
-        return at(STEP_PULLED, WHY_WAITING, "the node pulls the image and creates the container");
+    if (!task_is_wanted(t))
+        return "the task is being stopped";
+    if (step == STEP_PLACED)
+        return "the scheduler has not chosen a node yet";
+    if (!node_is_ready(objects_node(&f->nodes, t->node_id)))
+        return "the node is not ready";
+    if (task_state(t) < S(PREPARING))
+        return "the node has not begun to prepare the task";
+    if (step == STEP_PULLED)
+        return "the node pulls the image and creates the container";
+    if (step == STEP_HEALTHY)
+        return "the health check has not passed yet";
+    if (step == STEP_READY)
+        return "the readiness check has not passed yet";
     if (t->desired_state == S(READY))
-        return at(STEP_STARTED, WHY_WAITING,
-                  "the task waits for the restart delay, or for the task that it replaces");
-    if (s->state == S(STARTING) && s->container != NULL && s->container->pid != 0)
-        return at(STEP_HEALTHY, WHY_WAITING, "the health check has not passed yet");
-    return at(STEP_STARTED, WHY_WAITING, "the container is being started");
-}
-
-/* Tells whether t has yet to show that it does better than the task before it. */
-static bool repeats(const struct why_facts *f, const Skep__Task *t, const Skep__Task *before)
-{
-    if (before == NULL || t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED ||
-        !(has_failed(before) || before->status->state == S(COMPLETE)))
-        return false;
-    if (t->status->state < S(RUNNING))
-        return true;
-    int64_t lived = before->running_at != 0 ? before->status->applied_at - before->running_at : 0;
-
-    return t->restarts > 1 && lived < RECOVERED_NS && f->now_ns - t->running_at < lived + MARGIN_NS;
+        return "the task waits for the restart delay, or for the task that it replaces";
+    return "the container is being started";
 }
 
 static const char *restart_note(struct arena *a, const struct why_facts *f, const Skep__Task *t)
@@ -160,134 +94,94 @@ static const char *restart_note(struct arena *a, const struct why_facts *f, cons
 
     if (t->desired_state != S(READY))
         return arena_printf(a, "restart %" PRIu64 " is under way", t->restarts);
-    for (uint32_t i = 1; i < t->failures && delay < RECOVERED_NS; i++)
-        delay = MIN(2 * delay, RECOVERED_NS);
+    for (uint32_t i = 1; i < t->failures && delay < BACKOFF_MAX_NS; i++)
+        delay = MIN(2 * delay, BACKOFF_MAX_NS);
     return arena_printf(a, "restart %" PRIu64 " follows after a %s of %s", t->restarts,
                         t->failures > 1 ? "back-off" : "delay", text_format_duration(mem, delay));
 }
 
-static struct why_slot judge(struct arena *a, const struct why_facts *f, const Skep__Task *t,
-                             const Skep__Task *before)
+static struct why_slot slot_of(struct arena *a, const struct why_facts *f,
+                               const struct verdict_replica *r)
 {
-    const Skep__TaskStatus *s = t->status;
-    const Skep__RestartPolicy *policy = f->service->spec->task->restart;
-    struct why_slot slot;
+    const Skep__Task *t = r->task;
+    struct why_slot slot = { .task = t, .step = STEP_DONE, .status = WHY_OK };
 
-    if (s->state == S(COMPLETE) &&
-        (why_is_job(f->service->spec) || (policy != NULL && policy->may_exit)))
-        return at(STEP_DONE, WHY_OK, NULL);
-    if (s->state > S(RUNNING)) {
-        slot = judge_end(t);
-        if (f->task == NULL && !is_wanted(t) && (has_failed(t) || s->state == S(COMPLETE)))
-            slot.note = "the restart policy allows no further attempt";
+    if (r->state <= REPLICA_RUNNING)
         return slot;
-    }
-    if (awaited_is(s->error))
-        return at(STEP_DEPENDENCIES, awaited_failure(s->error) != NULL ? WHY_FAILED : WHY_WAITING,
-                  s->error);
-    if (s->state < S(ASSIGNED) && (s->error[0] != '\0' || !repeats(f, t, before)))
-        return judge_unplaced(t);
-    if (s->state >= S(ASSIGNED) && !why_node_is_up(objects_node(&f->nodes, t->node_id)))
-        return at(STEP_PLACED, WHY_FAILED, "the node has no contact with the managers");
-    if (!is_wanted(t))
-        return at(STEP_STARTED, WHY_WAITING, "the task is being stopped");
-    if (!repeats(f, t, before) || s->unhealthy || (s->unready && s->ready_failure[0] != '\0'))
-        return judge_placed(a, t);
-    slot = judge_end(before);
-    slot.note = restart_note(a, f, t);
+    slot.step = step_of(&r->cause);
+    slot.status = r->state >= REPLICA_UNHEALTHY ? WHY_FAILED : WHY_WAITING;
+    slot.cause = r->cause.text;
+    slot.unplaced = r->cause.reason == REASON(NO_SUITABLE_NODE);
+    if (r->state == REPLICA_STARTING && !task_has_ended(t))
+        slot.cause = progress_text(f, t, slot.step);
+    else if (r->state == REPLICA_UNHEALTHY && slot.step == STEP_READY)
+        slot.cause = arena_printf(a, "the readiness check fails: %s", t->status->ready_failure);
+    else if (r->state == REPLICA_FAILED && f->task == NULL && task_ended_itself(t))
+        slot.note = "the restart policy allows no further attempt";
+    else if (r->cause.task != t && task_error(t)[0] != '\0')
+        slot.cause = arena_printf(a, "%s; the task before it ended: %s", task_error(t), slot.cause);
+    else if (r->cause.task != t)
+        slot.note = restart_note(a, f, t);
     return slot;
 }
 
-/* ---- slots ---- */
-
-static int compare_slots(const Skep__Task *x, const Skep__Task *y, bool per_node)
+static const Skep__Node *find_node(const void *facts, const char *id)
 {
-    if (per_node)
-        return strcmp(x->node_id, y->node_id);
-    return x->slot < y->slot ? -1 : x->slot > y->slot;
+    return objects_node(&((const struct why_facts *)facts)->nodes, id);
 }
 
-static int compare_tasks(const void *p, const void *q, void *per_node)
+static const Skep__ServiceSpec *find_spec(const void *facts, const Skep__Task *t)
 {
-    const Skep__Task *x = *(const Skep__Task *const *)p, *y = *(const Skep__Task *const *)q;
-    int order = compare_slots(x, y, *(const bool *)per_node);
+    const struct why_facts *f = facts;
 
-    return order != 0 ? order : task_compare_age(x, y);
-}
-
-/* Returns the index of the task that stands for a slot, whose tasks are sorted newest first; count
- * if the slot is only history. */
-static size_t current_of(const struct why_facts *f, const Skep__Task *const *tasks, size_t count)
-{
-    const Skep__ServiceSpec *spec = f->service->spec;
-    const Skep__Task *newest = tasks[0];
-
-    for (size_t i = 0; i < count; i++) {
-        if (f->task != NULL ? strcmp(tasks[i]->id, f->task->id) == 0
-                            : is_wanted(tasks[i]) &&
-                                  (spec->schedule != NULL
-                                       ? tasks[i]->status->state <= S(RUNNING)
-                                       : tasks[i]->job_iteration == f->service->job_iteration))
-            return i;
+    for (size_t i = 0; i < f->tasks.count; i++) {
+        if (f->tasks.items[i]->task == t)
+            return f->specs[i];
     }
-    if (f->task != NULL || newest->desired_state >= S(REMOVE) || spec->schedule != NULL ||
-        newest->job_iteration != f->service->job_iteration)
-        return count;
-    if (!is_per_node(spec))
-        return 0;
-    const Skep__Node *n = objects_node(&f->nodes, newest->node_id);
-    bool ended_itself = has_failed(newest) || newest->status->state == S(COMPLETE);
-
-    return ended_itself && why_node_is_up(n) &&
-                   n->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN &&
-                   strstr(newest->status->message, "constraint enforcer") == NULL
-               ? 0
-               : count;
+    return NULL;
 }
 
-/* Notes the failure that came last. A program that exits and is restarted counts as one too. */
-static void note_failure(struct why_slots *slots, const Skep__Task *t, bool restarted)
+/* Narrows a verdict to one task. verdict_of() has sorted the input's tasks by replica and age. */
+static void narrow(struct verdict *v, const struct verdict_input *in, const struct why_facts *f)
 {
-    if ((has_failed(t) || (restarted && t->status->state == S(COMPLETE))) &&
-        (slots->failed == NULL || t->status->applied_at > slots->failed->status->applied_at))
-        slots->failed = t;
-}
+    const Skep__Task *t = f->task, *before = NULL;
+    bool global = service_is_global(f->service->spec);
 
-static void add_slot(struct arena *a, const struct why_facts *f, const Skep__Task *const *tasks,
-                     size_t count, struct why_slots *slots)
-{
-    size_t current = current_of(f, tasks, count);
-
-    for (size_t i = f->task != NULL ? current : 0; i < count; i++) {
-        note_failure(slots, tasks[i],
-                     i > 0 && tasks[i - 1]->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED);
-        if (f->task == NULL || i == current)
-            slots->serving_count += why_task_serves(f, tasks[i]);
+    v->last_failure = NULL;
+    for (size_t i = 0; i < in->task_count && in->tasks[i] != t; i++) {
+        if (global ? strcmp(in->tasks[i]->node_id, t->node_id) != 0 : in->tasks[i]->slot != t->slot)
+            continue;
+        before = in->tasks[i];
+        if (task_failed(before))
+            v->last_failure = before;
     }
-    if (current == count)
-        return;
-    struct why_slot *slot = &slots->items[slots->count++];
-
-    *slot = judge(a, f, tasks[current], current + 1 < count ? tasks[current + 1] : NULL);
-    slot->task = tasks[current];
+    v->replicas[0] = verdict_of_task(in, t, before);
+    v->replica_count = 1;
+    v->running = why_task_serves(f, t);
+    if (v->replicas[0].state >= REPLICA_RESTARTING && task_ended_itself(v->replicas[0].cause.task))
+        v->last_failure = v->replicas[0].cause.task;
 }
 
 struct why_slots why_slots_of(struct arena *a, const struct why_facts *f)
 {
-    const Skep__Task **tasks = arena_array(a, f->tasks.count + 1, sizeof(Skep__Task *));
-    struct why_slots slots = { .items = arena_array(a, f->tasks.count + 1, sizeof(*slots.items)) };
-    bool per_node = is_per_node(f->service->spec);
-    size_t count = 0;
+    struct verdict_input in = { .service = f->service,
+                                .tasks = arena_array(a, f->tasks.count + 1, sizeof(Skep__Task *)),
+                                .task_count = f->tasks.count,
+                                .now_ns = f->now_ns,
+                                .find_node = find_node,
+                                .find_spec = find_spec,
+                                .data = f };
 
-    for (size_t i = 0; i < f->tasks.count; i++) {
-        if (f->tasks.items[i]->task->status != NULL)
-            tasks[count++] = f->tasks.items[i]->task;
-    }
-    qsort_r(tasks, count, sizeof(Skep__Task *), compare_tasks, &per_node);
-    for (size_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && compare_slots(tasks[first], tasks[end], per_node) == 0)
-            end++;
-        add_slot(a, f, tasks + first, end - first, &slots);
-    }
+    for (size_t i = 0; i < f->tasks.count; i++)
+        in.tasks[i] = f->tasks.items[i]->task;
+    struct why_slots slots = { .verdict = verdict_of(a, &in) };
+
+    if (f->task != NULL)
+        narrow(&slots.verdict, &in, f);
+    slots.count = slots.verdict.replica_count;
+    slots.serving_count = slots.verdict.running;
+    slots.items = arena_array(a, slots.count + 1, sizeof(*slots.items));
+    for (size_t i = 0; i < slots.count; i++)
+        slots.items[i] = slot_of(a, f, &slots.verdict.replicas[i]);
     return slots;
 }

@@ -6,6 +6,7 @@
 
 #include "common/hash.h"
 #include "common/text_list.h"
+#include "common/utf8.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/rollback.h"
@@ -204,12 +205,29 @@ void control_service_status(const struct store *s, const Skep__Service *service,
         status->desired = wanted;
 }
 
+static Skep__ServiceStatus *status_of(const struct control_env *env, const Skep__Service *service)
+{
+    enum { CAUSE_BYTES_MAX = 200 }; /* the size of a page does not count its statuses */
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    const struct verdict v = store_verdict(&scratch, env->core->store, service, env->core->wall_ns);
+    Skep__ServiceStatus *status = ARENA_NEW(env->arena, Skep__ServiceStatus);
+
+    skep__service_status__init(status);
+    status->service_id = service->id;
+    status->running = v.running;
+    status->desired = v.desired;
+    status->completed = v.completed;
+    status->state = arena_strdup(env->arena, verdict_state_name(v.state));
+    status->cause = arena_printf(env->arena, "%.*s", CAUSE_BYTES_MAX, v.cause.text);
+    utf8_trim(status->cause);
+    return status;
+}
+
 static void add_statuses(const struct control_env *env, Skep__ObjectListResponse *out)
 {
     out->statuses = arena_array(env->arena, out->n_objects, sizeof(*out->statuses));
     for (size_t i = 0; i < out->n_objects; i++) {
-        out->statuses[i] = ARENA_NEW(env->arena, Skep__ServiceStatus);
-        control_service_status(env->core->store, out->objects[i]->service, out->statuses[i]);
+        out->statuses[i] = status_of(env, out->objects[i]->service);
     }
     out->n_statuses = out->n_objects;
 }

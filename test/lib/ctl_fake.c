@@ -30,6 +30,8 @@ static void refuse(struct client_flight *f, int code, const char *why)
 
 static const char *id_of(const Skep__Object *o)
 {
+    if (o->object_case == SKEP__OBJECT__OBJECT_REVISION)
+        return o->revision->id;
     return o->object_case == SKEP__OBJECT__OBJECT_SERVICE   ? o->service->id
            : o->object_case == SKEP__OBJECT__OBJECT_NODE    ? o->node->id
            : o->object_case == SKEP__OBJECT__OBJECT_TASK    ? o->task->id
@@ -41,6 +43,8 @@ static const char *id_of(const Skep__Object *o)
 
 static Skep__Kind kind_of(const Skep__Object *o)
 {
+    if (o->object_case == SKEP__OBJECT__OBJECT_REVISION)
+        return SKEP__KIND__KIND_REVISION;
     return o->object_case == SKEP__OBJECT__OBJECT_SERVICE   ? SKEP__KIND__KIND_SERVICE
            : o->object_case == SKEP__OBJECT__OBJECT_NODE    ? SKEP__KIND__KIND_NODE
            : o->object_case == SKEP__OBJECT__OBJECT_NETWORK ? SKEP__KIND__KIND_NETWORK
@@ -251,6 +255,8 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         answer(f, &k->check->base);
     } else if (w->method == SKEP__METHOD__METHOD_CLUSTER_HEALTH && k->health != NULL) {
         answer(f, &k->health->base);
+    } else if (w->method == SKEP__METHOD__METHOD_PROBLEM_LIST && k->problems != NULL) {
+        answer(f, k->problems);
     } else if (w->method == SKEP__METHOD__METHOD_SWARM_JOIN) {
         k->joined_with = arena_strdup(&k->arena, ((const Skep__SwarmJoinRequest *)w->body)->token);
         answer(f, &((Skep__SwarmJoinResponse)SKEP__SWARM_JOIN_RESPONSE__INIT).base);

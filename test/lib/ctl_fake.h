@@ -47,6 +47,7 @@ struct fake {
     const ProtobufCMessage *sent_file_request; /* … and its request */
     const Skep__NetworkCheckResponse *check;   /* the answer to network check */
     const Skep__ClusterHealthResponse *health;
+    const ProtobufCMessage *problems; /* NULL: it is too old to list them */
     const Skep__LogsReadResponse *logs;
     const Skep__LogsReadResponse *first_logs; /* before those; then the subscription is lost once */
     bool logs_lost;

@@ -2,10 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/text.h"
 #include "ctl/ops/why_internal.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/fixture.h"
+#include "test/lib/ctl_fake.h"
+#include "test/lib/situations.h"
 #include "test/lib/unit.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
@@ -47,6 +50,7 @@ static Skep__Task *add_task(uint64_t slot, Skep__TaskState state, const char *er
         fixture_task(&fx, arena_printf(&fx.arena, "t%zu", facts.tasks.count), "web", slot);
 
     t->node_id = fixture_str(&fx, state >= S(ASSIGNED) ? "w1" : "");
+    t->spec_version = web->meta->spec_version;
     t->attempt = facts.tasks.count + 1;
     t->status->state = state;
     t->status->error = fixture_str(&fx, error);
@@ -60,6 +64,7 @@ static void setup(void)
 {
     fixture_init(&fx, 1);
     web = fixture_service(&fx, "web", "web", 1);
+    web->meta = ARENA_NEW(&fx.arena, Skep__Meta);
     web->spec->task->restart = ARENA_NEW(&fx.arena, Skep__RestartPolicy);
     skep__restart_policy__init(web->spec->task->restart);
     web->spec->task->restart->delay = 5 * TEXT_NS_PER_S;
@@ -152,6 +157,61 @@ TEST(a_restart_shows_the_failure_before_it)
     expect("failed", "web.1 on w1 does not work: it is not running: task: non-zero exit (3)");
 }
 
+TEST_LOOP(the_command_agrees_with_every_situation, 0, situation_count)
+{
+    static const int statuses[] = {
+        [HEALTH_STOPPED] = 2, [HEALTH_OK] = 0, [HEALTH_PENDING] = 3, [HEALTH_FAULTY] = 2
+    };
+    const struct situation *s = &situations[_i];
+    struct fake k = { 0 };
+    const struct situation_objects *o = situation_build(&k.arena, s);
+    const struct verdict v = situation_verdict(&k.arena, o);
+
+    for (size_t i = 0; i < o->count; i++)
+        k.objects[k.object_count++] = o->all[i];
+    struct result r =
+        fake_run(&k, (const char *[]){ "service", "why", "--format=json", "web", NULL });
+    json_t *answer = json_loads(r.out, 0, NULL);
+
+    ck_assert_msg(r.status == statuses[verdict_health(s->expected.state)], "%s: %s%s", s->name,
+                  r.out, r.err);
+    ck_assert_str_eq(json_member_text(answer, "State"), verdict_state_name(s->expected.state));
+    ck_assert_int_eq(json_integer_value(json_object_get(answer, "Running")), s->expected.running);
+    if (verdict_health(v.state) == HEALTH_FAULTY) {
+        const char *cause =
+            v.cause.reason == REASON(NOT_READY) ? "connection refused" : v.cause.text;
+
+        ck_assert_msg(strstr(r.out, cause) != NULL, "%s: no '%s' in %s", s->name, cause, r.out);
+    }
+    json_decref(answer);
+    result_free(&r);
+    fake_deinit(&k);
+}
+
+TEST(a_restart_that_is_stuck_shows_its_own_error)
+{
+    (void)add_task(1, S(FAILED), "task: non-zero exit (3)");
+    add_task(1, S(PREPARING), "secret pw has not arrived")->cause =
+        SKEP__TASK_CAUSE__CAUSE_RESTARTED;
+    expect("failed", "not running: secret pw has not arrived; the task before it ended: task: non");
+}
+
+TEST(the_leaders_problems_of_the_service_are_shown)
+{
+    Skep__ProblemListResponse list = SKEP__PROBLEM_LIST_RESPONSE__INIT;
+
+    (void)add_task(1, S(RUNNING), "");
+    size_t size = expect("ok", "web works");
+
+    facts.problems = &list;
+    spec_set_all(&list.base, &fx.arena, "open[0].id=db open[0].name=web open[0].summary=crashed");
+    ck_assert_uint_eq(expect("ok", "web works"), size);
+    list.open[0]->id = web->id;
+    expect("ok", "web crashed");
+    list.frozen = true;
+    expect("waiting", "state is frozen");
+}
+
 TEST(the_service_as_a_whole)
 {
     Skep__UpdateStatus update = SKEP__UPDATE_STATUS__INIT;
@@ -184,6 +244,7 @@ TEST(jobs_and_schedules)
 
     web->spec->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
     web->spec->replicated_job = &job;
+    job.total_completions = 1;
     add_task(0, S(COMPLETE), "")->desired_state = S(COMPLETE);
     expect("ok", "1 task completed");
     web->spec->schedule = &schedule;
@@ -272,6 +333,17 @@ static void join_network(void)
     web->spec->task->n_networks = 1;
 }
 
+TEST(an_unpublished_socket_at_localhost_is_named)
+{
+    (void)add_task(1, S(RUNNING), "");
+    agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Local\":[\"80/tcp\"]}]}");
+    expect("ok", "80/tcp, only at localhost");
+    join_network();
+    expect("failed", "listens on 80/tcp only at localhost");
+    agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Local\":[\"80/tcp\"],\"Open\":[\"81/tcp\"]}]}");
+    expect("ok", "81/tcp");
+}
+
 #define IN_TASK "\"Network\":\"back\",\"From\":\"web\",\"Address\":\"10.0.1.2\",\"Port\":80"
 static const struct {
     const char *kind, *members;
@@ -334,6 +406,7 @@ TEST(a_large_cluster_gets_a_short_answer)
     for (int i = 1; i < OBJECTS_MAX; i++)
         close_port(add_node(arena_printf(&fx.arena, "n%d", i)));
     objects_index(&fx.arena, &facts.nodes);
+    web->spec->replicated->replicas = 1000;
     for (unsigned i = 1; i <= 1000; i++)
         (void)add_task(i, i % 2 ? S(RUNNING) : S(FAILED), arena_printf(&fx.arena, "error %u", i));
     expect("failed", "and 496 tasks for other reasons");

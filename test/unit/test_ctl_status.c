@@ -1,0 +1,84 @@
+/* Checks what `status` and `info` make of the leader's list of problems. */
+#include <string.h>
+
+#include "proto/problems.pb-c.h"
+#include "test/lib/ctl_fake.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+static struct fake manager;
+static Skep__ProblemListResponse list;
+
+static void setup(void)
+{
+    skep__problem_list_response__init(&list);
+    manager = (struct fake){ .problems = &list.base };
+}
+
+static void teardown(void)
+{
+    fake_deinit(&manager);
+}
+
+FIXTURE(setup, teardown);
+
+/* Returns the number of lines. */
+static size_t expect(const char *option, int status, const char *text)
+{
+    struct result r = fake_run(&manager, (const char *[]){ "status", option, NULL });
+    size_t lines = 0;
+
+    ck_assert_msg(r.status == status && strstr(r.out, text) != NULL, "%d: %s%s", r.status, r.out,
+                  r.err);
+    for (const char *at = r.out; *at != '\0'; at++)
+        lines += *at == '\n';
+    result_free(&r);
+    return lines;
+}
+
+static const struct {
+    const char *fields;
+    int status;
+    const char *text;
+} lists[] = {
+    { "nodes=1 services=2", 0, "healthy: 1 node, 2 services" },
+    { "recent[0].kind=node recent[0].name=w1 recent[0].summary=fails", 0, "node w1 fails (ended" },
+    { "unchecked[0]=Ports.", 3, "Not checked:\n  Ports." },
+    { "open[0].summary=waits", 3, "has 1 problem." },
+    { "open[0].severity=WARNING open[0].detail=\x1b[2J", 2, "\\x1b[2J" },
+    { "frozen=true", 2, "frozen" },
+};
+
+TEST_LOOP(only_a_healthy_cluster_gives_0, 0, ARRAY_LEN(lists))
+{
+    int status = lists[_i].status;
+
+    spec_set_all(&list.base, &manager.arena, lists[_i].fields);
+    expect(NULL, status, lists[_i].text);
+    expect("--format=json", status, status == 0 ? "\"Healthy\":true" : "\"Healthy\":false");
+}
+
+TEST(an_older_manager_is_not_called_healthy)
+{
+    manager.problems = NULL;
+    expect(NULL, 3, "too old");
+}
+
+TEST(many_problems_fit_on_one_screen)
+{
+    for (int i = 0; i < 50; i++)
+        spec_set_all(&list.base, &manager.arena,
+                     arena_printf(&manager.arena, "open[%d].detail=x recent[%d].detail=x", i, i));
+    list.open_omitted = 7;
+    ck_assert_uint_le(expect(NULL, 3, "and 49 more"), 24);
+}
+
+TEST_LOOP(info_warns_of_a_frozen_state, 0, 2)
+{
+    list.frozen = _i;
+    struct result r = fake_run(&manager, (const char *[]){ "info", NULL });
+
+    ck_assert_int_eq(r.status, 0);
+    ck_assert_int_eq(strstr(r.err, "frozen") != NULL, _i);
+    result_free(&r);
+}
