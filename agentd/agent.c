@@ -10,6 +10,7 @@
 #include "agentd/session/description.h"
 #include "agentd/exchange/exchange.h"
 #include "agentd/tasks/executor/executor.h"
+#include "agentd/tasks/faults.h"
 #include "agentd/tasks/fence.h"
 #include "agentd/tasks/files/files.h"
 #include "agentd/session/host_usage.h"
@@ -183,6 +184,8 @@ static void on_heartbeat(void *ctx, struct arena *a, Skep__NodeHealth *health)
     struct agent *ag = ctx;
 
     health->usage = host_usage_get(&ag->usage, "/proc", loop_now_ms(ag->loop));
+    health->disk = images_disk(ag->images);
+    faults_report(&ag->table, ag->pauses, loop_now_ms(ag->loop), a, health);
     if (networks_net(ag->networks) != NULL)
         net_list_silent_paths(networks_net(ag->networks), a, health);
 }

@@ -3,74 +3,18 @@
  * agentd/networks/reach. common/rpc/exchange_local.h describes the answers. */
 #include <arpa/inet.h>
 #include <jansson.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/exchange/internal.h"
 #include "agentd/networks/core/tables.h"
+#include "agentd/tasks/sockets.h"
 
 enum {
-    TASKS_MAX = 3,    /* the loop thread reads their sockets */
-    LINES_MAX = 8192, /* of one table of sockets */
+    TASKS_MAX = 3, /* the loop thread reads their sockets */
     LISTED_MAX = 6,
-    PORT_COUNT = 65536,
 };
-enum { ON_LOOPBACK = 1, ON_OTHERS = 2 };
-
-struct sockets {
-    uint8_t tcp[PORT_COUNT], udp[PORT_COUNT]; /* ON_* */
-};
-
-/* Classifies an address as /proc/net prints it: in words of 32 bits, in the host's byte order. */
-static uint8_t reach_of(const char *address)
-{
-    uint32_t words[4] = { 0 };
-    size_t count = strlen(address) == 32 ? 4 : 1;
-
-    for (size_t i = 0; i < count; i++) {
-        char word[9] = "";
-
-        (void)snprintf(word, sizeof(word), "%.8s", address + 8 * i);
-        words[i] = ntohl((uint32_t)strtoul(word, NULL, 16));
-    }
-    uint32_t last = words[count - 1];
-    bool short_form = count == 4 && words[0] == 0 && words[1] == 0;
-
-    if (count == 4 && !(short_form && words[2] == 0xffff))
-        return short_form && words[2] == 0 && last == 1 ? ON_LOOPBACK : ON_OTHERS;
-    if (last == INADDR_LOOPBACK + 10) /* the engine's name server, on 127.0.0.11 */
-        return 0;
-    return last >> 24 == IN_LOOPBACKNET ? ON_LOOPBACK : ON_OTHERS;
-}
-
-/* Returns false if the table could not be read to its end. */
-static bool read_table(int32_t pid, const char *name, uint8_t ports[PORT_COUNT])
-{
-    enum { ADDRESS = 1, PORT = 2, STATE = 5 };
-    char line[512];
-    size_t lines = 0;
-
-    (void)snprintf(line, sizeof(line), "/proc/%d/net/%s", (int)pid, name);
-    FILE *f = fopen(line, "re");
-
-    if (f == NULL)
-        return name[3] == '6'; /* a host may have no IPv6 */
-    while (++lines < LINES_MAX && fgets(line, sizeof(line), f) != NULL) {
-        char *words[STATE + 1], *rest = NULL;
-
-        for (size_t i = 0; i < ARRAY_LEN(words); i++)
-            words[i] = strtok_r(i == 0 ? line : NULL, " :", &rest);
-        if (lines == 1 || words[STATE] == NULL)
-            continue;
-        if (name[0] == 't' && strtoul(words[STATE], NULL, 16) != TCP_LISTEN)
-            break; /* the kernel lists the listening sockets first */
-        ports[strtoul(words[PORT], NULL, 16) % PORT_COUNT] |= reach_of(words[ADDRESS]);
-    }
-    (void)fclose(f);
-    return lines < LINES_MAX;
-}
 
 static void add_port(json_t *list, uint32_t port, bool tcp)
 {
@@ -91,9 +35,9 @@ static json_t *task_ports(const struct task_entry *en, const struct sockets *s)
     for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
         const Skep__PortConfig *p = endpoint->ports[i];
         bool tcp = p->protocol == SKEP__PROTOCOL__PROTOCOL_TCP;
-        uint8_t reach = (tcp ? s->tcp : s->udp)[p->target_port % PORT_COUNT];
+        uint8_t reach = sockets_reach(s, p);
 
-        if (p->protocol != SKEP__PROTOCOL__PROTOCOL_SCTP && (reach & ON_OTHERS) == 0)
+        if ((reach & ON_OTHERS) == 0)
             add_port(reach == 0 ? closed : loopback, p->target_port, tcp);
     }
     return json_pack("{ss so so so}", "ID", en->id, "Open", open, "Closed", closed, "Loopback",
@@ -117,9 +61,7 @@ static json_t *tasks_of(const struct task_table *table, const char *service_id, 
             (task_id[0] != '\0' && strcmp(en->id, task_id) != 0))
             continue;
         tried++;
-        memset(s, 0, sizeof(*s));
-        if (read_table(pid, "tcp", s->tcp) && read_table(pid, "tcp6", s->tcp) &&
-            read_table(pid, "udp", s->udp) && read_table(pid, "udp6", s->udp))
+        if (sockets_read(s, pid))
             (void)json_array_append_new(tasks, task_ports(en, s));
     }
     return tasks;

@@ -85,7 +85,8 @@ static void on_tick(void *ctx, uint64_t now_ms)
     if (im->measurement == NULL && im->folder_count > 0) {
         im->measurement = measurement_start(im->folders, im->folder_count, im->state > DISK_LOW);
         wait_ms = im->measurement != NULL ? RESULT_MS : TICK_MS;
-    } else if (im->measurement != NULL && measurement_result(im->measurement, &state, &folder)) {
+    } else if (im->measurement != NULL &&
+               measurement_result(im->measurement, &state, &folder, &im->disk)) {
         take_result(im, state, folder);
         measurement_free(TAKE_PTR(im->measurement));
         if (state != DISK_OK && !im->o.keep)
@@ -93,6 +94,11 @@ static void on_tick(void *ctx, uint64_t now_ms)
     }
     tracking_tick(im, now_ms);
     loop_timer_set(im->o.loop, &im->timer, now_ms + wait_ms, on_tick, im);
+}
+
+Skep__HostDisk *images_disk(struct images *im)
+{
+    return im->disk.size_bytes > 0 ? &im->disk : NULL;
 }
 
 void images_note_task(struct images *im)

@@ -9,6 +9,7 @@
 
 #include "agentd/engine/docker/engine.h"
 #include "common/rpc/rpc.h"
+#include "proto/health.pb-c.h"
 
 struct images_options {
     struct loop *loop;
@@ -34,6 +35,8 @@ void images_set_engine(struct images *im, const char *info, size_t size, char *c
                        size_t path_count);
 /* Returns the folder in which the engine unpacks images, or "" while that is unknown. */
 const char *images_engine_folder(const struct images *im);
+/* Returns the fullest of the watched file systems, or NULL while none is measured. */
+Skep__HostDisk *images_disk(struct images *im);
 /* Returns whether the engine uses containerd's image store. */
 bool images_in_containerd(const struct images *im);
 /* Notes that a task is about to use an image, which the leader's last answer may not have known. */

@@ -20,6 +20,7 @@ struct images {
     struct measurement *measurement; /* under way */
     bool measured;                   /* at least once */
     enum disk_state state;
+    Skep__HostDisk disk;
     char why[256]; /* the disk is full; "": it is not */
 
     /* tracking.c */
@@ -44,7 +45,7 @@ struct measurement *measurement_start(char *const *folders, size_t count, bool w
 /* Returns false while the thread runs. *ret_folder, the one in the worst state, lives as long as p.
  */
 bool measurement_result(const struct measurement *p, enum disk_state *ret_state,
-                        const char **ret_folder);
+                        const char **ret_folder, Skep__HostDisk *ret_disk);
 /* Does not wait for the thread. NULL is allowed. */
 void measurement_free(struct measurement *p);
 

@@ -14,6 +14,7 @@ struct measurement {
     bool was_full;
     enum disk_state state;
     const char *worst;
+    struct disk_space fullest;
 };
 
 void measurement_free(struct measurement *p)
@@ -23,6 +24,11 @@ void measurement_free(struct measurement *p)
     for (size_t i = 0; i < p->count; i++)
         free(p->folders[i]);
     free(p);
+}
+
+static double free_share(const struct disk_space *space)
+{
+    return (double)space->bytes_free / (double)space->bytes;
 }
 
 static void *measure(void *arg)
@@ -40,6 +46,9 @@ static void *measure(void *arg)
                                           .inodes_free = fs.f_favail };
         enum disk_state state = disk_judge(&space, p->was_full);
 
+        if (space.bytes > 0 &&
+            (p->fullest.bytes == 0 || free_share(&space) < free_share(&p->fullest)))
+            p->fullest = space;
         if (state > p->state) {
             p->state = state;
             p->worst = p->folders[i];
@@ -68,11 +77,14 @@ struct measurement *measurement_start(char *const *folders, size_t count, bool w
 }
 
 bool measurement_result(const struct measurement *p, enum disk_state *ret_state,
-                        const char **ret_folder)
+                        const char **ret_folder, Skep__HostDisk *ret_disk)
 {
     if (!p->done)
         return false;
     *ret_state = p->state;
     *ret_folder = p->worst;
+    skep__host_disk__init(ret_disk);
+    ret_disk->size_bytes = p->fullest.bytes;
+    ret_disk->free_bytes = p->fullest.bytes_free;
     return true;
 }

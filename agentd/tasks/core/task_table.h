@@ -21,11 +21,19 @@ enum {
     TASK_TABLE_PLACE_LISTS = 1024,
 };
 
+struct fault_watch { /* the part of agentd/tasks/faults.c */
+    uint64_t look_at_ms, since_ms;
+    int32_t pid; /* of the process that has the fault; 0: there is no fault */
+    bool lasting;
+    Skep__TaskFault fault;
+};
+
 struct task_entry {
     char id[ID_CHARS + 1];
     Skep__TaskAssignment *assignment; /* owned block; NULL: a container without a task */
     char *container_name;             /* name of a container without a task; owned */
     struct task task;
+    struct fault_watch fault_watch;
     int64_t status_at_ns;      /* wall clock of the last change of status */
     uint64_t generation;       /* of the complete set that last named it */
     uint64_t report_seq;       /* raised by every change of status */

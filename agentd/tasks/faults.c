@@ -1,0 +1,116 @@
+#include "agentd/tasks/faults.h"
+
+#include "agentd/tasks/sockets.h"
+#include "agentd/volumes/pause/freezer.h"
+#include "common/clock.h"
+#include "common/mem.h"
+
+enum {
+    LOOKS_MAX = 3,     /* for one heartbeat */
+    RECHECK_MS = 5000, /* of a task with a fault */
+    LISTED_MAX = 16,   /* the leader keeps no more */
+};
+
+static bool should_work(const struct task_entry *en)
+{
+    return en->assignment != NULL && en->assignment->spec != NULL && en->task.container.pid > 0 &&
+           en->task.state == SKEP__TASK_STATE__TASK_RUNNING &&
+           en->task.desired < SKEP__TASK_STATE__TASK_SHUTDOWN;
+}
+
+static bool is_frozen(const struct task *t, struct pauses *pauses, uint64_t now_ms)
+{
+    if (t->health.frozen)
+        return true;
+    CLEANUP_FREE char *cgroup = freezer_find(t->container.id, t->container.pid);
+
+    return cgroup != NULL && freezer_is_set(cgroup) &&
+           !pauses_since(pauses, t->container.id, now_ms);
+}
+
+static bool find_closed_port(const struct task_entry *en, Skep__TaskFault *ret)
+{
+    const Skep__EndpointSpec *endpoint = en->assignment->spec->endpoint;
+
+    if (endpoint == NULL || endpoint->n_ports == 0)
+        return false;
+    CLEANUP_FREE struct sockets *s = xcalloc(1, sizeof(*s));
+
+    if (!sockets_read(s, en->task.container.pid))
+        return false;
+    for (size_t i = 0; i < endpoint->n_ports; i++) {
+        uint8_t reach = sockets_reach(s, endpoint->ports[i]);
+
+        if ((reach & ON_OTHERS) != 0)
+            continue;
+        ret->kind = reach == 0 ? SKEP__TASK_FAULT__KIND__PORT_CLOSED
+                               : SKEP__TASK_FAULT__KIND__PORT_ON_LOCALHOST;
+        ret->port = endpoint->ports[i]->target_port;
+        ret->protocol = endpoint->ports[i]->protocol;
+        return true;
+    }
+    return false;
+}
+
+static void look(struct task_entry *en, struct pauses *pauses, uint64_t now_ms)
+{
+    struct fault_watch *w = &en->fault_watch;
+    Skep__TaskFault found = SKEP__TASK_FAULT__INIT;
+
+    if (is_frozen(&en->task, pauses, now_ms)) {
+        found.kind = SKEP__TASK_FAULT__KIND__FROZEN;
+    } else if (!find_closed_port(en, &found)) {
+        *w = (struct fault_watch){ .look_at_ms = now_ms + FAULTS_PERIOD_MS };
+        return;
+    }
+    if (w->pid != en->task.container.pid) {
+        w->pid = en->task.container.pid;
+        w->since_ms = now_ms;
+        w->fault.since = clock_wall_ns();
+    }
+    found.task_id = en->id;
+    found.since = w->fault.since;
+    w->fault = found;
+    w->lasting = now_ms - w->since_ms >= FAULTS_PERIOD_MS;
+    w->look_at_ms = now_ms + RECHECK_MS;
+}
+
+static struct task_entry *most_overdue(const struct task_table *table, uint64_t now_ms)
+{
+    struct task_entry *found = NULL;
+    uint64_t earliest_ms = now_ms;
+
+    for (size_t i = 0; i < table->count; i++) {
+        struct task_entry *en = table->entries[i];
+
+        if (en->fault_watch.look_at_ms <= earliest_ms && should_work(en)) {
+            found = en;
+            earliest_ms = en->fault_watch.look_at_ms;
+        }
+    }
+    return found;
+}
+
+void faults_report(const struct task_table *table, struct pauses *pauses, uint64_t now_ms,
+                   struct arena *a, Skep__NodeHealth *health)
+{
+    for (int i = 0; i < LOOKS_MAX; i++) {
+        struct task_entry *en = most_overdue(table, now_ms);
+
+        if (en == NULL)
+            break;
+        look(en, pauses, now_ms);
+    }
+    health->tasks_checked = table->complete;
+    health->task_faults = arena_array(a, LISTED_MAX, sizeof(Skep__TaskFault *));
+    for (size_t i = 0; i < table->count; i++) {
+        struct task_entry *en = table->entries[i];
+
+        if (!en->fault_watch.lasting || !should_work(en))
+            continue;
+        if (health->n_task_faults < LISTED_MAX)
+            health->task_faults[health->n_task_faults++] = &en->fault_watch.fault;
+        else
+            health->task_faults_omitted++;
+    }
+}

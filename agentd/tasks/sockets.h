@@ -1,0 +1,22 @@
+/* Reads from /proc on which ports something listens in a process's network namespace. That takes
+ * some milliseconds, so the loop thread does it for only a few tasks at a time. */
+#ifndef SKEP_AGENTD_TASKS_SOCKETS_H
+#define SKEP_AGENTD_TASKS_SOCKETS_H
+
+#include <stdbool.h>
+
+#include "proto/types.pb-c.h"
+
+enum { PORT_COUNT = 65536 };
+enum { ON_LOOPBACK = 1, ON_OTHERS = 2 };
+
+struct sockets {
+    uint8_t tcp[PORT_COUNT], udp[PORT_COUNT]; /* ON_* */
+};
+
+/* Returns false if the process is gone or has too many sockets. */
+bool sockets_read(struct sockets *s, int32_t pid);
+/* Returns the ON_* bits of a port's target. SCTP is not read, and counts as open. */
+uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port);
+
+#endif
