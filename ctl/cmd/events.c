@@ -172,6 +172,7 @@ static int system_events(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
+    v.body.explained = flags_bool(c->flags, "explain");
     v.start_ms = client_now_ms(c->client);
     rc = watch_run(ctl_context(c), &w, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : v.status;
@@ -185,7 +186,8 @@ const struct cmd command_events = {
                "Containers, images and volumes are the engines': see `docker events`. A manager keeps the last 16384 "
                "changes, those of tasks among them, for --since, and none from before its start.\n\n"
                "Filters: config, event, label, network, node, scope, secret, service, type.",
-    OPTIONS(LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
+    OPTIONS(BOOL("explain", 0, "Also show failed tasks with their reason, and omit updates that name no change"),
+            LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
             STR("format", 0, NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),
             STR("since", 0, NULL, NULL, "Show all events created since timestamp", NULL),
             STR("until", 0, NULL, NULL, "Stream events until this timestamp", NULL)),

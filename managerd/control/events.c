@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/reason.h"
+#include "common/model/task.h"
 #include "common/text.h"
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
@@ -100,19 +102,28 @@ static void add_service(struct maker *m, const Skep__Service *before, const Skep
 
 /* ---- events ---- */
 
-static Skep__Event *make(struct arena *a, const struct store_event *ev)
+static struct maker new_event(struct arena *a, const struct store_event *ev, const char *type,
+                              const char *action, const char *actor_id)
 {
-    const ProtobufCMessage *object = ev->after != NULL ? ev->after : ev->before;
     struct maker m = { .arena = a, .event = ARENA_NEW(a, Skep__Event) };
 
     skep__event__init(m.event);
-    m.event->type = arena_strdup(a, object_kind_str(ev->kind));
-    m.event->action = (char *)(ev->action == STORE_CREATE   ? "create"
-                               : ev->action == STORE_UPDATE ? "update"
-                                                            : "remove");
-    m.event->actor_id = arena_strdup(a, object_id(object));
-    m.event->attributes = arena_array(a, ATTRIBUTES_MAX, sizeof(*m.event->attributes));
+    m.event->type = arena_strdup(a, type);
+    m.event->action = arena_strdup(a, action);
+    m.event->actor_id = arena_strdup(a, actor_id);
+    m.event->attributes = arena_array(a, ATTRIBUTES_MAX, sizeof(Skep__KeyValue *));
     m.event->time_ns = ev->wall_ns;
+    return m;
+}
+
+static Skep__Event *make(struct arena *a, const struct store_event *ev)
+{
+    const ProtobufCMessage *object = ev->after != NULL ? ev->after : ev->before;
+    const char *action = ev->action == STORE_CREATE   ? "create"
+                         : ev->action == STORE_UPDATE ? "update"
+                                                      : "remove";
+    struct maker m = new_event(a, ev, object_kind_str(ev->kind), action, object_id(object));
+
     add(&m, "name", object_name(object));
     if (ev->before == NULL || ev->after == NULL)
         return m.event;
@@ -126,14 +137,8 @@ static Skep__Event *make(struct arena *a, const struct store_event *ev)
 static struct maker volume_event(struct arena *a, const struct store_event *ev, const char *action,
                                  const char *name)
 {
-    struct maker m = { .arena = a, .event = ARENA_NEW(a, Skep__Event) };
+    struct maker m = new_event(a, ev, "volume", action, name); /* as in the engines' events */
 
-    skep__event__init(m.event);
-    m.event->type = (char *)"volume";
-    m.event->action = arena_strdup(a, action);
-    m.event->actor_id = arena_strdup(a, name); /* as in the engines' events */
-    m.event->attributes = arena_array(a, ATTRIBUTES_MAX, sizeof(*m.event->attributes));
-    m.event->time_ns = ev->wall_ns;
     add(&m, "name", name);
     return m;
 }
@@ -182,6 +187,39 @@ static Skep__Event *make_volume_news(struct arena *a, const struct store_event *
         add(&m, "copy.time", text_format_time(time, op->taken_at));
     }
     return m.event;
+}
+
+/* ---- explained events ---- */
+
+/* Returns the event for a task that has just failed, or NULL for any other change. */
+static Skep__Event *make_failure(const struct control_env *env, const struct store_event *ev)
+{
+    const Skep__Task *before = (const Skep__Task *)ev->before, *t = (const Skep__Task *)ev->after;
+
+    if (before == NULL || t == NULL || !task_failed(t) || task_failed(before) ||
+        task_is_attached(t))
+        return NULL;
+    const Skep__Node *node = store_node(env->core->store, t->node_id);
+    const Skep__Service *service = store_service(env->core->store, t->service_id);
+    const char *name = service != NULL ? object_name(&service->base) : t->service_id;
+    Skep__Reason reason = task_reason(t);
+    struct maker m = new_event(env->arena, ev, "task", "fail", t->id);
+
+    add(&m, "name",
+        t->slot != 0 ? arena_printf(m.arena, "%s.%" PRIu64, name, t->slot)
+                     : arena_printf(m.arena, "%s.%s", name, t->node_id));
+    add(&m, "service", name);
+    add(&m, "service.id", t->service_id);
+    add(&m, "node", node != NULL ? object_name(&node->base) : t->node_id);
+    add(&m, "reason", reason_name(reason));
+    add(&m, "message", task_error(t)[0] != '\0' ? task_error(t) : reason_sentence(reason));
+    return m.event;
+}
+
+/* Tells whether an event is an update with no attribute but the name. */
+static bool says_nothing(const Skep__Event *event)
+{
+    return strcmp(event->action, "update") == 0 && event->n_attributes == 1;
 }
 
 /* ---- filters: moby daemon/events/filter.go ---- */
@@ -295,6 +333,10 @@ static void collect(void *ctx, const struct store_event *ev)
                          : ev->kind == SKEP__KIND__KIND_VOLUME ? make_volume_news(c->env->arena, ev)
                          : kind_has(ev->kind, KIND_EVENTS)     ? make(c->env->arena, ev)
                                                                : NULL;
+    if (c->req->explained && event == NULL && ev->kind == SKEP__KIND__KIND_TASK)
+        event = make_failure(c->env, ev);
+    if (c->req->explained && event != NULL && says_nothing(event))
+        return;
     if (event != NULL && matches(c->req, event))
         push(c, event);
 }

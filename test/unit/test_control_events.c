@@ -138,3 +138,27 @@ TEST(long_answers_go_on)
     } while (answer.n_events > 0);
     ck_assert_uint_eq(count, wanted);
 }
+
+TEST(explained_events_name_a_failure_once_and_omit_bare_updates)
+{
+    Skep__Service *s = fixture_service(&f, "web01", "web", 2);
+
+    ck_assert_int_eq(fixture_add(&f, fixture_node(&f, "node1", "host-1")), 0);
+    ck_assert_int_eq(fixture_add(&f, s), 0);
+    Skep__Task *t = fixture_task(&f, "task1", "web01", 2);
+
+    t->node_id = (char *)"node1";
+    ck_assert_int_eq(fixture_add(&f, t), 0);
+    req.since = store_version(f.s);
+    ck_assert_int_eq(fixture_update(&f, s), 0);
+    t->status->state = SKEP__TASK_STATE__TASK_FAILED;
+    t->status->error = (char *)"killed";
+    t->status->reason = REASON(OUT_OF_MEMORY);
+    ck_assert_int_eq(fixture_update(&f, t), 0);
+    t->desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;
+    ck_assert_int_eq(fixture_update(&f, t), 0);
+    ck_assert_str_eq(ask(), "service update web0 (name=web)\n");
+    req.explained = true;
+    ck_assert_str_eq(ask(), "task fail task (message=killed, name=web.2, node=host-1, "
+                            "reason=out-of-memory, service=web, service.id=web01)\n");
+}
