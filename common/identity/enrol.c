@@ -81,6 +81,11 @@ const char *enrol_waits_for(const struct enrol *en)
     return en->put_off_for.message;
 }
 
+const char *enrol_issuer(const struct enrol *en)
+{
+    return en->addresses[en->current];
+}
+
 static void on_step(void *ctx, uint64_t now_ms)
 {
     struct enrol *en = ctx;
@@ -315,10 +320,10 @@ static void on_root(void *ctx, int rc, const Skep__Response *response, const str
     }
     message_free(answer);
     /* The error names the enrolment port, which the user never typed, so add a hint. */
-    if (rc == -ERR_UNAVAILABLE && response == NULL)
-        (void)err_set(&err, ERR_UNAVAILABLE,
-                      "%.100s; is %.60s a manager, and is its enrolment port open?", e->message,
-                      en->addresses[en->current]);
+    if ((rc == -ERR_UNAVAILABLE || rc == -ERR_TIMEOUT) && response == NULL)
+        (void)err_set(&err, (enum err_code) - rc,
+                      "%.100s; is %.60s a manager, and is its enrolment port open in the firewall?",
+                      e->message, en->addresses[en->current]);
     if (rc < 0)
         fail_here(en, &err, rc);
     else

@@ -46,6 +46,8 @@ struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_op
                           enrol_done_fn *done, void *ctx, struct err *e);
 /* Also frees a finished one. NULL is allowed. */
 void enrol_cancel(struct enrol *en);
+/* Returns HOST:PORT of the manager that gave the certificate; only after a success. */
+const char *enrol_issuer(const struct enrol *en);
 /* Returns the reason that a manager last gave for putting the join off, or "". */
 const char *enrol_waits_for(const struct enrol *en);
 

@@ -218,8 +218,12 @@ static int swarm_join(struct ctl *c)
     rc = context_call(ctl_context(c), &r, &m, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
+    const Skep__SwarmJoinResponse *answer = (const Skep__SwarmJoinResponse *)m;
+
     (void)fprintf(c->out, "This node joined a swarm as a %s.\n",
-                  ((const Skep__SwarmJoinResponse *)m)->manager ? "manager" : "worker");
+                  answer->manager ? "manager" : "worker");
+    if (answer->warning[0] != '\0')
+        (void)fprintf(c->err, "warning: %s\n", answer->warning);
     return 0;
 }
 

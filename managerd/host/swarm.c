@@ -18,6 +18,8 @@ void swarm_end(struct host *host)
     host->swarm = NULL;
     leaving_cancel(host);
     loop_timer_cancel(host->loop, &t->timer);
+    rpc_client_free(t->probe);
+    tls_context_free(t->probe_tls);
     enrol_cancel(t->enrol);
     buf_deinit(&t->root_pem);
     if (t->root_key.data != NULL)
@@ -209,8 +211,12 @@ static void on_timeout(void *ctx, uint64_t now_ms)
     case SWARM_JOIN_ACTIVE:
         (void)err_set(&e, ERR_TIMEOUT,
                       "Timeout was reached before node joined. The attempt to join the swarm will "
-                      "continue in the background. Use \"ctl info\" to see the state.");
+                      "continue in the background. Use \"ctl info\" to see the state. The "
+                      "firewalls must let managers reach each other, as at %.60s.",
+                      enrol_issuer(host->swarm->enrol));
         break;
+    case SWARM_JOIN_PROBE:
+        return; /* the call has its own deadline */
     case SWARM_LEAVE_TASKS:
         leaving_cancel(host);
         swarm_leave_raft(host);

@@ -14,6 +14,7 @@ enum swarm_step {
     SWARM_INIT_ELECTION, /* waits until this host leads */
     SWARM_INIT_COMMIT,   /* waits for the cluster object */
     SWARM_JOIN_ENROL,    /* waits for a certificate */
+    SWARM_JOIN_PROBE,    /* a worker: tries the port that its agent needs */
     SWARM_JOIN_ACTIVE,   /* a manager: waits until it is a member of Raft */
     SWARM_LEAVE_TASKS,   /* waits until the tasks have moved */
     SWARM_LEAVE_REMOVED, /* waits until Raft has removed this host */
@@ -25,6 +26,8 @@ struct swarm_task {
     bool force_new; /* makes a new cluster from this manager's data */
     bool sealed;    /* the disk has the cluster's unlock key */
     struct enrol *enrol;
+    struct tls_context *probe_tls;
+    struct rpc_client *probe;
     struct loop_timer timer;
     uint64_t until_ms; /* SWARM_LEAVE_REMOVED: then this host leaves without the others' consent */
     char worker_token[TOKEN_CHARS + 1], manager_token[TOKEN_CHARS + 1];

@@ -5,14 +5,55 @@
 #include "managerd/host/swarm.h"
 #include "managerd/local/state.h"
 
-static void join_answer(struct host *host, bool manager)
+enum { PROBE_MS = 4000 };
+
+static void join_answer(struct host *host, bool manager, char *warning)
 {
     Skep__SwarmJoinResponse answer = SKEP__SWARM_JOIN_RESPONSE__INIT;
 
     answer.node_id = host->identity->tls.node.s;
     answer.manager = manager;
+    if (warning != NULL)
+        answer.warning = warning;
     incoming_reply(host->swarm->in, &answer.base);
     swarm_end(host);
+}
+
+static void on_probed(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct host *host = ctx;
+    CLEANUP_FREE char *warning = NULL;
+
+    if (!swarm_is_at(host, SWARM_JOIN_PROBE))
+        return; /* swarm_end() has cancelled the call */
+    if (rc < 0 && response == NULL && !rpc_client_connected(host->swarm->probe))
+        warning = xasprintf("this node gets no tasks until it reaches a manager (%s). Open that "
+                            "TCP port in the firewall.",
+                            e->message);
+    join_answer(host, false, warning);
+}
+
+/* Tries the manager's RPC port, because the certificate came through another one. Any answer will
+ * do, even a refusal. */
+static void probe_manager(struct host *host)
+{
+    struct swarm_task *t = host->swarm;
+    CLEANUP_FREE char *url = xasprintf("tls+tcp://%s", enrol_issuer(t->enrol));
+    const struct tls_context_options tls = { .check = TLS_CHECK_CLUSTER,
+                                             .root_ca_pem = host->identity->root_ca_pem,
+                                             .node_pem = host->identity->node_pem };
+    const struct rpc_request r = { .method = SKEP__METHOD__METHOD_ROOT_CA,
+                                   .deadline_ms = PROBE_MS };
+    struct err e = { 0 };
+
+    t->step = SWARM_JOIN_PROBE;
+    t->probe_tls = tls_context_new(&tls, &e);
+    const struct rpc_client_options o = { .url = url, .tls = t->probe_tls };
+
+    if (t->probe_tls != NULL)
+        t->probe = rpc_client_new(host->rpc, &o, &e);
+    if (t->probe == NULL || rpc_call_start(t->probe, &r, on_probed, host, &e) < 0)
+        join_answer(host, false, NULL);
 }
 
 bool swarm_enrolling(const struct host *host)
@@ -35,7 +76,7 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
     if (rc == 0)
         rc = state_save_addresses(host->state_dir, host->listen, host->advertise, &err);
     if (rc == 0 && host->identity->tls.role != TLS_ROLE_MANAGER) {
-        join_answer(host, false);
+        probe_manager(host);
         return;
     }
     t->step = SWARM_JOIN_ACTIVE;
@@ -50,7 +91,7 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
 void swarm_on_active(struct host *host)
 {
     if (swarm_is_at(host, SWARM_JOIN_ACTIVE) && !swarm_waits_for_keys(host))
-        join_answer(host, true);
+        join_answer(host, true, NULL);
 }
 
 void host_join_call(struct host *host, struct incoming *in)

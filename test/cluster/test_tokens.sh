@@ -38,6 +38,18 @@ start 9 --join 10.77.0.200:3510 --token-file "$top/token"
 eventually 20 "a third logs why it cannot" lab exec client grep -q "is used up.*ctl token create" "$top/9/log"
 stop 9
 
+# A closed port is named. The worker joins although it cannot reach the RPC port.
+start 10
+eventually 20 "another host answers" ask 10 info
+token=$(ask 1 swarm join-token -q worker)
+for port in 3521 3520; do
+    lab exec client nft "table inet fw { chain i { type filter hook input priority 0; tcp dport $port tcp flags == syn drop; }; }"
+    said=$(join 10 "$token" 2>&1) || true
+    lab exec client nft delete table inet fw
+    same "join names the closed port $port" 1 "$(grep -c ":$port.*firewall" <<<"$said")"
+done
+stop 10
+
 token=$(ask 2 token create -q --uses 2 --label zone=b --description race)
 pids=()
 for n in 4 5 6 7; do

@@ -331,7 +331,7 @@ TEST(unreachable_names_the_address)
     ck_assert_int_eq(r.rc, -ERR_UNAVAILABLE);
     ck_assert_str_eq(r.e.message,
                      "127.0.0.1:10: connection refused; is 127.0.0.1:9 a manager, and is "
-                     "its enrolment port open?");
+                     "its enrolment port open in the firewall?");
 }
 
 static const struct wrong_case {
