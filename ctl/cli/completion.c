@@ -22,8 +22,12 @@ static const char *lister(struct ctl *c, const char *what)
         { "node", "ctl node ls --format '{{.Hostname}}'" PLAIN "; echo self" },
         { "volume", "ctl volume ls --format '{{.Name}}'" PLAIN },
         { "compose-service", "ctl compose config --services" PLAIN },
-        { "task",
+        { "task", "ctl service ls -q 2>/dev/null | xargs -r ctl service ps -f "
+                  "desired-state=running --format '{{.Name}}'" PLAIN },
+        { "task-id",
           "ctl service ls -q 2>/dev/null | xargs -r ctl service ps -q --no-trunc 2>/dev/null" },
+        { "token", "ctl token ls -q" PLAIN },
+        { "registry", "ctl registry ls -q 2>/dev/null" },
         { "role", "echo worker; echo manager" },
         { "shell", "echo bash; echo zsh; echo fish" },
     };
@@ -188,7 +192,8 @@ static void bash_print(struct ctl *c)
         "        esac\n"
         "        i=$((i+1))\n"
         "    done\n"
-        "    case \"$first $second $prev\" in\n",
+        "    case \"$first $second $prev\" in\n"
+        "        'compose  -f'|'compose  --file'|'compose  --env-file') _ctl_files; return ;;\n",
         c->out);
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
         if (!cmd->hidden)

@@ -66,7 +66,7 @@ static int any_inspect(struct ctl *c)
 
 /* clang-format off */
 const struct cmd command_inspect = {
-    .name = "inspect", .run = any_inspect, ARGS(1, CMD_ARGS_ANY, "NAME|ID [NAME|ID...]"), .complete = "task",
+    .name = "inspect", .run = any_inspect, ARGS(1, CMD_ARGS_ANY, "NAME|ID [NAME|ID...]"), .complete = "task-id",
     .summary = "Return low-level information on objects of the cluster",
     .details = "Looks for a task, then a network, service, node, secret and config. Containers, images and volumes "
                "are the engines': see `docker inspect`.",

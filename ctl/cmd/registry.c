@@ -309,7 +309,7 @@ const struct cmd command_registry_login = {
 };
 
 const struct cmd command_registry_logout = {
-    .name = "registry logout", .run = registry_logout, ARGS(0, 1, "[SERVER]"),
+    .name = "registry logout", .run = registry_logout, ARGS(0, 1, "[SERVER]"), .complete = "registry",
     .summary = "Remove a registry login from the cluster",
     .details = "Running tasks are not affected. The default SERVER is Docker Hub.",
 };

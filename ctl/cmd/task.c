@@ -26,7 +26,7 @@ static int task_inspect(struct ctl *c)
 
 /* clang-format off */
 const struct cmd command_task_inspect = {
-    .name = "task inspect", .run = task_inspect, ARGS(1, CMD_ARGS_ANY, "TASK [TASK...]"), .complete = "task",
+    .name = "task inspect", .run = task_inspect, ARGS(1, CMD_ARGS_ANY, "TASK [TASK...]"), .complete = "task-id",
     .summary = "Display detailed information on one or more tasks",
     .details = TASKS,
     OPTIONS(STR("format", 'f', NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),

@@ -205,6 +205,7 @@ const struct cmd command_token_ls = {
 
 const struct cmd command_token_revoke = {
     .name = "token revoke", .alias = "token rm", .run = token_revoke, ARGS(1, CMD_ARGS_ANY, "ID [ID...]"),
+    .complete = "token",
     .summary = "Revoke join tokens; their nodes stay",
 };
 /* clang-format on */

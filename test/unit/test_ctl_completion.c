@@ -85,6 +85,15 @@ TEST(bash_asks_for_volumes_and_compose_services)
                        "<volume.ls><compose.config><compose.config><>");
 }
 
+TEST(bash_offers_tokens_registries_and_compose_files)
+{
+    assert_bash_prints("ctl() { echo \"$1.$2$3\"; }\n"
+                       "try ctl token revoke ''\n"
+                       "try ctl registry logout ''\n"
+                       "try ctl compose -f a\n",
+                       "<token.ls-q><registry.ls-q><a b>");
+}
+
 /* Counts the lines of a help text that introduce an option. */
 static int count_option(const char *help, const struct flag *f)
 {
