@@ -150,6 +150,7 @@ static json_t *service_json(const struct report *r, const Skep__PlanService *s)
     for (size_t i = 0; i < s->n_tasks; i++)
         (void)json_array_append_new(tasks, task_json(r, s->tasks[i]));
     (void)json_object_set_new(o, "Tasks", tasks);
+    (void)json_object_set_new(o, "StopsFirst", json_boolean(s->stops_first));
     set_text(r, o, "Note", s->note);
     return o;
 }
@@ -165,6 +166,17 @@ static void add_warning(const struct report *r, json_t *list, const char *text)
 {
     (void)json_array_append_new(list,
                                 json_string(redact_printable(r->arena, text, SENTENCE_WIDTH)));
+}
+
+static json_t *move_json(const struct report *r, const Skep__PlanVolumeMove *move)
+{
+    json_t *o = json_object();
+
+    set_text(r, o, "Name", move->name);
+    set_text(r, o, "OldNode", move->source_hostname);
+    set_text(r, o, "Node", move->target_hostname);
+    (void)json_object_set_new(o, "Size", json_integer((json_int_t)move->size_bytes));
+    return o;
 }
 
 static int fill(struct report *r, json_t *o, struct err *e)
@@ -185,6 +197,9 @@ static int fill(struct report *r, json_t *o, struct err *e)
     for (size_t i = 0; i < plan->n_services; i++)
         (void)json_array_append_new(json_object_get(o, "Services"),
                                     service_json(r, plan->services[i]));
+    for (size_t i = 0; i < plan->n_volume_moves; i++)
+        (void)json_array_append_new(json_object_get(o, "VolumeMoves"),
+                                    move_json(r, plan->volume_moves[i]));
     set_text(r, o, "Incomplete", plan->incomplete);
     return rc;
 }
@@ -193,8 +208,8 @@ int plan_report(struct dry_run *d, json_t **ret, struct err *e)
 {
     struct report r = { d, d->context.arena, json_object(), SKEP__SERVICE_SPEC__INIT };
     json_t *defaults = json_loads(DEFAULT_SPEC, 0, NULL);
-    json_t *o = json_pack("{sIs[]s[]s[]}", "Version", (json_int_t)d->plan->version, "Objects",
-                          "Services", "Warnings");
+    json_t *o = json_pack("{sIs[]s[]s[]s[]}", "Version", (json_int_t)d->plan->version, "Objects",
+                          "Services", "VolumeMoves", "Warnings");
     int rc = json_read_service_spec(r.arena, defaults, &r.defaults, e);
 
     if (rc == 0)

@@ -128,6 +128,8 @@ static void print_tasks(struct printer *p, const json_t *service)
         left -= (long long)json_array_size(json_object_iter_value(at));
     }
     print_more(p, "  ", left, "task");
+    if (json_is_true(json_object_get(service, "StopsFirst")))
+        (void)fprintf(p->out, "  the old task stops before the new one starts\n");
     if (outdated > 0)
         (void)fprintf(p->out, "  %lld task%s would keep the old settings\n", outdated,
                       plural(outdated));
@@ -224,6 +226,17 @@ static bool print_objects(struct printer *p, const json_t *objects)
     return builds;
 }
 
+static void print_moves(struct printer *p, const json_t *moves)
+{
+    for (size_t i = 0; i < MIN(json_array_size(moves), (size_t)LINES_MAX); i++) {
+        const json_t *move = json_array_get(moves, i);
+
+        (void)fprintf(p->out, "Move volume %s from %s to %s\n", json_member_text(move, "Name"),
+                      json_member_text(move, "OldNode"), json_member_text(move, "Node"));
+    }
+    print_more(p, "", (long long)json_array_size(moves) - LINES_MAX, "volume");
+}
+
 static void print_totals(struct printer *p, const json_t *services)
 {
     long long changed = 0, start = 0, replace = 0, stop = 0, wait = 0;
@@ -256,6 +269,7 @@ void plan_print(FILE *out, const json_t *report)
     struct printer p = { .out = out };
     bool builds = print_objects(&p, json_object_get(report, "Objects"));
 
+    print_moves(&p, json_object_get(report, "VolumeMoves"));
     print_services(&p, json_object_get(report, "Services"));
     for (size_t i = 0; i < MIN(json_array_size(warnings), (size_t)TASK_LINES_MAX); i++)
         (void)fprintf(out, "%s\n", json_string_value(json_array_get(warnings, i)));

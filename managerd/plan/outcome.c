@@ -10,6 +10,8 @@
 #include "managerd/plan/slots.h"
 #include "managerd/store/spec.h"
 
+enum { MOVES_MAX = 256 };
+
 /* What is known of one service. It holds a reference to each object. */
 struct record {
     struct slots_before before;
@@ -18,6 +20,7 @@ struct record {
     bool busy;    /* its tasks would change anyway: in an update, a job, or after a dependency */
     bool touched; /* one of its tasks has changed */
     bool woken;   /* the plan changes a service that it waits for */
+    bool stops_first;
     const char *obstacle; /* the last reason for which a task could not start; NULL: none */
 };
 
@@ -25,8 +28,11 @@ struct outcome {
     struct sandbox *sandbox;
     const struct store *store;
     struct arena arena;
-    struct map records; /* by the service's id */
-    struct map left;    /* ids of the nodes that the plan drains, loses or removes */
+    struct map records;          /* by the service's id */
+    struct map left;             /* ids of the nodes that the plan drains, loses or removes */
+    struct map started, vacated; /* slots, by whether a task has first started or stopped there */
+    Skep__PlanVolumeMove *moves[MOVES_MAX];
+    size_t move_count;
     bool playing;
 };
 
@@ -152,13 +158,54 @@ static void wake_dependents(struct outcome *o)
     }
 }
 
-static void on_task(struct outcome *o, const Skep__Task *t)
+static bool runs(const Skep__Task *t)
 {
+    return t != NULL && task_is_wanted(t) && task_state(t) == SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+/* Observes the order within a slot, because volumes and ports can overrule that of the spec. */
+static void note_order(struct outcome *o, struct record *r, const Skep__Task *t, bool starts)
+{
+    char *slot = arena_printf(&o->arena, "%s %" PRIu64 " %s", t->service_id, t->slot,
+                              t->slot == 0 ? t->node_id : "");
+
+    if (set_has(&o->vacated, slot))
+        r->stops_first |= starts;
+    else if (!set_has(&o->started, slot))
+        set_add(starts ? &o->started : &o->vacated, slot);
+}
+
+static void on_volume(struct outcome *o, const Skep__Volume *before, const Skep__Volume *after)
+{
+    if (before == NULL || after == NULL || before->operation == NULL || o->move_count == MOVES_MAX)
+        return;
+    const Skep__VolumeOperation *op = before->operation;
+
+    if (op->type != SKEP__VOLUME_OPERATION__TYPE__MOVE || !set_has(&o->left, op->source->node_id) ||
+        strcmp(before->holder->node_id, after->holder->node_id) == 0)
+        return;
+    Skep__PlanVolumeMove *move = ARENA_NEW(&o->arena, Skep__PlanVolumeMove);
+
+    skep__plan_volume_move__init(move);
+    move->name = arena_strdup(&o->arena, object_name(&before->base));
+    move->source_hostname = arena_strdup(&o->arena, op->source->hostname);
+    move->target_hostname = arena_strdup(&o->arena, op->target->hostname);
+    move->size_bytes = before->size_bytes;
+    o->moves[o->move_count++] = move;
+}
+
+static void on_task(struct outcome *o, const struct store_event *ev)
+{
+    const Skep__Task *before = (const Skep__Task *)ev->before;
+    const Skep__Task *after = (const Skep__Task *)ev->after;
+    const Skep__Task *t = after != NULL ? after : before;
     struct record *r = find(o, t->service_id);
 
     if (r == NULL)
         return;
     r->touched = true;
+    if (!r->is_new && !r->stops_first && runs(before) != runs(after))
+        note_order(o, r, t, runs(after));
     if (t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED && t->status->error[0] != '\0' &&
         (r->obstacle == NULL || strcmp(r->obstacle, t->status->error) != 0))
         r->obstacle = arena_strdup(&o->arena, t->status->error);
@@ -167,12 +214,13 @@ static void on_task(struct outcome *o, const Skep__Task *t)
 static void on_event(void *ctx, const struct store_event *ev)
 {
     struct outcome *o = ctx;
-    const ProtobufCMessage *object = ev->after != NULL ? ev->after : ev->before;
 
     if (ev->kind == SKEP__KIND__KIND_SERVICE)
         on_service(o, ev);
     else if (ev->kind == SKEP__KIND__KIND_TASK)
-        on_task(o, (const Skep__Task *)object);
+        on_task(o, ev);
+    else if (ev->kind == SKEP__KIND__KIND_VOLUME)
+        on_volume(o, (const Skep__Volume *)ev->before, (const Skep__Volume *)ev->after);
     else if (ev->kind == SKEP__KIND__KIND_NODE && !o->playing)
         on_node(o, ev);
 }
@@ -203,6 +251,8 @@ void outcome_free(struct outcome *o)
     }
     map_deinit(&o->records);
     map_deinit(&o->left);
+    map_deinit(&o->started);
+    map_deinit(&o->vacated);
     arena_deinit(&o->arena);
     free(o);
 }
@@ -283,6 +333,7 @@ static Skep__PlanService *describe(const struct outcome *o, const struct record 
     s->id = arena_strdup(a, was->id);
     s->name = arena_strdup(a, object_name(&was->base));
     s->changed = r->changed;
+    s->stops_first = r->stops_first && s->replaced > 0;
     if (!r->is_new)
         s->before = shown(a, was, r->changed ? was : NULL);
     if (now != NULL)
@@ -425,6 +476,11 @@ void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct a
         if (s != NULL)
             answer->services[answer->n_services++] = s;
     }
+    answer->volume_moves = arena_array(a, o->move_count + 1, sizeof(Skep__PlanVolumeMove *));
+    answer->n_volume_moves = o->move_count;
+    for (size_t i = 0; i < o->move_count; i++)
+        answer->volume_moves[i] =
+            (Skep__PlanVolumeMove *)message_clone_arena(a, &o->moves[i]->base);
     if (has_doubtful(o, answer))
         drop_unrelated(o, setup, answer);
     qsort(answer->services, answer->n_services, sizeof(Skep__PlanService *), by_name);

@@ -134,6 +134,11 @@ void world_plan_print(const struct world_plan *p, struct buf *out)
     }
     for (size_t i = 0; i < p->answer.n_services; i++)
         print_service(p->answer.services[i], &a, out);
+    for (size_t i = 0; i < p->answer.n_volume_moves; i++) {
+        const Skep__PlanVolumeMove *m = p->answer.volume_moves[i];
+
+        PRINT(out, &a, "move %s from %s to %s\n", m->name, m->source_hostname, m->target_hostname);
+    }
     if (p->answer.loss != NULL)
         print_loss(p->answer.loss, &a, out);
     if (p->answer.incomplete[0] != '\0')

@@ -96,6 +96,19 @@ TEST(specs_are_normalised_and_have_no_credentials)
     ck_assert(!answer_has("b2xkLWxvZ2lu") && !answer_has("bmV3LWxvZ2lu"));
 }
 
+TEST_LOOP(a_plan_says_whether_a_task_stops_first, 0, 2)
+{
+    const char *change = _i == 0 ? "task.container.image=nginx:2"
+                                 : "task.container.image=nginx:2 update.order=ORDER_START_FIRST";
+
+    create("web", "");
+    world_run_ms(&world, 10000);
+    world.plan = &plan;
+    ck_assert_int_eq(world_service_update(&world, "web", spec_service(&plan.arena, "web", change)),
+                     0);
+    ck_assert_int_eq(only_service()->stops_first, _i == 0);
+}
+
 TEST(a_long_list_is_cut_but_shows_tasks_that_wait)
 {
     world.plan = &plan;

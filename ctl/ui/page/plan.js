@@ -7,9 +7,10 @@ import { badge, notice, tag } from './widgets.js';
 /** @typedef {{Field: string, Item: string, Old: string | null, New: string | null}} FieldChange */
 /** @typedef {{Action: string, Slot: number, OldNode: string, Node: string, Waits: string, OldKeepsRunning: boolean}} PlanTask */
 /** @typedef {Record<'Start' | 'Replace' | 'Stop' | 'Wait' | 'Keep' | 'Outdated', number>} Counts */
-/** @typedef {{Name: string, Action: string, Changes: FieldChange[], TaskCounts: Counts, Tasks: PlanTask[], Note: string}} PlanService */
+/** @typedef {{Name: string, Action: string, Changes: FieldChange[], TaskCounts: Counts, Tasks: PlanTask[], StopsFirst: boolean, Note: string}} PlanService */
 /** @typedef {{Kind: string, Name: string, Action: string, Changes: FieldChange[]}} PlanObject */
-/** @typedef {{Objects: PlanObject[], Services: PlanService[], Warnings: string[], Incomplete: string}} Plan */
+/** @typedef {{Name: string, OldNode: string, Node: string}} VolumeMove */
+/** @typedef {{Objects: PlanObject[], Services: PlanService[], VolumeMoves: VolumeMove[], Warnings: string[], Incomplete: string}} Plan */
 
 const SERVICES_MAX = 30;
 const FIELDS_MAX = 30;
@@ -62,7 +63,7 @@ function waitOf(task) {
 }
 
 /** Tasks with the same fate share a line, and those that wait come first. @param {PlanService} service */
-function taskLines({ Name: name, Tasks: tasks, TaskCounts: counts }) {
+function taskLines({ Name: name, Tasks: tasks, TaskCounts: counts, StopsFirst: stopsFirst }) {
   /** @type {Map<string, {first: PlanTask, slots: number[]}>} */
   const groups = new Map();
   for (const task of [...tasks.filter((t) => t.Waits), ...tasks.filter((t) => !t.Waits)]) {
@@ -81,6 +82,7 @@ function taskLines({ Name: name, Tasks: tasks, TaskCounts: counts }) {
         ` ${placeOf(first)}`,
         first.Waits && h('div', { class: 'warn toned' }, waitOf(first))))),
     more(left, 'task'),
+    stopsFirst && h('li', { class: 'muted' }, 'The old task stops before the new one starts.'),
     counts.Outdated > 0 && h('li', { class: 'muted' }, `${plural(counts.Outdated, 'task')} would keep the old settings.`),
   ];
 }
@@ -121,6 +123,7 @@ export function planView(plan) {
       totals(plan.Services),
       plan.Objects.map((object) => item(object.Name,
         `${capitalize(object.Action)} ${object.Kind === 'node' ? 'host' : object.Kind}`, fieldLines(object.Changes))),
+      plan.VolumeMoves.map((move) => item(move.Name, 'Move volume', [h('li', null, `from ${move.OldNode} to ${move.Node}`)])),
       services.slice(0, SERVICES_MAX).map(serviceItem),
       services.length > SERVICES_MAX
         && h('div', { class: 'plan-item muted' }, `and ${plural(services.length - SERVICES_MAX, 'more service')}`)),
