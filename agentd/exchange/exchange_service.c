@@ -27,10 +27,13 @@ static json_t *task_ports(const struct task_entry *en, const struct sockets *s)
 {
     const Skep__EndpointSpec *endpoint = en->assignment->spec->endpoint;
     json_t *open = json_array(), *closed = json_array(), *loopback = json_array();
+    json_t *local = json_array();
 
     for (uint32_t port = 1; port < PORT_COUNT; port++) {
         if ((s->tcp[port] & ON_OTHERS) != 0)
             add_port(open, port, true);
+        else if (s->tcp[port] != 0)
+            add_port(local, port, true);
     }
     for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
         const Skep__PortConfig *p = endpoint->ports[i];
@@ -40,8 +43,8 @@ static json_t *task_ports(const struct task_entry *en, const struct sockets *s)
         if ((reach & ON_OTHERS) == 0)
             add_port(reach == 0 ? closed : loopback, p->target_port, tcp);
     }
-    return json_pack("{ss so so so}", "ID", en->id, "Open", open, "Closed", closed, "Loopback",
-                     loopback);
+    return json_pack("{ss so so so so}", "ID", en->id, "Open", open, "Local", local, "Closed",
+                     closed, "Loopback", loopback);
 }
 
 static json_t *tasks_of(const struct task_table *table, const char *service_id, const char *task_id)

@@ -14,7 +14,8 @@
  * host's overlay networks and the endpoints of its own containers. Older agents answer 404. */
 #define EXCHANGE_OVERLAYS_PATH "/skep/overlays"
 /* At this path, followed by "SERVICE_ID/" and optionally a task's id, an agent answers with JSON:
- *   Tasks   a few running tasks of the service: ID, Open (TCP ports that take connections), and
+ *   Tasks   a few running tasks of the service: ID, Open (TCP ports that take connections),
+ *           Local (those that do so only at localhost; missing up to 0.3.0), and
  *           Closed and Loopback (target ports on which nothing listens, or only at localhost)
  *   Known   whether the service is in the network tables; missing on a host without overlays
  *   Up      how many of its tasks the name server and the balancer have

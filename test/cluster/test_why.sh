@@ -23,6 +23,8 @@ make_service crash --restart-condition none busybox sh -c 'echo no database; exi
 make_service web "${on_w1[@]}" --network why -p 8481:80 busybox httpd -f -p 80
 make_service wrong -p 8482:80 busybox httpd -f -p 8080
 make_service local -p 8483:80 busybox httpd -f -p 127.0.0.1:80
+make_service inner "${on_w1[@]}" --network why busybox httpd -f -p 127.0.0.1:80
+make_service quiet "${on_w1[@]}" --network why busybox sleep 600
 make_service near --affinity service==zoned busybox sleep 600
 make_service later --depends-on zoned busybox sleep 600
 
@@ -36,6 +38,9 @@ eventually 60 "a good service works" answers service web 0 "^web works" "Listeni
     "tasks on 1 node connect to .*:80" "8481 is published on 2 nodes; connections succeed on 2"
 eventually 60 "a wrong target port is found" answers service wrong 2 "nothing listens on .* 80/tcp.* listens on 8080/tcp"
 eventually 60 "a server on localhost is found" answers task local.1 2 "80/tcp only at localhost"
+eventually 60 "also without a published port" answers service inner 2 "on 80/tcp only at localhost"
+eventually 60 "the name server is no socket of the task" answers service quiet 0 "on no TCP port"
+ctl service rm inner quiet >/dev/null
 says "the answer has a JSON form" '"Status":"ok"' ctl service why --format json web
 says "templates work" '^ok 1$' ctl service why --format '{{.Status}} {{.Running}}' web
 refuses "an unknown service is an error" "not found|no such" ctl service why nothing
