@@ -30,6 +30,7 @@ void calls_free(struct calls *calls)
     if (calls == NULL)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
+    problem_calls_drop(calls);
     plan_calls_free(calls);
     external_calls_free(calls);
     log_broker_free(calls->logs);
@@ -50,11 +51,13 @@ void calls_run_answers(struct calls *calls)
     exchange_calls_run(calls); /* may invite an agent, which log_calls_run() then answers */
     log_calls_run(calls);
     control_watches_run(calls);
+    problem_calls_run(calls);
 }
 
 void calls_on_leader_event(struct calls *calls, const struct store_event *ev)
 {
     log_broker_on_event(calls->logs, ev);
+    problems_on_event(&calls->problems, ev);
 }
 
 void calls_on_snapshot(struct calls *calls)
@@ -66,6 +69,7 @@ void calls_on_step_down(struct calls *calls)
 {
     agent_calls_drop(calls);
     log_calls_drop(calls);
+    problem_calls_drop(calls);
 }
 
 void calls_drop(struct calls *calls)

@@ -41,7 +41,7 @@ void calls_run_answers(struct calls *calls);
 /* Fails calls that were forwarded to a former leader. Called when the leader has changed or is
  * unknown. */
 void calls_on_leader(struct calls *calls);
-/* Passes a committed change to the subscriptions for logs. */
+/* Passes a committed change to the subscriptions for logs, and to the list of problems. */
 void calls_on_leader_event(struct calls *calls, const struct store_event *ev);
 /* Tells watchers to read everything again, because a snapshot has replaced the store. */
 void calls_on_snapshot(struct calls *calls);

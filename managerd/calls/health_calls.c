@@ -1,73 +1,29 @@
 /* Handles METHOD_CLUSTER_HEALTH. */
-#include <string.h>
-
-#include "common/message.h"
 #include "common/tls/x509.h"
 #include "managerd/calls/internal.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/local/state.h"
 #include "managerd/store/volume_use.h"
 
-enum { SURVEY_INTERVAL_MS = 20000, SURVEY_DEADLINE_MS = 5000 };
-
-static void count_answer(struct backup_survey *s, const Skep__BackupTime *backup)
+/* Returns NULL while a manager has not told of its backups. */
+static Skep__BackupTime *newest_backup(struct calls *calls, const char *cluster_id, struct arena *a)
 {
-    if (backup != NULL)
-        s->newest_ns = MAX(s->newest_ns, backup->taken_at);
-    s->failed |= backup == NULL;
-    if (--s->waiting > 0)
-        return;
-    s->complete = !s->failed;
-    s->result_ns = s->newest_ns;
-}
+    struct raft_node *raft = replica_raft(calls->replica);
+    const struct raft_config *config = raft_node_config(raft);
+    Skep__BackupTime *backup = ARENA_NEW(a, Skep__BackupTime);
+    bool known = true;
 
-static void on_info(void *ctx, int rc, const Skep__Response *response, const struct err *e)
-{
-    ProtobufCMessage *m = NULL;
-    struct err ignored = { 0 };
-    bool decoded = rc == 0 && response != NULL &&
-                   rpc_decode(&response->body, &skep__info_response__descriptor, &m, &ignored) == 0;
+    skep__backup_time__init(backup);
+    backup->taken_at = state_backup_time(calls->state_dir, cluster_id);
+    for (size_t i = 0; i < config->member_count; i++) {
+        if (config->members[i].raft_id == raft_node_id(raft))
+            continue;
+        const struct manager_survey *s = survey_manager(calls, i);
 
-    (void)e;
-    count_answer(ctx, decoded ? ((Skep__InfoResponse *)m)->backup : NULL);
-    message_free(m);
-}
-
-static void ask_manager(struct calls *calls, const char *address)
-{
-    const Skep__InfoRequest body = SKEP__INFO_REQUEST__INIT;
-    const struct rpc_request r = { .method = SKEP__METHOD__METHOD_INFO,
-                                   .body = &body.base,
-                                   .deadline_ms = SURVEY_DEADLINE_MS };
-    struct err e = { 0 };
-    struct rpc_client *client = peers_client(calls->peers, address, &e);
-
-    calls->survey.waiting++;
-    if (client == NULL || rpc_call_start(client, &r, on_info, &calls->survey, &e) < 0)
-        count_answer(&calls->survey, NULL);
-}
-
-/* Starts a round if one is due. Its result serves later calls, so no call waits for a manager. */
-static void survey_backups(struct calls *calls, const char *own_id, struct arena *a)
-{
-    const Skep__BackupTime none = SKEP__BACKUP_TIME__INIT;
-    struct backup_survey *s = &calls->survey;
-    uint64_t now_ms = loop_now_ms(calls->loop);
-    Skep__ManagerAddress **managers = NULL;
-
-    if (s->waiting > 0 || now_ms < s->due_ms)
-        return;
-    size_t count = replica_manager_addresses(calls->replica, a, &managers);
-
-    s->complete &= now_ms < s->due_ms + SURVEY_INTERVAL_MS; /* else nobody has asked for long */
-    s->due_ms = now_ms + SURVEY_INTERVAL_MS;
-    s->failed = false;
-    s->waiting = 1; /* keeps the round open until all are asked */
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(managers[i]->node_id, own_id) != 0)
-            ask_manager(calls, managers[i]->address);
+        known &= s->backup_known;
+        backup->taken_at = MAX(backup->taken_at, s->backup_ns);
     }
-    count_answer(s, &none);
+    return known ? backup : NULL;
 }
 
 static void add_standbys(const struct store *s, struct arena *a, Skep__ClusterHealthResponse *ret)
@@ -90,23 +46,25 @@ static void add_standbys(const struct store *s, struct arena *a, Skep__ClusterHe
     }
 }
 
+void health_gather(struct calls *calls, struct arena *a, Skep__ClusterHealthResponse *ret)
+{
+    const struct identity *id = host_identity(calls->host);
+    int64_t from_ns = 0, to_ns = 0;
+
+    dispatcher_health(replica_dispatcher(calls->replica), a, ret);
+    if (id == NULL)
+        return;
+    if (x509_validity(id->root_ca_pem, &from_ns, &to_ns, NULL) == 0)
+        ret->root_ca_expires_at = to_ns;
+    ret->backup = newest_backup(calls, id->tls.cluster.s, a);
+}
+
 void cluster_health_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
-    const struct identity *id = host_identity(calls->host);
     Skep__ClusterHealthResponse answer = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
-    Skep__BackupTime backup = SKEP__BACKUP_TIME__INIT;
-    int64_t from_ns = 0, to_ns = 0;
 
-    dispatcher_health(replica_dispatcher(calls->replica), &in->arena, &answer);
+    health_gather(calls, &in->arena, &answer);
     add_standbys(replica_store(calls->replica), &in->arena, &answer);
-    if (id != NULL) {
-        if (x509_validity(id->root_ca_pem, &from_ns, &to_ns, NULL) == 0)
-            answer.root_ca_expires_at = to_ns;
-        survey_backups(calls, id->tls.node.s, &in->arena);
-        backup.taken_at = state_backup_time(calls->state_dir, id->tls.cluster.s);
-        backup.taken_at = MAX(backup.taken_at, calls->survey.result_ns);
-        answer.backup = calls->survey.complete ? &backup : NULL;
-    }
     incoming_reply(in, &answer.base);
 }

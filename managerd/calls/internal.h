@@ -9,16 +9,17 @@
 #include "managerd/incoming.h"
 #include "managerd/local/address.h"
 #include "managerd/peers/peers.h"
+#include "managerd/problems/problems.h"
 #include "managerd/replica/replica.h"
 
-/* Only the manager that made a backup knows its time, so the leader asks the others. */
-struct backup_survey {
-    uint64_t due_ms;
-    size_t waiting;    /* managers that have yet to answer */
-    bool failed;       /* one of them could not tell */
-    bool complete;     /* all answered in the last round that has ended */
-    int64_t newest_ns; /* of this round so far */
-    int64_t result_ns; /* of that last round */
+/* What another manager has last told the leader. */
+struct manager_survey {
+    uint64_t raft_id, leadership, asked_ms;
+    unsigned waiting;              /* calls */
+    bool backup_known, disk_known; /* the last such call was answered */
+    int64_t backup_ns;             /* only the manager that made a backup knows its time */
+    bool disk_full;
+    char error[ERR_MESSAGE_BYTES_MAX];
 };
 
 struct calls {
@@ -50,8 +51,11 @@ struct calls {
     struct plan_job *plans;          /* the first may be running, the others wait */
     uint64_t logs_due_ms;            /* when calls for logs are checked next */
     struct loop_timer answers_timer; /* when agents still wait for their answers */
-    struct backup_survey survey;
-    uint64_t users_refused; /* certificates for users beyond CONTROL_USERS_MAX */
+    struct manager_survey surveys[RAFT_MEMBERS_MAX];
+    struct problems problems;
+    struct loop_timer problems_timer;
+    uint64_t problems_pause_ms; /* no check begins before this time */
+    uint64_t users_refused;     /* certificates for users beyond CONTROL_USERS_MAX */
 };
 
 static inline struct calls *calls_of(const struct incoming *in)
@@ -120,8 +124,24 @@ void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
 /* Makes answers due for the nodes whose steps have changed. */
 void volume_steps_announce(struct calls *calls);
 
+/* Returns what another member of Raft's configuration has said, and asks again when that is due. */
+const struct manager_survey *survey_manager(struct calls *calls, size_t index);
+
+/* health_calls.c */
+handler_fn cluster_health_call;
+/* Fills in all but the standbys. Only for the leader. */
+void health_gather(struct calls *calls, struct arena *a, Skep__ClusterHealthResponse *ret);
+
+/* problem_calls.c */
+handler_fn problem_list_call;
+/* Tells whether the request is for the problems, and there is no leader to forward it to. */
+bool problem_answers_now(const struct incoming *in);
+/* Returns the leader's list, which is valid until the next call. */
+const Skep__ProblemListResponse *problem_calls_list(struct calls *calls);
+void problem_calls_run(struct calls *calls);
+void problem_calls_drop(struct calls *calls);
+
 /* why_calls.c */
-handler_fn cluster_health_call; /* health_calls.c */
 handler_fn placement_explain_call;
 
 /* plan_calls.c */

@@ -65,6 +65,7 @@ static const struct method methods[] = {
     { M(PLAN),               OPERATORS, LEADER_FORWARD,  &skep__plan_request__descriptor,               plan_call },
     { M(PLACEMENT_EXPLAIN),  OPERATORS, LEADER_FORWARD,  &skep__placement_explain_request__descriptor,  placement_explain_call },
     { M(CLUSTER_HEALTH),     OPERATORS, LEADER_FORWARD,  &skep__cluster_health_request__descriptor,     cluster_health_call },
+    { M(PROBLEM_LIST),       OPERATORS, LEADER_FORWARD,  &skep__problem_list_request__descriptor,       problem_list_call },
     { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
     { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
     { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },
@@ -354,7 +355,8 @@ static bool sent_to_leader(struct incoming *in, const struct method *method,
 {
     struct calls *calls = calls_of(in);
 
-    if (method->where == HERE || replica_leading(calls->replica) || control_answers_now(in))
+    if (method->where == HERE || replica_leading(calls->replica) || control_answers_now(in) ||
+        problem_answers_now(in))
         return false;
     if (method->where == LEADER_FORWARD) {
         forward(in, req);

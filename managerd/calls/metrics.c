@@ -348,7 +348,7 @@ static void put_store(struct exposition *x, const struct store *s)
 
 void metrics_call(struct incoming *in)
 {
-    const struct calls *calls = calls_of(in);
+    struct calls *calls = calls_of(in);
     Skep__MetricsResponse answer = SKEP__METRICS_RESPONSE__INIT;
     CLEANUP_FREE char *text = NULL;
     size_t size;
@@ -370,7 +370,10 @@ void metrics_call(struct incoming *in)
         put_store(&x, replica_store(calls->replica));
         raft_node_status(replica_raft(calls->replica), &status);
         if (status.state == RAFT_LEADER)
-            object_metrics_write(&x, replica_store(calls->replica), &limits);
+            object_metrics_write(&x, replica_store(calls->replica), &limits,
+                                 replica_env(calls->replica).wall_ns);
+        if (replica_leading(calls->replica))
+            object_metrics_write_problems(&x, problem_calls_list(calls));
     }
     (void)fclose(x.out);
     answer.text = text;

@@ -5,7 +5,6 @@
 
 #include "common/arena.h"
 #include "common/model/compose_rules.h"
-#include "managerd/control/control.h"
 #include "managerd/store/spec.h"
 
 enum { LABEL_BYTES = 64 };
@@ -30,7 +29,9 @@ struct service_row {
     const char *name;
     char stack[LABEL_BYTES];
     const char *update; /* NULL: there is none to report */
-    bool counted;       /* desired and running are known */
+    bool counted;       /* the state, desired and running are known */
+    bool job;
+    enum verdict_state state;
     uint64_t desired, running;
 };
 
@@ -59,52 +60,35 @@ static const char *update_of(const Skep__Service *service)
     return u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED ? "rollback_paused" : NULL;
 }
 
-/* Counts the slots whose last task exited with code 0 and, by the restart policy, stays ended. */
-static uint64_t finished_slots(const struct store *s, const Skep__Service *service)
-{
-    const Skep__RestartPolicy *restart = service->spec->task->restart;
-    struct store_iter it;
-    uint64_t count = 0;
-
-    if (service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED || restart == NULL ||
-        restart->condition == SKEP__RESTART_CONDITION__RESTART_ANY)
-        return 0;
-    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;) {
-        const Skep__Task *last = t;
-
-        for (; t != NULL && t->slot == last->slot; t = store_iter_next(&it))
-            if (t->attempt > last->attempt)
-                last = t;
-        count += last->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
-                 last->desired_state != SKEP__TASK_STATE__TASK_REMOVE;
-    }
-    return count;
-}
-
 /* Fills the row, and takes the tasks that it visits from the budget. */
-static void describe_service(const struct store *s, const Skep__Service *service, size_t *budget,
-                             struct service_row *row)
+static void describe_service(const struct store *s, const Skep__Service *service, int64_t now_ns,
+                             size_t *budget, struct service_row *row)
 {
     size_t tasks = store_service_task_count(s, service->id);
-    Skep__ServiceStatus status;
+    CLEANUP_ARENA struct arena arena = { 0 };
 
     *row = (struct service_row){ .name = object_name(&service->base), .counted = true };
     copy_label(stack_of(service), row->stack);
+    row->job = service_is_job(service->spec);
     if (service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         return;
-    row->update = update_of(service);
+    row->update = row->job ? NULL : update_of(service);
     row->counted = tasks <= *budget;
     if (!row->counted)
         return;
     *budget -= tasks;
-    control_service_status(s, service, &status);
-    row->running = status.running;
-    row->desired = status.desired - MIN(finished_slots(s, service), status.desired);
+    const struct verdict v = store_verdict(&arena, s, service, now_ns);
+
+    row->state = v.state;
+    row->running = v.running;
+    row->desired = v.desired;
+    if (!service_is_global(service->spec)) /* whose count leaves them out already */
+        row->desired -= MIN(v.replicas_completed, v.desired);
 }
 
 static bool service_needs_attention(const struct service_row *row)
 {
-    return row->running < row->desired || row->update != NULL;
+    return verdict_health(row->state) >= HEALTH_PENDING || row->update != NULL;
 }
 
 static int compare_services(const void *left, const void *right)
@@ -117,13 +101,13 @@ static int compare_services(const void *left, const void *right)
 
 static void put_service(struct exposition *x, const struct service_row *row, uint64_t value)
 {
-    if (row->counted)
+    if (row->counted && !row->job)
         exposition_sample(x, (double)value, "service", row->name, "stack", row->stack, NULL);
 }
 
 /* Returns the number of services whose replicas were left out. */
 static size_t put_services(struct exposition *x, const struct store *s,
-                           const struct object_metrics_limits *limits)
+                           const struct object_metrics_limits *limits, int64_t now_ns)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     struct service_row *rows =
@@ -131,12 +115,8 @@ static size_t put_services(struct exposition *x, const struct store *s,
     size_t count = 0, budget = limits->tasks;
 
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
-        if (!service_is_job(service->spec))
-            describe_service(s, service, &budget, &rows[count++]);
-    }
+         o = store_next(s, o))
+        describe_service(s, (const Skep__Service *)o, now_ns, &budget, &rows[count++]);
     qsort(rows, count, sizeof(*rows), compare_services);
     size_t shown = MIN(count, limits->rows), omitted = count - shown;
 
@@ -158,6 +138,13 @@ static size_t put_services(struct exposition *x, const struct store *s,
         if (rows[i].update != NULL)
             exposition_sample(x, 1, "service", rows[i].name, "stack", rows[i].stack, "state",
                               rows[i].update, NULL);
+    exposition_family(
+        x, "skep_service_state",
+        "1 for the verdict on a service or job, such as running, degraded or failed.");
+    for (size_t i = 0; i < shown; i++)
+        if (rows[i].counted)
+            exposition_sample(x, 1, "service", rows[i].name, "stack", rows[i].stack, "state",
+                              verdict_state_name(rows[i].state), NULL);
     return omitted;
 }
 
@@ -263,9 +250,9 @@ static size_t put_nodes(struct exposition *x, const struct store *s,
 }
 
 void object_metrics_write(struct exposition *x, const struct store *s,
-                          const struct object_metrics_limits *limits)
+                          const struct object_metrics_limits *limits, int64_t now_ns)
 {
-    size_t services = put_services(x, s, limits);
+    size_t services = put_services(x, s, limits, now_ns);
     size_t nodes = put_nodes(x, s, limits);
 
     exposition_family(x, "skep_metrics_omitted",
@@ -273,4 +260,27 @@ void object_metrics_write(struct exposition *x, const struct store *s,
                       "the leader reports this.");
     exposition_sample(x, (double)services, "kind", "service", NULL);
     exposition_sample(x, (double)nodes, "kind", "node", NULL);
+}
+
+void object_metrics_write_problems(struct exposition *x, const Skep__ProblemListResponse *list)
+{
+    static const char *const severities[] = { "notice", "warning", "critical" };
+    char name[LABEL_BYTES];
+
+    exposition_family(
+        x, "skep_problem",
+        "1 for each open problem that ctl status lists. Only the leader reports this.");
+    for (size_t i = 0; i < list->n_open; i++) {
+        const Skep__Problem *p = list->open[i];
+
+        copy_label(p->name, name);
+        exposition_sample(x, 1, "code", p->code, "severity", severities[p->severity], "kind",
+                          p->kind, "name", name, "id", p->id, NULL);
+    }
+    exposition_value(x, "skep_problems_open",
+                     "Open problems, including those beyond the limit of the list.",
+                     (double)(list->n_open + list->open_omitted));
+    exposition_value(x, "skep_problems_unchecked",
+                     "Checks for problems that the leader could not make.",
+                     (double)list->n_unchecked);
 }

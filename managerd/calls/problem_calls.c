@@ -1,0 +1,128 @@
+/* Gathers the facts for the list of problems, keeps the list current while this manager leads, and
+ * handles METHOD_PROBLEM_LIST. */
+#include "managerd/calls/internal.h"
+#include "managerd/control/control.h"
+
+enum {
+    CHECK_INTERVAL_MS = 5000,
+    OBJECTS_PER_PAUSE_MS = 20, /* a check of 100 000 objects is followed by 5 s without one */
+};
+
+static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
+{
+    struct raft_node *raft = replica_raft(calls->replica);
+    struct control_member members[RAFT_MEMBERS_MAX];
+    size_t count = info_members(calls, members);
+    struct raft_node_stats stats;
+
+    raft_node_stats(raft, &stats);
+    for (size_t i = 0; i < count; i++) {
+        const struct raft_member *member = &raft_node_config(raft)->members[i];
+        struct problem_manager *m = &ret[i];
+
+        *m = (struct problem_manager){
+            .node_id = member->node_id.s,
+            .self = member->raft_id == raft_node_id(raft),
+            .voter = member->role == RAFT_VOTER,
+            .unreachable = members[i].reachability == SKEP__REACHABILITY__REACHABILITY_UNREACHABLE,
+        };
+        if (m->self) {
+            m->answered = true;
+            m->disk_full = stats.short_of_space;
+        } else if (replica_leading(calls->replica)) {
+            const struct manager_survey *s = survey_manager(calls, i);
+
+            m->answered = s->disk_known && s->backup_known;
+            m->disk_full = s->disk_full;
+            m->error = s->error;
+        }
+    }
+    return count;
+}
+
+static void check(struct calls *calls, struct problems *problems)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    const struct core_env env = replica_env(calls->replica);
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    struct problem_manager managers[RAFT_MEMBERS_MAX];
+    struct problem_facts facts = {
+        .store = env.store, .now_ns = env.wall_ns, .health = &health, .managers = managers
+    };
+    uint64_t leaderless_ms = host_membership(calls->host)->leaderless_ms;
+    struct err why = { 0 };
+
+    facts.manager_count = gather_managers(calls, managers);
+    if (replica_leading(calls->replica)) {
+        health_gather(calls, &arena, &health);
+    } else {
+        calls_explain_no_leader(calls, &why);
+        facts.no_leader = why.message;
+        if (leaderless_ms != 0)
+            facts.no_leader_since_ns =
+                env.wall_ns - (int64_t)(env.now_ms - leaderless_ms) * 1000000;
+    }
+    problems_check(problems, &facts);
+}
+
+const Skep__ProblemListResponse *problem_calls_list(struct calls *calls)
+{
+    struct problems *p = &calls->problems;
+    uint64_t now_ms = loop_now_ms(calls->loop);
+
+    if (p->list == NULL || now_ms >= calls->problems_pause_ms) {
+        check(calls, p);
+        size_t objects = p->tasks_judged + p->list->nodes + p->list->services +
+                         store_count(replica_store(calls->replica), SKEP__KIND__KIND_VOLUME);
+
+        calls->problems_pause_ms = now_ms + objects / OBJECTS_PER_PAUSE_MS;
+    }
+    return p->list;
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    (void)problem_calls_list(ctx);
+}
+
+void problem_calls_run(struct calls *calls)
+{
+    if (replica_leading(calls->replica) && !loop_timer_armed(&calls->problems_timer))
+        loop_timer_set(calls->loop, &calls->problems_timer,
+                       MAX(loop_now_ms(calls->loop), calls->problems_pause_ms) + CHECK_INTERVAL_MS,
+                       on_timer, calls);
+}
+
+void problem_calls_drop(struct calls *calls)
+{
+    loop_timer_cancel(calls->loop, &calls->problems_timer);
+    problems_deinit(&calls->problems);
+}
+
+bool problem_answers_now(const struct incoming *in)
+{
+    const struct calls *calls = calls_of(in);
+    struct raft_status status;
+
+    if (in->method != SKEP__METHOD__METHOD_PROBLEM_LIST || replica_raft(calls->replica) == NULL ||
+        host_is_let_go(calls->host))
+        return false;
+    raft_node_status(replica_raft(calls->replica), &status);
+    /* An elected manager leads only after its first commit, which a full disk may prevent. */
+    return status.state == RAFT_LEADER || replica_leader_address(calls->replica)[0] == '\0';
+}
+
+void problem_list_call(struct incoming *in)
+{
+    struct calls *calls = calls_of(in);
+    struct problems own = { 0 };
+
+    if (replica_leading(calls->replica)) {
+        incoming_reply(in, &problem_calls_list(calls)->base);
+        return;
+    }
+    check(calls, &own);
+    incoming_reply(in, &own.list->base);
+    problems_deinit(&own);
+}

@@ -1,0 +1,117 @@
+/* Finds the problems of the cluster as a whole: its managers, credentials and networks. */
+#include "common/model/node.h"
+#include "managerd/problems/scan.h"
+
+#define ROOT_LIFE_MIN_NS (30 * DAY_NS)
+#define USER_LIFE_MIN_NS (14 * DAY_NS)
+
+void find_in_cluster(struct scan *s, const void *object)
+{
+    const Skep__Cluster *cluster = object;
+    const Skep__BackupTime *backup = s->facts->health->backup;
+    int64_t expires_ns = s->facts->health->root_ca_expires_at;
+
+    if (expires_ns > 0 && expires_ns - s->now_ns < ROOT_LIFE_MIN_NS)
+        scan_report(s, PROBLEM_ROOT_CA_EXPIRING,
+                    expires_ns > s->now_ns ? "has a root CA that expires soon"
+                                           : "has an expired root CA",
+                    "All certificates end with it (%s). Run 'ctl swarm ca --rotate'",
+                    scan_when(s, expires_ns));
+    if (backup != NULL && s->now_ns - backup->taken_at > BACKUP_AGE_MAX_NS &&
+        s->now_ns - cluster->meta->created_at > HOUR_NS) {
+        const char *last = backup->taken_at == 0
+                               ? "None was made yet"
+                               : arena_printf(s->arena, "The last one was made %s",
+                                              scan_when(s, backup->taken_at));
+
+        scan_report(s, PROBLEM_CLUSTER_BACKUP_OLD, "has no recent backup",
+                    "%s. Run 'ctl cluster backup FILE' on a manager", last);
+    }
+}
+
+void find_in_credentials(struct scan *s, const void *object)
+{
+    const Skep__Cluster *cluster = object;
+
+    for (size_t i = 0; i < cluster->n_users; i++) {
+        const Skep__User *u = cluster->users[i];
+        int64_t left_ns = u->expires_at - s->now_ns;
+        int64_t notice_ns = MIN(USER_LIFE_MIN_NS, (u->expires_at - u->created_at) / 10);
+
+        s->id = s->name = u->name;
+        if (u->created_at > u->refused_until && left_ns > 0 && left_ns < notice_ns)
+            scan_report(s, PROBLEM_USER_EXPIRING, "has a certificate that expires soon",
+                        "It expires %s. Issue a new one with 'ctl user create'",
+                        scan_when(s, u->expires_at));
+    }
+    for (size_t i = 0; i < cluster->n_registry_logins; i++) {
+        const Skep__RegistryLogin *login = cluster->registry_logins[i];
+
+        s->id = s->name = login->registry;
+        if (login->error[0] != '\0')
+            scan_report(s, PROBLEM_LOGIN_NOT_RENEWED, "has a login that was not renewed", "%s",
+                        login->error);
+    }
+}
+
+static bool lacks_room(const struct problem_facts *facts)
+{
+    size_t voters = 0, working = 0;
+    bool any_full = false;
+
+    for (size_t i = 0; i < facts->manager_count; i++) {
+        const struct problem_manager *m = &facts->managers[i];
+
+        if (m->self && m->disk_full)
+            return true;
+        any_full |= m->disk_full;
+        voters += m->voter;
+        working += m->voter && !m->disk_full && !m->unreachable;
+    }
+    return any_full && working <= voters / 2;
+}
+
+void find_in_managers(struct scan *s, const void *object)
+{
+    struct few silent = { 0 };
+
+    (void)object;
+    s->list.frozen = lacks_room(s->facts);
+    for (size_t i = 0; i < s->facts->manager_count; i++) {
+        const struct problem_manager *m = &s->facts->managers[i];
+
+        s->id = m->node_id;
+        s->name = scan_node_name(s, m->node_id);
+        if (m->disk_full)
+            scan_report(s, PROBLEM_MANAGER_DISK_FULL, "has no room for the cluster's state",
+                        "%s. Free space on the disk of managerd's state directory",
+                        s->list.frozen ? "Changes are refused, and lost tasks are not replaced"
+                                       : "This manager cannot store changes");
+        if (s->facts->no_leader != NULL)
+            continue;
+        if (m->unreachable && !node_is_down(store_node(s->store, m->node_id)))
+            scan_report(s, PROBLEM_MANAGER_UNREACHABLE, "is unreachable as a manager",
+                        "Run 'systemctl status skep-managerd' on it");
+        if (m->error != NULL && m->error[0] != '\0')
+            scan_report(s, PROBLEM_MANAGER_IMPAIRED, "is impaired as a manager", "%s", m->error);
+        if (!m->answered)
+            few_add(&silent, s->name);
+    }
+    scan_unchecked(
+        s,
+        "The disks and backups of these managers are unknown, because they have not reported them",
+        &silent);
+}
+
+void find_in_network(struct scan *s, const void *object)
+{
+    const Skep__Network *network = object;
+
+    if (network->error[0] != '\0')
+        scan_report(s, PROBLEM_NETWORK_FAILED, "cannot be used", "%s", network->error);
+    if (network->warning[0] != '\0')
+        scan_report(s, PROBLEM_NETWORK_IMPAIRED, "is impaired", "%s", network->warning);
+    if (network->fullness_percent > 0)
+        scan_report(s, PROBLEM_NETWORK_FILLING, "is running out of addresses",
+                    "At least %u %% of them are in use", network->fullness_percent);
+}

@@ -1,0 +1,44 @@
+/* Keeps the one list of the cluster's problems. Each check finds what is wrong now, and compares
+ * that with the previous list to see what has started and ended. Nothing is stored. Pure. */
+#ifndef SKEP_MANAGERD_PROBLEMS_PROBLEMS_H
+#define SKEP_MANAGERD_PROBLEMS_PROBLEMS_H
+
+#include "common/map.h"
+#include "managerd/store/store.h"
+#include "proto/health.pb-c.h"
+#include "proto/problems.pb-c.h"
+
+enum { PROBLEMS_OPEN_MAX = 500, PROBLEMS_RECENT_MAX = 100, PROBLEM_TEXT_BYTES_MAX = 1000 };
+
+struct problem_manager {
+    const char *node_id;
+    bool self, voter, unreachable;
+    bool answered; /* if not, the following is what it said earlier */
+    bool disk_full;
+    const char *error; /* NULL or "": none */
+};
+
+struct problem_facts {
+    const struct store *store;
+    int64_t now_ns;
+    const Skep__ClusterHealthResponse *health;
+    const struct problem_manager *managers;
+    size_t manager_count;
+    const char *no_leader; /* why there is none; NULL on the leader */
+    int64_t no_leader_since_ns;
+};
+
+struct problems {                    /* zero-initialise */
+    Skep__ProblemListResponse *list; /* NULL before the first check */
+    size_t tasks_judged;             /* by the last check */
+    struct map settled; /* the ids of services that were well, and have not changed since */
+};
+
+/* Leaves p as new. */
+void problems_deinit(struct problems *p);
+/* Must get every change of the store between two checks. */
+void problems_on_event(struct problems *p, const struct store_event *ev);
+/* Replaces p->list. */
+void problems_check(struct problems *p, const struct problem_facts *facts);
+
+#endif

@@ -1,0 +1,80 @@
+/* Finds the problems of volumes and of their copies. */
+#include "common/model/node.h"
+#include "managerd/problems/scan.h"
+#include "managerd/store/volume_use.h"
+#include "managerd/volumes/plan.h"
+
+#define FIRST_STANDBY_NS (15 * MINUTE_NS)
+enum { STANDBY_INTERVALS_MAX = 3 };
+
+static bool awaits_first_standby(const struct scan *s, const Skep__Volume *v)
+{
+    int64_t since_ns = MAX(v->meta->created_at, v->last_move != NULL ? v->last_move->ended_at : 0);
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = volume_claimant(s->store, v, v->claims[i]);
+
+        if (service != NULL)
+            since_ns = MAX(since_ns, service->meta->updated_at);
+    }
+    return volume_moving(v) != NULL || s->now_ns - since_ns < FIRST_STANDBY_NS;
+}
+
+static void find_in_standby(struct scan *s, const Skep__Volume *v, int64_t interval_ns)
+{
+    static const char summary[] = "has no current standby copy";
+    const Skep__VolumeCopy *copy = volume_standby(v);
+    char interval[TEXT_SHORT_MAX];
+
+    if (v->standby_error[0] != '\0')
+        scan_report(s, PROBLEM_STANDBY_OLD, summary, "%s", v->standby_error);
+    else if (copy == NULL && !awaits_first_standby(s, v))
+        scan_report(s, PROBLEM_STANDBY_OLD, summary, "No copy was made yet");
+    else if (copy != NULL && (s->now_ns - copy->taken_at) / STANDBY_INTERVALS_MAX > interval_ns)
+        scan_report(s, PROBLEM_STANDBY_OLD, summary,
+                    "The copy on %s was taken %s, but is due every %s", copy->host->hostname,
+                    scan_when(s, copy->taken_at), text_format_duration(interval, interval_ns));
+}
+
+static void find_in_move(struct scan *s, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *last = v->last_move;
+
+    if (v->drain_error[0] != '\0') {
+        scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node", "%s",
+                    v->drain_error);
+    } else if (last != NULL && last->error[0] != '\0' && !last->cancelled &&
+               volume_moving(v) == NULL && s->now_ns - last->ended_at < RECENT_NS) {
+        Skep__Problem *p =
+            scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "was not moved", "%s", last->error);
+
+        p->started_at = last->ended_at;
+    }
+}
+
+void find_in_volume(struct scan *s, const void *object)
+{
+    const Skep__Volume *v = object;
+    const Skep__Node *holder = store_node(s->store, v->holder->node_id);
+    const struct volume_settings settings = volume_settings_of(s->store, v);
+
+    if (v->remote)
+        return;
+    s->name = volume_name(v);
+    if (volume_is_missing(v))
+        scan_report(s, PROBLEM_VOLUME_MISSING, "is missing", "The node %s no longer has it",
+                    v->holder->hostname);
+    else if (node_is_down(holder) &&
+             (settings.in_use || (holder != NULL && !node_is_retired(holder))))
+        scan_report(s, PROBLEM_VOLUME_UNAVAILABLE, "is not available",
+                    "Its data is on %s, which %s", v->holder->hostname,
+                    holder != NULL ? "is down" : "was removed");
+    else if (settings.standby_ns > 0)
+        find_in_standby(s, v, settings.standby_ns);
+    find_in_move(s, v);
+    /* A volume that was never backed up may be a cache. */
+    if (settings.in_use && v->backed_up_at > 0 && s->now_ns - v->backed_up_at > BACKUP_AGE_MAX_NS)
+        scan_report(s, PROBLEM_VOLUME_BACKUP_OLD, "has no recent backup",
+                    "The last one was made %s. Run 'ctl volume backup %s FILE'",
+                    scan_when(s, v->backed_up_at), s->name);
+}
