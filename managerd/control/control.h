@@ -128,9 +128,6 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
 
 /* list.c */
 control_answer_fn control_object_get, control_object_list;
-/* Counts the service's tasks as `service ls` shows them. Visits each of them. */
-void control_service_status(const struct store *s, const Skep__Service *service,
-                            Skep__ServiceStatus *status);
 /* service.c */
 control_change_fn control_service_create, control_service_update, control_service_remove;
 control_change_fn control_service_promote;

@@ -155,56 +155,6 @@ static void list_all(const struct control_env *env, const Skep__ObjectListReques
     }
 }
 
-/* Tells whether t, a task of a global service, is held back beside the one that it will replace. */
-static bool waits_beside_another(const struct store *s, const Skep__Task *t)
-{
-    struct store_iter it;
-
-    if (t->slot != 0 || t->desired_state != SKEP__TASK_STATE__TASK_READY)
-        return false;
-    for (const Skep__Task *old = store_node_tasks(s, t->node_id, &it); old != NULL;
-         old = store_iter_next(&it)) {
-        if (old->attempt < t->attempt && old->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE &&
-            strcmp(old->service_id, t->service_id) == 0)
-            return true;
-    }
-    return false;
-}
-
-void control_service_status(const struct store *s, const Skep__Service *service,
-                            Skep__ServiceStatus *status)
-{
-    struct store_iter it;
-    const Skep__Task *t;
-    bool job = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB ||
-               service->spec->schedule != NULL;
-    uint64_t wanted = 0; /* of a job: still to be completed */
-
-    skep__service_status__init(status);
-    status->service_id = service->id;
-    for (t = store_service_tasks(s, service->id, &it); t != NULL; t = store_iter_next(&it)) {
-        const Skep__Node *node = store_node(s, t->node_id);
-        bool lost = node != NULL && node->status != NULL &&
-                    node->status->state == SKEP__NODE_STATE__NODE_DOWN;
-
-        if (t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE && !lost &&
-            !waits_beside_another(s, t) &&
-            !(job && t->status->state >= SKEP__TASK_STATE__TASK_COMPLETE))
-            wanted++;
-        if (task_serves(t) && !lost && t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE)
-            status->running++;
-        if (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
-            t->job_iteration == service->job_iteration)
-            status->completed++;
-    }
-    if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
-        status->desired = service->spec->replicated->replicas;
-    else if (service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB && !job)
-        status->desired = service->spec->replicated_job->max_concurrent;
-    else
-        status->desired = wanted;
-}
-
 static Skep__ServiceStatus *status_of(const struct control_env *env, const Skep__Service *service)
 {
     enum { CAUSE_BYTES_MAX = 200 }; /* the size of a page does not count its statuses */
