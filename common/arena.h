@@ -28,5 +28,12 @@ void *arena_dup(struct arena *a, const void *mem, size_t size);
 char *arena_strdup(struct arena *a, const char *s);
 char *arena_printf(struct arena *a, const char *format, ...) PRINTF(2, 3);
 #define ARENA_NEW(a, type) ((type *)arena_alloc((a), sizeof(type)))
+/* Returns an initialised top-level protobuf message: MESSAGE_NEW(a, driver) is a Skep__Driver *. */
+#define MESSAGE_NEW(a, name)                                                                       \
+    ({                                                                                             \
+        __typeof__(skep__##name##__unpack(NULL, 0, NULL)) new_ = arena_alloc((a), sizeof(*new_));  \
+        skep__##name##__init(new_);                                                                \
+        new_;                                                                                      \
+    })
 
 #endif

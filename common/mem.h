@@ -29,6 +29,16 @@ void xfree_secret(void *mem, size_t size);
 /* Wipes and frees like xfree_secret(), for callers that do not know the size. */
 void xfree_wiped(void *mem);
 
+/* Makes room for one more item in a heap array. A full array doubles, to at least minimum items.
+ * The arguments are evaluated more than once. */
+#define ARRAY_RESERVE(items, count, capacity, minimum)                                             \
+    do {                                                                                           \
+        if ((count) == (capacity)) {                                                               \
+            (capacity) = MAX((minimum), 2 * (capacity));                                           \
+            (items) = xrealloc_array((items), (capacity), sizeof(*(items)));                       \
+        }                                                                                          \
+    } while (0)
+
 void mem_cleanup_free(void *pointer_to_pointer);
 void mem_cleanup_close(const int *fd);
 void mem_cleanup_file(FILE **file);
