@@ -299,8 +299,7 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
         bytes += line_bytes(l);
         if (bytes > RELAY_BATCH_BYTES_MAX && req->n_entries > 0)
             break;
-        en = ARENA_NEW(a, Skep__LogPublishEntry);
-        skep__log_publish_entry__init(en);
+        en = MESSAGE_NEW(a, log_publish_entry);
         en->task_id = (char *)l->task_id;
         en->timestamp = l->timestamp_ns;
         en->is_stderr = l->is_stderr;

@@ -222,9 +222,8 @@ static void add_copies(struct arena *a, const struct volumes_survey *s,
     req->has_all_copies = s->has_all_copies;
     req->copies = arena_array(a, s->copy_count + 1, sizeof(Skep__InventoryCopy *));
     for (size_t i = 0; i < s->copy_count; i++) {
-        Skep__InventoryCopy *c = ARENA_NEW(a, Skep__InventoryCopy);
+        Skep__InventoryCopy *c = MESSAGE_NEW(a, inventory_copy);
 
-        skep__inventory_copy__init(c);
         c->id = s->copies[i].id.s;
         c->volume = s->copies[i].mark.volume;
         c->mark = found_in(a, &s->copies[i].mark);
@@ -250,9 +249,8 @@ static int send_list(struct inventory *in, const struct volumes_survey *s)
     req.anonymous = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
     req.volumes = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
     for (size_t i = 0; i < list->count; i++) {
-        Skep__InventoryVolume *v = ARENA_NEW(&a, Skep__InventoryVolume);
+        Skep__InventoryVolume *v = MESSAGE_NEW(&a, inventory_volume);
 
-        skep__inventory_volume__init(v);
         v->name = list->items[i].name;
         v->remote = list->items[i].remote;
         v->mark = found_in(&a, &s->marks[i]);

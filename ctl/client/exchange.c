@@ -220,8 +220,7 @@ static void fill(Skep__ExchangeRequest *to, const struct exchange_request *r, st
     to->headers = arena_array(a, r->header_count, sizeof(*to->headers));
     to->n_headers = r->header_count;
     for (size_t i = 0; i < r->header_count; i++) {
-        to->headers[i] = ARENA_NEW(a, Skep__ExchangeHeader);
-        skep__exchange_header__init(to->headers[i]);
+        to->headers[i] = MESSAGE_NEW(a, exchange_header);
         to->headers[i]->name = (char *)r->headers[i].name;
         to->headers[i]->value = (char *)r->headers[i].value;
     }
@@ -319,8 +318,7 @@ int exchange_open_here(const char *socket, const struct exchange_request *r, str
     struct exchange *x = xcalloc(1, sizeof(*x));
 
     x->socket = fd;
-    x->place = ARENA_NEW(&x->arena, Skep__ExchangeOpenResponse);
-    skep__exchange_open_response__init(x->place);
+    x->place = MESSAGE_NEW(&x->arena, exchange_open_response);
     x->place->node_name = (char *)"self"; /* only read */
     start(x, h, r);
     *ret = x;

@@ -214,8 +214,7 @@ static int node_change(struct ctl *c, const char *ref, node_change_fn *change, c
         if (rc < 0)
             return rc;
         if (n->spec->annotations == NULL) {
-            n->spec->annotations = ARENA_NEW(&c->arena, Skep__Annotations);
-            skep__annotations__init(n->spec->annotations);
+            n->spec->annotations = MESSAGE_NEW(&c->arena, annotations);
         }
         rc = change(c, n->spec, ctx, e);
         if (rc != 0)

@@ -355,8 +355,7 @@ static int apply_log_driver(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
     if (!flags_given(c->flags, "log-driver") && !flags_given(c->flags, "log-opt"))
         return 0;
     if (s->log_driver == NULL || flags_given(c->flags, "log-driver")) {
-        s->log_driver = ARENA_NEW(&c->arena, Skep__Driver);
-        skep__driver__init(s->log_driver);
+        s->log_driver = MESSAGE_NEW(&c->arena, driver);
         s->log_driver->name = arena_strdup(&c->arena, flags_string(c->flags, "log-driver"));
     }
     for (size_t i = 0; i < flags_list_count(c->flags, "log-opt"); i++) {

@@ -466,8 +466,7 @@ static int set_health(struct service *s, Skep__ContainerSpec *k, struct err *e)
         return compose_refuse(value_find(health, "test"), key_path(s, "healthcheck"), e,
                               "disable and test exclude each other");
     if (k->healthcheck == NULL || disabled) {
-        k->healthcheck = ARENA_NEW(a, Skep__HealthConfig);
-        skep__health_config__init(k->healthcheck);
+        k->healthcheck = MESSAGE_NEW(a, health_config);
     }
     if (disabled)
         strings_add(a, &words, "NONE");

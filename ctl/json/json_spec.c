@@ -51,8 +51,7 @@ json_t *json_service_spec(const Skep__ServiceSpec *s)
 
 int json_read_annotations(struct arena *a, const json_t *o, Skep__Annotations **ret, struct err *e)
 {
-    *ret = ARENA_NEW(a, Skep__Annotations);
-    skep__annotations__init(*ret);
+    *ret = MESSAGE_NEW(a, annotations);
     return fields_read_part(a, o, annotation_fields, &(*ret)->base, e);
 }
 

@@ -244,12 +244,11 @@ int read_generic(struct arena *a, const json_t *value, ProtobufCMessage *m, stru
 
     json_array_foreach((json_t *)(uintptr_t)value, i, item)
     {
-        Skep__NamedCount *g = ARENA_NEW(a, Skep__NamedCount);
+        Skep__NamedCount *g = MESSAGE_NEW(a, named_count);
         const json_t *discrete = json_member(item, "DiscreteResourceSpec");
         const char *kind = json_string_value(json_member(discrete, "Kind"));
         json_int_t count = 0;
 
-        skep__named_count__init(g);
         if (kind == NULL || !read_integer(discrete, "Value", &count))
             return err_set(e, ERR_INVALID,
                            "is no list of {DiscreteResourceSpec: {Kind, Value}}: services reserve "
@@ -277,9 +276,8 @@ int read_swappiness(struct arena *a, const json_t *value, ProtobufCMessage *m, s
 /* Parses a restart policy. A missing delay gets the default; 0 means no delay. */
 int read_restart(struct arena *a, const json_t *value, ProtobufCMessage *m, struct err *e)
 {
-    Skep__RestartPolicy *policy = ARENA_NEW(a, Skep__RestartPolicy);
+    Skep__RestartPolicy *policy = MESSAGE_NEW(a, restart_policy);
 
-    skep__restart_policy__init(policy);
     policy->delay = SPEC_RESTART_DELAY_NS;
     ((Skep__TaskSpec *)m)->restart = policy;
     return fields_read(a, value, restart_fields, &policy->base, e);
@@ -384,16 +382,13 @@ int read_mode(struct arena *a, const json_t *o, ProtobufCMessage *m, struct err 
     if (rc < 0)
         return rc;
     if (json_is_object(json_member(o, "Global"))) {
-        s->global = ARENA_NEW(a, Skep__GlobalMode);
-        skep__global_mode__init(s->global);
+        s->global = MESSAGE_NEW(a, global_mode);
         s->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL;
     } else if (json_is_object(json_member(o, "GlobalJob"))) {
-        s->global_job = ARENA_NEW(a, Skep__GlobalJobMode);
-        skep__global_job_mode__init(s->global_job);
+        s->global_job = MESSAGE_NEW(a, global_job_mode);
         s->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
     } else if (json_is_object(job)) {
-        s->replicated_job = ARENA_NEW(a, Skep__ReplicatedJobMode);
-        skep__replicated_job_mode__init(s->replicated_job);
+        s->replicated_job = MESSAGE_NEW(a, replicated_job_mode);
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
         rc = read_counts(job, "MaxConcurrent", &s->replicated_job->max_concurrent, e);
         s->replicated_job->total_completions = MAX(s->replicated_job->max_concurrent, 1);
@@ -401,8 +396,7 @@ int read_mode(struct arena *a, const json_t *o, ProtobufCMessage *m, struct err 
                    ? rc
                    : read_counts(job, "TotalCompletions", &s->replicated_job->total_completions, e);
     } else if (json_is_object(replicated)) {
-        s->replicated = ARENA_NEW(a, Skep__ReplicatedMode);
-        skep__replicated_mode__init(s->replicated);
+        s->replicated = MESSAGE_NEW(a, replicated_mode);
         s->replicated->replicas = 1;
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED;
         return read_counts(replicated, "Replicas", &s->replicated->replicas, e);

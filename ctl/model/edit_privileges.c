@@ -90,9 +90,8 @@ int apply_gpus(struct edit *c, const struct field *f, ProtobufCMessage *m, struc
 
     k->n_device_requests = 0;
     for (size_t i = 0; i < values.count; i++) {
-        Skep__DeviceRequest *r = ARENA_NEW(c->arena, Skep__DeviceRequest);
+        Skep__DeviceRequest *r = MESSAGE_NEW(c->arena, device_request);
 
-        skep__device_request__init(r);
         if (strcmp(values.items[i], "none") == 0)
             continue;
         if (parse_gpus(c->arena, values.items[i], r, e) < 0)

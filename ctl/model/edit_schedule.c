@@ -10,8 +10,7 @@ static void default_to_no_restarts(struct edit *c, Skep__TaskSpec *t)
         flags_given(c->flags, "restart-max-attempts"))
         return;
     if (t->restart == NULL) {
-        t->restart = ARENA_NEW(c->arena, Skep__RestartPolicy);
-        skep__restart_policy__init(t->restart);
+        t->restart = MESSAGE_NEW(c->arena, restart_policy);
         t->restart->delay = SPEC_RESTART_DELAY_NS;
     }
     t->restart->condition = SKEP__RESTART_CONDITION__RESTART_NONE;

@@ -159,8 +159,7 @@ int apply_restart(struct edit *c, const struct field *f, ProtobufCMessage *m, st
     Skep__TaskSpec *t = (Skep__TaskSpec *)m;
 
     if (t->restart == NULL) {
-        t->restart = ARENA_NEW(c->arena, Skep__RestartPolicy);
-        skep__restart_policy__init(t->restart);
+        t->restart = MESSAGE_NEW(c->arena, restart_policy);
         t->restart->delay = SPEC_RESTART_DELAY_NS;
     }
     int rc = edit_plain(c, f, m, e);
@@ -213,23 +212,19 @@ static int set_mode(struct edit *c, const char *mode, Skep__ServiceSpec *s, stru
 {
     if (strcmp(mode, "replicated") == 0) {
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED;
-        s->replicated = ARENA_NEW(c->arena, Skep__ReplicatedMode);
-        skep__replicated_mode__init(s->replicated);
+        s->replicated = MESSAGE_NEW(c->arena, replicated_mode);
         s->replicated->replicas = 1;
     } else if (strcmp(mode, "global") == 0) {
         s->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL;
-        s->global = ARENA_NEW(c->arena, Skep__GlobalMode);
-        skep__global_mode__init(s->global);
+        s->global = MESSAGE_NEW(c->arena, global_mode);
     } else if (strcmp(mode, "replicated-job") == 0 || strcmp(mode, "cron") == 0) {
         s->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB;
-        s->replicated_job = ARENA_NEW(c->arena, Skep__ReplicatedJobMode);
-        skep__replicated_job_mode__init(s->replicated_job);
+        s->replicated_job = MESSAGE_NEW(c->arena, replicated_job_mode);
         s->replicated_job->total_completions = s->replicated_job->max_concurrent =
             flags_given(c->flags, "replicas") ? flags_u64(c->flags, "replicas") : 1;
     } else if (strcmp(mode, "global-job") == 0) {
         s->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-        s->global_job = ARENA_NEW(c->arena, Skep__GlobalJobMode);
-        skep__global_job_mode__init(s->global_job);
+        s->global_job = MESSAGE_NEW(c->arena, global_job_mode);
     } else {
         return err_set(
             e, ERR_INVALID,
@@ -277,8 +272,7 @@ int apply_update_config(struct edit *c, const struct field *f, ProtobufCMessage 
     Skep__UpdateConfig **u = rollback ? &s->rollback : &s->update;
 
     if (*u == NULL) {
-        *u = ARENA_NEW(c->arena, Skep__UpdateConfig);
-        skep__update_config__init(*u);
+        *u = MESSAGE_NEW(c->arena, update_config);
         (*u)->parallelism = 1;
         (*u)->monitor = SPEC_MONITOR_NS;
     }

@@ -207,9 +207,8 @@ static int read_map(struct arena *a, const json_t *value, size_t *count, Skep__K
     {
         if (!json_is_string(item))
             return wrong("an object of strings", e);
-        Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
+        Skep__KeyValue *pair = MESSAGE_NEW(a, key_value);
 
-        skep__key_value__init(pair);
         pair->key = arena_strdup(a, key);
         pair->value = arena_strdup(a, json_string_value(item));
         LIST_ADD(a, *count, *list, pair);

@@ -138,11 +138,9 @@ const char *system_architecture(const char *machine)
 /* Defaults of the settings that the wire cannot leave unset. */
 Skep__ClusterSpec *cluster_spec_default(struct context *c)
 {
-    Skep__ClusterSpec *s = ARENA_NEW(c->arena, Skep__ClusterSpec);
+    Skep__ClusterSpec *s = MESSAGE_NEW(c->arena, cluster_spec);
 
-    skep__cluster_spec__init(s);
-    s->annotations = ARENA_NEW(c->arena, Skep__Annotations);
-    skep__annotations__init(s->annotations);
+    s->annotations = MESSAGE_NEW(c->arena, annotations);
     s->annotations->name = arena_strdup(c->arena, "default");
     s->task_history_limit = 5;
     s->heartbeat_period = 5 * TEXT_NS_PER_S;

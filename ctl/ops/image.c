@@ -43,8 +43,7 @@ int image_find(struct context *c, const char *name, struct cluster_image *ret, s
 void image_pin(struct context *c, const struct cluster_image *image, Skep__TaskSpec *task)
 {
     if (task->placement == NULL) {
-        task->placement = ARENA_NEW(c->arena, Skep__Placement);
-        skep__placement__init(task->placement);
+        task->placement = MESSAGE_NEW(c->arena, placement);
     }
     task->container->image = arena_strdup(c->arena, image->reference);
     task->placement->platforms = arena_dup(c->arena, &image->platform, sizeof(Skep__Platform *));
@@ -63,17 +62,15 @@ struct arrival {
 
 static Skep__Image *make_record(struct context *c, const struct arrival *in, const json_t *image)
 {
-    Skep__Image *m = ARENA_NEW(c->arena, Skep__Image);
+    Skep__Image *m = MESSAGE_NEW(c->arena, image);
     const Skep__Image *known = NULL;
     struct strings keepers = { 0 };
     char hex[IMAGE_HEX_CHARS + 1];
 
-    skep__image__init(m);
     image_digest(image, hex);
     m->name = arena_strdup(c->arena, in->name);
     m->reference = image_name_reference(c->arena, in->name, hex);
-    m->platform = ARENA_NEW(c->arena, Skep__Platform);
-    skep__platform__init(m->platform);
+    m->platform = MESSAGE_NEW(c->arena, platform);
     m->platform->os = member(c->arena, image, "Os");
     m->platform->architecture = member(c->arena, image, "Architecture");
     m->size_bytes = (uint64_t)MAX(json_integer_value(json_object_get(image, "Size")), 0);

@@ -38,9 +38,8 @@ void list_grow(struct arena *a, size_t count, void **list)
 
 Skep__OptionalInt *optional_int_new(struct arena *a, int64_t value)
 {
-    Skep__OptionalInt *number = ARENA_NEW(a, Skep__OptionalInt);
+    Skep__OptionalInt *number = MESSAGE_NEW(a, optional_int);
 
-    skep__optional_int__init(number);
     number->value = value;
     return number;
 }
@@ -180,9 +179,8 @@ int parse_words(struct arena *a, const char *text, struct strings *ret, struct e
 
 static Skep__KeyValue *kv_new(struct arena *a, const char *key, const char *value)
 {
-    Skep__KeyValue *kv = ARENA_NEW(a, Skep__KeyValue);
+    Skep__KeyValue *kv = MESSAGE_NEW(a, key_value);
 
-    skep__key_value__init(kv);
     kv->key = arena_strdup(a, key);
     kv->value = arena_strdup(a, value);
     return kv;
@@ -550,8 +548,7 @@ int parse_preference(struct arena *a, const char *text, Skep__SpreadPreference *
         return err_set(e, ERR_INVALID,
                        "unsupported placement preference (only spread is supported): \"%.80s\"",
                        text);
-    *ret = ARENA_NEW(a, Skep__SpreadPreference);
-    skep__spread_preference__init(*ret);
+    *ret = MESSAGE_NEW(a, spread_preference);
     (*ret)->descriptor = arena_strdup(a, equals + 1);
     return 0;
 }
@@ -586,9 +583,8 @@ int parse_host(struct arena *a, const char *text, const char **ret, struct err *
 int parse_generic(struct arena *a, const char *text, Skep__NamedCount **ret, struct err *e)
 {
     const char *equals = strchr(text, '=');
-    Skep__NamedCount *g = ARENA_NEW(a, Skep__NamedCount);
+    Skep__NamedCount *g = MESSAGE_NEW(a, named_count);
 
-    skep__named_count__init(g);
     if (equals == NULL || equals == text || text_parse_i64(equals + 1, &g->value, NULL) < 0)
         return err_set(e, ERR_INVALID,
                        "invalid generic resource \"%.80s\"; write KIND=COUNT, as in gpu=2", text);

@@ -48,10 +48,9 @@ static bool parse_equality(struct arena *a, const char *text, Skep__Constraint *
 static int parse_from(struct arena *a, const char *text, size_t start, Skep__Constraint **ret,
                       struct err *e)
 {
-    Skep__Constraint *c = ARENA_NEW(a, Skep__Constraint);
+    Skep__Constraint *c = MESSAGE_NEW(a, constraint);
     struct expression x;
 
-    skep__constraint__init(c);
     if (!parse_equality(a, text + start, c)) {
         if (expression_check(text, start, &x, e) < 0)
             return err_wrap(e, -ERR_INVALID, "constraint \"%.80s\"", text);

@@ -137,8 +137,7 @@ static int mount_bind_field(struct mount_state *s, const struct field *f, struct
 static Skep__Driver *mount_driver(struct mount_state *s)
 {
     if (s->mount->volume_driver == NULL) {
-        s->mount->volume_driver = ARENA_NEW(s->arena, Skep__Driver);
-        skep__driver__init(s->mount->volume_driver);
+        s->mount->volume_driver = MESSAGE_NEW(s->arena, driver);
     }
     return s->mount->volume_driver;
 }
@@ -405,11 +404,10 @@ int parse_file_ref(struct arena *a, const char *text, struct file_ref *ret, stru
 int parse_network(struct arena *a, const char *text, Skep__NetworkAttachmentConfig **ret,
                   struct err *e)
 {
-    Skep__NetworkAttachmentConfig *n = ARENA_NEW(a, Skep__NetworkAttachmentConfig);
+    Skep__NetworkAttachmentConfig *n = MESSAGE_NEW(a, network_attachment_config);
     struct strings fields = { 0 };
     int rc = parse_csv(a, text, &fields, e);
 
-    skep__network_attachment_config__init(n);
     if (rc == 0 && strchr(text, '=') == NULL) {
         n->target = arena_strdup(a, text);
         fields.count = 0;

@@ -30,9 +30,8 @@ static void take_platforms(struct arena *a, const json_t *list, struct image *to
 
         if (arch == NULL || os == NULL || strcmp(arch, "unknown") == 0)
             continue; /* attestations */
-        Skep__Platform *p = ARENA_NEW(a, Skep__Platform);
+        Skep__Platform *p = MESSAGE_NEW(a, platform);
 
-        skep__platform__init(p);
         p->architecture = arena_strdup(a, strcmp(arch, "arm") == 0 ? "" : arch);
         p->os = arena_strdup(a, os);
         to->platforms[to->platform_count++] = p;

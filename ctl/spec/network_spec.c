@@ -142,11 +142,9 @@ int network_spec(struct ctl *c, Skep__NetworkSpec *s, struct err *e)
     int rc;
 
     skep__network_spec__init(s);
-    s->annotations = ARENA_NEW(&c->arena, Skep__Annotations);
-    skep__annotations__init(s->annotations);
+    s->annotations = MESSAGE_NEW(&c->arena, annotations);
     s->annotations->name = arena_strdup(&c->arena, flags_arg(c->flags, 0));
-    s->driver = ARENA_NEW(&c->arena, Skep__Driver);
-    skep__driver__init(s->driver);
+    s->driver = MESSAGE_NEW(&c->arena, driver);
     s->driver->name = arena_strdup(&c->arena, flags_string(c->flags, "driver"));
     s->ipv6 = flags_bool(c->flags, "ipv6");
     s->internal = flags_bool(c->flags, "internal");

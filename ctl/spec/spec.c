@@ -190,9 +190,8 @@ static int set_image_and_args(struct ctl *c, Skep__ContainerSpec *k, struct err 
 
 int spec_create(struct ctl *c, Skep__ServiceSpec **ret, struct err *e)
 {
-    Skep__ServiceSpec *s = ARENA_NEW(&c->arena, Skep__ServiceSpec);
+    Skep__ServiceSpec *s = MESSAGE_NEW(&c->arena, service_spec);
 
-    skep__service_spec__init(s);
     spec_fill(&c->arena, s);
     int rc = set_image_and_args(c, s->task->container, e);
 

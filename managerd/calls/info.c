@@ -274,11 +274,10 @@ static char *operating_system(struct arena *a)
 
 static void fill_host(Skep__InfoResponse *out, struct arena *a)
 {
-    Skep__HostDescription *host = ARENA_NEW(a, Skep__HostDescription);
+    Skep__HostDescription *host = MESSAGE_NEW(a, host_description);
     struct utsname kernel;
     struct sysinfo memory;
 
-    skep__host_description__init(host);
     host->cpus = (uint32_t)MAX(sysconf(_SC_NPROCESSORS_ONLN), 0);
     if (sysinfo(&memory) == 0)
         host->memory_bytes = (int64_t)memory.totalram * memory.mem_unit;

@@ -10,11 +10,9 @@
 
 Skep__ClusterSpec *control_cluster_defaults(struct arena *a)
 {
-    Skep__ClusterSpec *spec = ARENA_NEW(a, Skep__ClusterSpec);
+    Skep__ClusterSpec *spec = MESSAGE_NEW(a, cluster_spec);
 
-    skep__cluster_spec__init(spec);
-    spec->annotations = ARENA_NEW(a, Skep__Annotations);
-    skep__annotations__init(spec->annotations);
+    spec->annotations = MESSAGE_NEW(a, annotations);
     spec->annotations->name = (char *)"default";
     spec->task_history_limit = 5;
     spec->heartbeat_period = 5 * SECOND_NS;
@@ -143,11 +141,10 @@ int control_unlock_key(const struct control_env *env, const ProtobufCMessage *re
                        struct err *e)
 {
     const Skep__Cluster *cluster = store_cluster(env->core->store);
-    Skep__UnlockKeyResponse *answer = ARENA_NEW(env->arena, Skep__UnlockKeyResponse);
+    Skep__UnlockKeyResponse *answer = MESSAGE_NEW(env->arena, unlock_key_response);
 
     (void)request; /* everything is in the store */
     (void)subject;
-    skep__unlock_key_response__init(answer);
     if (cluster == NULL || cluster->unlock_key.len != UNLOCK_KEY_BYTES)
         return err_set(e, ERR_PRECONDITION,
                        "no unlock key is set; 'ctl swarm update --autolock' makes one");

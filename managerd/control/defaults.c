@@ -211,8 +211,7 @@ static void fill_update(Skep__UpdateConfig **u, struct arena *a)
 static void fill_mode(Skep__ServiceSpec *spec, struct arena *a)
 {
     if (spec->mode_case == SKEP__SERVICE_SPEC__MODE__NOT_SET) {
-        spec->replicated = ARENA_NEW(a, Skep__ReplicatedMode);
-        skep__replicated_mode__init(spec->replicated);
+        spec->replicated = MESSAGE_NEW(a, replicated_mode);
         spec->replicated->replicas = 1;
         spec->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED;
     } else if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB) {

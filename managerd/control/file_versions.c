@@ -204,9 +204,8 @@ static Skep__FileRollout *new_rollout(const struct control_env *env, char *stack
         v = next_service(s, v);
     if (v == NULL)
         return NULL;
-    Skep__FileRollout *r = ARENA_NEW(env->arena, Skep__FileRollout);
+    Skep__FileRollout *r = MESSAGE_NEW(env->arena, file_rollout);
 
-    skep__file_rollout__init(r);
     r->previous_id = arena_strdup(env->arena, object_id(current));
     if (unfinished != NULL && stack[0] != '\0' &&
         strcmp(unfinished->previous_id, object_id(file)) != 0)
@@ -350,9 +349,8 @@ static void add_users(const struct control_env *env, Skep__FileVersionInfo *info
     for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
         if (!file_is_used(v->spec, info->id))
             continue;
-        Skep__FileVersionUser *user = ARENA_NEW(env->arena, Skep__FileVersionUser);
+        Skep__FileVersionUser *user = MESSAGE_NEW(env->arena, file_version_user);
 
-        skep__file_version_user__init(user);
         user->service_id = v->id;
         user->service_name = v->spec->annotations->name;
         user->pinned = !file_is_followed(v->spec, info->id);
@@ -375,17 +373,15 @@ static Skep__FileVersionListResponse *list_versions(const struct control_env *en
     const struct store *s = env->core->store;
     const char *name = object_name(any);
     Skep__Kind kind = object_kind(any);
-    Skep__FileVersionListResponse *out = ARENA_NEW(env->arena, Skep__FileVersionListResponse);
+    Skep__FileVersionListResponse *out = MESSAGE_NEW(env->arena, file_version_list_response);
 
-    skep__file_version_list_response__init(out);
     out->name = arena_printf(env->arena, "%.*s", (int)strcspn(name, "@"), name);
     out->versions = arena_array(env->arena, store_count(s, kind), sizeof(*out->versions));
     for (const ProtobufCMessage *o = store_first(s, kind); o != NULL; o = store_next(s, o)) {
         if (!file_names_match(object_name(o), name))
             continue;
-        Skep__FileVersionInfo *info = ARENA_NEW(env->arena, Skep__FileVersionInfo);
+        Skep__FileVersionInfo *info = MESSAGE_NEW(env->arena, file_version_info);
 
-        skep__file_version_info__init(info);
         info->id = arena_strdup(env->arena, object_id(o));
         info->version = arena_dup(env->arena, file_version(o), sizeof(*info->version));
         info->created_at = object_meta(o)->created_at;

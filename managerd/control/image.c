@@ -119,12 +119,11 @@ int control_image_pruned(const struct control_env *env, const ProtobufCMessage *
 {
     const struct store *s = env->core->store;
     const struct image_digests needed = image_digests_needed(s, env->arena);
-    Skep__ImagePruneResponse *r = ARENA_NEW(env->arena, Skep__ImagePruneResponse);
+    Skep__ImagePruneResponse *r = MESSAGE_NEW(env->arena, image_prune_response);
 
     (void)request; /* everything is in the store */
     (void)subject;
     (void)e;
-    skep__image_prune_response__init(r);
     r->kept = arena_array(env->arena, needed.count + store_count(s, SKEP__KIND__KIND_IMAGE) + 1,
                           sizeof(*r->kept));
     for (size_t i = 0; i < needed.count; i++) {

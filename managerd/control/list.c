@@ -31,9 +31,8 @@ static uint64_t view_of(const struct control_env *env)
 
 static Skep__Changes *changes_of(const struct control_env *env)
 {
-    Skep__Changes *c = ARENA_NEW(env->arena, Skep__Changes);
+    Skep__Changes *c = MESSAGE_NEW(env->arena, changes);
 
-    skep__changes__init(c);
     c->version = store_version(env->core->store);
     c->kinds = arena_array(env->arena, (size_t)kind_count(), sizeof(*c->kinds));
     for (; c->n_kinds < (size_t)kind_count(); c->n_kinds++)
@@ -48,10 +47,9 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
 {
     const Skep__ObjectGetRequest *req = (const Skep__ObjectGetRequest *)request;
     const ProtobufCMessage *object = NULL;
-    Skep__ObjectGetResponse *answer = ARENA_NEW(env->arena, Skep__ObjectGetResponse);
+    Skep__ObjectGetResponse *answer = MESSAGE_NEW(env->arena, object_get_response);
 
     (void)subject; /* a read has none */
-    skep__object_get_response__init(answer);
     if (req->changes) {
         answer->changes = changes_of(env);
         *ret_answer = &answer->base;
@@ -160,9 +158,8 @@ static Skep__ServiceStatus *status_of(const struct control_env *env, const Skep_
     enum { CAUSE_BYTES_MAX = 200 }; /* the size of a page does not count its statuses */
     CLEANUP_ARENA struct arena scratch = { 0 };
     const struct verdict v = store_verdict(&scratch, env->core->store, service, env->core->wall_ns);
-    Skep__ServiceStatus *status = ARENA_NEW(env->arena, Skep__ServiceStatus);
+    Skep__ServiceStatus *status = MESSAGE_NEW(env->arena, service_status);
 
-    skep__service_status__init(status);
     status->service_id = service->id;
     status->running = v.running;
     status->desired = v.desired;
@@ -229,9 +226,8 @@ static bool watch_wants(const Skep__WatchRequest *req, const struct store_event 
 
 static Skep__WatchEvent *watch_event(const struct control_env *env, const struct store_event *ev)
 {
-    Skep__WatchEvent *out = ARENA_NEW(env->arena, Skep__WatchEvent);
+    Skep__WatchEvent *out = MESSAGE_NEW(env->arena, watch_event);
 
-    skep__watch_event__init(out);
     out->action = ev->action == STORE_CREATE   ? SKEP__WATCH_EVENT__ACTION__CREATE
                   : ev->action == STORE_UPDATE ? SKEP__WATCH_EVENT__ACTION__UPDATE
                                                : SKEP__WATCH_EVENT__ACTION__REMOVE;

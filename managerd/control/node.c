@@ -156,10 +156,9 @@ static void refuse_certificate(const struct control_env *env, const Skep__Node *
 {
     const Skep__Cluster *old = store_cluster(env->core->store);
     Skep__Cluster cluster = *old;
-    Skep__RemovedNode *removed = ARENA_NEW(env->arena, Skep__RemovedNode);
+    Skep__RemovedNode *removed = MESSAGE_NEW(env->arena, removed_node);
     size_t kept = 0;
 
-    skep__removed_node__init(removed);
     removed->node_id = node->id;
     removed->expires_at = node->certificate_expires_at;
     cluster.removed_nodes =

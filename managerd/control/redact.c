@@ -22,9 +22,8 @@ static void complete_status(struct arena *a, Skep__Node *node)
 
     if (described || node->manager->reachability == SKEP__REACHABILITY__REACHABILITY_UNKNOWN)
         return;
-    Skep__NodeStatus *status = ARENA_NEW(a, Skep__NodeStatus);
+    Skep__NodeStatus *status = MESSAGE_NEW(a, node_status);
 
-    skep__node_status__init(status);
     if (node->status != NULL)
         *status = *node->status;
     status->state = node->manager->reachability == SKEP__REACHABILITY__REACHABILITY_REACHABLE

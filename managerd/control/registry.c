@@ -241,10 +241,9 @@ int registry_lookup_request(const struct control_env *env, const Skep__Node *nod
                        "only a manager's engine looks up images with the cluster's logins");
     const Skep__RegistryLogin *login =
         registry_login_of_image(store_cluster(env->core->store), image);
-    Skep__ExchangeRequest *request = ARENA_NEW(env->arena, Skep__ExchangeRequest);
+    Skep__ExchangeRequest *request = MESSAGE_NEW(env->arena, exchange_request);
     Skep__ExchangeHeader *header = ARENA_NEW(env->arena, Skep__ExchangeHeader);
 
-    skep__exchange_request__init(request);
     request->method = (char *)"GET";
     request->path = arena_printf(env->arena, "/distribution/%s/json", image);
     if (login != NULL && login->auth[0] != '\0') {

@@ -384,11 +384,10 @@ int control_stack_rolled_back(const struct control_env *env, const ProtobufCMess
                               const struct control_subject *subject, ProtobufCMessage **ret_answer,
                               struct err *e)
 {
-    Skep__StackRollbackResponse *answer = ARENA_NEW(env->arena, Skep__StackRollbackResponse);
+    Skep__StackRollbackResponse *answer = MESSAGE_NEW(env->arena, stack_rollback_response);
 
     (void)request; /* everything is in the subject */
     (void)e;
-    skep__stack_rollback_response__init(answer);
     answer->warnings = (char **)subject->warnings;
     answer->n_warnings = subject->warning_count;
     *ret_answer = &answer->base;

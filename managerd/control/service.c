@@ -610,10 +610,9 @@ int control_service_created(const struct control_env *env, const ProtobufCMessag
                             const struct control_subject *subject, ProtobufCMessage **ret_answer,
                             struct err *e)
 {
-    Skep__ServiceCreateResponse *answer = ARENA_NEW(env->arena, Skep__ServiceCreateResponse);
+    Skep__ServiceCreateResponse *answer = MESSAGE_NEW(env->arena, service_create_response);
 
     (void)request; /* everything is in the subject */
-    skep__service_create_response__init(answer);
     answer->service = changed_service(env, subject, e);
     answer->warnings = (char **)subject->warnings;
     answer->n_warnings = subject->warning_count;
@@ -625,10 +624,9 @@ int control_service_updated(const struct control_env *env, const ProtobufCMessag
                             const struct control_subject *subject, ProtobufCMessage **ret_answer,
                             struct err *e)
 {
-    Skep__ServiceUpdateResponse *answer = ARENA_NEW(env->arena, Skep__ServiceUpdateResponse);
+    Skep__ServiceUpdateResponse *answer = MESSAGE_NEW(env->arena, service_update_response);
 
     (void)request; /* everything is in the subject */
-    skep__service_update_response__init(answer);
     answer->service = changed_service(env, subject, e);
     answer->warnings = (char **)subject->warnings;
     answer->n_warnings = subject->warning_count;

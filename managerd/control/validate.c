@@ -389,8 +389,7 @@ int control_validate_node(const Skep__NodeSpec *in, struct arena *a, Skep__NodeS
     Skep__NodeSpec *spec = (Skep__NodeSpec *)m;
 
     if (spec->annotations == NULL) {
-        spec->annotations = ARENA_NEW(a, Skep__Annotations);
-        skep__annotations__init(spec->annotations);
+        spec->annotations = MESSAGE_NEW(a, annotations);
     }
     defaults_sort_map(spec->annotations->labels, spec->annotations->n_labels);
     if (spec->annotations->name[0] != '\0')

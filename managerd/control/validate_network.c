@@ -249,8 +249,7 @@ static void fill_network(Skep__NetworkSpec *spec, struct arena *a)
 
     spec->annotations = validate_complete_annotations(spec->annotations, a);
     if (spec->driver == NULL) {
-        spec->driver = ARENA_NEW(a, Skep__Driver);
-        skep__driver__init(spec->driver);
+        spec->driver = MESSAGE_NEW(a, driver);
     }
     if (spec->config_only)
         spec->driver->name = (char *)"null";

@@ -20,8 +20,7 @@ enum {
 Skep__Annotations *validate_complete_annotations(Skep__Annotations *given, struct arena *a)
 {
     if (given == NULL) {
-        given = ARENA_NEW(a, Skep__Annotations);
-        skep__annotations__init(given);
+        given = MESSAGE_NEW(a, annotations);
     }
     defaults_sort_map(given->labels, given->n_labels);
     return given;

@@ -151,9 +151,8 @@ static Skep__Network *with_config(const struct assignments *an, const Skep__Netw
         return (Skep__Network *)n;
     Skep__Network *copy = arena_dup(an->arena, n, sizeof(*n));
     Skep__NetworkSpec *spec = arena_dup(an->arena, n->spec, sizeof(*n->spec));
-    Skep__Driver *driver = ARENA_NEW(an->arena, Skep__Driver);
+    Skep__Driver *driver = MESSAGE_NEW(an->arena, driver);
 
-    skep__driver__init(driver);
     if (spec->driver != NULL)
         *driver = *spec->driver;
     if (config->spec->driver != NULL) {
@@ -249,9 +248,8 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
         return true; /* its service is gone and so will the task be */
     if (!files_answer(s, an, t))
         return false;
-    Skep__TaskAssignment *as = ARENA_NEW(an->arena, Skep__TaskAssignment);
+    Skep__TaskAssignment *as = MESSAGE_NEW(an->arena, task_assignment);
 
-    skep__task_assignment__init(as);
     as->task = (Skep__Task *)t;
     as->waits_for_delay = waits_for_delay(an->env->store, t);
     if (store_count(an->env->store, SKEP__KIND__KIND_VOLUME) > 0)

@@ -271,10 +271,9 @@ void dispatcher_attached(const struct dispatcher_call *c, const Skep__AttachRequ
     for (size_t i = 0; i < req->n_containers; i++) {
         const Skep__AttachedContainer *a = req->containers[i];
         const Skep__Task *t = store_task(s, a->task_id);
-        Skep__AttachedStatus *status = ARENA_NEW(c->arena, Skep__AttachedStatus);
+        Skep__AttachedStatus *status = MESSAGE_NEW(c->arena, attached_status);
         const char *error = t != NULL ? t->status->error : attachable_error(s, a, c->arena);
 
-        skep__attached_status__init(status);
         status->task_id = a->task_id;
         if (t != NULL && t->status->state == SKEP__TASK_STATE__TASK_RUNNING) {
             status->networks = t->networks;

@@ -296,10 +296,9 @@ static void time_up(struct check *c)
 static Skep__NetworkCheckNode *answer_node(const struct core_env *env, struct arena *a,
                                            const struct check_node *n)
 {
-    Skep__NetworkCheckNode *out = ARENA_NEW(a, Skep__NetworkCheckNode);
+    Skep__NetworkCheckNode *out = MESSAGE_NEW(a, network_check_node);
     const Skep__Node *node = store_node(env->store, n->id);
 
-    skep__network_check_node__init(out);
     out->node_id = arena_strdup(a, n->id);
     if (node != NULL && node->description != NULL)
         out->hostname = node->description->hostname;

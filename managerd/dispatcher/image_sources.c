@@ -237,8 +237,7 @@ static void grant(const struct search *h, const Skep__Node *source, Skep__ImageS
 {
     struct arena *a = h->call->arena;
 
-    to->grant = ARENA_NEW(a, Skep__TransferGrant);
-    skep__transfer_grant__init(to->grant);
+    to->grant = MESSAGE_NEW(a, transfer_grant);
     const struct id id = id_from_prng(h->call->env->prng);
 
     to->grant->id = arena_printf(a, "image-%s", id.s);

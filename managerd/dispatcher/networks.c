@@ -229,9 +229,8 @@ static void *room(const struct answer *an, void *array, size_t count, size_t *ma
 static void add_removed(struct answer *an, struct record *r)
 {
     Skep__NetworksResponse *out = an->out;
-    Skep__NetworkRecordRef *ref = ARENA_NEW(an->arena, Skep__NetworkRecordRef);
+    Skep__NetworkRecordRef *ref = MESSAGE_NEW(an->arena, network_record_ref);
 
-    skep__network_record_ref__init(ref);
     ref->kind = r->kind;
     ref->id = arena_strdup(an->arena, r->id);
     out->removed = room(an, out->removed, out->n_removed, &an->removed_max);

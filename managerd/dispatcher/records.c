@@ -56,9 +56,8 @@ static size_t visible_attachments(const struct builder *b, Skep__NetworkAttachme
 
 static Skep__NetworkHead *build_head(const struct builder *b, const Skep__Network *n)
 {
-    Skep__NetworkHead *h = ARENA_NEW(b->arena, Skep__NetworkHead);
+    Skep__NetworkHead *h = MESSAGE_NEW(b->arena, network_head);
 
-    skep__network_head__init(h);
     h->id = n->id;
     h->name = n->spec->annotations != NULL ? n->spec->annotations->name : n->id;
     h->vni = n->vni;
@@ -79,9 +78,8 @@ static Skep__NetworkHead *build_head(const struct builder *b, const Skep__Networ
 
 static Skep__NetworkPeer *build_peer(const struct builder *b, const Skep__Node *node)
 {
-    Skep__NetworkPeer *p = ARENA_NEW(b->arena, Skep__NetworkPeer);
+    Skep__NetworkPeer *p = MESSAGE_NEW(b->arena, network_peer);
 
-    skep__network_peer__init(p);
     p->node_id = node->id;
     if (node->description != NULL)
         p->hostname = node->description->hostname;
@@ -103,9 +101,8 @@ static void build_aliases(const struct builder *b, const struct record *r,
 
         if (!visible_in(b, r, c->target))
             continue;
-        Skep__NetworkServiceAliases *a = ARENA_NEW(b->arena, Skep__NetworkServiceAliases);
+        Skep__NetworkServiceAliases *a = MESSAGE_NEW(b->arena, network_service_aliases);
 
-        skep__network_service_aliases__init(a);
         a->network_id = c->target;
         a->n_aliases = c->n_aliases;
         a->aliases = c->aliases;
@@ -148,10 +145,9 @@ static void build_task_ports(const struct builder *b, const Skep__EndpointSpec *
 static Skep__NetworkService *build_service(const struct builder *b, const struct record *r)
 {
     const Skep__Service *s = (const Skep__Service *)r->object;
-    Skep__NetworkService *out = ARENA_NEW(b->arena, Skep__NetworkService);
+    Skep__NetworkService *out = MESSAGE_NEW(b->arena, network_service);
     const Skep__Endpoint *endpoint = s->endpoint;
 
-    skep__network_service__init(out);
     out->id = s->id;
     out->name = s->spec->annotations->name;
     if (service_is_dnsrr(s))
@@ -218,9 +214,8 @@ static Skep__NetworkEndpoint *build_endpoint(const struct builder *b, const stru
         [ENDPOINT_DRAINING] = SKEP__NETWORK_ENDPOINT__STATE__DRAINING,
     };
     const Skep__Task *t = (const Skep__Task *)ep->record.object;
-    Skep__NetworkEndpoint *out = ARENA_NEW(b->arena, Skep__NetworkEndpoint);
+    Skep__NetworkEndpoint *out = MESSAGE_NEW(b->arena, network_endpoint);
 
-    skep__network_endpoint__init(out);
     out->task_id = t->id;
     if (ep->name != NULL)
         out->name = ep->name;
@@ -253,9 +248,8 @@ Skep__NetworkRecord *record_build(struct index *x, const struct record *r, uint6
                                   struct arena *a)
 {
     const struct builder b = { .index = x, .stamp = stamp, .arena = a };
-    Skep__NetworkRecord *out = ARENA_NEW(a, Skep__NetworkRecord);
+    Skep__NetworkRecord *out = MESSAGE_NEW(a, network_record);
 
-    skep__network_record__init(out);
     switch (r->kind) {
     case RECORD_KIND(NETWORK):
         out->record_case = SKEP__NETWORK_RECORD__RECORD_NETWORK;

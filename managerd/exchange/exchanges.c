@@ -163,9 +163,8 @@ static size_t offers_of(struct exchanges *x, const struct party *p, const struct
             continue;
         if (*ret == NULL)
             *ret = arena_array(a, p->exchange_count, sizeof(**ret));
-        Skep__ExchangeOffer *o = ARENA_NEW(a, Skep__ExchangeOffer);
+        Skep__ExchangeOffer *o = MESSAGE_NEW(a, exchange_offer);
 
-        skep__exchange_offer__init(o);
         o->exchange_id = ex->id.s;
         o->request = ex->request;
         ex->offered_ms = env->now_ms;
@@ -185,10 +184,9 @@ static bool next_attend(struct exchanges *x, const struct core_env *env, struct 
     {
         if (p->parked == NULL || !p->due)
             continue;
-        Skep__ExchangeAttendResponse *answer = ARENA_NEW(a, Skep__ExchangeAttendResponse);
+        Skep__ExchangeAttendResponse *answer = MESSAGE_NEW(a, exchange_attend_response);
 
         p->due = false;
-        skep__exchange_attend_response__init(answer);
         if (p->key[0] == 'a')
             answer->n_offers = offers_of(x, p, env, a, &answer->offers);
         if (answer->n_offers == 0 && env->now_ms < p->until_ms)

@@ -103,10 +103,9 @@ int exchanges_write(struct exchanges *x, const struct exchange_call *c,
 
 static Skep__ExchangeReadResponse *read_answer(struct way *w, struct arena *a)
 {
-    Skep__ExchangeReadResponse *r = ARENA_NEW(a, Skep__ExchangeReadResponse);
+    Skep__ExchangeReadResponse *r = MESSAGE_NEW(a, exchange_read_response);
     size_t size = MIN(waiting(w), w->bytes_max);
 
-    skep__exchange_read_response__init(r);
     if (size > 0)
         r->data = (ProtobufCBinaryData){ .len = size, .data = w->bytes.data + w->start };
     w->told = size;
@@ -145,9 +144,8 @@ static bool answer_writer(const struct exchanges *x, struct exchange *ex, enum e
 
     if (w->writer == NULL || (waiting(w) > window(x) && !ex->over))
         return false;
-    Skep__ExchangeWriteResponse *r = ARENA_NEW(a, Skep__ExchangeWriteResponse);
+    Skep__ExchangeWriteResponse *r = MESSAGE_NEW(a, exchange_write_response);
 
-    skep__exchange_write_response__init(r);
     *ret = (struct exchange_due){ .call = TAKE_PTR(w->writer), .answer = &r->base };
     return true;
 }

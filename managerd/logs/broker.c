@@ -434,9 +434,8 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
     ret->subscriptions = arena_array(a, HASH_COUNT(b->subscriptions), sizeof(*ret->subscriptions));
     HASH_ITER(hh, b->subscriptions, s, next)
     {
-        Skep__LogSubscription *out = ARENA_NEW(a, Skep__LogSubscription);
+        Skep__LogSubscription *out = MESSAGE_NEW(a, log_subscription);
 
-        skep__log_subscription__init(out);
         out->n_task_ids = tasks_on_node(s, env, node_id, a, &out->task_ids);
         if (out->n_task_ids == 0) {
             (void)node_is_done(s, node_id); /* its tasks were removed: it will say nothing */

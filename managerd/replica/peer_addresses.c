@@ -74,9 +74,8 @@ size_t replica_manager_addresses(const struct replica *replica, struct arena *a,
 
     *ret = arena_array(a, config->member_count, sizeof(**ret));
     for (uint32_t i = 0; i < config->member_count; i++) {
-        Skep__ManagerAddress *out = ARENA_NEW(a, Skep__ManagerAddress);
+        Skep__ManagerAddress *out = MESSAGE_NEW(a, manager_address);
 
-        skep__manager_address__init(out);
         out->node_id = arena_strdup(a, config->members[i].node_id.s);
         out->address = arena_strdup(a, config->members[i].address);
         (*ret)[i] = out;

@@ -177,10 +177,8 @@ static struct claimed_volume *create(struct claims *c, struct volume_name *named
 
     v.id = arena_strdup(&c->arena, volume_new_id(named->name, c->env->prng).s);
     v.holder = arena_dup(&c->arena, &holder, sizeof(holder));
-    v.spec = ARENA_NEW(&c->arena, Skep__VolumeSpec);
-    skep__volume_spec__init(v.spec);
-    v.spec->annotations = ARENA_NEW(&c->arena, Skep__Annotations);
-    skep__annotations__init(v.spec->annotations);
+    v.spec = MESSAGE_NEW(&c->arena, volume_spec);
+    v.spec->annotations = MESSAGE_NEW(&c->arena, annotations);
     v.spec->annotations->name = arena_strdup(&c->arena, named->name);
     return add_volume(c, named, &v);
 }

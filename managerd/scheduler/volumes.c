@@ -407,8 +407,7 @@ static void leave(struct planner *p, const Skep__Volume *v)
 {
     if (p->plan.left != NULL)
         return;
-    p->plan.left = ARENA_NEW(p->a, Skep__LeftVolume);
-    skep__left_volume__init(p->plan.left);
+    p->plan.left = MESSAGE_NEW(p->a, left_volume);
     p->plan.left->name = v->spec->annotations->name;
     p->plan.left->hostname = v->holder->hostname;
 }

@@ -345,12 +345,11 @@ static char *(*const fixes[SCHEDULER_FILTER_COUNT])(const struct refused *r) = {
 
 static Skep__PlacementLoss *loss_of(const struct refused *r)
 {
-    Skep__PlacementLoss *loss = ARENA_NEW(r->a, Skep__PlacementLoss);
+    Skep__PlacementLoss *loss = MESSAGE_NEW(r->a, placement_loss);
     CLEANUP_FREE char *reason =
         explain_many(r->filter, r->count, &r->g->needs, r->nodes[0]->object);
     char *fix = fixes[r->filter] != NULL ? fixes[r->filter](r) : NULL;
 
-    skep__placement_loss__init(loss);
     loss->reason = arena_strdup(r->a, reason);
     loss->node_count = (uint32_t)r->count;
     loss->n_hostnames = MIN(r->count, (size_t)HOSTNAMES_MAX);

@@ -189,9 +189,8 @@ static Skep__History *draft(struct recording *r, const Skep__History *stored, co
 {
     if (stored != NULL)
         return (Skep__History *)message_clone_arena(&r->arena, &stored->base);
-    Skep__History *h = ARENA_NEW(&r->arena, Skep__History);
+    Skep__History *h = MESSAGE_NEW(&r->arena, history);
 
-    skep__history__init(h);
     h->id = arena_strdup(&r->arena, id);
     return h;
 }

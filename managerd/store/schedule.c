@@ -26,9 +26,8 @@ Skep__ScheduleRun *schedule_add_entry(struct arena *a, Skep__ScheduleStatus *sta
                                       Skep__ScheduleRun__State state)
 {
     Skep__ScheduleRun **runs = arena_array(a, status->n_runs + 1, sizeof(*runs));
-    Skep__ScheduleRun *run = ARENA_NEW(a, Skep__ScheduleRun);
+    Skep__ScheduleRun *run = MESSAGE_NEW(a, schedule_run);
 
-    skep__schedule_run__init(run);
     run->state = state;
     for (size_t i = 0; i < status->n_runs; i++)
         runs[i] = status->runs[i];

@@ -84,11 +84,10 @@ void volume_edit_copies(struct arena *a, Skep__Volume *v)
 Skep__VolumeCopy *volume_add_copy(const struct core_env *env, struct arena *a, Skep__Volume *v,
                                   const Skep__VolumeHost *host)
 {
-    Skep__VolumeCopy *copy = ARENA_NEW(a, Skep__VolumeCopy);
+    Skep__VolumeCopy *copy = MESSAGE_NEW(a, volume_copy);
     Skep__VolumeCopy **all = arena_array(a, v->n_copies + 1, sizeof(Skep__VolumeCopy *));
     const struct id id = id_from_prng(env->prng);
 
-    skep__volume_copy__init(copy);
     copy->id = arena_strdup(a, id.s);
     copy->host = arena_dup(a, host, sizeof(*host));
     for (size_t i = 0; i < v->n_copies; i++)

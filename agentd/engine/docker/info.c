@@ -39,10 +39,9 @@ static int compare_pairs(const void *a, const void *b)
 
 static Skep__KeyValue *pair(struct arena *a, const char *key, size_t key_size, const char *value)
 {
-    Skep__KeyValue *kv = ARENA_NEW(a, Skep__KeyValue);
+    Skep__KeyValue *kv = MESSAGE_NEW(a, key_value);
     char *copy = arena_alloc(a, key_size + 1);
 
-    skep__key_value__init(kv);
     memcpy(copy, key, key_size);
     copy[key_size] = '\0';
     kv->key = copy;
@@ -143,8 +142,7 @@ static Skep__NamedCount *find_kind(struct arena *a, Skep__Resources *r, const ch
     }
     if (r->n_generic == INFO_KINDS_MAX || kind[0] == '\0')
         return NULL;
-    Skep__NamedCount *n = ARENA_NEW(a, Skep__NamedCount);
-    skep__named_count__init(n);
+    Skep__NamedCount *n = MESSAGE_NEW(a, named_count);
     n->kind = arena_strdup(a, kind);
     r->generic[r->n_generic++] = n;
     return n;
@@ -214,23 +212,19 @@ int info_parse(const char *body, size_t size, struct arena *a, Skep__NodeDescrip
         json_decref(o);
         return err_set(e, ERR_PROTO, "engine's /info lacks platform or CPU count");
     }
-    d = ARENA_NEW(a, Skep__NodeDescription);
-    skep__node_description__init(d);
+    d = MESSAGE_NEW(a, node_description);
     d->hostname = arena_strdup(a, docker_json_str(o, "Name"));
     d->agent_version = arena_strdup(a, SKEP_VERSION);
     d->feature_level = LEVEL_NEWEST;
     d->host_id = arena_printf(a, "%.128s", docker_json_str(o, "ID"));
-    d->platform = ARENA_NEW(a, Skep__Platform);
-    skep__platform__init(d->platform);
+    d->platform = MESSAGE_NEW(a, platform);
     d->platform->architecture = arena_strdup(a, docker_json_str(o, "Architecture"));
     d->platform->os = arena_strdup(a, docker_json_str(o, "OSType"));
-    d->resources = ARENA_NEW(a, Skep__Resources);
-    skep__resources__init(d->resources);
+    d->resources = MESSAGE_NEW(a, resources);
     d->resources->nano_cpus = cpus * 1000000000;
     d->resources->memory_bytes = docker_json_int(o, "MemTotal");
     parse_generic(o, a, d->resources);
-    d->engine = ARENA_NEW(a, Skep__EngineDescription);
-    skep__engine_description__init(d->engine);
+    d->engine = MESSAGE_NEW(a, engine_description);
     d->engine->version = arena_strdup(a, docker_json_str(o, "ServerVersion"));
     parse_labels(o, a, d->engine);
     parse_plugins(o, a, d->engine);

@@ -619,9 +619,8 @@ static void told(void *ctx, int rc, const Skep__Response *response, const struct
 
 static Skep__AttachedContainer *describe(struct attached_container *c, struct arena *arena)
 {
-    Skep__AttachedContainer *m = ARENA_NEW(arena, Skep__AttachedContainer);
+    Skep__AttachedContainer *m = MESSAGE_NEW(arena, attached_container);
 
-    skep__attached_container__init(m);
     m->task_id = c->id;
     m->container_id = c->container_id;
     m->name = c->name;

@@ -415,9 +415,8 @@ static char **texts_in(struct arena *a, const json_t *o, const char *key, size_t
 static Skep__PortConfig *parse_port(struct arena *a, const json_t *o)
 {
     static const char *const protocols[] = { "tcp", "udp", "sctp" };
-    Skep__PortConfig *p = ARENA_NEW(a, Skep__PortConfig);
+    Skep__PortConfig *p = MESSAGE_NEW(a, port_config);
 
-    skep__port_config__init(p);
     p->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_HOST;
     p->target_port = (uint32_t)json_integer_value(json_object_get(o, "target"));
     p->published_port = (uint32_t)json_integer_value(json_object_get(o, "published"));
@@ -436,9 +435,8 @@ static void parse_sysctls(struct arena *a, json_t *sysctls, struct attached_to *
     ret->sysctls = arena_array(a, json_object_size(sysctls) + 1, sizeof(Skep__KeyValue *));
     json_object_foreach(sysctls, key, value)
     {
-        Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
+        Skep__KeyValue *pair = MESSAGE_NEW(a, key_value);
 
-        skep__key_value__init(pair);
         pair->key = arena_strdup(a, key);
         pair->value = arena_strdup(a, json_member_text(sysctls, key));
         ret->sysctls[ret->sysctl_count++] = pair;

@@ -176,9 +176,8 @@ static void note_closed(struct ingress *in)
         if (at < in->closed_count) {
             more[at]++;
         } else if (at < CLOSED_SERVICES_MAX) {
-            Skep__ClosedPorts *x = ARENA_NEW(&in->closed_arena, Skep__ClosedPorts);
+            Skep__ClosedPorts *x = MESSAGE_NEW(&in->closed_arena, closed_ports);
 
-            skep__closed_ports__init(x);
             x->service_id = arena_strdup(&in->closed_arena, w->service.s);
             x->reason = arena_printf(&in->closed_arena, "port %u/%s %s", w->port,
                                      protocol_name(w->protocol), why);

@@ -193,9 +193,8 @@ void net_list_silent_paths(const struct net *n, struct arena *a, Skep__NodeHealt
         for (size_t k = 0; k < w->paths.count && health->n_silent_paths < SILENT_PATHS_MAX; k++) {
             if (!w->paths.items[k].silent)
                 continue;
-            Skep__SilentPath *path = ARENA_NEW(a, Skep__SilentPath);
+            Skep__SilentPath *path = MESSAGE_NEW(a, silent_path);
 
-            skep__silent_path__init(path);
             path->network_id = arena_strdup(a, w->id);
             path->node_id = arena_strdup(a, w->paths.items[k].node.s);
             health->silent_paths[health->n_silent_paths++] = path;

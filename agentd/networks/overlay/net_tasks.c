@@ -41,9 +41,8 @@ void tasks_free(struct net *n)
 
 static Skep__NetworkAttachment *copy_of(struct arena *a, const Skep__NetworkAttachment *from)
 {
-    Skep__NetworkAttachment *to = ARENA_NEW(a, Skep__NetworkAttachment);
+    Skep__NetworkAttachment *to = MESSAGE_NEW(a, network_attachment);
 
-    skep__network_attachment__init(to);
     to->network_id = arena_strdup(a, from->network_id);
     to->n_addresses = from->n_addresses;
     to->addresses = arena_array(a, from->n_addresses, sizeof(*to->addresses));

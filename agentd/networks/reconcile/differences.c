@@ -15,8 +15,7 @@ void differences_add(struct differences *d, const char *what, const char *proble
     /* The text may be truncated: it is only for operators to read. */
     (void)vsnprintf(object, sizeof(object), object_format, args);
     va_end(args);
-    item = ARENA_NEW(d->arena, Skep__NetworkDifference);
-    skep__network_difference__init(item);
+    item = MESSAGE_NEW(d->arena, network_difference);
     item->network_id = arena_strdup(d->arena, d->network_id != NULL ? d->network_id : "");
     item->what = arena_strdup(d->arena, what);
     item->object = arena_strdup(d->arena, object);

@@ -590,8 +590,7 @@ void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskS
     ret->reason = task_reported_error(t, ret->error);
     task_reported_flags(t, ret);
     ret->ready_failure = arena_strdup(a, t->readiness.reason);
-    ret->container = ARENA_NEW(a, Skep__ContainerStatus);
-    skep__container_status__init(ret->container);
+    ret->container = MESSAGE_NEW(a, container_status);
     ret->container->container_id = arena_strdup(a, t->container.id);
     ret->container->pid = t->container.pid;
     ret->container->exit_code = t->container.exit_code;
@@ -615,8 +614,7 @@ size_t task_table_report(struct task_table *r, struct arena *a, Skep__TaskStatus
 
         if (!wants_report(en) || en->sent_seq != 0)
             continue;
-        u = ARENA_NEW(a, Skep__TaskStatusUpdate);
-        skep__task_status_update__init(u);
+        u = MESSAGE_NEW(a, task_status_update);
         u->task_id = en->id;
         u->status = ARENA_NEW(a, Skep__TaskStatus);
         task_table_status(en, a, u->status);

@@ -34,16 +34,12 @@ static Skep__NetworksResponse *ask_agent(struct api_request *r)
 
 static Skep__Network *network_of(struct arena *a, const Skep__NetworkHead *h)
 {
-    Skep__Network *n = ARENA_NEW(a, Skep__Network);
-    Skep__NetworkSpec *spec = ARENA_NEW(a, Skep__NetworkSpec);
+    Skep__Network *n = MESSAGE_NEW(a, network);
+    Skep__NetworkSpec *spec = MESSAGE_NEW(a, network_spec);
 
-    skep__network__init(n);
-    skep__network_spec__init(spec);
-    spec->annotations = ARENA_NEW(a, Skep__Annotations);
-    skep__annotations__init(spec->annotations);
+    spec->annotations = MESSAGE_NEW(a, annotations);
     spec->annotations->name = h->name;
-    spec->driver = ARENA_NEW(a, Skep__Driver);
-    skep__driver__init(spec->driver);
+    spec->driver = MESSAGE_NEW(a, driver);
     spec->driver->name = arena_strdup(a, "overlay");
     spec->internal = h->internal;
     spec->ingress = h->ingress;
@@ -57,9 +53,8 @@ static Skep__Network *network_of(struct arena *a, const Skep__NetworkHead *h)
 
 static Skep__Task *task_of(struct arena *a, const Skep__NetworkEndpoint *endpoint)
 {
-    Skep__Task *t = ARENA_NEW(a, Skep__Task);
+    Skep__Task *t = MESSAGE_NEW(a, task);
 
-    skep__task__init(t);
     t->id = endpoint->task_id;
     t->service_id = endpoint->service_id;
     t->networks = endpoint->networks;
@@ -78,9 +73,8 @@ void host_overlays_get(struct api_request *r, struct objects *ret_networks,
     *ret_tasks = (struct objects){ .items = arena_array(a, count + 1, sizeof(Skep__Object *)) };
     for (size_t i = 0; i < count; i++) {
         const Skep__NetworkRecord *record = m->records[i];
-        Skep__Object *o = ARENA_NEW(a, Skep__Object);
+        Skep__Object *o = MESSAGE_NEW(a, object);
 
-        skep__object__init(o);
         if (record->record_case == SKEP__NETWORK_RECORD__RECORD_NETWORK) {
             o->object_case = SKEP__OBJECT__OBJECT_NETWORK;
             o->network = network_of(a, record->network);

@@ -137,8 +137,7 @@ static void keep_update_limits(struct arena *a, const json_t *sent, const Skep__
     if (old == NULL || (old->progress_deadline == 0 && old->canary == 0))
         return;
     if (*u == NULL) {
-        *u = ARENA_NEW(a, Skep__UpdateConfig);
-        skep__update_config__init(*u);
+        *u = MESSAGE_NEW(a, update_config);
         (*u)->parallelism = 1;
     }
     if (json_member(sent, "ProgressDeadline") == NULL)

@@ -246,11 +246,10 @@ static void add_filter(struct events *v, char *text)
     struct arena *a = v->c->arena;
     struct strings keys = kind_rows_event_filters(a);
     char *equals = strchr(text, '=');
-    Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
+    Skep__KeyValue *pair = MESSAGE_NEW(a, key_value);
 
     *equals = '\0';
     v->none = !strings_has(&keys, text);
-    skep__key_value__init(pair);
     pair->key = text;
     pair->value = equals + 1;
     if (!v->none)

@@ -91,8 +91,7 @@ static int read_spec(struct api_request *r, const json_t *spec, Skep__ClusterSpe
     if (rc == 0 && s->certificate_expiry < 3600 * TEXT_NS_PER_S)
         rc = err_set(e, ERR_INVALID, "minimum certificate expiry time is 1h0m0s");
     if (rc == 0 && json_is_object(driver)) {
-        s->log_driver = ARENA_NEW(r->c->arena, Skep__Driver);
-        skep__driver__init(s->log_driver);
+        s->log_driver = MESSAGE_NEW(r->c->arena, driver);
         rc = fields_read(r->c->arena, driver, driver_fields, &s->log_driver->base, e);
     }
     *ret = s;

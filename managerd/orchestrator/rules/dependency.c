@@ -183,8 +183,7 @@ static const struct dependency_wait *describe(struct pass *p, const Skep__Depend
         service->spec->task->container->ready_check != NULL)
         goal = "be ready";
     wait->reason = reason;
-    wait->on = ARENA_NEW(a, Skep__Awaited);
-    skep__awaited__init(wait->on);
+    wait->on = MESSAGE_NEW(a, awaited);
     wait->on->service = arena_strdup(a, culprit);
     wait->on->task_id = arena_strdup(a, task_id);
     wait->text = arena_printf(a, "waiting for service %s to %s%s", on->service, goal,

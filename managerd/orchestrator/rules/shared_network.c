@@ -86,8 +86,7 @@ void shared_network_fit_task(struct pass *p, Skep__Task *t)
         t->status->error = arena_printf(a, "waiting for service %s to start", name);
         t->status->reason = REASON(DEPENDENCY_AWAITED);
     }
-    t->network_owner = ARENA_NEW(a, Skep__NetworkOwner);
-    skep__network_owner__init(t->network_owner);
+    t->network_owner = MESSAGE_NEW(a, network_owner);
     if (owner == NULL)
         return;
     t->node_id = owner->node_id;
