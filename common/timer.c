@@ -54,10 +54,7 @@ static void sift_down(struct timer_heap *h, uint32_t i, const struct timer_place
 void timer_set(struct timer_heap *h, struct timer *t, uint64_t at_ms)
 {
     timer_cancel(h, t);
-    if (h->count == h->capacity) {
-        h->capacity = MAX(h->capacity * 2, 16u);
-        h->a = xrealloc_array(h->a, h->capacity, sizeof(*h->a));
-    }
+    ARRAY_RESERVE(h->a, h->count, h->capacity, 16u);
     t->at_ms = at_ms;
     t->sequence = ++h->sequence;
     const struct timer_place p = { t->at_ms, t->sequence, t };

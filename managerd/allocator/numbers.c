@@ -49,10 +49,7 @@ static void note(struct allocator *a, struct numbers *n, uint64_t value)
     bool is_new = bits_add(&n->used, value) && bits_add(&n->flight, value);
 
     ASSERT(is_new);
-    if (a->claim_count == a->claim_capacity) {
-        a->claim_capacity = MAX(a->claim_capacity * 2, (size_t)64);
-        a->claims = xrealloc_array(a->claims, a->claim_capacity, sizeof(*a->claims));
-    }
+    ARRAY_RESERVE(a->claims, a->claim_count, a->claim_capacity, 64);
     a->claims[a->claim_count++] = (struct claim){ n, value };
 }
 

@@ -77,10 +77,7 @@ static void owed_push(struct session *s, struct hold *h)
         memmove(s->owed, s->owed + s->owed_first, s->owed_count * sizeof(struct hold *));
         s->owed_first = 0;
     }
-    if (s->owed_count == s->owed_capacity) {
-        s->owed_capacity = MAX(s->owed_capacity * 2, (size_t)8);
-        s->owed = xrealloc_array(s->owed, s->owed_capacity, sizeof(struct hold *));
-    }
+    ARRAY_RESERVE(s->owed, s->owed_count, s->owed_capacity, 8);
     s->owed[s->owed_count++] = h;
     h->owed++;
 }

@@ -286,15 +286,9 @@ bool index_presence_add(struct place *p, struct net *n)
         at->count++;
         return false;
     }
-    if (p->net_count == p->net_capacity) {
-        p->net_capacity = MAX(p->net_capacity * 2, (size_t)4);
-        p->nets = xrealloc_array(p->nets, p->net_capacity, sizeof(*p->nets));
-    }
+    ARRAY_RESERVE(p->nets, p->net_count, p->net_capacity, 4);
     p->nets[p->net_count++] = (struct presence){ .net = n, .count = 1 };
-    if (n->place_count == n->place_capacity) {
-        n->place_capacity = MAX(n->place_capacity * 2, (size_t)4);
-        n->places = xrealloc_array(n->places, n->place_capacity, sizeof(struct place *));
-    }
+    ARRAY_RESERVE(n->places, n->place_count, n->place_capacity, 4);
     n->places[n->place_count++] = p;
     return true;
 }

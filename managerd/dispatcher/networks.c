@@ -117,10 +117,7 @@ static void told_add(struct dispatcher *d, struct session *s, struct net *n, uin
 {
     if (n->told_stamp == stamp || !n->ready)
         return;
-    if (s->told_count == s->told_capacity) {
-        s->told_capacity = MAX(s->told_capacity * 2, (size_t)2);
-        s->told = xrealloc_array(s->told, s->told_capacity, sizeof(*s->told));
-    }
+    ARRAY_RESERVE(s->told, s->told_count, s->told_capacity, 2);
     s->told[s->told_count++] = (struct told){ .net = n, .since = d->index.clock };
     n->told_stamp = stamp;
     n->told_count++;

@@ -35,10 +35,7 @@ static int on_entry(void *ctx, const struct wal_record *rec, struct err *e)
         return err_set(e, ERR_UNSUPPORTED,
                        "entry %" PRIu64 " has a type or size of a newer version", rec->index);
     cut(r, rec->index);
-    if (r->count == r->capacity) {
-        r->capacity = MAX(r->capacity * 2, (size_t)ENTRIES_CAPACITY_MIN);
-        r->entries = xrealloc_array(r->entries, r->capacity, sizeof(*r->entries));
-    }
+    ARRAY_RESERVE(r->entries, r->count, r->capacity, ENTRIES_CAPACITY_MIN);
     r->entries[r->count++] =
         (struct raft_entry){ .index = rec->index,
                              .term = rec->term,

@@ -16,10 +16,7 @@ enum { READ_DEADLINE_ELECTIONS = 2 };
 static void push(struct raft *r, const struct raft_pending_read *read)
 {
     ASSERT(r->read_count < RAFT_READS_MAX);
-    if (r->read_count == r->read_capacity) {
-        r->read_capacity = MAX((size_t)16, r->read_capacity * 2);
-        r->reads = xrealloc_array(r->reads, r->read_capacity, sizeof(*r->reads));
-    }
+    ARRAY_RESERVE(r->reads, r->read_count, r->read_capacity, 16);
     r->reads[r->read_count++] = *read;
 }
 
@@ -43,11 +40,7 @@ static void done(struct raft *r, const struct raft_pending_read *read, bool fail
         reply->index = failed ? 0 : read->index;
         return;
     }
-    if (r->reads_done_count == r->reads_done_capacity) {
-        r->reads_done_capacity = MAX((size_t)16, r->reads_done_capacity * 2);
-        r->reads_done =
-            xrealloc_array(r->reads_done, r->reads_done_capacity, sizeof(*r->reads_done));
-    }
+    ARRAY_RESERVE(r->reads_done, r->reads_done_count, r->reads_done_capacity, 16);
     r->reads_done[r->reads_done_count++] =
         (struct raft_read){ .id = read->id, .index = failed ? 0 : read->index, .failed = failed };
 }

@@ -81,10 +81,7 @@ static void fill_header(const struct raft *r, struct raft_message *m, enum raft_
 
 struct raft_message *raft_send(struct raft *r, enum raft_message_type type, uint64_t to)
 {
-    if (r->out_count == r->out_capacity) {
-        r->out_capacity = MAX((size_t)16, r->out_capacity * 2);
-        r->out = xrealloc_array(r->out, r->out_capacity, sizeof(*r->out));
-    }
+    ARRAY_RESERVE(r->out, r->out_count, r->out_capacity, 16);
     fill_header(r, &r->out[r->out_count], type, to);
     return &r->out[r->out_count++];
 }

@@ -67,11 +67,7 @@ static void add_repellers(struct scheduler *s, const Skep__Service *service)
         if (!rules[i].apart || rules[i].weight > 0 ||
             (!rules[i].by_image && placement_names(&rules[i], service->spec)))
             continue;
-        if (s->repeller_count == a->repeller_capacity) {
-            a->repeller_capacity = MAX(a->repeller_capacity * 2, (size_t)8);
-            a->repellers =
-                xrealloc_array(a->repellers, a->repeller_capacity, sizeof(*a->repellers));
-        }
+        ARRAY_RESERVE(a->repellers, s->repeller_count, a->repeller_capacity, 8);
         struct repeller *r = &a->repellers[s->repeller_count++];
 
         (void)snprintf(r->service_id, sizeof(r->service_id), "%s", service->id);

@@ -32,10 +32,7 @@ static void assign(const struct round *r, struct item *item, struct snode *n,
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
 
     item_unwait(item);
-    if (s->flight_count == s->flight_capacity) {
-        s->flight_capacity = MAX(s->flight_capacity * 2, (size_t)64);
-        s->flight = xrealloc_array(s->flight, s->flight_capacity, sizeof(struct item *));
-    }
+    ARRAY_RESERVE(s->flight, s->flight_count, s->flight_capacity, 64);
     s->flight[s->flight_count++] = item;
     item->flight = (uint32_t)s->flight_count;
     item->node = n;

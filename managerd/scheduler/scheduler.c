@@ -165,10 +165,7 @@ static void recount(struct scheduler *s, const Skep__Task *before, const Skep__T
 
 static void note_stopped(struct scheduler *s, const char *id)
 {
-    if (s->stopped_count == s->stopped_capacity) {
-        s->stopped_capacity = MAX(s->stopped_capacity * 2, (size_t)16);
-        s->stopped = xrealloc_array(s->stopped, s->stopped_capacity, sizeof(char *));
-    }
+    ARRAY_RESERVE(s->stopped, s->stopped_count, s->stopped_capacity, 16);
     s->stopped[s->stopped_count++] = xstrdup(id);
 }
 

@@ -40,10 +40,7 @@ union any_copy {
 
 static void note_change(struct store *s, struct entry *e)
 {
-    if (s->change_count == s->change_capacity) {
-        s->change_capacity = MAX(s->change_capacity * 2, (size_t)16);
-        s->changes = xrealloc_array(s->changes, s->change_capacity, sizeof(*s->changes));
-    }
+    ARRAY_RESERVE(s->changes, s->change_count, s->change_capacity, 16);
     s->changes[s->change_count++] = (struct change){ .entry = e, .before = e->object };
     e->change = (uint32_t)s->change_count;
 }

@@ -105,10 +105,7 @@ static void index_touch(struct store *s, struct spec_version *v)
 {
     if (v == NULL || v->touched)
         return;
-    if (s->touched_count == s->touched_capacity) {
-        s->touched_capacity = MAX(s->touched_capacity * 2, (size_t)16);
-        s->touched = xrealloc_array(s->touched, s->touched_capacity, sizeof(*s->touched));
-    }
+    ARRAY_RESERVE(s->touched, s->touched_count, s->touched_capacity, 16);
     v->touched = true;
     s->touched[s->touched_count++] = v;
 }

@@ -120,10 +120,7 @@ static void add_node(struct matcher *m, const Skep__Node *object)
 {
     struct match_node *n = xmalloc(sizeof(*n));
 
-    if (m->node_count == m->node_capacity) {
-        m->node_capacity = MAX(2 * m->node_capacity, (size_t)8);
-        m->nodes = xrealloc_array(m->nodes, m->node_capacity, sizeof(struct match_node *));
-    }
+    ARRAY_RESERVE(m->nodes, m->node_count, m->node_capacity, 8);
     *n = (struct match_node){ object_ref(object), m->node_count };
     m->nodes[m->node_count++] = n;
     map_add(&m->ids, hash_str(object->id, 0), n);

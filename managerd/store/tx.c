@@ -47,11 +47,7 @@ static void add(struct store_tx *tx, const Skep__StoreAction *a)
     struct message_size size = message_measure(&a->base);
     void *mem = arena_alloc(&tx->arena, size.structs + size.bytes);
 
-    if (tx->message.n_actions == tx->action_capacity) {
-        tx->action_capacity = MAX(tx->action_capacity * 2, (size_t)16);
-        tx->message.actions = xrealloc_array(tx->message.actions, tx->action_capacity,
-                                             sizeof(struct Skep__StoreAction *));
-    }
+    ARRAY_RESERVE(tx->message.actions, tx->message.n_actions, tx->action_capacity, 16);
     tx->message.actions[tx->message.n_actions++] =
         (Skep__StoreAction *)message_clone_at(mem, &a->base, &size);
     tx->packed += size.packed + 1 + 5; /* tag and length */

@@ -166,10 +166,7 @@ static void record_remove(struct tables *t, struct record *r, struct graveyard *
         set_remove(&t->ending, &r->m);
     map_remove(&t->records, r->hash, r);
     t->counts[r->kind]--;
-    if (dead->count == dead->capacity) {
-        dead->capacity = MAX(64, dead->capacity * 2);
-        dead->list = xrealloc_array(dead->list, dead->capacity, sizeof(dead->list[0]));
-    }
+    ARRAY_RESERVE(dead->list, dead->count, dead->capacity, 64);
     dead->list[dead->count++] = r;
 }
 

@@ -51,10 +51,7 @@ static void keep(struct search *s, const struct nlattr *reply, uint32_t id)
 
     if (mnl_attr_get_payload_len(reply) > TUPLE_BYTES_MAX)
         return;
-    if (s->count == s->capacity) {
-        s->capacity = MAX(64, 2 * s->capacity);
-        s->victims = xrealloc_array(s->victims, s->capacity, sizeof(*v));
-    }
+    ARRAY_RESERVE(s->victims, s->count, s->capacity, 64);
     v = &s->victims[s->count++];
     v->id = id;
     v->tuple_size = mnl_attr_get_payload_len(reply);

@@ -64,10 +64,7 @@ static void on_link(void *ctx, const struct nlmsghdr *nlh)
     if (nlh->nlmsg_type != RTM_NEWLINK || mnl_nlmsg_get_payload_len(nlh) < sizeof(*i) ||
         l->count == LINKS_MAX)
         return;
-    if (l->count == l->capacity) {
-        l->capacity = l->capacity == 0 ? 16 : l->capacity * 2;
-        l->items = xrealloc_array(l->items, l->capacity, sizeof(*l->items));
-    }
+    ARRAY_RESERVE(l->items, l->count, l->capacity, 16);
     struct link *x = &l->items[l->count++];
     *x = (struct link){ .index = i->ifi_index,
                         .up = (i->ifi_flags & IFF_UP) != 0,

@@ -264,10 +264,7 @@ static void read_key(struct reading *r, const uint8_t *key, size_t size)
         return;
     memcpy(i.from.bytes, key, address);
     i.vni = (uint32_t)key[address] << 16 | (uint32_t)key[address + 1] << 8 | key[address + 2];
-    if (r->found.count == r->capacity) {
-        r->capacity = MAX(64, 2 * r->capacity);
-        r->found.list = xrealloc_array(r->found.list, r->capacity, sizeof(i));
-    }
+    ARRAY_RESERVE(r->found.list, r->found.count, r->capacity, 64);
     r->found.list[r->found.count++] = i;
 }
 

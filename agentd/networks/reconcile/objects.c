@@ -13,10 +13,7 @@ static_assert(KEY_BYTES == 44 && sizeof(struct object) == 76, "compared as bytes
 
 struct object *objects_append(struct objects *s)
 {
-    if (s->count == s->capacity) {
-        s->capacity = MAX((size_t)64, 2 * s->capacity);
-        s->items = xrealloc_array(s->items, s->capacity, sizeof(*s->items));
-    }
+    ARRAY_RESERVE(s->items, s->count, s->capacity, 64);
     struct object *x = &s->items[s->count++];
     memset(x, 0, sizeof(*x));
     return x;

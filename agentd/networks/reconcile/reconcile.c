@@ -26,10 +26,7 @@ static struct changes compare(const struct objects *have, const struct objects *
     while (pairs_next(&p)) {
         if (p.have != NULL && p.want != NULL && memcmp(p.have, p.want, sizeof(struct object)) == 0)
             continue;
-        if (c.count == c.capacity) {
-            c.capacity = MAX((size_t)16, 2 * c.capacity);
-            c.items = xrealloc_array(c.items, c.capacity, sizeof(*c.items));
-        }
+        ARRAY_RESERVE(c.items, c.count, c.capacity, 16);
         c.items[c.count++] = (struct change){ p.have, p.want };
     }
     return c;

@@ -44,10 +44,7 @@ struct task_entry *task_table_add(struct task_table *r, const char *task_id)
     ASSERT(i == r->count || strcmp(r->entries[i]->id, task_id) != 0);
     if (r->count == TASK_TABLE_TASKS_MAX)
         return NULL;
-    if (r->count == r->capacity) {
-        r->capacity = r->capacity == 0 ? 16 : r->capacity * 2;
-        r->entries = xrealloc_array(r->entries, r->capacity, sizeof(struct task_entry *));
-    }
+    ARRAY_RESERVE(r->entries, r->count, r->capacity, 16);
     memmove(r->entries + i + 1, r->entries + i, (r->count - i) * sizeof(struct task_entry *));
     en = xcalloc(1, sizeof(*en));
     memcpy(en->id, task_id, sizeof(en->id));
