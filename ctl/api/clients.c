@@ -24,15 +24,6 @@ struct clients *clients_new(const struct client_options *o)
     return p;
 }
 
-void clients_free(struct clients *p)
-{
-    for (size_t i = 0; i < p->idle_count; i++)
-        client_close(p->idle[i]);
-    (void)pthread_cond_destroy(&p->given);
-    (void)pthread_mutex_destroy(&p->lock);
-    free(p);
-}
-
 /* Waits for a free connection, with the lock held. Returns false on timeout. */
 static bool wait_for_one(struct clients *p)
 {

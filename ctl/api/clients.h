@@ -15,7 +15,6 @@ struct clients;
 
 /* Creates a pool. Copies o, whose strings must outlive the pool. */
 struct clients *clients_new(const struct client_options *o);
-void clients_free(struct clients *p);
 /* Borrows a connection. Returns NULL with e set: -ERR_BUSY when all are lent, or the error of
  * client_open(). */
 struct client *clients_take(struct clients *p, struct err *e);

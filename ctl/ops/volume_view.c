@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/model/members.h"
 
 bool volume_is_whole(const Skep__Object *o)
 {
@@ -62,12 +63,6 @@ static void set_time(json_t *o, const char *key, int64_t ns)
         (void)json_object_set_new(o, key, json_string(text_format_time(time, ns)));
 }
 
-static void set_text(json_t *o, const char *key, const char *text)
-{
-    if (text[0] != '\0')
-        (void)json_object_set_new(o, key, json_string(text));
-}
-
 static void set_size(json_t *o, uint64_t bytes)
 {
     if (bytes > 0) /* an empty volume is recorded as one byte */
@@ -82,7 +77,7 @@ static void set_enum(json_t *o, const char *key, const ProtobufCEnumDescriptor *
 
     for (char *p = text; *p != '\0'; p++)
         *p = (char)(*p == '_' ? '-' : tolower((unsigned char)*p));
-    set_text(o, key, text);
+    json_set_string(o, key, text);
 }
 
 static json_t *copy_json(const Skep__VolumeCopy *copy)
@@ -91,12 +86,12 @@ static json_t *copy_json(const Skep__VolumeCopy *copy)
 
     set_enum(o, "Role", &skep__volume_copy__role__descriptor, (int)copy->role);
     if (copy->host != NULL) {
-        set_text(o, "Node", copy->host->hostname);
-        set_text(o, "NodeID", copy->host->node_id);
+        json_set_string(o, "Node", copy->host->hostname);
+        json_set_string(o, "NodeID", copy->host->node_id);
     }
     set_time(o, "TakenAt", copy->taken_at);
     set_size(o, copy->size_bytes);
-    set_text(o, "Identity", copy->identity);
+    json_set_string(o, "Identity", copy->identity);
     if (copy->generation != 0)
         (void)json_object_set_new(o, "Generation", json_integer((json_int_t)copy->generation));
     if (copy->absent)
@@ -112,12 +107,12 @@ static void set_operation(json_t *to, const char *key, const Skep__VolumeOperati
 
     set_enum(o, "Type", &skep__volume_operation__type__descriptor, (int)op->type);
     set_enum(o, "Phase", &skep__volume_operation__phase__descriptor, (int)op->phase);
-    set_text(o, "From", op->source != NULL ? op->source->hostname : "");
-    set_text(o, "To", op->target != NULL ? op->target->hostname : "");
+    json_set_string(o, "From", op->source != NULL ? op->source->hostname : "");
+    json_set_string(o, "To", op->target != NULL ? op->target->hostname : "");
     set_time(o, "StartedAt", op->started_at);
     set_time(o, "EndedAt", op->ended_at);
     set_time(o, "CopyTakenAt", op->taken_at);
-    set_text(o, "Error", op->error);
+    json_set_string(o, "Error", op->error);
     (void)json_object_set_new(to, key, o);
 }
 
@@ -125,10 +120,10 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
 {
     json_t *o = json_object_head(v->id, v->meta), *claims = json_array(), *copies = json_array();
 
-    set_text(o, "Name", v->spec->annotations->name);
-    set_text(o, "Node", v->holder->hostname);
-    set_text(o, "NodeID", v->holder->node_id);
-    set_text(o, "Status", volume_view_status(view, v));
+    json_set_string(o, "Name", v->spec->annotations->name);
+    json_set_string(o, "Node", v->holder->hostname);
+    json_set_string(o, "NodeID", v->holder->node_id);
+    json_set_string(o, "Status", volume_view_status(view, v));
     set_size(o, v->size_bytes);
     for (size_t i = 0; i < v->n_claims; i++)
         (void)json_array_append_new(claims, json_pack("{sssI}", "Service", v->claims[i]->service,
@@ -141,10 +136,10 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
     set_operation(o, "Operation", v->operation);
     set_operation(o, "LastMove", v->last_move);
     if (v->mark != NULL && v->mark->identity[0] != '\0') {
-        set_text(o, "Identity", v->mark->identity);
+        json_set_string(o, "Identity", v->mark->identity);
         (void)json_object_set_new(o, "Generation", json_integer((json_int_t)v->mark->generation));
     }
-    set_text(o, "StandbyError", v->standby_error);
-    set_text(o, "DrainError", v->drain_error);
+    json_set_string(o, "StandbyError", v->standby_error);
+    json_set_string(o, "DrainError", v->drain_error);
     return o;
 }

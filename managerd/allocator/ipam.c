@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "common/hash.h"
+#include "common/ip.h"
 
 /* ---- addresses of one subnet ---- */
 
@@ -173,12 +174,6 @@ struct spans {
     struct arena *arena;
 };
 
-static uint64_t number_of(const struct ip *ip)
-{
-    return (uint64_t)ip->bytes[0] << 24 | (uint64_t)ip->bytes[1] << 16 |
-           (uint64_t)ip->bytes[2] << 8 | ip->bytes[3];
-}
-
 static struct ip ip_of(uint64_t number)
 {
     uint8_t bytes[4] = { (uint8_t)(number >> 24), (uint8_t)(number >> 16), (uint8_t)(number >> 8),
@@ -203,7 +198,7 @@ static void add_span(struct spans *s, const struct ip_net *net)
         s->spans = grown;
         s->capacity = capacity;
     }
-    s->spans[s->count++] = (struct span){ number_of(&base.address), number_of(&last) };
+    s->spans[s->count++] = (struct span){ ip_number(&base.address), ip_number(&last) };
 }
 
 /* "10.77.0.11", "10.77.0.11:2377" or "10.77.0.0/24"; anything else is no hindrance. */
@@ -307,7 +302,7 @@ static uint64_t sweep(const struct spans *s, uint64_t from, uint64_t end, uint64
  * their networks from the start of 10.0.0.0/8, the default pool, so that part is tried last. */
 static uint64_t quiet_part(const struct ip_net *pool)
 {
-    uint64_t first = number_of(&pool->address);
+    uint64_t first = ip_number(&pool->address);
 
     return pool->prefix == 8 && first == 10 << 24 ? first + (176 << 16) : first;
 }
@@ -321,9 +316,9 @@ static bool find_in(const struct spans *s, const char *pool, const struct ip *ne
         net.prefix > ret->prefix)
         return false;
     net = ip_net_base(&net);
-    uint64_t first = number_of(&net.address), end = first + ip_net_size(&net);
+    uint64_t first = ip_number(&net.address), end = first + ip_net_size(&net);
     uint64_t quiet = quiet_part(&net), size = ip_net_size(ret);
-    uint64_t at = sweep(s, next->family != 0 ? MAX(number_of(next), quiet) : quiet, end, size);
+    uint64_t at = sweep(s, next->family != 0 ? MAX(ip_number(next), quiet) : quiet, end, size);
 
     if (at == end && next->family == 0)
         at = sweep(s, first, end, size);
@@ -386,7 +381,7 @@ bool subnet_is_free(struct allocator *a, const struct ip_net *subnet)
         in_pool |= ip_net_parse(cluster->spec->address_pools[i], &pool, NULL) == 0 &&
                    ip_net_within(subnet, &pool);
     }
-    uint64_t first = number_of(&subnet->address), size = ip_net_size(subnet);
+    uint64_t first = ip_number(&subnet->address), size = ip_net_size(subnet);
 
     gather(a, &spans, true);
     return in_pool && sweep(&spans, first, first + size, size) == first;

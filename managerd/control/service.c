@@ -3,6 +3,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/message.h"
+#include "common/model/service.h"
 #include "managerd/control/canary.h"
 #include "managerd/control/control.h"
 #include "managerd/control/defaults.h"
@@ -203,12 +204,6 @@ static void keep_registry_auth(const Skep__ServiceSpec *old, Skep__ServiceSpec *
         new->task->container->registry_auth = old->task->container->registry_auth;
 }
 
-static Skep__UpdateStatus__State update_state(const Skep__Service *service)
-{
-    return service->update_status != NULL ? service->update_status->state
-                                          : SKEP__UPDATE_STATUS__STATE__NONE;
-}
-
 /* Tells whether the service's spec is unproven: an update to it is under way or has failed. */
 static bool is_on_trial(const struct control_env *env, const Skep__Service *service)
 {
@@ -218,7 +213,7 @@ static bool is_on_trial(const struct control_env *env, const Skep__Service *serv
         return false;
     /* Sending a rollback's spec again makes it an update, whose previous spec is the rejected one.
      */
-    if (update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
+    if (service_update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED)
         return !release_was_only_tried(s, service, service->previous_spec) ||
                release_was_only_tried(s, service, service->spec) ||
                !release_has_completed(s, service, service->spec);
@@ -293,7 +288,7 @@ static bool differs_in_scale_only(const Skep__ServiceSpec *old, const Skep__Serv
  * not return to a release that was rolled back. */
 static bool can_undo_release(const Skep__Service *service)
 {
-    return update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
+    return service_update_state(service) < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
            !differs_in_scale_only(service->previous_spec, service->spec);
 }
 

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "common/model/reason.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/spec.h"
@@ -33,12 +34,6 @@ struct update {
     const Skep__Task *failure; /* the latest */
     const Skep__Task *missing; /* a task that found no node */
 };
-
-static state_t state_of(const Skep__Service *service)
-{
-    return service->update_status != NULL ? service->update_status->state
-                                          : SKEP__UPDATE_STATUS__STATE__NONE;
-}
 
 static bool rolling_back(state_t state)
 {
@@ -105,7 +100,7 @@ static struct update *survey(struct pass *p, struct slot **slots, size_t n)
 {
     struct update *u = arena_array(&p->o->scratch, 1, sizeof(*u));
 
-    *u = (struct update){ .state = state_of(p->service), .slot_count = n };
+    *u = (struct update){ .state = service_update_state(p->service), .slot_count = n };
     u->rollout.config = settings_of_update(p);
     u->rollout.active = service_is_updating(p->service);
     u->rollout.whole = u->rollout.active && service_update_brought_spec(p->env->store, p->service);
