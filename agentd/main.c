@@ -14,8 +14,6 @@
 #include <unistd.h>
 
 #include "agentd/agent.h"
-#include "common/buf.h"
-#include "common/clock.h"
 #include "common/flags.h"
 #include "common/model/host_access.h"
 #include "common/identity/join_flags.h"

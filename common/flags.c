@@ -1,7 +1,6 @@
 #include "common/flags.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -3,7 +3,6 @@
  * agentd/networks/reach. common/rpc/exchange_local.h describes the answers. */
 #include <arpa/inet.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/assert.h"
 #include "common/buf.h"
 
 #define FILE_NAME "manager-address"

@@ -1,6 +1,5 @@
 #include "common/image/digest.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

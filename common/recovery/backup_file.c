@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/assert.h"
 #include "common/bytes.h"
 #include "common/fd.h"
 #include "common/folder.h"

@@ -1,7 +1,5 @@
 #include "common/rpc/exchange_end.h"
 
-#include <string.h>
-
 #include "common/assert.h"
 #include "common/buf.h"
 #include "common/rpc/exchange_local.h"

@@ -1,7 +1,6 @@
 #include "common/rpc/exchange_local.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>

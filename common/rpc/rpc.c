@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/assert.h"
 #include "common/rpc/rpc_conn.h"
 
 /* nng's threads start with the first use and stay: nng_fini() may pull the ground from under a

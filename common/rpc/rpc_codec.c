@@ -6,7 +6,6 @@
 #include "common/rpc/rpc.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/assert.h"
 #include "common/utf8.h"

@@ -1,7 +1,6 @@
 /* Formats JSON values as Go's fmt does, for printf and for a template's own output (%v). A verb
  * that does not fit its value is an error here, where Go prints %!…). */
 #include <ctype.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,10 +1,8 @@
 /* Implements the built-in functions of Go's templates. */
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/template/template_tree.h"
-#include "common/text.h"
 
 /* and, or: the value that decided. */
 static int call_last(struct template_run *r, json_t *const *args, size_t count, json_t **ret)

@@ -1,6 +1,5 @@
 /* Interprets and prints JSON values as Go's templates do. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/template/template_tree.h"
 #include "common/text_list.h"

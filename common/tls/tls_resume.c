@@ -13,7 +13,6 @@
  */
 #include "common/tls/tls_internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/assert.h"
 #include "common/text.h"
 
 const char *tls_role_str(enum tls_role role)

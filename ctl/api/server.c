@@ -4,7 +4,6 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "common/assert.h"
 #include "common/random.h"
 #include "ctl/api/cache/response_cache.h"
 #include "ctl/api/clients.h"

@@ -9,7 +9,6 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/fd.h"
-#include "common/message.h"
 #include "common/rpc/exchange_local.h"
 #include "common/text.h"
 #include "ctl/client/client.h"

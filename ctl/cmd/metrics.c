@@ -1,7 +1,6 @@
 /* Implements `metrics`: shows a manager's metrics to people and, over HTTP, to Prometheus. */
 #include <unistd.h>
 
-#include "ctl/client/client.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/http.h"
 #include "ctl/cmd/cmd.h"

@@ -1,9 +1,6 @@
 /* Implements network create, rm, prune and check. */
 #include <string.h>
 
-#include "common/ip.h"
-#include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"

@@ -1,9 +1,7 @@
 /* Implements network ls and inspect: docker's columns and JSON, and what -v adds: services, virtual
  * addresses and endpoints per node. */
 #include <regex.h>
-#include <string.h>
 
-#include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"

@@ -4,11 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base64.h"
 #include "common/buf.h"
 #include "common/text.h"
 #include "ctl/ops/file_object.h"
-#include "ctl/json/json.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"

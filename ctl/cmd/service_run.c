@@ -6,7 +6,6 @@
 #include "common/random.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
-#include "ctl/ops/service.h"
 #include "ctl/show/last_lines.h"
 #include "ctl/show/schedule.h"
 #include "ctl/watch/watch.h"

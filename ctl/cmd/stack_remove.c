@@ -2,7 +2,6 @@
  * data. */
 #include <string.h>
 
-#include "common/text.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/objects.h"
 #include "ctl/cmd/cmd.h"

@@ -4,7 +4,6 @@
 #include "common/model/limited_token.h"
 #include "common/buf.h"
 #include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "proto/ca.pb-c.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/text.h"
 #include "common/tls/x509.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/screen.h"

@@ -1,9 +1,6 @@
 /* Implements `task inspect` and the lookup of tasks. */
 #include <string.h>
 
-#include "common/id.h"
-#include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/cmd/cmd.h"

@@ -2,10 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/hash.h"
 #include "common/model/reason.h"
 #include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/schedule.h"
 #include "ctl/show/output.h"

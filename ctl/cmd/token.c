@@ -8,7 +8,6 @@
 #include "common/text.h"
 #include "common/tls/crypto.h"
 #include "common/model/token.h"
-#include "ctl/client/client.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/show/output.h"

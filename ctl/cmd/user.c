@@ -2,7 +2,6 @@
  * writes a directory that can be used as DOCKER_CERT_PATH. */
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "common/text.h"

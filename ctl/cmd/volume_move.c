@@ -5,7 +5,6 @@
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/arrival.h"
-#include "ctl/ops/service.h"
 #include "ctl/ops/volume_failover.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"

@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/text.h"
 #include "common/utf8.h"
 
 #define NO_BREAK_SPACE "\xc2\xa0"

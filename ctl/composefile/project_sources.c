@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/text.h"
 #include "ctl/parse/saved_text.h"
 
 enum { DEFAULT_NAMES = 4 };

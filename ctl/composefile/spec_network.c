@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "common/ip.h"
-#include "ctl/client/objects.h"
 #include "ctl/composefile/options.h"
 #include "ctl/composefile/stack.h"
 #include "ctl/spec/network_spec.h"

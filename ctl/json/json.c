@@ -1,8 +1,6 @@
 /* Represents nodes, tasks and the cluster in the Engine API's shape. */
 #include "ctl/json/json.h"
 
-#include <string.h>
-
 #include "common/model/level.h"
 #include "common/mem.h"
 #include "common/text.h"

@@ -1,8 +1,6 @@
 /* Represents networks in the Engine API's shape. */
 #include "ctl/json/json.h"
 
-#include <string.h>
-
 #include "common/text.h"
 #include "ctl/model/specs.h"
 

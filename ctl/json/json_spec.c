@@ -1,7 +1,6 @@
 /* Converts services and their specs to and from Engine API JSON, along their rows. */
 #include <string.h>
 
-#include "common/mem.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"

@@ -3,8 +3,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/mem.h"
-
 const char *words_text(const struct word *words, int value)
 {
     for (; words->text != NULL; words++) {

@@ -1,17 +1,13 @@
 #include "ctl/ops/cluster.h"
 
-#include <inttypes.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <termios.h>
 #include <unistd.h>
 
-#include "common/buf.h"
 #include "common/model/level.h"
-#include "common/recovery/unlock_key.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
-#include "ctl/parse/parse.h"
 #include "proto/ca.pb-c.h"
 
 static const char *const states[] = { "inactive", "pending", "active", "error", "locked" };

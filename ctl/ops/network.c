@@ -3,7 +3,6 @@
 #include <regex.h>
 #include <string.h>
 
-#include "common/ip.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/json/json.h"

@@ -3,8 +3,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/model/level.h"
-#include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/parse/parse.h"
 #include "ctl/ops/filter.h"

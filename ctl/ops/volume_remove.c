@@ -1,6 +1,5 @@
 #include "ctl/ops/volume_remove.h"
 
-#include <string.h>
 #include <time.h>
 
 #include "ctl/client/engine.h"

@@ -5,7 +5,6 @@
 
 #include "common/assert.h"
 #include "common/text.h"
-#include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 #include "ctl/cli/cli.h"
 

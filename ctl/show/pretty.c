@@ -6,7 +6,6 @@
 
 #include "common/model/ready_check.h"
 #include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/client/objects.h"
 #include "ctl/model/specs.h"
 #include "ctl/parse/parse.h"

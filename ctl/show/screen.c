@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/cli/cli.h"
 
 enum { BAR_WIDTH = 50 };

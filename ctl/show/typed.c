@@ -2,7 +2,6 @@
  * which unlike JSON have every field, a field order, durations and times.
  * common/template/template.h says how such values are represented. */
 #include <ctype.h>
-#include <inttypes.h>
 #include <string.h>
 #include <time.h>
 

@@ -8,7 +8,6 @@
 
 #include "ctl/ops/image.h"
 #include "ctl/ops/registry.h"
-#include "ctl/parse/parse.h"
 #include "ctl/spec/local_engine.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"

@@ -3,8 +3,6 @@
 #include <string.h>
 
 #include "common/ip.h"
-#include "common/text.h"
-#include "ctl/json/json.h"
 #include "ctl/parse/parse.h"
 #include "ctl/cli/cli.h"
 

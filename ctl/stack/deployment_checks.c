@@ -3,10 +3,8 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "ctl/model/kinds.h"
 #include "ctl/ops/dry_run.h"
 #include "ctl/ops/history.h"
-#include "ctl/ops/service.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/stack/deployment.h"
 

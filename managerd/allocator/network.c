@@ -5,7 +5,6 @@
 
 #include "common/assert.h"
 #include "common/hash.h"
-#include "common/message.h"
 #include "common/text.h"
 #include "managerd/allocator/internal.h"
 #include "managerd/store/spec.h"

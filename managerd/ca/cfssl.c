@@ -2,7 +2,6 @@
 
 #include <jansson.h>
 #include <stdio.h>
-#include <string.h>
 
 char *cfssl_request(const Skep__ExternalCa *ca, const struct x509_issue *issue)
 {

@@ -3,7 +3,6 @@
  * do. Changes wait until they are committed, watches until there is news. */
 #include <string.h>
 
-#include "common/log.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/next_root.h"

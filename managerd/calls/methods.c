@@ -6,9 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/assert.h"
 #include "common/log.h"
-#include "common/message.h"
 #include "common/tls/tls.h"
 #include "managerd/calls/clone_calls.h"
 #include "managerd/calls/internal.h"

@@ -8,7 +8,6 @@
 #include "common/message.h"
 #include "common/model/ports.h"
 #include "common/model/task_lease.h"
-#include "common/text.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/spec.h"

@@ -1,10 +1,8 @@
 /* Checks that specs of all kinds share: names, labels, durations, enums. */
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <string.h>
 
 #include "common/text.h"
-#include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"
 
 bool validate_chars(const char *text, const char *set)

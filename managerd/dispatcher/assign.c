@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#include "common/assert.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/assert.h"
 #include "common/message.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/spec.h"

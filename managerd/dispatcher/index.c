@@ -1,6 +1,5 @@
 #include "managerd/dispatcher/index.h"
 
-#include <string.h>
 #include <utlist.h>
 
 #include "common/assert.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/assert.h"
 #include "common/hash.h"
 #include "common/model/record_digest.h"
 #include "managerd/dispatcher/internal.h"

@@ -1,8 +1,6 @@
 /* Handles reads and writes at both ends of an exchange, and decides when they are answered. */
 #include "managerd/exchange/internal.h"
 
-#include <string.h>
-
 #include "common/message.h"
 
 /* Returns how many bytes may wait in one direction: fewer, the more exchanges are open. */

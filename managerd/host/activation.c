@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/buf.h"
 #include "common/failpoint.h"
 #include "common/identity/local_manager.h"
 #include "common/log.h"

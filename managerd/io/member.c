@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/assert.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/model/level.h"

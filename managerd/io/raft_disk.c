@@ -3,10 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/assert.h"
 #include "common/failpoint.h"
 #include "managerd/io/format.h"
-#include "managerd/io/snap_format.h"
 
 enum {
     ENTRIES_CAPACITY_MIN = 1024,

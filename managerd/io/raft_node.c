@@ -10,7 +10,6 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "managerd/io/raft_node_internal.h"
-#include "managerd/raft/codec.h"
 
 enum {
     SNAPSHOT_BYTES = 64 << 20,

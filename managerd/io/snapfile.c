@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/assert.h"
 #include "managerd/io/snap_format.h"
 
 static bool parse_name(const char *name, struct snap_name *ret_name)

@@ -1,6 +1,5 @@
 #include "managerd/io/wal.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 

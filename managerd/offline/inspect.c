@@ -11,7 +11,6 @@
 #include "common/flags.h"
 #include "common/identity/identity.h"
 #include "common/recovery/unlock_key.h"
-#include "common/text.h"
 #include "managerd/io/raft_disk.h"
 #include "managerd/local/disk_store.h"
 #include "managerd/raft/codec.h"

@@ -6,7 +6,6 @@
 
 #include "common/buf.h"
 #include "common/log.h"
-#include "common/message.h"
 #include "common/tls/tls.h"
 #include "managerd/peers/internal.h"
 #include "managerd/raft/codec.h"

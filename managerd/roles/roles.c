@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "common/assert.h"
-
 enum { CAUGHT_UP_LAG_MAX = 500 };
 #define SECOND_NS INT64_C(1000000000)
 #define TOGETHER_NS (3 * SECOND_NS)

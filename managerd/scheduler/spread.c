@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/arena.h"
-#include "common/assert.h"
 #include "common/hash.h"
 #include "managerd/scheduler/affinities.h"
 #include "managerd/store/placement.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "managerd/scheduler/volumes.h"
-#include "managerd/store/spec.h"
 #include "managerd/store/volume_identity.h"
 
 struct upkeep {

@@ -1,7 +1,6 @@
 #include "managerd/store/volume_use.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

@@ -8,7 +8,6 @@
 #include "common/text.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
-#include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/volumes/internal.h"
 

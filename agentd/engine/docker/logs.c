@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/text.h"
 

@@ -1,9 +1,6 @@
 /* Makes blocking calls to the engine, with bodies of any size in both directions. */
 #include "agentd/images/sharing/internal.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "agentd/images/core/image.h"
 
 enum {

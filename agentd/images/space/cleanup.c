@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/engine/docker/container.h"
 #include "agentd/images/space/internal.h"
 #include "common/arena.h"
 #include "common/log.h"

@@ -21,7 +21,6 @@
 #include "agentd/networks/core/attached.h"
 #include "agentd/tasks/core/gate.h"
 #include "agentd/session/core/plain.h"
-#include "common/buf.h"
 #include "common/folder.h"
 #include "common/log.h"
 #include "common/message.h"

@@ -11,7 +11,6 @@
 #include "agentd/engine/docker/network.h"
 #include "agentd/tasks/files/files.h"
 #include "agentd/images/core/image.h"
-#include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/message.h"
 

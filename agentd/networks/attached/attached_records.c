@@ -3,7 +3,6 @@
 #include "agentd/networks/attached/internal.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -5,7 +5,6 @@
 
 #include "agentd/tasks/core/gate.h"
 #include "agentd/tasks/core/networks.h"
-#include "agentd/session/core/plain.h"
 #include "common/json_member.h"
 
 enum { PORT_OPEN_FIRST = 32768, PORT_OPEN_COUNT = 28232 }; /* Docker's ephemeral port range */

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agentd/networks/core/tables_internal.h"
-#include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
 #include "common/model/ports.h"

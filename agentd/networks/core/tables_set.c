@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/assert.h"
-
 enum { SET_DIRECT_MAX = 32 }; /* up to here a set is changed at once */
 
 static const char *id_of(const void *item)

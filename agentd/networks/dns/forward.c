@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "agentd/networks/linux/netns.h"
-#include "common/assert.h"
 #include "common/hash.h"
 #include "common/random.h"
 

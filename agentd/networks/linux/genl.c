@@ -1,7 +1,6 @@
 #include "agentd/networks/linux/genl.h"
 
 #include <linux/genetlink.h>
-#include <string.h>
 
 static void on_family(void *ctx, const struct nlmsghdr *h)
 {

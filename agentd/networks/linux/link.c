@@ -1,6 +1,5 @@
 #include "agentd/networks/linux/link.h"
 
-#include <errno.h>
 #include <linux/if.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>

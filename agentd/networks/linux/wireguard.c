@@ -7,7 +7,6 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "agentd/networks/linux/link.h"
 #include "agentd/networks/linux/pairs.h"
 
 int wg_open(struct genl *g, int netns_fd, struct err *e)

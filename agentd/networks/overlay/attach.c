@@ -2,7 +2,6 @@
 
 #include <linux/rtnetlink.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/names.h"

@@ -9,7 +9,6 @@
  * The client's address stays. Published ports of the mesh come to R by up0 and go on to the mesh
  * address in L; R itself translates host-mode ports. */
 #include <arpa/inet.h>
-#include <errno.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
 #include <netinet/in.h>

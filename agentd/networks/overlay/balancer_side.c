@@ -3,7 +3,6 @@
 
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
-#include <string.h>
 
 #include "agentd/networks/linux/conntrack.h"
 #include "agentd/networks/linux/link.h"

@@ -4,7 +4,6 @@
 #include "agentd/networks/overlay/encrypt_internal.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "agentd/networks/linux/pairs.h"

@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
-#include <string.h>
 
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/linux/pairs.h"

@@ -7,7 +7,6 @@
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/attach.h"
-#include "common/assert.h"
 #include "common/log.h"
 
 /* ---- records ---- */

@@ -1,7 +1,5 @@
 #include "agentd/networks/overlay/nft_table.h"
 
-#include "common/assert.h"
-
 enum { TEXT_BYTES_MAX = 256 << 20 };
 
 struct nft_table {

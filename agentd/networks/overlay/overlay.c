@@ -7,7 +7,6 @@
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/names.h"
-#include "common/assert.h"
 
 enum { PIN_PATH_BYTES = 512 };
 

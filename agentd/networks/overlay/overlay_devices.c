@@ -2,7 +2,6 @@
  * task. */
 #include "agentd/networks/overlay/overlay_internal.h"
 
-#include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>

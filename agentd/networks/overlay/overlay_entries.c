@@ -2,8 +2,6 @@
  * router. */
 #include "agentd/networks/overlay/overlay_internal.h"
 
-#include <string.h>
-
 #include "agentd/networks/overlay/names.h"
 
 static void route(struct overlay *o, const struct ip *to, int device, const struct ip *via)

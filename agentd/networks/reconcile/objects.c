@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/assert.h"
-
 enum { KEY_BYTES = offsetof(struct object, out) };
 
 static_assert(KEY_BYTES == 44 && sizeof(struct object) == 76, "compared as bytes: no padding");

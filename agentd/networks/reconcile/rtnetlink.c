@@ -8,8 +8,6 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "common/assert.h"
-
 static uint8_t af(uint8_t family)
 {
     return family == IP_V6 ? AF_INET6 : AF_INET;

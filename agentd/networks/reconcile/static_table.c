@@ -1,6 +1,5 @@
 #include "agentd/networks/reconcile/reconcile.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "common/mem.h"

@@ -5,7 +5,6 @@
 
 #include "agentd/tasks/core/build.h"
 #include "agentd/tasks/core/gate.h"
-#include "agentd/session/core/plain.h"
 
 /* ---- which are which ---- */
 

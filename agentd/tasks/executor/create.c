@@ -3,11 +3,7 @@
  * id, so the engine keeps it unique. */
 #include "agentd/tasks/executor/internal.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "agentd/tasks/files/files.h"
-#include "agentd/session/core/plain.h"
 #include "agentd/tasks/core/volume.h"
 
 /* ---- files ---- */

@@ -5,7 +5,6 @@
 
 #include <unistd.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "agentd/session/core/plain.h"
 #include "common/assert.h"

@@ -3,7 +3,6 @@
  * labels and mounts cannot change: they keep naming its first task, whose folder of files becomes a
  * link. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "agentd/tasks/executor/internal.h"
 #include "agentd/tasks/files/files.h"

@@ -2,7 +2,6 @@
  * no container of this node holds, whoever made it. */
 #include "agentd/tasks/executor/internal.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "agentd/tasks/core/resources.h"

@@ -1,7 +1,6 @@
 /* Checks and writes the marks of volumes and copies (agentd/volumes/mark.h), and reads them all for
  * the inventory. */
 #include <stdio.h>
-#include <string.h>
 
 #include "agentd/volumes/copy/internal.h"
 #include "common/folder.h"

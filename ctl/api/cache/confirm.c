@@ -1,7 +1,6 @@
 #include "ctl/api/cache/confirm.h"
 
 #include <pthread.h>
-#include <string.h>
 #include <time.h>
 
 #include "common/clock.h"

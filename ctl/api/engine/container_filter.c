@@ -5,7 +5,6 @@
 #include "common/json_member.h"
 #include "common/text.h"
 #include "ctl/api/engine/engine.h"
-#include "ctl/api/engine/subrequest.h"
 
 /* Parses "80", "80-90" or "80-90/udp". */
 static bool parse_range(struct arena *a, const char *text, struct port_range *ret)

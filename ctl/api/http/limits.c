@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 
-#include "common/buf.h"
 #include "ctl/api/http/api.h"
 
 static const char *const names[LIMITS] = {

@@ -1,7 +1,6 @@
 /* Parses a request target into version, path and query parameters. Pure. */
 #include "ctl/api/http/api.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 

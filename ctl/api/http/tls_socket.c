@@ -6,7 +6,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/assert.h"
 #include "common/clock.h"
 #include "common/fd.h"
 

@@ -4,7 +4,6 @@
 
 #include "common/clock.h"
 #include "common/text.h"
-#include "ctl/api/swarm/change.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_networks.h"
 #include "ctl/client/engine.h"

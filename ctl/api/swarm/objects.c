@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "common/text.h"
 #include "ctl/api/engine/attached.h"
 #include "ctl/api/engine/host_networks.h"
 #include "ctl/api/cache/json_cache.h"

@@ -1,12 +1,9 @@
 /* Handles the requests about the daemon itself: GET /_ping, /version, /info. */
 #include "ctl/api/http/api.h"
 
-#include <string.h>
-
 #include "common/json_member.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_engine.h"
-#include "ctl/api/engine/subrequest.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
 #include "ctl/ops/cluster.h"

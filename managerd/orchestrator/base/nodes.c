@@ -3,7 +3,6 @@
 
 #include "common/hash.h"
 #include "managerd/orchestrator/base/base.h"
-#include "managerd/store/spec.h"
 
 /* A host whose agent has never spoken runs nothing: a dedicated manager, or a node just enrolled.
  */

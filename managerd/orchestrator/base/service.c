@@ -6,7 +6,6 @@
 #include "managerd/store/constraint.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/placement.h"
-#include "managerd/store/spec.h"
 
 bool service_fits_node(const struct pass *p, const Skep__Node *node)
 {

@@ -3,7 +3,6 @@
  * services, tasks whose service is gone, and nodes that may have changed without a leader. swarmkit
  * manager/orchestrator/taskinit. */
 #include "managerd/orchestrator/base/base.h"
-#include "managerd/store/spec.h"
 
 void taskinit_watch_all(struct orchestrator *o, const struct store *s)
 {

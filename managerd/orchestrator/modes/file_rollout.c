@@ -9,7 +9,6 @@
 #include "common/model/reason.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/file_versions.h"
-#include "managerd/store/spec.h"
 
 /* How long a stack's client may take between storing a version and updating a service to it. */
 enum { DEPLOY_MS = 120 * 1000, NS_PER_MS = 1000 * 1000 };

@@ -14,7 +14,6 @@
  * DEVIATION: places and failures are counted over all slots that the update concerns, whoever led
  * when they were made; SwarmKit starts to count anew under each leader. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/model/reason.h"
 #include "common/model/service.h"

@@ -6,7 +6,6 @@
 
 #include "common/model/reason.h"
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 
 typedef Skep__Dependency__Condition condition_t;
 

@@ -8,7 +8,6 @@
 #include "common/model/host_shutdown.h"
 
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 #include "managerd/store/volume_use.h"
 
 #define NS_PER_MS INT64_C(1000000)

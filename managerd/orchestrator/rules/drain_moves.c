@@ -1,6 +1,5 @@
 /* Moves the tasks of a replicated service off drained nodes when it is their turn. */
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 
 /* Returns the slot's task that waits for the drain to move it, or NULL. */
 static const Skep__Task *waiting_task(const struct pass *p, const struct slot *s)

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 
 static void report(const struct core_env *env, struct store_tx *tx, const Skep__Task *t,
                    Skep__TaskStatus *status)

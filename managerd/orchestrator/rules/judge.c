@@ -1,6 +1,5 @@
 /* Works out what the tasks of a slot amount to, before a mode acts on the slot. */
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 
 /* Tells whether up-to-date task a is kept rather than b: the more advanced task stays, or the newer
  * one on a tie. */

@@ -4,7 +4,6 @@
 #include "common/model/reason.h"
 #include "common/model/task_lease.h"
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
 

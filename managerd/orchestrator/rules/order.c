@@ -12,7 +12,6 @@
 #include "common/model/reason.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/levels.h"
-#include "managerd/store/spec.h"
 
 /* ---- which version was let through ---- */
 

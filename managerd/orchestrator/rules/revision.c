@@ -4,7 +4,6 @@
  *
  * DEVIATION: SwarmKit gives every new task the current spec, also after that has failed. */
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 
 static bool is_held(const struct pass *p)
 {

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "managerd/orchestrator/rules/rules.h"
-#include "managerd/store/spec.h"
 
 /* Returns the slot of the first wanted task from this slot on, or 0. */
 static uint64_t first_live_slot(const struct store *s, const Skep__Service *service, uint64_t from)
