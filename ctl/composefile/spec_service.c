@@ -5,6 +5,7 @@
 #include "common/model/tmpfs.h"
 #include "common/model/affinity.h"
 #include "common/text.h"
+#include "ctl/parse/parse.h"
 #include "ctl/spec/spec.h"
 #include "ctl/composefile/extension.h"
 #include "ctl/composefile/options.h"
@@ -479,11 +480,8 @@ static int set_health(struct service *s, Skep__ContainerSpec *k, struct err *e)
 
 static bool is_own_service(const struct service *s, const char *name)
 {
-    for (size_t i = 0; i < s->more->disabled.count; i++) {
-        if (strcmp(s->more->disabled.items[i], name) == 0)
-            return true;
-    }
-    return value_find(value_get(s->stack->file, "services"), name) != NULL;
+    return strings_has(&s->more->disabled, name) ||
+           value_find(value_get(s->stack->file, "services"), name) != NULL;
 }
 
 /* Gives the services of this file that affinities name their names in the cluster. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "common/text_list.h"
 #include "ctl/ops/plan_report.h"
 #include "ctl/ops/redact.h"
 
@@ -24,11 +25,7 @@ static json_t *names_json(struct arena *a, char *const *names, size_t count)
 
 static bool is_lost(const Skep__PlanRequest *request, const char *node_id)
 {
-    for (size_t i = 0; i < request->n_lost_nodes; i++) {
-        if (strcmp(request->lost_nodes[i], node_id) == 0)
-            return true;
-    }
-    return false;
+    return text_list_has(request->lost_nodes, request->n_lost_nodes, node_id);
 }
 
 static json_t *nodes_json(struct arena *a, const struct objects *nodes,

@@ -57,11 +57,7 @@ void strings_sort(struct strings *s)
 
 bool strings_has(const struct strings *s, const char *text)
 {
-    for (size_t i = 0; i < s->count; i++) {
-        if (strcmp(s->items[i], text) == 0)
-            return true;
-    }
-    return false;
+    return text_list_has(s->items, s->count, text);
 }
 
 char *strings_join(struct arena *a, const struct strings *s, const char *separator)

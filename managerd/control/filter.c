@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/model/task_name.h"
+#include "common/text_list.h"
 #include "managerd/store/spec.h"
 
 static bool any_prefix(char *const *prefixes, size_t count, const char *text)
@@ -23,13 +24,7 @@ static bool any_prefix(char *const *prefixes, size_t count, const char *text)
 
 static bool any_equal(char *const *values, size_t count, const char *text)
 {
-    if (count == 0)
-        return true;
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(values[i], text) == 0)
-            return true;
-    }
-    return false;
+    return count == 0 || text_list_has(values, count, text);
 }
 
 /* Labels are ANDed in docker: each wanted one must be there. */

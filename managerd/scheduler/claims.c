@@ -4,6 +4,7 @@
 
 #include "common/hash.h"
 #include "common/map.h"
+#include "common/model/service.h"
 #include "managerd/store/volume_identity.h"
 
 enum {
@@ -88,12 +89,6 @@ struct volume_name *claims_named(struct claims *c, const char *name)
     return named;
 }
 
-static bool is_global(const Skep__Service *service)
-{
-    return service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-           service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-}
-
 static void add_sharer(struct claims *c, const Skep__Service *service)
 {
     struct volume_uses uses = volume_uses_of_slot(&c->arena, c->env->store, service, 1);
@@ -116,7 +111,7 @@ struct volume_name *claims_sharers(struct claims *c, const char *name)
     for (const ProtobufCMessage *o = c->sharers_known ? NULL
                                                       : store_first(s, SKEP__KIND__KIND_SERVICE);
          o != NULL; o = store_next(s, o)) {
-        if (!is_global((const Skep__Service *)o))
+        if (!service_is_global(((const Skep__Service *)o)->spec))
             add_sharer(c, (const Skep__Service *)o);
     }
     c->sharers_known = true;
@@ -145,9 +140,9 @@ enum claimed_by claims_users(const struct claims *c, struct claimed_volume *cv)
     cv->by = CLAIMED_BY_NONE;
     for (size_t i = 0; i < cv->v.n_claims && cv->by != CLAIMED_BY_SERVICE; i++) {
         const Skep__Service *service = volume_claimant(c->env->store, &cv->v, cv->v.claims[i]);
-        enum claimed_by by = service == NULL      ? CLAIMED_BY_REMOVED
-                             : is_global(service) ? CLAIMED_BY_GLOBAL
-                                                  : CLAIMED_BY_SERVICE;
+        enum claimed_by by = service == NULL                    ? CLAIMED_BY_REMOVED
+                             : service_is_global(service->spec) ? CLAIMED_BY_GLOBAL
+                                                                : CLAIMED_BY_SERVICE;
 
         cv->by = MAX(cv->by, by);
     }

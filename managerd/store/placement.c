@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/text_list.h"
 #include "managerd/store/image_use.h"
 
 Skep__Strategy placement_strategy(const struct store *s, const Skep__Placement *p)
@@ -70,11 +71,7 @@ static bool has_affinity(const Skep__Revision *r, const char *text)
 {
     const Skep__Placement *p = r != NULL && r->spec->task != NULL ? r->spec->task->placement : NULL;
 
-    for (size_t i = 0; p != NULL && i < p->n_affinities; i++) {
-        if (strcmp(p->affinities[i], text) == 0)
-            return true;
-    }
-    return false;
+    return p != NULL && text_list_has(p->affinities, p->n_affinities, text);
 }
 
 bool placement_breaks_new_affinity(const struct store *s, const Skep__Service *service,

@@ -7,6 +7,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/host_shutdown.h"
 
+#include "common/model/node.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/volume_use.h"
 
@@ -105,18 +106,12 @@ static bool has_work_before(const struct store *s, const Skep__Node *node, enum 
     return false;
 }
 
-/* A node that is only DISCONNECTED probably still runs its tasks. */
-static bool is_down(const Skep__Node *node)
-{
-    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
-}
-
 bool drain_keeps(const struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = drained_node(p, t);
 
-    if (node == NULL || is_down(node) || !settings_allow_handover(p) || drain_is_overdue(p, t) ||
-        t->status->state != SKEP__TASK_STATE__TASK_RUNNING)
+    if (node == NULL || node_is_down(node) || !settings_allow_handover(p) ||
+        drain_is_overdue(p, t) || t->status->state != SKEP__TASK_STATE__TASK_RUNNING)
         return false;
     const Skep__Service *service = store_service(p->env->store, t->service_id);
 
