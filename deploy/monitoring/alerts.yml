@@ -132,3 +132,20 @@ groups:
           summary: >-
             The standby copy of volume {{ $labels.volume }} is missing or overdue.
             Run `ctl volume inspect {{ $labels.volume }}` and read StandbyError.
+
+  - name: problems
+    rules:
+      # This covers all else that `ctl status` lists, including the codes of later versions.
+      - alert: SkepProblem
+        expr: >-
+          max by (code, severity, kind, name, id) (skep_problem{
+            severity!="notice",
+            code!~"manager-disk-full|manager-unreachable|node-down|node-disk-full|update-failed",
+            code!~"certificate-expiring|root-ca-expiring|cluster-backup-old|volume-backup-old|standby-old"
+          } unless on (kind, name) label_replace(
+            label_replace(service:skep_replicas_missing:bool == 1, "name", "$1", "service", "(.*)"), "kind", "service", "", ""
+          ))
+        for: 5m
+        keep_firing_for: 1m
+        annotations:
+          summary: The {{ $labels.kind }} {{ $labels.name }} has the problem {{ $labels.code }}. Run `ctl status`.

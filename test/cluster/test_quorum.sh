@@ -70,11 +70,15 @@ says "'service inspect --stale'" '"Name": "steady"' ask service inspect --stale 
 same "'node ls --stale' the nodes" 4 "$(ask node ls --stale -q | wc -l)"
 says_not "and no leader among them" "Leader" ask node ls --stale --format '{{.Hostname}} {{.ManagerStatus}}'
 says "Prometheus hears that there is no quorum" "^skep_raft_quorum 0$" ask metrics
+# lists PATTERN: the survivor's list of problems has it. `status` fails whenever there is one.
+lists() { grep -E -- "$1" <<<"$(ask status --format '{{range .Problems}}{{.Code}} {{.Name}}: {{.Detail}}{{end}}')"; }
+eventually 10 "it lists the lost majority by itself" lists "^no-leader .*1 of 3 managers"
 prints_nothing "containers run on" lost "$before" $(engines)
 
 back=$(head -n 1 <<<"$gone")
 check "one of them comes back" lab start "$back" managerd
 eventually 20 "a leader is there, by itself" has_leader
+eventually 30 "the list names the manager that is still missing" lists "manager-unreachable $(tail -n 1 <<<"$gone"):"
 check "changes are taken" ctl service scale --detach steady=5
 eventually 30 "and carried out" engines_run steady 5
 prints_nothing "no container was touched by all this" lost "$before" $(engines)

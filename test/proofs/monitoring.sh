@@ -52,7 +52,7 @@ has_data() { query "$1" | jq -e '[.data.result[].value[1] | select(. != "NaN")] 
 # firing NAME: the subjects of the alerts with that name, a word for each.
 firing() {
     query "ALERTS{alertname=\"$1\",alertstate=\"firing\"}" |
-        jq -r '[.data.result[].metric | .service // .volume // .node // .instance // "cluster"] | sort | join(" ")'
+        jq -r '[.data.result[].metric | .service // .volume // .node // .name // .instance // "cluster"] | sort | join(" ")'
 }
 firing_is() { local got && got=$(firing "$1") && echo "$got" && [ "$got" = "$2" ]; }
 silent() { eventually 30 "$1 is silent" firing_is "$1" ""; }
@@ -124,7 +124,7 @@ silent SkepCertificateNotRenewed
 check "the root CA is rotated" lab exec m1 timeout 180 ctl swarm ca --rotate --quiet
 silent SkepRootCAExpiring
 
-check "a service that asks to be scraped" service app --replicas 2 "${on_m1[@]}" --network monitoring -p 8081:80 -p 8082:81 \
+check "a service that asks to be scraped" service app --replicas 2 "${on_m1[@]}" --network monitoring -p 8081:8000 -p 8082:8000 \
     --label prometheus.io/port=8000 --label prometheus.io/path=/m.txt busybox:latest \
     sh -c 'echo app_orders 7 >/tmp/m.txt && exec httpd -f -p 8000 -h /tmp'
 check "a job" service job --mode replicated-job busybox:latest true
@@ -145,6 +145,11 @@ check "a service stops" ctl service stop idle
 check "a canary starts" ctl service update -d --env-add A=1 canary
 eventually 30 "and awaits promotion" has_data 'skep_service_update{service="canary",state="awaiting_promotion"}'
 eventually 60 "no alert is firing or pending" has_data 'absent(ALERTS) and on () sum(service:skep_replicas_missing:bool) == 0'
+
+check "a job that fails" service broken --mode replicated-job --restart-condition none busybox:latest false
+fires SkepProblem broken
+check "it is removed" ctl service rm broken
+silent SkepProblem
 
 check "a volume's backup" lab exec m1 timeout 60 ctl volume backup data /run/data.tar
 check "an update that fails" ctl service update -d --args false web

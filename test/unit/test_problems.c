@@ -1,0 +1,340 @@
+/* The leader's list of problems, and its metrics. */
+#include "managerd/problems/problems.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "managerd/calls/object_metrics.h"
+#include "managerd/problems/scan.h"
+#include "test/lib/fixture.h"
+#include "test/lib/situations.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define NOW_NS (1000 * HOUR_NS)
+#define RUNS "node_id=n1 desired_state=TASK_RUNNING status.state=TASK_RUNNING"
+#define FAILS "desired_state=TASK_SHUTDOWN status.state=TASK_FAILED status.applied_at=999h30m status.error=oops "
+#define KILLED FAILS "status.reason=11"
+#define DOWN "status.state=NODE_DOWN "
+#define DRAINED "spec.availability=AVAILABILITY_DRAIN "
+#define FAULT "nodes[0].task_faults[0].task_id=t1 nodes[0].task_faults[0].kind="
+#define PATH(from, to) "nodes[" #from "].silent_paths[0].network_id=net nodes[" #from "].silent_paths[0].node_id=" #to " "
+#define USER "users[0].name=ci users[0].created_at=1h users[0].expires_at="
+#define RUN "spec.schedule.expression=@daily schedule_status.runs[0].state="
+#define MOVE "last_move.error=oops last_move.ended_at="
+#define MOUNT "spec.task.container.mounts[0].type=VOLUME spec.task.container.mounts[0].source=data "
+#define STANDBY MOUNT "spec.volume_standby=1m"
+#define COPY "copies[0].role=STANDBY copies[0].host.hostname=m3 copies[0].taken_at="
+#define ROLLED_BACK "update_status.state=ROLLBACK_COMPLETED update_status.completed_at="
+
+/* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
+static const struct row {
+    const char *open;
+    const char *cluster, *node, *network, *volume, *service, *task, *health;
+    const char *no_leader, *manager_error, *unchecked;
+    unsigned full, unreachable, silent; /* a bit per manager */
+    bool frozen;
+} rows[] = {
+    { .open = "" },
+    { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true, .unchecked = "without a leader" },
+    { "manager-disk-full:m1!", .full = 1, .frozen = true },
+    { "manager-disk-full:m2!", .full = 2 },
+    { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4, .frozen = true },
+    { "manager-impaired:m2!", .manager_error = "other data" },
+    { "", .silent = 6, .unchecked = "m2 and m3." },
+    { "", .health = "nodes[1].tasks_checked=false", .unchecked = "0.4.0: m2." },
+    { "", .health = "nodes[1].task_faults_omitted=1", .unchecked = "report: m2." },
+    { "", .health = "nodes[1].node_id=other", .unchecked = "heartbeat from them: m2." },
+    { "root-ca-expiring:default!", .health = "root_ca_expires_at=1719h" },
+    { "", .health = "root_ca_expires_at=1721h backup.taken_at=953h" },
+    { "cluster-backup-old:default", .health = "backup.taken_at=951h" },
+    { "user-expiring:ci", .cluster = USER "1010h" },
+    { "", .cluster = USER "1010h users[0].refused_until=2h" },
+    { "", .cluster = USER "1200h" },
+    { "login-not-renewed:hub", .cluster = "registry_logins[0].registry=hub registry_logins[0].error=oops" },
+    { "node-down:m2! volume-unavailable:data!", .node = DOWN, .unreachable = 2, .health = PATH(0, n2) },
+    { "", .node = DOWN DRAINED },
+    { "volume-unavailable:data!", .node = DOWN DRAINED, .service = MOUNT },
+    { "node-disconnected:m2", .node = "status.state=NODE_DISCONNECTED" },
+    { "node-disk-full:m2", .node = "description.disk_full=full description.degraded=full" },
+    { "node-impaired:m2", .node = "description.degraded=slow" },
+    { "node-impaired:m2", .node = "description.network.error=oops" },
+    { "", .node = "certificate_issued_at=916h certificate_expires_at=1016h" },
+    { "certificate-expiring:m2", .node = "certificate_issued_at=914h certificate_expires_at=1014h" },
+    { "certificate-expiring:m2!", .node = "certificate_expires_at=999h" },
+    { "path-failing:m1!", .health = PATH(0, n2) PATH(1, n1) },
+    { "path-failing:m3!", .health = PATH(0, n3) PATH(1, n3) },
+    { "network-failed:back! network-impaired:back network-filling:back", .network = "error=a warning=b fullness_percent=75" },
+    { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
+    { "volume-not-moved:data", .volume = "drain_error=oops" },
+    { "volume-not-moved:data", .volume = MOVE "999h30m" },
+    { "", .volume = MOVE "999h30m last_move.cancelled=true" },
+    { "", .volume = MOVE "998h" },
+    { "standby-old:data", .service = STANDBY },
+    { "standby-old:data", .service = STANDBY, .volume = COPY "999h56m" },
+    { "", .service = STANDBY, .volume = COPY "999h58m" },
+    { "volume-backup-old:data", .service = MOUNT, .volume = "backed_up_at=951h" },
+    { "", .volume = "backed_up_at=951h" },
+    { "task-failed:web!", .task = FAILS },
+    { "out-of-memory:web!", .task = KILLED },
+    { "replicas-missing:web!", .task = "node_id=gone" },
+    { "service-waiting:web", .task = "status.state=TASK_PREPARING" },
+    { "task-frozen:web", .health = FAULT "FROZEN" },
+    { "port-closed:web", .health = FAULT "PORT_ON_LOCALHOST nodes[0].task_faults[1].task_id=t1" },
+    { "", .health = FAULT "FROZEN", .task = "node_id=n2" },
+    { "update-failed:web", .service = "update_status.state=PAUSED" },
+    { "update-blocked:web", .service = "update_status.state=UPDATING update_status.message=a update_status.reason=53" },
+    { "update-waiting:web", .service = "update_status.state=UPDATING update_status.message=a update_status.reason=50" },
+    { "update-rolled-back:web", .service = ROLLED_BACK "999h30m" },
+    { "", .service = ROLLED_BACK "998h" },
+    { "schedule-failed:web!", .service = RUN "TIMED_OUT" },
+    { "schedule-hung:web", .service = RUN "RUNNING schedule_status.runs[1].state=SKIPPED" },
+    { "schedule-skipped:web", .service = RUN "MISSED" },
+};
+
+static struct fixture f;
+static struct problems p;
+static struct problem_facts facts;
+static struct problem_manager managers[3];
+static Skep__ClusterHealthResponse health;
+
+static void setup(void)
+{
+    fixture_init(&f, 1);
+    skep__cluster_health_response__init(&health);
+    facts = (struct problem_facts){ .store = f.s, .health = &health, .managers = managers };
+}
+
+static void teardown(void)
+{
+    problems_deinit(&p);
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+static void on_event(void *ctx, const struct store_event *ev)
+{
+    problems_on_event(ctx, ev);
+}
+
+static void *with(void *message, const char *assignments)
+{
+    if (assignments != NULL)
+        spec_set_all(message, &f.arena, assignments);
+    return message;
+}
+
+static void add(void *object, const char *assignments)
+{
+    store_tx_create(f.tx, with(object, assignments));
+    ck_assert_msg(fixture_apply(&f, on_event, &p) == 0, "%s", f.e.message);
+}
+
+static void change(Skep__Kind kind, const char *id, const char *assignments)
+{
+    store_tx_update(f.tx, with(fixture_edit(&f, kind, id), assignments), 0, 0);
+    ck_assert_msg(fixture_apply(&f, on_event, &p) == 0, "%s", f.e.message);
+}
+
+static void build(const struct row *r)
+{
+    Skep__Network network = SKEP__NETWORK__INIT;
+    Skep__Volume volume = SKEP__VOLUME__INIT;
+
+    f.wall_ns = HOUR_NS;
+    add(fixture_cluster(&f, "c"), r->cluster);
+    f.wall_ns = NOW_NS - 30 * MINUTE_NS;
+    for (unsigned i = 0; i < ARRAY_LEN(managers); i++) {
+        const char *id = arena_printf(&f.arena, "n%u", i + 1);
+        Skep__Node *node = fixture_node(&f, id, arena_printf(&f.arena, "m%u", i + 1));
+
+        add(with(node, "status.state=NODE_READY"), i == 1 ? r->node : NULL);
+        with(&health, arena_printf(&f.arena, "nodes[%u].node_id=%s nodes[%u].tasks_checked=true", i, id, i));
+        managers[i] = (struct problem_manager){ .node_id = id, .self = i == 0, .voter = true,
+            .unreachable = (r->unreachable >> i & 1) != 0, .answered = (r->silent >> i & 1) == 0, .disk_full = (r->full >> i & 1) != 0 };
+    }
+    managers[1].error = r->manager_error;
+    facts.manager_count = ARRAY_LEN(managers);
+    facts.no_leader = r->no_leader;
+    with(&health, r->health);
+    add(with(&network, "id=net spec.annotations.name=back"), r->network);
+    add(with(&volume, "id=v spec.annotations.name=data holder.node_id=n2 claims[0].service=web claims[0].slot=1"), r->volume);
+    add(fixture_service(&f, "s1", "web", 1), r->service);
+    add(with(fixture_task(&f, "t1", "s1", 1), RUNS), r->task);
+}
+
+/* Returns "CODE:NAME" for each problem, with "!" if it is critical. */
+static const char *text_of(Skep__Problem **list, size_t count)
+{
+    const char *text = "";
+
+    for (size_t i = 0; i < count; i++)
+        text = arena_printf(&f.arena, "%s%s%s:%s%s", text, i > 0 ? " " : "", list[i]->code, list[i]->name, list[i]->severity == SKEP__PROBLEM__SEVERITY__CRITICAL ? "!" : "");
+    return text;
+}
+
+static void check_at(int64_t now_ns)
+{
+    facts.now_ns = now_ns;
+    problems_check(&p, &facts);
+}
+
+static void expect(int minute, const char *open, const char *recent)
+{
+    check_at(NOW_NS + minute * MINUTE_NS);
+    ck_assert_str_eq(text_of(p.list->open, p.list->n_open), open);
+    ck_assert_str_eq(text_of(p.list->recent, p.list->n_recent), recent);
+}
+
+TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
+{
+    const struct row *r = &rows[_i];
+
+    build(r);
+    expect(0, r->open, "");
+    expect(0, r->open, "");
+    ck_assert(p.list->frozen == r->frozen);
+    ck_assert_uint_eq(p.list->n_unchecked, r->unchecked != NULL);
+    if (r->unchecked != NULL)
+        ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
+}
+
+#define NAME(constant, name, kind, severity) name,
+TEST(each_code_is_tested_and_documented)
+{
+    static const char *const names[] = { PROBLEM_CODES(NAME) };
+    CLEANUP_BUF struct buf page = BUF_INIT(1 << 20);
+
+    ck_assert_int_eq(buf_read_file(&page, "docs/reference/problems.md", NULL), 0);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        bool tested = false;
+
+        for (size_t k = 0; k < ARRAY_LEN(rows); k++)
+            tested |= strstr(rows[k].open, names[i]) != NULL;
+        ck_assert_msg(tested && strstr(buf_str(&page), names[i]) != NULL, "%s", names[i]);
+    }
+}
+
+TEST(a_problem_starts_ends_returns_and_expires)
+{
+    build(&(struct row){ .full = 2 });
+    expect(0, "manager-disk-full:m2!", "");
+    expect(1, "manager-disk-full:m2!", "");
+    managers[1].disk_full = false;
+    expect(2, "", "manager-disk-full:m2!");
+    ck_assert_int_eq(p.list->recent[0]->started_at, NOW_NS);
+    ck_assert_int_eq(p.list->recent[0]->ended_at, NOW_NS + 2 * MINUTE_NS);
+    managers[1].disk_full = true;
+    expect(3, "manager-disk-full:m2!", "");
+    ck_assert_int_eq(p.list->open[0]->started_at, NOW_NS + 3 * MINUTE_NS);
+    managers[1].disk_full = false;
+    expect(4, "", "manager-disk-full:m2!");
+    expect(63, "", "manager-disk-full:m2!");
+    expect(65, "", "");
+}
+
+TEST(a_kill_is_recent_after_the_recovery_and_under_the_next_leader)
+{
+    build(&(struct row){ .task = KILLED });
+    expect(0, "out-of-memory:web!", "");
+    add(fixture_task(&f, "t2", "s1", 1), RUNS " attempt=2");
+    expect(1, "", "out-of-memory:web!");
+    problems_deinit(&p);
+    expect(2, "", "out-of-memory:web");
+    expect(3, "", "out-of-memory:web");
+    expect(40, "", "");
+}
+
+TEST_LOOP(a_service_that_is_well_is_judged_only_after_a_change, 0, 3)
+{
+    build(&rows[0]);
+    expect(0, "", "");
+    ck_assert_uint_eq(p.tasks_judged, 1);
+    expect(1, "", "");
+    ck_assert_uint_eq(p.tasks_judged, 0);
+    if (_i == 0) {
+        change(SKEP__KIND__KIND_NODE, "n1", DOWN);
+        expect(2, "node-down:m1! replicas-missing:web!", "");
+    } else if (_i == 1) {
+        change(SKEP__KIND__KIND_SERVICE, "s1", "update_status.state=PAUSED");
+        expect(2, "update-failed:web", "");
+    } else {
+        add(fixture_task(&f, "t2", "s1", 1), FAILS "attempt=2");
+        expect(2, "task-failed:web", "");
+    }
+}
+
+TEST(the_limit_keeps_the_worst_and_ends_nothing)
+{
+    build(&rows[0]);
+    for (int i = 0; i < PROBLEMS_OPEN_MAX; i++)
+        add(fixture_node(&f, arena_printf(&f.arena, "w%d", i), "w"), arena_printf(&f.arena, "status.state=NODE_DISCONNECTED status.message=%01200d", i));
+    check_at(NOW_NS);
+    managers[1].disk_full = true;
+    check_at(NOW_NS);
+    ck_assert_str_eq(p.list->open[0]->code, "manager-disk-full");
+    ck_assert_uint_eq(strlen(p.list->open[1]->detail), PROBLEM_TEXT_BYTES_MAX);
+    ck_assert_uint_eq(p.list->n_open, PROBLEMS_OPEN_MAX);
+    ck_assert_uint_eq(p.list->open_omitted, 1);
+    ck_assert_uint_eq(p.list->n_recent, 0);
+    for (int i = 0; i < PROBLEMS_OPEN_MAX; i++)
+        change(SKEP__KIND__KIND_NODE, arena_printf(&f.arena, "w%d", i), "status.state=NODE_READY");
+    check_at(NOW_NS);
+    ck_assert_uint_eq(p.list->n_recent, PROBLEMS_RECENT_MAX);
+}
+
+static void add_tasks(const struct situation_objects *o, uint64_t spec_version)
+{
+    for (size_t i = 0; i < o->task_count; i++) {
+        f.wall_ns = o->tasks[i]->status->applied_at - TEXT_NS_PER_S;
+        if (o->tasks[i]->spec_version == spec_version)
+            add(o->tasks[i], NULL);
+    }
+}
+
+static void store_situation(const struct situation_objects *o)
+{
+    Skep__Service old = *o->service;
+
+    for (size_t i = 0; i < ARRAY_LEN(o->nodes); i++)
+        add(o->nodes[i], NULL);
+    old.spec = o->revisions[0]->spec;
+    f.index = SITUATION_OLD_SPEC - 1;
+    add(&old, NULL);
+    add_tasks(o, SITUATION_OLD_SPEC);
+    f.index = SITUATION_SPEC - 1;
+    ck_assert_msg(fixture_update(&f, o->service) == 0, "%s", f.e.message);
+    add_tasks(o, SITUATION_SPEC);
+}
+
+TEST_LOOP(the_list_and_the_metrics_agree_with_the_verdict, 0, situation_count)
+{
+    const struct object_metrics_limits limits = { OBJECT_METRICS_ROWS, OBJECT_METRICS_TASKS };
+    const struct situation *s = &situations[_i];
+    enum verdict_state state = s->expected.state;
+    CLEANUP_FREE char *text = NULL;
+    size_t size, faults = 0, notices = 0;
+    struct exposition x = { .out = open_memstream(&text, &size) };
+
+    store_situation(situation_build(&f.arena, s));
+    check_at(SITUATION_NOW_NS);
+    object_metrics_write(&x, f.s, &limits, SITUATION_NOW_NS);
+    object_metrics_write_problems(&x, p.list);
+    ck_assert_int_eq(fclose(x.out), 0);
+    const char *sample = arena_printf(&f.arena, "skep_service_state{service=\"web\",stack=\"\",state=\"%s\"} 1\n", verdict_state_name(state));
+
+    ck_assert_msg(strstr(text, sample) != NULL, "%s: no %s", s->name, sample);
+    for (size_t i = 0; i < p.list->n_open; i++) {
+        const Skep__Problem *found = p.list->open[i];
+
+        ck_assert_ptr_nonnull(strstr(text, arena_printf(&f.arena, "skep_problem{code=\"%s\"", found->code)));
+        if (found->severity == SKEP__PROBLEM__SEVERITY__NOTICE)
+            notices++;
+        else
+            faults += strcmp(found->name, "web") == 0;
+    }
+    ck_assert_msg(faults == (verdict_health(state) == HEALTH_FAULTY || state == VERDICT_ROLLED_BACK) && notices == (state == VERDICT_WAITING || state == VERDICT_CANARY),
+                  "%s: %s", s->name, text_of(p.list->open, p.list->n_open));
+}
