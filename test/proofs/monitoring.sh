@@ -177,6 +177,7 @@ check "and may have tasks again" ctl node update --availability active w1
 silent SkepManagerDiskFull
 check "m3's disk is too small" small_disk m3
 fires SkepManagerDiskFull m3
+eventually 60 "the leader lists it too" has_data 'skep_problem{code="manager-disk-full",name="m3"}'
 silent SkepManagerUnreachable
 check "m3's manager dies" lab kill m3 managerd
 fires SkepManagerUnreachable m3

@@ -14,12 +14,16 @@
 
 #define NOW_NS (1000 * HOUR_NS)
 #define RUNS "node_id=n1 desired_state=TASK_RUNNING status.state=TASK_RUNNING"
-#define FAILS "desired_state=TASK_SHUTDOWN status.state=TASK_FAILED status.applied_at=999h30m status.error=oops "
+#define FAILS                                                                                      \
+    "desired_state=TASK_SHUTDOWN status.state=TASK_FAILED status.applied_at=999h30m "              \
+    "status.error=oops "
 #define KILLED FAILS "status.reason=11"
 #define DOWN "status.state=NODE_DOWN "
 #define DRAINED "spec.availability=AVAILABILITY_DRAIN "
 #define FAULT "nodes[0].task_faults[0].task_id=t1 nodes[0].task_faults[0].kind="
-#define PATH(from, to) "nodes[" #from "].silent_paths[0].network_id=net nodes[" #from "].silent_paths[0].node_id=" #to " "
+#define PATH(from, to)                                                                             \
+    "nodes[" #from "].silent_paths[0].network_id=net nodes[" #from                                 \
+    "].silent_paths[0].node_id=" #to " "
 #define USER "users[0].name=ci users[0].created_at=1h users[0].expires_at="
 #define RUN "spec.schedule.expression=@daily schedule_status.runs[0].state="
 #define MOVE "last_move.error=oops last_move.ended_at="
@@ -37,10 +41,12 @@ static const struct row {
     bool frozen;
 } rows[] = {
     { .open = "" },
-    { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true, .unchecked = "without a leader" },
+    { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true,
+      .unchecked = "without a leader" },
     { "manager-disk-full:m1!", .full = 1, .frozen = true },
     { "manager-disk-full:m2!", .full = 2 },
-    { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4, .frozen = true },
+    { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4,
+      .frozen = true },
     { "manager-impaired:m2!", .manager_error = "other data" },
     { "", .silent = 6, .unchecked = "m2 and m3." },
     { "", .health = "nodes[1].tasks_checked=false", .unchecked = "0.4.0: m2." },
@@ -52,8 +58,10 @@ static const struct row {
     { "user-expiring:ci", .cluster = USER "1010h" },
     { "", .cluster = USER "1010h users[0].refused_until=2h" },
     { "", .cluster = USER "1200h" },
-    { "login-not-renewed:hub", .cluster = "registry_logins[0].registry=hub registry_logins[0].error=oops" },
-    { "node-down:m2! volume-unavailable:data!", .node = DOWN, .unreachable = 2, .health = PATH(0, n2) },
+    { "login-not-renewed:hub",
+      .cluster = "registry_logins[0].registry=hub registry_logins[0].error=oops" },
+    { "node-down:m2! volume-unavailable:data!", .node = DOWN, .unreachable = 2,
+      .health = PATH(0, n2) },
     { "", .node = DOWN DRAINED },
     { "volume-unavailable:data!", .node = DOWN DRAINED, .service = MOUNT },
     { "node-disconnected:m2", .node = "status.state=NODE_DISCONNECTED" },
@@ -61,11 +69,13 @@ static const struct row {
     { "node-impaired:m2", .node = "description.degraded=slow" },
     { "node-impaired:m2", .node = "description.network.error=oops" },
     { "", .node = "certificate_issued_at=916h certificate_expires_at=1016h" },
-    { "certificate-expiring:m2", .node = "certificate_issued_at=914h certificate_expires_at=1014h" },
+    { "certificate-expiring:m2",
+      .node = "certificate_issued_at=914h certificate_expires_at=1014h" },
     { "certificate-expiring:m2!", .node = "certificate_expires_at=999h" },
     { "path-failing:m1!", .health = PATH(0, n2) PATH(1, n1) },
     { "path-failing:m3!", .health = PATH(0, n3) PATH(1, n3) },
-    { "network-failed:back! network-impaired:back network-filling:back", .network = "error=a warning=b fullness_percent=75" },
+    { "network-failed:back! network-impaired:back network-filling:back",
+      .network = "error=a warning=b fullness_percent=75" },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
     { "volume-not-moved:data", .volume = "drain_error=oops" },
     { "volume-not-moved:data", .volume = MOVE "999h30m" },
@@ -84,8 +94,10 @@ static const struct row {
     { "port-closed:web", .health = FAULT "PORT_ON_LOCALHOST nodes[0].task_faults[1].task_id=t1" },
     { "", .health = FAULT "FROZEN", .task = "node_id=n2" },
     { "update-failed:web", .service = "update_status.state=PAUSED" },
-    { "update-blocked:web", .service = "update_status.state=UPDATING update_status.message=a update_status.reason=53" },
-    { "update-waiting:web", .service = "update_status.state=UPDATING update_status.message=a update_status.reason=50" },
+    { "update-blocked:web",
+      .service = "update_status.state=UPDATING update_status.message=a update_status.reason=53" },
+    { "update-waiting:web",
+      .service = "update_status.state=UPDATING update_status.message=a update_status.reason=50" },
     { "update-rolled-back:web", .service = ROLLED_BACK "999h30m" },
     { "", .service = ROLLED_BACK "998h" },
     { "schedule-failed:web!", .service = RUN "TIMED_OUT" },
@@ -151,16 +163,23 @@ static void build(const struct row *r)
         Skep__Node *node = fixture_node(&f, id, arena_printf(&f.arena, "m%u", i + 1));
 
         add(with(node, "status.state=NODE_READY"), i == 1 ? r->node : NULL);
-        with(&health, arena_printf(&f.arena, "nodes[%u].node_id=%s nodes[%u].tasks_checked=true", i, id, i));
-        managers[i] = (struct problem_manager){ .node_id = id, .self = i == 0, .voter = true,
-            .unreachable = (r->unreachable >> i & 1) != 0, .answered = (r->silent >> i & 1) == 0, .disk_full = (r->full >> i & 1) != 0 };
+        with(&health,
+             arena_printf(&f.arena, "nodes[%u].node_id=%s nodes[%u].tasks_checked=true", i, id, i));
+        managers[i] = (struct problem_manager){ .node_id = id,
+                                                .self = i == 0,
+                                                .voter = true,
+                                                .unreachable = (r->unreachable >> i & 1) != 0,
+                                                .answered = (r->silent >> i & 1) == 0,
+                                                .disk_full = (r->full >> i & 1) != 0 };
     }
     managers[1].error = r->manager_error;
     facts.manager_count = ARRAY_LEN(managers);
     facts.no_leader = r->no_leader;
     with(&health, r->health);
     add(with(&network, "id=net spec.annotations.name=back"), r->network);
-    add(with(&volume, "id=v spec.annotations.name=data holder.node_id=n2 claims[0].service=web claims[0].slot=1"), r->volume);
+    add(with(&volume, "id=v spec.annotations.name=data holder.node_id=n2 claims[0].service=web "
+                      "claims[0].slot=1"),
+        r->volume);
     add(fixture_service(&f, "s1", "web", 1), r->service);
     add(with(fixture_task(&f, "t1", "s1", 1), RUNS), r->task);
 }
@@ -171,7 +190,9 @@ static const char *text_of(Skep__Problem **list, size_t count)
     const char *text = "";
 
     for (size_t i = 0; i < count; i++)
-        text = arena_printf(&f.arena, "%s%s%s:%s%s", text, i > 0 ? " " : "", list[i]->code, list[i]->name, list[i]->severity == SKEP__PROBLEM__SEVERITY__CRITICAL ? "!" : "");
+        text = arena_printf(&f.arena, "%s%s%s:%s%s", text, i > 0 ? " " : "", list[i]->code,
+                            list[i]->name,
+                            list[i]->severity == SKEP__PROBLEM__SEVERITY__CRITICAL ? "!" : "");
     return text;
 }
 
@@ -270,7 +291,8 @@ TEST(the_limit_keeps_the_worst_and_ends_nothing)
 {
     build(&rows[0]);
     for (int i = 0; i < PROBLEMS_OPEN_MAX; i++)
-        add(fixture_node(&f, arena_printf(&f.arena, "w%d", i), "w"), arena_printf(&f.arena, "status.state=NODE_DISCONNECTED status.message=%01200d", i));
+        add(fixture_node(&f, arena_printf(&f.arena, "w%d", i), "w"),
+            arena_printf(&f.arena, "status.state=NODE_DISCONNECTED status.message=%01200d", i));
     check_at(NOW_NS);
     managers[1].disk_full = true;
     check_at(NOW_NS);
@@ -323,18 +345,23 @@ TEST_LOOP(the_list_and_the_metrics_agree_with_the_verdict, 0, situation_count)
     object_metrics_write(&x, f.s, &limits, SITUATION_NOW_NS);
     object_metrics_write_problems(&x, p.list);
     ck_assert_int_eq(fclose(x.out), 0);
-    const char *sample = arena_printf(&f.arena, "skep_service_state{service=\"web\",stack=\"\",state=\"%s\"} 1\n", verdict_state_name(state));
+    const char *sample =
+        arena_printf(&f.arena, "skep_service_state{service=\"web\",stack=\"\",state=\"%s\"} 1\n",
+                     verdict_state_name(state));
 
     ck_assert_msg(strstr(text, sample) != NULL, "%s: no %s", s->name, sample);
     for (size_t i = 0; i < p.list->n_open; i++) {
         const Skep__Problem *found = p.list->open[i];
 
-        ck_assert_ptr_nonnull(strstr(text, arena_printf(&f.arena, "skep_problem{code=\"%s\"", found->code)));
+        ck_assert_ptr_nonnull(
+            strstr(text, arena_printf(&f.arena, "skep_problem{code=\"%s\"", found->code)));
         if (found->severity == SKEP__PROBLEM__SEVERITY__NOTICE)
             notices++;
         else
             faults += strcmp(found->name, "web") == 0;
     }
-    ck_assert_msg(faults == (verdict_health(state) == HEALTH_FAULTY || state == VERDICT_ROLLED_BACK) && notices == (state == VERDICT_WAITING || state == VERDICT_CANARY),
-                  "%s: %s", s->name, text_of(p.list->open, p.list->n_open));
+    ck_assert_msg(
+        faults == (verdict_health(state) == HEALTH_FAULTY || state == VERDICT_ROLLED_BACK) &&
+            notices == (state == VERDICT_WAITING || state == VERDICT_CANARY),
+        "%s: %s", s->name, text_of(p.list->open, p.list->n_open));
 }

@@ -2,6 +2,7 @@
  * commands. That includes the rules O7, A3, B1, F6 and V5. A gentle seed has to converge without
  * that release, too. */
 #include "managerd/store/rebalance.h"
+#include "managerd/store/spec.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 
@@ -135,12 +136,43 @@ static void start_services(struct life *l)
     l->intent = BY_LEADER;
 }
 
+/* The list skips services that have not changed, and must still agree with fresh verdicts. */
+static void check_problems(struct life *l)
+{
+    const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct problem_facts facts = { .store = l->world.store,
+                                         .now_ns = l->world.wall_ns,
+                                         .health = &health };
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    problems_check(&l->problems, &facts);
+    for (const struct member *m = l->members; m < l->members + ROLES; m++) {
+        const Skep__Service *s = life_service(l, m);
+        size_t count = 0;
+
+        if (s == NULL)
+            continue;
+        for (size_t i = 0; i < l->problems.list->n_open; i++) {
+            const Skep__Problem *p = l->problems.list->open[i];
+
+            count += strcmp(p->id, s->id) == 0 && p->severity != SKEP__PROBLEM__SEVERITY__NOTICE &&
+                     strcmp(p->code, "update-rolled-back") != 0;
+        }
+        enum verdict_state state = store_verdict(&a, facts.store, s, facts.now_ns).state;
+
+        if (count != (verdict_health(state) == HEALTH_FAULTY))
+            life_break(l, "U4 problems: %s is %s, and has %zu", m->name, verdict_state_name(state),
+                       count);
+    }
+}
+
 static void await_convergence(struct life *l)
 {
     struct err e;
 
     for (uint64_t ms = STEP_MS; !life_is_broken(l); ms += STEP_MS) {
         world_run_ms(&l->world, STEP_MS);
+        check_problems(l);
         if (has_converged(l, &e))
             break;
         if (ms >= CALM_MS)
@@ -149,6 +181,7 @@ static void await_convergence(struct life *l)
         if (l->has_accident && ms % ADVICE_MS == 0)
             mix_follow_advice(l);
     }
+    problems_deinit(&l->problems);
     if (cluster_rules_audit(&l->world, &e) < 0)
         life_break(l, "O4: %s", e.message);
 }

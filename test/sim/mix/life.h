@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "managerd/problems/problems.h"
 #include "common/text.h"
 #include "managerd/store/spec.h"
 #include "test/sim/cluster_disks.h"
@@ -58,6 +59,7 @@ struct member {
 };
 
 struct life {
+    struct problems problems; /* kept while the cluster converges */
     struct world world;
     struct disks *disks;
     struct prng dice;

@@ -44,6 +44,7 @@ static void on_event(void *ctx, const struct store_event *ev)
     const void *from = ev->before, *to = ev->after;
     struct err e;
 
+    problems_on_event(&l->problems, ev);
     if (life_is_broken(l))
         return;
     if (l->trace != NULL)
