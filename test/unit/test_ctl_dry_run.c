@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/legacy_text.h"
+#include "ctl/client/methods.h"
 #include "ctl/ops/dry_run.h"
 #include "ctl/ops/image.h"
 #include "ctl/ops/service.h"
@@ -24,6 +26,7 @@ static int start(void *ctx, const struct client_wire *w, struct client_flight *f
     f->rc = w->method == SKEP__METHOD__METHOD_OBJECT_LIST
                 ? err_set(&f->e, ERR_PROTO, "ObjectListRequest.kind: unknown value")
                 : err_set(&f->e, ERR_UNSUPPORTED, "unknown method");
+    f->e.reason = legacy_error_reason(f->e.message); /* as the RPC client does */
     return 0;
 }
 
@@ -50,22 +53,36 @@ static void teardown(void)
 
 FIXTURE(setup, teardown);
 
-/* This holds for a future method too, even if its caller forgets to mark it as a mutation. */
+/* Replaces the dry run's recorder, which needs a request of each method's own type. */
+static int count_write(void *ctx, const struct client_request *r, ProtobufCMessage **ret,
+                       struct err *e)
+{
+    (void)r, (void)ret, (void)e;
+    ++*(int *)ctx;
+    return 0;
+}
+
+/* This holds for a future method too, even if no row marks it as a mutation. */
 TEST(only_reads_are_sent)
 {
     const ProtobufCEnumDescriptor *methods = &skep__method__descriptor;
     Skep__ExchangeOpenRequest body = SKEP__EXCHANGE_OPEN_REQUEST__INIT;
     Skep__ExchangeRequest request = SKEP__EXCHANGE_REQUEST__INIT;
     const char *names = "";
+    int recorded = 0;
 
+    client_divert_writes(context.client, count_write, &recorded);
     request.method = arena_strdup(&arena, "POST");
     body.request = &request;
     for (unsigned i = 0; i < methods->n_values; i++) {
         const struct client_request r = { .method = (Skep__Method)methods->values[i].value,
                                           .body = &body.base };
 
-        sent = 0;
-        ck_assert_int_lt(context_call(&context, &r, NULL, NULL), 0);
+        sent = recorded = 0;
+        int rc = context_call(&context, &r, NULL, NULL);
+
+        ck_assert_int_eq(recorded, (client_method(r.method)->flags & CALL_CHANGES) != 0);
+        ck_assert_int_eq(rc == 0, recorded);
         if (sent > 0)
             names = arena_printf(&arena, "%s%s ", names, methods->values[i].name);
     }
