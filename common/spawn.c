@@ -28,14 +28,16 @@ static int open_stream(const struct spawn *s, int number, struct child *c)
     int ends[2];
 
     if (stream == SPAWN_NULL) {
-        stream = opened = open("/dev/null", O_RDWR | O_CLOEXEC);
+        opened = open("/dev/null", O_RDWR | O_CLOEXEC);
+        if (opened < 0)
+            return -1;
     } else if (stream == SPAWN_PIPE && number < SPAWN_STREAMS) {
         if (pipe2(ends, O_CLOEXEC) < 0)
             return -1;
-        stream = opened = ends[number == STDIN_FILENO ? 0 : 1];
+        opened = ends[number == STDIN_FILENO ? 0 : 1];
         c->pipes[number] = ends[number == STDIN_FILENO ? 1 : 0];
     }
-    return fcntl(stream, F_DUPFD_CLOEXEC, FDS);
+    return fcntl(opened >= 0 ? opened : stream, F_DUPFD_CLOEXEC, FDS);
 }
 
 /* Writes before the child starts, so that its early end cannot raise SIGPIPE. */

@@ -142,7 +142,7 @@ size_t utf8_escape(const char *text, size_t size, const char *kept, char **to)
     uint32_t code = 0;
     size_t count = utf8_decode(text, size, &code);
 
-    if (count == 0 || (utf8_is_control(code) && memchr(kept, text[0], strlen(kept)) == NULL)) {
+    if (count == 0 || (utf8_is_control(code) && (code == 0 || strchr(kept, text[0]) == NULL))) {
         *to += snprintf(*to, UTF8_BYTES_MAX + 1, "\\x%02x", (unsigned char)text[0]);
         return 1;
     }

@@ -14,6 +14,9 @@
 #define err_errno(...) (err_errno(__VA_ARGS__), -1)
 #define err_wrap(...) (err_wrap(__VA_ARGS__), -1)
 
+/* This returns its last argument. */
+#define err_because(e, reason, rc) ((void)err_because(e, reason, 0), (rc))
+
 /* One of the two is there. */
 #define pairs_next(p) (pairs_next(p) && ((p)->have != NULL || (p)->want != NULL))
 
