@@ -15,6 +15,7 @@ import re
 import subprocess
 import sys
 import threading
+import time
 
 import compare
 
@@ -23,6 +24,7 @@ TABLE = os.path.join(compare.HERE, "../data/interface/corrected-values.txt")
 VOLATILE = re.compile(r"(\.Index|Raft\.\w+|vxlanid_list|FeatureLevel|RootDigest|\.PID|ContainerID)$")
 NAME_KEYS = {"Tasks": "Name", "Networks": "Target", "VirtualIPs": "NetworkID"}
 MIXED_FILES = ("nodes.txt", "objects.txt", "output.txt", "tasks.txt")  # The others differ only inside ctl.
+SETTLE_S = 10
 
 Cluster = collections.namedtuple("Cluster", "lab ctl folder")
 
@@ -39,6 +41,20 @@ class Side(compare.Side):
             enter = ["nsenter", "-t", f.read().strip(), "-m", "-u", "-i", "-n", "-p", f"--wdns={self.cluster.folder}"]
         done = subprocess.run([*enter, self.cluster.ctl, *words], input=compare.INPUT, capture_output=True, check=False)
         return compare.Answer(done.returncode, done.stdout.decode(errors="replace"), "")
+
+    def answer(self, line):
+        if line.words[:2] in (("service", "ps"), ("stack", "ps")):
+            self.await_scheduler(line.words[0], line.words[-1])
+        return super().answer(line)
+
+    def await_scheduler(self, kind, name):
+        """Waits until each task is placed or says why not. A task with a volume first waits for its whole stack."""
+        deadline = time.monotonic() + SETTLE_S
+        while time.monotonic() < deadline:
+            tasks = self.call(kind, "ps", "--format", "{{.CurrentState}}|{{.Error}}", name).out
+            if not re.search(r"^(New|Pending) .*\|$", tasks, re.M):
+                return
+            time.sleep(0.1)
 
     def plain(self, text):
         text = re.sub(r"\b0\.\d+\.\d+\b(?!\.)", "<version>", super().plain(text))
