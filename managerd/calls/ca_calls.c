@@ -298,9 +298,10 @@ static void create_node(struct store_tx *tx, const struct issue_job *j,
         node.description = &description;
     status.since = j->now_ns;
     status.address = address;
-    if (req->has_agent)
+    if (req->has_agent) {
         status.message = (char *)NODE_AWAITS_AGENT_TEXT;
-    status.reason = REASON(AWAITS_AGENT);
+        status.reason = REASON(AWAITS_AGENT);
+    }
     node.id = (char *)j->node_id.s;
     node.spec = &spec;
     node.status = &status;

@@ -147,9 +147,10 @@ void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability avai
     spec.annotations = &annotations;
     spec.desired_role = SKEP__NODE_ROLE__ROLE_MANAGER;
     spec.availability = availability;
-    if (has_agent)
+    if (has_agent) {
         status.message = (char *)NODE_AWAITS_AGENT_TEXT;
-    status.reason = REASON(AWAITS_AGENT);
+        status.reason = REASON(AWAITS_AGENT);
+    }
     node.id = (char *)(uintptr_t)id->node.s; /* only read: copied */
     node.spec = &spec;
     node.status = &status;

@@ -1,7 +1,9 @@
 /* Tests that a node is Ready only when it can run a task. */
 #include <stdlib.h>
 
+#include "common/model/reason.h"
 #include "managerd/control/control.h"
+#include "managerd/local/founder.h"
 #include "managerd/store/spec.h"
 #include "test/lib/dispatcher_rig.h"
 #include "test/lib/unit.h"
@@ -75,4 +77,18 @@ TEST(only_a_dedicated_manager_is_ready_without_an_agent)
     ck_assert_int_eq(state_of_new_manager("", 0), STATE(READY));
     ck_assert_int_eq(state_of_new_manager(NODE_AWAITS_AGENT_TEXT, 0), STATE(UNKNOWN));
     ck_assert_int_eq(state_of_new_manager(NODE_AWAITS_AGENT_TEXT, 61), STATE(READY));
+}
+
+TEST_LOOP(a_first_manager_awaits_an_agent_only_if_it_has_one, 0, 2)
+{
+    const struct tls_identity id = { .node = { "n1" } };
+    bool has_agent = _i == 1;
+    struct fixture f;
+
+    fixture_init(&f, 1);
+    founder_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, has_agent, f.tx);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert_int_eq(node_reason(store_node(f.s, "n1")),
+                     has_agent ? REASON(AWAITS_AGENT) : REASON(NONE));
+    fixture_deinit(&f);
 }
