@@ -91,6 +91,12 @@ static struct task_entry *most_overdue(const struct task_table *table, uint64_t 
     return found;
 }
 
+/* Tells whether a task was never looked at, or has a fault that does not count yet. */
+static bool is_undecided(const struct fault_watch *w)
+{
+    return w->look_at_ms == 0 || (w->pid != 0 && !w->lasting);
+}
+
 void faults_report(const struct task_table *table, struct pauses *pauses, uint64_t now_ms,
                    struct arena *a, Skep__NodeHealth *health)
 {
@@ -106,7 +112,11 @@ void faults_report(const struct task_table *table, struct pauses *pauses, uint64
     for (size_t i = 0; i < table->count; i++) {
         struct task_entry *en = table->entries[i];
 
-        if (!en->fault_watch.lasting || !should_work(en))
+        if (!should_work(en))
+            continue;
+        if (is_undecided(&en->fault_watch))
+            health->tasks_checked = false;
+        if (!en->fault_watch.lasting)
             continue;
         if (health->n_task_faults < LISTED_MAX)
             health->task_faults[health->n_task_faults++] = &en->fault_watch.fault;

@@ -183,8 +183,8 @@ void find_in_heartbeats(struct scan *s, const void *object)
     scan_unchecked(s, "These nodes count as ready, but the leader has no heartbeat from them",
                    &silent);
     scan_unchecked(s,
-                   "Closed ports and frozen tasks are unknown on these nodes, whose agents have "
-                   "just connected or are older than 0.4.0",
+                   "Closed ports and frozen tasks are unknown on these nodes, whose agents are "
+                   "still checking or are older than 0.4.0",
                    &unchecked);
     scan_unchecked(s, "These nodes have more closed ports or frozen tasks than they can report",
                    &incomplete);

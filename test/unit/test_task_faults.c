@@ -11,7 +11,6 @@ static Skep__NodeHealth report(struct task_entry *en, struct arena *a, uint64_t 
     Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
 
     faults_report(&table, NULL, period * FAULTS_PERIOD_MS, a, &health);
-    ck_assert(health.tasks_checked);
     return health;
 }
 
@@ -35,6 +34,8 @@ TEST(only_a_lasting_fault_is_reported)
     assignment.spec = arena_array(&a, 1, sizeof(*assignment.spec));
     assignment.spec->endpoint = &endpoint;
     ck_assert_uint_eq(report(&en, &a, 1).n_task_faults, 0);
+    ck_assert(!report(&en, &a, 1).tasks_checked);
+    ck_assert(report(&en, &a, 2).tasks_checked);
     ck_assert_int_eq(report(&en, &a, 2).task_faults[0]->kind, SKEP__TASK_FAULT__KIND__PORT_CLOSED);
     ck_assert_uint_eq(report(&en, &a, 2).task_faults[0]->port, port.target_port);
     ck_assert_int_eq(listen(fd, 1), 0);
@@ -42,6 +43,7 @@ TEST(only_a_lasting_fault_is_reported)
                      SKEP__TASK_FAULT__KIND__PORT_ON_LOCALHOST);
     port.protocol = SKEP__PROTOCOL__PROTOCOL_SCTP;
     ck_assert_uint_eq(report(&en, &a, 4).n_task_faults, 0);
+    ck_assert(report(&en, &a, 4).tasks_checked);
     en.task.health.frozen = true;
     ck_assert_uint_eq(report(&en, &a, 5).n_task_faults, 0);
     ck_assert_int_eq(report(&en, &a, 6).task_faults[0]->kind, SKEP__TASK_FAULT__KIND__FROZEN);
