@@ -72,7 +72,7 @@ static const struct service_case {
     { NULL, { RUNS " status.unready=true" }, RUNNING "0\n", NULL },
     { NULL, { RUNS " node_id=lost" }, RUNNING "0\n", NULL },
     { "run_state=RUN_STOPPED update_status.state=PAUSED", { NULL }, DESIRED "0\n", UPDATE },
-    { "spec.replicated_job.max_concurrent=1", { EXITED }, NULL, "\"web\"" },
+    { "spec.replicated_job.max_concurrent=1", { EXITED }, "skep_service_state{", DESIRED },
     { ON_FAILURE, { EXITED }, DESIRED "1\n", NULL },
     { ON_FAILURE, { FAILED }, DESIRED "2\n", NULL },
     { ON_FAILURE, { EXITED " attempt=1", FAILED " attempt=2" }, DESIRED "2\n", NULL },
