@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "common/text.h"
 
 /* The managers' longest back-off. A task that has run for this long has recovered. */
@@ -82,7 +83,12 @@ static bool revision_is_outdated(const struct judge *j, const Skep__Task *t)
 {
     const Skep__ServiceSpec *now = j->service->spec, *then = j->in->find_spec(j->in->data, t);
 
-    return then == NULL || !service_specs_agree(then, now);
+    if (then == NULL || !service_specs_agree(then, now))
+        return true;
+    /* Only the end of the update tells whether a task may stay under a new placement. */
+    return service_update_state(j->service) == SKEP__UPDATE_STATUS__STATE__UPDATING &&
+           !message_equal((const ProtobufCMessage *)then->task->placement,
+                          (const ProtobufCMessage *)now->task->placement);
 }
 
 static bool is_outdated(struct judge *j, const Skep__Task *t)
@@ -109,7 +115,7 @@ static bool is_outdated(struct judge *j, const Skep__Task *t)
 /* Tells whether a node is working on the task: it pulls, starts or stops it. */
 static bool is_moving(const Skep__Task *t)
 {
-    if (!task_is_on_node(t) || (task_is_wanted(t) && task_serves(t)))
+    if (!task_is_on_node(t) || (task_is_wanted(t) && (task_serves(t) || t->status->unhealthy)))
         return false;
     return !task_is_wanted(t) || task_started(t) || t->status->unready ||
            (t->status->state < t->desired_state && t->status->error[0] == '\0');
@@ -194,14 +200,18 @@ struct verdict_replica verdict_of_task(const struct verdict_input *in, const Ske
 static size_t find_standing(struct judge *j, const Skep__Task **tasks, size_t count)
 {
     const Skep__Task *newest = tasks[count - 1];
+    bool given_up = task_ended_itself(newest) &&
+                    newest->desired_state == SKEP__TASK_STATE__TASK_SHUTDOWN &&
+                    newest->move == NULL;
 
-    /* An old task that still runs does not hide that its successor has failed. */
-    if (task_ended_itself(newest) && newest->desired_state == SKEP__TASK_STATE__TASK_SHUTDOWN &&
-        newest->spec_version == j->service->meta->spec_version && newest->move == NULL)
-        return count - 1;
     for (size_t i = count; i-- > 0;) {
-        if (task_is_wanted(tasks[i]))
-            return i;
+        if (!task_is_wanted(tasks[i]))
+            continue;
+        /* A task that must be replaced does not hide that its successor has failed. */
+        if (given_up && !is_outdated(j, newest) &&
+            (is_outdated(j, tasks[i]) || is_lost(j, tasks[i])))
+            break;
+        return i;
     }
     return count - 1;
 }
@@ -227,7 +237,7 @@ static bool is_history(struct judge *j, const Skep__Task *t)
     }
     if (task_is_wanted(t) || completed)
         return false;
-    return t->start_count != s->start_count || is_outdated(j, t) ||
+    return t->start_count != s->start_count || (is_outdated(j, t) && !service_is_paused(s)) ||
            (s->run_state != SKEP__RUN_STATE__RUN_ACTIVE && !task_ended_itself(t));
 }
 
@@ -334,13 +344,13 @@ static void gather_replicas(struct judge *j)
     }
 }
 
-/* Scaling down may leave the ended tasks of a slot behind. */
-static void drop_surplus(struct verdict *v)
+/* Scaling down may leave the earlier tasks of a slot behind, which never end on a down node. */
+static void drop_surplus(struct verdict *v, enum replica_state least)
 {
     size_t surplus = v->replica_count - MIN(v->replica_count, v->replicas_desired), kept = 0;
 
     for (size_t i = 0; i < v->replica_count; i++) {
-        if (surplus > 0 && v->replicas[i].state == REPLICA_FAILED)
+        if (surplus > 0 && v->replicas[i].state >= least && !task_is_wanted(v->replicas[i].task))
             surplus--;
         else
             v->replicas[kept++] = v->replicas[i];
@@ -358,7 +368,8 @@ static void sum_replicas(struct verdict *v, const Skep__ServiceSpec *spec)
         v->desired = spec->replicated_job->max_concurrent;
         v->replicas_desired = spec->replicated_job->total_completions;
     }
-    drop_surplus(v);
+    drop_surplus(v, REPLICA_STARTING);
+    drop_surplus(v, REPLICA_COMPLETED);
     v->ended = v->replica_count > 0 && spec->schedule == NULL;
     for (const struct verdict_replica *r = v->replicas; r < v->replicas + v->replica_count; r++) {
         bool completed = r->ready && r->state == REPLICA_COMPLETED;

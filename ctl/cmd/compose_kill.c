@@ -8,7 +8,7 @@
 #include "ctl/compose/containers.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
-#include "ctl/watch/watch.h"
+#include "ctl/watch/tracker.h"
 
 /* How long `kill` watches whether a signal ends a container. */
 enum { ENDING_SIGNAL_MS = 10 * 1000, OTHER_SIGNAL_MS = 1000 };
@@ -155,25 +155,27 @@ static int compose_kill(struct ctl *c)
 /* A task that has yet to start would otherwise be overlooked, or count as a success. */
 static int look_for_starts(struct watch *w, struct context *scratch, struct err *e)
 {
-    struct objects tasks = { 0 };
-    bool waiting = false;
-    int rc = watch_for_change(w, scratch, e);
+    enum { WAIT_MS = 1000 };
+    struct tracker *k = w->ctx;
+    int rc = tracker_read(k, scratch, WAIT_MS, e);
 
-    if (rc == 0)
-        rc = compose_tasks(scratch, w->ctx, &tasks, e);
-    if (rc < 0)
-        return rc;
-    for (size_t i = 0; i < tasks.count; i++) {
-        const Skep__Task *t = tasks.items[i]->task;
+    w->done = rc == 0;
+    for (size_t i = 0; rc == 0 && i < k->service_ids.count; i++) {
+        struct verdict v = tracker_judge(k, scratch, k->service_ids.items[i]).verdict;
 
-        if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL)
-            continue;
-        if (reason_is_blocked(task_reason(t)))
-            return err_set(e, ERR_PRECONDITION, "a container cannot start: %s", t->status->error);
-        waiting |= t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort;
+        for (size_t at = 0; at < v.replica_count; at++) {
+            const struct verdict_replica *r = &v.replicas[at];
+
+            if (!task_is_live(r->task) || r->task->status == NULL)
+                continue;
+            if (reason_is_blocked(r->cause.reason))
+                return err_set(e, ERR_PRECONDITION, "a container cannot start: %s", r->cause.text);
+            if (task_state(r->task) < SKEP__TASK_STATE__TASK_RUNNING &&
+                !r->task->status->last_resort)
+                w->done = false;
+        }
     }
-    w->done = !waiting;
-    return 0;
+    return rc;
 }
 
 static int await_all(struct ctl *c, const struct compose_containers *list, int *ret_status,
@@ -210,13 +212,17 @@ static int compose_wait(struct ctl *c)
 {
     struct compose_containers list = { 0 };
     struct deployed d;
-    struct watch starts = { .look = look_for_starts, .ctx = &d.selected };
+    struct tracker tracker = { 0 };
+    struct watch starts = { .look = look_for_starts, .ctx = &tracker };
     struct err e = { 0 };
     int status = 0;
     int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
 
+    for (size_t i = 0; rc == 0 && i < d.selected.count; i++)
+        strings_add(&c->arena, &tracker.service_ids, d.selected.items[i]->service->id);
     if (rc == 0)
         rc = watch_run(ctl_context(c), &starts, &e);
+    tracker_deinit(&tracker);
     if (rc == 0)
         rc = containers_list(c, &d.selected, COMPOSE_ALL, &list, &e);
     if (rc == 0 && list.count == 0)

@@ -52,26 +52,11 @@ static bool failed_before(const struct rotation *r, const Skep__FileVersionUser 
     return false;
 }
 
-/* Names the services that await a promotion. Their own notices may have scrolled away. */
-static void tell_canaries(const struct rotation *r)
-{
-    for (size_t i = 0; i < r->target->n_users && !flags_bool(r->c->flags, "quiet"); i++) {
-        Skep__Service *s = NULL;
-        struct err ignored = { 0 };
-
-        if (service_get(ctl_context(r->c), r->target->users[i]->service_id, &s, &ignored) == 0 &&
-            service_awaits_promotion(s))
-            (void)fprintf(r->c->out,
-                          "Only the canaries of %s have version %" PRIu64
-                          " until you run 'ctl service promote %s'.\n",
-                          service_name(s), r->target->version->number, service_name(s));
-    }
-}
-
 /* Waits for the services that follow the target version, until one fails. Returns the exit
  * status. */
 static int wait_for_services(const struct rotation *r, bool back)
 {
+    struct strings notices = { 0 };
     struct ctl *c = r->c;
     uint64_t changed_ms = back ? client_now_ms(c->client) : r->started_ms;
     int status = 0;
@@ -79,6 +64,7 @@ static int wait_for_services(const struct rotation *r, bool back)
     for (size_t i = 0; status == 0 && i < r->target->n_users; i++) {
         const Skep__FileVersionUser *user = r->target->users[i];
         struct progress_options o = { .service_id = user->service_id,
+                                      .notices = &notices,
                                       .ref = user->service_name,
                                       .quiet = flags_bool(c->flags, "quiet"),
                                       .rollback_asked = back,
@@ -93,6 +79,7 @@ static int wait_for_services(const struct rotation *r, bool back)
         if (c->report.outcome == OUTCOME_INTERRUPTED)
             break;
     }
+    progress_print_notices(c, &notices);
     return status;
 }
 
@@ -129,10 +116,8 @@ static int wait_for_rollout(struct rotation *r)
 
     if (c->report.outcome == OUTCOME_INTERRUPTED)
         return status;
-    if (status == 0 && c->report.outcome == OUTCOME_AWAITS_PROMOTION) {
-        tell_canaries(r);
+    if (status == 0 && c->report.outcome == OUTCOME_AWAITS_PROMOTION)
         return 0;
-    }
     if (status != 0)
         w.deadline_ms = client_now_ms(c->client) + watch_limit_ms(&w, ctl_context(c), VERDICT_MS);
     int rc = watch_run(ctl_context(c), &w, &e);

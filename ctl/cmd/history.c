@@ -173,11 +173,13 @@ static void tell_changes(struct ctl *c, const Skep__HistoryEntry *before,
 
 static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
 {
+    struct strings notices = { 0 };
     uint64_t changed_ms = client_now_ms(c->client);
     int status = 0;
 
     for (size_t i = 0; i < entry->n_members; i++) {
         const struct progress_options o = { .service_id = entry->members[i]->service_id,
+                                            .notices = &notices,
                                             .ref = entry->members[i]->name,
                                             .quiet = flags_bool(c->flags, "quiet"),
                                             .rollback_asked = true,
@@ -191,6 +193,7 @@ static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
             (void)fprintf(c->out, "%s\n", o.ref);
         status |= progress_wait(c, &o);
     }
+    progress_print_notices(c, &notices);
     return status;
 }
 

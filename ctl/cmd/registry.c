@@ -10,12 +10,12 @@
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
-#include "ctl/compose/wait.h"
 #include "ctl/ops/registry.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 #include "ctl/spec/local_engine.h"
 #include "ctl/spec/spec.h"
+#include "ctl/watch/watch.h"
 
 enum { PASSWORD_BYTES_MAX = 16 << 10, FIRST_RUN_MS_MAX = 90 * 1000 };
 
@@ -154,32 +154,34 @@ static int fill_credentials(struct ctl *c, Skep__RegistryLoginRequest *body, str
     return rc;
 }
 
-/* Waits until the leader has run the new login's helper once, and returns its error. */
-static int wait_for_helper(struct ctl *c, const char *registry, struct err *e)
+static int look_at_login(struct watch *w, struct context *scratch, struct err *e)
 {
-    uint64_t version = 0, began_ms = client_now_ms(c->client);
+    const Skep__RegistryLogin *login = NULL;
+    int rc = watch_for_change(w, scratch, e);
 
-    while (client_now_ms(c->client) - began_ms < FIRST_RUN_MS_MAX) {
-        CLEANUP_ARENA struct arena scratch = { 0 };
-        struct context context = *ctl_context(c);
-        const Skep__RegistryLogin *login = NULL;
-        int rc = wait_for_change(c, &version, e);
+    if (rc == 0)
+        rc = registry_login_get(scratch, w->ctx, &login, e);
+    if (rc != 0)
+        return rc;
+    w->done = login->error[0] != '\0' || login->attempted_at != 0 || login->helper[0] == '\0';
+    return login->error[0] != '\0' ? err_set(e, ERR_PRECONDITION, "%s", login->error) : 0;
+}
 
-        context.arena = &scratch;
-        if (rc == 0)
-            rc = registry_login_get(&context, registry, &login, e);
-        if (rc < 0)
-            return rc;
-        if (login->error[0] != '\0') {
-            (void)fprintf(c->err,
-                          "The leader keeps trying, and pulls use the previous credentials, if "
-                          "any. 'ctl registry logout %s' removes the login.\n",
-                          registry);
-            return err_set(e, ERR_PRECONDITION, "%s", login->error);
-        }
-        if (login->attempted_at != 0 || login->helper[0] == '\0')
-            return 0;
-    }
+/* Waits until the leader has run the new login's helper once, and returns its error. */
+static int wait_for_helper(struct ctl *c, char *registry, struct err *e)
+{
+    struct watch w = { .look = look_at_login,
+                       .ctx = registry,
+                       .deadline_ms = client_now_ms(c->client) + FIRST_RUN_MS_MAX };
+    int rc = watch_run(ctl_context(c), &w, e);
+
+    if (rc < 0 && w.done)
+        (void)fprintf(c->err,
+                      "The leader keeps trying, and pulls use the previous credentials, if "
+                      "any. 'ctl registry logout %s' removes the login.\n",
+                      registry);
+    if (rc != WATCH_TIMED_OUT)
+        return rc;
     return err_set(e, ERR_PRECONDITION,
                    "the leader has not run the helper yet; 'ctl registry ls' will show the result");
 }

@@ -241,6 +241,7 @@ static int parse_scale(struct ctl *c, const char *text, struct scale *ret)
 
 static int service_scale(struct ctl *c)
 {
+    struct strings notices = { 0 };
     size_t count = (size_t)flags_arg_count(c->flags);
     struct scale *list = arena_array(&c->arena, count, sizeof(*list));
     int status = 0;
@@ -266,6 +267,7 @@ static int service_scale(struct ctl *c)
 
     for (size_t i = 0; i < count && !flags_bool(c->flags, "detach"); i++) {
         struct progress_options o = { .before = list[i].service,
+                                      .notices = &notices,
                                       .ref = list[i].ref,
                                       .changed_ms = changed_ms,
                                       .timeout_ns = flags_duration(c->flags, "wait-timeout") };
@@ -277,6 +279,7 @@ static int service_scale(struct ctl *c)
             (void)fprintf(c->out, "%s\n", o.ref);
         status |= progress_wait(c, &o);
     }
+    progress_print_notices(c, &notices);
     return status;
 }
 

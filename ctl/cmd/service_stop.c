@@ -48,6 +48,7 @@ static int service_stop(struct ctl *c)
 
 static int service_start(struct ctl *c)
 {
+    struct strings notices = { 0 };
     struct change change = { .stop = false };
     int status = ctl_each(c, change_one, &change);
 
@@ -58,6 +59,7 @@ static int service_start(struct ctl *c)
     for (size_t i = 0; i < change.services.count; i++) {
         const Skep__Service *s = change.services.items[i]->service;
         const struct progress_options o = { .service_id = s->id,
+                                            .notices = &notices,
                                             .ref = service_name(s),
                                             .quiet = flags_bool(c->flags, "quiet"),
                                             .changed_ms = changed_ms,
@@ -70,6 +72,7 @@ static int service_start(struct ctl *c)
             (void)fprintf(c->out, "Waiting for %s\n", o.ref);
         status |= progress_wait(c, &o);
     }
+    progress_print_notices(c, &notices);
     return status;
 }
 

@@ -69,6 +69,7 @@ static bool resolve_is_known(const struct ctl *c)
 
 static int stack_deploy(struct ctl *c)
 {
+    struct strings notices = { 0 };
     struct deployment d = { .plan.stack = { .ctl = c,
                                             .name = flags_arg(c->flags, 0),
                                             .with_registry_auth =
@@ -100,6 +101,7 @@ static int stack_deploy(struct ctl *c)
 
     for (size_t i = 0; i < d.made_count && !flags_bool(c->flags, "detach"); i++) {
         struct progress_options o = { .service_id = d.made[i]->id,
+                                      .notices = &notices,
                                       .ref = d.plan.services.items[i]->annotations->name,
                                       .quiet = flags_bool(c->flags, "quiet"),
                                       .changed_ms = changed_ms,
@@ -112,6 +114,7 @@ static int stack_deploy(struct ctl *c)
             (void)fprintf(c->out, "%s\n", o.ref);
         status |= progress_wait(c, &o);
     }
+    progress_print_notices(c, &notices);
     return status;
 }
 

@@ -1,40 +1,46 @@
 #include "ctl/compose/wait.h"
 
-#include <inttypes.h>
 #include <string.h>
 
-#include "common/model/awaited.h"
-#include "common/message.h"
-#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/compose/deployed.h"
-#include "ctl/compose/judge.h"
 #include "ctl/compose/ties.h"
-#include "ctl/model/words.h"
 #include "ctl/ops/promote.h"
-#include "ctl/ops/service.h"
-#include "ctl/ops/task.h"
 #include "ctl/show/progress.h"
 #include "ctl/show/terminal.h"
+#include "ctl/watch/goal.h"
+#include "ctl/watch/tracker.h"
 
 enum {
     WATCH_MS = 1000,
-    GATHER_MS = 20,        /* changes come in bursts, and each look lists all tasks */
-    SETTLE_MS = 1000,      /* a new task without a health check must stay up this long */
-    STALL_MS = 10 * 1000,  /* without any progress, in addition to the services' own delays */
-    OUTAGE_MS = 30 * 1000, /* without an answer from the managers */
+    LOOK_MS = 250,
+    SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
+    STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
     LINGER_MS = 1000,
     LAST_LINES = 20,
     REASON_BYTES = 400,
+};
+
+/* What a verdict means for the command. Of several replicas, the last in this order counts. */
+enum phase {
+    PHASE_COMPLETED,
+    PHASE_RUNNING,
+    PHASE_UNHEALTHY, /* it runs, fails its health check, and is not stopped for that */
+    PHASE_WAITING,   /* nothing happens to it now */
+    PHASE_RETRYING,
+    PHASE_STARTING,
+    PHASE_FAILED,
 };
 
 struct watched {
     const Skep__Service *deployed;
     bool must_complete, must_be_healthy;
     bool told_of_volume;
-    bool held;              /* as in judged_service */
-    struct verdict verdict; /* valid during one look */
+    bool held; /* see goal.h */
+    enum phase phase;
+    const Skep__Task *task; /* its status explains the phase; may be NULL */
+    struct verdict verdict; /* this, `task` and `now` are valid during one look */
     const Skep__Service *now;
     uint64_t running_ms; /* since when it runs; 0: it does not */
     char said[REASON_BYTES];
@@ -52,43 +58,15 @@ struct waiter {
     struct ctl *c;
     const struct wait_options *o;
     struct watched *all;
-    struct context context; /* its arena lasts for one look */
-    struct objects nodes;
-    uint64_t version, calm_since;
-    uint64_t began_ms, progress_ms, stall_ms;
+    struct arena *scratch; /* lasts for one look */
+    struct tracker tracker;
+    /* The store's version since which no service is starting, or UINT64_MAX. Before that, a task
+     * may fail only because another service is not there yet. */
+    uint64_t calm_since;
+    uint64_t progress_ms, stall_ms;
     bool started; /* all services have run */
+    int exit_code;
 };
-
-int wait_for_change(struct ctl *c, uint64_t *version, struct err *e)
-{
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
-    Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
-    struct client_request r = { .method = METHOD(WATCH),
-                                .body = &body.base,
-                                .wait_ms = *version > 0 ? WATCH_MS / 4 : 0 };
-    ProtobufCMessage *m = NULL;
-
-    body.since = *version;
-    body.kinds = kinds;
-    body.n_kinds = ARRAY_LEN(kinds);
-    body.wait_ms = r.wait_ms;
-    int rc = *version > 0 ? client_sleep(c->client, GATHER_MS, e) : 0;
-
-    if (rc == 0)
-        rc = client_call(c->client, &r, &scratch, &m, e);
-    if (rc == 0)
-        *version = ((const Skep__WatchResponse *)m)->version;
-    return rc;
-}
-
-static bool is_on_down_node(const struct objects *nodes, const char *id)
-{
-    const Skep__Node *n = objects_node(nodes, id);
-
-    return id[0] != '\0' &&
-           (n == NULL || (n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN));
-}
 
 /* A timeout counts from the stop signal, which comes only when the task has left the balancers. */
 static uint64_t with_linger(uint64_t kill_ms)
@@ -98,51 +76,111 @@ static uint64_t with_linger(uint64_t kill_ms)
 
 /* ---- looking ---- */
 
-static bool is_current(struct waiter *w, struct revisions *known, const Skep__Service *s,
-                       const Skep__Task *t)
+/* Only a failure during this command ends the wait. */
+static enum phase phase_of_failure(const struct waiter *w, const struct watched *x,
+                                   const struct verdict_replica *r)
 {
-    if (t->job_iteration != s->job_iteration)
-        return false;
-    if (t->spec_version == s->meta->spec_version ||
-        (t->status != NULL && service_run_stands(s, t->status->state)))
-        return true;
-    const Skep__ServiceSpec *spec = revisions_find(&w->context, known, t, s);
-    bool updating =
-        s->update_status != NULL && s->update_status->state == SKEP__UPDATE_STATUS__STATE__UPDATING;
+    const Skep__Task *t = r->cause.task;
+    const Skep__RestartPolicy *policy = x->now->spec->task->restart;
+    bool given_up = r->state == REPLICA_FAILED;
+    bool hopeless = given_up || task_state(t) == SKEP__TASK_STATE__TASK_REJECTED ||
+                    (t->restarts + 1 >= VERDICT_CRASH_LOOP && t->meta->version > w->calm_since);
 
-    /* The update tells whether a task may stay under a new placement. */
-    return spec != NULL && specs_agree(spec, s->spec) &&
-           (!updating || message_equal((const ProtobufCMessage *)spec->task->placement,
-                                       (const ProtobufCMessage *)s->spec->task->placement));
+    if (hopeless && task_ended_itself(t) && t->meta->version > w->o->since)
+        return PHASE_FAILED;
+    if (given_up || policy->condition == SKEP__RESTART_CONDITION__RESTART_NONE)
+        return PHASE_WAITING;
+    return PHASE_RETRYING;
 }
 
-static void judge_service(struct waiter *w, struct watched *x, const struct objects *tasks)
+static enum phase phase_of(const struct waiter *w, const struct watched *x,
+                           const struct verdict_replica *r)
 {
-    struct revisions known = { 0 };
-    struct judged_service j = {
-        .service = x->now,
-        .tasks = arena_array(w->context.arena, tasks->count + 1, sizeof(*j.tasks)),
-        .spec_version = x->deployed->meta->spec_version,
-        .must_complete = x->must_complete,
-        .must_be_healthy = x->must_be_healthy,
-        .verify = w->o->verify,
-        .only_starts = w->o->only_starts && x->deployed->meta->spec_version <= w->o->since,
-        .since = w->o->since,
-        .calm_since = w->calm_since,
-    };
+    if (r->outdated && !x->held)
+        return PHASE_WAITING;
+    if (r->state == REPLICA_COMPLETED)
+        return PHASE_COMPLETED;
+    if (goal_is_met(r, x->held) && !x->must_complete)
+        return PHASE_RUNNING;
+    if (r->state >= REPLICA_RESTARTING)
+        return phase_of_failure(w, x, r);
+    if (r->state == REPLICA_UNHEALTHY)
+        return r->task->status->unhealthy && !x->must_complete ? PHASE_UNHEALTHY : PHASE_STARTING;
+    if (r->state == REPLICA_RUNNING || (r->state <= REPLICA_WAITING && x->verdict.moving))
+        return PHASE_STARTING;
+    return PHASE_WAITING;
+}
 
-    x->held = j.held = (w->o->scales || j.only_starts) && service_update_is_held(x->deployed) &&
-                       service_update_is_held(x->now);
-    j.excuses = j.held && w->o->scales && service_update_has_failed(x->now);
-    for (size_t i = 0; i < tasks->count; i++) {
-        const Skep__Task *t = tasks->items[i]->task;
+static void weigh_replicas(const struct waiter *w, struct watched *x)
+{
+    const struct verdict *v = &x->verdict;
 
-        if (strcmp(t->service_id, x->now->id) == 0)
-            j.tasks[j.task_count++] =
-                (struct judged_task){ t, is_current(w, &known, x->now, t),
-                                      is_on_down_node(&w->nodes, t->node_id) };
+    for (const struct verdict_replica *r = v->replicas; r < v->replicas + v->replica_count; r++) {
+        enum phase phase = phase_of(w, x, r);
+
+        if (phase < x->phase || (phase == x->phase && x->task != NULL) ||
+            (w->o->scales && goal_excuses(v, r, x->held)))
+            continue;
+        x->phase = phase;
+        x->task = phase == PHASE_RUNNING ? r->task : r->cause.task;
+        if (r->outdated && !x->held)
+            x->task = NULL;
     }
-    x->verdict = judge(&j);
+    if (x->phase < PHASE_WAITING && !v->converged &&
+        (v->replica_count == 0 || v->replica_count != v->replicas_desired)) {
+        x->phase = PHASE_WAITING;
+        x->task = NULL;
+    }
+    if (x->phase == PHASE_WAITING && v->moving)
+        x->phase = PHASE_STARTING;
+}
+
+/* Returns what the managers have made of the service's update, or else `otherwise`. */
+static enum outcome outcome_of(const struct watched *x, enum outcome otherwise)
+{
+    if (x->verdict.update == UPDATE_CANARY)
+        return OUTCOME_AWAITS_PROMOTION;
+    if (!service_in_rollback(x->now))
+        return x->verdict.update == UPDATE_FAILED ? OUTCOME_PAUSED : otherwise;
+    return x->now->meta->spec_version != x->deployed->meta->spec_version ? OUTCOME_ROLLED_BACK
+                                                                         : otherwise;
+}
+
+/* The task that has made an update fail need not have ended: it may be unhealthy or lack a node. */
+static const Skep__Task *last_with_error(const struct tracked *s, uint64_t since)
+{
+    const Skep__Task *last = NULL;
+
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (task_error(s->tasks[i])[0] != '\0' && s->tasks[i]->meta->version > since) {
+            last = s->tasks[i];
+            since = last->meta->version;
+        }
+    }
+    return last;
+}
+
+static void weigh_service(const struct waiter *w, struct watched *x, const struct tracked *s)
+{
+    const struct wait_options *o = w->o;
+    /* A command that has sent no spec is not concerned with an earlier update. */
+    bool only_starts = o->only_starts && x->deployed->meta->spec_version <= o->since;
+    bool updating = service_update_state(x->now) == SKEP__UPDATE_STATUS__STATE__UPDATING;
+    const Skep__Task *culprit = last_with_error(s, o->since);
+
+    x->held = (o->scales || only_starts) && service_update_is_held(x->deployed) &&
+              service_update_is_held(x->now);
+    weigh_replicas(w, x);
+    if (outcome_of(x, OUTCOME_CONVERGED) >= OUTCOME_ROLLED_BACK && !only_starts && !x->held &&
+        (culprit != NULL || x->now->meta->version > o->since)) {
+        x->phase = PHASE_FAILED;
+        x->task = culprit;
+    } else if (updating && !x->held &&
+               (x->phase == PHASE_UNHEALTHY || (x->phase == PHASE_RUNNING && o->verify))) {
+        x->phase = PHASE_STARTING;
+    } else if (x->phase == PHASE_UNHEALTHY && (o->verify || x->must_be_healthy)) {
+        x->phase = PHASE_FAILED;
+    }
 }
 
 static void kill_task(struct ctl *c, struct arena *a, const Skep__Task *t);
@@ -152,8 +190,7 @@ static void kill_if_late(struct waiter *w, const Skep__Task *t)
     uint64_t now_ms = client_now_ms(w->c->client);
     struct stopping *s = w->stopping;
 
-    if (t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN || t->status == NULL ||
-        t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+    if (task_is_wanted(t) || !task_is_on_node(t))
         return;
     while (s != NULL && strcmp(s->task_id, t->id) != 0)
         s = s->next;
@@ -164,84 +201,69 @@ static void kill_if_late(struct waiter *w, const Skep__Task *t)
     }
     if (!s->killed && now_ms - s->since_ms >= with_linger(w->o->kill_ms)) {
         s->killed = true;
-        kill_task(w->c, w->context.arena, t);
+        kill_task(w->c, w->scratch, t);
     }
 }
 
-static int look(struct waiter *w, struct err *e)
+static int judge_services(struct waiter *w, struct context *c, struct err *e)
 {
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    struct objects services = { 0 }, tasks = { 0 };
+    for (struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
+        struct tracked s = tracker_judge(&w->tracker, c, x->deployed->id);
 
-    arena_reset(w->context.arena);
-    kv_set(w->context.arena, &f.n_labels, &f.labels, STACK_LABEL, w->o->stack);
-    /* Tasks come first: a service that was rolled back meanwhile is then seen to be. */
-    int rc = compose_tasks(&w->context, w->o->services, &tasks, e);
-
-    if (rc == 0)
-        rc = object_list(&w->context, SKEP__KIND__KIND_SERVICE, &f, &services, e);
-    if (rc == 0)
-        rc = object_list(&w->context, SKEP__KIND__KIND_NODE, NULL, &w->nodes, e);
-    for (size_t i = 0; rc == 0 && w->o->kills && i < tasks.count; i++)
-        kill_if_late(w, tasks.items[i]->task);
-    for (size_t i = 0; rc == 0 && i < w->o->services->count; i++) {
-        struct watched *x = &w->all[i];
-
-        x->now = objects_service(&services, x->deployed->id);
-        if (x->now != NULL)
-            judge_service(w, x, &tasks);
-        else if (w->started)
-            x->verdict = (struct verdict){ .ended = true };
-        else
+        if (s.service == NULL && !w->started)
             return err_set(e, ERR_NOT_FOUND, "service %s was removed", service_name(x->deployed));
+        for (size_t i = 0; w->o->kills && i < s.task_count; i++)
+            kill_if_late(w, s.tasks[i]);
+        x->now = s.service;
+        x->verdict = s.verdict;
+        x->phase = PHASE_COMPLETED;
+        x->task = NULL;
+        if (x->now != NULL && x->now->spec->schedule == NULL) /* its runs are no part of a start */
+            weigh_service(w, x, &s);
     }
-    return rc;
+    return 0;
 }
 
 /* ---- telling ---- */
 
 static const char *reason_of(struct waiter *w, const struct watched *x)
 {
-    const Skep__Task *t = x->verdict.task;
-    const Skep__Node *node = t != NULL ? objects_node(&w->nodes, t->node_id) : NULL;
+    const Skep__Task *t = x->task;
+    const Skep__Node *node = t != NULL ? tracker_node(&w->tracker, t->node_id) : NULL;
     const char *text = "it has no task; check that a node is active and fits its placement";
 
     if (x->now->endpoint != NULL && x->now->endpoint->error[0] != '\0')
         text = x->now->endpoint->error;
-    else if (t != NULL && t->status != NULL && t->status->error[0] != '\0')
+    else if (t != NULL && task_is_on_node(t) && node_is_down(node))
+        text = reason_sentence(REASON(NODE_DOWN));
+    else if (t != NULL && task_error(t)[0] != '\0')
         text = t->status->error;
-    else if (t != NULL && t->status != NULL && t->status->state == SKEP__TASK_STATE__TASK_COMPLETE)
+    else if (t != NULL && task_completed(t))
         text = "it exits with 0 and is restarted; use restart: \"no\" if it is meant to end";
     else if (t != NULL && t->status != NULL)
         text =
-            t->status->message[0] != '\0' ? t->status->message : text_task_state(t->status->state);
+            t->status->message[0] != '\0' ? t->status->message : task_state_name(t->status->state);
     else if (x->now->update_status != NULL && x->now->update_status->message[0] != '\0')
         text = x->now->update_status->message;
-    text = terminal_line(w->context.arena, text);
-    if (awaited_is(text)) /* the node would seem to be that of the awaited service */
+    text = terminal_line(w->scratch, text);
+    if (reason_is_dependency(task_reason(t))) /* the node would seem to be the dependency's */
         return text;
-    return node != NULL ? arena_printf(w->context.arena, "%s (on %s)", text, node_name(node))
-                        : text;
+    return node != NULL ? arena_printf(w->scratch, "%s (on %s)", text, node_name(node)) : text;
 }
 
 /* Returns what the service waits for if that is the promotion of a dependency, or else NULL. */
 static const char *awaited_canaries(const struct watched *x)
 {
-    const Skep__UpdateStatus *u = x->now->update_status;
-    const Skep__Task *t = x->verdict.task;
+    const struct cause *awaited = goal_awaited(&x->verdict, false);
 
-    if (u != NULL && awaited_promotion(u->message))
-        return u->message;
-    return t != NULL && t->status != NULL && t->desired_state <= SKEP__TASK_STATE__TASK_READY &&
-                   awaited_promotion(t->status->error)
-               ? t->status->error
-               : NULL;
+    return awaited != NULL && awaited->reason == REASON(DEPENDENCY_UNPROMOTED) ? awaited->text
+                                                                               : NULL;
 }
 
 /* Prints a line when the state of a service has changed. */
 static void tell(struct waiter *w, struct watched *x, bool settled)
 {
-    const Skep__Task *t = x->verdict.task;
+    const Skep__Task *t = x->task;
     const char *text = "starting";
     char line[REASON_BYTES];
 
@@ -259,21 +281,21 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
         text = "waits for the promotion of a dependency";
     else if (x->now->spec->schedule != NULL)
         text = "scheduled";
-    else if (x->verdict.state == VERDICT_COMPLETED)
+    else if (x->phase == PHASE_COMPLETED)
         text = t != NULL ? "completed" : "has no replicas";
-    else if (x->verdict.state == VERDICT_RUNNING && settled)
+    else if (x->phase == PHASE_RUNNING && settled)
         text = "running";
-    else if (x->verdict.state == VERDICT_UNHEALTHY)
-        text = arena_printf(w->context.arena, "runs, but is %s", reason_of(w, x));
-    else if (x->verdict.state == VERDICT_RETRYING)
-        text = arena_printf(w->context.arena, "restarting after: %s", reason_of(w, x));
-    else if (x->verdict.state == VERDICT_STARTING && t != NULL && t->status != NULL &&
-             t->status->unready && t->status->error[0] != '\0')
-        text = arena_printf(w->context.arena, "starting, %s", reason_of(w, x));
-    else if (x->verdict.state == VERDICT_WAITING && t != NULL && t->status != NULL &&
-             t->status->state <= SKEP__TASK_STATE__TASK_RUNNING && t->status->error[0] != '\0')
+    else if (x->phase == PHASE_UNHEALTHY)
+        text = arena_printf(w->scratch, "runs, but is %s", reason_of(w, x));
+    else if (x->phase == PHASE_RETRYING)
+        text = arena_printf(w->scratch, "restarting after: %s", reason_of(w, x));
+    else if (x->phase == PHASE_STARTING && t != NULL && t->status != NULL && t->status->unready &&
+             t->status->error[0] != '\0')
+        text = arena_printf(w->scratch, "starting, %s", reason_of(w, x));
+    else if (x->phase == PHASE_WAITING && t != NULL && !task_has_ended(t) &&
+             task_error(t)[0] != '\0')
         text = reason_of(w, x);
-    else if (x->verdict.state == VERDICT_WAITING || x->verdict.state == VERDICT_FAILED)
+    else if (x->phase == PHASE_WAITING || x->phase == PHASE_FAILED)
         return;
     (void)snprintf(line, sizeof(line), "%.*s", REASON_BYTES - 1, text);
     if (strcmp(line, x->said) != 0 && w->c->report.json != NULL)
@@ -283,33 +305,17 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
     memcpy(x->said, line, sizeof(line));
 }
 
-/* Returns what the managers have made of the service's update, or else `otherwise`. */
-static enum outcome outcome_of(const struct watched *x, enum outcome otherwise)
-{
-    const Skep__UpdateStatus *u = x->now->update_status;
-
-    if (service_awaits_promotion(x->now))
-        return OUTCOME_AWAITS_PROMOTION;
-    if (u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__PAUSED)
-        return OUTCOME_PAUSED;
-    if (u == NULL || u->state < SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED ||
-        x->now->meta->spec_version == x->deployed->meta->spec_version)
-        return otherwise;
-    return OUTCOME_ROLLED_BACK;
-}
-
 /* cause is OUTCOME_FAILED or OUTCOME_TIMED_OUT. */
 static int fail(struct waiter *w, const struct watched *x, enum outcome cause, struct err *e)
 {
     const char *how = cause == OUTCOME_TIMED_OUT ? "has not started within --wait-timeout"
-                      : x->must_complete && x->verdict.state == VERDICT_FAILED ? "did not complete"
-                                                                               : "cannot start";
+                      : x->must_complete && x->phase == PHASE_FAILED ? "did not complete"
+                                                                     : "cannot start";
     enum outcome result = outcome_of(x, cause);
-    const Skep__Task *t = x->verdict.task;
+    const Skep__Task *t = x->task;
     const char *outcome = "";
 
-    if (t != NULL && t->status != NULL && t->status->state > SKEP__TASK_STATE__TASK_RUNNING &&
-        t->status->state != SKEP__TASK_STATE__TASK_REJECTED) {
+    if (t != NULL && task_has_ended(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED) {
         const struct project_logs_options last = { .services = w->o->services,
                                                    .task_id = t->id,
                                                    .tail = LAST_LINES,
@@ -339,13 +345,13 @@ static int fail(struct waiter *w, const struct watched *x, enum outcome cause, s
 static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_ms)
 {
     const Skep__HealthConfig *h = x->now->spec->task->container->healthcheck;
-    const Skep__Task *t = x->verdict.task;
+    const Skep__Task *t = x->task;
 
     if (!x->held && (service_awaits_promotion(x->now) || awaited_canaries(x) != NULL))
         return true;
-    if (x->verdict.state != VERDICT_RUNNING) {
+    if (x->phase != PHASE_RUNNING) {
         x->running_ms = 0;
-        return x->verdict.state == VERDICT_COMPLETED || x->verdict.state == VERDICT_UNHEALTHY;
+        return x->phase == PHASE_COMPLETED || x->phase == PHASE_UNHEALTHY;
     }
     if (x->running_ms == 0)
         x->running_ms = now_ms;
@@ -358,10 +364,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
  * progress deadline limits that, except while the update waits for a dependency. */
 static bool awaits_decision(const struct waiter *w, const struct watched *x)
 {
-    const Skep__UpdateStatus *u = x->now->update_status;
-
-    return w->c->report.detailed && u != NULL && u->state == SKEP__UPDATE_STATUS__STATE__UPDATING &&
-           !awaited_is(u->message);
+    return w->c->report.detailed && x->verdict.update == UPDATE_ROLLING;
 }
 
 static void report_started(struct waiter *w)
@@ -374,17 +377,17 @@ static void report_started(struct waiter *w)
             (void)fprintf(w->c->out, PROMOTION_ADVICE, service_name(x->now), service_name(x->now));
         else if (x->held && awaited == NULL)
             (void)fprintf(w->c->out, HELD_NOTICE, service_name(x->now),
-                          terminal_line(w->context.arena, x->now->update_status->message));
+                          terminal_line(w->scratch, x->now->update_status->message));
         if (awaited != NULL)
             (void)fprintf(w->c->out, DEPENDENT_ADVICE, service_name(x->now),
-                          terminal_line(w->context.arena, awaited));
+                          terminal_line(w->scratch, awaited));
         report_outcome(w->c, x->now,
                        canary || awaited != NULL ? OUTCOME_AWAITS_PROMOTION : OUTCOME_CONVERGED);
     }
 }
 
 /* Sets w->started when all services run. */
-static int decide_start(struct waiter *w, struct err *e)
+static int decide_start(struct waiter *w, bool overdue, struct err *e)
 {
     uint64_t now_ms = client_now_ms(w->c->client);
     const struct watched *late = NULL;
@@ -394,25 +397,38 @@ static int decide_start(struct waiter *w, struct err *e)
         bool settled = is_settled(w, x, now_ms);
 
         tell(w, x, settled);
-        if (x->verdict.state == VERDICT_FAILED && !settled && !awaits_decision(w, x))
+        if (x->phase == PHASE_FAILED && !settled && !awaits_decision(w, x))
             return fail(w, x, OUTCOME_FAILED, e);
-        starting |= x->verdict.state == VERDICT_STARTING && x->verdict.task != NULL &&
-                    x->verdict.task->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED;
-        retrying |= !settled && (x->verdict.state != VERDICT_WAITING || awaits_decision(w, x));
+        starting |= x->phase == PHASE_STARTING && x->task != NULL &&
+                    x->task->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED;
+        retrying |= !settled && (x->phase != PHASE_WAITING || awaits_decision(w, x));
         if (!settled && late == NULL)
             late = x;
     }
     w->started = late == NULL;
     if (w->started)
         report_started(w);
-    w->calm_since = starting ? UINT64_MAX : MIN(w->calm_since, w->version);
+    w->calm_since = starting ? UINT64_MAX : MIN(w->calm_since, w->tracker.version);
     if (starting || retrying)
         w->progress_ms = now_ms;
-    if (late != NULL && w->o->timeout_s > 0 && (now_ms - w->began_ms) / 1000 >= w->o->timeout_s)
+    if (late != NULL && overdue)
         return fail(w, late, OUTCOME_TIMED_OUT, e);
     if (late != NULL && now_ms - w->progress_ms >= w->stall_ms)
         return fail(w, late, OUTCOME_FAILED, e);
     return 0;
+}
+
+static int highest_exit_code(const struct verdict *v)
+{
+    int code = 0;
+
+    for (size_t i = 0; i < v->replica_count; i++) {
+        const Skep__Task *t = v->replicas[i].task;
+
+        if (t->status != NULL && t->status->container != NULL)
+            code = MAX(code, MAX(t->status->container->exit_code, task_failed(t) ? 1 : 0));
+    }
+    return code;
 }
 
 /* Tells whether the services whose end is awaited have ended. */
@@ -422,118 +438,93 @@ static bool has_ended(const struct waiter *w, int *ret_exit_code)
 
     for (const struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
         const char *name = compose_name(x->deployed->spec);
+        bool ended = x->now == NULL || x->verdict.ended;
         bool awaited = w->o->until_this_ends != NULL ? strcmp(name, w->o->until_this_ends) == 0
                                                      : w->o->until_any_ends && !x->must_complete;
 
-        awaited |= w->o->until_any_fails && x->verdict.exit_code != 0;
-        if (awaited && x->verdict.ended && x->verdict.state != VERDICT_WAITING) {
-            *ret_exit_code = x->verdict.exit_code;
+        awaited |= w->o->until_any_fails && highest_exit_code(&x->verdict) != 0;
+        if (awaited && ended && x->phase != PHASE_WAITING) {
+            *ret_exit_code = highest_exit_code(&x->verdict);
             return true;
         }
-        all &= x->verdict.ended || x->now->run_state == SKEP__RUN_STATE__RUN_STOPPED;
+        all &= ended || x->now->run_state == SKEP__RUN_STATE__RUN_STOPPED;
     }
     return all && w->started;
 }
 
-static bool is_outage(int rc)
+/* Prints logs until the next look is due. */
+static int print_logs(struct waiter *w, struct err *e)
 {
-    return rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER || rc == -ERR_TIMEOUT ||
-           rc == -ERR_STALE;
-}
-
-/* Lets time pass until the next look is due. */
-static int pause_between_looks(struct waiter *w, struct err *e)
-{
-    uint64_t until_ms = client_now_ms(w->c->client) + (w->started ? WATCH_MS : WATCH_MS / 4);
+    uint64_t until_ms = client_now_ms(w->c->client) + (w->started ? WATCH_MS : LOOK_MS);
     bool done = false;
     int rc = 0;
 
-    if (w->o->logs == NULL)
-        return wait_for_change(w->c, &w->version, e);
     while (rc == 0 && client_now_ms(w->c->client) < until_ms) {
         rc = project_logs_print(w->o->logs, &done, e);
         if (rc == 0 && done)
-            rc = client_sleep(w->c->client, WATCH_MS / 4, e);
+            rc = client_sleep(w->c->client, LOOK_MS, e);
     }
-    w->version = 0;
-    return rc == 0 ? wait_for_change(w->c, &w->version, e) : rc;
+    return rc;
 }
 
-static int follow(struct waiter *w, int *ret_exit_code, struct err *e)
+static int look_at_start(struct watch *watch, struct context *scratch, struct err *e)
 {
-    uint64_t answered_ms = client_now_ms(w->c->client);
-    int rc = wait_for_change(w->c, &w->version, e);
+    struct waiter *w = watch->ctx;
+    bool attached = w->o->logs != NULL;
+    int rc = tracker_read(&w->tracker, scratch, attached ? 0 : LOOK_MS, e);
 
-    for (;;) {
-        if (rc == 0)
-            rc = look(w, e);
-        if (rc == 0) {
-            answered_ms = client_now_ms(w->c->client);
-            if (w->o->logs != NULL && has_ended(w, ret_exit_code))
-                return pause_between_looks(w, e); /* prints the last lines */
-            rc = w->started ? 0 : decide_start(w, e);
-            if (rc < 0 || (w->started && w->o->logs == NULL))
-                return rc;
-        } else if (is_outage(rc) && client_now_ms(w->c->client) - answered_ms < OUTAGE_MS) {
-            rc = client_sleep(w->c->client, WATCH_MS, e);
-            w->progress_ms = client_now_ms(w->c->client);
-        }
-        if (rc < 0)
-            return rc;
-        rc = pause_between_looks(w, e);
+    w->scratch = scratch->arena;
+    if (rc == 0)
+        rc = judge_services(w, scratch, e);
+    if (rc < 0)
+        return rc;
+    if (watch->outage != 0)
+        w->progress_ms = client_now_ms(scratch->client);
+    if (attached && has_ended(w, &w->exit_code)) {
+        watch->done = true;
+    } else if (!w->started) {
+        rc = decide_start(w, watch->overdue, e);
+        watch->done = w->started && !attached;
     }
-}
-
-static bool is_awaited(const struct wait_options *o, const Skep__Service *s,
-                       Skep__Dependency__Condition condition)
-{
-    for (size_t i = 0; i < o->services->count; i++) {
-        const Skep__ServiceSpec *other = o->services->items[i]->service->spec;
-
-        for (size_t k = 0; k < other->n_depends_on; k++) {
-            const Skep__Dependency *on = other->depends_on[k];
-
-            if (on->condition == condition && strcmp(on->service, service_name(s)) == 0 &&
-                !(on->optional && condition == SKEP__DEPENDENCY__CONDITION__HEALTHY))
-                return true;
-        }
+    if (w->started) { /* the deadline is only for the start */
+        watch->deadline_ms = 0;
+        watch->overdue = false;
     }
-    return false;
-}
-
-static bool must_complete(const struct wait_options *o, const Skep__Service *s)
-{
-    return is_awaited(o, s, SKEP__DEPENDENCY__CONDITION__COMPLETED) ||
-           s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
-           s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB ||
-           strings_has(&o->must_complete, service_name(s));
+    return rc == 0 && attached ? print_logs(w, e) : rc;
 }
 
 int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    struct waiter w = { .c = c, .o = o, .context = *ctl_context(c), .calm_since = UINT64_MAX };
+    struct waiter w = { .c = c, .o = o, .calm_since = UINT64_MAX };
+    struct watch watch = { .look = look_at_start, .ctx = &w };
 
-    w.context.arena = &scratch;
-    w.began_ms = w.progress_ms = client_now_ms(c->client);
+    w.progress_ms = client_now_ms(c->client);
+    if (o->timeout_s > 0)
+        watch.deadline_ms = w.progress_ms + MIN(o->timeout_s, UINT32_MAX) * 1000;
     w.all = arena_array(&c->arena, o->services->count + 1, sizeof(*w.all));
     for (size_t i = 0; i < o->services->count; i++) {
         const Skep__Service *s = o->services->items[i]->service;
         const Skep__UpdateConfig *u = s->spec->update;
+        struct watched *x = &w.all[i];
 
-        w.all[i] = (struct watched){ .deployed = s,
-                                     .must_complete = must_complete(o, s),
-                                     .must_be_healthy =
-                                         is_awaited(o, s, SKEP__DEPENDENCY__CONDITION__HEALTHY) ||
-                                         strings_has(&o->must_be_healthy, service_name(s)),
-                                     .told_of_volume = ties_anonymous_path(s->spec, s) != NULL };
+        strings_add(&c->arena, &w.tracker.service_ids, s->id);
+        x->deployed = s;
+        x->must_complete = service_is_job(s->spec) ||
+                           strings_has(&o->must_complete, service_name(s)) ||
+                           goal_is_required(o->services, s, SKEP__DEPENDENCY__CONDITION__COMPLETED);
+        x->must_be_healthy = strings_has(&o->must_be_healthy, service_name(s)) ||
+                             goal_is_required(o->services, s, SKEP__DEPENDENCY__CONDITION__HEALTHY);
+        x->told_of_volume = ties_anonymous_path(s->spec, s) != NULL;
         if (u != NULL && s->update_status != NULL)
             w.stall_ms = MAX(w.stall_ms,
                              (uint64_t)(u->delay / TEXT_NS_PER_MS + u->monitor / TEXT_NS_PER_MS));
     }
     w.stall_ms += STALL_MS;
-    *ret_exit_code = 0;
-    return follow(&w, ret_exit_code, e);
+    int rc = watch_run(ctl_context(c), &watch, e);
+
+    tracker_deinit(&w.tracker);
+    *ret_exit_code = w.exit_code;
+    return rc == WATCH_TIMED_OUT ? watch.outage : rc;
 }
 
 /* ---- stopping ---- */
@@ -557,16 +548,46 @@ static void kill_task(struct ctl *c, struct arena *a, const Skep__Task *t)
         (void)fprintf(c->err, "--timeout has no effect on task %s: %s\n", t->id, e.message);
 }
 
-/* Tells whether somebody has started t's service again since `services` was read. */
-static bool is_of_later_start(const struct objects *services, const Skep__Task *t)
-{
-    for (size_t i = 0; i < services->count; i++) {
-        const Skep__Service *s = services->items[i]->service;
+struct stopper {
+    struct ctl *c;
+    const struct objects *services;
+    const struct stop_limits *limits;
+    struct tracker tracker;
+    struct strings killed;
+    uint64_t began_ms;
+};
 
-        if (strcmp(s->id, t->service_id) == 0)
-            return t->start_count > s->start_count;
+static int look_at_stop(struct watch *watch, struct context *scratch, struct err *e)
+{
+    struct stopper *w = watch->ctx;
+    int rc = tracker_read(&w->tracker, scratch, LOOK_MS, e);
+    bool kills = client_now_ms(scratch->client) - w->began_ms >= with_linger(w->limits->kill_ms);
+
+    watch->done = rc == 0;
+    for (size_t i = 0; rc == 0 && i < w->services->count; i++) {
+        const Skep__Service *stopped = w->services->items[i]->service;
+        struct tracked s = tracker_judge(&w->tracker, scratch, stopped->id);
+
+        for (size_t k = 0; k < s.task_count; k++) {
+            const Skep__Task *t = s.tasks[k];
+            bool started_again = t->start_count > stopped->start_count;
+
+            if (!task_is_on_node(t) || started_again ||
+                node_is_down(tracker_node(&w->tracker, t->node_id)))
+                continue;
+            watch->done = false;
+            if (watch->overdue)
+                return err_set(e, ERR_PRECONDITION,
+                               "task %s has not stopped within --wait-timeout; it continues to "
+                               "stop in the background",
+                               t->id);
+            if (kills && !task_is_wanted(t) && !strings_has(&w->killed, t->id)) {
+                strings_add(&w->c->arena, &w->killed, arena_strdup(&w->c->arena, t->id));
+                kill_task(w->c, scratch->arena, t);
+            }
+        }
     }
-    return false;
+    return rc;
 }
 
 int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms, struct err *e)
@@ -579,45 +600,15 @@ int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms
 int wait_stopped_within(struct ctl *c, const struct objects *services,
                         const struct stop_limits *limits, struct err *e)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    struct context context = *ctl_context(c);
-    uint64_t version = 0, began_ms = client_now_ms(c->client);
-    struct strings killed = { 0 };
-    bool left = true;
-    int rc = 0;
+    struct stopper w = { c, services, limits, .began_ms = client_now_ms(c->client) };
+    struct watch watch = { .look = look_at_stop, .ctx = &w };
 
-    context.arena = &scratch;
-    while (rc == 0 && left) {
-        struct objects tasks = { 0 }, nodes = { 0 };
+    if (limits->give_up_ms != UINT64_MAX)
+        watch.deadline_ms = w.began_ms + limits->give_up_ms;
+    for (size_t i = 0; i < services->count; i++)
+        strings_add(&c->arena, &w.tracker.service_ids, services->items[i]->service->id);
+    int rc = watch_run(ctl_context(c), &watch, e);
 
-        arena_reset(&scratch);
-        left = false;
-        rc = wait_for_change(c, &version, e);
-        if (rc == 0)
-            rc = compose_tasks(&context, services, &tasks, e);
-        if (rc == 0)
-            rc = object_list(&context, SKEP__KIND__KIND_NODE, NULL, &nodes, e);
-        for (size_t i = 0; rc == 0 && i < tasks.count; i++) {
-            const Skep__Task *t = tasks.items[i]->task;
-
-            if (t->status == NULL || t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED ||
-                t->status->state > SKEP__TASK_STATE__TASK_RUNNING ||
-                is_on_down_node(&nodes, t->node_id) || is_of_later_start(services, t))
-                continue;
-            left = true;
-            uint64_t waited_ms = client_now_ms(c->client) - began_ms;
-
-            if (waited_ms >= limits->give_up_ms)
-                return err_set(e, ERR_PRECONDITION,
-                               "task %s has not stopped within --wait-timeout; it continues to "
-                               "stop in the background",
-                               t->id);
-            if (waited_ms >= with_linger(limits->kill_ms) && !strings_has(&killed, t->id) &&
-                t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN) {
-                strings_add(&c->arena, &killed, arena_strdup(&c->arena, t->id));
-                kill_task(c, &scratch, t);
-            }
-        }
-    }
-    return rc;
+    tracker_deinit(&w.tracker);
+    return rc == WATCH_TIMED_OUT ? watch.outage : rc;
 }

@@ -41,8 +41,4 @@ struct stop_limits {
 int wait_stopped_within(struct ctl *c, const struct objects *services,
                         const struct stop_limits *limits, struct err *e) MUST_CHECK;
 
-/* Blocks until the store has changed since *version, for at most a second, and advances *version.
- * With 0, only sets it. */
-int wait_for_change(struct ctl *c, uint64_t *version, struct err *e) MUST_CHECK;
-
 #endif

@@ -256,12 +256,3 @@ bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     return same_message(&x.base, &y.base) && same_message((const ProtobufCMessage *)a->endpoint,
                                                           (const ProtobufCMessage *)b->endpoint);
 }
-
-bool service_run_stands(const Skep__Service *s, Skep__TaskState state)
-{
-    const Skep__RestartPolicy *r = s->spec->task != NULL ? s->spec->task->restart : NULL;
-
-    return state == SKEP__TASK_STATE__TASK_COMPLETE && s->update_status == NULL && r != NULL &&
-           r->may_exit && r->condition != SKEP__RESTART_CONDITION__RESTART_ANY &&
-           !json_spec_is_job(s->spec);
-}

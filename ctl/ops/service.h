@@ -43,8 +43,5 @@ int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e) MUS
 /* Tells whether a task of spec `a` may stay under spec `b`: no difference requires its replacement.
  */
 bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
-/* Tells whether a task in this state is a completed run that no update will repeat, even if its
- * secrets or configs have new versions. */
-bool service_run_stands(const Skep__Service *s, Skep__TaskState state);
 
 #endif

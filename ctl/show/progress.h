@@ -1,8 +1,5 @@
-/* Computes a service's progress: which lines to show and whether it has converged, from what is
- * known of its tasks and nodes. Pure: docker's rules (cli command/service/progress), without its
- * polling.
- *
- * progress_wait.c feeds it from the manager's WATCH query and prints the lines. */
+/* Turns a service's verdict into Docker's progress lines (progress.c, pure), and shows them until
+ * the service has converged (progress_wait.c). */
 #ifndef SKEP_CTL_SHOW_PROGRESS_H
 #define SKEP_CTL_SHOW_PROGRESS_H
 
@@ -10,31 +7,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/model/verdict.h"
 #include "common/text.h"
 #include "ctl/cli/cli.h"
 #include "proto/objects.pb-c.h"
 
 enum {
     PROGRESS_BARS_MAX = 20, /* with more tasks only the sum is shown */
-    PROGRESS_STEPS = 9,     /* new … running */
     PROGRESS_TEXT_MAX = 96,
     PROGRESS_ID_MAX = 40,
     PROGRESS_ERROR_CHARS = 75,
-};
-
-/* The known state of one task; current: the task has the service's newest spec. */
-struct progress_task {
-    const char *id;
-    uint64_t slot;
-    const char *node_id; /* "" until assigned */
-    Skep__TaskState state;
-    Skep__TaskState desired;
-    const char *error;
-    bool current;
-    bool node_down;
-    uint64_t job_iteration;
-    bool done;    /* it has completed, its service may exit, and it is the last task of its slot */
-    bool excused; /* a paused update has left it failing, so its slot is not waited for */
 };
 
 struct progress_line {
@@ -44,32 +26,24 @@ struct progress_line {
     uint32_t steps;
 };
 
-struct progress_slot {
-    uint64_t slot; /* or, for global services, the node */
-    char node_id[32];
-};
-
 struct progress {
     bool rollback;
-    bool held; /* the update does not go on, so a running task stands for its slot */
-    /* slots and nodes in the order in which they were first seen: their places on the screen */
-    struct progress_slot *seen;
-    size_t seen_count;
-    /* result of the last update; valid until the next */
+    bool held;                         /* see ctl/watch/goal.h */
+    uint64_t slots[PROGRESS_BARS_MAX]; /* in the order in which they came onto the screen */
+    size_t slot_count;
+
+    /* progress_update() sets the rest. */
     struct progress_line lines[PROGRESS_BARS_MAX + 2];
     size_t line_count;
-    uint64_t running; /* includes the tasks that are done */
-    uint64_t done, excused;
-    uint64_t wanted;
-    bool converged;
-    bool
-        idle; /* not converged, and nothing is on its way: tasks have ended and have no successor */
+    uint64_t running; /* includes the replicas that are done */
+    uint64_t done, excused, wanted;
+    uint64_t ended;   /* replicas that were meant to run, and will not be restarted */
+    uint64_t pending; /* replicas that are on their way */
 };
 
-void progress_deinit(struct progress *p);
-/* Works out lines and convergence from all of the service's tasks. */
-void progress_update(struct progress *p, const Skep__ServiceSpec *spec, uint64_t job_iteration,
-                     const struct progress_task *tasks, size_t count);
+void progress_update(struct progress *p, const Skep__ServiceSpec *spec, const struct verdict *v);
+/* A task that fails its checks is shown like one that has yet to pass them. */
+Skep__TaskState progress_state(const Skep__Task *t);
 /* The bar "[====>    ]" of width characters between the brackets. */
 void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t width);
 
@@ -97,10 +71,14 @@ struct progress_options {
      * wait is for replicas of any revision. */
     const Skep__Service *before;
     struct strings *reported; /* tasks whose last lines an earlier wait has printed; may be NULL */
+    /* Collects the notices of paused updates, which the next service's progress would scroll away.
+     * With NULL they are printed at once. */
+    struct strings *notices;
 };
 /* Shows the progress until the service has converged and stayed so, or has completed if it runs
  * once. Prints the last lines of a one-shot service or a dependency that failed. Returns the exit
  * status. */
 int progress_wait(struct ctl *c, const struct progress_options *o);
+void progress_print_notices(struct ctl *c, const struct strings *notices);
 
 #endif

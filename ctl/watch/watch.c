@@ -22,25 +22,36 @@ uint32_t watch_limit_ms(const struct watch *w, const struct context *c, uint32_t
     return (uint32_t)MIN(wait_ms, w->deadline_ms > now_ms ? w->deadline_ms - now_ms : 1);
 }
 
-int watch_for_change(struct watch *w, struct context *c, struct err *e)
+int watch_query(struct context *c, const char *service_id, uint64_t since, uint32_t wait_ms,
+                const Skep__WatchResponse **ret, struct err *e)
 {
     Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_TASK, SKEP__KIND__KIND_NODE };
     Skep__WatchRequest body = SKEP__WATCH_REQUEST__INIT;
     const struct client_request r = { .method = METHOD(WATCH),
                                       .body = &body.base,
-                                      .wait_ms = w->version > 0 ? CHANGE_WAIT_MS : 0 };
+                                      .wait_ms = since > 0 ? wait_ms : 0 };
     ProtobufCMessage *m = NULL;
 
-    body.since = w->version;
+    body.since = since;
     body.kinds = kinds;
     body.n_kinds = ARRAY_LEN(kinds);
+    body.service_id = (char *)service_id;
     body.wait_ms = r.wait_ms;
+    int rc = client_call(c->client, &r, c->arena, &m, e);
+
+    *ret = (const Skep__WatchResponse *)m;
+    return rc;
+}
+
+int watch_for_change(struct watch *w, struct context *c, struct err *e)
+{
+    const Skep__WatchResponse *answer = NULL;
     int rc = w->version > 0 ? client_sleep(c->client, GATHER_MS, e) : 0;
 
     if (rc == 0)
-        rc = client_call(c->client, &r, c->arena, &m, e);
+        rc = watch_query(c, "", w->version, CHANGE_WAIT_MS, &answer, e);
     if (rc == 0)
-        w->version = ((const Skep__WatchResponse *)m)->version;
+        w->version = answer->version;
     return rc;
 }
 

@@ -33,6 +33,10 @@ uint64_t watch_deadline(uint64_t start_ms, int64_t timeout_ns);
 /* Shortens the time for which a look blocks, so that it ends at the deadline. Never returns 0 for
  * a wait_ms above 0. */
 uint32_t watch_limit_ms(const struct watch *w, const struct context *c, uint32_t wait_ms);
+/* Asks for the changes of services, tasks and nodes after the version `since`, and waits at most
+ * wait_ms for one. With 0 the answer has only the version. service_id may be "" for all. */
+int watch_query(struct context *c, const char *service_id, uint64_t since, uint32_t wait_ms,
+                const Skep__WatchResponse **ret, struct err *e) MUST_CHECK;
 /* Blocks a look until a service, task or node has changed, for a fraction of a second at most. It
  * does not block the first look, or the first after an outage. */
 int watch_for_change(struct watch *w, struct context *c, struct err *e) MUST_CHECK;

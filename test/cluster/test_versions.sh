@@ -60,7 +60,7 @@ eventually 60 "a service finds no node" lab exec m1 sh -c 'ctl service ps broken
 check "another gets canaries" skep service update -q --replicas 2 --update-canary 1 web
 told=$(rotate four 2>&1)
 says "an update names what failed before" "broken was failing before" echo "$told"
-says "and ends with the canaries" "canaries of web have version 4" tail -n 1 <<<"$told"
+says "and ends with the canaries" "ctl service promote web" tail -n 1 <<<"$told"
 check "the services go" ctl service rm web old broken
 check "and all versions with the name" ctl secret rm key
 refuses "none is left" "no such secret" ctl secret inspect key@2

@@ -1,0 +1,224 @@
+/* Runs the waits of `service create` and `compose up` against a cluster that stays in one
+ * situation. */
+#include <string.h>
+
+#include "ctl/compose/wait.h"
+#include "ctl/show/progress.h"
+#include "test/lib/ctl_fake.h"
+#include "test/lib/situations.h"
+#include "test/lib/unit.h"
+
+#define S(name) SKEP__TASK_STATE__TASK_##name
+#define U(name) SKEP__UPDATE_STATUS__STATE__##name
+
+enum { TIMEOUT_S = 30, TEXT_BYTES = 4096 };
+enum command { CREATE, SCALE, UP, UP_WAIT, UP_SCALE, UP_MIGRATION, UP_NEEDS_HEALTH, UP_AFTER_DB };
+
+struct ending {
+    enum outcome outcome;
+    char text[TEXT_BYTES]; /* both streams */
+};
+
+static bool service_waits(struct ctl *c, const Skep__Service *s, enum command command)
+{
+    struct strings notices = { 0 };
+    const struct progress_options o = { .service_id = s->id,
+                                        .ref = "web",
+                                        .timeout_ns = TIMEOUT_S * TEXT_NS_PER_S,
+                                        .before = command == SCALE ? s : NULL,
+                                        .notices = &notices };
+    int status = progress_wait(c, &o);
+
+    (void)fputs("the next service\n", c->out);
+    progress_print_notices(c, &notices);
+    return status == 0;
+}
+
+static Skep__Object *add_starting_database(struct fake *k)
+{
+    const struct situation pulling = { .replicas = 1,
+                                       .tasks = { { .slot = 1, S(PREPARING), S(RUNNING) } } };
+    struct situation_objects *db = situation_build(&k->arena, &pulling);
+
+    db->service->id[0] = db->tasks[0]->service_id[0] = db->tasks[0]->id[0] = 'z';
+    k->objects[k->object_count++] = db->all[db->count - 1];
+    k->objects[k->object_count++] = db->all[ARRAY_LEN(db->nodes)];
+    return db->all[ARRAY_LEN(db->nodes)];
+}
+
+static bool compose_waits(struct ctl *c, struct fake *k, const struct situation *s,
+                          enum command command)
+{
+    struct situation_objects *deployed = situation_build(&k->arena, s);
+    Skep__Object *items[2] = { deployed->all[ARRAY_LEN(deployed->nodes)] };
+    struct objects services = { .count = 1, .items = items };
+    struct wait_options o = { .stack = "shop",
+                              .services = &services,
+                              .since = SITUATION_BEFORE,
+                              .verify = command == UP_WAIT,
+                              .scales = command == UP_SCALE,
+                              .timeout_s = TIMEOUT_S };
+    struct err e = { 0 };
+    int exit_code = 0;
+
+    if (command == UP_WAIT && service_in_rollback(deployed->service))
+        deployed->service->meta->spec_version--; /* this command's update was rolled back */
+    if (command == UP_MIGRATION)
+        strings_add(&k->arena, &o.must_complete, "web");
+    if (command == UP_NEEDS_HEALTH)
+        strings_add(&k->arena, &o.must_be_healthy, "web");
+    if (command == UP_AFTER_DB)
+        items[services.count++] = add_starting_database(k);
+    int rc = wait_started(c, &o, &exit_code, &e);
+
+    (void)fputs(e.message, c->err);
+    return rc == 0;
+}
+
+static struct ending wait_in(const struct situation *s, enum command command)
+{
+    struct ending end = { 0 };
+    struct fake k = { .now_ms = 1 };
+    struct situation_objects *o = situation_build(&k.arena, s);
+    FILE *out = fmemopen(end.text, sizeof(end.text) - 1, "w");
+    struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
+
+    for (size_t i = 0; i < o->count; i++)
+        k.objects[k.object_count++] = o->all[i];
+    bool ok =
+        command < UP ? service_waits(&c, o->service, command) : compose_waits(&c, &k, s, command);
+
+    (void)fclose(out);
+    end.outcome = c.report.outcome;
+    ck_assert_msg(ok == (end.outcome <= OUTCOME_AWAITS_PROMOTION), "%s: %s", s->name, end.text);
+    client_close(c.client);
+    arena_deinit(&c.arena);
+    fake_deinit(&k);
+    return end;
+}
+
+/* OUTCOME_FAILED also stands for a time-out, because the commands differ in their patience. */
+static enum outcome outcome_for(const struct situation *s, enum command command)
+{
+    enum verdict_state state = s->expected.state;
+
+    if (s->mode == AS_SCHEDULE) /* its runs are no part of a start */
+        return OUTCOME_CONVERGED;
+    if (s->stopped || (s->mode == AS_GLOBAL && s->expected.desired == 0))
+        return command == CREATE ? OUTCOME_CONVERGED
+                                 : OUTCOME_FAILED; /* `up` must start something */
+    if (state == VERDICT_CANARY)
+        return OUTCOME_AWAITS_PROMOTION;
+    if (state == VERDICT_ROLLED_BACK || (command != CREATE && s->update == U(ROLLBACK_PAUSED)))
+        return OUTCOME_ROLLED_BACK;
+    if (state == VERDICT_UPDATE_FAILED)
+        return OUTCOME_PAUSED;
+    uint64_t replicas = s->mode == AS_GLOBAL ? s->expected.desired : s->replicas;
+
+    return s->expected.ready == replicas ? OUTCOME_CONVERGED : OUTCOME_FAILED;
+}
+
+static void check_situation(const struct situation *s, enum command command)
+{
+    struct ending end = wait_in(s, command);
+    enum outcome outcome = end.outcome == OUTCOME_TIMED_OUT ? OUTCOME_FAILED : end.outcome;
+    const char *cause = s->expected.culprit > 0 ? s->tasks[s->expected.culprit - 1].error : NULL;
+
+    ck_assert_msg(outcome == outcome_for(s, command), "%s: outcome %d: %s", s->name, (int)outcome,
+                  end.text);
+    if (s->expected.reason == REASON(NODE_DOWN))
+        cause = reason_sentence(REASON(NODE_DOWN));
+    if (outcome == OUTCOME_FAILED && cause != NULL)
+        ck_assert_msg(strstr(end.text, cause) != NULL, "%s: %s", s->name, end.text);
+}
+
+TEST_LOOP(service_create_follows_the_verdict, 0, situation_count)
+{
+    check_situation(&situations[_i], CREATE);
+}
+
+TEST_LOOP(compose_up_follows_the_verdict, 0, situation_count)
+{
+    check_situation(&situations[_i], UP_WAIT);
+}
+
+/* clang-format off */
+#define TASK(number, now, wanted, ...) { .slot = (number), S(now), S(wanted), __VA_ARGS__ }
+#define RUNS(number, ...) TASK(number, RUNNING, RUNNING, __VA_ARGS__)
+#define CRASHED(number, ...) TASK(number, FAILED, SHUTDOWN, "exit 1", __VA_ARGS__)
+#define CRASHES(times) CRASHED(1, .restarts = (times) - 1), TASK(1, READY, READY, .restarts = (times))
+#define UNHEALTHY TASK(1, STARTING, RUNNING, "unhealthy", .unhealthy = true)
+#define WITH(kind, count, ...) .name = "", .mode = (kind), (count), { __VA_ARGS__ }
+
+static const struct {
+    enum command command;
+    enum outcome outcome;
+    const char *says;
+    struct situation situation;
+} endings[] = {
+    { CREATE, OUTCOME_TIMED_OUT, "1 out of 2 tasks\n1/2: running\n2/2: preparing\n", { WITH(AS_SERVER, 2, RUNS(1), CRASHED(2), TASK(2, PREPARING, RUNNING)) } },
+    { CREATE, OUTCOME_TIMED_OUT, "1 out of 0 tasks", { WITH(AS_SERVER, 0, RUNS(1)) } },
+    { CREATE, OUTCOME_TIMED_OUT, "running (of an older spec)", { WITH(AS_SERVER, 1, RUNS(1, .old_spec = true)) } },
+    { CREATE, OUTCOME_TIMED_OUT, "; before: exit 1", { WITH(AS_SERVER, 1, CRASHES(3)) } },
+    { CREATE, OUTCOME_FAILED, "will not be restarted", { WITH(AS_SERVER, 2, CRASHED(1), RUNS(2)) } },
+    { CREATE, OUTCOME_TIMED_OUT, "1 out of 2", { WITH(AS_SERVER, 2, CRASHED(1, .old_spec = true), RUNS(2)) } },
+    { CREATE, OUTCOME_CONVERGED, "2 out of 2 tasks\n1/2: complete\n", { WITH(AS_ONE_SHOT, 2, TASK(1, COMPLETE, SHUTDOWN), RUNS(2)) } },
+    { CREATE, OUTCOME_CONVERGED, "waiting for new tasks", { .name = "", .mode = AS_GLOBAL } },
+    { CREATE, OUTCOME_TIMED_OUT, "waiting for new tasks", { WITH(AS_GLOBAL, 0, RUNS(0, .node = ON_DOWN_NODE)) } },
+    { CREATE, OUTCOME_FAILED, "1 out of 2 tasks\nnode00000000: running", { WITH(AS_GLOBAL, 0, RUNS(0), CRASHED(0, .node = ON_OTHER_NODE)) } },
+    { CREATE, OUTCOME_TIMED_OUT, "1 out of 2 complete\nactive tasks: 1 out of 1 tasks\n1/2: complete\n2/2: running", { WITH(AS_JOB, 2, TASK(0, COMPLETE, COMPLETE), TASK(1, RUNNING, COMPLETE)) } },
+    { CREATE, OUTCOME_FAILED, "once that service works", { WITH(AS_SERVER, 1, TASK(1, READY, READY, "waiting", REASON(DEPENDENCY_FAILED))) } },
+    { CREATE, OUTCOME_AWAITS_PROMOTION, "the next service\nThe update is paused after its canaries", { WITH(AS_SERVER, 1, RUNS(1)), U(PAUSED), .canary = true } },
+    /* A failed replacement does not count against a task that may stay, nor does a slot that was scaled away. */
+    { CREATE, OUTCOME_CONVERGED, "converged", { WITH(AS_SERVER, 1, RUNS(1), CRASHED(1)) } },
+    { CREATE, OUTCOME_CONVERGED, "converged", { WITH(AS_SERVER, 1, RUNS(1), TASK(2, RUNNING, SHUTDOWN, .node = ON_DOWN_NODE)) } },
+    { SCALE, OUTCOME_CONVERGED, "still paused", { WITH(AS_SERVER, 2, CRASHES(1), RUNS(2, .old_spec = true)), U(PAUSED) } },
+    { SCALE, OUTCOME_TIMED_OUT, "preparing", { WITH(AS_SERVER, 2, CRASHES(1), TASK(2, PREPARING, RUNNING, .old_spec = true)), U(PAUSED) } },
+    { SCALE, OUTCOME_PAUSED, "update paused", { WITH(AS_SERVER, 1, CRASHES(1)), U(PAUSED) } },
+    { SCALE, OUTCOME_FAILED, "will not be restarted", { WITH(AS_SERVER, 2, RUNS(1), CRASHED(2, .old_spec = true)), U(PAUSED) } },
+
+    { UP, OUTCOME_FAILED, "it has no task", { WITH(AS_SERVER, 2, RUNS(1)) } },
+    { UP, OUTCOME_FAILED, "cannot start", { WITH(AS_SERVER, 1, RUNS(1), RUNS(2)) } },
+    { UP, OUTCOME_TIMED_OUT, "web: starting", { WITH(AS_SERVER, 1, TASK(1, PREPARING, RUNNING)) } },
+    { UP, OUTCOME_TIMED_OUT, "web: starting", { WITH(AS_SERVER, 1, RUNS(1, .old_spec = true), RUNS(1)) } },
+    { UP, OUTCOME_TIMED_OUT, "restarting after: exit 1", { WITH(AS_SERVER, 1, CRASHES(1)) } },
+    { UP, OUTCOME_FAILED, "cannot start: exit 1", { WITH(AS_SERVER, 1, CRASHES(3)) } },
+    { UP_AFTER_DB, OUTCOME_TIMED_OUT, "restarting after: exit 1", { WITH(AS_SERVER, 1, CRASHES(3)) } },
+    { UP, OUTCOME_FAILED, "cannot start: no image", { WITH(AS_SERVER, 1, TASK(1, REJECTED, SHUTDOWN, "no image"), TASK(1, READY, READY, .restarts = 1)) } },
+    { UP, OUTCOME_FAILED, "cannot start: no node", { WITH(AS_SERVER, 1, CRASHED(1), TASK(1, PENDING, RUNNING, "no node", .restarts = 1)) } },
+    { UP_MIGRATION, OUTCOME_TIMED_OUT, "web: starting", { WITH(AS_ONE_SHOT, 1, RUNS(1)) } },
+    { UP_MIGRATION, OUTCOME_TIMED_OUT, "web: starting", { WITH(AS_ONE_SHOT, 1, UNHEALTHY) } },
+    { UP_MIGRATION, OUTCOME_FAILED, "did not complete", { WITH(AS_ONE_SHOT, 1, CRASHED(1)) } },
+    { UP_MIGRATION, OUTCOME_FAILED, "cannot start", { WITH(AS_ONE_SHOT, 1, CRASHED(1, .long_ago = true)) } },
+    { UP, OUTCOME_CONVERGED, "runs, but is unhealthy", { WITH(AS_SERVER, 1, UNHEALTHY) } },
+    { UP_NEEDS_HEALTH, OUTCOME_FAILED, "it keeps running", { WITH(AS_SERVER, 1, UNHEALTHY) } },
+    { UP, OUTCOME_TIMED_OUT, "starting, unhealthy", { WITH(AS_SERVER, 1, UNHEALTHY), U(UPDATING) } },
+    { UP, OUTCOME_FAILED, "it has no task", { WITH(AS_SERVER, 2, UNHEALTHY) } },
+    { UP_WAIT, OUTCOME_TIMED_OUT, "web: starting", { WITH(AS_SERVER, 1, RUNS(1)), U(UPDATING) } },
+    { UP, OUTCOME_CONVERGED, "web: running", { WITH(AS_SERVER, 1, RUNS(1)), U(ROLLBACK_COMPLETED) } },
+    { UP_SCALE, OUTCOME_CONVERGED, "still paused", { WITH(AS_SERVER, 2, CRASHED(1), RUNS(2, .old_spec = true)), U(PAUSED) } },
+    { UP_SCALE, OUTCOME_PAUSED, "--wait-timeout", { WITH(AS_SERVER, 2, CRASHED(1), TASK(2, PREPARING, RUNNING, .old_spec = true)), U(PAUSED) } },
+};
+/* clang-format on */
+
+TEST_LOOP(a_wait_says_how_it_ends, 0, ARRAY_LEN(endings))
+{
+    struct ending end = wait_in(&endings[_i].situation, endings[_i].command);
+
+    ck_assert_msg(end.outcome == endings[_i].outcome && strstr(end.text, endings[_i].says) != NULL,
+                  "outcome %d: %s", (int)end.outcome, end.text);
+}
+
+TEST(a_new_placement_is_awaited_until_the_update_ends)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation s = { WITH(AS_SERVER, 1, RUNS(1, .old_spec = true)), U(UPDATING) };
+    struct situation_objects *o = situation_build(&a, &s);
+    Skep__Placement placement = SKEP__PLACEMENT__INIT;
+
+    o->revisions[0]->spec = o->revisions[1]->spec;
+    o->service->spec->task->placement = &placement;
+    ck_assert(!situation_verdict(&a, o).converged);
+    o->service->update_status->state = U(COMPLETED);
+    ck_assert(situation_verdict(&a, o).converged);
+}
