@@ -32,7 +32,7 @@ services:
     ports: [{target: 9090, published: 9090, mode: host}]
     deploy: {placement: {constraints: [node.hostname == m1]}}
   grafana:
-    command: [sleep, "3600"]
+    command: [httpd, -f, -p, "3000"]
     deploy: {placement: {constraints: [node.hostname == m1]}}
 YAML
     tar -c . | lab exec m1 sh -c 'mkdir /run/monitoring && tar -x -C /run/monitoring'
