@@ -112,7 +112,7 @@ sub check_layers {
         finding($file, $n, "agentd/networks/$1 has one header for others, not $inc");
     } elsif (is_private($file, $inc)) {
         finding($file, $n, "$inc is private to its folder");
-    } elsif ($inc eq 'agentd/agent.h' && $file !~ m{^agentd/(agent|main)\.c$}) {
+    } elsif ($inc =~ m{^agentd/(agent|options|parts)\.h$} && $file !~ m{^agentd/\w+\.[ch]$}) {
         finding($file, $n, "a part of agentd gets what it needs in its options, and does not use $inc");
     } elsif ($file =~ m{^agentd/networks/dns/} && $inc =~ m{^agentd/networks/(overlay|reconcile)/}) {
         finding($file, $n, "agentd/networks/overlay uses agentd/networks/dns, not the other way round");

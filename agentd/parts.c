@@ -1,0 +1,627 @@
+/* Creates the agent's parts, and passes the events of each on to those that they concern. No part
+ * knows this file. README.md shows the layers. */
+#include "agentd/parts.h"
+
+#include "agentd/tasks/faults.h"
+
+/* ---- membership ---- */
+
+static void on_join(void *ctx, const struct identity *id)
+{
+    struct agent *ag = ctx;
+
+    transfer_set_tls(ag->transfer, membership_tls(ag->membership));
+    tasks_join(ag->tasks);
+    networks_join(ag->networks, id);
+    watch_restart(ag->watch);
+    link_start(ag->link);
+}
+
+static void on_renewed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    link_certificate_changed(ag->link);
+}
+
+static void on_leave(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    link_stop(ag->link);
+    inventory_stop(ag->inventory);
+    exchange_drop(ag->exchange);
+    volumes_set_steps(ag->volumes, NULL, 0);
+    transfer_set_tls(ag->transfer, NULL);
+    tasks_drain(ag->tasks); /* on_drained() finishes the leave */
+    watch_list(ag->watch);  /* its answer finds containers that had no task here */
+    tasks_reconcile(ag->tasks);
+}
+
+static void on_poll(void *ctx, uint64_t now_ms, bool outside)
+{
+    struct agent *ag = ctx;
+
+    if (outside)
+        attached_turn_away(ag->attached);
+    link_tick(ag->link, now_ms);
+}
+
+static struct membership *new_membership(struct agent *ag)
+{
+    const struct membership_options o = {
+        .loop = ag->loop,
+        .rpc = ag->rpc,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .join = ag->o.join,
+        .join_count = ag->o.join_count,
+        .token = ag->o.token,
+        .availability = ag->o.availability,
+        .on_join = on_join,
+        .on_renewed = on_renewed,
+        .on_leave = on_leave,
+        .on_poll = on_poll,
+        .ctx = ag,
+    };
+
+    return membership_new(&o);
+}
+
+/* ---- the link to the managers ---- */
+
+static void on_description(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    link_describe(ag->link);
+}
+
+static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
+{
+    struct agent *ag = ctx;
+
+    tasks_apply(ag->tasks, resp);
+    volumes_set_steps(ag->volumes, resp->volume_steps, resp->n_volume_steps);
+    if (resp->complete) /* a new session */
+        step_reports_due(ag->step_reports);
+    inventory_start(ag->inventory, resp->complete);
+}
+
+static void on_unknown_task(void *ctx, const char *task_id)
+{
+    struct agent *ag = ctx;
+
+    tasks_revoke(ag->tasks, task_id);
+}
+
+static void on_subscriptions(void *ctx, const Skep__LogSubscriptionsResponse *resp)
+{
+    struct agent *ag = ctx;
+
+    relay_apply(ag->relay, resp);
+    exchange_apply(ag->exchange, resp);
+    sharing_apply(ag->sharing, resp);
+}
+
+static void on_networks(void *ctx, const Skep__NetworksResponse *resp)
+{
+    struct agent *ag = ctx;
+
+    networks_apply(ag->networks, resp);
+    attached_session(ag->attached);
+}
+
+static uint64_t on_networks_reset(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    return networks_expect_complete(ag->networks);
+}
+
+static void on_heartbeat(void *ctx, struct arena *a, Skep__NodeHealth *health)
+{
+    struct agent *ag = ctx;
+
+    health->usage = host_usage_get(&ag->usage, "/proc", loop_now_ms(ag->loop));
+    health->disk = images_disk(ag->images);
+    faults_report(&ag->table, ag->pauses, loop_now_ms(ag->loop), a, health);
+    if (networks_net(ag->networks) != NULL)
+        net_list_silent_paths(networks_net(ag->networks), a, health);
+}
+
+static void on_disconnect(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    relay_drop(ag->relay);
+}
+
+static void on_removed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_revoke_all(ag->tasks);
+    volumes_set_steps(ag->volumes, NULL, 0);
+    networks_revoke(ag->networks);
+}
+
+static struct link *new_link(struct agent *ag)
+{
+    const struct link_options o = {
+        .loop = ag->loop,
+        .membership = ag->membership,
+        .description = ag->description,
+        .table = &ag->table,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .join = ag->o.join,
+        .join_count = ag->o.join_count,
+        .on_assignments = on_assignments,
+        .on_unknown_task = on_unknown_task,
+        .on_subscriptions = on_subscriptions,
+        .on_networks = on_networks,
+        .on_networks_reset = on_networks_reset,
+        .on_heartbeat = on_heartbeat,
+        .on_disconnect = on_disconnect,
+        .on_removed = on_removed,
+        .ctx = ag,
+    };
+
+    return link_new(&o);
+}
+
+static struct relay *new_relay(struct agent *ag)
+{
+    const struct relay_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .link = ag->link,
+        .table = &ag->table,
+    };
+
+    return relay_new(&o);
+}
+
+/* ---- transfers and volumes ---- */
+
+static struct transfer *new_transfer(struct agent *ag)
+{
+    const struct transfer_options o = { .loop = ag->loop, .port = ag->o.transfer_port };
+
+    return transfer_new(&o);
+}
+
+static void on_volumes_changed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    inventory_due(ag->inventory);
+}
+
+static void on_step_status(void *ctx, const Skep__VolumeStepStatus *status)
+{
+    struct agent *ag = ctx;
+
+    (void)status; /* every report has all statuses */
+    step_reports_due(ag->step_reports);
+}
+
+static void *pull_for_step(void *ctx, const Skep__VolumeStep *step, volumes_pulled_fn *done,
+                           void *done_ctx)
+{
+    struct agent *ag = ctx;
+
+    return executor_prepull(ag->executor, step->image, step->registry_auth, done, done_ctx);
+}
+
+static void free_pull(void *pull)
+{
+    executor_prepull_free(pull);
+}
+
+static void on_stuck(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_TIMER);
+}
+
+static struct volumes *new_volumes(struct agent *ag, struct err *e)
+{
+    const struct volumes_options o = {
+        .loop = ag->loop,
+        .transfer = ag->transfer,
+        .engine_socket = ag->o.engine_socket,
+        .state_dir = ag->o.state_dir,
+        .pauses = ag->pauses,
+        .on_stuck = on_stuck,
+        .on_status = on_step_status,
+        .on_change = on_volumes_changed,
+        .pull = pull_for_step,
+        .pull_free = free_pull,
+        .ctx = ag,
+    };
+
+    return volumes_new(&o, e);
+}
+
+/* ---- images ---- */
+
+static void on_disk(void *ctx, const char *why)
+{
+    struct agent *ag = ctx;
+
+    description_set_disk(ag->description, why);
+}
+
+static int call_leader(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
+                       struct err *e)
+{
+    struct agent *ag = ctx;
+
+    return link_call(ag->link, r, done, done_ctx, e);
+}
+
+static struct images *new_images(struct agent *ag)
+{
+    const struct images_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .state_dir = ag->o.state_dir,
+        .keep = ag->o.keep_images,
+        .disk_changed = on_disk,
+        .call = call_leader,
+        .ctx = ag,
+    };
+
+    return images_new(&o);
+}
+
+static struct sharing *new_sharing(struct agent *ag, struct err *e)
+{
+    const struct sharing_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .images = ag->images,
+        .transfer = ag->transfer,
+        .state_dir = ag->o.state_dir,
+        .engine_socket = ag->o.engine_socket,
+        .cluster_only = ag->o.share_cluster_images_only,
+        .call = call_leader,
+        .ctx = ag,
+    };
+
+    return sharing_new(&o, e);
+}
+
+/* ---- the engine watch ---- */
+
+static void on_ready(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_ENGINE_BACK);
+}
+
+static void on_lost(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_ENGINE_LOST);
+}
+
+static void on_stream(void *ctx, bool was_lost)
+{
+    struct agent *ag = ctx;
+
+    /* Marks the tasks again: an engine that shuts down may still have shown them running. */
+    if (was_lost) {
+        tasks_feed_all(ag->tasks, TASK_EV_ENGINE_LOST);
+        tasks_feed_all(ag->tasks, TASK_EV_HINT);
+    }
+    attached_hint(ag->attached, NULL);
+}
+
+static void on_container(void *ctx, const char *container_id, const char *task_id)
+{
+    struct agent *ag = ctx;
+
+    if (task_id[0] == '\0')
+        attached_hint(ag->attached, container_id);
+    else
+        tasks_hint(ag->tasks, container_id, task_id);
+}
+
+static void on_listed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_hint_differences(ag->tasks);
+    attached_listed(ag->attached);
+    tasks_reconcile(ag->tasks);
+}
+
+static void on_refresh(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    exchange_refresh_versions(ag->exchange);
+}
+
+static void on_info(void *ctx, const char *info, size_t size)
+{
+    struct agent *ag = ctx;
+    const struct engine_paths *p = &watch_state(ag->watch)->engine_paths;
+
+    images_set_engine(ag->images, info, size, p->paths, p->count);
+}
+
+static struct watch *new_watch(struct agent *ag)
+{
+    const struct watch_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .ids = membership_ids(ag->membership),
+        .description = ag->description,
+        .policy = &ag->o.policy,
+        .ping_ms = ag->o.ping_ms,
+        .on_ready = on_ready,
+        .on_lost = on_lost,
+        .on_stream = on_stream,
+        .on_container = on_container,
+        .on_listed = on_listed,
+        .on_refresh = on_refresh,
+        .on_info = on_info,
+        .ctx = ag,
+    };
+
+    return watch_new(&o);
+}
+
+/* ---- networks ---- */
+
+static void on_networks_changed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_NETWORKS);
+    attached_networks_changed(ag->attached);
+    tasks_hint_unheld(ag->tasks);
+}
+
+static struct networks *new_networks(struct agent *ag)
+{
+    const struct networks_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .link = ag->link,
+        .description = ag->description,
+        .run_dir = ag->o.run_dir,
+        .gate = ag->o.gate,
+        .data_path = ag->o.data_path,
+        .balancer = ag->o.balancer,
+        .no_overlays = ag->o.no_overlays,
+        .on_change = on_networks_changed,
+        .ctx = ag,
+    };
+
+    return networks_new(&o);
+}
+
+static struct attached *new_attached(struct agent *ag, struct err *e)
+{
+    const struct attached_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .watch = ag->watch,
+        .link = ag->link,
+        .networks = ag->networks,
+        .ids = membership_ids(ag->membership),
+        .state_dir = ag->o.state_dir,
+    };
+
+    return attached_new(&o, e);
+}
+
+/* ---- tasks ---- */
+
+static void on_task_event(void *ctx, struct task_entry *en, const struct task_event *ev)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed(ag->tasks, en, ev);
+}
+
+static struct executor *new_executor(struct agent *ag)
+{
+    const struct executor_options o = {
+        .on_lost_volume = on_volumes_changed,
+        .lost_volume_ctx = ag,
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .engine_state = watch_state(ag->watch),
+        .ids = membership_ids(ag->membership),
+        .table = &ag->table,
+        .description = ag->description,
+        .networks = ag->networks,
+        .images = ag->images,
+        .sharing = ag->sharing,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .files_dir = ag->files_dir,
+        .pull_only_missing = ag->o.pull == AGENT_PULL_MISSING,
+        .image_policy = host_policy_images(&ag->o.policy),
+        .allow_engine_access = ag->o.allow_engine_access,
+        .task_api = ag->o.task_api != AGENT_API_NONE,
+        .task_api_writes = ag->o.task_api == AGENT_API_ALL,
+        .on_event = on_task_event,
+        .ctx = ag,
+    };
+
+    return executor_new(&o);
+}
+
+static void on_leases(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed_all(ag->tasks, TASK_EV_TIMER);
+}
+
+static struct fence *new_fence(struct agent *ag)
+{
+    const struct fence_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .link = ag->link,
+        .table = &ag->table,
+        .run_dir = ag->o.run_dir,
+        .on_change = on_leases,
+        .ctx = ag,
+    };
+
+    return fence_new(&o);
+}
+
+static struct ready *new_ready(struct agent *ag)
+{
+    const struct ready_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .pauses = ag->pauses,
+        .table = &ag->table,
+        .on_event = on_task_event,
+        .ctx = ag,
+    };
+
+    return ready_new(&o);
+}
+
+static void on_status(void *ctx, const struct task_entry *en)
+{
+    struct agent *ag = ctx;
+
+    link_report(ag->link);
+    relay_task_changed(ag->relay, en);
+}
+
+static void on_drained(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    attached_drop(ag->attached);
+    networks_leave(ag->networks);
+    executor_sweep_networks(ag->executor); /* while the cluster's id is still known */
+    membership_finish_leave(ag->membership);
+    watch_restart(ag->watch);
+}
+
+static struct tasks *new_tasks(struct agent *ag)
+{
+    const struct tasks_options o = {
+        .loop = ag->loop,
+        .table = &ag->table,
+        .executor = ag->executor,
+        .fence = ag->fence,
+        .pauses = ag->pauses,
+        .ready = ag->ready,
+        .networks = ag->networks,
+        .link = ag->link,
+        .attached = ag->attached,
+        .engine_state = watch_state(ag->watch),
+        .files_dir = ag->files_dir,
+        .on_status = on_status,
+        .on_drained = on_drained,
+        .ctx = ag,
+    };
+
+    return tasks_new(&o);
+}
+
+/* ---- operators' calls ---- */
+
+static struct exchange *new_exchange(struct agent *ag, struct err *e)
+{
+    const struct exchange_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .membership = ag->membership,
+        .attached = ag->attached,
+        .volumes = ag->volumes,
+        .pauses = ag->pauses,
+        .sharing = ag->sharing,
+        .table = &ag->table,
+        .net = networks_net(ag->networks),
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .engine_calls = ag->o.engine_calls,
+        .image_policy = host_policy_images(&ag->o.policy),
+    };
+
+    return exchange_new(&o, e);
+}
+
+/* ---- all parts ---- */
+
+/* Only on_description() runs before all parts exist; other events wait for the loop or for
+ * membership_start(). */
+bool parts_create(struct agent *ag, struct err *e)
+{
+    ag->membership = new_membership(ag);
+    ag->description = description_new(on_description, ag);
+    ag->link = new_link(ag);
+    ag->relay = new_relay(ag);
+    ag->transfer = new_transfer(ag);
+    ag->pauses = pauses_new(ag->o.run_dir);
+    ag->volumes = new_volumes(ag, e);
+    if (ag->volumes == NULL)
+        return false;
+    ag->step_reports = step_reports_new(ag->loop, ag->link, ag->volumes);
+    ag->inventory =
+        inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes });
+    ag->images = new_images(ag);
+    ag->sharing = new_sharing(ag, e);
+    if (ag->sharing == NULL)
+        return false;
+    ag->watch = new_watch(ag);
+    ag->networks = new_networks(ag);
+    if (networks_net(ag->networks) != NULL)
+        link_enable_networks(ag->link);
+    ag->attached = new_attached(ag, e);
+    if (ag->attached == NULL)
+        return false;
+    ag->executor = new_executor(ag);
+    ag->fence = new_fence(ag);
+    ag->ready = new_ready(ag);
+    ag->tasks = new_tasks(ag);
+    ag->exchange = new_exchange(ag, e);
+    return ag->exchange != NULL;
+}
+
+void parts_free(struct agent *ag)
+{
+    exchange_destroy(ag->exchange);
+    link_close(ag->link);    /* ends the calls of other parts while these still exist */
+    images_free(ag->images); /* early, because executor_free() may exit the process */
+    step_reports_free(ag->step_reports);
+    if (ag->inventory != NULL)
+        inventory_stop(ag->inventory);
+    volumes_free(ag->volumes);
+    tasks_destroy(ag->tasks);
+    ready_free(ag->ready);
+    pauses_free(ag->pauses);
+    fence_free(ag->fence);
+    executor_free(ag->executor);
+    sharing_free(ag->sharing);
+    transfer_free(ag->transfer);
+    attached_free(ag->attached);
+    networks_destroy(ag->networks);
+    watch_free(ag->watch);
+    inventory_free(ag->inventory);
+    relay_free(ag->relay);
+    link_free(ag->link);
+    description_free(ag->description);
+    membership_free(ag->membership);
+}
