@@ -61,6 +61,7 @@ static int ask(struct event_stream *s, struct err *e)
                                       .wait_ms = s->version != 0 ? WAIT_MS : 0 };
     ProtobufCMessage *m = NULL;
 
+    body.explained = true;
     body.since = s->version;
     body.since_ns = 1; /* starts at the oldest known event */
     body.wait_ms = r.wait_ms;

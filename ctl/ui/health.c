@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ui/text.h"
 
 /* The lock is held during the call, so that pages which ask meanwhile get its result. */
@@ -26,6 +27,10 @@ static void add_node(const Skep__NodeHealth *n, json_t *usage, json_t *paths)
         (void)json_object_set_new(usage, n->node_id,
                                   json_pack("{sfsI}", "cpu", n->usage->cpu_ppm / 1e6, "memory",
                                             (json_int_t)n->usage->memory_bytes));
+    if (n->usage != NULL && n->disk != NULL)
+        (void)json_object_set_new(json_object_get(usage, n->node_id), "disk",
+                                  json_pack("{sIsI}", "size", (json_int_t)n->disk->size_bytes,
+                                            "free", (json_int_t)n->disk->free_bytes));
     for (size_t i = 0; i < n->n_silent_paths; i++)
         (void)json_array_append_new(paths,
                                     json_pack("{sososo}", "from", ui_text(n->node_id), "to",
@@ -84,4 +89,12 @@ int ui_health(struct api_request *r, struct api_answer *a, struct err *e)
     int rc = ui_health_get(r->c, clock_now_ms(), &answer, e);
 
     return rc < 0 ? rc : api_answer_json(a, 200, answer);
+}
+
+int ui_problems(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    const Skep__ProblemListResponse *list = NULL;
+    int rc = problems_get(r->c, &list, e);
+
+    return rc < 0 ? rc : api_answer_json(a, 200, problems_json(r->c->arena, list));
 }

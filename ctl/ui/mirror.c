@@ -9,6 +9,8 @@
 #include "ctl/ui/rows.h"
 #include "ctl/ops/volume_view.h"
 
+#define JUDGE_AGAIN_NS INT64_C(5000000000) /* a verdict also changes as time passes */
+
 enum { REVISIONS = UI_KINDS }; /* the specs of tasks; they have no rows */
 
 const Skep__Kind ui_mirror_kinds[UI_MIRROR_KINDS] = {
@@ -23,12 +25,14 @@ struct entry {
     bool changed;                   /* since the last publication */
     struct ui_totals totals, shown; /* as counted now, and as published */
     bool outdated;                  /* of tasks and revisions */
+    struct entry *next_task;        /* chains a service and its tasks during a publication */
     char id[];
 };
 
 struct ui_mirror {
     struct map entries[UI_MIRROR_KINDS];
     bool changed;
+    int64_t judged_ns;
 };
 
 /* ---- objects ---- */
@@ -177,6 +181,14 @@ static void compare_revisions(const struct ui_mirror *m)
     }
 }
 
+static const struct entry *find_revision(const struct ui_mirror *m, const Skep__Task *t)
+{
+    char id[96];
+
+    (void)snprintf(id, sizeof(id), "%.64s.%" PRIu64, t->service_id, t->spec_version);
+    return find(m, REVISIONS, id);
+}
+
 /* Sets whether the task is outdated, and returns its own spec or else the service's. */
 static const Skep__TaskSpec *compare_task(const struct ui_mirror *m, struct entry *task,
                                           const Skep__Service *s)
@@ -184,11 +196,9 @@ static const Skep__TaskSpec *compare_task(const struct ui_mirror *m, struct entr
     const Skep__Task *t = task->object->task;
     const struct entry *revision = NULL;
     bool outdated = t->spec_version != s->meta->spec_version;
-    char id[96];
 
     if (outdated) {
-        (void)snprintf(id, sizeof(id), "%.64s.%" PRIu64, s->id, t->spec_version);
-        revision = find(m, REVISIONS, id);
+        revision = find_revision(m, t);
         outdated = revision == NULL || revision->outdated;
     }
     task->changed |= task->outdated != outdated;
@@ -211,49 +221,11 @@ static void reserve(struct entry *node, const Skep__Task *t, const Skep__TaskSpe
     node->totals.memory_bytes = add_capped(node->totals.memory_bytes, r->memory_bytes);
 }
 
-static uint64_t place_hash(const Skep__Task *t)
-{
-    return hash_str(t->node_id, hash_str(t->service_id, 0));
-}
-
-static bool is_predecessor(const void *value, const void *key)
-{
-    const Skep__Task *old = value, *t = key;
-
-    return old->attempt < t->attempt && strcmp(old->node_id, t->node_id) == 0 &&
-           strcmp(old->service_id, t->service_id) == 0;
-}
-
-/* Counts as the managers do for `ctl service ls`. globals has the wanted tasks without a slot. */
-static void count(struct entry *service, const Skep__Task *t, bool lost, const struct map *globals)
-{
-    const Skep__Service *s = service->object->service;
-    bool wanted = t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE && !lost;
-    bool job =
-        s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB || s->spec->schedule != NULL;
-    bool held_back = t->slot == 0 && t->desired_state == SKEP__TASK_STATE__TASK_READY &&
-                     map_find(globals, place_hash(t), is_predecessor, t) != NULL;
-
-    service->totals.wanted +=
-        wanted && !held_back && !(job && t->status->state >= SKEP__TASK_STATE__TASK_COMPLETE);
-    service->totals.running +=
-        wanted && t->status->state == SKEP__TASK_STATE__TASK_RUNNING && !t->status->unready;
-    service->totals.completed +=
-        t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && t->job_iteration == s->job_iteration;
-}
-
 /* One pass over all tasks takes milliseconds, and is simpler than keeping the sums up to date. */
 static void add_up_tasks(const struct ui_mirror *m)
 {
-    struct map globals = { 0 };
     struct entry *v;
 
-    for (size_t at = 0; (v = map_each(&m->entries[UI_TASKS], &at)) != NULL;) {
-        Skep__Task *t = v->object != NULL ? v->object->task : NULL;
-
-        if (t != NULL && t->slot == 0 && t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE)
-            map_add(&globals, place_hash(t), t);
-    }
     for (size_t at = 0; (v = map_each(&m->entries[UI_TASKS], &at)) != NULL;) {
         const Skep__Task *t = v->object != NULL ? v->object->task : NULL;
         struct entry *service = t != NULL ? find(m, UI_SERVICES, t->service_id) : NULL;
@@ -263,48 +235,74 @@ static void add_up_tasks(const struct ui_mirror *m)
         struct entry *node = find(m, UI_NODES, t->node_id);
 
         reserve(node, t, compare_task(m, v, service->object->service));
-        count(service, t, is_down(node), &globals);
+        v->next_task = service->next_task;
+        service->next_task = v;
     }
-    map_deinit(&globals);
 }
 
 /* ---- rows ---- */
 
-static json_t *service_row(const Skep__Service *s, struct ui_totals t)
+static const Skep__Node *find_node(const void *mirror, const char *id)
 {
-    if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
-        t.wanted = (int64_t)s->spec->replicated->replicas;
-    else if (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB &&
-             s->spec->schedule == NULL)
-        t.wanted = (int64_t)s->spec->replicated_job->max_concurrent;
-    return ui_service_row(s, &t);
+    const struct entry *v = find(mirror, UI_NODES, id);
+
+    return v != NULL ? v->object->node : NULL;
 }
 
-static json_t *row_of(size_t kind, const struct entry *v)
+static const Skep__ServiceSpec *find_spec(const void *mirror, const Skep__Task *t)
+{
+    const struct entry *v = find_revision(mirror, t);
+
+    return v != NULL ? v->object->revision->spec : NULL;
+}
+
+static json_t *service_row(const struct ui_mirror *m, const struct entry *service)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    struct verdict_input in = { .service = service->object->service,
+                                .now_ns = m->judged_ns,
+                                .find_node = find_node,
+                                .find_spec = find_spec,
+                                .data = m };
+    size_t count = 0;
+
+    for (const struct entry *v = service->next_task; v != NULL; v = v->next_task)
+        count++;
+    in.tasks = arena_alloc(&scratch, (count + 1) * sizeof(*in.tasks));
+    for (const struct entry *v = service->next_task; v != NULL; v = v->next_task)
+        in.tasks[in.task_count++] = v->object->task;
+    const struct verdict verdict = verdict_of(&scratch, &in);
+
+    return ui_service_row(in.service, &verdict);
+}
+
+static json_t *row_of(const struct ui_mirror *m, size_t kind, const struct entry *v)
 {
     const Skep__Object *o = v->object;
 
     if (o == NULL)
         return NULL;
     return kind == UI_TASKS      ? ui_task_row(o->task, v->outdated)
-           : kind == UI_SERVICES ? service_row(o->service, v->totals)
+           : kind == UI_SERVICES ? service_row(m, v)
            : kind == UI_NODES    ? ui_node_row(o->node, &v->totals)
            : kind == UI_NETWORKS ? ui_network_row(o->network)
            : kind == UI_VOLUMES  ? ui_volume_row(o->volume)
                                  : ui_cluster_row(o->cluster);
 }
 
-static void publish_kind(struct map *entries, size_t kind, struct ui_feed *f)
+static void publish_kind(struct ui_mirror *m, size_t kind, struct ui_feed *f)
 {
+    struct map *entries = &m->entries[kind];
     CLEANUP_FREE struct entry **removed = xcalloc(entries->count + 1, sizeof(*removed));
     size_t removed_count = 0;
     struct entry *v;
 
     for (size_t at = 0; (v = map_each(entries, &at)) != NULL;) {
-        if (kind != REVISIONS &&
-            (v->changed || memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
-            ui_feed_put(f, (enum ui_kind)kind, v->id, row_of(kind, v));
+        if (kind != REVISIONS && (v->changed || kind == UI_SERVICES ||
+                                  memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
+            ui_feed_put(f, (enum ui_kind)kind, v->id, row_of(m, kind, v));
         v->changed = false;
+        v->next_task = NULL;
         v->shown = v->totals;
         v->totals = (struct ui_totals){ 0 };
         if (v->object == NULL)
@@ -316,15 +314,16 @@ static void publish_kind(struct map *entries, size_t kind, struct ui_feed *f)
     }
 }
 
-void ui_mirror_publish(struct ui_mirror *m, struct ui_feed *f, uint64_t version)
+void ui_mirror_publish(struct ui_mirror *m, struct ui_feed *f, uint64_t version, int64_t now_ns)
 {
-    if (!m->changed)
+    if (!m->changed && imaxabs(now_ns - m->judged_ns) < JUDGE_AGAIN_NS)
         return;
+    m->judged_ns = now_ns;
     m->changed = false;
     compare_revisions(m);
     add_up_tasks(m);
     ui_feed_begin(f);
     for (size_t k = 0; k < UI_MIRROR_KINDS; k++)
-        publish_kind(&m->entries[k], k, f);
+        publish_kind(m, k, f);
     ui_feed_commit(f, version);
 }

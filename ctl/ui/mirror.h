@@ -19,6 +19,6 @@ void ui_mirror_remove(struct ui_mirror *m, const Skep__Object *o);
 /* Removes all objects. Those that are put again before the next publication keep their rows. */
 void ui_mirror_clear(struct ui_mirror *m);
 bool ui_mirror_node_is_down(const struct ui_mirror *m, const char *id);
-void ui_mirror_publish(struct ui_mirror *m, struct ui_feed *f, uint64_t version);
+void ui_mirror_publish(struct ui_mirror *m, struct ui_feed *f, uint64_t version, int64_t now_ns);
 
 #endif

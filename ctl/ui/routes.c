@@ -13,6 +13,7 @@ const struct ui_route ui_routes[] = {
     { "POST", "/api/changes/apply",  true,  ui_change_apply },
     { "POST", "/api/networks/check", false, ui_network_check },
     { "GET",  "/api/health",         false, ui_health },
+    { "GET",  "/api/problems",       false, ui_problems },
     { "GET",  "/api/events",         false, ui_event_stream },
     { "GET",  "/api/services/*/why", false, ui_service_why },
     { "GET",  "/api/services/*/settings", false, ui_service_settings },

@@ -177,9 +177,6 @@ static void set_task_spec(json_t *row, const Skep__TaskSpec *task)
     set_text(row, "image", task->container != NULL ? task->container->image : "");
     for (size_t i = 0; i < task->n_networks; i++)
         add_text(networks, task->networks[i]->target);
-    set_bool(row, "mayExit",
-             task->restart != NULL &&
-                 task->restart->condition != SKEP__RESTART_CONDITION__RESTART_ANY);
     set_cpus(row, "reservedCpus", reserved.nano_cpus);
     set_number(row, "reservedMemory", reserved.memory_bytes);
     set_cpus(row, "limitCpus", limits.nano_cpus);
@@ -212,7 +209,7 @@ static const char *last_run(const Skep__ScheduleStatus *s)
     return "";
 }
 
-json_t *ui_service_row(const Skep__Service *s, const struct ui_totals *t)
+json_t *ui_service_row(const Skep__Service *s, const struct verdict *v)
 {
     const Skep__UpdateStatus update = OR_EMPTY(s->update_status, UpdateStatus, UPDATE_STATUS);
     const Skep__ScheduleStatus runs = OR_EMPTY(s->schedule_status, ScheduleStatus, SCHEDULE_STATUS);
@@ -222,9 +219,12 @@ json_t *ui_service_row(const Skep__Service *s, const struct ui_totals *t)
     set_mode(row, s->spec);
     set_task_spec(row, s->spec->task);
     set_ports(row, &endpoint);
-    set_number(row, "wanted", t->wanted);
-    set_number(row, "running", t->running);
-    set_number(row, "completed", t->completed);
+    set_number(row, "wanted", (int64_t)v->desired);
+    set_number(row, "running", (int64_t)v->running);
+    set_number(row, "completed", (int64_t)v->completed);
+    set_number(row, "finished", (int64_t)v->replicas_completed);
+    set_text(row, "state", verdict_state_name(v->state));
+    set_text(row, "cause", v->cause.text);
     set_number(row, "specVersion", (int64_t)s->meta->spec_version);
     set_text(row, "updateState", text_update_state(update.state));
     set_text(row, "updateMessage", update.message);
@@ -314,8 +314,6 @@ static void set_move(json_t *row, const Skep__Volume *v)
                                                              : "failover");
     set_text(row, "movePhase", moves ? phases[o->phase] : "");
     set_text(row, "moveTo", moves ? host_name(o->target) : "");
-    set_text(row, "moveError",
-             either(v->drain_error, v->last_move != NULL && !moves ? v->last_move->error : ""));
 }
 
 static bool claimed_before(const Skep__Volume *v, size_t claim)

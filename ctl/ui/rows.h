@@ -6,18 +6,17 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "proto/objects.pb-c.h"
+#include "common/model/verdict.h"
 
 /* What a row shows of other objects. */
 struct ui_totals {
-    int64_t wanted, running, completed; /* of a service: its tasks */
-    int64_t nano_cpus, memory_bytes;    /* of a node: the reservations of its tasks */
+    int64_t nano_cpus, memory_bytes; /* of a node: the reservations of its tasks */
 };
 
 /* The objects must have their meta and spec, a service its task spec, and a task its status. */
 json_t *ui_cluster_row(const Skep__Cluster *c);
 json_t *ui_node_row(const Skep__Node *n, const struct ui_totals *t);
-json_t *ui_service_row(const Skep__Service *s, const struct ui_totals *t);
+json_t *ui_service_row(const Skep__Service *s, const struct verdict *v);
 json_t *ui_task_row(const Skep__Task *t, bool outdated);
 json_t *ui_network_row(const Skep__Network *n);
 json_t *ui_volume_row(const Skep__Volume *v);

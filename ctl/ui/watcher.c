@@ -79,7 +79,7 @@ static int load(struct watcher *w, struct err *e)
     arena_deinit(&w->arena);
     if (rc < 0)
         return rc;
-    ui_mirror_publish(w->mirror, w->feed, w->version);
+    ui_mirror_publish(w->mirror, w->feed, w->version, clock_wall_ns());
     w->published = true;
     return 0;
 }
@@ -149,7 +149,7 @@ static int follow(struct watcher *w, struct err *e)
         rc = check_managers(w, e);
     if (rc < 0)
         return rc;
-    ui_mirror_publish(w->mirror, w->feed, w->version);
+    ui_mirror_publish(w->mirror, w->feed, w->version, clock_wall_ns());
     uint64_t now_ms = clock_now_ms();
 
     return now_ms < until_ms ? client_sleep(w->c.client, (uint32_t)(until_ms - now_ms), e) : 0;

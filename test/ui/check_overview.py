@@ -15,9 +15,10 @@ MARKUP = "<img src=x id=injected>"
 # One script loads the snapshot and draws the view, so no event of the real stream can come between.
 DRAW = """
 const [snapshot, change, name, params, selectors, done] = arguments;
-const modules = ['/state.js', '/health.js', `/views/${name}.js`].map(path => import(path));
-Promise.all(modules).then(([{applySnapshot, applyChange}, {setHealth}, {mount}]) => {
+const modules = ['/state.js', '/health.js', '/problems.js', `/views/${name}.js`].map(path => import(path));
+Promise.all(modules).then(([{applySnapshot, applyChange}, {setHealth}, {report}, {mount}]) => {
   setHealth(snapshot.health ?? {});
+  Object.assign(report, {Healthy: true, Frozen: false, Problems: [], Recent: [], at: Date.now()}, snapshot.report);
   const root = document.createElement('div');
   applySnapshot(snapshot);
   const view = mount(root, params);
@@ -38,7 +39,7 @@ def node(name: str, **fields: Any) -> Row:
 def service(name: str, **fields: Any) -> Row:
     return dict(id=name, name=name, stack="", mode="replicated", image="app:1", ports=[], networks=[], wanted=1,
                 running=1, completed=0, replicas=1, updateState="", updateMessage="", canary="", stopped=False,
-                schedule="", lastRun="", error="", updatedAt=0) | fields
+                schedule="", lastRun="", error="", updatedAt=0, state="running", cause="", finished=0) | fields
 
 
 def task(name: str, slot: int, host: str, **fields: Any) -> Row:
@@ -63,70 +64,22 @@ def expect(found: Any, expected: Any) -> None:
 
 
 def check_problems(browser: Browser) -> None:
-    crashes = [task("loop", 1, "a", id=str(n), state="failed", desired="shutdown", exitCode=3) for n in range(3)]
-    state = snapshot(
-        [node("a"), node("z", state="down", message="no heartbeat")],
-        [service("big", running=0), service("loop"), service("new", running=0), service("off", running=0, stopped=True),
-         service("job", mode="replicated-job", running=0, completed=1)],
-        [task("big", 1, "", state="pending", error="no suitable node"), task("loop", 1, "a"), *crashes,
-         task("new", 1, "a", state="preparing"), task("job", 1, "a", state="complete", desired="complete")])
-    selectors = [".verdict h2", ".problem > :nth-child(2)", ".reason"]
-    verdict, subjects, reasons = draw(browser, "overview", state, selectors)
-    expect(verdict, ["3 problems need attention"])
-    expect(subjects, ["Host z is down", "Service big runs 0 of 1 replica", "Service loop keeps restarting"])
-    expect(reasons[:2], ["No heartbeat", "No suitable node"])
-    assert reasons[2].endswith(": exit code 3"), reasons
-    # A new service whose only task has failed for good is down, and not still starting.
-    state = snapshot([node("a")], [service("loop", running=0, updatedAt=time.time() * 1000)], crashes[:1])
-    expect(draw(browser, "services", state, [".service .badge"]), [["Down"]])
-    # A Compose project's migration is a replicated service that exits for good.
-    done = task("once", 1, "a", state="complete", desired="shutdown")
-    for may_exit, text in ((True, "Completed"), (False, "Down")):
-        state = snapshot([node("a")], [service("once", running=0, mayExit=may_exit)], [done])
-        expect(draw(browser, "services", state, [".service .badge"]), [[text]])
-    state = snapshot([node("a")], [service("cron", running=0, schedule="@daily", lastRun="timed out")], [])
-    expect(draw(browser, "services", state, [".service .badge"]), [["Last run failed"]])
+    problem = dict(Code="port-closed", Severity="warning", Kind="service", ID="web", Name="web", Summary="refuses")
+    state = snapshot([node("a")], [service("web", cause="none")], [])
+    for report, title in ((dict(at=1), "The current state is unknown"),
+                          (dict(Healthy=False), "Not everything was checked"),
+                          (dict(Frozen=True, Problems=[problem]), "The cluster's state is frozen"),
+                          (dict(Problems=[problem]), "1 problem needs attention")):
+        state["report"] = report
+        expect(draw(browser, "overview", state, [".verdict h2"]), [[title]])
+    expect(draw(browser, "services", state, [".service .badge.warn"]), [["Running"]])
 
 
-def check_ages(browser: Browser) -> None:
-    """Each limit of deploy/monitoring/alerts.yml, from both sides."""
-    now, hour, day = time.time() * 1000, 3600e3, 24 * 3600e3
-
-    def volume(name: str, **fields: Any) -> Row:
-        return dict(id=name, name=name, holder="a", holderName="a", services=["db"], backedUpAt=0, missing=False,
-                    standby="b", standbyAt=0, standbyError="", move="", moveError="") | fields
-
-    state = snapshot(
-        [node("a", certificateIssuedAt=now - 84 * day, certificateExpiresAt=now + 16 * day),
-         node("b", certificateIssuedAt=now - 86 * day, certificateExpiresAt=now + 14.5 * day),
-         node("off", state="down", availability="drain")], [service("db")], [task("db", 1, "a")])
-    state["cluster"]["createdAt"] = now - day
-    state["volumes"] = [volume("cache"), volume("fresh", backedUpAt=now - 47 * hour, standbyAt=now - 2 * hour),
-                        volume("old", backedUpAt=now - 49 * hour), volume("late", standbyAt=now - 4 * hour),
-                        volume("unclaimed", backedUpAt=1, services=[]), volume("uncopied")]
-    state["health"] = dict(rootExpiresAt=now + 29.5 * day, backedUpAt=0,
-                           standbyIntervals=dict(fresh=hour, late=hour, uncopied=hour))
-    subjects = [".problem > :nth-child(2)", ".health .more span"]
-    expect(draw(browser, "overview", state, subjects),
-           [["Cluster default has a root CA that expires in 29 days", "Cluster default has no recent backup",
-             "Host b has a certificate that expires in 14 days", "Volume late has no current standby copy",
-             "Volume old has no recent backup"], ["Showing 5 of 6"]])
-    state.update(nodes=state["nodes"][:1], volumes=[])
-    for backup in (now - 47 * hour, None):
-        state["health"] = dict(rootExpiresAt=now + 31 * day, backedUpAt=backup)
-        expect(draw(browser, "overview", state, [".verdict h2"]), [["Everything is healthy"]])
-    state["health"] = dict(error="too old")
-    expect(draw(browser, "overview", state, [".verdict h2"]), [["No known problems"]])
-
-
-def check_paths_and_usage(browser: Browser) -> None:
+def check_usage(browser: Browser) -> None:
     state = snapshot([node("a"), node("b", reservedCpus=2), node("c"), node("z", state="down")], [], [])
-    state["networks"] = [dict(id="n", name="back")]
-    state["health"] = dict(usage=dict(a=dict(cpu=0.25, memory=2 << 30), b=dict(cpu=0.75, memory=1 << 30)),
-                           paths=[{"from": x, "to": y, "network": "n"} for x, y in ("ac", "bc", "ca", "az")])
-    selectors = [".problem > :nth-child(2)", ".resources .muted", ".stat:has(.gauge) .stat-value", ".host .mark"]
-    subjects, hosts, totals, marks = draw(browser, "overview", state, selectors)
-    expect(subjects, ["Host c cannot reach a and b", "Host z is down"])
+    state["health"] = dict(usage=dict(a=dict(cpu=0.25, memory=2 << 30), b=dict(cpu=0.75, memory=1 << 30)))
+    selectors = [".resources > :not(:last-child) .muted", ".stat:has(.gauge) .stat-value", ".host .mark"]
+    hosts, totals, marks = draw(browser, "overview", state, selectors)
     expect(hosts[2:], ["1 of 4 cores", "2 of 8 GiB", "3 of 4 cores", "1 of 8 GiB", "– of 4 cores", "– of 8 GiB"])
     expect((totals, len(marks)), (["50 %", "19 %"], 1))
 
@@ -141,7 +94,7 @@ def check_changes(browser: Browser) -> None:
 def check_long_lists(browser: Browser) -> None:
     """Only a part is drawn, and it has the problems, although their names sort last."""
     state = snapshot([node("a"), *(node(f"h{n}") for n in range(100)), node("z", diskFull="full")],
-                     [*(service(f"s{n}", stack="a") for n in range(200)), service("z", stack="z", error="bad port")],
+                     [*(service(f"s{n}", stack="a") for n in range(200)), service("z", stack="z", state="failed")],
                      [*(task("s0", n, "a") for n in range(1, 99)), task("s0", 99, "a", unready=True)])
     hosts, tiles = draw(browser, "overview", state, [".host h3", ".tile"])
     expect((len(hosts), hosts[0], tiles[0], tiles[-1]), (24, "z", "s0.99", "+ 88 more"))
@@ -182,8 +135,7 @@ def check(browser: Browser) -> None:
     browser.go("#/none")
     try:
         check_problems(browser)
-        check_ages(browser)
-        check_paths_and_usage(browser)
+        check_usage(browser)
         check_changes(browser)
         check_long_lists(browser)
         check_markup_stays_text(browser)

@@ -64,7 +64,7 @@ def check_path(browser: Browser) -> None:
             lab("exec", "w2", "nft", "delete table inet cut")
         browser.wait_text("No problems on 3 hosts", "#network-check")
         browser.go("#/")
-        browser.wait("the end of the problem", lambda: "cannot reach" not in browser.text("main"))
+        browser.wait("the end of the problem", lambda: "cannot reach" not in browser.text(".health"))
     finally:
         ctl("service", "rm", "probed")
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "test/lib/situations.h"
 #include "test/lib/unit.h"
 
 static struct arena arena;
@@ -93,7 +94,7 @@ static const char *next(struct api_stream *p)
 static void publish(const Skep__Object *o)
 {
     ui_mirror_put(mirror, o);
-    ui_mirror_publish(mirror, feed, ++version);
+    ui_mirror_publish(mirror, feed, ++version, SITUATION_NOW_NS);
 }
 
 static const char *change(const Skep__Object *o)
@@ -286,4 +287,22 @@ TEST(without_a_leader_a_new_page_gets_the_reason_and_the_last_rows)
     has(next(late), "\"leader\":false,\"message\":\"still no leader\",\"since\":7}");
     has(next(late), "\"tasks\":[{\"id\":\"t\"");
     late->free(late);
+}
+
+TEST(the_page_gets_the_verdict_of_every_situation)
+{
+    for (const struct situation *s = situations; s < situations + situation_count; s++) {
+        const struct situation_objects *o = situation_build(&arena, s);
+
+        ui_mirror_clear(mirror);
+        (void)change(node);
+        for (size_t i = 0; i < o->count; i++)
+            ui_mirror_put(mirror, o->all[i]);
+        const char *event = change(node);
+
+        has(event, arena_printf(&arena, "\"state\":\"%s\",\"cause\"",
+                                verdict_state_name(s->expected.state)));
+        has(event, arena_printf(&arena, "\"wanted\":%d,\"running\":%d,", (int)s->expected.desired,
+                                (int)s->expected.running));
+    }
 }

@@ -80,11 +80,5 @@ export function capitalize(text) {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** "a, b, c and 2 more". @param {string[]} names */
-export function few(names) {
-  const parts = names.length > 4 ? [...names.slice(0, 3), `${number(names.length - 3)} more`] : names;
-  return parts.length > 1 ? `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}` : parts.join('');
-}
-
 /** Orders names so that "web2" comes before "web10". */
 export const compareNames = new Intl.Collator('en', { numeric: true }).compare;

@@ -2,7 +2,7 @@
 
 import { byId, h, patch } from './dom.js';
 import { clock, number } from './format.js';
-import { problems } from './problems.js';
+import { TONES, report } from './problems.js';
 import { state } from './state.js';
 import { badge, icon, notice } from './widgets.js';
 
@@ -18,10 +18,10 @@ const THEMES = ['system', 'light', 'dark'];
 
 /** @param {string} section the name of the current one */
 export function drawFrame(section) {
-  const [worst] = problems();
+  const [worst] = report.Problems;
   patch(byId('nav'), SECTIONS.map(([name, address, symbol]) =>
     h('a', { href: address, 'aria-current': name === section && 'page' }, icon(symbol), name,
-      name === 'Overview' && worst && badge(worst.tone, number(problems().length)))));
+      name === 'Overview' && worst && badge(TONES[worst.Severity], number(report.Problems.length + report.Omitted)))));
   const { outage } = state;
   patch(byId('connection'),
     outage ? badge('bad', 'Not live') : badge(state.loaded ? 'ok' : 'busy', state.loaded ? 'Live' : 'Connecting'),

@@ -2,6 +2,7 @@
 // page asks for it every few seconds. The server shares one answer between all pages.
 
 import { errorText, getJson } from './api.js';
+import { loadProblems } from './problems.js';
 import { state } from './state.js';
 
 const INTERVAL_MS = 5000;
@@ -28,6 +29,7 @@ export function watchHealth(onChange) {
   async function load() {
     if (busy || document.hidden || state.outage) return;
     busy = true;
+    await loadProblems();
     try {
       setHealth(await getJson('/api/health', AbortSignal.timeout(PATIENCE_MS)));
       failures = 0;

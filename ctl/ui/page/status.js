@@ -1,6 +1,7 @@
 // What the rows of the state mean to a person: a tone and a word for each task, host and service.
 
 import { capitalize, shortId } from './format.js';
+import { findingsOf } from './problems.js';
 import { state, tasksOfNode, tasksOfService } from './state.js';
 
 /** @typedef {import('./types.js').Node} Node */
@@ -12,8 +13,6 @@ import { state, tasksOfNode, tasksOfService } from './state.js';
 /** Sorts the worst first. @type {Record<Tone, number>} */
 export const SEVERITY = { bad: 0, warn: 1, busy: 2, ok: 3, idle: 4 };
 
-const RECENT_MS = 5 * 60 * 1000;
-const CRASH_LOOP_FAILURES = 3;
 const FAILED = new Set(['failed', 'rejected', 'orphaned']);
 const ENDED = new Set([...FAILED, 'complete', 'shutdown', 'remove']);
 
@@ -73,7 +72,7 @@ export function nodeStatus(node) {
   if (node.faults.length > 0) return { tone: 'warn', text: 'Impaired' };
   if (node.availability === 'drain') return tasksToDrain(node) > 0 ? { tone: 'busy', text: 'Draining' } : { tone: 'idle', text: 'Drained' };
   if (node.availability === 'pause') return { tone: 'idle', text: 'Paused' };
-  return { tone: 'ok', text: 'Ready' };
+  return { tone: findingsOf(node)[0]?.[0] ?? 'ok', text: 'Ready' };
 }
 
 /** @param {Service} service */
@@ -93,15 +92,7 @@ export function updatedReplicas(service) {
 
 /** How many replicas have exited for good and with success, as a Compose project's migration does. @param {Service} service */
 export function finishedReplicas(service) {
-  if (!service.mayExit || service.mode !== 'replicated' || service.running >= service.wanted) return 0;
-  /** @type {Map<number, Task>} */
-  const latest = new Map();
-  for (const task of tasksOfService(service.id)) {
-    const other = latest.get(task.slot);
-    if (!other || (hasEnded(other) && (!hasEnded(task) || task.since > other.since))) latest.set(task.slot, task);
-  }
-  const count = [...latest.values()].filter((task) => task.state === 'complete' && task.desired !== 'remove').length;
-  return Math.min(count, service.wanted - service.running);
+  return service.mode === 'replicated' ? service.finished : 0;
 }
 
 /** @param {Task} task @returns {string} why it failed or waits, or "" */
@@ -109,59 +100,23 @@ export function taskReason(task) {
   return task.error ?? (task.exitCode ? `exit code ${task.exitCode}` : '');
 }
 
-/** The failures of the current spec in the last minutes, newest first. @param {Task[]} tasks */
-export function recentFailures(tasks) {
-  const oldest = Date.now() - RECENT_MS;
-  return tasks.filter((task) => hasFailed(task) && !task.outdated && task.since > oldest).sort((a, b) => b.since - a.since);
-}
-
-/** Whether missing replicas are on their way and nothing has gone wrong. @param {Service} service @param {Task[]} tasks */
-function isStarting(service, tasks) {
-  const oldest = Date.now() - RECENT_MS;
-  const missing = tasks.filter((task) => isWanted(task) && taskStatus(task).tone !== 'ok');
-  if (recentFailures(tasks).length > 0) return false;
-  if (missing.length === 0) return service.updatedAt > oldest && !tasks.some((task) => task.state === 'complete' && !task.outdated);
-  return missing.every((task) => task.since > oldest && taskStatus(task).tone === 'busy');
-}
-
-/** @param {Service} service @param {Task[]} tasks @returns {Status} */
-function jobStatus(service, tasks) {
-  if (service.lastRun === 'failed' || service.lastRun === 'timed out') return { tone: 'bad', text: 'Last run failed' };
-  if (service.running > 0) return { tone: 'busy', text: 'Running' };
-  const next = tasks.filter((task) => isWanted(task) && !hasEnded(task));
-  if (next.some((task) => task.error)) return { tone: 'warn', text: 'Waiting' };
-  if (next.length > 0) return recentFailures(tasks).length > 0 ? { tone: 'warn', text: 'Retrying' } : { tone: 'busy', text: 'Starting' };
-  if (service.schedule) return { tone: 'idle', text: 'Scheduled' };
-  const complete = service.completed >= (service.mode === 'global-job' ? 1 : service.replicas);
-  if (complete) return { tone: 'ok', text: 'Completed' };
-  return tasks.some(hasFailed) ? { tone: 'bad', text: 'Failed' } : { tone: 'idle', text: 'Not started' };
-}
+/** How each verdict is shown. @type {Record<string, Tone>} */
+const VERDICT_TONES = {
+  stopped: 'idle', running: 'ok', completed: 'ok', scheduled: 'idle', 'rolled-back': 'idle', starting: 'busy', updating: 'busy',
+  waiting: 'busy', 'awaits-promotion': 'busy', degraded: 'warn', 'update-failed': 'bad', failed: 'bad',
+};
 
 /** @param {Service} service @returns {Status} */
 export function serviceStatus(service) {
-  if (service.stopped) return { tone: 'idle', text: 'Stopped' };
-  if (service.updateState === 'paused' && service.canary !== 'waiting') return { tone: 'bad', text: 'Update paused' };
-  if (service.updateState === 'rollback_paused') return { tone: 'bad', text: 'Rollback paused' };
-  if (service.error) return { tone: 'bad', text: 'Error' };
-  const tasks = tasksOfService(service.id);
-  if (isJob(service) || service.schedule) return jobStatus(service, tasks);
-  if (service.canary === 'waiting' && service.running >= service.wanted) return { tone: 'busy', text: 'Awaiting promotion' };
-  if (isRolling(service) && service.canary !== 'waiting') {
-    const stuck = tasks.some((task) => isWanted(task) && task.state === 'pending' && task.error);
-    const what = service.updateState === 'updating' ? 'Update' : 'Rollback';
-    if (stuck) return { tone: 'warn', text: `${what} waiting` };
-    return { tone: 'busy', text: what === 'Update' ? 'Updating' : 'Rolling back' };
-  }
-  if (service.wanted === 0) return { tone: 'idle', text: 'No replicas' };
-  const finished = finishedReplicas(service);
-  if (finished === service.wanted) return { tone: 'ok', text: 'Completed' };
-  if (service.running + finished < service.wanted) {
-    if (isStarting(service, tasks)) return { tone: 'busy', text: 'Starting' };
-    return service.running > 0 ? { tone: 'warn', text: 'Degraded' } : { tone: 'bad', text: 'Down' };
-  }
-  // A task that crashes again and again is running for part of the time.
-  if (recentFailures(tasks).length >= CRASH_LOOP_FAILURES) return { tone: 'warn', text: 'Restarting' };
-  return { tone: 'ok', text: 'Running' };
+  const own = VERDICT_TONES[service.state] ?? 'warn';
+  const listed = findingsOf(service)[0]?.[0] ?? own;
+  const text = service.state === 'awaits-promotion' ? 'Awaiting promotion' : capitalize(service.state.replace('-', ' '));
+  return { tone: SEVERITY[listed] < SEVERITY[own] ? listed : own, text };
+}
+
+/** @param {Service} service */
+export function serviceReason(service) {
+  return findingsOf(service)[0]?.[2] || service.cause;
 }
 
 /** @type {Record<string, string>} */

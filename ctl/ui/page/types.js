@@ -66,7 +66,9 @@
  * @property {number} updateStartedAt
  * @property {number} updateCompletedAt
  * @property {string} canary "", pending (the canaries are starting) or waiting (for a promotion).
- * @property {boolean} mayExit Its restart policy does not replace a task that has succeeded.
+ * @property {string} state Its verdict (common/model/verdict.h).
+ * @property {string} cause
+ * @property {number} finished Replicas that have completed.
  * @property {boolean} canRollBack
  * @property {boolean} stopped
  * @property {string} schedule The cron expression, or "".
@@ -133,7 +135,6 @@
  * @property {string} move "", move or failover: what is under way.
  * @property {string} movePhase copying, stopping, syncing or activating.
  * @property {string} moveTo A host name.
- * @property {string} moveError Why the last move failed, or why a drain cannot move it.
  */
 
 /**
@@ -171,7 +172,7 @@
 /**
  * The answer of GET /api/health, as ctl/ui/health.c writes it.
  * @typedef {object} Health
- * @property {Record<string, {cpu: number, memory: number}>} usage By the node's ID: the busy share of its processors, and bytes.
+ * @property {Record<string, {cpu: number, memory: number, disk?: {size: number, free: number}}>} usage By the node's ID: the busy share of its processors, and bytes.
  * @property {{from: string, to: string, network: string}[]} paths Where probes get no answer. All three are IDs.
  * @property {Record<string, number>} standbyIntervals By the ID of each volume that shall have a standby copy.
  * @property {number} rootExpiresAt

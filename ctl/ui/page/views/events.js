@@ -12,7 +12,7 @@ import { muted, PAGE_ROWS, records } from './records.js';
 
 const EVENTS_MAX = 1000;
 const DRAW_DELAY_MS = 200;
-const TYPES = [['', 'All'], ['service', 'Services'], ['node', 'Hosts'], ['volume', 'Volumes'], ['network', 'Networks'],
+const TYPES = [['', 'All'], ['service', 'Services'], ['task', 'Tasks'], ['node', 'Hosts'], ['volume', 'Volumes'], ['network', 'Networks'],
   ['secret', 'Secrets'], ['config', 'Configs']];
 const LABELS = new Map([['updatestate', 'update'], ['node', 'host'], ['copy.age', 'age of the copy'], ['copy.time', 'copied at']]);
 
@@ -28,24 +28,25 @@ const MEANINGS = [
   ['updatestate.new', 'completed', 'ok', 'Update completed'],
   ['updatestate.new', 'rollback_started', 'warn', 'Rolling back'],
   ['updatestate.new', 'rollback_paused', 'bad', 'Rollback paused'],
-  ['updatestate.new', 'rollback_completed', 'ok', 'Rolled back'],
+  ['updatestate.new', 'rollback_completed', 'warn', 'Rolled back'],
 ];
 
 /** @param {ClusterEvent} event @returns {[Tone, string]} */
 function meaningOf({ action, attributes }) {
   const known = MEANINGS.find(([key, value]) => attributes[key] === value);
   if (known) return [known[2], known[3]];
+  if (action === 'fail') return ['bad', 'Failed'];
   if (attributes.error) return ['bad', `${capitalize(action)} failed`];
   if (attributes['replicas.new']) return ['idle', 'Scaled'];
   if (action === 'fresh') return ['warn', 'Started empty'];
   if (action === 'create') return ['ok', 'Created'];
-  if (action === 'update' || action === 'remove') return ['idle', action === 'update' ? 'Changed' : 'Removed'];
+  if (action === 'update' || action === 'remove') return ['idle', action === 'update' ? 'Updated' : 'Removed'];
   return ['busy', capitalize(action)];
 }
 
 /** Joins "replicas.old" and "replicas.new" into one value. @param {ClusterEvent} event */
 function details({ attributes }) {
-  return Object.entries(attributes).filter(([key]) => key !== 'name' && !key.endsWith('.old')).map(([key, value]) => {
+  return Object.entries(attributes).filter(([key]) => key !== 'name' && key !== 'service.id' && !key.endsWith('.old')).map(([key, value]) => {
     const name = key.replace(/\.new$/, '');
     const old = attributes[`${name}.old`];
     let values = old === undefined ? [value] : [old, value];

@@ -63,6 +63,13 @@ const RESOURCES = [{
   used: (node) => health.usage[node.id]?.memory ?? 0,
   amount: (used, capacity) => bytes(used).replace(bytes(capacity).replace(/^\S+/, ''), ''),
   whole: bytes,
+}, {
+  name: 'Disk',
+  capacity: (node) => health.usage[node.id]?.disk?.size ?? 0,
+  reserved: () => 0,
+  used: (node) => (health.usage[node.id]?.disk?.size ?? 0) - (health.usage[node.id]?.disk?.free ?? 0),
+  amount: bytes,
+  whole: bytes,
 }];
 
 /** What some hosts use and have reserved, of their capacity. Hosts whose usage is not known are left out, unless all are. @param {Node[]} nodes */
@@ -78,7 +85,7 @@ export function resources(nodes) {
     return {
       name,
       reservation,
-      percent: known ? `${share(used)} %` : '–',
+      percent: known && capacity > 0 ? `${share(used)} %` : '–',
       text: capacity > 0 ? `${known ? amount(used, capacity) : '–'} of ${whole(capacity)}` : '–',
       bar: h('div', { class: 'gauge', title: known ? reservation : `The usage is not known. ${reservation}.` },
         meter(used, capacity, `${name} used`, share(used) >= NEARLY_FULL_PERCENT ? 'warn' : undefined),
@@ -95,6 +102,7 @@ export function stat(label, value, ...below) {
 
 /** @param {Node[]} nodes @param {boolean} [withReservation] */
 export function resourceStats(nodes, withReservation) {
-  return resources(nodes).map(({ name, percent, text, reservation, bar }) =>
+  // A sum of several disks would hide a full one.
+  return resources(nodes).filter(({ name }) => withReservation || name !== 'Disk').map(({ name, percent, text, reservation, bar }) =>
     stat(`${name} used`, percent, bar, h('span', { class: 'muted small' }, text, withReservation && h('span', { class: 'line' }, reservation))));
 }

@@ -1,12 +1,12 @@
 // The overview: whether everything is well, the cluster's totals, and the hosts with their tasks.
 
 import { h, patch } from '../dom.js';
-import { compareNames, number, plural } from '../format.js';
+import { ago, capitalize, compareNames, number, plural } from '../format.js';
 import { health } from '../health.js';
-import { problems } from '../problems.js';
+import { TONES, isStale, report } from '../problems.js';
 import { state } from '../state.js';
 import {
-  SEVERITY, isProblem, isRetired, isRolling, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
+  SEVERITY, isProblem, isRolling, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
   updatedReplicas,
 } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, pageHead, showMore } from '../widgets.js';
@@ -29,15 +29,17 @@ const LEGEND = [['ok', 'Running'], ['busy', 'Starting'], ['warn', 'Waiting or no
 
 /** @param {number} busy how many services are starting or updating @returns {[Tone, string, string]} */
 function verdict(busy) {
-  const found = problems();
-  const count = plural(found.length, 'problem');
-  if (state.outage) return ['warn', 'The current state is unknown', `The last known state had ${found.length > 0 ? count : 'no problems'}.`];
-  if (found[0]) return [found[0].tone, `${count} ${found.length === 1 ? 'needs' : 'need'} attention`, ''];
-  if (health.error) return ['warn', 'No known problems', `Usage, network paths and backups were not checked. ${health.error}`];
+  const total = report.Problems.length + report.Omitted;
+  const [worst] = report.Problems;
+  const unchecked = report.Unchecked.join(' ');
+  if (state.outage || isStale()) return ['warn', 'The current state is unknown', unchecked];
+  if (report.Frozen) {
+    return ['bad', "The cluster's state is frozen", `What is shown may be out of date, and the tasks of a failed host are not replaced. ${unchecked}`];
+  }
+  if (worst) return [TONES[worst.Severity], `${plural(total, 'problem needs', 'problems need')} attention`, unchecked];
+  if (!report.Healthy) return ['warn', 'Not everything was checked', unchecked];
   if (busy > 0) return ['ok', 'No problems', `${plural(busy, 'service is', 'services are')} starting, updating or running a job.`];
-  const hosts = `All hosts${[...state.nodes.values()].some(isRetired) ? ' that are not drained' : ''} are connected`;
-  return ['ok', 'Everything is healthy',
-    state.services.size > 0 ? `${hosts}, and every service has its replicas.` : `${hosts}. There are no services yet.`];
+  return ['ok', 'Everything is healthy', state.services.size > 0 ? '' : 'There are no services yet.'];
 }
 
 /** Drains, moves and updates that are under way. @returns {Generator<{kind: string, name: string, what: string, detail: string, link: string}>} */
@@ -69,8 +71,13 @@ function activityList() {
 }
 
 /** @param {import('../problems.js').Problem} problem */
-function problemRow({ tone, kind, name, what, reason, link }) {
-  return h('li', { key: `${link} ${name} ${what.replace(/\d/g, '')}` },
+function problemRow({ Code, Severity, Kind, ID, Name: name, Summary, Detail: reason, EndedAt }) {
+  const tone = EndedAt ? 'idle' : TONES[Severity];
+  const kind = Kind === 'node' ? 'Host' : capitalize(Kind);
+  const what = EndedAt ? `${Summary} (ended ${ago(EndedAt)})` : Summary;
+  const path = { node: ['hosts', ID], service: ['services', ID], volume: ['volumes'], network: ['networks'] }[Kind] ?? [];
+  const link = Code === 'path-failing' ? href('networks') : href(...path);
+  return h('li', { key: `${Code} ${ID} ${EndedAt}` },
     h('a', { class: `problem ${tone}`, href: link }, icon(tone),
       h('span', null, `${kind} `, h('strong', null, name), ` ${what}`),
       h('span', { class: 'reason muted', title: reason }, reason)));
@@ -79,7 +86,7 @@ function problemRow({ tone, kind, name, what, reason, link }) {
 /** @param {number} busy @param {number} limit @param {() => void} onMore */
 function healthCard(busy, limit, onMore) {
   const [tone, title, text] = verdict(busy);
-  const found = problems();
+  const found = report.Problems;
   return h('section', { class: 'card health' },
     h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone)),
       h('div', { role: 'status' }, h('h2', null, title), text && h('p', { class: 'muted' }, text))),
@@ -217,6 +224,8 @@ export function mount(root) {
     patch(summary,
       pageHead('Overview', { subtitle: state.cluster && `Cluster ${state.cluster.name} · ${state.cluster.id}` }),
       healthCard(statuses.filter(({ tone }) => tone === 'busy').length, problemLimit, moreProblems),
+      report.Recent.length > 0 && h('section', { key: 'recent', class: 'card' }, h('h2', { class: 'card-head' }, 'Recently'),
+        h('ul', { class: 'problems' }, report.Recent.slice(0, problemLimit).map(problemRow)), showMore(problemLimit, report.Recent.length, moreProblems)),
       totals(nodes, statuses));
     drawHosts();
   }

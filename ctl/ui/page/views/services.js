@@ -2,9 +2,9 @@
 
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
-import { sentence, serviceFindings } from '../problems.js';
+import { sentence } from '../problems.js';
 import { state } from '../state.js';
-import { SEVERITY, finishedReplicas, isJob, isProblem, isRolling, serviceStatus, updatedReplicas } from '../status.js';
+import { SEVERITY, finishedReplicas, isJob, isProblem, isRolling, serviceReason, serviceStatus, updatedReplicas } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, meter, pageHead, table, tag } from '../widgets.js';
 
 /** @typedef {import('../types.js').Service} Service */
@@ -42,8 +42,7 @@ function updateProgress(service) {
 /** @param {Entry} entry */
 function serviceRow(entry) {
   const { service, tone, text } = entry;
-  const [finding] = serviceFindings(service);
-  const reason = finding && sentence(finding[2]);
+  const reason = sentence(serviceReason(service));
   return h('tr', { key: service.id, class: 'service' },
     h('td', null,
       h('div', { class: 'row' }, h('a', { class: 'name wrap', href: href('services', service.id) }, service.name),

@@ -3,8 +3,8 @@
 import { stackActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
-import { state, tasksOfService } from '../state.js';
-import { SEVERITY, finishedReplicas, hasEnded, serviceStatus } from '../status.js';
+import { state } from '../state.js';
+import { SEVERITY, finishedReplicas, serviceReason, serviceStatus } from '../status.js';
 import { badge, card, empty, href, pageHead, showMore, table } from '../widgets.js';
 import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
@@ -19,9 +19,7 @@ const UPDATES_MAX = 5;
 /** @param {Service} service */
 function serviceRow(service) {
   const { tone, text } = serviceStatus(service);
-  const failing = tone === 'bad' || tone === 'warn';
-  const reason = failing && (service.error || tasksOfService(service.id).filter((task) => task.error)
-    .sort((a, b) => Number(hasEnded(a)) - Number(hasEnded(b)) || b.since - a.since)[0]?.error);
+  const reason = serviceReason(service);
   return h('tr', { key: service.id },
     h('td', null, h('a', { class: 'task-name', href: href('services', service.id) }, h('strong', null, nameInStack(service)))),
     h('td', null, badge(tone, text), reason && h('p', { class: 'small muted wrap task-error' }, reason)),
@@ -78,7 +76,7 @@ export function mount(root, { name, tab = '' }) {
       return;
     }
     panel ??= newPanel();
-    const partly = worst.text === 'Down' && members.some((service) => service.running > 0);
+    const partly = worst.text === 'Failed' && members.some((service) => service.running > 0);
     const badges = partly ? badge('warn', 'Degraded') : badge(worst.tone, worst.text);
     patch(root, pageHead(name, { crumbs, badges, subtitle: subtitle(name, members), actions: stackActions(name) }),
       detailTabs('stacks', name, tab), panel ? panel.element : overview());

@@ -3,7 +3,7 @@
 import { failoverAction } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
-import { sentence, volumeFindings } from '../problems.js';
+import { findingsOf, sentence } from '../problems.js';
 import { state } from '../state.js';
 import { movePhase } from '../status.js';
 import { badge, empty, filterBox, matches, notice, pageHead, showMore, timeAgo } from '../widgets.js';
@@ -36,7 +36,7 @@ function allRows() {
   return [...state.volumes.values()].map((volume) => {
     const users = [...new Set(volume.services)].flatMap((name) => services.get(name) ?? []);
     const [tone, status] = statusOf(volume, users.length > 0);
-    return { volume, users, tone, status, findings: [...volumeFindings(volume)] };
+    return { volume, users, tone, status, findings: findingsOf(volume) };
   }).sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a))
     || compareNames(a.volume.name, b.volume.name) || compareNames(a.volume.holderName, b.volume.holderName));
 }
