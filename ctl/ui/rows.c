@@ -260,6 +260,12 @@ json_t *ui_task_row(const Skep__Task *t, bool outdated)
     set_text(row, "state", text_task_state(s->state));
     set_text(row, "desired", text_task_state(t->desired_state));
     set_time(row, "since", s->timestamp != 0 ? s->timestamp : t->meta->created_at);
+    if (task_has_ended(t))
+        set_bool(row, "ended", true);
+    if (task_failed(t))
+        set_bool(row, "failed", true);
+    if (!task_is_wanted(t))
+        set_bool(row, "unwanted", true);
     if (unready)
         set_bool(row, "unready", true);
     if (outdated)

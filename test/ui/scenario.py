@@ -91,6 +91,18 @@ class Scenario:
         assert not self.browser.js("return document.querySelector('body script, img[src^=x]')?.outerHTML")
         assert REVERSE not in self.browser.js("return document.documentElement.outerHTML"), "a direction mark acts"
 
+    def problems(self) -> None:
+        """a failed task is a problem, then a recent one, and an event; a host shows its disk"""
+        self.load(self.read_only)
+        self.browser.wait_text("iB", ".resources > :last-child")
+        create("crash", "--restart-condition", "none", IMAGE, "false")
+        self.browser.wait_text("Service crash", ".health .problem")
+        self.browser.go("#/events")
+        self.browser.wait_text("Failed", ".events .badge.bad")
+        ctl("service", "rm", "crash")
+        self.browser.go("#/")
+        self.browser.wait_text("Service crash", ".problem.idle")
+
     def settings(self) -> None:
         """a service's page has its settings, without the values of variables and without passwords"""
         create("set", "--replicas", "0", "--env", f"PLAIN={VALUE}", "--secret", "key", "--health-cmd", "test -e /well",
@@ -233,7 +245,8 @@ class Scenario:
 
     def steps(self) -> list:
         views = [self.view_checks(path.stem) for path in sorted(Path(__file__).parent.glob("check_*.py"))]
-        return [self.empty_cluster, *views, self.hostile_text, self.settings, self.phone, self.secrets, self.keyboard,
+        return [self.empty_cluster, *views, self.problems, self.hostile_text,
+                self.settings, self.phone, self.secrets, self.keyboard,
                 self.read_only_page, self.host_dies, self.failover, self.no_leader, self.wrong_token, self.only_own_requests]
 
 

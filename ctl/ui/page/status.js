@@ -13,22 +13,19 @@ import { state, tasksOfNode, tasksOfService } from './state.js';
 /** Sorts the worst first. @type {Record<Tone, number>} */
 export const SEVERITY = { bad: 0, warn: 1, busy: 2, ok: 3, idle: 4 };
 
-const FAILED = new Set(['failed', 'rejected', 'orphaned']);
-const ENDED = new Set([...FAILED, 'complete', 'shutdown', 'remove']);
-
 /** @param {Task} task */
 export function hasEnded(task) {
-  return ENDED.has(task.state);
+  return task.ended === true;
 }
 
 /** @param {Task} task */
 export function hasFailed(task) {
-  return FAILED.has(task.state);
+  return task.failed === true;
 }
 
 /** Whether the task is meant to run now or soon. @param {Task} task */
 export function isWanted(task) {
-  return task.desired !== 'shutdown' && task.desired !== 'remove';
+  return !task.unwanted;
 }
 
 /** @param {string} id */

@@ -93,6 +93,9 @@
  * @property {string} state new, pending, …, running, complete, shutdown, failed, rejected, orphaned.
  * @property {string} desired ready, running, complete, shutdown or remove.
  * @property {number} since When it entered that state.
+ * @property {boolean} [ended] This and the next two are as in common/model/task.h.
+ * @property {boolean} [failed]
+ * @property {boolean} [unwanted]
  * @property {boolean} [unready] It runs, but fails its readiness check.
  * @property {boolean} [outdated] It does not have the service's current task spec.
  * @property {string} [error] Why it failed, waits or is not ready.
