@@ -56,6 +56,7 @@ struct why_answer {
     json_t *checks, *unchecked;
     enum why_status status;
     const char *verdict; /* of the check that gave the status; NULL while all is well */
+    const char *caveat;  /* qualifies the headline of a service that works, or NULL */
 };
 /* Adds a check, and returns its list of details. */
 json_t *why_add(struct why_answer *w, const char *name, enum why_status status, const char *text);

@@ -212,6 +212,8 @@ static void add_update(struct why_answer *w, const struct verdict *v)
     const char *name = service_name(w->f->service), *text = v->update_cause.text;
     const char *stack = compose_label(w->f->service->spec, STACK_LABEL);
 
+    if (v->update == UPDATE_ROLLED_BACK)
+        w->caveat = "its last update was rolled back";
     if (v->update == UPDATE_CANARY)
         text = arena_printf(w->a,
                             "the update is paused after its canaries; run 'ctl service "
@@ -252,7 +254,7 @@ static void add_service(struct why_answer *w, const struct verdict *v)
     const char *fix = nearest_fix(w->f->placement);
 
     if (v->replica_count == 0 && fix != NULL)
-        add_losses(w, why_add(w, "Placed", WHY_FAILED,
+        add_losses(w, why_add(w, "Placed", v->state == VERDICT_WAITING ? WHY_WAITING : WHY_FAILED,
                               arena_printf(w->a, "no node is suitable: %s", fix)));
     add_update(w, v);
     add_schedule(w, v);
@@ -323,6 +325,8 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
     const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
     const char *state = slots->serving_count > 0 ? "has a problem" : "does not work";
 
+    if (w->status <= WHY_OK && w->caveat != NULL)
+        return arena_printf(w->a, "%s works: %s, but %s", who, good_news(w, slots), w->caveat);
     if (w->status <= WHY_OK)
         return arena_printf(w->a, "%s works: %s", who, good_news(w, slots));
     if (w->status != WHY_FAILED)

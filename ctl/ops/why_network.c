@@ -109,9 +109,6 @@ static void note_sockets(struct why_answer *w, struct problems *p, const json_t 
     const char *open = ports_text(w->a, task, "Open"), *closed = ports_text(w->a, task, "Closed");
     const char *loopback = ports_text(w->a, task, "Loopback");
 
-    /* Without an overlay network or a published port, a task is not meant to have clients. */
-    if (loopback[0] == '\0' && open[0] == '\0' && why_overlay_count(w->f) > 0)
-        loopback = ports_text(w->a, task, "Local");
     if (closed[0] != '\0')
         note(w->a, p,
              arena_printf(w->a, "nothing listens on the target port %s%s%s", closed,
@@ -145,8 +142,13 @@ static void add_sockets(struct why_answer *w, const struct why_slots *slots, boo
     }
     const char *open = ports_text(w->a, first, "Open"), *local = ports_text(w->a, first, "Local");
 
-    if (open[0] == '\0' && local[0] != '\0')
+    if (open[0] == '\0' && local[0] != '\0') {
         open = arena_printf(w->a, "%s, only at localhost", local);
+        /* This is no failure, because a worker may have such a port for debugging. */
+        if (!published && why_overlay_count(w->f) > 0 && w->caveat == NULL)
+            w->caveat = arena_printf(
+                w->a, "other services cannot connect: it listens on %s only at localhost", local);
+    }
     if (seen > 0 && (published || p.count > 0))
         add_check(
             w, "Listening", &p,

@@ -38,7 +38,7 @@ eventually 60 "a good service works" answers service web 0 "^web works" "Listeni
     "tasks on 1 node connect to .*:80" "8481 is published on 2 nodes; connections succeed on 2"
 eventually 60 "a wrong target port is found" answers service wrong 2 "nothing listens on .* 80/tcp.* listens on 8080/tcp"
 eventually 60 "a server on localhost is found" answers task local.1 2 "80/tcp only at localhost"
-eventually 60 "also without a published port" answers service inner 2 "on 80/tcp only at localhost"
+eventually 60 "also without a published port" answers service inner 0 "on 80/tcp only at localhost"
 eventually 60 "the name server is no socket of the task" answers service quiet 0 "on no TCP port"
 ctl service rm inner quiet >/dev/null
 says "the answer has a JSON form" '"Status":"ok"' ctl service why --format json web

@@ -235,6 +235,23 @@ TEST(the_service_as_a_whole)
     expect("stopped", "ctl service start web");
 }
 
+TEST(the_headline_names_a_rollback)
+{
+    (void)add_task(1, S(RUNNING), "");
+    spec_set_all(&web->base, &fx.arena, "update_status.state=ROLLBACK_COMPLETED");
+    expect("ok", "web works: 1 task runs, but its last update was rolled back");
+}
+
+TEST(a_global_service_waits_for_a_suitable_node)
+{
+    Skep__PlacementExplainResponse placement = SKEP__PLACEMENT_EXPLAIN_RESPONSE__INIT;
+
+    web->spec->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL;
+    spec_set_all(&placement.base, &fx.arena, "losses[0].reason=drained");
+    facts.placement = &placement;
+    expect("waiting", "web is waiting: no node is suitable: drained");
+}
+
 TEST(jobs_and_schedules)
 {
     Skep__ReplicatedJobMode job = SKEP__REPLICATED_JOB_MODE__INIT;
@@ -339,7 +356,7 @@ TEST(an_unpublished_socket_at_localhost_is_named)
     agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Local\":[\"80/tcp\"]}]}");
     expect("ok", "80/tcp, only at localhost");
     join_network();
-    expect("failed", "listens on 80/tcp only at localhost");
+    expect("ok", "runs, but other services cannot connect: it listens on 80/tcp only at localhost");
     agent_says("{\"Tasks\":[{\"ID\":\"t0\",\"Local\":[\"80/tcp\"],\"Open\":[\"81/tcp\"]}]}");
     expect("ok", "81/tcp");
 }
