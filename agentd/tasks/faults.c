@@ -6,9 +6,10 @@
 #include "common/mem.h"
 
 enum {
-    LOOKS_MAX = 3,     /* for one heartbeat */
-    RECHECK_MS = 5000, /* of a task with a fault */
-    LISTED_MAX = 16,   /* the leader keeps no more */
+    LOOKS_MAX = 30,     /* for one heartbeat */
+    PORT_LOOKS_MAX = 3, /* of those; the kernel takes milliseconds to list sockets */
+    RECHECK_MS = 5000,  /* of a task with a fault */
+    LISTED_MAX = 16,    /* the leader keeps no more */
 };
 
 static bool should_work(const struct task_entry *en)
@@ -28,11 +29,16 @@ static bool is_frozen(const struct task *t, struct pauses *pauses, uint64_t now_
            !pauses_since(pauses, t->container.id, now_ms);
 }
 
+static bool has_ports(const struct task_entry *en)
+{
+    return en->assignment->spec->endpoint != NULL && en->assignment->spec->endpoint->n_ports > 0;
+}
+
 static bool find_closed_port(const struct task_entry *en, Skep__TaskFault *ret)
 {
     const Skep__EndpointSpec *endpoint = en->assignment->spec->endpoint;
 
-    if (endpoint == NULL || endpoint->n_ports == 0)
+    if (!has_ports(en))
         return false;
     CLEANUP_FREE struct sockets *s = xcalloc(1, sizeof(*s));
 
@@ -100,12 +106,13 @@ static bool is_undecided(const struct fault_watch *w)
 void faults_report(const struct task_table *table, struct pauses *pauses, uint64_t now_ms,
                    struct arena *a, Skep__NodeHealth *health)
 {
-    for (int i = 0; i < LOOKS_MAX; i++) {
+    for (int i = 0, port_looks = 0; i < LOOKS_MAX && port_looks < PORT_LOOKS_MAX; i++) {
         struct task_entry *en = most_overdue(table, now_ms);
 
         if (en == NULL)
             break;
         look(en, pauses, now_ms);
+        port_looks += has_ports(en);
     }
     health->tasks_checked = table->complete;
     health->task_faults = arena_array(a, LISTED_MAX, sizeof(Skep__TaskFault *));

@@ -51,3 +51,27 @@ TEST(only_a_lasting_fault_is_reported)
     ck_assert_uint_eq(report(&en, &a, 6).n_task_faults, 0);
     (void)close(fd);
 }
+
+TEST(many_tasks_without_ports_are_checked_in_a_few_heartbeats)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct task_entry *entries[60];
+    const struct task_table table = { .entries = entries,
+                                      .count = ARRAY_LEN(entries),
+                                      .complete = true };
+    Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
+    Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
+
+    assignment.spec = arena_array(&a, 1, sizeof(*assignment.spec));
+    for (size_t i = 0; i < ARRAY_LEN(entries); i++) {
+        entries[i] = ARENA_NEW(&a, struct task_entry);
+        *entries[i] = (struct task_entry){ .assignment = &assignment,
+                                           .task = { .state = SKEP__TASK_STATE__TASK_RUNNING,
+                                                     .container = { .id = "no-container",
+                                                                    .pid = getpid() } } };
+    }
+    faults_report(&table, NULL, 1, &a, &health);
+    ck_assert(!health.tasks_checked);
+    faults_report(&table, NULL, 2, &a, &health);
+    ck_assert(health.tasks_checked);
+}
