@@ -179,13 +179,12 @@ struct tracked tracker_judge(struct tracker *k, struct context *c, const char *s
     struct tracked s = { .service = tracker_service(k, service_id) };
     size_t at = 0;
 
-    s.tasks = arena_array(c->arena, k->objects.count + 1, sizeof(const Skep__Task *));
     for (const struct entry *entry; (entry = map_each(&k->objects, &at)) != NULL;) {
         const Skep__Task *t = (const Skep__Task *)entry->message;
 
         if (entry->message->descriptor == &skep__task__descriptor &&
             strcmp(t->service_id, service_id) == 0)
-            s.tasks[s.task_count++] = t;
+            LIST_ADD(c->arena, s.task_count, s.tasks, t);
     }
     const struct verdict_input in = { .service = s.service,
                                       .tasks = s.tasks,
