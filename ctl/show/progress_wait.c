@@ -5,7 +5,6 @@
 
 #include "common/clock.h"
 #include "common/message.h"
-#include "common/model/awaited.h"
 #include "ctl/ops/promote.h"
 #include "ctl/show/last_lines.h"
 #include "ctl/show/schedule.h"
@@ -206,10 +205,7 @@ static int ended_status(struct wait *w)
 static void show_awaited(struct wait *w, const struct cause *awaited)
 {
     if (awaited != NULL && awaited->task == NULL) {
-        const char *text = awaited->text, *end = strstr(text, AWAITED_FAILURE);
-
-        screen_say(&w->screen, "update", "%.*s",
-                   end != NULL ? (int)(end - text) : PROGRESS_TEXT_MAX, text);
+        screen_say(&w->screen, "update", "%s", awaited->text);
         w->told_awaited = true;
     } else if (w->told_awaited) {
         screen_say(&w->screen, "update", "dependencies are ready");

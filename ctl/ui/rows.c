@@ -105,7 +105,7 @@ static void set_description(json_t *row, const Skep__NodeDescription *d)
     add_text(faults, either(d->degraded, d->engine_down ? "its engine does not answer" : ""));
     if (d->network == NULL)
         return;
-    if (strstr(d->degraded, d->network->error) == NULL)
+    if (d->degraded[0] == '\0')
         add_text(faults, d->network->error);
     for (size_t i = 0; i < d->network->n_closed_ports; i++)
         add_text(faults, d->network->closed_ports[i]->reason);

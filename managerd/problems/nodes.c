@@ -13,20 +13,19 @@ bool node_is_retired(const Skep__Node *node)
     return node_is_drained(node) && node_is_down(node) && node->manager == NULL;
 }
 
-/* An agent repeats one of its other faults in `degraded`. */
+/* `degraded` is the agent's first fault, which may be that of its disk or its network. */
 static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
 {
-    bool full = d->disk_full[0] != '\0';
     struct few faults = { 0 };
 
-    if (full)
+    if (d->disk_full[0] != '\0')
         scan_report(s, PROBLEM_NODE_DISK_FULL, "takes no new tasks",
                     "%s. Run 'docker system df' on it", d->disk_full);
-    if (d->degraded[0] != '\0' && !(full && strstr(d->degraded, d->disk_full) != NULL))
+    if (d->degraded[0] != '\0' && strcmp(d->degraded, d->disk_full) != 0)
         few_add(&faults, d->degraded);
     else if (d->engine_down)
         few_add(&faults, "its engine does not answer");
-    if (d->network != NULL && strstr(d->degraded, d->network->error) == NULL)
+    else if (d->network != NULL && d->network->error[0] != '\0')
         few_add(&faults, d->network->error);
     for (size_t i = 0; d->network != NULL && i < d->network->n_closed_ports; i++)
         few_add(&faults, d->network->closed_ports[i]->reason);

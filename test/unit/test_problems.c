@@ -66,6 +66,8 @@ static const struct row {
     { "volume-unavailable:data!", .node = DOWN DRAINED, .service = MOUNT },
     { "node-disconnected:m2", .node = "status.state=NODE_DISCONNECTED" },
     { "node-disk-full:m2", .node = "description.disk_full=full description.degraded=full" },
+    { "node-disk-full:m2 node-impaired:m2",
+      .node = "description.disk_full=full description.degraded=pool-full" },
     { "node-impaired:m2", .node = "description.degraded=slow" },
     { "node-impaired:m2", .node = "description.network.error=oops" },
     { "", .node = "certificate_issued_at=916h certificate_expires_at=1016h" },
@@ -283,7 +285,7 @@ TEST_LOOP(a_service_that_is_well_is_judged_only_after_a_change, 0, 3)
         expect(2, "update-failed:web", "");
     } else {
         add(fixture_task(&f, "t2", "s1", 1), FAILS "attempt=2");
-        expect(2, "task-failed:web", "");
+        expect(2, "", "task-failed:web");
     }
 }
 
@@ -300,7 +302,7 @@ TEST(the_limit_keeps_the_worst_and_ends_nothing)
     ck_assert_uint_eq(strlen(p.list->open[1]->detail), PROBLEM_TEXT_BYTES_MAX);
     ck_assert_uint_eq(p.list->n_open, PROBLEMS_OPEN_MAX);
     ck_assert_uint_eq(p.list->open_omitted, 1);
-    ck_assert_uint_eq(p.list->n_recent, 0);
+    ck_assert_str_eq(text_of(p.list->recent, p.list->n_recent), "");
     for (int i = 0; i < PROBLEMS_OPEN_MAX; i++)
         change(SKEP__KIND__KIND_NODE, arena_printf(&f.arena, "w%d", i), "status.state=NODE_READY");
     check_at(NOW_NS);
