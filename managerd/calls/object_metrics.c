@@ -96,6 +96,8 @@ static int compare_services(const void *left, const void *right)
     const struct service_row *a = left, *b = right;
     int order = service_needs_attention(b) - service_needs_attention(a);
 
+    if (a->job != b->job)
+        return a->job - b->job;
     return order != 0 ? order : strcmp(a->name, b->name);
 }
 
@@ -114,9 +116,16 @@ static size_t put_services(struct exposition *x, const struct store *s,
         arena_array(&arena, store_count(s, SKEP__KIND__KIND_SERVICE) + 1, sizeof(*rows));
     size_t count = 0, budget = limits->tasks;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o))
-        describe_service(s, (const Skep__Service *)o, now_ns, &budget, &rows[count++]);
+    /* Jobs get only what the other services leave of the limits. */
+    for (int pass = 0; pass < 2; pass++) {
+        for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+             o = store_next(s, o)) {
+            const Skep__Service *service = (const Skep__Service *)o;
+
+            if (service_is_job(service->spec) == (pass == 1))
+                describe_service(s, service, now_ns, &budget, &rows[count++]);
+        }
+    }
     qsort(rows, count, sizeof(*rows), compare_services);
     size_t shown = MIN(count, limits->rows), omitted = count - shown;
 

@@ -174,3 +174,15 @@ TEST(the_longest_names_fit_into_a_message)
     scrape(OBJECT_METRICS_ROWS, OBJECT_METRICS_TASKS);
     ck_assert_uint_lt(strlen(text), RPC_MESSAGE_BYTES_MAX - (512 << 10));
 }
+
+TEST(jobs_do_not_displace_services)
+{
+    add(fixture_service(&f, "s1", "batch", 1), "spec.replicated_job.total_completions=1");
+    add(fixture_service(&f, "s2", "web", 1), NULL);
+    add(fixture_task(&f, "t1", "s1", 0), FAILED);
+    add(fixture_task(&f, "t2", "s2", 1), RUNS);
+    scrape(10, 1);
+    has(RUNNING "1\n");
+    scrape(1, 10);
+    has(RUNNING "1\n");
+}
