@@ -58,6 +58,12 @@ static const struct words table[] = {
     [REASON(RUN_SKIPPED)] = { "run-skipped", "scheduled times are skipped because a run has not ended" },
     [REASON(RUN_MISSED)] = { "run-missed", "the last scheduled time was missed" },
     [REASON(SCHEDULE_INVALID)] = { "schedule-invalid", "the schedule cannot be followed" },
+    [REASON(DNS_WRONG)] = { "dns-wrong", "the name does not lead to this cluster" },
+    [REASON(HTTP_PORT_CLOSED)] = { "http-port-closed", "port 80 cannot be reached" },
+    [REASON(CA_REFUSED)] = { "ca-refused", "the certificate authority refused the order" },
+    [REASON(ORDER_FAILED)] = { "order-failed", "the certificate cannot be ordered" },
+    [REASON(CERTIFICATE_EXPIRED)] = { "certificate-expired", "the certificate has expired" },
+    [REASON(PROXY_FAILED)] = { "proxy-failed", "a host's proxy does not serve the route" },
 };
 /* clang-format on */
 

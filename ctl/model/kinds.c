@@ -118,6 +118,7 @@ const struct kind_row kind_rows[] = {
     ROW(CLUSTER,  "cluster",  "swarm",    cluster_spec_fields, .flags = 0),
     ROW(IMAGE,    "image",    .flags = 0),
     ROW(HISTORY,  "history",  .flags = 0),
+    ROW(CERTIFICATE, "certificate", .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },
 };

@@ -68,6 +68,14 @@ static const void *redact_network(struct arena *a, const void *object)
     return copy;
 }
 
+static const void *redact_certificate(struct arena *a, const void *object)
+{
+    Skep__Certificate *copy = arena_dup(a, object, sizeof(*copy));
+
+    copy->key_pem = (ProtobufCBinaryData){ 0 };
+    return copy;
+}
+
 static Skep__RootCa *root_redacted(struct arena *a, Skep__RootCa *root)
 {
     if (root == NULL)
@@ -86,6 +94,7 @@ static const void *redact_cluster(struct arena *a, const void *object)
     copy->unlock_key = (ProtobufCBinaryData){ 0 };
     copy->n_former_addresses = 0; /* large, and of use to the allocator only */
     copy->former_addresses = NULL;
+    copy->acme_account = NULL;
     copy->root_ca = root_redacted(a, cluster->root_ca);
     copy->next_root_ca = root_redacted(a, cluster->next_root_ca);
     copy->registry_logins =
@@ -125,6 +134,7 @@ static const struct kind_info kinds[] = {
     KIND(VOLUME,   volume,   SPEC(Volume),  0,                 redact_nothing),
     KIND(IMAGE,    image,    0,             0,                 redact_nothing),
     KIND(HISTORY,  history,  0,             0,                 redact_nothing),
+    KIND(CERTIFICATE, certificate, 0,       0,                 redact_certificate),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");
