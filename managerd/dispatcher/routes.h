@@ -1,0 +1,15 @@
+/* Tells agents what their proxies serve. All get the same table, which follows from the store
+ * alone, so that its digest is the same under every leader. */
+#ifndef SKEP_MANAGERD_DISPATCHER_ROUTES_H
+#define SKEP_MANAGERD_DISPATCHER_ROUTES_H
+
+#include "managerd/dispatcher/dispatcher.h"
+
+/* Returns the digest that an up-to-date proxy reports; 0 = there are no routes. It is cached. */
+uint64_t dispatcher_routes_digest(struct dispatcher *d, const struct store *s);
+/* Answers METHOD_ROUTES. The response is valid until the store changes. */
+int dispatcher_routes(struct dispatcher *d, const struct dispatcher_call *c,
+                      const Skep__RoutesRequest *req, Skep__RoutesResponse *ret,
+                      struct err *e) MUST_CHECK;
+
+#endif
