@@ -14,6 +14,7 @@ static const struct {
     { "Resource Options", "@(limit-|reserve-|cpu|memory-|oom-|generic-resource|shm-|ulimit)*" },
     { "Volume Options", "@(volume-*|stop-after-disconnect)" },
     { "Network Options", "@(dns|host|domainname|endpoint-|network-)*" },
+    { "HTTPS Options", "https*" },
     { "Health and Readiness Options", "*@(health|ready)*" },
     { "Start and Stop Options", "@(depends-on|restart|stop-)*" },
     { "Update and Rollback Options", "@(update|rollback)-*" },

@@ -8,6 +8,7 @@
 #include "common/buf.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
+#include "ctl/model/https.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/saved_text.h"
 #include "ctl/cmd/cmd.h"
@@ -263,6 +264,8 @@ static int make_service(struct import *im, json_t *o, struct err *e)
     skep__service_spec__init(&s);
     if (rc == 0)
         rc = json_read_service_spec(&im->c->arena, spec, &s, e);
+    if (rc == 0)
+        rc = https_follow_labels(&im->c->arena, NULL, &s, e);
     if (rc == 0 && s.task != NULL && s.task->container != NULL)
         rc = content_trust_check(s.task->container->image, e);
     return rc < 0 || im->dry ? rc : service_send_create(ctl_context(im->c), &s, &made, e);

@@ -17,6 +17,19 @@
 
 /* ---- text ---- */
 
+static void print_https(FILE *out, const Skep__HttpsSettings *s)
+{
+    (void)fprintf(out, "  HTTPS:\n");
+    if (s->acme_directory[0] != '\0')
+        (void)fprintf(out, "   ACME Directory: %s\n", s->acme_directory);
+    if (s->acme_dns_hook[0] != '\0')
+        (void)fprintf(out, "   ACME DNS Hook: %s\n", s->acme_dns_hook);
+    for (size_t i = 0; i < s->n_trusted_proxies; i++)
+        (void)fprintf(out, "   Trusted Proxy: %s\n", s->trusted_proxies[i]);
+    if (s->proxy_protocol)
+        (void)fprintf(out, "   PROXY Protocol: true\n");
+}
+
 static const char *member_status(struct ctl *c, const Skep__InfoResponse *info,
                                  const Skep__ManagerInfo *m)
 {
@@ -61,6 +74,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s)
                   text_format_duration(text, s->certificate_expiry));
     if (s->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         (void)fprintf(out, "  Volume Policy: %s\n", text_volume_policy(s->volume_policy));
+    if (s->https != NULL)
+        print_https(out, s->https);
     (void)fprintf(out, "  Autolock Managers: %s\n", s->autolock ? "true" : "false");
 }
 

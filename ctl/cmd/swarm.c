@@ -1,6 +1,7 @@
 /* Implements swarm init, join, join-token, leave, renew and update. */
 #include <string.h>
 
+#include "common/model/level.h"
 #include "common/model/limited_token.h"
 #include "common/buf.h"
 #include "common/text.h"
@@ -9,6 +10,7 @@
 #include "proto/ca.pb-c.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/cluster.h"
+#include "ctl/ops/service.h"
 
 enum { CONFLICT_RETRIES = 5, WAIT_JOIN_MS = 20000, TOKEN_FILE_BYTES_MAX = 4096 };
 
@@ -369,6 +371,35 @@ static int apply_log_driver(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
     return 0;
 }
 
+static int apply_https_settings(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
+{
+    Skep__HttpsSettings *https =
+        s->https != NULL ? s->https : MESSAGE_NEW(&c->arena, https_settings);
+
+    if (flags_given(c->flags, "acme-directory"))
+        https->acme_directory = given_string(c, "acme-directory");
+    if (flags_given(c->flags, "acme-dns-hook"))
+        https->acme_dns_hook = given_string(c, "acme-dns-hook");
+    if (flags_given(c->flags, "https-proxy-protocol"))
+        https->proxy_protocol = flags_bool(c->flags, "https-proxy-protocol");
+    if (flags_given(c->flags, "https-trusted-proxy")) {
+        struct strings proxies = { 0 };
+
+        for (size_t i = 0; i < flags_list_count(c->flags, "https-trusted-proxy"); i++) {
+            const char *address = flags_list_at(c->flags, "https-trusted-proxy", i);
+
+            if (address[0] != '\0')
+                strings_add(&c->arena, &proxies, address);
+        }
+        https->n_trusted_proxies = proxies.count;
+        https->trusted_proxies = proxies.items;
+    }
+    s->https = protobuf_c_message_get_packed_size(&https->base) > 0 ? https : NULL;
+    if (s->https == NULL)
+        return 0;
+    return cluster_need_level(ctl_context(c), LEVEL_5, "a setting of HTTPS", e);
+}
+
 static int swarm_update(struct ctl *c)
 {
     struct err e = { 0 };
@@ -392,6 +423,8 @@ static int swarm_update(struct ctl *c)
             rc = apply_cluster_flags(c, cluster->spec, &e);
         if (rc == 0)
             rc = apply_log_driver(c, cluster->spec, &e);
+        if (rc == 0)
+            rc = apply_https_settings(c, cluster->spec, &e);
         if (rc == 0)
             rc = swarm_check_external_cas(cluster->spec, cluster, &e);
         if (rc < 0)
@@ -502,12 +535,16 @@ const struct cmd command_swarm_update = {
                "version that knows the next one ('ctl info' shows it, and what it waits for), and never falls. Until "
                "then every manager can go back to the version before. So to try an upgrade, set --feature-level to "
                "the present one first, and auto in the end.",
-    OPTIONS(FLAG_AUTOLOCK,
+    OPTIONS(STR("acme-directory", 0, "url", NULL, "Directory of the CA that issues the routes' certificates (\"\" for Let's Encrypt)", NULL),
+            STR("acme-dns-hook", 0, "name", NULL, "Program on the managers that answers DNS challenges (\"\" for HTTP challenges)", NULL),
+            FLAG_AUTOLOCK,
             FLAG_CERT_EXPIRY,
             FLAG_HEARTBEAT,
             FLAG_EXTERNAL_CA,
             FLAG_FAST_FAILOVER,
             FLAG_FEATURE_LEVEL,
+            BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
+            LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
             STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
             LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
             FLAG_MAX_SNAPSHOTS,

@@ -7,6 +7,7 @@
 #include "common/model/task_name.h"
 #include "common/hash.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/model/https.h"
 #include "ctl/composefile/options.h"
 
 static Skep__ServiceSpec *spec_of(const struct up *u)
@@ -246,6 +247,7 @@ Skep__ServiceSpec *one_off_take(struct up *u, struct wait_options *wait)
             strings_add(&c->arena, &wait->must_be_healthy, spec->depends_on[i]->service);
     }
     spec->n_depends_on = 0;
+    https_remove(spec);
     for (size_t i = 0; i < spec->task->n_networks; i++) {
         spec->task->networks[i]->ipv4_address = arena_strdup(&c->arena, "");
         if (!flags_bool(c->flags, "use-aliases"))

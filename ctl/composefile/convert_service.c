@@ -188,6 +188,8 @@ static void convert_extension(struct conversion *c, const struct member *m)
         const struct member *setting = &m->value->members[i];
         const struct key *key = schema_find(extension_keys(), setting->key);
         const struct value *v = setting->value;
+        const struct member origin = { arena_printf(c->arena, "%s.%s", m->key, setting->key), v,
+                                       setting->at };
 
         if (key == NULL)
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s",
@@ -195,10 +197,12 @@ static void convert_extension(struct conversion *c, const struct member *m)
         else if (v->kind != VALUE_NULL && extension_misshapen(key, v) != NULL)
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s %s", setting->key,
                          extension_misshapen(key, v));
+        else if (extension_names_secret(setting))
+            value_set(c->arena, value_open_key(c->arena, c->to, m->key, m), setting);
         else if (key->shape == SHAPE_TEXT)
-            conversion_option(c, m, key->flag, v->text);
+            conversion_option(c, &origin, key->flag, v->text);
         else
-            convert_to_option(c, m, v, key->flag);
+            convert_to_option(c, &origin, v, key->flag);
     }
 }
 
@@ -208,6 +212,8 @@ static void convert_key(struct conversion *c, const struct member *m)
 
     if (strcmp(m->key, "x-skep") == 0)
         convert_extension(c, m);
+    if (strcmp(m->key, "x-ports") == 0)
+        loader_warn(c->loader, m, conversion_where(c, m->key), EXTENSION_PORTS_ADVICE);
     if (key == NULL)
         return;
     if (key->convert != NULL)

@@ -73,12 +73,38 @@ static int ignore(struct options *o, const char *where, const char *why)
     return 0;
 }
 
-int extension_put(struct options *o, const struct value *service, const char *where, struct err *e)
+bool extension_names_secret(const struct member *setting)
+{
+    return setting->key != NULL && setting->value->kind == VALUE_TEXT &&
+           setting->value->text[0] != '\0' &&
+           (strcmp(setting->key, "https_certificate") == 0 ||
+            strcmp(setting->key, "https_basic_auth") == 0);
+}
+
+/* Adds an option whose text is a secret's name in the cluster. */
+static int put_secret(struct options *o, const struct stack *stack, struct origin option,
+                      struct err *e)
+{
+    const char *key = option.from->value->text;
+    struct defined secret;
+
+    if (!stack_find(stack, "secrets", key, &secret))
+        return compose_refuse(option.from, option.where, e,
+                              "secret \"%.60s\" is not defined; add it to the top-level secrets",
+                              key);
+    option.text = secret.name;
+    return options_put(o, &option, e);
+}
+
+int extension_put(struct options *o, const struct stack *stack, const struct value *service,
+                  const char *where, struct err *e)
 {
     struct arena *a = &o->ctl->arena;
     const struct member *m = value_find(service, "x-skep");
     int rc = 0;
 
+    if (value_get(service, "x-ports") != NULL)
+        (void)ignore(o, arena_printf(a, "%s.x-ports", where), EXTENSION_PORTS_ADVICE);
     if (m == NULL || m->value->kind == VALUE_NULL)
         return 0;
     where = arena_printf(a, "%s.x-skep", where);
@@ -89,11 +115,17 @@ int extension_put(struct options *o, const struct value *service, const char *wh
         const struct key *key = schema_find(extension_keys(), setting->key);
         const char *here = arena_printf(a, "%s.%s", where, setting->key);
 
-        if (key == NULL)
+        /* A misspelled key could leave a route without its protection. */
+        if (key == NULL && value_get(m->value, "https") != NULL)
+            rc = compose_refuse(setting, where, e, "%s", extension_unknown(a, setting->key));
+        else if (key == NULL)
             rc = ignore(o, arena_printf(a, "a key of %s", where),
                         extension_unknown(a, setting->key));
         else if (extension_misshapen(key, setting->value) != NULL)
             rc = compose_refuse(setting, here, e, "%s", extension_misshapen(key, setting->value));
+        else if (extension_names_secret(setting))
+            rc = put_secret(
+                o, stack, (struct origin){ .flag = key->flag, .where = here, .from = setting }, e);
         else
             rc = options_put_member(o, key, setting, here, e);
     }

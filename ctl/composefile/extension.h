@@ -3,6 +3,10 @@
 #define SKEP_CTL_COMPOSEFILE_EXTENSION_H
 
 #include "ctl/composefile/options.h"
+#include "ctl/composefile/stack.h"
+
+#define EXTENSION_PORTS_ADVICE                                                                     \
+    "only Uncloud reads this key; use \"x-skep: {https: NAME:PORT}\" or ports"
 
 /* Returns the keys, which come from the rows of ctl/model/service_fields.c. */
 const struct key *extension_keys(void);
@@ -10,8 +14,10 @@ const struct key *extension_keys(void);
 const char *extension_misshapen(const struct key *key, const struct value *v);
 /* Returns the error message for a key that has no option. */
 const char *extension_unknown(struct arena *a, const char *key);
+/* Tells whether a member of `x-skep` has the key of a top-level secret as its value. */
+bool extension_names_secret(const struct member *setting);
 /* Adds the options for the `x-skep` of a service, if it has one. where is the service's path. */
-int extension_put(struct options *o, const struct value *service, const char *where,
-                  struct err *e) MUST_CHECK;
+int extension_put(struct options *o, const struct stack *stack, const struct value *service,
+                  const char *where, struct err *e) MUST_CHECK;
 
 #endif

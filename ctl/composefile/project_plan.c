@@ -9,6 +9,7 @@
 
 #include "common/model/file_limits.h"
 #include "common/model/ports.h"
+#include "ctl/composefile/extension.h"
 
 struct planner {
     struct loader loader;
@@ -169,6 +170,25 @@ static void plan_files(struct planner *p, Skep__Kind kind)
     }
 }
 
+/* Adds the secrets of routes, which no container needs to mount. */
+static void plan_route_secrets(struct planner *p)
+{
+    struct value *section = value_open_key(p->loader.arena, p->file, "secrets", NULL);
+
+    for (size_t i = 0; i < p->service_count; i++) {
+        const struct value *settings = value_at(p->services[i].to, "x-skep");
+
+        for (size_t k = 0; k < settings->count; k++) {
+            if (!extension_names_secret(&settings->members[k]))
+                continue;
+            struct member *m = use(p, section, "secrets", settings->members[k].value->text);
+
+            if (m != NULL)
+                plan_file(p, SKEP__KIND__KIND_SECRET, m);
+        }
+    }
+}
+
 /* ---- services ---- */
 
 static void check_name(struct planner *p, const struct project_service *s)
@@ -270,6 +290,7 @@ static void plan_all(struct planner *p)
     convert_services(p);
     plan_networks(p);
     plan_files(p, SKEP__KIND__KIND_SECRET);
+    plan_route_secrets(p);
     plan_files(p, SKEP__KIND__KIND_CONFIG);
     plan_services(p);
 }

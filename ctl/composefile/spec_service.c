@@ -431,7 +431,7 @@ static int put_all(struct service *s, struct err *e)
     if (rc == 0)
         rc = put_items(s, "deploy.placement.preferences", "placement-pref", preference_item, e);
     if (rc == 0)
-        rc = extension_put(&s->options, service, s->where, e);
+        rc = extension_put(&s->options, s->stack, service, s->where, e);
     for (size_t i = 0; rc == 0 && i < s->more->count; i++)
         rc = options_put(&s->options, s->more->options[i], e);
     return rc;

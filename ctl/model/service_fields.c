@@ -6,6 +6,7 @@
 
 #include "ctl/model/convert.h"
 #include "ctl/model/edit.h"
+#include "ctl/model/https.h"
 #include "ctl/model/specs.h"
 
 #define NS_UNITS " (ns|us|ms|s|m|h)"
@@ -550,8 +551,31 @@ static const struct field schedule_fields[] = {
     { 0 },
 };
 
+const struct field https_fields[] = {
+    FIELD("Routes", "routes", .x_skep = "https", .pretty = " Routes:\t",
+          .apply = apply_https_list, .parse = parse_route, .until = ':',
+          LIST_OPTION("https", "Serve a container's port by HTTPS on every host (NAME[/PATH]:PORT)",
+                      "Add an HTTPS route or change its port (NAME[/PATH]:PORT)", "Remove an HTTPS route (NAME[/PATH])"),
+          .flag.value_name = "route", .remove_value = "route"),
+    FIELD("Redirects", "redirects", .x_skep = "https_redirect", .pretty = " Redirects:\t",
+          .apply = apply_https_list, .parse = parse_redirect, .until = '=',
+          LIST_OPTION("https-redirect", "Redirect one name to another (NAME=OTHER_NAME)",
+                      "Add or update a redirect (NAME=OTHER_NAME)", "Remove a redirect by its first name")),
+    FIELD("Certificate", "certificate", .x_skep = "https_certificate", .pretty = " Certificate:\t",
+          OPTION("https-certificate", FLAG_STRING, "Secret with the routes' key and certificate chain (\"\" to order certificates)"),
+          .flag.value_name = "secret", .flag.choices = "@secret"),
+    FIELD("BasicAuth", "basic_auth", .x_skep = "https_basic_auth", .pretty = " Basic auth:\t",
+          OPTION("https-basic-auth", FLAG_STRING, "Secret with a line USER:HASH for each user of the routes (\"\" for no login)"),
+          .flag.value_name = "secret", .flag.choices = "@secret"),
+    FIELD("Allow", "allow", .x_skep = "https_allow", .pretty = " Allow:\t\t",
+          .apply = apply_https_list, .parse = parse_allowed,
+          LIST_OPTION("https-allow", "Admit only clients from this address or subnet to the routes",
+                      "Add an address or subnet that may use the routes", "Remove an allowed address or subnet; without any, all are allowed")),
+    { 0 },
+};
+
 const struct field service_spec_fields[] = {
-    FIELD("Annotations", "annotations", .fields = service_annotation_fields, .flags = FIELD_INLINE),
+    FIELD("Annotations", "annotations", .fields = service_annotation_fields, .flags = FIELD_INLINE, .apply = apply_annotations),
     FIELD("TaskTemplate", "task", .fields = task_spec_fields, .flags = FIELD_ALWAYS, .type = "s"),
     FIELD("Mode", NULL, .fields = mode_fields, .compose = "deploy.mode", .flags = FIELD_CREATE_ONLY,
           .write = write_mode, .read = read_mode, .type = "s", .apply = apply_mode,
@@ -562,6 +586,7 @@ const struct field service_spec_fields[] = {
     FIELD("RollbackConfig", "rollback", .fields = rollback_fields, .apply = apply_update_config),
     FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */
     FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields),
+    FIELD("HTTPS", "https", .fields = https_fields, .flags = FIELD_EXTENSION, .apply = apply_https),
     FIELD("Rebalance", "rebalance", .words = words_rebalance_modes, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
           .x_skep = "rebalance",
           OPTION("rebalance", FLAG_STRING, "Whether tasks move to a node that joins or returns (\"auto\", \"manual\")"),

@@ -148,6 +148,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("strategy", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
+    INTERNAL_FIELD("https", "only `ctl swarm update` sets it"),
     { 0 },
 };
 /* clang-format on */

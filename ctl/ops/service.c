@@ -9,6 +9,7 @@
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/model/https.h"
 #include "ctl/parse/parse.h"
 #include "ctl/ops/names.h"
 #include "ctl/ops/filter.h"
@@ -66,6 +67,23 @@ static int check_update_limits(struct context *c, const Skep__ServiceSpec *spec,
     return 0;
 }
 
+/* Refuses routes that would have no effect: an older leader ignores them. */
+static int check_https(struct context *c, const Skep__ServiceSpec *spec, struct err *e)
+{
+    if (spec == NULL || spec->task == NULL)
+        return 0;
+    const Skep__ContainerSpec *k = spec->task->container;
+
+    for (size_t i = 0; k != NULL && i < k->n_labels; i++) {
+        if (https_is_label(k->labels[i]->key))
+            return err_set(e, ERR_INVALID,
+                           "%.60s has no effect as a container's label; set it with --label, or "
+                           "under deploy.labels",
+                           k->labels[i]->key);
+    }
+    return spec->https != NULL ? cluster_need_level(c, LEVEL_5, "--https", e) : 0;
+}
+
 int service_send_create(struct context *c, Skep__ServiceSpec *spec, Skep__Service **ret,
                         struct err *e)
 {
@@ -92,6 +110,8 @@ int service_send_request(struct context *c, const Skep__ServiceCreateRequest *re
 
     if (rc == 0)
         rc = check_update_limits(c, spec, e);
+    if (rc == 0)
+        rc = check_https(c, spec, e);
     if (rc == 0 && body.run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         rc = cluster_need_level(c, LEVEL_4, "a service that does not start at once", e);
     if (rc < 0)
@@ -127,6 +147,8 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
 
     if (rc == 0)
         rc = check_update_limits(c, body->spec, e);
+    if (rc == 0)
+        rc = check_https(c, body->spec, e);
     if (rc == 0)
         rc = keep_check(c, (struct keep){ body->keep_replicas, body->keep_secrets }, e);
     if (rc == 0)

@@ -368,6 +368,10 @@ void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
         pretty_task(c, out, t);
     pretty_rows(out, service_spec_fields, &s->spec->base);
     pretty_endpoint(out, s);
+    if (s->spec->https != NULL) {
+        (void)fprintf(out, "HTTPS:\n");
+        pretty_rows(out, https_fields, &s->spec->https->base);
+    }
     if (t != NULL && t->container != NULL) {
         pretty_health(out, t->container->healthcheck);
         pretty_ready(out, t->container->ready_check);

@@ -7,6 +7,7 @@
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
 #include "ctl/model/edit.h"
+#include "ctl/model/https.h"
 #include "ctl/model/specs.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
@@ -67,7 +68,7 @@ static void keep_placement(struct arena *a, const json_t *sent, const Skep__Plac
 }
 
 /* Docker's clients drop the members that they do not know. A service therefore keeps its
- * dependencies, its shared network and Compose's restart rules, unless the body names them or
+ * shared network and Compose's restart rules, unless the body names them or
  * replaces them with Docker's own settings. */
 static int keep_order_settings(struct api_request *r, const Skep__ServiceSpec *old,
                                Skep__ServiceSpec *s, struct err *e)
@@ -80,10 +81,6 @@ static int keep_order_settings(struct api_request *r, const Skep__ServiceSpec *o
         return rc;
     const json_t *task = json_member(body, "TaskTemplate");
 
-    if (json_member(body, "DependsOn") == NULL) {
-        s->depends_on = old->depends_on;
-        s->n_depends_on = old->n_depends_on;
-    }
     if (json_member(task, "NetworkOf") == NULL && s->task->n_networks == 0)
         s->task->network_of = old->task->network_of;
     if (json_member(json_member(task, "RestartPolicy"), "MayExit") == NULL && was != NULL &&
@@ -102,6 +99,8 @@ int api_service_create(struct api_request *r, struct api_answer *a, struct err *
     json_t *warnings;
     int rc = read_spec(r, &spec, &body.default_restart, e);
 
+    if (rc == 0)
+        rc = https_follow_labels(r->c->arena, NULL, &spec, e);
     if (rc < 0)
         return rc;
     warnings_catch(&w, r->c);
@@ -168,14 +167,7 @@ static int keep_own_settings(struct api_request *r, const Skep__ServiceSpec *old
     keep_placement(r->c->arena, json_member(task, "Placement"), old->task->placement,
                    &s->task->placement);
     s->fixed_restart_delay = old->fixed_restart_delay;
-    if (json_member(body, "VolumePolicy") == NULL)
-        s->volume_policy = old->volume_policy;
-    if (json_member(body, "Rebalance") == NULL)
-        s->rebalance = old->rebalance;
-    if (json_member(body, "VolumeStandby") == NULL)
-        s->volume_standby = old->volume_standby;
-    if (json_member(body, "Schedule") == NULL)
-        s->schedule = old->schedule;
+    fields_keep_extensions(body, service_spec_fields, &old->base, &s->base);
     if (json_member(task, "StopAfterDisconnect") == NULL)
         s->task->stop_after_disconnect = old->task->stop_after_disconnect;
     for (size_t i = 0; i < s->task->container->n_mounts; i++)
@@ -236,6 +228,8 @@ int api_service_update(struct api_request *r, struct api_answer *a, struct err *
         rc = change_version(s->meta, read, &body.spec_version, e);
     if (rc == 0)
         rc = keep_own_settings(r, s->spec, &spec, e);
+    if (rc == 0)
+        rc = https_follow_labels(r->c->arena, s->spec->annotations, &spec, e);
     if (rc < 0)
         return rc;
     body.id = s->id;

@@ -149,6 +149,7 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
     body.spec->no_fast_failover = c->spec->no_fast_failover;
     body.spec->strategy = c->spec->strategy;
     body.spec->volume_policy = c->spec->volume_policy;
+    body.spec->https = c->spec->https;
     body.rotate_worker_token = api_param_true(r, "rotateWorkerToken");
     body.rotate_manager_token = api_param_true(r, "rotateManagerToken");
     body.rotate_unlock_key = api_param_true(r, "rotateManagerUnlockKey");

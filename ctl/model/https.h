@@ -1,0 +1,19 @@
+/* Applies the options and labels that give a service its routes. Pure. */
+#ifndef SKEP_CTL_MODEL_HTTPS_H
+#define SKEP_CTL_MODEL_HTTPS_H
+
+#include "ctl/model/fields.h"
+#include "proto/specs.pb-c.h"
+
+bool https_is_label(const char *key);
+/* Docker's clients lack the options, so the label io.skep.OPTION stands for each of them. A label
+ * sets its option, and the removal of a label that `before` has unsets it. `before` may be NULL. */
+int https_follow_labels(struct arena *a, const Skep__Annotations *before, Skep__ServiceSpec *spec,
+                        struct err *e) MUST_CHECK;
+/* Removes all routes with their options and labels. */
+void https_remove(Skep__ServiceSpec *spec);
+
+field_apply_fn apply_annotations, apply_https, apply_https_list;
+field_parse_fn parse_route, parse_redirect, parse_allowed;
+
+#endif
