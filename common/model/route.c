@@ -82,6 +82,9 @@ int route_parse(struct arena *a, const char *text, struct route *ret_route, stru
 
     if (text_parse_u64(number, &port, NULL) < 0 || port == 0 || port > UINT16_MAX)
         return err_set(e, ERR_INVALID, "the port is a number from 1 to %d", UINT16_MAX);
+    /* Published ports end like this, and here it would silently become a path. */
+    if (strcmp(text, "/https") == 0 || strcmp(text, "/http") == 0 || strcmp(text, "/tcp") == 0)
+        return err_set(e, ERR_INVALID, "leave out the protocol, as in shop.example.com:8000");
     if (path[0] == '\0')
         path = arena_strdup(a, text);
     int rc = normalize_name(name, e);
@@ -138,6 +141,8 @@ uint16_t route_port_of_task(const struct route *route, const struct route *own, 
 {
     uint16_t former = 0;
 
+    if (route->redirect != NULL)
+        return 0;
     for (size_t i = 0; i < own_count; i++) {
         if (own[i].port == route->port)
             return route->port;

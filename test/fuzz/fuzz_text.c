@@ -1,10 +1,12 @@
 /* Notations that people type (common/text): nothing crashes, and what is accepted and printed again
  * is accepted with the same meaning. */
+#include <ctype.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/base64.h"
 #include "common/model/registry_name.h"
+#include "common/model/route.h"
 #include "common/text.h"
 #include "managerd/renewal/helper.h"
 
@@ -57,6 +59,33 @@ static void read_as_login(const char *text)
         ASSERT(base64_has_only_digits(got.auth));
 }
 
+/* These texts go into the proxy's configuration as they are. */
+static void assert_inert(const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++)
+        ASSERT(isalnum((unsigned char)*c) || strchr("/._~-", *c) != NULL ||
+               (c == text && *c == '*'));
+}
+
+static void read_as_route(const char *text)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct route r, again;
+
+    if (route_parse(&a, text, &r, NULL) == 0) {
+        assert_inert(r.name);
+        assert_inert(r.path);
+        ASSERT(route_parse(&a, arena_printf(&a, "%s%s:%u", r.name, r.path, r.port), &again, NULL) ==
+               0);
+        ASSERT(strcmp(r.name, again.name) == 0 && strcmp(r.path, again.path) == 0);
+        ASSERT(r.port == again.port);
+    }
+    if (route_parse_redirect(&a, text, &r, NULL) == 0) {
+        assert_inert(r.name);
+        assert_inert(r.redirect);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char text[TEXT_INPUT_MAX + 1];
@@ -68,6 +97,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     text[size] = '\0';
     round_trip(text);
     read_as_login(text);
+    read_as_route(text);
     ASSERT(text_prefix(text, text_width(text)) == strlen(text));
     (void)text_printable(text);
     other = text + strlen(text) / 2;
