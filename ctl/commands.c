@@ -30,6 +30,7 @@
     X(task_inspect) X(task_why) \
     X(cp) X(exec) X(run) X(stats) X(top) \
     X(registry_login) X(registry_logout) X(registry_ls) \
+    X(route_ls) \
     X(token_create) X(token_ls) X(token_revoke) \
     X(user_create) X(user_ls) X(user_rm) \
     X(volume_backup) X(volume_failover) X(volume_move) X(volume_restore) X(volume_ls) X(volume_inspect) \
@@ -58,6 +59,7 @@ static const struct cmd_group groups[] = {
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
     { "registry", "Manage the registry logins that the cluster keeps" },
+    { "route", "Show HTTPS routes" },
     { "secret", "Manage Swarm secrets" },
     { "service", "Manage Swarm services" },
     { "stack", "Manage Swarm stacks" },

@@ -43,6 +43,7 @@ static const struct client_method methods[] = {
     { METHOD(PROBLEM_LIST), CALL_IS_NEW, &skep__problem_list_response__descriptor },
     { METHOD(REGISTRY_LOGIN), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
     { METHOD(REGISTRY_LOGOUT), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
+    { METHOD(ROUTE_LIST), CALL_IS_NEW, &skep__route_list_response__descriptor },
     { METHOD(SECRET_CREATE), CALL_CHANGES, &skep__secret_create_response__descriptor },
     { METHOD(SECRET_REMOVE), CALL_CHANGES, NULL },
     { METHOD(SECRET_UPDATE), CALL_CHANGES, NULL },

@@ -147,6 +147,7 @@ static int await(struct ctl *c, const struct up *u, int *ret_status, struct err 
                               .services = &u->services,
                               .since = u->deployment.there.version,
                               .verify = verifies(c),
+                              .shows_routes = !u->deployment.scales,
                               .scales = u->deployment.scales,
                               .timeout_s = flags_u64(c->flags, "wait-timeout"),
                               .until_any_ends = flags_bool(c->flags, "abort-on-container-exit"),

@@ -4,6 +4,7 @@
 
 #include "common/text.h"
 #include "ctl/client/engine.h"
+#include "ctl/compose/addresses.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/ties.h"
 #include "ctl/ops/promote.h"
@@ -65,6 +66,7 @@ struct waiter {
     uint64_t calm_since;
     uint64_t progress_ms, stall_ms;
     bool started; /* all services have run */
+    struct addresses addresses;
     int exit_code;
 };
 
@@ -484,8 +486,11 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
         watch->done = true;
     } else if (!w->started) {
         rc = decide_start(w, watch->overdue, e);
-        watch->done = w->started && !attached;
     }
+    if (w->started && !w->addresses.done)
+        addresses_print(&w->addresses, scratch);
+    if (w->started && w->addresses.done && !attached)
+        watch->done = true;
     if (w->started) { /* the deadline is only for the start */
         watch->deadline_ms = 0;
         watch->overdue = false;
@@ -501,6 +506,10 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
     w.progress_ms = client_now_ms(c->client);
     if (o->timeout_s > 0)
         watch.deadline_ms = w.progress_ms + MIN(o->timeout_s, UINT32_MAX) * 1000;
+    w.addresses = (struct addresses){ .ctl = c,
+                                      .services = o->services,
+                                      .deadline_ms = watch.deadline_ms,
+                                      .done = !o->shows_routes };
     w.all = arena_array(&c->arena, o->services->count + 1, sizeof(*w.all));
     for (size_t i = 0; i < o->services->count; i++) {
         const Skep__Service *s = o->services->items[i]->service;

@@ -12,6 +12,7 @@ struct wait_options {
     struct strings must_be_healthy;
     bool only_starts;   /* the command is `start` or `restart` */
     bool scales;        /* the command is `scale` */
+    bool shows_routes;  /* see addresses.h */
     bool verify;        /* updates must complete */
     uint64_t timeout_s; /* 0: none */
 

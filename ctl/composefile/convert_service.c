@@ -20,7 +20,7 @@ void conversion_option(struct conversion *c, const struct member *m, const char 
         .text = arena_strdup(c->arena, text),
         .where = m != NULL ? conversion_where(c, m->key)
                            : arena_printf(c->arena, "services.%s", c->service->name),
-        .from = m != NULL ? m : c->service->from,
+        .from = m != NULL ? arena_dup(c->arena, m, sizeof(*m)) : c->service->from,
     };
 
     LIST_ADD(c->arena, c->more.count, c->more.options,

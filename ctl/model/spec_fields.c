@@ -132,6 +132,13 @@ static const struct field encryption_fields[] = {
     FIELD("AutoLockManagers", "autolock", .flags = FIELD_ALWAYS),
     { 0 },
 };
+static const struct field https_settings_fields[] = {
+    INTERNAL_FIELD("acme_directory", "only `ctl swarm update` sets it"),
+    INTERNAL_FIELD("acme_dns_hook", "only `ctl swarm update` sets it"),
+    INTERNAL_FIELD("trusted_proxies", "only `ctl swarm update` sets it"),
+    INTERNAL_FIELD("proxy_protocol", "only `ctl swarm update` sets it"),
+    { 0 },
+};
 #define SECTION(key, rows) FIELD(key, NULL, .fields = (rows), .flags = FIELD_ALWAYS, .type = "s")
 const struct field cluster_spec_fields[] = {
     ANNOTATIONS,
@@ -148,7 +155,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("strategy", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
-    INTERNAL_FIELD("https", "only `ctl swarm update` sets it"),
+    FIELD("", "https", .fields = https_settings_fields, .internal = "only `ctl swarm update` sets it"),
     { 0 },
 };
 /* clang-format on */

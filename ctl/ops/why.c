@@ -8,6 +8,7 @@
 #include "ctl/client/engine.h"
 #include "ctl/ops/problems.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ops/routes.h"
 #include "ctl/ops/task.h"
 #include "ctl/ops/task_output.h"
 #include "ctl/ops/why_internal.h"
@@ -257,6 +258,11 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
     rc = problems_get(c, &f.problems, e);
     if (rc < 0)
         f.problems_error = error_text(c, e, rc);
+    if (service->spec->https != NULL && f.task == NULL) {
+        rc = route_list_get(c, &f.routes, e);
+        if (rc < 0)
+            f.routes_error = error_text(c, e, rc);
+    }
     *ret = why_judge(c->arena, &f);
     for (size_t i = 0; i < f.report_count; i++) {
         json_decref(f.reports[i].answer);

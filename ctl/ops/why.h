@@ -37,6 +37,8 @@ struct why_facts {
     const struct why_facts *dependency;        /* the service that it waits for, or NULL */
     const Skep__ProblemListResponse *problems; /* of the cluster; NULL with problems_error */
     const char *problems_error;
+    const Skep__RouteListResponse *routes; /* of the cluster; NULL: not asked, or routes_error */
+    const char *routes_error;
     const Skep__PlacementExplainResponse *placement; /* NULL: not asked, or placement_error */
     const char *placement_error;
     struct why_report *reports;

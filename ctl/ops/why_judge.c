@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ops/routes.h"
 #include "ctl/ops/why_internal.h"
 
 enum { TEXT_WIDTH_MAX = 600 };
@@ -268,6 +269,26 @@ static void add_service(struct why_answer *w, const struct verdict *v)
     (void)why_add(w, "Created", WHY_WAITING, text);
 }
 
+static void add_routes(struct why_answer *w)
+{
+    const Skep__RouteListResponse *list = w->f->routes;
+
+    if (w->f->routes_error != NULL)
+        why_append(w, w->unchecked, "the routes: %s", w->f->routes_error);
+    for (size_t i = 0; list != NULL && i < list->n_routes; i++) {
+        const Skep__RouteStatus *r = list->routes[i];
+        enum why_status status = WHY_FAILED;
+
+        if (strcmp(r->service_id, w->f->service->id) != 0)
+            continue;
+        if (r->state == SKEP__ROUTE_STATUS__STATE__READY)
+            status = WHY_OK;
+        else if (r->state == SKEP__ROUTE_STATUS__STATE__PENDING)
+            status = WHY_WAITING;
+        (void)why_add(w, "Route", status, route_sentence(w->a, r));
+    }
+}
+
 /* The leader's problems are notes, because they outlast their causes: the checks see the present.
  */
 static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *list)
@@ -388,6 +409,7 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         if (f->dependency != NULL)
             add_dependency(&w, f->dependency);
         why_add_network(&w, &slots);
+        add_routes(&w);
     }
     if (f->problems != NULL)
         add_problems(&w, f->problems);

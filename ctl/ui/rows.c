@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/route.h"
 #include "common/text.h"
 #include "ctl/ui/text.h"
 #include "ctl/client/objects.h"
@@ -199,6 +200,24 @@ static void set_ports(json_t *row, const Skep__Endpoint *endpoint)
     }
 }
 
+static void set_routes(json_t *row, const Skep__HttpsSpec *https)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    json_t *list = set_list(row, "routes");
+    struct route *routes = NULL;
+    size_t count = routes_of(&a, https, &routes);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct route *r = &routes[i];
+        json_t *route = json_object();
+
+        set_text(route, "address", arena_printf(&a, "%s%s", r->name, r->path));
+        set_text(route, "target",
+                 r->redirect != NULL ? r->redirect : arena_printf(&a, "%u", r->port));
+        (void)json_array_append_new(list, route);
+    }
+}
+
 /* Returns the state of the last scheduled run that has ended or begun. */
 static const char *last_run(const Skep__ScheduleStatus *s)
 {
@@ -219,6 +238,7 @@ json_t *ui_service_row(const Skep__Service *s, const struct verdict *v)
     set_mode(row, s->spec);
     set_task_spec(row, s->spec->task);
     set_ports(row, &endpoint);
+    set_routes(row, s->spec->https);
     set_number(row, "wanted", (int64_t)v->desired);
     set_number(row, "running", (int64_t)v->running);
     set_number(row, "completed", (int64_t)v->completed);

@@ -71,6 +71,12 @@ static Skep__ServiceSpec *spec_in_project(void)
 /* Returns a valid value of a row's option that is not its default. */
 static const char *example(const struct field *f)
 {
+    if (strcmp(f->x_skep, "https") == 0)
+        return "a.test:80";
+    if (strcmp(f->x_skep, "https_redirect") == 0)
+        return "[b.test=a.test]";
+    if (strcmp(f->x_skep, "https_allow") == 0)
+        return "10.0.0.0/8";
     if (f->words != NULL)
         return f->words[1].text;
     if (f->flag.kind == FLAG_BOOL)
@@ -93,9 +99,11 @@ static json_t *json_with(Skep__ServiceSpec *(*read)(void), const struct field *f
 
     if (!with_key)
         setting = is_schedule ? "schedule: '@daily'" : "";
-    file_text = arena_printf(
-        &ctl.arena, "services: {web: {image: x, deploy: {mode: cron}, x-skep: {%s%s%s}}}",
-        is_probe ? "" : "ready_tcp: 1, ", is_schedule ? "" : "schedule: '@daily', ", setting);
+    file_text = arena_printf(&ctl.arena,
+                             "services: {web: {image: x, deploy: {mode: cron}, x-skep: {%s%s%s}}}\n"
+                             "secrets: {'7': {external: true}}",
+                             is_probe ? "" : "ready_tcp: 1, ",
+                             is_schedule ? "" : "schedule: '@daily', ", setting);
     return json_service_spec(read());
 }
 

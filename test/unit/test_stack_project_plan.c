@@ -173,6 +173,12 @@ static const struct {
     { WEB("x-skep: {affinities: [service!=~web, service==a.b, service==other, image==web]}\n  a.b: "
           "{image: x, profiles: [off]}"),
       "'Affinities':['service!=~shop_web','service==shop_a-b','service==other','image==web']" },
+    { WEB("x-skep: {https: 'A.test:80/api/'}"), "'HTTPS':{'Routes':['a.test/api:80']}" },
+    { WEB("deploy: {labels: {io.skep.https: 'a.test:80, b.test:81'}}"),
+      "'Routes':['a.test:80','b.test:81']" },
+    { WEB("x-skep: {https: [a.test:80], https_basic_auth: s}") "secrets: {s: {external: true, "
+                                                               "name: users}}",
+      "'BasicAuth':'users'" },
     { WEB("x-skep: {volume_policy: fresh}"), "'VolumePolicy':'fresh'" },
     { WEB("x-skep: {rebalance: auto}"), "'Rebalance':'auto'" },
 };
@@ -285,6 +291,15 @@ static const struct {
     const char *file, *message;
     bool refused;
 } told[] = {
+    { WEB("x-skep:\n      https: a.test"), ":5: services.web.x-skep.https: add the port", true },
+    { WEB("x-skep: {https_allow: 10.0.0.0/33}"), "x-skep.https_allow: give an address", true },
+    { WEB("x-skep: {https_certificate: s}"),
+      ":4: services.web.x-skep.https_certificate: secret \"s\" is not defined", true },
+    { WEB("x-skep: {https_basic_auth: s}") "secrets: {s: {environment: EMPTY}}",
+      ":5: secrets.s: is empty", true },
+    { WEB("deploy: {labels: {io.skep.https.allow: a}}"), "unknown label io.skep.https.allow",
+      true },
+    { WEB("x-ports: [a.test:80/https]"), ":4: services.web.x-ports: only Uncloud", false },
     { WEB("x-skep: {strategy: [binpack]}"), "x-skep: strategy must be a single value", true },
     { WEB("x-skep: {affinities: [{a: b}]}"), "x-skep: affinities must be a list of", true },
     { WEB("network_mode: container:a"),

@@ -224,6 +224,9 @@ static const struct {
     { "deploy: {placement: {constraints: [node.role]}}",
       "f:4: services.web.deploy.placement.constraints: constraint \"node.role\": column 10: "
       "expected" },
+    { "x-skep: {https: [a.test:80, a.test]}", "f:4: services.web.x-skep.https: add the port" },
+    { "x-skep: {https: a.test:80, https_alow: 10.0.0.1}",
+      "f:4: services.web.x-skep: unknown key \"https_alow\"" },
     { "x-skep: {affinities: {service: db}}",
       "f:4: services.web.x-skep.affinities: must be a list of strings" },
     { "x-skep: {affinities: [service=db]}",

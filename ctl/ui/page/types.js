@@ -54,6 +54,7 @@
  * @property {string} mode replicated, global, replicated-job or global-job.
  * @property {string} image With its digest, if it has one.
  * @property {Port[]} ports
+ * @property {{address: string, target: string}[]} routes A target is a port, or the name to which a redirect leads.
  * @property {string[]} networks IDs.
  * @property {number} wanted As in `ctl service ls`.
  * @property {number} running

@@ -53,6 +53,7 @@ function details(service, build) {
     ['Image', h('span', { class: 'mono', title: service.image }, imageName(service.image))],
     ['Build', build],
     ['Ports', ports(service)],
+    ['HTTPS', service.routes.length > 0 && h('span', { class: 'row' }, service.routes.map((route) => tag(`${route.address} → ${route.target}`)))],
     ['Networks', links('networks', service.networks.map((id) => state.networks.get(id)?.name ?? shortId(id)))],
     ['Volumes', links('volumes', volumes.map((volume) => volume.name))],
     ['Reserved', resources(service.reservedCpus, service.reservedMemory)],

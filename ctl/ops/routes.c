@@ -1,0 +1,52 @@
+#include "ctl/ops/routes.h"
+
+#include "ctl/ops/redact.h"
+
+enum { TEXT_WIDTH_MAX = 1000 };
+
+int route_list_get(struct context *c, const Skep__RouteListResponse **ret, struct err *e)
+{
+    const Skep__RouteListRequest body = SKEP__ROUTE_LIST_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+    int rc = context_send(c, METHOD(ROUTE_LIST), &body.base, &answer, e);
+
+    if (rc == -ERR_UNSUPPORTED)
+        return err_set(
+            e, ERR_UNSUPPORTED,
+            "the managers are too old for routes; upgrade all of them to 0.4.0 or later");
+    if (rc == 0)
+        *ret = (const Skep__RouteListResponse *)answer;
+    return rc;
+}
+
+const char *route_state_name(const Skep__RouteStatus *r)
+{
+    static const char *const names[] = {
+        [SKEP__ROUTE_STATUS__STATE__PENDING] = "pending",
+        [SKEP__ROUTE_STATUS__STATE__READY] = "ready",
+        [SKEP__ROUTE_STATUS__STATE__RENEWAL_FAILING] = "renewal-failing",
+        [SKEP__ROUTE_STATUS__STATE__FAILED] = "failed",
+        [SKEP__ROUTE_STATUS__STATE__UNUSED] = "unused",
+    };
+
+    return (size_t)r->state < ARRAY_LEN(names) ? names[r->state] : "unknown";
+}
+
+const char *route_sentence(struct arena *a, const Skep__RouteStatus *r)
+{
+    const char *state = "";
+
+    if (r->state == SKEP__ROUTE_STATUS__STATE__FAILED)
+        state = " does not work";
+    else if (r->state == SKEP__ROUTE_STATUS__STATE__RENEWAL_FAILING)
+        state = " has a certificate that is not renewed";
+    else if (r->state == SKEP__ROUTE_STATUS__STATE__PENDING)
+        state = r->expires_at == 0 ? " waits for its certificate" : " waits for the hosts' proxies";
+    else if (r->redirect[0] != '\0')
+        state = arena_printf(a, " redirects to %s", r->redirect);
+    const char *text = arena_printf(a, "https://%s%s%s", r->name, r->path, state);
+
+    if (r->error[0] != '\0')
+        text = arena_printf(a, "%s: %s", text, r->error);
+    return redact_printable(a, text, TEXT_WIDTH_MAX);
+}

@@ -1,0 +1,16 @@
+/* Reads the leader's list of routes and certificates, and describes its entries. */
+#ifndef SKEP_CTL_OPS_ROUTES_H
+#define SKEP_CTL_OPS_ROUTES_H
+
+#include "ctl/client/objects.h"
+
+/* The list lives in the context's arena. */
+int route_list_get(struct context *c, const Skep__RouteListResponse **ret,
+                   struct err *e) MUST_CHECK;
+
+/* These are pure, and their texts are safe to print. */
+const char *route_state_name(const Skep__RouteStatus *r);
+/* Returns the route's URL, followed by what is wrong or pending. */
+const char *route_sentence(struct arena *a, const Skep__RouteStatus *r);
+
+#endif
