@@ -202,7 +202,8 @@ check-all: deps
 quick:
 	@test/quick.sh
 # Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
-DEB_DEMO = $(filter docker.io docker-cli docker-buildx busybox-static iproute2 iptables nftables util-linux procps curl jq rsync,$(DEB_TEST))
+DEB_DEMO = $(filter docker.io docker-cli docker-buildx busybox-static iproute2 iptables nftables util-linux procps curl jq rsync \
+                   openssl ca-certificates haproxy uacme pebble,$(DEB_TEST))
 demo:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO)
 	@echo "Building Skep"; began=$$(date +%s); \
@@ -220,7 +221,8 @@ DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libcla
             procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm golang-cfssl \
-            flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata
+            flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata \
+            ca-certificates haproxy uacme pebble python3-grpcio python3-websockets
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 

@@ -6,7 +6,7 @@ LAB_WORKERS_MAX=99  # addresses .101 to .199
 # ---- up ------------------------------------------------------------------------------------------
 
 lab_up() {
-    local managers=3 workers=2 dedicated='' registry='' live_restore=false standalone=''
+    local managers=3 workers=2 dedicated='' registry='' live_restore=false standalone='' acme=''
     # Without a trap bash forgets an interrupt when the command it waits for ends well all the same.
     trap 'trap "" INT TERM HUP; exit 130' INT
     trap 'trap "" INT TERM HUP; exit 143' TERM HUP
@@ -17,6 +17,7 @@ lab_up() {
         --dedicated-managers) dedicated=managerd ;;
         --registry) registry=1 ;;
         --standalone) standalone=1 ;;
+        --acme) acme=1 ;;
         --live-restore) live_restore=true ;;
         *) die "up does not know '$1'; see: lab help" ;;
         esac
@@ -25,7 +26,8 @@ lab_up() {
     [[ $managers =~ ^[0-9]+$ ]] && [ "$managers" -ge 1 ] && [ "$managers" -le $LAB_MANAGERS_MAX ] ||
         die "-m takes 1 to $LAB_MANAGERS_MAX"
     [[ $workers =~ ^[0-9]+$ ]] && [ "$workers" -le $LAB_WORKERS_MAX ] || die "-w takes 0 to $LAB_WORKERS_MAX"
-    need_tools ${registry:+docker-registry:docker-registry htpasswd:apache2-utils}
+    need_tools ${registry:+docker-registry:docker-registry htpasswd:apache2-utils} \
+        ${acme:+pebble:pebble uacme:uacme haproxy:haproxy openssl:openssl curl:curl}
     [ -n "${LAB_NO_CLUSTER:-}" ] || need_programs
     if [ -e "$LAB/switch.pid" ] && switch_is_up; then
         die "a lab is up in $LAB; run: lab down"
@@ -34,7 +36,7 @@ lab_up() {
         die "$LAB exists and is no lab"
     trap 'lab_up_failed' EXIT
     lab_remove # what a crash of the machine left
-    lab_build "$managers" "$workers" "$dedicated" "$registry" "$live_restore" "$standalone" || exit 1
+    lab_build "$managers" "$workers" "$dedicated" "$registry" "$live_restore" "$standalone" "$acme" || exit 1
     trap - EXIT INT TERM HUP
     echo "lab: $LAB_NAME is up: $(all_hosts | tr '\n' ' ')"
 }
@@ -63,7 +65,7 @@ kill_trees() {
     done
 } 2>/dev/null
 
-# lab_build MANAGERS WORKERS DAEMONS-OF-MANAGERS REGISTRY LIVE-RESTORE STANDALONE; an empty third: all daemons
+# lab_build MANAGERS WORKERS DAEMONS-OF-MANAGERS REGISTRY LIVE-RESTORE STANDALONE ACME; an empty third: all daemons
 lab_build() {
     local i host jobs=() daemons="dockerd managerd agentd"
     [ -z "${LAB_NO_CLUSTER:-}" ] || daemons=dockerd
@@ -79,6 +81,7 @@ lab_build() {
     host_define client client "$NET.200" ""
     [ -z "$4" ] || host_define registry registry "$NET.250" registry
     [ -z "$6" ] || host_define standalone standalone "$NET.201" dockerd
+    [ -z "$7" ] || host_define acme acme "$ACME_ADDRESS" "pebble-challtestsrv pebble"
     for host in $(all_hosts); do
         engine_config "$5" >"$DATA/$host/etc-docker/daemon.json"
     done
@@ -89,6 +92,7 @@ lab_build() {
         jobs+=($!)
     done
     wait_all "${jobs[@]}" || return 1
+    ! acme_exists || acme_start || return 1
     lab_start_engines || return 1
     [ -n "${LAB_NO_CLUSTER:-}" ] || lab_start_cluster
 }
@@ -117,6 +121,7 @@ lab_start_cluster() {
     first=$NET.11
     host_exec m1 ctl swarm init --advertise-addr "$first" ${LAB_PATIENT:+--fast-failover=false --dispatcher-heartbeat 10s} \
         >/dev/null || { warn "swarm init failed on m1"; return 1; }
+    ! acme_exists || host_exec m1 ctl swarm update --acme-directory "$ACME_DIRECTORY" >/dev/null || return 1
     token=$(host_exec m1 ctl swarm join-token -q manager) || return 1
     for host in $(hosts_of manager); do
         [ "$host" = m1 ] || lab_join "$host" "$token" || return 1

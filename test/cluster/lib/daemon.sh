@@ -2,7 +2,7 @@
 # groups of their own), so there are no pid files to be wrong. Nothing restarts a daemon but `lab start`.
 
 daemon_pids() {
-    local pid name want=$2 rc=1
+    local pid name want=${2:0:15} rc=1 # The kernel keeps 15 characters of a name.
     [ "$want" != registry ] || want=docker-registry
     host_is_up "$1" || return 1
     while read -r pid; do
@@ -71,6 +71,15 @@ daemon_command() {
     managerd) daemon_argv=(managerd --state-dir /var/lib/skep --run-dir /run/skep --listen "$addr:2377") ;;
     agentd) daemon_argv=(agentd --state-dir /var/lib/skep --run-dir /run/skep --docker unix:///run/docker.sock) ;;
     registry) daemon_argv=(bash "$here/lib/registry.sh") ;;
+    pebble)
+        # By default pebble delays validations, rejects nonces and reuses authorizations, all at random.
+        daemon_argv=(env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0
+            pebble -config /etc/skep/pebble.json -dnsserver "$addr:53")
+        ;;
+    pebble-challtestsrv)
+        daemon_argv=(pebble-challtestsrv -dns01 "$addr:53" -management "$addr:8055" -defaultIPv4 '' -defaultIPv6 ''
+            -http01 '' -https01 '' -tlsalpn01 '')
+        ;;
     esac
 }
 
@@ -107,6 +116,8 @@ daemon_serves() {
     dockerd) [ -S "$run/docker.sock" ] && host_exec "$1" docker version -f '{{.Server.Version}}' >/dev/null ;;
     managerd) [ -S "$run/skep/control.sock" ] ;;
     registry) host_exec "$1" bash -c ': </dev/tcp/127.0.0.1/5000 && : </dev/tcp/127.0.0.1/5001' 2>/dev/null ;;
+    pebble) acme_request "$ACME_DIRECTORY" "https://$ACME_ADDRESS:15000/roots/0" --fail-early >/dev/null 2>&1 ;;
+    pebble-challtestsrv) acme_dns ready.test 2>/dev/null ;;
     esac
 }
 

@@ -97,7 +97,7 @@ host_boot() {
         # Outside its cgroup nobody would find it: no cgroup (the lab is being removed), no host.
         echo 0 >"$(cgroup_dir "$host")/init/cgroup.procs" || exit 1
         exec setsid unshare --fork --pid --mount --uts --ipc --net --propagation private \
-            bash "$here/lib/init.sh" "$LAB" "$host" "$DATA/$host" </dev/null >>"$dir/log/init" 2>&1
+            bash "$here/lib/init.sh" "$LAB" "$host" "$DATA/$host" </dev/null >>"$dir/log/init" 2>&1 3>>"$dir/log/proxy"
     ) &
     outer=$!
     # The kernel's list of children is much cheaper than pgrep, which reads every process of the machine.
@@ -113,7 +113,8 @@ host_boot() {
         return 1
     fi
     echo "$pid" >"$dir/init.pid"
-    net_attach "$host" "$pid" || warn "$host has no network"
+    net_attach "$host" "$pid" || { warn "$host has no network"; return 1; }
+    [ ! -e "$LAB/acme-root.pem" ] || acme_attach "$host"
 }
 
 # Cuts the power: every process of the host is gone when this returns.
@@ -188,7 +189,7 @@ host_exec() {
     read -r pid 2>/dev/null <"$LAB/hosts/$host/init.pid"
     (
         echo 0 >"$CGROUP_FREEZER/$LAB_NAME/$host/init/cgroup.procs" || exit 1
-        unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST
+        unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST CURL_CA_BUNDLE SSL_CERT_FILE
         export PATH=$HOST_PATH
         exec nsenter -t "$pid" -m -u -i -n -p -- "$@"
     )

@@ -44,6 +44,20 @@ cd /
 mount -n --make-rshared /
 mv /run/.lab-host /run/lab-host
 
+# Does the work of skep-proxy.path and skep-proxy.service; descriptor 3 is the proxy's log. It pauses by reading from a
+# silent pipe, because `sleep` would start several processes a second on every host.
+run_proxy() {
+    local dir=/run/skep/proxy PATH=/usr/sbin:/usr/bin:/sbin:/bin
+    mkfifo /run/lab-pause
+    exec 4<>/run/lab-pause
+    rm /run/lab-pause
+    while :; do
+        [ ! -e $dir/haproxy.cfg ] || setsid -w haproxy -W -f $dir/haproxy.cfg -S $dir/master.sock,mode,600 3>&- 4>&- || sleep 1
+        read -r -t 0.2 -u 4 || :
+    done
+}
+run_proxy >&3 2>&3 &
+
 trap : HUP INT TERM
 while :; do
     sleep infinity &

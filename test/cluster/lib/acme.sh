@@ -1,0 +1,61 @@
+# The host `acme` of `lab up --acme`: pebble is the certificate authority, and pebble-challtestsrv is the name server of
+# all hosts. Both keep their state in memory, so they cannot be restarted.
+
+ACME_ADDRESS=$NET.251
+ACME_DIRECTORY=https://$ACME_ADDRESS:14000/dir
+
+acme_exists() { [ -d "$LAB/hosts/acme" ]; }
+
+host_addr6() {
+    local addr
+    addr=$(host_addr "$1") && echo "fd77::${addr##*.}"
+}
+
+acme_request() { host_exec acme curl -fsS -m 30 --noproxy '*' --cacert /etc/skep/api.pem "$@"; }
+
+acme_start() {
+    local dir=$DATA/acme/etc-skep host
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=acme \
+        -addext "subjectAltName=IP:$ACME_ADDRESS,DNS:acme" -keyout "$dir/api.key" -out "$dir/api.pem" 2>/dev/null ||
+        die "openssl could not create pebble's certificate"
+    cat >"$dir/pebble.json" <<JSON
+{"pebble": {"listenAddress": "$ACME_ADDRESS:14000", "managementListenAddress": "$ACME_ADDRESS:15000",
+            "certificate": "/etc/skep/api.pem", "privateKey": "/etc/skep/api.key", "httpPort": 80, "tlsPort": 443,
+            "certificateValidityPeriod": ${LAB_ACME_LIFETIME:-7776000}, "domainBlocklist": ["refused.test"]}}
+JSON
+    host_start acme || return 1
+    acme_request "https://$ACME_ADDRESS:15000/roots/0" >"$LAB/acme-root.pem" || return 1
+    for host in $(all_hosts); do acme_attach "$host" || return 1; done
+}
+
+# acme_attach HOST: gives a booted host the name server, an IPv6 address, and trust in pebble and its certificates.
+acme_attach() {
+    cat "$DATA/acme/etc-skep/api.pem" "$LAB/acme-root.pem" | host_exec "$1" sh -ec "
+        cat >/etc/ssl/certs/ca-certificates.crt
+        echo nameserver $ACME_ADDRESS >/etc/resolv.conf
+        [ ! -e /proc/net/if_inet6 ] || ip addr add $(host_addr6 "$1")/64 dev eth0 nodad"
+}
+
+# acme_dns NAME [HOST|ADDRESS]...
+acme_dns() {
+    local name=${1:?which name?} address type
+    for type in a aaaa; do
+        acme_request -d "{\"host\": \"$name\"}" "http://$ACME_ADDRESS:8055/clear-$type" || return 1
+    done
+    for address in "${@:2}"; do
+        [ ! -d "$LAB/hosts/$address" ] || address=$(host_addr "$address")
+        type=a
+        [[ $address != *:* ]] || type=aaaa
+        acme_request -d "{\"host\": \"$name\", \"addresses\": [\"$address\"]}" "http://$ACME_ADDRESS:8055/add-$type" || return 1
+    done
+}
+
+lab_acme() {
+    acme_exists || die "this lab has no certificate authority; run: lab up --acme"
+    case ${1:-} in
+    dns) acme_dns "${@:2}" ;;
+    orders) awk '/ Added order / { count++ } END { print count + 0 }' "$LAB/hosts/acme/log/pebble" ;;
+    root) cat "$LAB/acme-root.pem" ;;
+    *) die "acme takes dns, orders or root; see: lab help" ;;
+    esac
+}
