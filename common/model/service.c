@@ -1,6 +1,7 @@
 #include "common/model/service.h"
 
 #include "common/message.h"
+#include "common/model/service_ports.h"
 
 bool service_is_job(const Skep__ServiceSpec *spec)
 {
@@ -34,8 +35,7 @@ bool service_specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     Skep__TaskSpec x = *a->task, y = *b->task;
 
     x.placement = y.placement = NULL;
-    return message_equal(&x.base, &y.base) && message_equal((const ProtobufCMessage *)a->endpoint,
-                                                            (const ProtobufCMessage *)b->endpoint);
+    return message_equal(&x.base, &y.base) && service_same_ports(a, b);
 }
 
 Skep__UpdateStatus__State service_update_state(const Skep__Service *s)

@@ -246,10 +246,11 @@ static bool add_vips(struct choice *c)
     size_t count = task != NULL ? task->n_networks : 0;
     struct net *ingress = net_ingress(c->a);
 
-    if (endpoint_has_ingress(spec->endpoint) && ingress == NULL) {
+    if (service_joins_ingress(spec) && ingress == NULL) {
         (void)snprintf(c->reason, sizeof(c->reason),
-                       "there is no ingress network for published ports: ctl network create "
-                       "--driver overlay --ingress NAME");
+                       "there is no ingress network for %s: ctl network create "
+                       "--driver overlay --ingress NAME",
+                       endpoint_has_ingress(spec->endpoint) ? "published ports" : "HTTPS routes");
         return false;
     }
     if (spec->endpoint != NULL && spec->endpoint->mode == SKEP__ENDPOINT_MODE__ENDPOINT_DNSRR)
@@ -266,7 +267,7 @@ static bool add_vips(struct choice *c)
         if (!add_vip(c, n))
             return false;
     }
-    return !endpoint_has_ingress(spec->endpoint) || add_vip(c, ingress);
+    return !service_joins_ingress(spec) || add_vip(c, ingress);
 }
 
 /* Chooses what is missing; all or nothing. */

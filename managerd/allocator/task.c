@@ -180,7 +180,7 @@ static void plan_networks(struct allocator *a, struct plan *p, const Skep__Servi
     plan_room(a, p, most);
     for (size_t i = 0; i + 1 < most && !p->waits; i++)
         plan_attach(a, p, task->networks[i]->target, task->networks[i]);
-    if (p->waits || !endpoint_has_ingress(spec->endpoint))
+    if (p->waits || !service_joins_ingress(spec))
         return;
     p->waits = ingress == NULL; /* its service has said so, or is about to */
     if (ingress != NULL)

@@ -12,6 +12,7 @@
 #include "managerd/control/validate.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/images.h"
+#include "managerd/dispatcher/routes.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -234,6 +235,19 @@ void networks_call(struct incoming *in)
     finish(in,
            dispatcher_networks(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e),
            &answer.base, &e);
+}
+
+void routes_call(struct incoming *in)
+{
+    const Skep__RoutesRequest *req = (const Skep__RoutesRequest *)in->request;
+    Skep__RoutesResponse answer = SKEP__ROUTES_RESPONSE__INIT;
+    struct agent_call a;
+    struct err e = { 0 };
+
+    begin(&a, in, 0);
+    int rc = dispatcher_routes(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e);
+
+    finish(in, rc, &answer.base, &e);
 }
 
 void images_needed_call(struct incoming *in)

@@ -77,7 +77,7 @@ handler_fn metrics_call;                                /* metrics.c */
 /* Tells whether the request is a read that needs no majority: with --stale, or from a state that is
  * known to do. This manager answers it from its own store, without a leader. */
 bool control_answers_now(const struct incoming *in);
-handler_fn session_call, heartbeat_call, assignments_call, networks_call, report_call,
+handler_fn session_call, heartbeat_call, assignments_call, networks_call, routes_call, report_call,
     network_check_call, network_check_report_call; /* agent_calls.c */
 handler_fn images_needed_call;                     /* agent_calls.c */
 handler_fn image_source_call;                      /* image_calls.c */

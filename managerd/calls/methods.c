@@ -73,6 +73,7 @@ static const struct method methods[] = {
     { M(HEARTBEAT),          AGENTS,    LEADER_REDIRECT, &skep__heartbeat_request__descriptor,          heartbeat_call },
     { M(ASSIGNMENTS),        AGENTS,    LEADER_REDIRECT, &skep__assignments_request__descriptor,        assignments_call },
     { M(NETWORKS),           AGENTS,    LEADER_REDIRECT, &skep__networks_request__descriptor,           networks_call },
+    { M(ROUTES),             AGENTS,    LEADER_REDIRECT, &skep__routes_request__descriptor,             routes_call },
     { M(TASK_STATUS),        AGENTS,    LEADER_REDIRECT, &skep__task_status_request__descriptor,        report_call },
     { M(NETWORK_CHECK_REPORT), AGENTS,  LEADER_REDIRECT, &skep__network_check_report__descriptor,       network_check_report_call },
     { M(ATTACHABLE),         AGENTS,    LEADER_REDIRECT, &skep__attachable_request__descriptor,         attachable_call },

@@ -1,6 +1,7 @@
 #include "managerd/control/canary.h"
 
 #include "common/message.h"
+#include "common/model/service_ports.h"
 #include "managerd/control/control.h"
 
 bool canary_begins(const Skep__Service *old, const Skep__Service *service)
@@ -13,8 +14,7 @@ bool canary_begins(const Skep__Service *old, const Skep__Service *service)
     return (old->update_status != NULL && old->update_status->canary_pending) ||
            !message_equal((const ProtobufCMessage *)from->task,
                           (const ProtobufCMessage *)to->task) ||
-           !message_equal((const ProtobufCMessage *)from->endpoint,
-                          (const ProtobufCMessage *)to->endpoint);
+           !service_same_ports(from, to);
 }
 
 /* The canaries may have failed at any time since the update was paused. */

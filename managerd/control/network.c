@@ -318,8 +318,7 @@ static bool task_spec_uses(const Skep__TaskSpec *t, const char *network_id)
 
 static bool spec_uses(const Skep__ServiceSpec *spec, const Skep__Network *n)
 {
-    return task_spec_uses(spec->task, n->id) ||
-           (n->spec->ingress && endpoint_has_ingress(spec->endpoint));
+    return task_spec_uses(spec->task, n->id) || (n->spec->ingress && service_joins_ingress(spec));
 }
 
 /* Names all of them, as far as they go into a message. */

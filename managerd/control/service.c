@@ -4,6 +4,7 @@
 #include "common/model/compose_rules.h"
 #include "common/message.h"
 #include "common/model/service.h"
+#include "common/model/service_ports.h"
 #include "managerd/control/canary.h"
 #include "managerd/control/control.h"
 #include "managerd/control/defaults.h"
@@ -403,8 +404,7 @@ static bool begins_update(const Skep__Service *old, const Skep__ServiceSpec *to)
         return true;
     return !message_equal((const ProtobufCMessage *)from->task,
                           (const ProtobufCMessage *)to->task) ||
-           !message_equal((const ProtobufCMessage *)from->endpoint,
-                          (const ProtobufCMessage *)to->endpoint);
+           !service_same_ports(from, to);
 }
 
 /* Scaling, a restart and a new version of a secret are no release, so they end no wait. */

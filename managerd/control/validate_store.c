@@ -57,7 +57,7 @@ static int check_exclusive(const Skep__ServiceSpec *spec, const Skep__Network *n
  * publishes the ports of the host. */
 static bool is_on_overlays(const Skep__ServiceSpec *spec, const struct store *s)
 {
-    if (endpoint_has_ingress(spec->endpoint))
+    if (service_joins_ingress(spec))
         return true;
     for (size_t i = 0; i < spec->task->n_networks; i++) {
         const Skep__Network *n = (const Skep__Network *)store_get(s, SKEP__KIND__KIND_NETWORK,

@@ -40,6 +40,7 @@ static void dispatcher_stop(void *core)
     check_clear(d);
     drain_stop(d);
     index_clear(&d->index);
+    route_table_clear(&d->routes);
     d->digest.clock = 0; /* the index's clock restarts too */
     free(d->returned);
     d->returned = NULL;
@@ -90,6 +91,7 @@ static void dispatcher_on_event(void *core, const struct store_event *ev)
     struct dispatcher *d = core;
 
     events_apply(d, ev); /* first: it knows what is held back */
+    route_table_note(&d->routes, ev);
     if (ev->kind == SKEP__KIND__KIND_TASK)
         assign_mark(d, ev);
     if (ev->kind == SKEP__KIND__KIND_CLUSTER)

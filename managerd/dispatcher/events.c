@@ -344,6 +344,19 @@ static bool service_changed(const Skep__Service *a, const Skep__Service *b)
     return false;
 }
 
+static void update_task_routes(struct dispatcher *d, const Skep__Service *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(d->index.store, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        struct endpoint *ep = endpoint_of(d, t);
+
+        if (ep != NULL && endpoint_set_routes(ep, service))
+            endpoint_sync(d, ep, true);
+    }
+}
+
 static void on_service(struct dispatcher *d, const Skep__Service *before,
                        const Skep__Service *after)
 {
@@ -368,6 +381,9 @@ static void on_service(struct dispatcher *d, const Skep__Service *before,
     index_set_object(r, after != NULL ? &after->base : NULL);
     index_record_sync(&d->index, r, l.nets, l.count, changed);
     index_record_put(&d->index, r);
+    if (before != NULL && after != NULL && after->spec->https != NULL &&
+        before->meta->spec_version != after->meta->spec_version)
+        update_task_routes(d, after);
 }
 
 /* ---- networks ---- */

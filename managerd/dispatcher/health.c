@@ -2,10 +2,13 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/utf8.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/internal.h"
 
 enum { PPM = 1000000 };
+/* The bytes of one error of a proxy, and of all proxies' errors in one response. */
+enum { PROXY_ERROR_BYTES_MAX = 400, PROXY_ERRORS_BYTES_MAX = 256 << 10 };
 
 /* Unknown fields could have any size, so they are not kept. */
 static void *known_part(struct arena *a, const ProtobufCMessage *m)
@@ -39,6 +42,47 @@ static void take_findings(struct arena *a, Skep__NodeHealth *kept, const Skep__N
     }
 }
 
+static char *clean_error(struct arena *a, const char *text)
+{
+    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, PROXY_ERROR_BYTES_MAX), text);
+
+    utf8_clean(copy);
+    return copy;
+}
+
+static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *sent)
+{
+    Skep__ProxyHealth *kept = MESSAGE_NEW(a, proxy_health);
+
+    kept->digest = sent->digest;
+    kept->error = clean_error(a, sent->error);
+    kept->refused = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__RefusedRoute *));
+    for (size_t i = 0; i < MIN(sent->n_refused, (size_t)DISPATCHER_NODE_FINDINGS_MAX); i++) {
+        Skep__RefusedRoute *route = known_part(a, &sent->refused[i]->base);
+
+        route->error = clean_error(a, route->error);
+        if (id_valid(route->service_id))
+            kept->refused[kept->n_refused++] = route;
+    }
+    return kept;
+}
+
+/* Leaves out the details once a response has enough of them: all hosts tend to fail alike. */
+static Skep__ProxyHealth *fit_proxy(struct arena *a, Skep__ProxyHealth *proxy, size_t *bytes)
+{
+    if (proxy == NULL || (proxy->error[0] == '\0' && proxy->n_refused == 0))
+        return proxy;
+    *bytes += message_measure(&proxy->base).packed;
+    if (*bytes <= PROXY_ERRORS_BYTES_MAX)
+        return proxy;
+    Skep__ProxyHealth *brief = MESSAGE_NEW(a, proxy_health);
+
+    brief->digest = proxy->digest;
+    if (proxy->error[0] != '\0')
+        brief->error = (char *)"see agentd's log";
+    return brief;
+}
+
 void health_take(struct session *s, const Skep__NodeHealth *sent)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -57,6 +101,8 @@ void health_take(struct session *s, const Skep__NodeHealth *sent)
         kept.disk->size_bytes = MIN(sent->disk->size_bytes, (uint64_t)INT64_MAX);
         kept.disk->free_bytes = MIN(sent->disk->free_bytes, kept.disk->size_bytes);
     }
+    if (sent->proxy != NULL)
+        kept.proxy = take_proxy(&a, sent->proxy);
     take_findings(&a, &kept, sent);
     s->health = (Skep__NodeHealth *)message_clone(&kept.base);
 }
@@ -66,6 +112,7 @@ void dispatcher_health(const struct dispatcher *d, struct arena *a,
 {
     static const Skep__NodeHealth nothing = SKEP__NODE_HEALTH__INIT;
     size_t paths_left = DISPATCHER_FINDINGS_MAX, faults_left = DISPATCHER_FINDINGS_MAX;
+    size_t proxy_bytes = 0;
 
     ret->nodes = arena_array(a, d->by_node.count + 1, sizeof(Skep__NodeHealth *));
     ret->n_nodes = 0;
@@ -82,6 +129,7 @@ void dispatcher_health(const struct dispatcher *d, struct arena *a,
             node.n_task_faults = faults_left;
         }
         faults_left -= node.n_task_faults;
+        node.proxy = fit_proxy(a, node.proxy, &proxy_bytes);
         ret->nodes[ret->n_nodes++] = (Skep__NodeHealth *)message_clone_arena(a, &node.base);
     }
 }

@@ -155,6 +155,7 @@ void index_record_put(struct index *x, struct record *r)
         free(ep->nets);
         free(ep->name);
         free(ep->hostname);
+        free(ep->https);
         if (ep->revision != NULL)
             object_unref(ep->revision);
     }

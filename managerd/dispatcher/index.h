@@ -99,6 +99,7 @@ struct endpoint {
     size_t net_count;
     char *name, *hostname;
     const Skep__Revision *revision; /* a reference to its spec; NULL = none */
+    Skep__HttpsSpec *https;         /* the routes that lead to its ports; an owned block, or NULL */
     struct hold *hold;              /* NULL: its node may know its desired state */
     struct endpoint *prev, *next;   /* of the place */
 };

@@ -82,6 +82,7 @@ struct session {
     bool net_incomplete; /* the next answer begins a complete set */
     bool net_more;       /* the last answer was cut */
     uint64_t net_digest; /* digest of the agent's records from another session; 0: none */
+    uint64_t net_routes; /* the routes' digest in the last answer */
     uint64_t net_token;
     uint64_t net_answered; /* version that the last answer completed */
     uint64_t net_check;    /* check that the agent was told of */
@@ -136,6 +137,14 @@ struct node_change {
     UT_hash_handle hh;
 };
 
+/* What all proxies are told. It is built when somebody needs it. */
+struct route_table {
+    bool current;
+    struct arena arena;
+    Skep__RoutesResponse response; /* without PEM texts */
+    ProtobufCBinaryData *pems;     /* one for each of its certificates */
+};
+
 struct dispatcher {
     bool leading;
     struct session *sessions; /* in order of first registration */
@@ -160,6 +169,7 @@ struct dispatcher {
     uint64_t gather_ms;    /* since when answers are held back; 0: they are not */
     struct session *taken; /* where dispatcher_take_call() resumes; NULL: at the start */
     struct index index;
+    struct route_table routes;
     bool wake_all;                         /* what is present everywhere changed */
     struct session *net_queue, *net_paced; /* to answer; to answer when their pace allows it */
     size_t net_burst;                      /* answered in a row */
@@ -276,6 +286,12 @@ void networks_reset(struct dispatcher *d, struct session *s);
 void networks_forget(struct dispatcher *d, struct session *s);
 bool networks_next_call(struct dispatcher *d, const struct core_env *env, struct arena *a,
                         struct dispatcher_due *ret);
+
+/* routes.c */
+void route_table_note(struct route_table *t, const struct store_event *ev);
+void route_table_clear(struct route_table *t);
+/* Sets the routes in an endpoint's record, and tells whether they changed. service may be NULL. */
+bool endpoint_set_routes(struct endpoint *ep, const Skep__Service *service);
 
 /* drain.c */
 /* Sessions are listed one by one. With as many on the lists of all holds together, further ones

@@ -70,5 +70,6 @@ void endpoint_names(const struct store *s, struct endpoint *ep, const Skep__Task
     else if (c != NULL && c->hostname[0] != '\0')
         ep->hostname = xstrdup(c->hostname);
     ep->revision = object_ref(r);
+    (void)endpoint_set_routes(ep, store_service(s, t->service_id)); /* its record is new */
     ep->compose = compose_rules_apply(r->spec);
 }

@@ -8,6 +8,7 @@
 #include "common/hash.h"
 #include "common/model/record_digest.h"
 #include "managerd/dispatcher/internal.h"
+#include "managerd/dispatcher/routes.h"
 
 enum {
     /* Thousands of sessions are not answered at every change: each at most once in as many
@@ -155,6 +156,8 @@ static bool pending(struct dispatcher *d, const struct session *s)
     if (s->reunion == REUNION_WAITS || s->reunion == REUNION_ENDS)
         return false;
     if (s->net_incomplete || present != s->told_count || check_due(d, s))
+        return true;
+    if (s->net_routes != dispatcher_routes_digest(d, d->index.store))
         return true;
     for (size_t i = 0; i < s->told_count; i++) {
         const struct told *t = &s->told[i];
@@ -367,6 +370,7 @@ static void answer(struct dispatcher *d, struct session *s, const struct core_en
         s->net_answered = d->index.clock;
         ret->check = check_tell(d, s);
     }
+    ret->routes_digest = s->net_routes = dispatcher_routes_digest(d, env->store);
     ret->token = s->net_token = ++d->net_tokens;
     s->net_next_ms = env->now_ms + d->by_node.count / PACE_SESSIONS_PER_MS;
 }
@@ -411,6 +415,8 @@ static void pace(struct dispatcher *d, uint64_t now_ms)
 bool networks_next_call(struct dispatcher *d, const struct core_env *env, struct arena *a,
                         struct dispatcher_due *ret)
 {
+    if (d->sessions != NULL)
+        (void)dispatcher_routes_digest(d, env->store); /* a new one wakes all sessions */
     wake(d);
     pace(d, env->now_ms);
     while (d->net_queue != NULL && d->net_burst < BURST) {

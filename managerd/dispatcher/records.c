@@ -239,6 +239,7 @@ static Skep__NetworkEndpoint *build_endpoint(const struct builder *b, const stru
     char *alias = ep->revision != NULL ? compose_alias(b, ep->revision->spec, t->slot) : NULL;
     if (alias != NULL)
         out->networks = with_alias(b, out->networks, out->n_networks, alias);
+    out->https = ep->https;
     out->finds_itself = ep->compose;
     out->named = t->status->last_resort;
     return out;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/service_ports.h"
 
 /* A task as it was, or as it is. */
 struct entry {
@@ -132,8 +133,7 @@ static bool is_outdated(const struct comparison *c, const Skep__Task *t)
     return u != NULL && u->state != SKEP__UPDATE_STATUS__STATE__COMPLETED &&
            u->state != SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED && r != NULL &&
            (!message_equal(&r->spec->task->base, &c->service->spec->task->base) ||
-            !message_equal((const ProtobufCMessage *)r->spec->endpoint,
-                           (const ProtobufCMessage *)c->service->spec->endpoint));
+            !service_same_ports(r->spec, c->service->spec));
 }
 
 /* Returns the task that stood for the slot: the one that ran, or else the newest. */

@@ -5,6 +5,8 @@
 #include "common/model/compose_rules.h"
 #include "common/hash.h"
 #include "common/model/host_access.h"
+#include "common/model/level.h"
+#include "common/model/service_ports.h"
 #include "managerd/scheduler/affinities.h"
 #include "managerd/store/placement.h"
 #include "managerd/store/spec.h"
@@ -143,7 +145,7 @@ static void learn_networks(struct needs *n, const Skep__ServiceSpec *spec, const
     for (size_t i = 0; spec->task != NULL && i < spec->task->n_networks; i++)
         learn_network(n, (const Skep__Network *)store_get(s, SKEP__KIND__KIND_NETWORK,
                                                           spec->task->networks[i]->target));
-    n->overlay |= endpoint_has_ingress(spec->endpoint);
+    n->overlay |= service_joins_ingress(spec);
 }
 
 static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const struct store *s)
@@ -160,6 +162,10 @@ static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const st
         learn_resources(n, task->resources);
         learn_volumes(n, task->container);
         n->features = task_features_find(task);
+        if (service_has_routed_ports(spec) && n->features.agent_level < LEVEL_5) {
+            n->features.agent_level = LEVEL_5;
+            n->features.agent_reason = "--https";
+        }
         if (task->container != NULL && host_access_used(task->container))
             n->of_host = task->container;
         n->image = task->container != NULL ? task->container->image : NULL;

@@ -1,6 +1,7 @@
 #include "managerd/store/release.h"
 
 #include "common/message.h"
+#include "common/model/service_ports.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/spec.h"
 
@@ -25,8 +26,7 @@ static bool body_equal(const Skep__TaskSpec *a, const Skep__TaskSpec *b)
 bool release_same_tasks(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
     return a->task != NULL && b->task != NULL && body_equal(a->task, b->task) &&
-           message_equal((const ProtobufCMessage *)a->endpoint,
-                         (const ProtobufCMessage *)b->endpoint);
+           service_same_ports(a, b);
 }
 
 bool release_is_pending(const Skep__Service *service)

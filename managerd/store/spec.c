@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/model/service_ports.h"
+
 bool network_is_overlay(const Skep__NetworkSpec *spec)
 {
     return spec->driver != NULL && strcmp(spec->driver->name, "overlay") == 0 && !spec->config_only;
@@ -81,6 +83,11 @@ bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint)
             return true;
     }
     return false;
+}
+
+bool service_joins_ingress(const Skep__ServiceSpec *spec)
+{
+    return endpoint_has_ingress(spec->endpoint) || service_has_routed_ports(spec);
 }
 
 bool service_update_brought_spec(const struct store *s, const Skep__Service *service)

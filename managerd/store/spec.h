@@ -35,6 +35,8 @@ const char *node_data_path(const Skep__Node *node);
 
 /* Some port is published through the ingress network; NULL has none. */
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint);
+/* Tells whether the tasks have an address in the ingress network, for such a port or a route. */
+bool service_joins_ingress(const Skep__ServiceSpec *spec);
 
 /* Returns the fixed address that the service asks for in this network (NULL: in any), or NULL. */
 const char *service_spec_address(const Skep__ServiceSpec *spec, const char *network_id);

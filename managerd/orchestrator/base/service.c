@@ -147,6 +147,7 @@ const Skep__Service *service_at_revision(struct pass *p, const Skep__Revision *r
     service->spec = arena_dup(a, service->spec, sizeof(*service->spec));
     service->spec->task = r->spec->task;
     service->spec->endpoint = r->spec->endpoint;
+    service->spec->https = r->spec->https;
     service->update_status = NULL;
     return service;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/service_ports.h"
 #include "managerd/orchestrator/base/base.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -150,6 +151,7 @@ bool settings_allow_overlap(const struct pass *p)
         return true;
     /* Stop-first is the default order, so it does not say that an overlap does harm. But a single
      * replica without clients may be a scheduler or a migration, which must not run twice. */
-    return !writes_alone(spec) && (spec->replicated->replicas > 1 ||
-                                   (spec->endpoint != NULL && spec->endpoint->n_ports > 0));
+    return !writes_alone(spec) &&
+           (spec->replicated->replicas > 1 || service_has_routed_ports(spec) ||
+            (spec->endpoint != NULL && spec->endpoint->n_ports > 0));
 }

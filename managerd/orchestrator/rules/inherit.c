@@ -4,6 +4,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/message.h"
+#include "common/model/service_ports.h"
 #include "managerd/orchestrator/rules/rules.h"
 #include "managerd/store/anonymous.h"
 #include "managerd/store/levels.h"
@@ -205,8 +206,7 @@ static bool container_fits(const struct pass *p, const Skep__Task *t)
     return t->spec_version == p->service->meta->spec_version ||
            (compose_keeps_replicas(was) &&
             message_equal(container_part(&a, was->task), container_part(&a, now->task)) &&
-            message_equal((const ProtobufCMessage *)was->endpoint,
-                          (const ProtobufCMessage *)now->endpoint));
+            service_same_ports(was, now));
 }
 
 bool inherit_restarts(const struct pass *p)

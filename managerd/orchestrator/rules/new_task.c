@@ -6,7 +6,7 @@ static void create_task(struct pass *p, struct slot *s, const struct task_plan *
 {
     const Skep__Task *newest = slot_newest(s);
     const Skep__ServiceSpec *spec = p->service->spec;
-    bool allocate = spec->task->n_networks > 0 || endpoint_has_ingress(spec->endpoint);
+    bool allocate = spec->task->n_networks > 0 || service_joins_ingress(spec);
     struct id id = id_from_prng(p->env->prng);
     Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
     Skep__Task t = SKEP__TASK__INIT;
