@@ -1,0 +1,17 @@
+/* Describes a task to which the proxy can send requests. */
+#ifndef SKEP_AGENTD_PROXY_CORE_BACKEND_H
+#define SKEP_AGENTD_PROXY_CORE_BACKEND_H
+
+#include "common/arena.h"
+#include "common/ip.h"
+#include "proto/https.pb-c.h"
+
+/* A task that is not ready, or cannot be reached, is no backend. */
+struct proxy_backend {
+    const char *service_id;
+    struct ip address;
+    const Skep__HttpsSpec *https; /* the task's own */
+    bool draining;                /* it gets requests only while its route has no other task */
+};
+
+#endif
