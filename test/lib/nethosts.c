@@ -1,5 +1,6 @@
 #include "test/lib/nethosts.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -12,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agentd/networks/core/plan.h"
 #include "agentd/networks/linux/netns.h"
 #include "common/assert.h"
 #include "common/buf.h"
@@ -264,6 +266,28 @@ static bool is_listening(const struct nettask *t)
 
     return buf_read_file(&text, path, NULL) == 0 &&
            strstr(buf_str(&text), ":0050 00000000000000000000000000000000:0000 0A") != NULL;
+}
+
+const char *nethost_ask_as_proxy(struct nethosts *h, unsigned number, const char *address)
+{
+    const struct timeval patience = { .tv_sec = WAIT_MS / 1000 };
+    struct sockaddr_in from = { .sin_family = AF_INET };
+    struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(80) };
+    char answer[64] = "";
+
+    from.sin_addr.s_addr = htonl(ip_number(&PLAN_PROXY_SOURCE));
+    to.sin_addr.s_addr = inet_addr(address);
+    ASSERT(setns(h->hosts[number - 1].ns, CLONE_NEWNET) == 0);
+    CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    ASSERT(setns(h->own_ns, CLONE_NEWNET) == 0 && fd >= 0);
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+    if (bind(fd, (struct sockaddr *)&from, sizeof(from)) < 0 ||
+        connect(fd, (struct sockaddr *)&to, sizeof(to)) < 0 ||
+        read(fd, answer, sizeof(answer) - 1) < 0)
+        return "";
+    return arena_printf(&h->arena, "%.*s", (int)strcspn(answer, "\n"), answer);
 }
 
 void nettask_serve(struct nettask *t, const char *name)

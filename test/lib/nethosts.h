@@ -55,6 +55,8 @@ void nethosts_run_ms(struct nethosts *h, uint32_t ms);
 /* Tests a host's paths and compares its kernel, as `ctl network check` does. Returns a line for
  * each finding, without the advice. The agent stalls for stall_ms after each of its first ticks. */
 const char *nethost_check(struct nethosts *h, unsigned number, uint32_t stall_ms);
+/* Connects to port 80 as a host's proxy does. Returns the first line of the answer, or "". */
+const char *nethost_ask_as_proxy(struct nethosts *h, unsigned number, const char *address);
 
 /* A process that waits in a namespace of its own. */
 struct nettask *nettask_start(struct nethosts *h);

@@ -211,6 +211,15 @@ static Skep__NetworkEndpoint__State state_of(const char *word)
     return SKEP__NETWORK_ENDPOINT__STATE__UP;
 }
 
+static Skep__HttpsSpec *routed(struct arena *a, char *route)
+{
+    Skep__HttpsSpec *https = ARENA_NEW(a, Skep__HttpsSpec);
+
+    skep__https_spec__init(https);
+    add(a, &https->routes, &https->n_routes, route);
+    return https;
+}
+
 static Skep__NetworkEndpoint *endpoint(struct arena *a, const struct words *w)
 {
     Skep__NetworkEndpoint *ep = ARENA_NEW(a, Skep__NetworkEndpoint);
@@ -229,6 +238,8 @@ static Skep__NetworkEndpoint *endpoint(struct arena *a, const struct words *w)
             ep->finds_itself = true;
         else if (strcmp(w->w[i], "named") == 0)
             ep->named = true;
+        else if (strncmp(w->w[i], "https=", 6) == 0)
+            ep->https = routed(a, w->w[i] + 6);
         else if (strncmp(w->w[i], "publish=", 8) == 0)
             add(a, &ep->ports, &ep->n_ports, published(a, w->w[i]));
         else

@@ -8,7 +8,7 @@
  *   service s3 api vip n1=10.0.1.3/24 publish=8080:80/tcp/ingress publish=53:53/udp/host/192.0.2.1
  *   endpoint t1 web.1.t1 s1 m1 UP n1=10.0.1.5/24+fd01::5/64,alias hostname=box
  *   endpoint t2 … publish=8080:80/tcp/ingress      (as its own spec says)
- *     endpoint t3 … finds_itself named
+ *     endpoint t3 … finds_itself named https=shop.test:80
  *   removed endpoint t1
  *   complete | more
  *

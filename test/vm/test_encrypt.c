@@ -423,6 +423,28 @@ static void restarts(void)
     all_reach();
 }
 
+static void the_proxy_path_is_encrypted(void)
+{
+    struct capture c;
+
+    begin();
+    nethosts_apply(
+        &h,
+        arena_printf(&h.arena,
+                     "network n1 ingress 10.10.1.0/24 vni=%d mtu=%d ingress encrypted ports=%d %s\n"
+                     "peer m1 one 192.168.77.1 n1=10.10.1.2/24%s\n"
+                     "peer m2 two 192.168.77.2 n1=10.10.1.3/24%s\n"
+                     "peer m3 three 192.168.77.3 n1=10.10.1.4/24%s\n"
+                     "endpoint t2 b - m2 UP n1=10.10.1.6/24 https=web.test:80\ncomplete",
+                     VNI, MTU, PORTS, first_key, instance(1), instance(2), instance(3)));
+    attach(2);
+    nettask_serve(tasks[1], "two");
+    capture_start(&c, h.underlay_ns, VNI, PORTS);
+    for (unsigned i = 1; i <= HOSTS; i++)
+        EXPECT(strcmp(nethost_ask_as_proxy(&h, i, "10.10.1.6"), "two") == 0, "proxy %u", i);
+    EXPECT(captured(&c).frames > 0, "%s", "nothing was captured");
+}
+
 /* ---- running ---- */
 
 static const struct {
@@ -436,6 +458,7 @@ static const struct {
     { "clear_packets_do_not_come_in", clear_packets_do_not_come_in },
     { "it_fails_closed_and_heals", it_fails_closed_and_heals },
     { "rotation_loses_nothing", rotation_loses_nothing },
+    { "the_proxy_path_is_encrypted", the_proxy_path_is_encrypted },
     { "restarts", restarts },
 };
 

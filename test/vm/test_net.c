@@ -15,7 +15,7 @@ static const char mesh[] =
     "network n1 front 10.10.1.0/24 vni=4097\n"
     "peer m1 one 192.168.77.1 n0=10.10.0.2/24\npeer m2 two 192.168.77.2 n0=10.10.0.3/24\n"
     "service s1 web vip n1=10.10.1.2/24 n0=10.10.0.9/24 publish=8080:80/tcp/ingress\n"
-    "endpoint t1 web.1 s1 m1 UP n1=10.10.1.5/24 n0=10.10.0.5/24\n"
+    "endpoint t1 web.1 s1 m1 UP n1=10.10.1.5/24 n0=10.10.0.5/24 https=web.test:80\n"
     "endpoint t2 web.2 s1 m2 UP n1=10.10.1.6/24 n0=10.10.0.6/24\ncomplete";
 
 static struct nettask *serve(unsigned host, const char *task, const char *networks,
@@ -54,6 +54,8 @@ static void everywhere(const struct nettask *a, const struct nettask *b, const c
     answer(h.underlay_ns, "192.168.77.1", 8080, want);
     answer(h.underlay_ns, "192.168.77.2", 8080, want);
     answer(h.hosts[0].ns, "127.0.0.1", 8080, want);
+    for (unsigned i = 1; i <= 2; i++)
+        EXPECT(strcmp(nethost_ask_as_proxy(&h, i, "10.10.0.5"), "one") == 0, "proxy %u", i);
 }
 
 static bool all_paths_are(void *want)

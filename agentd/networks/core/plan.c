@@ -185,6 +185,8 @@ static void make_endpoints(struct maker *m)
             continue;
         if (peer >= 0)
             m->used[peer] = true;
+        if (m->p->ingress && x->https != NULL && x->https->n_routes > 0)
+            m->p->proxied = true;
         m->p->endpoint_count++;
     }
     m->p->endpoints = to;

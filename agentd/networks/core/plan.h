@@ -16,6 +16,9 @@
  * host looks like it. */
 enum { PLAN_ENCRYPTED_VXLAN = 2, PLAN_ENCRYPTED_PORTS = 3 };
 
+/* Connections of the host from this address lead into the ingress network, while it is proxied. */
+#define PLAN_PROXY_SOURCE ((struct ip){ .family = IP_V4, .bytes = { 169, 254, 7, 10 } })
+
 enum plan_state { PLAN_STARTING, PLAN_UP, PLAN_DRAINING };
 
 struct plan_subnet {
@@ -70,6 +73,7 @@ struct net_plan {
     uint16_t vxlan_port;     /* encrypted: its own, and the source port too */
     uint16_t data_path_port; /* of the networks that are not */
     bool internal, ingress, encrypted;
+    bool proxied; /* ingress: some task has routes, so the host's proxy may enter */
     const Skep__NetworkHead *head; /* keys */
     struct ip self_vtep;           /* family 0: the managers do not know this node's address yet */
     struct ip self_address;        /* this node's own address in the network (ingress) */

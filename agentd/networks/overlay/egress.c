@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "agentd/networks/core/plan.h"
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/bridges.h"
 #include "agentd/networks/overlay/names.h"
@@ -32,17 +33,18 @@ static bool is_ours(void *ctx, const struct object *x)
     for (size_t i = 0; i < g->link_count; i++)
         if (g->links[i].device == (int)x->device)
             return true;
-    return x->device == 0; /* a route */
+    return x->device == 0; /* a route or rule */
 }
 
 int egress_open(struct egress *x, int ns, struct nl *nl, struct err *e)
 {
     *x = (struct egress){ .ns = ns };
-    x->state = (struct reconcile){ .nl = nl,
-                                   .protocol = NAMES_PROTOCOL,
-                                   .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_ROUTE,
-                                   .owns = is_ours,
-                                   .ctx = x };
+    x->state =
+        (struct reconcile){ .nl = nl,
+                            .protocol = NAMES_PROTOCOL,
+                            .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_ROUTE | 1 << OBJECT_RULE,
+                            .owns = is_ours,
+                            .ctx = x };
     x->nft = nft_open(ns, e);
     if (x->nft == NULL)
         return -ERR_IO;
@@ -53,6 +55,12 @@ int egress_open(struct egress *x, int ns, struct nl *nl, struct err *e)
 void egress_close(struct egress *x, bool keep)
 {
     if (x->nft != NULL && !keep) {
+        struct differences d = { .repair = true };
+        struct err e = { 0 };
+
+        /* Nothing is wanted any more. A rule would outlive its link. */
+        if (reconcile_check(&x->state, &d, &e) < 0)
+            log_warn("net.failed", "error=\"%s\" retry=no", e.message);
         static_table_remove(&x->table);
         forward_remove(x->nft);
     }
@@ -102,6 +110,23 @@ static int program_table(struct egress *x, struct err *e)
     return rc < 0 ? rc : static_table_apply(&x->table, buf_str(&text), e);
 }
 
+/* Routes by the source address, because the host may use the ingress network's subnet too. The
+ * address has link scope and is not masqueraded, so it reaches nothing else if the rule is lost. */
+static void want_proxy_path(struct objects *want, int device, const struct ip *router)
+{
+    const struct route route = { .destination.address.family = IP_V4,
+                                 .device = device,
+                                 .via = *router,
+                                 .table = NAMES_PROXY_TABLE };
+    const struct rule rule = { .preference = NAMES_PROXY_PREFERENCE,
+                               .source = PLAN_PROXY_SOURCE,
+                               .table = NAMES_PROXY_TABLE };
+
+    objects_add_address(want, device, &rule.source, 32);
+    objects_add_route(want, &route);
+    objects_add_rule(want, &rule);
+}
+
 static int compare_links(struct egress *x, struct differences *d, struct err *e)
 {
     for (size_t i = 0; i < x->link_count; i++) {
@@ -112,6 +137,8 @@ static int compare_links(struct egress *x, struct differences *d, struct err *e)
 
         objects_add_address(&x->state.want, x->links[i].device, &l.host, 30);
         objects_add_route(&x->state.want, &r);
+        if (x->links[i].proxied)
+            want_proxy_path(&x->state.want, x->links[i].device, &l.router);
     }
     int rc = reconcile_check(&x->state, d, e);
     return rc < 0 ? err_wrap(e, rc, "host") : 0;
@@ -119,11 +146,13 @@ static int compare_links(struct egress *x, struct differences *d, struct err *e)
 
 int egress_apply(struct egress *x, const struct egress_link *links, size_t count, struct err *e)
 {
-    bool same = count == x->link_count &&
-                (count == 0 || memcmp(links, x->links, count * sizeof(*links)) == 0);
+    bool same = count == x->link_count;
     struct differences d = { .repair = true };
     size_t settings_changed = 0;
 
+    for (size_t i = 0; same && i < count; i++)
+        same = links[i].index == x->links[i].index && links[i].device == x->links[i].device &&
+               links[i].proxied == x->links[i].proxied;
     if (same && x->known)
         return 0;
     x->known = false;

@@ -14,7 +14,8 @@
 
 struct egress_link {
     uint32_t index;
-    int device; /* index of the host's end */
+    int device;   /* index of the host's end */
+    bool proxied; /* the host's proxy sends through this link */
 };
 
 struct egress {
@@ -23,7 +24,7 @@ struct egress {
     struct static_table table;
     /* nftables' generation when iptables' chains were read last; 0 = never */
     uint32_t filter_generation;
-    struct reconcile state; /* addresses and routes of the links */
+    struct reconcile state; /* addresses, routes and rules of the links */
     bool known;             /* the last egress_apply() succeeded */
     struct egress_link *links;
     size_t link_count;

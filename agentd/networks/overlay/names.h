@@ -66,6 +66,10 @@ enum {
     NAMES_STEER_PREFERENCE = 90,
     NAMES_PEER_TABLE = 1000, /* + a peer's index: its default route leads to that peer */
     NAMES_PEER_PREFERENCE = 100,
+
+    /* On the host, for packets from PLAN_PROXY_SOURCE. Its default route leads to the ingress R. */
+    NAMES_PROXY_TABLE = 0x736b70,
+    NAMES_PROXY_PREFERENCE = 5190,
 };
 
 /* The two ends of a link between the host and R. */

@@ -42,6 +42,7 @@ struct network {
     bool ready;       /* programmed as of `version` */
     bool stale_flows; /* connections to backends that are gone are still tracked */
     bool had_ports;   /* in its previous plan: the host must also release the last one */
+    bool proxied;     /* as in its last plan */
     bool seen;        /* the managers still have it (set during networks_sync()) */
     uint64_t version; /* tables_network_version() */
     struct arena arena;

@@ -261,7 +261,8 @@ static void network_sync(struct network *w)
     w->version = version;
     n->ingress_ready = n->ingress_ready && !ports && !w->had_ports;
     w->had_ports = ports;
-    n->egress_ready = n->egress_ready && was_ready;
+    n->egress_ready = n->egress_ready && was_ready && w->proxied == p->proxied;
+    w->proxied = p->proxied;
     if (rc == 0) {
         describe_overlap(w, p);
         net_paths_follow(w, p);
@@ -290,8 +291,9 @@ static int program_links(struct net *n, struct err *e)
         const struct network *w = n->networks[i];
 
         if (w->overlay != NULL && w->overlay->host_link != 0)
-            links[count++] =
-                (struct egress_link){ .index = w->index, .device = w->overlay->host_link };
+            links[count++] = (struct egress_link){ .index = w->index,
+                                                   .device = w->overlay->host_link,
+                                                   .proxied = w->proxied };
     }
     return egress_apply(&n->egress, links, count, e);
 }

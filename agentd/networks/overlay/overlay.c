@@ -165,13 +165,28 @@ static const char *silence_rules(const struct net_plan *p, char ret[SILENCE_RULE
     return "";
 }
 
+enum { PROXY_RULE_BYTES = 64 + 2 * IP_CHARS };
+
+/* Writes the rule that gives the connections of the host's proxy this node's address, to which
+ * every other router has a route. */
+static const char *proxy_rule(const struct net_plan *p, char ret[PROXY_RULE_BYTES])
+{
+    char source[IP_CHARS + 1], self[IP_CHARS + 1];
+
+    if (!p->proxied || p->self_address.family != IP_V4)
+        return "";
+    (void)snprintf(ret, PROXY_RULE_BYTES, "iifname \"" NAMES_UP "\" ip saddr %s snat to %s\n",
+                   ip_format(&PLAN_PROXY_SOURCE, source), ip_format(&p->self_address, self));
+    return ret;
+}
+
 /* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
  * that networks may have the same subnets. An internal network sends only answers. Tasks cannot
  * send VXLAN to a node, which would take it for another node's packet of any network. */
 static int program_table(struct overlay *o, const struct net_plan *p, struct err *e)
 {
     char text[STATIC_TABLE_TEXT_MAX], vxlan[80], resolver[RESOLVER_RULE_BYTES];
-    char silence[SILENCE_RULES_BYTES];
+    char silence[SILENCE_RULES_BYTES], proxy[PROXY_RULE_BYTES];
 
     (void)snprintf(vxlan, sizeof(vxlan),
                    "oifname \"" NAMES_UP "\" udp dport %u ct state new drop\n", p->data_path_port);
@@ -181,11 +196,13 @@ static int program_table(struct overlay *o, const struct net_plan *p, struct err
                    "chain output { type filter hook output priority filter; policy accept;\n"
                    "%s}\n"
                    "chain forward { type filter hook forward priority filter; policy accept;\n"
+                   "iifname \"" NAMES_UP "\" oifname \"" NAMES_UP "\" drop\n"
                    "%s}\n"
                    "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
-                   "oifname \"" NAMES_UP "\" masquerade\n}\n",
+                   "oifname \"" NAMES_UP "\" masquerade\n%s}\n",
                    resolver_rule(p, resolver), silence_rules(p, silence),
-                   p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan);
+                   p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan,
+                   proxy_rule(p, proxy));
     return static_table_apply(&o->router_table, text, e);
 }
 
