@@ -24,7 +24,9 @@ static void add_port(json_t *list, uint32_t port, bool tcp)
 /* The task's own spec decides, because an update may be changing the service's ports. */
 static json_t *task_ports(const struct task_entry *en, const struct sockets *s)
 {
-    const Skep__EndpointSpec *endpoint = en->assignment->spec->endpoint;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__PortConfig *ports;
+    size_t count = sockets_expected(&a, en->assignment->spec, &ports);
     json_t *open = json_array(), *closed = json_array(), *loopback = json_array();
     json_t *local = json_array();
 
@@ -34,8 +36,8 @@ static json_t *task_ports(const struct task_entry *en, const struct sockets *s)
         else if (s->tcp[port] != 0)
             add_port(local, port, true);
     }
-    for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
-        const Skep__PortConfig *p = endpoint->ports[i];
+    for (size_t i = 0; i < count; i++) {
+        const Skep__PortConfig *p = &ports[i];
         bool tcp = p->protocol == SKEP__PROTOCOL__PROTOCOL_TCP;
         uint8_t reach = sockets_reach(s, p);
 

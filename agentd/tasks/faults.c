@@ -31,28 +31,33 @@ static bool is_frozen(const struct task *t, struct pauses *pauses, uint64_t now_
 
 static bool has_ports(const struct task_entry *en)
 {
-    return en->assignment->spec->endpoint != NULL && en->assignment->spec->endpoint->n_ports > 0;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__PortConfig *ports;
+
+    return sockets_expected(&a, en->assignment->spec, &ports) > 0;
 }
 
 static bool find_closed_port(const struct task_entry *en, Skep__TaskFault *ret)
 {
-    const Skep__EndpointSpec *endpoint = en->assignment->spec->endpoint;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__PortConfig *ports;
+    size_t count = sockets_expected(&a, en->assignment->spec, &ports);
 
-    if (!has_ports(en))
+    if (count == 0)
         return false;
     CLEANUP_FREE struct sockets *s = xcalloc(1, sizeof(*s));
 
     if (!sockets_read(s, en->task.container.pid))
         return false;
-    for (size_t i = 0; i < endpoint->n_ports; i++) {
-        uint8_t reach = sockets_reach(s, endpoint->ports[i]);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t reach = sockets_reach(s, &ports[i]);
 
         if ((reach & ON_OTHERS) != 0)
             continue;
         ret->kind = reach == 0 ? SKEP__TASK_FAULT__KIND__PORT_CLOSED
                                : SKEP__TASK_FAULT__KIND__PORT_ON_LOCALHOST;
-        ret->port = endpoint->ports[i]->target_port;
-        ret->protocol = endpoint->ports[i]->protocol;
+        ret->port = ports[i].target_port;
+        ret->protocol = ports[i].protocol;
         return true;
     }
     return false;

@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/model/ports.h"
+#include "common/model/route.h"
 
 enum { LINES_MAX = 8192 }; /* of one table of sockets */
 
@@ -73,4 +75,31 @@ uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port)
     const uint8_t *ports = port->protocol == SKEP__PROTOCOL__PROTOCOL_TCP ? s->tcp : s->udp;
 
     return ports[port->target_port % PORT_COUNT];
+}
+
+size_t sockets_expected(struct arena *a, const Skep__ServiceSpec *spec,
+                        const Skep__PortConfig **ret_ports)
+{
+    struct route *routes;
+    size_t route_count = routes_of(a, spec->https, &routes);
+    size_t count = spec->endpoint != NULL ? spec->endpoint->n_ports : 0;
+    Skep__PortConfig *ports = arena_array(a, count + route_count + 1, sizeof(*ports));
+    struct port_set listed = { 0 };
+
+    for (size_t i = 0; i < count; i++) {
+        ports[i] = *spec->endpoint->ports[i];
+        port_set_add(&listed, ports[i].protocol, ports[i].target_port);
+    }
+    for (size_t i = 0; i < route_count; i++) {
+        Skep__PortConfig port = SKEP__PORT_CONFIG__INIT;
+
+        port.protocol = SKEP__PROTOCOL__PROTOCOL_TCP;
+        port.target_port = routes[i].port;
+        if (port.target_port == 0 || port_set_has(&listed, port.protocol, port.target_port))
+            continue;
+        port_set_add(&listed, port.protocol, port.target_port);
+        ports[count++] = port;
+    }
+    *ret_ports = ports;
+    return count;
 }

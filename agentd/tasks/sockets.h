@@ -5,7 +5,8 @@
 
 #include <stdbool.h>
 
-#include "proto/types.pb-c.h"
+#include "common/arena.h"
+#include "proto/specs.pb-c.h"
 
 enum { PORT_COUNT = 65536 };
 enum { ON_LOOPBACK = 1, ON_OTHERS = 2 };
@@ -18,5 +19,8 @@ struct sockets {
 bool sockets_read(struct sockets *s, int32_t pid);
 /* Returns the ON_* bits of a port's target. SCTP is not read, and counts as open. */
 uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port);
+/* Lists the ports on which a task must listen: the published ones, then those of its routes. */
+size_t sockets_expected(struct arena *a, const Skep__ServiceSpec *spec,
+                        const Skep__PortConfig **ret_ports);
 
 #endif

@@ -42,6 +42,13 @@ TEST(only_a_lasting_fault_is_reported)
     ck_assert_int_eq(report(&en, &a, 3).task_faults[0]->kind,
                      SKEP__TASK_FAULT__KIND__PORT_ON_LOCALHOST);
     port.protocol = SKEP__PROTOCOL__PROTOCOL_SCTP;
+    char *route = arena_printf(&a, "shop.test:%u", port.target_port);
+    Skep__HttpsSpec https = { .routes = &route, .n_routes = 1 };
+
+    assignment.spec->https = &https;
+    en.fault_watch.look_at_ms = 1;
+    ck_assert_uint_eq(report(&en, &a, 3).n_task_faults, 1); /* a routed port counts too */
+    assignment.spec->https = NULL;
     ck_assert_uint_eq(report(&en, &a, 4).n_task_faults, 0);
     ck_assert(report(&en, &a, 4).tasks_checked);
     en.task.health.frozen = true;

@@ -18,6 +18,7 @@
 
 #include "agentd/networks/linux/dial.h"
 #include "agentd/networks/linux/netns.h"
+#include "agentd/tasks/sockets.h"
 
 enum { RESPONSE_BYTES_MAX = 64 << 10 };
 
@@ -151,11 +152,13 @@ static void dial(struct checker *c, const struct ip *address)
 
 static bool is_published(const struct checker *c)
 {
-    const Skep__EndpointSpec *endpoint = c->entry->assignment->spec->endpoint;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__PortConfig *ports;
+    size_t count = sockets_expected(&a, c->entry->assignment->spec, &ports);
 
-    for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++) {
-        if (endpoint->ports[i]->target_port == c->check.port &&
-            endpoint->ports[i]->protocol == SKEP__PROTOCOL__PROTOCOL_TCP)
+    for (size_t i = 0; i < count; i++) {
+        if (ports[i].target_port == c->check.port &&
+            ports[i].protocol == SKEP__PROTOCOL__PROTOCOL_TCP)
             return true;
     }
     return false;
