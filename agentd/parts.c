@@ -104,12 +104,13 @@ static void on_subscriptions(void *ctx, const Skep__LogSubscriptionsResponse *re
     sharing_apply(ag->sharing, resp);
 }
 
-static void on_networks(void *ctx, const Skep__NetworksResponse *resp)
+static bool on_networks(void *ctx, const Skep__NetworksResponse *resp)
 {
     struct agent *ag = ctx;
 
     networks_apply(ag->networks, resp);
     attached_session(ag->attached);
+    return true;
 }
 
 static uint64_t on_networks_reset(void *ctx)

@@ -16,6 +16,7 @@ struct description {
     void (*on_change)(void *ctx);
     void *ctx;
     char fault[FAULT_COUNT][FAULT_BYTES_MAX]; /* the reason for each; "" while it works */
+    char no_proxy[FAULT_BYTES_MAX];
     struct arena arena;
     Skep__NodeDescription *message;
     uint64_t seq;
@@ -103,6 +104,7 @@ void description_set_engine(struct description *ds, struct arena *a, Skep__NodeD
     d->disk_full = ds->message->disk_full;
     d->disk_unknown = ds->message->disk_unknown;
     d->network = ds->message->network;
+    d->no_proxy = ds->message->no_proxy;
     d->engine_down = ds->message->engine_down;
     d->shutting_down = ds->message->shutting_down;
     if (message_equal(&d->base, &ds->message->base)) {
@@ -126,6 +128,18 @@ void description_set_disk(struct description *ds, const char *why)
     ds->message->disk_full = ds->fault[FAULT_DISK];
     /* older managers then at least choose this node last */
     description_set_fault(ds, FAULT_DISK, why);
+    changed(ds);
+}
+
+void description_set_no_proxy(struct description *ds, const char *why)
+{
+    char text[sizeof(ds->no_proxy)];
+
+    plain_format(text, sizeof(text), "%s", why);
+    if (strcmp(ds->no_proxy, text) == 0)
+        return;
+    plain_format(ds->no_proxy, sizeof(ds->no_proxy), "%s", text);
+    ds->message->no_proxy = ds->no_proxy;
     changed(ds);
 }
 

@@ -44,6 +44,8 @@ void description_set_engine_down(struct description *ds, bool down);
 void description_set_shutting_down(struct description *ds);
 /* why says why the disk is full, or is "". */
 void description_set_disk(struct description *ds, const char *why);
+/* why says why this host cannot serve HTTPS, or is "". */
+void description_set_no_proxy(struct description *ds, const char *why);
 /* network is borrowed until the next call, and may be NULL. */
 void description_set_network(struct description *ds, Skep__NodeNetwork *network);
 

@@ -237,6 +237,25 @@ TEST(networks_are_asked_for_again_at_once)
     ck_assert_uint_eq(s.networks_token, 0); /* the next session begins with everything */
 }
 
+TEST(networks_are_confirmed_when_applied_or_overdue)
+{
+    const struct session_event applying = { .type = SESSION_EV_DONE,
+                                            .call = SESSION_CALL_NETWORKS,
+                                            .applying = true };
+
+    go_live();
+    step((struct session_event){ .type = SESSION_EV_APPLIED });
+    ck_assert(!fx.start[SESSION_CALL_NETWORKS]); /* this node does not ask for networks */
+    s.in_flight[SESSION_CALL_NETWORKS] = true;
+    step(applying);
+    ck_assert(!fx.start[SESSION_CALL_NETWORKS]);
+    step((struct session_event){ .type = SESSION_EV_APPLIED });
+    ck_assert(fx.start[SESSION_CALL_NETWORKS]);
+    step(applying);
+    timer(SESSION_APPLY_MS);
+    ck_assert(fx.start[SESSION_CALL_NETWORKS]);
+}
+
 TEST(changed_description_beats_at_once)
 {
     go_live();

@@ -374,7 +374,7 @@ static void call_succeeded(struct session *s, const struct session_event *ev,
         break;
     case SESSION_CALL_NETWORKS: /* asking again says that what came is in the kernel */
         s->networks_token = ev->token;
-        s->due_ms[ev->call] = ev->now_ms;
+        s->due_ms[ev->call] = ev->now_ms + (ev->applying ? SESSION_APPLY_MS : 0);
         break;
     case SESSION_CALL_REPORT:
         if (ev->more && s->due_ms[ev->call] == NEVER)
@@ -514,6 +514,10 @@ static void on_event(struct session *s, const struct session_event *ev, struct s
         break;
     case SESSION_EV_DESCRIBE:
         want(s, SESSION_CALL_BEAT, ev->now_ms);
+        break;
+    case SESSION_EV_APPLIED:
+        if (s->due_ms[SESSION_CALL_NETWORKS] != NEVER)
+            want(s, SESSION_CALL_NETWORKS, ev->now_ms);
         break;
     case SESSION_EV_TIMER:
         break;

@@ -49,6 +49,7 @@ enum {
     SESSION_REPORT_MS = 2,        /* the first report waits this long for simultaneous ones */
     SESSION_COALESCE_MS = 50,     /* reports gather this long */
     SESSION_RETRY_MS = 1000,      /* a call that was refused without losing the session */
+    SESSION_APPLY_MS = 1500,      /* the longest wait for SESSION_EV_APPLIED */
     SESSION_REMOVED_MS = 30000,   /* between the attempts of a node that was removed */
 };
 
@@ -71,6 +72,7 @@ enum session_event_type {
     SESSION_EV_DONE,     /* call ended with rc; see the fields below */
     SESSION_EV_REPORTS,  /* there are statuses to report */
     SESSION_EV_DESCRIBE, /* the node's description changed: beat at once */
+    SESSION_EV_APPLIED,  /* the last answer to NETWORKS has taken effect */
 };
 
 struct session_event {
@@ -93,6 +95,7 @@ struct session_event {
     uint64_t token;             /* DONE of ASSIGNMENTS, LOGS and NETWORKS */
     bool more;                  /* DONE of REPORT: more waits */
     bool beat;                  /* DONE of ASSIGNMENTS: the manager wants a heartbeat now */
+    bool applying;              /* DONE of NETWORKS: SESSION_EV_APPLIED will follow */
     uint32_t gather_ms; /* DONE of ASSIGNMENTS: how long the next query may wait for a report */
 };
 

@@ -76,7 +76,7 @@ void answers_take(struct link *l, const ProtobufCMessage *m, struct session_even
         break;
     case SESSION_CALL_NETWORKS:
         ev->token = ((const Skep__NetworksResponse *)m)->token;
-        l->o.on_networks(l->o.ctx, (const Skep__NetworksResponse *)m);
+        ev->applying = !l->o.on_networks(l->o.ctx, (const Skep__NetworksResponse *)m);
         break;
     case SESSION_CALL_COUNT:
     default:

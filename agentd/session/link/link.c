@@ -453,6 +453,11 @@ void link_describe(struct link *l)
     link_step_type(l, SESSION_EV_DESCRIBE);
 }
 
+void link_confirm_networks(struct link *l)
+{
+    link_step_type(l, SESSION_EV_APPLIED);
+}
+
 void link_certificate_changed(struct link *l)
 {
     renewal_plan(l);

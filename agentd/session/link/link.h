@@ -24,7 +24,9 @@ struct link_options { /* pointers are borrowed */
     /* The managers do not know a task whose status was reported. */
     void (*on_unknown_task)(void *ctx, const char *task_id);
     void (*on_subscriptions)(void *ctx, const Skep__LogSubscriptionsResponse *resp);
-    void (*on_networks)(void *ctx, const Skep__NetworksResponse *resp);
+    /* Returns false if the answer has yet to take effect. Its confirmation, which lets draining
+     * tasks stop, then waits for link_confirm_networks(). */
+    bool (*on_networks)(void *ctx, const Skep__NetworksResponse *resp);
     /* The complete set of networks is about to be requested. Returns the digest of those that this
      * node has. */
     uint64_t (*on_networks_reset)(void *ctx);
@@ -59,6 +61,8 @@ void link_tick(struct link *l, uint64_t now_ms);
 void link_report(struct link *l);
 /* Notes that the node's description has changed. */
 void link_describe(struct link *l);
+/* Notes that the last answer about networks has taken effect. */
+void link_confirm_networks(struct link *l);
 
 /* Calls the manager of the session; -ERR_UNAVAILABLE without one. done runs with -ERR_CANCELED when
  * the session ends, which may be inside any of the functions above. */
