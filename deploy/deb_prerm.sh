@@ -12,3 +12,4 @@ if [ -n "$tasks" ]; then
 fi
 [ ! -d /run/systemd/system ] || systemctl disable --now skep-managerd skep-agentd skep-metrics.socket skep-ui \
     skep-api.socket skep-api-read-only.socket skep-api-tls.socket skep-api.service skep-api-read-only.service skep-api-tls.service
+[ ! -d /run/systemd/system ] || systemctl stop skep-proxy.path skep-proxy.service

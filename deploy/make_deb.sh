@@ -33,7 +33,7 @@ Version: $version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
 Architecture: $arch
 Maintainer: Skep maintainers <skep@localhost>
 Depends: $needs, nftables, iproute2, rsync, tzdata
-Recommends: docker.io | docker-ce
+Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates
 Suggests: docker-buildx | docker-buildx-plugin
 Section: admin
 Priority: optional
@@ -49,7 +49,7 @@ getent group skep >/dev/null || groupadd --system skep
 sysctl -q -p /usr/lib/sysctl.d/60-skep.conf || :
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
-# An upgrade restarts what runs; containers go on without their agent. The playbook restarts managers itself, one by one.
+# An upgrade restarts what runs; containers and the proxy go on without their agent. The playbook restarts managers itself, one by one.
 [ "$1" != configure ] || [ -z "$2" ] || [ -n "$SKEP_NO_RESTART" ] || systemctl try-restart skep-managerd skep-agentd \
     skep-api skep-api-read-only skep-api-tls skep-ui
 POSTINST

@@ -50,6 +50,8 @@ cp "$tree"/usr/lib/systemd/system/skep-*.socket "$tree"
 for u in skep-metrics skep-api skep-api-read-only skep-api-tls; do
     prints_nothing "systemd accepts $u.socket" systemd-analyze verify --man=no "$tree/$u.socket"
 done
+prints_nothing "systemd accepts the proxy's units" systemd-analyze verify --man=no "$tree"/usr/lib/systemd/system/skep-proxy.{path,service}
+check "agentd activates the proxy's path unit" grep -q '^Wants=.* skep-proxy.path' "$tree/skep-agentd.service"
 # upgraded ENABLED: what the package makes of the port of an installed 0.1.0.
 upgraded() {
     local old
@@ -76,5 +78,5 @@ edited() {
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
 prints_nothing "one from there on does not" edited Type=notify
 prints_nothing "nothing unexpected is installed" eval "find $tree/usr -type f | matches -vE \
-    '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui)\.service\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
+    '/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
 finish

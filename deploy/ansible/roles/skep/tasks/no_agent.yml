@@ -26,3 +26,9 @@
     name: skep-agentd
     enabled: false
     state: stopped
+
+# Without its agent, the proxy would keep outdated routes and their keys.
+- name: Stop the proxy
+  ansible.builtin.shell:
+    cmd: systemctl stop skep-proxy.path skep-proxy.service && find /run/skep/proxy -mindepth 1 -delete
+    removes: /run/skep/proxy/haproxy.cfg
