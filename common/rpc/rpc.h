@@ -157,6 +157,7 @@ struct rpc_request {
     const ProtobufCBinaryData *raw_body; /* instead of body: already packed (forwarding) */
     const char *address;                 /* NULL, or where the caller is reached */
     const Skep__Origin *origin;          /* NULL, or who asks for a mutation */
+    uint32_t client_level;               /* the feature level of an operator's client, or 0 */
 };
 int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
                    struct err *e) MUST_CHECK;

@@ -563,6 +563,7 @@ static int fill_body(Skep__Request *req, const struct rpc_request *r, struct err
 static void fill_rest(Skep__Request *req, const struct rpc_request *r)
 {
     req->method = r->method;
+    req->feature_level = r->client_level;
     if (r->address != NULL) {
         req->address = xstrdup(r->address);
         req->version = (char *)SKEP_VERSION;

@@ -14,6 +14,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/loop.h"
+#include "common/model/level.h"
 #include "common/rpc/rpc.h"
 #include "common/tls/tls.h"
 #include "ctl/client/client.h"
@@ -160,6 +161,7 @@ static int transport_start(void *ctx, const struct client_wire *w, struct client
         .deadline_ms = w->deadline_ms,
         .request_id = w->request_id,
         .origin = w->origin,
+        .client_level = LEVEL_NEWEST,
     };
     /* Updates the loop's clock, which stood still while ctl waited for the user or an engine. */
     int rc = loop_run_once(t->loop, 0, e);

@@ -3,6 +3,7 @@
  * do. Changes wait until they are committed, watches until there is news. */
 #include <string.h>
 
+#include "common/model/level.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/next_root.h"
@@ -182,7 +183,9 @@ static void change_in_turn(struct control_work *w)
     struct incoming *in = w->in;
     struct calls *calls = calls_of(in);
     struct core_env core = replica_env(calls->replica);
-    struct control_env env = { .core = &core, .arena = &in->arena };
+    struct control_env env = { .core = &core,
+                               .arena = &in->arena,
+                               .client_lacks_https = in->level < LEVEL_5 };
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
     int rc = in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE ? make_root(in, &env, &e) : 0;
@@ -208,7 +211,8 @@ static void change_in_turn(struct control_work *w)
 
 static void change(struct control_work *w)
 {
-    if (control_turns_enter(&calls_of(w->in)->turns, &w->turn, w->method->method))
+    if (control_turns_enter_request(&calls_of(w->in)->turns, &w->turn, w->method->method,
+                                    w->in->request))
         change_in_turn(w);
 }
 

@@ -288,6 +288,7 @@ static void forward(struct incoming *in, const Skep__Request *req)
         .deadline_ms = req->deadline_ms,
         .on_behalf_of = &on_behalf_of,
         .origin = req->origin,
+        .client_level = req->feature_level,
         .request_id = in->has_request_id ? in->request_id : NULL,
     };
     struct forwarded *f = xcalloc(1, sizeof(*f));

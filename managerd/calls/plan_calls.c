@@ -25,7 +25,7 @@ struct plan_job {
     size_t change_count;
     char **lost_nodes;
     size_t lost_count;
-    bool results_only;
+    bool results_only, client_lacks_https;
     bool confirmed; /* the store has every change that was acknowledged before the call */
     struct plan_job *prev, *next;
     /* While it runs, only the plan's thread uses the following, and the changes. */
@@ -82,6 +82,7 @@ static void run_job(void *arg)
         .lost_count = job->lost_count,
         .level_reason = job->level_reason,
         .results_only = job->results_only,
+        .client_lacks_https = job->client_lacks_https,
     };
 
     job->rc = dry_run(&run, &job->arena, &job->answer, &job->err);
@@ -117,6 +118,7 @@ static int start(struct plan_job *job, struct err *e)
     atomic_store(&job->until_ms, clock_now_ms() + (deadline_ms - now_ms));
     level_explain(s, members, replica_levels(calls->replica, members), job->level_reason,
                   sizeof(job->level_reason));
+    job->client_lacks_https = job->in->level < LEVEL_5;
     job->snapshot = store_snapshot_take(s);
     if (worker_submit(calls->plan_worker, run_job, on_done, calls, job) < 0)
         return err_set(e, ERR_BUSY, "the leader is busy with other plans; try again");

@@ -3,6 +3,7 @@
 
 #include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
+#include "managerd/control/https.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 
@@ -89,6 +90,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
 
         if (rc < 0)
             return rc;
+        if (env->client_lacks_https && req->spec->https == NULL)
+            cluster.spec->https = old->spec->https;
         uint32_t level = level_of_cluster(env->core->store), max = cluster.spec->feature_level_max;
         if (max != 0 && max < level)
             return err_set(
@@ -112,6 +115,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
 
     if (rc == 0)
         rc = check_external_cas(&cluster, e);
+    if (rc == 0)
+        rc = https_check_cluster(env, &cluster, e);
     if (rc < 0)
         return rc;
     store_tx_update(tx, &cluster.base, old->meta->version, 0);

@@ -44,6 +44,7 @@ struct control_env {
     uint64_t leadership;                  /* a random id of this leadership */
     const struct rollback_part *rollback; /* set within the rollback of a stack (rollback.h) */
     Skep__RootCa *next_root_ca;           /* made by the shell if the request asks for one */
+    bool client_lacks_https; /* it is too old to state routes and HTTPS settings, so they stay */
 };
 
 /* The object that a change concerns, kept until the change is applied. Holds only its id: a

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/message.h"
+#include "managerd/control/https.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/release.h"
@@ -331,6 +332,8 @@ int control_file_version_put(const struct control_env *env, const ProtobufCMessa
         return 0;
     }
     rc = check_put(req, s, current, e);
+    if (rc == 0 && req->kind == SKEP__KIND__KIND_SECRET)
+        rc = https_check_secret(env, (const Skep__Secret *)file, e);
     if (rc == 0)
         rc = put_version(env, req, file, tx, e);
     if (rc == 0)

@@ -5,6 +5,7 @@
 
 #include "common/hash.h"
 #include "common/map.h"
+#include "common/model/service_ports.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/release.h"
 #include "managerd/store/spec.h"
@@ -100,6 +101,8 @@ static const char *network_setting(const Skep__ServiceSpec *spec)
         return "networks";
     if (spec->endpoint != NULL && spec->endpoint->n_ports > 0)
         return "published ports";
+    if (service_has_routed_ports(spec))
+        return "HTTPS routes";
     if (c->hostname[0] != '\0')
         return "a hostname";
     if (c->n_hosts > 0)

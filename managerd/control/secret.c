@@ -9,6 +9,7 @@
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/release.h"
+#include "managerd/store/route_claims.h"
 
 enum { SERVICES_NAMED_MAX = 8 };
 
@@ -212,11 +213,19 @@ static bool spec_uses(const struct store *s, const Skep__ServiceSpec *spec,
     return false;
 }
 
+static bool routes_use(const Skep__Service *service, const ProtobufCMessage *file)
+{
+    return object_kind(file) == SKEP__KIND__KIND_SECRET &&
+           (route_claims_uses_secret(service->spec, object_name(file)) ||
+            (control_may_go_back(service) &&
+             route_claims_uses_secret(service->previous_spec, object_name(file))));
+}
+
 /* A leaked version must go at once, so a possible rollback does not keep an older version. */
 static bool service_uses(const struct store *s, const Skep__Service *service,
                          const ProtobufCMessage *file)
 {
-    return spec_uses(s, service->spec, file) ||
+    return spec_uses(s, service->spec, file) || routes_use(service, file) ||
            (file_is_current(file) && control_may_go_back(service) &&
             spec_uses(s, service->previous_spec, file));
 }

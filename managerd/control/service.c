@@ -9,6 +9,7 @@
 #include "managerd/control/control.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/filter.h"
+#include "managerd/control/https.h"
 #include "managerd/control/order.h"
 #include "managerd/control/rollback.h"
 #include "managerd/control/validate.h"
@@ -157,6 +158,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         rc = check_run_state(req->run_state, service.spec, e);
     if (rc == 0 && env->rollback == NULL) /* a rollback may remove the service that has the name */
         rc = name_is_free(store, service.spec->annotations->name, e);
+    if (rc == 0)
+        rc = https_check_service(env, NULL, service.spec, e);
     if (rc < 0)
         return rc;
     Skep__Endpoint endpoint = first_endpoint(service.spec->endpoint);
@@ -359,7 +362,11 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
 {
     if (req->spec == NULL)
         return err_set(e, ERR_INVALID, "spec: missing");
-    int rc = control_validate_service(req->spec, env->arena, &service->spec, e);
+    Skep__ServiceSpec sent = *req->spec;
+
+    if (env->client_lacks_https && sent.https == NULL)
+        sent.https = old->spec->https;
+    int rc = control_validate_service(&sent, env->arena, &service->spec, e);
     if (rc == 0)
         rc = control_validate_service_in(service->spec, env->core->store, old->id, e);
     if (rc == 0)
@@ -495,6 +502,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         rc = restore(env, req->to_revision, &keep, &service, e);
     else
         rc = rollback(env, &keep, &service, e);
+    if (rc == 0)
+        rc = https_check_service(env, old, service.spec, e);
     if (rc < 0)
         return rc;
     if (req->rollback)

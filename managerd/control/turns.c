@@ -1,6 +1,8 @@
 #include "managerd/control/turns.h"
 
 #include "common/assert.h"
+#include "managerd/store/routes.h"
+#include "proto/control.pb-c.h"
 
 enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES, SIDE_CLUSTER, SIDE_ALONE };
 
@@ -28,6 +30,8 @@ static enum side side_of(Skep__Method method)
 
 static bool may_enter(const struct control_turns *t, const struct control_turn *turn)
 {
+    if (t->alone || turn->alone)
+        return t->count == 0;
     return t->count == 0 ||
            (side_of(t->entered) == side_of(turn->method) && side_of(turn->method) != SIDE_ALONE);
 }
@@ -36,11 +40,31 @@ static void enter(struct control_turns *t, const struct control_turn *turn)
 {
     t->count++;
     t->entered = turn->method;
+    t->alone = turn->alone;
+}
+
+static bool may_add_routes(const ProtobufCMessage *request)
+{
+    if (request->descriptor == &skep__service_create_request__descriptor)
+        return routes_in_spec(((const Skep__ServiceCreateRequest *)request)->spec);
+    if (request->descriptor == &skep__service_update_request__descriptor) {
+        const Skep__ServiceUpdateRequest *update = (const Skep__ServiceUpdateRequest *)request;
+
+        return update->rollback || routes_in_spec(update->spec);
+    }
+    return request->descriptor == &skep__stack_rollback_request__descriptor;
 }
 
 bool control_turns_enter(struct control_turns *t, struct control_turn *turn, Skep__Method method)
 {
-    *turn = (struct control_turn){ .method = method };
+    return control_turns_enter_request(t, turn, method, NULL);
+}
+
+bool control_turns_enter_request(struct control_turns *t, struct control_turn *turn,
+                                 Skep__Method method, const ProtobufCMessage *request)
+{
+    *turn = (struct control_turn){ .method = method,
+                                   .alone = request != NULL && may_add_routes(request) };
     if (side_of(method) == SIDE_NONE)
         return true;
     if (t->first == NULL && may_enter(t, turn)) {

@@ -15,17 +15,23 @@
 
 struct control_turn { /* part of a call; one that waits must stay where it is */
     Skep__Method method;
+    bool alone; /* whatever its method */
     struct control_turn *next;
 };
 
 struct control_turns {                 /* all zero: nobody */
     size_t count;                      /* on their way, all of one side */
     Skep__Method entered;              /* one of them, which tells the side */
+    bool alone;                        /* that one admits no other */
     struct control_turn *first, *last; /* who waits */
 };
 
 /* Before a change is computed. False: it waits, until control_turns_next() returns it. */
 bool control_turns_enter(struct control_turns *t, struct control_turn *turn, Skep__Method method);
+/* The same for a decoded request. One that may give a service routes goes alone, because it has to
+ * see the names and ports of all other services. */
+bool control_turns_enter_request(struct control_turns *t, struct control_turn *turn,
+                                 Skep__Method method, const ProtobufCMessage *request);
 /* The change was applied or refused, or came to nothing. */
 void control_turns_leave(struct control_turns *t, const struct control_turn *turn);
 /* Who waited and has entered now; NULL: nobody can. */

@@ -371,6 +371,8 @@ int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
     if (rc == 0)
         rc = check_endpoint(spec, e);
     if (rc == 0)
+        rc = validate_https(spec, e);
+    if (rc == 0)
         *ret_spec = spec;
     return rc;
 }

@@ -55,6 +55,9 @@ int validate_host_access(const Skep__ContainerSpec *c, struct err *e) MUST_CHECK
 int validate_offered_access(const Skep__HostAccess *h, struct err *e) MUST_CHECK;
 /* Volume policies and standby intervals (validate_volumes.c). */
 int validate_volumes(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
+/* Routes and HTTPS settings (validate_https.c). Both functions unset an empty message. */
+int validate_https(Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
+int validate_https_settings(Skep__ClusterSpec *spec, struct err *e) MUST_CHECK;
 /* Every template can be filled in (validate_template.c). The rest of spec is valid. */
 int validate_templates(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 

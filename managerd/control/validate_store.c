@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/ports.h"
+#include "common/model/service_ports.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/order.h"
@@ -9,6 +10,7 @@
 #include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
+#include "managerd/store/route_claims.h"
 #include "managerd/store/spec.h"
 
 static int check_network(const Skep__Network *n, struct err *e)
@@ -42,6 +44,10 @@ static int check_exclusive(const Skep__ServiceSpec *spec, const Skep__Network *n
         return 0;
     if (spec->task->n_networks > 1)
         return err_set(e, ERR_INVALID, "task.networks: network %s goes with no other network",
+                       object_name(&n->base));
+    if (service_has_routed_ports(spec))
+        return err_set(e, ERR_INVALID,
+                       "https: a route cannot lead to tasks with network %s; remove that network",
                        object_name(&n->base));
     for (size_t i = 0; i < endpoint->n_ports; i++) {
         if (endpoint->ports[i]->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_INGRESS)
@@ -310,5 +316,7 @@ int control_validate_with_stack(Skep__ServiceSpec *spec, const struct store *s,
         rc = validate_addresses(spec, s, service_id, e);
     if (rc == 0)
         rc = resolve_files(spec->task->container, s, e);
+    if (rc == 0)
+        rc = route_claims_check(s, spec, service_id, stack, e);
     return rc == 0 ? check_ports(spec->endpoint, s, service_id, stack, e) : rc;
 }

@@ -1,6 +1,7 @@
 /* Filters a node's description of itself before it is stored. Workers are not fully trusted: names
  * are sanitized, the bytes that managers store per node are rate-limited, and a worker cannot
  * choose to which host other nodes send their VXLAN packets. */
+#include "common/utf8.h"
 #include "managerd/dispatcher/internal.h"
 
 #include <string.h>
@@ -10,7 +11,7 @@
 #include "common/message.h"
 #include "managerd/store/spec.h"
 
-enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16 };
+enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16, NO_PROXY_BYTES_MAX = 256 };
 
 bool allowance_take(struct allowance *a, size_t bytes, int64_t full, int64_t per_second,
                     uint64_t now_ms)
@@ -110,6 +111,9 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         old != NULL) /* or a full node would get tasks whenever its agent starts */
         d->disk_full = old->disk_full;
     d->disk_unknown = false;
+    d->no_proxy =
+        arena_printf(a, "%.*s", (int)utf8_head(new->no_proxy, NO_PROXY_BYTES_MAX), new->no_proxy);
+    utf8_clean(d->no_proxy);
     if (old == NULL || strcmp(old->hostname, new->hostname) != 0) {
         d->hostname = arena_alloc(a, HOST_NAME_CHARS + 1);
         host_name_clean(new->hostname, d->hostname);

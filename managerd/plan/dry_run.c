@@ -71,11 +71,13 @@ static int fit_level(const struct store *s, struct store_tx *tx, const char *rea
 }
 
 static Skep__PlanChangeResult *make_change(struct sandbox *b, const struct dry_run_change *change,
-                                           const char *level_reason, struct arena *a)
+                                           const struct dry_run *run, struct arena *a)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
     struct core_env core = sandbox_env(b);
-    const struct control_env env = { .core = &core, .arena = &scratch };
+    const struct control_env env = { .core = &core,
+                                     .arena = &scratch,
+                                     .client_lacks_https = run->client_lacks_https };
     struct control_subject subject = { .warning_count = 0 };
     Skep__PlanChangeResult result = SKEP__PLAN_CHANGE_RESULT__INIT;
     struct store_tx *tx = store_tx_new();
@@ -83,7 +85,7 @@ static Skep__PlanChangeResult *make_change(struct sandbox *b, const struct dry_r
     int rc = change->method->change(&env, change->request, tx, &subject, &e);
 
     if (rc == 0)
-        rc = fit_level(core.store, tx, level_reason, &e);
+        rc = fit_level(core.store, tx, run->level_reason, &e);
     if (rc == 0 && store_tx_action_count(tx) > 0)
         rc = apply(b, tx, change->new_id, &subject.id, &e);
     if (rc == 0) {
@@ -117,8 +119,7 @@ static int make_changes(const struct dry_run *run, struct sandbox *b, struct out
 {
     ret->results = arena_array(a, run->change_count + 1, sizeof(Skep__PlanChangeResult *));
     while (ret->n_results < run->change_count && !sandbox_must_stop(b)) {
-        Skep__PlanChangeResult *result =
-            make_change(b, &run->changes[ret->n_results], run->level_reason, a);
+        Skep__PlanChangeResult *result = make_change(b, &run->changes[ret->n_results], run, a);
 
         outcome_include(o, result->object_id);
         ret->results[ret->n_results++] = result;

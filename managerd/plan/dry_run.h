@@ -26,6 +26,7 @@ struct dry_run {
     size_t lost_count;
     const char *level_reason; /* level_explain(), for changes that need a higher level; or NULL */
     bool results_only;        /* the changes are only validated */
+    bool client_lacks_https;  /* as in control_env */
 };
 
 /* Returns NULL when the method is no change that can be planned. */

@@ -9,6 +9,7 @@
 #include "common/model/reason.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/file_versions.h"
+#include "managerd/store/route_claims.h"
 
 /* How long a stack's client may take between storing a version and updating a service to it. */
 enum { DEPLOY_MS = 120 * 1000, NS_PER_MS = 1000 * 1000 };
@@ -163,8 +164,10 @@ static Skep__ServiceSpec *spec_before_deploy(const struct watch *w, const Skep__
         release_was_only_tried(w->env->store, s, s->previous_spec))
         return NULL;
     Skep__ServiceSpec *spec = arena_dup(w->arena, s->previous_spec, sizeof(*spec));
-    if (has_lost_port(w, s))
+    if (has_lost_port(w, s) || !route_claims_allow_return(w->env->store, s)) {
         spec->endpoint = s->spec->endpoint;
+        spec->https = s->spec->https;
+    }
     return spec;
 }
 

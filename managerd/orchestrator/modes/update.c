@@ -19,6 +19,7 @@
 #include "common/model/service.h"
 #include "common/text.h"
 #include "managerd/orchestrator/modes/modes.h"
+#include "managerd/store/route_claims.h"
 #include "managerd/store/spec.h"
 
 typedef Skep__UpdateStatus__State state_t;
@@ -297,6 +298,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
         return REACT_NONE;
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK:
         if (!back && release_can_run(p->env->store, p->service->previous_spec) &&
+            route_claims_allow_return(p->env->store, p->service) &&
             !release_was_only_tried(p->env->store, p->service, p->service->previous_spec)) {
             set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED, reason_of(p, failure),
                        message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
