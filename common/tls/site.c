@@ -11,6 +11,20 @@ enum { RSA_BITS_MIN = 2048 };
 #define CLOCK_SKEW_NS (INT64_C(300) * 1000000000)
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789*._-"
 
+/* mbedTLS overlooks a cut block, and one that begins within a line. The proxy's library does not.
+ */
+static bool has_whole_blocks(const char *text)
+{
+    for (const char *at = strstr(text, "-----BEGIN "); at != NULL; at = strstr(at, "-----BEGIN ")) {
+        if (at != text && at[-1] != '\n')
+            return false;
+        at = strstr(at, "\n-----END ");
+        if (at == NULL)
+            return false;
+    }
+    return true;
+}
+
 static int parse_chain(const void *pem, size_t size, mbedtls_x509_crt *crt, struct err *e)
 {
     if (size > SITE_PEM_BYTES_MAX)
@@ -19,12 +33,16 @@ static int parse_chain(const void *pem, size_t size, mbedtls_x509_crt *crt, stru
         return err_set(e, ERR_INVALID, "it is not in the PEM format");
     CLEANUP_FREE char *text = xstrndup(pem, size);
     bool found = strstr(text, "-----BEGIN CERTIFICATE-----") != NULL;
+    bool whole = has_whole_blocks(text);
     int rc = mbedtls_x509_crt_parse(crt, (const unsigned char *)text, size + 1);
 
     explicit_bzero(text, size);
     if (!found)
         return err_set(e, ERR_INVALID,
                        "it holds no certificate; put the key and the chain into one PEM file");
+    if (!whole)
+        return err_set(e, ERR_INVALID,
+                       "a PEM block cannot be read: it lacks its end, or a line break before it");
     if (rc > 0)
         return err_set(e, ERR_INVALID, "%d of its certificates cannot be read", rc);
     return rc == 0 ? 0 : mbed_err(e, ERR_INVALID, rc, "its certificate cannot be read");

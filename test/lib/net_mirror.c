@@ -120,6 +120,7 @@ void net_mirror_apply(struct net_mirror *m, const Skep__NetworksResponse *resp)
     if (m->completing && !resp->more)
         complete(m, false);
     m->token = resp->token;
+    m->routes_digest = resp->routes_digest;
     m->pieces++;
     m->taken += resp->n_records;
 }

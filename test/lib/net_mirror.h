@@ -13,8 +13,9 @@ struct net_mirror {
     struct mirror_record *records;
     bool completing; /* between the first and the last piece of a complete set */
     uint64_t token;  /* to ask on with */
-    size_t pieces;   /* answers taken, … */
-    size_t taken;    /* … and records in them */
+    uint64_t routes_digest;
+    size_t pieces; /* answers taken, … */
+    size_t taken;  /* … and records in them */
 };
 
 void net_mirror_deinit(struct net_mirror *m);

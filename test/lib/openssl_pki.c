@@ -107,6 +107,21 @@ X509 *openssl_certificate_new(const struct openssl_certificate *c)
     add_extension(x, NID_basic_constraints, c->constraints);
     add_extension(x, NID_key_usage, c->usage);
     add_extension(x, NID_ext_key_usage, c->extended_usage);
+    add_extension(x, NID_subject_alt_name, c->names);
     ASSERT(X509_sign(x, c->issuer_key, digest) > 0);
     return x;
+}
+
+char *openssl_site_pem(EVP_PKEY *key, const char *names, const char *to)
+{
+    X509_NAME *name = openssl_name_new("CN=site", V_ASN1_UTF8STRING);
+    X509 *x = openssl_certificate_new(&(struct openssl_certificate){
+        .subject = name, .issuer = name, .key = key, .issuer_key = key, .to = to, .names = names });
+    BIO *out = BIO_new(BIO_s_mem());
+
+    ASSERT(PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL) == 1);
+    ASSERT(PEM_write_bio_X509(out, x) == 1);
+    X509_free(x);
+    X509_NAME_free(name);
+    return take_text(out);
 }

@@ -24,8 +24,11 @@ struct openssl_certificate {
     const char *from, *to; /* "YYYYMMDDHHMMSSZ"; NULL: from 2020, to 2040 */
     const char *digest;    /* NULL: SHA-256 */
     /* Extensions in the syntax of openssl.cnf; NULL: left out. */
-    const char *constraints, *usage, *extended_usage;
+    const char *constraints, *usage, *extended_usage, *names;
 };
 X509 *openssl_certificate_new(const struct openssl_certificate *c);
+/* Returns a key and its self-signed certificate for names such as "DNS:a.test,DNS:b.test", valid
+ * until `to`. The caller frees the text. */
+char *openssl_site_pem(EVP_PKEY *key, const char *names, const char *to);
 
 #endif

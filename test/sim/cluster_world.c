@@ -633,7 +633,7 @@ static void add_cluster(struct world *w)
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
 
-    cluster.id = (char *)"cluster";
+    cluster.id = (char *)"cluster000000000000000000";
     cluster.spec = control_cluster_defaults(&a);
     store_tx_create(w->tx, &cluster.base);
     flush(w);

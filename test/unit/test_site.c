@@ -1,0 +1,99 @@
+/* Reads web sites' certificates that OpenSSL has made. */
+#include <string.h>
+
+#include "common/tls/site.h"
+#include "test/lib/openssl_pki.h"
+#include "test/lib/unit.h"
+
+#define CERTIFICATE "-----BEGIN CERTIFICATE"
+#define SECOND_NS INT64_C(1000000000)
+
+static struct arena arena;
+static struct site_certificate site;
+static struct err e;
+
+static void teardown(void)
+{
+    arena_deinit(&arena);
+}
+
+struct parts {
+    char *key, *certificate;
+};
+
+static struct parts make(EVP_PKEY *key, const char *names)
+{
+    CLEANUP_FREE char *pem = openssl_site_pem(key, names, NULL);
+    const char *certificate = strstr(pem, CERTIFICATE);
+
+    EVP_PKEY_free(key);
+    return (struct parts){ arena_printf(&arena, "%.*s", (int)(certificate - pem), pem),
+                           arena_strdup(&arena, certificate) };
+}
+
+static int read_joined(const char *first, const char *second, const char *third)
+{
+    const char *pem = arena_printf(&arena, "%s%s%s", first, second, third);
+
+    return site_read(&arena, pem, strlen(pem), &site, &e);
+}
+
+#define REFUSED(call, text) ck_assert_msg((call) < 0 && strstr(e.message, text), "%s", e.message)
+
+FIXTURE(NULL, teardown);
+
+TEST_LOOP(the_key_may_stand_before_or_after_the_chain, 0, 3)
+{
+    const char *curve = _i == 1 ? "P-256" : "P-384";
+    struct parts own = make(_i == 0 ? EVP_RSA_gen(2048) : openssl_key_new(curve), "DNS:a.test");
+    struct parts other = make(openssl_key_new(NULL), "DNS:ca.test");
+
+    ck_assert_int_eq(read_joined(own.key, own.certificate, other.certificate), 0);
+    ck_assert_int_eq(read_joined(own.certificate, other.certificate, own.key), 0);
+    ck_assert_str_eq(site.names[0], "a.test");
+    REFUSED(read_joined(own.key, other.certificate, own.certificate), "does not fit");
+    REFUSED(read_joined(other.key, own.certificate, ""), "does not fit");
+}
+
+TEST(incomplete_and_weak_files_are_refused)
+{
+    struct parts own = make(openssl_key_new(NULL), "DNS:a.test");
+    struct parts weak = make(openssl_key_new("RSA"), "DNS:a.test");
+
+    REFUSED(read_joined("", "", ""), "PEM");
+    REFUSED(read_joined(own.key, "", ""), "no certificate");
+    REFUSED(read_joined(own.certificate, "", ""), "no private key");
+    REFUSED(read_joined(weak.key, weak.certificate, ""), "2048");
+    REFUSED(read_joined(own.key, own.certificate,
+                        CERTIFICATE "-----\nAAAA\n-----END CERTIFICATE-----\n"),
+            "cannot be read");
+    /* OpenSSL, and so the proxy, cannot read these. */
+    REFUSED(read_joined(own.key, own.certificate, CERTIFICATE "-----\nAAAA"), "cannot be read");
+    own.key[strlen(own.key) - 1] = '\0';
+    REFUSED(read_joined(own.key, own.certificate, ""), "line break");
+}
+
+TEST(a_wildcard_covers_one_label)
+{
+    struct parts own = make(openssl_key_new(NULL), "DNS:Shop.A.test,DNS:*.b.test,email:c.test");
+    const char *covered[] = { "shop.a.test", "x.b.test", "*.b.test" };
+    const char *others[] = { "*.a.test", "b.test", "x.y.b.test", "xb.test", "c.test" };
+
+    ck_assert_int_eq(read_joined(own.key, own.certificate, ""), 0);
+    for (size_t i = 0; i < ARRAY_LEN(covered); i++)
+        ck_assert_int_eq(site_check_name(&site, covered[i], &e), 0);
+    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+        REFUSED(site_check_name(&site, others[i], &e), "but for Shop.A.test and other names");
+}
+
+TEST(a_chain_is_read_without_its_key)
+{
+    const char *pem = make(openssl_key_new(NULL), NULL).certificate;
+
+    ck_assert_int_eq(site_read_chain(&arena, pem, strlen(pem), &site, &e), 0);
+    ck_assert_int_eq(site.not_before_ns, 1577836800 * SECOND_NS);
+    ck_assert_int_eq(site_check_time(&site, site.not_before_ns - SECOND_NS, &e), 0);
+    REFUSED(site_check_time(&site, site.not_before_ns - 3600 * SECOND_NS, &e), "not valid yet");
+    REFUSED(site_check_time(&site, site.not_after_ns + 1, &e), "expired");
+    REFUSED(site_check_name(&site, "a.test", &e), "no subject alternative name");
+}
