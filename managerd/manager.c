@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/worker.h"
+#include "managerd/acme/acme.h"
 #include "managerd/calls/calls.h"
 #include "managerd/host/host.h"
 #include "managerd/peers/peers.h"
@@ -45,6 +46,7 @@ struct manager {
     struct host *host;
     struct calls *calls;
     struct renewal *renewal;
+    struct acme *acme;
 };
 
 /* ---- events of the parts ---- */
@@ -76,6 +78,7 @@ static void on_leader_event(void *ctx, const struct store_event *ev)
 
     calls_on_leader_event(m->calls, ev);
     renewal_on_leader_event(m->renewal, ev);
+    acme_on_leader_event(m->acme, ev);
 }
 
 static void on_step_down(void *ctx)
@@ -83,6 +86,7 @@ static void on_step_down(void *ctx)
     const struct manager *m = ctx;
 
     calls_on_step_down(m->calls);
+    acme_on_step_down(m->acme);
 }
 
 static void on_peer_refusal(void *ctx, int rc, const char *address)
@@ -166,6 +170,7 @@ static void before_sleep(void *ctx, uint64_t now_ms)
     (void)now_ms; /* each part reads the loop's time */
     calls_run_changes(m->calls);
     renewal_run(m->renewal);
+    acme_run(m->acme);
     replica_run(m->replica);
     calls_run_answers(m->calls);
 }
@@ -237,6 +242,7 @@ static void make_parts(struct manager *m)
                                              .events = &host_events,
                                              .ctx = m });
     m->renewal = renewal_new(m->loop, m->replica, o->credential_helper_dir);
+    m->acme = acme_new(m->loop, m->replica, o->run_dir);
     m->calls = calls_new(&(struct calls_setup){ .state_dir = o->state_dir,
                                                 .election_ms = o->election_ms,
                                                 .loop = m->loop,
@@ -323,6 +329,7 @@ void manager_free(struct manager *m)
     peers_destroy(m->peers);
     replica_free(m->replica);
     renewal_free(m->renewal);
+    acme_free(m->acme);
     mem_cleanup_close(&m->lock_fd);
     free(m);
 }

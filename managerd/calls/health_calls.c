@@ -1,7 +1,9 @@
-/* Handles METHOD_CLUSTER_HEALTH. */
+/* Handles METHOD_CLUSTER_HEALTH and METHOD_ROUTE_LIST. */
 #include "common/tls/x509.h"
 #include "managerd/calls/internal.h"
+#include "managerd/certificates/status.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/dispatcher/routes.h"
 #include "managerd/local/state.h"
 #include "managerd/store/volume_use.h"
 
@@ -66,5 +68,23 @@ void cluster_health_call(struct incoming *in)
 
     health_gather(calls, &in->arena, &answer);
     add_standbys(replica_store(calls->replica), &in->arena, &answer);
+    incoming_reply(in, &answer.base);
+}
+
+void route_list_call(struct incoming *in)
+{
+    struct replica *replica = calls_of(in)->replica;
+    const struct core_env env = replica_env(replica);
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct route_facts facts = {
+        .store = env.store,
+        .now_ns = env.wall_ns,
+        .health = &health,
+        .digest = dispatcher_routes_digest(replica_dispatcher(replica), env.store),
+    };
+
+    dispatcher_health(replica_dispatcher(replica), &in->arena, &health);
+    const Skep__RouteListResponse answer = route_status_list(&in->arena, &facts);
+
     incoming_reply(in, &answer.base);
 }

@@ -128,7 +128,7 @@ void volume_steps_announce(struct calls *calls);
 const struct manager_survey *survey_manager(struct calls *calls, size_t index);
 
 /* health_calls.c */
-handler_fn cluster_health_call;
+handler_fn cluster_health_call, route_list_call;
 /* Fills in all but the standbys. Only for the leader. */
 void health_gather(struct calls *calls, struct arena *a, Skep__ClusterHealthResponse *ret);
 

@@ -28,6 +28,13 @@
     X(REPLICAS_MISSING, "replicas-missing", "service", WARNING)                                    \
     X(TASK_FROZEN, "task-frozen", "service", WARNING)                                              \
     X(PORT_CLOSED, "port-closed", "service", WARNING)                                              \
+    X(PROXY_FAILED, "proxy-failed", "service", CRITICAL)                                           \
+    X(DNS_WRONG, "dns-wrong", "service", CRITICAL)                                                 \
+    X(HTTP_PORT_CLOSED, "http-port-closed", "service", CRITICAL)                                   \
+    X(CA_REFUSED, "ca-refused", "service", CRITICAL)                                               \
+    X(ORDER_FAILED, "order-failed", "service", CRITICAL)                                           \
+    X(RENEWAL_FAILING, "renewal-failing", "service", WARNING)                                      \
+    X(OWN_CERTIFICATE_EXPIRING, "own-certificate-expiring", "service", WARNING)                    \
     X(UPDATE_FAILED, "update-failed", "service", WARNING)                                          \
     X(UPDATE_BLOCKED, "update-blocked", "service", WARNING)                                        \
     X(UPDATE_ROLLED_BACK, "update-rolled-back", "service", WARNING)                                \

@@ -19,6 +19,7 @@ static const struct source {
     { SKEP__KIND__KIND_VOLUME, find_in_volume },
     { SKEP__KIND__KIND_SERVICE, find_in_service },
     { SKEP__KIND__KIND_CLUSTER, find_in_task_faults },
+    { SKEP__KIND__KIND_CLUSTER, find_in_routes },
 };
 
 void problems_deinit(struct problems *p)

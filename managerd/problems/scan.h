@@ -57,6 +57,7 @@ source_fn find_in_cluster, find_in_credentials, find_in_managers, find_in_networ
 source_fn find_in_node, find_in_heartbeats;                                        /* nodes.c */
 source_fn find_in_service, find_in_task_faults;                                    /* services.c */
 source_fn find_in_volume;                                                          /* volumes.c */
+source_fn find_in_routes;                                                          /* routes.c */
 
 /* Makes the next check judge every service. */
 void services_unsettle(struct problems *p);

@@ -15,8 +15,6 @@
 #include "common/model/registry_name.h"
 #include "common/spawn.h"
 
-#define HELPER_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
 enum { SHOWN_BYTES_MAX = 160 };
 
 struct helper {
@@ -29,7 +27,7 @@ struct helper {
 
 /* ---- starting ---- */
 
-static int check_protected(const char *path, struct err *e)
+int helper_check_protected(const char *path, struct err *e)
 {
     struct stat st;
 
@@ -58,10 +56,10 @@ int helper_start(const struct helper_command *c, struct helper **ret, struct err
 
     if (strchr(c->name, '/') != NULL)
         return err_set(e, ERR_INVALID, "a helper's name cannot contain a slash");
-    int rc = check_protected(path, e);
+    int rc = helper_check_protected(path, e);
 
     if (rc == 0)
-        rc = check_protected(c->directory, e);
+        rc = helper_check_protected(c->directory, e);
     if (rc == 0)
         rc = spawn_start(&s, &child, e);
     if (rc < 0)
@@ -82,8 +80,7 @@ int helper_start(const struct helper_command *c, struct helper **ret, struct err
 
 /* ---- running ---- */
 
-/* Reads what is in the pipe. Returns false when the buffer is full. */
-static bool drain(int fd, struct buf *to)
+bool helper_drain(int fd, struct buf *to)
 {
     char block[4096];
     bool fits = true;
@@ -101,8 +98,8 @@ bool helper_poll(struct helper *h, uint64_t now_ms)
         return true;
     bool ended = spawn_has_ended(&h->child, false);
 
-    if (!drain(h->child.pipes[STDOUT_FILENO], &h->output) ||
-        !drain(h->child.pipes[STDERR_FILENO], &h->errors))
+    if (!helper_drain(h->child.pipes[STDOUT_FILENO], &h->output) ||
+        !helper_drain(h->child.pipes[STDERR_FILENO], &h->errors))
         h->overflowed = true;
     if (!ended && now_ms >= h->deadline_ms)
         h->timed_out = true;
@@ -126,8 +123,7 @@ void helper_free(struct helper *h)
 
 /* ---- the result ---- */
 
-/* Returns the last line of a text, shortened and with printable ASCII only. */
-static char *last_line(struct arena *a, const char *text)
+char *helper_last_line(struct arena *a, const char *text)
 {
     size_t end = strlen(text), start;
 
@@ -195,12 +191,13 @@ int helper_result(const struct helper *h, struct arena *a, struct helper_credent
         return err_set(e, ERR_UNAVAILABLE, "the helper was ended by signal %d", h->child.signal);
     if (h->child.status == 0)
         return helper_parse(buf_str(&h->output), h->registry, a, ret, e);
-    const char *reason = last_line(a, buf_str(&h->errors));
+    const char *reason = helper_last_line(a, buf_str(&h->errors));
     const char *output = buf_str(&h->output);
 
     /* Helpers that use Docker's library print their errors on standard output. */
-    if (reason[0] == '\0' && strchr(output, '{') == NULL && is_sentence(last_line(a, output)))
-        reason = last_line(a, output);
+    if (reason[0] == '\0' && strchr(output, '{') == NULL &&
+        is_sentence(helper_last_line(a, output)))
+        reason = helper_last_line(a, output);
     return err_set(e, ERR_UNAVAILABLE, "the helper exited with status %d%s%s", h->child.status,
                    reason[0] != '\0' ? ": " : "", reason);
 }

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "common/arena.h"
+#include "common/buf.h"
 #include "common/err.h"
 #include "common/mem.h"
 
@@ -39,5 +40,16 @@ void helper_free(struct helper *h);
 /* Converts a helper's standard output to credentials for the registry. */
 int helper_parse(const char *output, const char *registry, struct arena *a,
                  struct helper_credentials *ret, struct err *e) MUST_CHECK;
+
+/* ---- also for the other programs that a leader runs ---- */
+
+#define HELPER_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+/* Fails unless only root or managerd's user can change the file or folder. */
+int helper_check_protected(const char *path, struct err *e) MUST_CHECK;
+/* Reads what is in the pipe. Returns false when the buffer is full. */
+bool helper_drain(int fd, struct buf *to);
+/* Returns the last line of a text, shortened and with printable ASCII only. */
+char *helper_last_line(struct arena *a, const char *text);
 
 #endif

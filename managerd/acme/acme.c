@@ -1,0 +1,233 @@
+#include "managerd/acme/acme.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "common/log.h"
+#include "common/message.h"
+#include "common/thread.h"
+#include "managerd/acme/probe.h"
+#include "managerd/acme/uacme.h"
+
+#define HOOK_DIR "/etc/skep/acme-hooks"
+
+enum { POLL_MS = 50 };
+
+struct job {
+    struct job *next;
+    struct arena arena;
+    struct uacme_order order;
+    struct check_result checked;
+    struct order_result ordered;
+    pthread_t thread;
+    bool has_thread;
+    atomic_bool released; /* by the thread or by acme_free(); the second of them frees the job */
+};
+
+struct acme {
+    struct loop *loop;
+    struct replica *replica;
+    char *work_dir;
+    struct loop_timer timer;
+    struct issuer *issuer; /* NULL unless this manager leads */
+    struct job *jobs;
+    bool proposing;
+};
+
+/* ---- jobs ---- */
+
+static void free_job(struct job *j)
+{
+    arena_deinit(&j->arena);
+    free(j);
+}
+
+static void *run_job(void *ctx)
+{
+    struct job *j = ctx;
+    const struct issuer_job *what = &j->order.job;
+
+    /* Programs must not inherit the raised priority that protects Raft's heartbeats. */
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 0);
+    if (what->is_order)
+        j->ordered = uacme_order(&j->arena, &j->order);
+    else if (uacme_check_programs(&j->order, &j->checked.error) == 0 && what->hook[0] == '\0')
+        j->checked = probe_name(what->name, what->account->thumbprint);
+    if (atomic_exchange(&j->released, true))
+        free_job(j);
+    return NULL;
+}
+
+static void start_job(void *ctx, const struct issuer_job *what)
+{
+    struct acme *acme = ctx;
+    struct job *j = xcalloc(1, sizeof(*j));
+    struct err e = { 0 };
+
+    j->order.job = (struct issuer_job){
+        .is_order = what->is_order,
+        .name = arena_strdup(&j->arena, what->name),
+        .directory = arena_strdup(&j->arena, what->directory),
+        .hook = arena_strdup(&j->arena, what->hook),
+        .account = (Skep__AcmeAccount *)message_clone_arena(&j->arena, &what->account->base),
+    };
+    j->order.hook_dir = HOOK_DIR;
+    j->order.work_dir = acme->work_dir;
+    j->order.limit_s = what->hook[0] != '\0' ? ORDER_DNS_S_MAX : ORDER_HTTP_S_MAX;
+    j->next = acme->jobs;
+    acme->jobs = j;
+    if (what->is_order)
+        log_info("certificate.ordering", "name=%s", what->name);
+    j->has_thread = thread_start(run_job, j, &j->thread, &e) == 0;
+    if (j->has_thread)
+        return;
+    e.reason = REASON(ORDER_FAILED);
+    j->checked.error = e;
+    j->ordered = (struct order_result){ .outcome = ORDER_NOT_PLACED,
+                                        .reason = e.reason,
+                                        .error = j->checked.error.message };
+    atomic_store(&j->released, true);
+}
+
+static void deliver(struct acme *acme, struct job *j)
+{
+    const struct core_env env = replica_env(acme->replica);
+    const char *name = j->order.job.name;
+
+    if (!j->order.job.is_order) {
+        issuer_on_check(acme->issuer, &env, name, &j->checked);
+        return;
+    }
+    issuer_on_order(acme->issuer, &env, name, &j->ordered);
+    if (j->ordered.outcome == ORDER_ISSUED) {
+        log_info("certificate.issued", "name=%s", name);
+        return;
+    }
+    char *error = arena_strdup(&j->arena, j->ordered.error);
+
+    for (char *mark = error; (mark = strchr(mark, '"')) != NULL;)
+        *mark = '\'';
+    log_warn("certificate.not_issued", "name=%s error=\"%s\"", name, error);
+}
+
+static void collect_jobs(struct acme *acme)
+{
+    for (struct job **link = &acme->jobs; *link != NULL;) {
+        struct job *j = *link;
+
+        if (!atomic_load(&j->released)) {
+            link = &j->next;
+            continue;
+        }
+        *link = j->next;
+        if (j->has_thread)
+            (void)pthread_detach(j->thread);
+        if (!atomic_load(&j->order.cancelled))
+            deliver(acme, j);
+        free_job(j);
+    }
+}
+
+/* Waits for a cancelled order to end its programs. A check may hang in the resolver. */
+static void abandon_job(struct job *j)
+{
+    if (j->has_thread && j->order.job.is_order)
+        (void)pthread_join(j->thread, NULL);
+    else if (j->has_thread)
+        (void)pthread_detach(j->thread);
+    if (atomic_exchange(&j->released, true))
+        free_job(j);
+}
+
+/* ---- the loop ---- */
+
+struct acme *acme_new(struct loop *loop, struct replica *replica, const char *run_dir)
+{
+    struct acme *acme = xcalloc(1, sizeof(*acme));
+
+    acme->loop = loop;
+    acme->replica = replica;
+    acme->work_dir = xasprintf("%s/acme", run_dir);
+    uacme_remove_folder(acme->work_dir); /* a crash leaves it behind */
+    return acme;
+}
+
+void acme_free(struct acme *acme)
+{
+    if (acme == NULL)
+        return;
+    acme_on_step_down(acme);
+    for (struct job *j = acme->jobs, *next; j != NULL; j = next) {
+        next = j->next;
+        abandon_job(j);
+    }
+    loop_timer_cancel(acme->loop, &acme->timer);
+    free(acme->work_dir);
+    free(acme);
+}
+
+void acme_on_leader_event(struct acme *acme, const struct store_event *ev)
+{
+    if (acme->issuer != NULL)
+        issuer_on_event(acme->issuer, ev);
+}
+
+void acme_on_step_down(struct acme *acme)
+{
+    for (struct job *j = acme->jobs; j != NULL; j = j->next)
+        atomic_store(&j->order.cancelled, true);
+    issuer_free(TAKE_PTR(acme->issuer));
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms; /* acme_run() reads the loop's time */
+    acme_run(ctx);
+}
+
+static void on_stored(void *ctx, int rc, const struct err *e)
+{
+    struct acme *acme = ctx;
+
+    (void)e; /* the issuer tries again */
+    acme->proposing = false;
+    if (acme->issuer != NULL)
+        issuer_on_result(acme->issuer, rc);
+    loop_timer_set(acme->loop, &acme->timer, 0, on_timer, acme);
+}
+
+static void run_issuer(struct acme *acme)
+{
+    const struct core_env env = replica_env(acme->replica);
+    struct store_tx *tx = store_tx_new();
+
+    issuer_run(acme->issuer, &env, tx);
+    acme->proposing = store_tx_action_count(tx) > 0;
+    if (acme->proposing)
+        replica_propose(acme->replica, tx, NULL, on_stored, acme);
+    store_tx_free(tx);
+}
+
+static uint64_t due_ms(const struct acme *acme)
+{
+    return acme->issuer != NULL ? issuer_due_ms(acme->issuer) : CORE_NEVER;
+}
+
+void acme_run(struct acme *acme)
+{
+    static const struct issuer_ops ops = { uacme_create_account, start_job };
+    uint64_t now_ms = loop_now_ms(acme->loop);
+
+    /* The result of an earlier leadership's proposal must not reach a new issuer. */
+    if (acme->issuer == NULL && !acme->proposing && replica_leading(acme->replica))
+        acme->issuer = issuer_new(&ops, acme);
+    collect_jobs(acme);
+    if (due_ms(acme) <= now_ms)
+        run_issuer(acme);
+    uint64_t wake_ms = acme->jobs != NULL ? MIN(due_ms(acme), now_ms + POLL_MS) : due_ms(acme);
+
+    if (wake_ms != CORE_NEVER)
+        loop_timer_set(acme->loop, &acme->timer, wake_ms, on_timer, acme);
+}

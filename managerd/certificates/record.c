@@ -1,0 +1,149 @@
+#include "managerd/certificates/record.h"
+
+#include <string.h>
+
+#include "common/text.h"
+
+#define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
+#define SECOND TEXT_NS_PER_S
+#define MINUTE (60 * SECOND)
+#define HOUR (60 * MINUTE)
+#define DAY (24 * HOUR)
+
+/* The delays after the first, second and further orders in a row that brought no certificate. */
+static const struct delays {
+    int64_t failed_ns, lost_ns;
+    int64_t unchecked_ns; /* is added while the check fails */
+} delays[] = {
+    { MINUTE, 15 * SECOND, 15 * MINUTE }, { 5 * MINUTE, 5 * MINUTE, HOUR },
+    { 15 * MINUTE, HOUR, 4 * HOUR },      { HOUR, 12 * HOUR, 12 * HOUR },
+    { 4 * HOUR, 36 * HOUR, DAY },
+};
+
+static const struct delays *delays_of(const Skep__Certificate *c)
+{
+    return &delays[MIN((size_t)MAX(c->failures, 1U), ARRAY_LEN(delays)) - 1];
+}
+
+struct acme_settings record_settings(struct arena *a, const struct store *s)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+    struct acme_settings settings = { .directory = LETS_ENCRYPT, .hook = "" };
+
+    if (cluster != NULL && cluster->spec != NULL && cluster->spec->https != NULL) {
+        if (cluster->spec->https->acme_directory[0] != '\0')
+            settings.directory = arena_strdup(a, cluster->spec->https->acme_directory);
+        settings.hook = arena_strdup(a, cluster->spec->https->acme_dns_hook);
+    }
+    settings.both = arena_printf(a, "%s %s", settings.directory, settings.hook);
+    return settings;
+}
+
+static void clear_error(Skep__Certificate *c)
+{
+    c->reason = 0;
+    c->error = (char *)"";
+    c->failing_since = 0;
+}
+
+Skep__Certificate record_under(const Skep__Certificate *stored, const struct acme_settings *now)
+{
+    Skep__Certificate c = SKEP__CERTIFICATE__INIT;
+
+    if (stored != NULL)
+        c = *stored;
+    if (strcmp(c.attempt_settings, now->both) != 0) {
+        c.attempt_settings = (char *)now->both;
+        c.attempt_at = 0;
+        c.failures = 0;
+        clear_error(&c);
+    }
+    return c;
+}
+
+static int64_t renewal_ns(const Skep__Certificate *c)
+{
+    return c->not_after - (c->not_after - c->not_before) / 3;
+}
+
+/* No delay is as long as two days, so a later time comes from a leader whose clock was wrong. */
+static int64_t attempt_ns(const Skep__Certificate *c, int64_t now_ns)
+{
+    return c->attempt_at > now_ns + 2 * DAY ? 0 : c->attempt_at;
+}
+
+int64_t record_due_ns(const Skep__Certificate *c, const struct acme_settings *s, int64_t now_ns)
+{
+    if (strcmp(c->directory, s->directory) != 0)
+        return attempt_ns(c, now_ns);
+    return MAX(attempt_ns(c, now_ns), renewal_ns(c));
+}
+
+bool record_allows_unchecked(const Skep__Certificate *c, bool check_is_doubtful, int64_t now_ns)
+{
+    int64_t left_ns = c->not_after - now_ns;
+    bool expires_soon = left_ns > 0 && left_ns < (c->not_after - c->not_before) / 6;
+
+    if (!check_is_doubtful && !expires_soon)
+        return false;
+    return c->failures == 0 || now_ns >= attempt_ns(c, now_ns) + delays_of(c)->unchecked_ns;
+}
+
+int64_t record_kept_until_ns(const Skep__Certificate *c)
+{
+    return c->failures > 0 ? MAX(c->not_after, c->attempt_at + 7 * DAY) : c->not_after;
+}
+
+void record_set_error(Skep__Certificate *c, Skep__Reason reason, const char *error, int64_t now_ns)
+{
+    c->reason = reason;
+    c->error = (char *)error;
+    if (c->failing_since == 0)
+        c->failing_since = now_ns;
+}
+
+void record_begin_order(Skep__Certificate *c, bool checked, int64_t now_ns)
+{
+    if (checked && c->reason != REASON(CA_REFUSED) && c->reason != REASON(ORDER_FAILED))
+        clear_error(c);
+    c->failures++;
+    c->attempt_at = now_ns + delays_of(c)->lost_ns;
+}
+
+static void set_issued(Skep__Certificate *c, const struct order_result *r, int64_t now_ns)
+{
+    c->key_pem = (ProtobufCBinaryData){ strlen(r->key_pem), (uint8_t *)r->key_pem };
+    c->chain_pem = (ProtobufCBinaryData){ strlen(r->chain_pem), (uint8_t *)r->chain_pem };
+    c->not_before = r->not_before_ns;
+    c->not_after = r->not_after_ns;
+    c->directory = (char *)r->directory;
+    if (renewal_ns(c) <= now_ns) {
+        record_set_error(c, REASON(ORDER_FAILED),
+                         "the new certificate is already due for renewal; check the clocks of the "
+                         "managers and the certificate authority",
+                         now_ns);
+        return;
+    }
+    c->failures = 0;
+    c->attempt_at = 0;
+    clear_error(c);
+}
+
+void record_end_order(Skep__Certificate *c, const struct order_result *r, bool checked,
+                      int64_t now_ns)
+{
+    if (r->outcome == ORDER_ISSUED) {
+        set_issued(c, r, now_ns);
+        return;
+    }
+    record_set_error(c, r->reason, r->error, now_ns);
+    if (r->outcome == ORDER_NOT_PLACED) {
+        c->failures--;
+        c->attempt_at = now_ns + MIN(MAX((now_ns - c->failing_since) / 2, 5 * SECOND), 15 * MINUTE);
+    } else if (r->outcome == ORDER_FAILED) {
+        int64_t delay_ns = delays_of(c)->failed_ns;
+
+        /* Whoever repairs what the check has found shall not wait for hours. */
+        c->attempt_at = now_ns + (checked ? delay_ns : MIN(delay_ns, 15 * MINUTE));
+    }
+}
