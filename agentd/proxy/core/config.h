@@ -1,0 +1,44 @@
+/* Writes a table as the configuration of HAProxy 2.6 or later. Pure. */
+#ifndef SKEP_AGENTD_PROXY_CORE_CONFIG_H
+#define SKEP_AGENTD_PROXY_CORE_CONFIG_H
+
+#include "agentd/proxy/core/table.h"
+
+#define PROXY_ADMIN_SOCKET "admin.sock"
+#define PROXY_JAIL "jail"
+/* A check names another list of certificates in this variable of the environment. */
+#define PROXY_CERTIFICATES_VARIABLE "SKEP_CERTIFICATES"
+
+enum { PROXY_LISTS_MAX = 8, PROXY_PROTOCOLS = 2 };
+
+/* Each pool is one of HAProxy's backends for HTTP/1.1, and another for gRPC. */
+struct proxy_protocol {
+    const char *suffix, *server_options;
+};
+extern const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS];
+
+struct proxy_host {
+    const char *folder; /* an absolute path without quotes, commas or line ends */
+    struct ip source;   /* or none */
+    bool ipv6;
+};
+
+/* A list's name depends on its text, so replacing the main file changes everything at once. */
+struct proxy_list {
+    const char *name, *text;
+};
+
+struct proxy_config {
+    const char *text;
+    struct proxy_list lists[PROXY_LISTS_MAX];
+    size_t list_count;
+    uint64_t digest; /* of all but the servers; a worker reports it as its description */
+};
+
+struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table *t,
+                                      const struct proxy_host *host);
+/* Returns the text of a crt-list. */
+const char *proxy_config_certificates(struct arena *a, const struct proxy_certificate *certificates,
+                                      size_t count);
+
+#endif

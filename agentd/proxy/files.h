@@ -1,0 +1,23 @@
+/* Writes, checks and removes the files in the proxy's folder. It blocks. */
+#ifndef SKEP_AGENTD_PROXY_FILES_H
+#define SKEP_AGENTD_PROXY_FILES_H
+
+#include "agentd/proxy/core/config.h"
+#include "agentd/proxy/haproxy.h"
+
+struct proxy_files {
+    const Skep__RoutesResponse *routes;
+    struct proxy_table table;
+    struct proxy_config config;
+};
+
+/* Checks the configuration, and gives its unchecked certificates a verdict. */
+int proxy_files_check(struct haproxy *h, const struct proxy_files *f, enum proxy_verdict *verdicts,
+                      struct err *e) MUST_CHECK;
+/* Makes these the files with which HAProxy starts and reloads. */
+int proxy_files_install(const char *folder, const struct proxy_files *f, struct err *e) MUST_CHECK;
+bool proxy_files_installed(const char *folder);
+/* Removes all files but these. With NULL it removes all, so that HAProxy is not started again. */
+void proxy_files_prune(const char *folder, const struct proxy_files *kept);
+
+#endif

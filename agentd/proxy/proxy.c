@@ -1,0 +1,249 @@
+/* Collects changes on the loop thread, and hands them to the driver between its passes. */
+#include "agentd/proxy/proxy.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/proxy/core/certificates.h"
+#include "agentd/proxy/driver.h"
+#include "common/assert.h"
+#include "common/hash.h"
+#include "common/log.h"
+#include "common/message.h"
+#include "common/worker.h"
+
+enum { PASS_MS = 2000, WAITING_PASS_MS = 40, SETTLE_MS_MAX = 2000 };
+
+struct proxy {
+    struct proxy_options o;
+    struct worker *worker;
+    struct proxy_driver driver;
+    bool passing;
+    struct loop_timer pass_timer;
+    struct loop_timer settle_timer; /* armed while backends have yet to take effect */
+
+    Skep__RoutesResponse *received; /* the last routes, complete or not */
+    uint64_t routes_digest, backends_hash;
+    bool has_routes;
+
+    /* These wait for the next pass. */
+    bool routes_changed;
+    Skep__RoutesResponse *next_routes;
+    struct proxy_backends next_backends;
+
+    Skep__ProxyHealth *health;
+    const char *obstacle;
+};
+
+/* ---- passes ---- */
+
+static void start_pass(void *ctx, uint64_t now_ms);
+
+static void plan_pass(struct proxy *p, uint32_t delay_ms)
+{
+    if (!p->passing)
+        loop_timer_set(p->o.loop, &p->pass_timer, loop_now_ms(p->o.loop) + delay_ms, start_pass, p);
+}
+
+static void update_health(struct proxy *p)
+{
+    struct proxy_driver *d = &p->driver;
+    Skep__ProxyHealth health = SKEP__PROXY_HEALTH__INIT;
+
+    if (d->outcome == PROXY_WAITING)
+        return;
+    if (d->outcome == PROXY_SERVING) {
+        health.digest = d->routes->digest;
+        health.refused = d->files.table.refused;
+        health.n_refused = d->files.table.refused_count;
+    } else if (d->outcome == PROXY_FAILED) {
+        health = *p->health;
+        health.error = d->error.message;
+        if (strcmp(health.error, p->health->error) != 0)
+            log_error("proxy.failed", "error=\"%s\" next=retry", health.error);
+    }
+    Skep__ProxyHealth *copy = (Skep__ProxyHealth *)message_clone(&health.base);
+
+    free(p->health);
+    p->health = copy;
+}
+
+static void run_pass(void *driver)
+{
+    proxy_driver_pass(driver);
+}
+
+static void end_pass(void *ctx, void *driver)
+{
+    struct proxy *p = ctx;
+    const struct proxy_driver *d = driver;
+    bool outdated = p->routes_changed || p->next_backends.list != NULL;
+
+    p->passing = false;
+    p->obstacle = d->obstacle;
+    update_health(p);
+    if (!outdated && d->outcome != PROXY_WAITING)
+        loop_timer_cancel(p->o.loop, &p->settle_timer);
+    if (outdated)
+        plan_pass(p, 0);
+    else
+        plan_pass(p, d->outcome == PROXY_WAITING ? WAITING_PASS_MS : PASS_MS);
+    p->o.changed(p->o.ctx);
+}
+
+static void start_pass(void *ctx, uint64_t now_ms)
+{
+    struct proxy *p = ctx;
+
+    (void)now_ms;
+    if (p->routes_changed)
+        proxy_driver_take_routes(&p->driver, TAKE_PTR(p->next_routes));
+    p->routes_changed = false;
+    if (p->next_backends.list != NULL)
+        proxy_driver_take_backends(&p->driver, &p->next_backends);
+    p->passing = true;
+    ASSERT(worker_submit(p->worker, run_pass, end_pass, p, &p->driver) == 0);
+}
+
+static void on_settle_timeout(void *ctx, uint64_t now_ms)
+{
+    struct proxy *p = ctx;
+
+    (void)now_ms;
+    p->o.changed(p->o.ctx);
+}
+
+static void unsettle(struct proxy *p)
+{
+    if (p->has_routes && proxy_settled(p))
+        loop_timer_set(p->o.loop, &p->settle_timer, loop_now_ms(p->o.loop) + SETTLE_MS_MAX,
+                       on_settle_timeout, p);
+    plan_pass(p, 0);
+}
+
+/* ---- changes ---- */
+
+bool proxy_set_routes(struct proxy *p, const Skep__RoutesResponse *routes)
+{
+    bool complete = true;
+    Skep__RoutesResponse *merged =
+        routes != NULL ? proxy_certificates_merge(routes, p->received, &complete) : NULL;
+
+    message_free((ProtobufCMessage *)p->received);
+    p->received = merged;
+    if (!complete)
+        return false;
+    p->has_routes = merged != NULL && merged->n_services > 0;
+    p->routes_digest = merged != NULL ? merged->digest : 0;
+    p->routes_changed = true;
+    message_free((ProtobufCMessage *)p->next_routes);
+    p->next_routes = p->has_routes ? (Skep__RoutesResponse *)message_clone(&merged->base) : NULL;
+    unsettle(p);
+    return true;
+}
+
+uint64_t proxy_routes_digest(const struct proxy *p)
+{
+    return p->routes_digest;
+}
+
+size_t proxy_certificates(const struct proxy *p, struct arena *a, uint64_t **ret_digests)
+{
+    size_t all = p->received != NULL ? p->received->n_certificates : 0;
+    uint64_t *digests = arena_array(a, all + 1, sizeof(*digests));
+    size_t count = 0;
+
+    for (size_t i = 0; i < all; i++) {
+        if (p->received->certificates[i]->pem.len > 0)
+            digests[count++] = p->received->certificates[i]->digest;
+    }
+    *ret_digests = digests;
+    return count;
+}
+
+static uint64_t hash_backend(const struct proxy_backend *b, uint64_t hash)
+{
+    hash = hash_str(b->service_id, hash);
+    hash = hash_bytes(&b->address, sizeof(b->address), hash);
+    for (size_t i = 0; b->https != NULL && i < b->https->n_routes; i++)
+        hash = hash_str(b->https->routes[i], hash);
+    return hash_u64(b->draining, hash);
+}
+
+void proxy_set_backends(struct proxy *p, const struct ip *source,
+                        const struct proxy_backend *backends, size_t count)
+{
+    struct proxy_backends next = { .source = source != NULL ? *source : (struct ip){ 0 },
+                                   .count = count };
+    uint64_t hash = hash_bytes(&next.source, sizeof(next.source), count + 1);
+
+    for (size_t i = 0; i < count; i++)
+        hash = hash_backend(&backends[i], hash);
+    if (hash == p->backends_hash)
+        return;
+    next.list = arena_array(&next.arena, count + 1, sizeof(*next.list));
+    for (size_t i = 0; i < count; i++) {
+        struct proxy_backend *b = &next.list[i];
+
+        *b = backends[i];
+        b->service_id = arena_strdup(&next.arena, b->service_id);
+        if (b->https != NULL)
+            b->https = (Skep__HttpsSpec *)message_clone_arena(&next.arena, &b->https->base);
+    }
+    arena_deinit(&p->next_backends.arena);
+    p->next_backends = next;
+    p->backends_hash = hash;
+    unsettle(p);
+}
+
+/* ---- state ---- */
+
+bool proxy_settled(const struct proxy *p)
+{
+    return !loop_timer_armed(&p->settle_timer);
+}
+
+Skep__ProxyHealth *proxy_health(const struct proxy *p, struct arena *a)
+{
+    return p->has_routes ? (Skep__ProxyHealth *)message_clone_arena(a, &p->health->base) : NULL;
+}
+
+const char *proxy_obstacle(const struct proxy *p)
+{
+    return p->obstacle;
+}
+
+struct proxy *proxy_new(const struct proxy_options *options, struct err *e)
+{
+    const Skep__ProxyHealth unknown = SKEP__PROXY_HEALTH__INIT;
+    struct worker *worker = worker_new("proxy", options->inbox, 1, e);
+
+    if (worker == NULL)
+        return NULL;
+    struct proxy *p = xcalloc(1, sizeof(*p));
+
+    p->o = *options;
+    p->worker = worker;
+    p->health = (Skep__ProxyHealth *)message_clone(&unknown.base);
+    p->driver.haproxy.folder = xasprintf("%s/proxy", options->run_dir);
+    p->driver.obstacle = haproxy_obstacle(&p->driver.haproxy);
+    p->obstacle = p->driver.obstacle;
+    plan_pass(p, PASS_MS);
+    return p;
+}
+
+void proxy_free(struct proxy *p)
+{
+    if (p == NULL)
+        return;
+    atomic_store(&p->driver.haproxy.canceled, true);
+    worker_free(p->worker);
+    loop_timer_cancel(p->o.loop, &p->pass_timer);
+    loop_timer_cancel(p->o.loop, &p->settle_timer);
+    proxy_driver_deinit(&p->driver);
+    message_free((ProtobufCMessage *)p->received);
+    message_free((ProtobufCMessage *)p->next_routes);
+    arena_deinit(&p->next_backends.arena);
+    free(p->health);
+    free(p);
+}
