@@ -29,6 +29,7 @@ static void on_leave(void *ctx)
     struct agent *ag = ctx;
 
     link_stop(ag->link);
+    routes_clear(ag->routes);
     inventory_stop(ag->inventory);
     exchange_drop(ag->exchange);
     volumes_set_steps(ag->volumes, NULL, 0);
@@ -42,8 +43,10 @@ static void on_poll(void *ctx, uint64_t now_ms, bool outside)
 {
     struct agent *ag = ctx;
 
-    if (outside)
+    if (outside) {
         attached_turn_away(ag->attached);
+        routes_clear(ag->routes); /* the host may have left while no agent ran */
+    }
     link_tick(ag->link, now_ms);
 }
 
@@ -110,7 +113,7 @@ static bool on_networks(void *ctx, const Skep__NetworksResponse *resp)
 
     networks_apply(ag->networks, resp);
     attached_session(ag->attached);
-    return true;
+    return routes_apply(ag->routes, resp);
 }
 
 static uint64_t on_networks_reset(void *ctx)
@@ -126,6 +129,7 @@ static void on_heartbeat(void *ctx, struct arena *a, Skep__NodeHealth *health)
 
     health->usage = host_usage_get(&ag->usage, "/proc", loop_now_ms(ag->loop));
     health->disk = images_disk(ag->images);
+    health->proxy = routes_health(ag->routes, a);
     faults_report(&ag->table, ag->pauses, loop_now_ms(ag->loop), a, health);
     if (networks_net(ag->networks) != NULL)
         net_list_silent_paths(networks_net(ag->networks), a, health);
@@ -144,6 +148,7 @@ static void on_removed(void *ctx)
 
     tasks_revoke_all(ag->tasks);
     volumes_set_steps(ag->volumes, NULL, 0);
+    routes_clear(ag->routes);
     networks_revoke(ag->networks);
 }
 
@@ -386,6 +391,7 @@ static void on_networks_changed(void *ctx)
 {
     struct agent *ag = ctx;
 
+    routes_follow_tables(ag->routes);
     tasks_feed_all(ag->tasks, TASK_EV_NETWORKS);
     attached_networks_changed(ag->attached);
     tasks_hint_unheld(ag->tasks);
@@ -408,6 +414,20 @@ static struct networks *new_networks(struct agent *ag)
     };
 
     return networks_new(&o);
+}
+
+static struct routes *new_routes(struct agent *ag, struct err *e)
+{
+    const struct routes_options o = {
+        .loop = ag->loop,
+        .link = ag->link,
+        .description = ag->description,
+        .networks = ag->networks,
+        .ids = membership_ids(ag->membership),
+        .run_dir = ag->o.run_dir,
+    };
+
+    return routes_new(&o, e);
 }
 
 static struct attached *new_attached(struct agent *ag, struct err *e)
@@ -590,6 +610,9 @@ bool parts_create(struct agent *ag, struct err *e)
     ag->networks = new_networks(ag);
     if (networks_net(ag->networks) != NULL)
         link_enable_networks(ag->link);
+    ag->routes = new_routes(ag, e);
+    if (ag->routes == NULL)
+        return false;
     ag->attached = new_attached(ag, e);
     if (ag->attached == NULL)
         return false;
@@ -618,6 +641,7 @@ void parts_free(struct agent *ag)
     sharing_free(ag->sharing);
     transfer_free(ag->transfer);
     attached_free(ag->attached);
+    routes_free(ag->routes);
     networks_destroy(ag->networks);
     watch_free(ag->watch);
     inventory_free(ag->inventory);

@@ -9,6 +9,7 @@
 #include "agentd/networks/attached/attached.h"
 #include "agentd/networks/networks.h"
 #include "agentd/options.h"
+#include "agentd/routes/routes.h"
 #include "agentd/session/description.h"
 #include "agentd/session/host_usage.h"
 #include "agentd/session/link/link.h"
@@ -48,6 +49,7 @@ struct agent {
     struct sharing *sharing;
     struct watch *watch;
     struct networks *networks;
+    struct routes *routes;
     struct attached *attached;
     struct executor *executor;
     struct fence *fence;
