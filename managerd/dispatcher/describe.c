@@ -1,7 +1,6 @@
 /* Filters a node's description of itself before it is stored. Workers are not fully trusted: names
  * are sanitized, the bytes that managers store per node are rate-limited, and a worker cannot
  * choose to which host other nodes send their VXLAN packets. */
-#include "common/utf8.h"
 #include "managerd/dispatcher/internal.h"
 
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "managerd/store/host_name.h"
 #include "common/ip.h"
 #include "common/message.h"
+#include "common/utf8.h"
 #include "managerd/store/spec.h"
 
 enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16, NO_PROXY_BYTES_MAX = 256 };
