@@ -44,7 +44,7 @@ char *acme_key_thumbprint(struct arena *a, const char *key_pem, struct err *e)
 static int set_alternative_name(mbedtls_x509write_csr *csr, const char *name)
 {
     const size_t oid_size = MBEDTLS_OID_SIZE(MBEDTLS_OID_SUBJECT_ALT_NAME);
-    uint8_t der[DER_BYTES_MAX], *start = der + sizeof(der);
+    uint8_t der[DER_BYTES_MAX] = { 0 }, *start = der + sizeof(der);
     int rc = mbedtls_asn1_write_tagged_string(
         &start, der, MBEDTLS_ASN1_CONTEXT_SPECIFIC | MBEDTLS_X509_SAN_DNS_NAME, name, strlen(name));
 

@@ -187,7 +187,7 @@ void world_change_leader(struct world *w)
     world_networks_restart(w);
 }
 
-static void add_core(struct world *w, const struct core_ops *ops, void *core)
+void world_add_core(struct world *w, const struct core_ops *ops, void *core)
 {
     ASSERT(w->core_count < WORLD_CORES);
     struct world_core *c = &w->cores[w->core_count++];
@@ -201,19 +201,19 @@ void world_use_allocator(struct world *w)
     w->allocator = allocator_new();
     allocator_predefined(w->store, &w->prng, true, w->tx);
     flush(w);
-    add_core(w, &allocator_ops, w->allocator);
+    world_add_core(w, &allocator_ops, w->allocator);
 }
 
 void world_use_scheduler(struct world *w)
 {
     w->scheduler = scheduler_new();
-    add_core(w, &scheduler_ops, w->scheduler);
+    world_add_core(w, &scheduler_ops, w->scheduler);
 }
 
 void world_use_mover(struct world *w)
 {
     w->mover = mover_new();
-    add_core(w, &mover_ops, w->mover);
+    world_add_core(w, &mover_ops, w->mover);
 }
 
 void world_wake_cores(struct world *w)
@@ -655,7 +655,7 @@ void world_init(struct world *w, uint64_t seed)
     w->tx = store_tx_new();
     w->orch = orchestrator_new();
     add_cluster(w);
-    add_core(w, &orchestrator_ops, w->orch);
+    world_add_core(w, &orchestrator_ops, w->orch);
 }
 
 void world_deinit(struct world *w)

@@ -19,7 +19,7 @@
 #include "managerd/volumes/mover.h"
 #include "test/lib/net_mirror.h"
 
-enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 4 };
+enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 5 };
 
 /* A container as its agent knows it. */
 struct world_container {
@@ -99,6 +99,8 @@ void world_use_allocator(struct world *w);
 void world_use_dispatcher(struct world *w);
 /* From now on the product's mover runs. Comes after the scheduler. */
 void world_use_mover(struct world *w);
+/* From now on a core of the caller runs too. */
+void world_add_core(struct world *w, const struct core_ops *ops, void *core);
 /* Lets a core run that a call has given work. */
 void world_wake_cores(struct world *w);
 /* Raises the cluster's feature level, which begins at LEVEL_1. */

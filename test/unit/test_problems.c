@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/tls/x509.h"
 #include "managerd/calls/object_metrics.h"
+#include "managerd/certificates/record.h"
 #include "managerd/problems/scan.h"
 #include "test/lib/fixture.h"
 #include "test/lib/situations.h"
@@ -31,11 +33,15 @@
 #define STANDBY MOUNT "spec.volume_standby=1m"
 #define COPY "copies[0].role=STANDBY copies[0].host.hostname=m3 copies[0].taken_at="
 #define ROLLED_BACK "update_status.state=ROLLBACK_COMPLETED update_status.completed_at="
+#define ROUTE "spec.https.routes[0]=web.test:80 "
+#define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
 static const struct row {
     const char *open;
-    const char *cluster, *node, *network, *volume, *service, *task, *health;
+    const char *cluster, *node, *network, *volume, *service, *task, *health, *certificate;
+    int64_t
+        own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *unchecked;
     unsigned full, unreachable, silent; /* a bit per manager */
     bool frozen;
@@ -105,6 +111,19 @@ static const struct row {
     { "schedule-failed:web!", .service = RUN "TIMED_OUT" },
     { "schedule-hung:web", .service = RUN "RUNNING schedule_status.runs[1].state=SKIPPED" },
     { "schedule-skipped:web", .service = RUN "MISSED" },
+    { "", .service = ROUTE },
+    { "", .certificate = "error=oops reason=140" },
+    { "dns-wrong:web!", .service = ROUTE, .certificate = "error=oops reason=140" },
+    { "http-port-closed:web!", .service = ROUTE, .certificate = "error=oops reason=141" },
+    { "ca-refused:web!", .service = ROUTE, .certificate = "error=oops reason=142 not_after=999h" },
+    { "order-failed:web!", .service = ROUTE, .certificate = "failures=3" },
+    { "renewal-failing:web", .service = ROUTE, .certificate = "error=oops not_after=1001h" },
+    { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.error=oops" },
+    { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.refused[0].service_id=s1" },
+    { "", .service = ROUTE, .health = "nodes[1].proxy.refused[0].service_id=other" },
+    { "", .service = OWN, .own_left_ns = 15 * DAY_NS },
+    { "own-certificate-expiring:web", .service = OWN, .own_left_ns = 13 * DAY_NS },
+    { "own-certificate-expiring:web!", .service = OWN, .own_left_ns = -HOUR_NS },
 };
 
 static struct fixture f;
@@ -152,6 +171,27 @@ static void change(Skep__Kind kind, const char *id, const char *assignments)
     ck_assert_msg(fixture_apply(&f, on_event, &p) == 0, "%s", f.e.message);
 }
 
+static void add_certificate(const char *assignments)
+{
+    const struct acme_settings settings = record_settings(&f.arena, f.s);
+    Skep__Certificate c = record_under(NULL, &settings);
+
+    add(with(&c, "id=cert name=web.test"), assignments);
+}
+
+static void add_own_certificate(int64_t left_ns)
+{
+    CLEANUP_BUF struct buf key = BUF_INIT(X509_PEM_BYTES_MAX), pem = BUF_INIT(X509_PEM_BYTES_MAX);
+    Skep__Secret secret = SKEP__SECRET__INIT;
+
+    ck_assert_int_eq(x509_generate_key(&key, NULL), 0);
+    ck_assert_int_eq(
+        x509_create_root(buf_str(&key), NOW_NS + left_ns - X509_ROOT_LIFE_NS, &pem, NULL), 0);
+    with(&secret, "id=own spec.annotations.name=own");
+    secret.spec->data = (ProtobufCBinaryData){ pem.size, pem.data };
+    add(&secret, NULL);
+}
+
 static void build(const struct row *r)
 {
     Skep__Network network = SKEP__NETWORK__INIT;
@@ -164,7 +204,8 @@ static void build(const struct row *r)
         const char *id = arena_printf(&f.arena, "n%u", i + 1);
         Skep__Node *node = fixture_node(&f, id, arena_printf(&f.arena, "m%u", i + 1));
 
-        add(with(node, "status.state=NODE_READY"), i == 1 ? r->node : NULL);
+        add(with(node, "status.state=NODE_READY description.feature_level=5"),
+            i == 1 ? r->node : NULL);
         with(&health,
              arena_printf(&f.arena, "nodes[%u].node_id=%s nodes[%u].tasks_checked=true", i, id, i));
         managers[i] = (struct problem_manager){ .node_id = id,
@@ -184,6 +225,10 @@ static void build(const struct row *r)
         r->volume);
     add(fixture_service(&f, "s1", "web", 1), r->service);
     add(with(fixture_task(&f, "t1", "s1", 1), RUNS), r->task);
+    if (r->certificate != NULL)
+        add_certificate(r->certificate);
+    if (r->own_left_ns != 0)
+        add_own_certificate(r->own_left_ns);
 }
 
 /* Returns "CODE:NAME" for each problem, with "!" if it is critical. */

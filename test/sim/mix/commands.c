@@ -52,12 +52,19 @@ static void deploy(struct life *l, struct member *suspect)
 static void update(struct life *l, struct member *m)
 {
     l->release++;
-    (void)mix_send(l, mix_next_spec(l, m, life_one_in(l, 2)));
+    Skep__ServiceSpec *spec = mix_next_spec(l, m, life_one_in(l, 2));
+
+    mix_draw_port(l, m, spec);
+    mix_draw_shared_name(l, spec);
+    (void)mix_send(l, spec);
 }
 
 static void send_again(struct life *l, struct member *m)
 {
-    (void)mix_send(l, mix_copy_spec(l, m));
+    Skep__ServiceSpec *spec = mix_copy_spec(l, m);
+
+    mix_draw_shared_name(l, spec);
+    (void)mix_send(l, spec);
 }
 
 /* Lets the leader record runs while an update of the scheduled service is on its way. */

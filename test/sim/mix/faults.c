@@ -58,9 +58,12 @@ void mix_change_leader(struct life *l)
     life_tell(l, "another manager leads, with a clock that is %" PRId64 " s ahead", step_s);
     l->world.wall_ns += step_s * TEXT_NS_PER_S;
     l->world.ages_lie |= step_s != 0;
-    disks_change_leader(l->disks);
-    for (struct member *m = l->members; m < l->members + ROLES; m++)
+    for (struct member *m = l->members; m < l->members + ROLES; m++) {
         mix_note_moment(l, m, MIX_NEW_LEADER);
+        if (mix_is_ordering(l, m))
+            mix_note_moment(l, m, MIX_CERTIFICATE);
+    }
+    disks_change_leader(l->disks);
 }
 
 static void drop_transactions(struct life *l)

@@ -8,6 +8,7 @@
 #include "managerd/problems/problems.h"
 #include "common/text.h"
 #include "managerd/store/spec.h"
+#include "test/sim/cluster_ca.h"
 #include "test/sim/cluster_disks.h"
 #include "test/sim/cluster_files.h"
 #include "test/sim/cluster_history.h"
@@ -79,6 +80,8 @@ struct life {
     uint64_t moves;
     struct history_model history;
     struct file_model files;
+    bool has_routes;
+    struct sim_ca ca;
     struct {
         int64_t recorded_ns;        /* the last scheduled time that has an entry */
         uint64_t started, created;  /* the last run that was started, and that got a task */
@@ -207,6 +210,15 @@ void mix_rebalance_until_rest(struct life *l);
 void mix_runs_service(struct life *l, const Skep__Service *from, const Skep__Service *to);
 void mix_runs_task(struct life *l, const Skep__Task *created);
 void mix_runs_check(struct life *l);
+
+void mix_routes_begin(struct life *l);
+/* Draws whether the service has a route of its own, and to which port. */
+void mix_draw_port(struct life *l, const struct member *m, Skep__ServiceSpec *spec);
+/* Draws a second name, for which services compete. It replaces no task. */
+void mix_draw_shared_name(struct life *l, Skep__ServiceSpec *spec);
+bool mix_is_ordering(struct life *l, const struct member *m);
+void mix_routes_event(struct life *l, const struct store_event *ev);
+void mix_pass_weeks(struct life *l);
 
 void mix_plan_only(struct life *l, struct member *m);
 void mix_plan_and_compare(struct life *l);

@@ -62,6 +62,7 @@ static void on_event(void *ctx, const struct store_event *ev)
         on_service(l, from, to);
     if (ev->kind == SKEP__KIND__KIND_SECRET && to != NULL)
         mix_versions_secret(l, ev);
+    mix_routes_event(l, ev);
     if (cluster_rules_change(w, ev, &e) < 0 || cluster_rules_order(w, ev, &e) < 0 ||
         cluster_rules_canary(w, ev, &e) < 0 || cluster_rules_backoff(w, ev, &e) < 0 ||
         cluster_rules_stop(ev, &e) < 0 || cluster_rules_drain(w, ev, &e) < 0 ||
@@ -94,6 +95,8 @@ static uint64_t after_tick(void *ctx)
 
     if (broken[0] != '\0')
         life_break(l, "%s", broken);
+    if (l->ca.broken.code != 0 && !l->restored)
+        life_break(l, "%s", l->ca.broken.message);
     mix_fail_on_bad_secrets(l);
     if (l->meetings_due)
         mix_note_meetings(l);
@@ -132,6 +135,8 @@ static void begin(struct life *l, uint64_t seed)
     l->has_skew = life_one_in(l, 4);
     l->omitted = (uint32_t)prng_next(&l->dice);
     l->omitted &= (uint32_t)prng_next(&l->dice);
+    if (seed % 3 == 1)
+        mix_routes_begin(l);
     life_tell(l, "a transaction takes up to %u ticks", w->flight_ticks_max);
 }
 
@@ -168,8 +173,10 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
     if (!life_is_broken(l))
         mix_converge(l);
     experiment(l);
+    mix_pass_weeks(l);
     l->result.store_hash = store_hash(l->world.store);
     disks_detach(l->disks);
+    sim_ca_deinit(&l->ca);
     world_deinit(&l->world);
     arena_deinit(&l->arena);
     return l->result;

@@ -26,6 +26,7 @@ enum mix_feature {
     MIX_LOST_HOST,
     MIX_NEW_LEADER,
     MIX_PLAN,
+    MIX_CERTIFICATE,
     MIX_FEATURES
 };
 extern const char *const mix_feature_names[MIX_FEATURES];

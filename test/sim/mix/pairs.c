@@ -25,6 +25,7 @@ const char *const mix_feature_names[MIX_FEATURES] = {
     [MIX_LOST_HOST] = "lost host",
     [MIX_NEW_LEADER] = "new leader",
     [MIX_PLAN] = "dry run",
+    [MIX_CERTIFICATE] = "certificate order",
 };
 
 static uint32_t when(bool acts, enum mix_feature feature)
@@ -91,6 +92,7 @@ void mix_note_meetings(struct life *l)
         const Skep__Service *s = life_service(l, m);
 
         features[m->role] = s != NULL ? features_of(l, m, s) : 0;
+        features[m->role] |= when(mix_is_ordering(l, m), MIX_CERTIFICATE);
     }
     for (enum role a = 0; a < ROLES; a++) {
         uint32_t near = 0;

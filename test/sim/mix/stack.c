@@ -205,6 +205,7 @@ static void create(struct life *l, struct member *m, uint64_t cast)
         cluster_history_join(spec, &l->arena);
     m->has_volume = m->role < MIGRATE;
     m->has_secret = life_one_in(l, 2);
+    mix_draw_port(l, m, spec);
     draw_version(l, m, spec, m->role < REPORT || !life_one_in(l, 4));
     if (world_service_create(&l->world, spec) < 0)
         life_break(l, "refused: %s", l->world.e.message);

@@ -1,0 +1,248 @@
+/* When the leader checks names and orders certificates, and what it says about routes. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/level.h"
+#include "managerd/certificates/status.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+#include "test/sim/cluster_ca.h"
+
+#define MINUTE_MS UINT64_C(60000)
+#define NODE "10.0.0.1"
+#define STRANGER "10.0.0.9"
+#define PUBLIC "203.0.113.9"
+
+static struct world w;
+static struct sim_ca ca;
+static struct arena arena;
+
+static void change(const void *object, const char *assignments)
+{
+    ProtobufCMessage *copy = message_clone_arena(&arena, object);
+
+    spec_set_all(copy, &arena, assignments);
+    store_tx_update(w.tx, copy, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+}
+
+static void up(const char *name)
+{
+    const char *text =
+        arena_printf(&arena, "replicated.replicas=0 https.routes[0]=%s.test:80", name);
+
+    ck_assert_msg(world_service_create(&w, spec_service(&arena, name, text)) == 0, "%s",
+                  w.e.message);
+}
+
+static void setup(void)
+{
+    world_init(&w, 1);
+    world_raise_level(&w, LEVEL_NEWEST);
+    world_use_allocator(&w);
+    world_node_add(&w, "n1");
+    change(store_node(w.store, "n1"), "status.address=" NODE);
+    sim_ca_init(&ca, &w);
+    up("web");
+}
+
+static void teardown(void)
+{
+    sim_ca_deinit(&ca);
+    world_deinit(&w);
+    arena_deinit(&arena);
+    ck_assert_str_eq(ca.broken.message, "");
+}
+
+FIXTURE(setup, teardown);
+
+static void after(uint64_t ms)
+{
+    sim_ca_skip(&ca, ms);
+    world_run_ms(&w, 500);
+}
+
+static void pass_minutes(unsigned count)
+{
+    for (unsigned i = 0; i < count; i++)
+        after(MINUTE_MS);
+}
+
+static const Skep__RouteStatus *first_route(uint64_t digest)
+{
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct route_facts facts = { w.store, w.wall_ns, &health, digest };
+
+    spec_set_all(&health.base, &arena, "nodes[0].node_id=n1 nodes[0].proxy.error=");
+    health.nodes[0]->proxy->digest = 1;
+    return route_status_list(&arena, &facts).routes[0];
+}
+
+#define EXPECT_ROUTE(name, order_count)                                                            \
+    do {                                                                                           \
+        ck_assert_int_eq(first_route(1)->state, ROUTE_STATE(name));                                \
+        ck_assert_uint_eq(ca.orders, order_count);                                                 \
+    } while (0)
+
+TEST(a_certificate_is_ordered_once_and_renewed_after_two_thirds)
+{
+    EXPECT_ROUTE(PENDING, 0);
+    after(0);
+    ck_assert_int_eq(first_route(2)->state, ROUTE_STATE(PENDING));
+    world_change_leader(&w);
+    after(60 * CA_DAY_MS - MINUTE_MS);
+    EXPECT_ROUTE(READY, 1);
+    after(MINUTE_MS);
+    EXPECT_ROUTE(READY, 2);
+}
+
+TEST(a_certificate_outlives_its_route_until_it_expires)
+{
+    after(0);
+    ck_assert_int_eq(world_service_remove(&w, "web"), 0);
+    after(CA_DAY_MS);
+    up("web");
+    after(0);
+    EXPECT_ROUTE(READY, 1);
+    ck_assert_int_eq(world_service_remove(&w, "web"), 0);
+    after(88 * CA_DAY_MS);
+    EXPECT_ROUTE(UNUSED, 1);
+    after(CA_DAY_MS);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_CERTIFICATE), 0);
+}
+
+TEST(leaders_that_fail_in_every_order_stay_within_the_limits)
+{
+    ca.job_ms = 300;
+    for (unsigned i = 0; i < 24 * 60; i++) {
+        after(MINUTE_MS);
+        world_change_leader(&w);
+    }
+    EXPECT_ROUTE(FAILED, 5);
+}
+
+TEST(the_back_off_outlives_the_route_but_not_the_hook)
+{
+    ca.outcome = ORDER_FAILED;
+    for (unsigned i = 0; i < 60; i++) {
+        after(MINUTE_MS);
+        ck_assert_int_eq(world_service_remove(&w, "web"), 0);
+        after(0);
+        up("web");
+    }
+    EXPECT_ROUTE(FAILED, 4);
+    ca.outcome = ORDER_ISSUED;
+    change(store_cluster(w.store), "spec.https.acme_dns_hook=dns");
+    after(0);
+    EXPECT_ROUTE(READY, 5);
+}
+
+TEST(another_directory_replaces_the_certificate_and_another_hook_does_not)
+{
+    after(0);
+    change(store_cluster(w.store), "spec.https.acme_dns_hook=dns");
+    after(0);
+    EXPECT_ROUTE(READY, 1);
+    ca.outcome = ORDER_NOT_PLACED;
+    change(store_cluster(w.store), "spec.https.acme_directory=https://ca.test");
+    pass_minutes(200);
+    EXPECT_ROUTE(RENEWAL_FAILING, 1);
+    ca.outcome = ORDER_ISSUED;
+    pass_minutes(15);
+    EXPECT_ROUTE(READY, 2);
+}
+
+TEST(a_result_survives_refused_transactions)
+{
+    w.flight_ticks_max = 20;
+    while (ca.orders == 0)
+        world_tick(&w);
+    for (unsigned i = 0; i < 30; i++) {
+        world_tick(&w);
+        world_drop_flight(&w);
+    }
+    world_run_ms(&w, MINUTE_MS);
+    EXPECT_ROUTE(READY, 1);
+}
+
+TEST(a_proxy_that_starts_late_causes_no_error)
+{
+    sim_ca_resolve(&ca, NODE, ANSWER_NONE);
+    world_run_ms(&w, 3000);
+    EXPECT_ROUTE(PENDING, 0);
+    sim_ca_resolve(&ca, NODE, ANSWER_RIGHT);
+    world_run_ms(&w, 1200);
+    EXPECT_ROUTE(READY, 1);
+}
+
+static const struct {
+    const char *address;
+    enum check_answer answer;
+    Skep__Reason reason;
+} faults[] = {
+    { NODE, ANSWER_NONE, REASON(HTTP_PORT_CLOSED) },
+    { NODE, ANSWER_OTHER, REASON(PROXY_FAILED) },
+    { STRANGER, ANSWER_OTHER, REASON(DNS_WRONG) },
+    { "fd00::9", ANSWER_NONE, REASON(DNS_WRONG) },
+};
+
+TEST_LOOP(one_bad_address_costs_one_write_and_no_order, 0, ARRAY_LEN(faults))
+{
+    ca.check.addresses[1] = ca.check.addresses[0];
+    sim_ca_resolve(&ca, faults[_i].address, faults[_i].answer);
+    ca.check.address_count = 2;
+    pass_minutes(200);
+    EXPECT_ROUTE(FAILED, 0);
+    ck_assert_uint_eq(first_route(1)->reason, faults[_i].reason);
+    ck_assert_uint_eq(ca.writes, 1);
+    ca.check.addresses[0].answer = ANSWER_NO_ROUTE;
+    pass_minutes(1);
+    EXPECT_ROUTE(READY, 1);
+}
+
+TEST(changing_errors_are_stored_ever_more_rarely)
+{
+    for (unsigned i = 0; i < 200; i++) {
+        sim_ca_resolve(&ca, arena_printf(&arena, "10.1.0.%u", i), ANSWER_OTHER);
+        pass_minutes(1);
+    }
+    ck_assert_uint_lt(ca.writes, 15);
+}
+
+TEST(bad_names_delay_no_other)
+{
+    ca.job_ms = 3000;
+    sim_ca_resolve(&ca, STRANGER, ANSWER_NONE);
+    for (unsigned i = 0; i < 100; i++)
+        up(arena_printf(&arena, "wrong%u", i));
+    world_run_ms(&w, 40000);
+    up("good");
+    world_run_ms(&w, 2 * ca.job_ms + WORLD_TICK_MS);
+    EXPECT_ROUTE(READY, 1);
+}
+
+TEST(behind_nat_the_ca_decides)
+{
+    sim_ca_resolve(&ca, PUBLIC, ANSWER_NONE);
+    world_run_ms(&w, 40000);
+    EXPECT_ROUTE(READY, 1);
+    ca.outcome = ORDER_FAILED;
+    after(60 * CA_DAY_MS);
+    pass_minutes(20 * 60);
+    EXPECT_ROUTE(RENEWAL_FAILING, 6);
+    ca.outcome = ORDER_ISSUED;
+    sim_ca_resolve(&ca, PUBLIC, ANSWER_RIGHT);
+    pass_minutes(1);
+    EXPECT_ROUTE(READY, 7);
+}
+
+TEST(a_failing_check_alone_lets_no_certificate_expire)
+{
+    after(0);
+    sim_ca_resolve(&ca, NODE, ANSWER_NONE);
+    after(74 * CA_DAY_MS);
+    pass_minutes(2);
+    EXPECT_ROUTE(RENEWAL_FAILING, 1);
+    after(CA_DAY_MS);
+    EXPECT_ROUTE(READY, 2);
+}
