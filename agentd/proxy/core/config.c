@@ -271,10 +271,12 @@ static void write_spelling_check(struct writer *w)
         add_list(w, "guards", buf_str(&map)));
 }
 
-/* CGI and its heirs read an underscore in a header's name as a hyphen. */
+/* CGI and its heirs read an underscore in a header's name as a hyphen. After an upgrade to
+ * HTTP/2, the client's requests would reach the task unseen. */
 static void write_forwarding(struct writer *w)
 {
-    PUT(&w->text, "  http-request del-header forwarded\n"
+    PUT(&w->text, "  http-request del-header upgrade if { req.hdr(upgrade) -m beg -i h2 }\n"
+                  "  http-request del-header forwarded\n"
                   "  http-request del-header x-forwarded -m beg\n"
                   "  http-request del-header x_forwarded -m beg\n"
                   "  http-request del-header x_real_ip\n"
