@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agentd/proxy/core/config.h"
+#include "agentd/tasks/sockets.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/fd.h"
@@ -141,6 +142,16 @@ static bool is_port_in_use(uint16_t port)
     return is_in_use(&v4, sizeof(v4), AF_INET) || is_in_use(&v6, sizeof(v6), AF_INET6);
 }
 
+const char haproxy_port_reserved[] = "port 80 or 443 is still reserved, as for a published port";
+
+/* The agent reserves a published port with a socket that does not listen. */
+static bool has_listener(void)
+{
+    CLEANUP_FREE struct sockets *s = xcalloc(1, sizeof(*s));
+
+    return !sockets_read(s, getpid()) || s->tcp[HTTP_PORT] != 0 || s->tcp[HTTPS_PORT] != 0;
+}
+
 const char *haproxy_obstacle(const struct haproxy *h)
 {
     const char *obstacle = "";
@@ -151,5 +162,7 @@ const char *haproxy_obstacle(const struct haproxy *h)
         obstacle = "port 80 is in use by another program; find it with: ss -ltnp sport = :80";
     else if (is_port_in_use(HTTPS_PORT))
         obstacle = "port 443 is in use by another program; find it with: ss -ltnp sport = :443";
-    return obstacle[0] != '\0' && haproxy_runs(h) ? "" : obstacle;
+    if (obstacle[0] == '\0' || haproxy_runs(h))
+        return "";
+    return has_listener() ? obstacle : haproxy_port_reserved;
 }

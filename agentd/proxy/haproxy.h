@@ -25,6 +25,8 @@ int haproxy_check(struct haproxy *h, const char *config, const char *certificate
 bool haproxy_runs(const struct haproxy *h);
 /* Returns "" or a constant text that says why HAProxy cannot run. */
 const char *haproxy_obstacle(const struct haproxy *h);
+/* Is that text while a service's published port is in the way. */
+extern const char haproxy_port_reserved[];
 bool haproxy_host_has_ipv6(void);
 
 #endif

@@ -210,7 +210,8 @@ Skep__ProxyHealth *proxy_health(const struct proxy *p, struct arena *a)
 
 const char *proxy_obstacle(const struct proxy *p)
 {
-    return p->obstacle;
+    /* The managers judge published ports, because one update can replace them with a route. */
+    return p->obstacle == haproxy_port_reserved ? "" : p->obstacle;
 }
 
 struct proxy *proxy_new(const struct proxy_options *options, struct err *e)
