@@ -12,6 +12,7 @@
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/release.h"
+#include "managerd/store/route_claims.h"
 #include "managerd/store/spec.h"
 
 /* The updates of all services are one Raft entry, which has at most 4000 KiB. */
@@ -346,18 +347,22 @@ int control_file_version_put(const struct control_env *env, const ProtobufCMessa
 static void add_users(const struct control_env *env, Skep__FileVersionInfo *info)
 {
     const struct store *s = env->core->store;
+    const ProtobufCMessage *secret = store_get(s, SKEP__KIND__KIND_SECRET, info->id);
 
     info->users =
         arena_array(env->arena, store_count(s, SKEP__KIND__KIND_SERVICE) + 1, sizeof(*info->users));
     for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
-        if (!file_is_used(v->spec, info->id))
+        bool mounted = file_is_used(v->spec, info->id);
+
+        if (!mounted && (secret == NULL || !route_claims_uses_secret(v->spec, object_name(secret))))
             continue;
         Skep__FileVersionUser *user = MESSAGE_NEW(env->arena, file_version_user);
 
         user->service_id = v->id;
         user->service_name = v->spec->annotations->name;
-        user->pinned = !file_is_followed(v->spec, info->id);
-        user->job = service_is_job(v->spec);
+        user->pinned = mounted && !file_is_followed(v->spec, info->id);
+        /* Routes take a version without an update, as jobs do, so clients must not wait for one. */
+        user->job = !mounted || service_is_job(v->spec);
         info->users[info->n_users++] = user;
     }
 }

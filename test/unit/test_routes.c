@@ -407,6 +407,20 @@ TEST(users_are_checked_without_being_quoted)
     ck_assert_str_eq(fetch(NULL, 0).services[0]->users[0]->hash, HASH);
 }
 
+TEST(the_versions_of_a_secret_name_the_routed_service)
+{
+    struct core_env core = world_env(&world);
+    const struct control_env env = { .core = &core, .arena = &arena };
+    Skep__FileVersionListRequest request = SKEP__FILE_VERSION_LIST_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+
+    OK(put_secret("users", "ann:" HASH));
+    OK(create("the-site", A "https.basic_auth=users"));
+    spec_set_all(&request.base, &arena, "kind=KIND_SECRET ref=users");
+    OK(control_file_version_list(&env, &request.base, NULL, &answer, &world.e));
+    ck_assert(contains(answer, "the-site"));
+}
+
 TEST_LOOP(only_a_client_that_knows_https_removes_it, 0, 2)
 {
     struct core_env core = world_env(&world);
