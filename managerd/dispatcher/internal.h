@@ -287,9 +287,11 @@ void networks_forget(struct dispatcher *d, struct session *s);
 bool networks_next_call(struct dispatcher *d, const struct core_env *env, struct arena *a,
                         struct dispatcher_due *ret);
 
-/* routes.c */
+/* route_table.c */
 void route_table_note(struct route_table *t, const struct store_event *ev);
 void route_table_clear(struct route_table *t);
+
+/* task_routes.c */
 /* Sets the routes in an endpoint's record, and tells whether they changed. service may be NULL. */
 bool endpoint_set_routes(struct endpoint *ep, const Skep__Service *service);
 
