@@ -37,7 +37,8 @@ static void resolve(const char *name, struct check_result *r)
                       "the name has no DNS record; add an A record with the address of a host of "
                       "this cluster");
     else if (rc != 0)
-        (void)err_set(&r->error, ERR_UNAVAILABLE, "the leader cannot look up the DNS record: %s",
+        (void)err_set(&r->error, ERR_UNAVAILABLE,
+                      "the leader cannot look up the DNS record (%s); check that it exists",
                       gai_strerror(rc));
     if (rc != 0) {
         r->error.reason = REASON(DNS_WRONG);
