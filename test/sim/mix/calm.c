@@ -155,6 +155,9 @@ static void check_problems(struct life *l)
         for (size_t i = 0; i < l->problems.list->n_open; i++) {
             const Skep__Problem *p = l->problems.list->open[i];
 
+            /* Lost orders can let a short-lived certificate expire. T3 judges that. */
+            if (strcmp(p->code, "order-failed") == 0)
+                continue;
             count += strcmp(p->id, s->id) == 0 && p->severity != SKEP__PROBLEM__SEVERITY__NOTICE &&
                      strcmp(p->code, "update-rolled-back") != 0;
         }
