@@ -22,3 +22,10 @@ Skep__Reason engine_text_reason(const char *message)
     }
     return REASON(NONE);
 }
+
+Skep__Reason engine_text_start_reason(const char *message)
+{
+    const char *about_program = strstr(message, "exec: \"");
+
+    return about_program != NULL ? engine_text_reason(about_program) : REASON(NONE);
+}

@@ -7,5 +7,8 @@
 
 /* Returns REASON(NONE) for a message that no decision depends on. */
 Skep__Reason engine_text_reason(const char *message);
+/* Returns why a task's container did not start. Unlike docker's exit status, it blames the program
+ * only if the message is about the program, and not about a device or a mount. */
+Skep__Reason engine_text_start_reason(const char *message);
 
 #endif

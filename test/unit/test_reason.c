@@ -64,6 +64,11 @@ static const struct text_case {
     { legacy_error_reason, REASON(NAMES_SERVICE), "No such container: web" NAMES_SERVICE_HINT },
     { engine_text_reason, REASON(PROGRAM_NOT_FOUND), "exec: \"/x\": stat /x: no such file or directory: unknown" },
     { engine_text_reason, REASON(PROGRAM_NOT_EXECUTABLE), "exec: \"/etc\": permission denied: unknown" },
+    { engine_text_reason, REASON(PROGRAM_NOT_FOUND), "adding custom device \"/dev/x\": no such file or directory" },
+    { engine_text_start_reason, REASON(NONE), "adding custom device \"/dev/x\": no such file or directory" },
+    { engine_text_start_reason, REASON(NONE), "error while creating mount source path '/x': mkdir /x: permission denied" },
+    { engine_text_start_reason, REASON(PROGRAM_NOT_FOUND), "unable to start container process: exec: \"/x\": stat /x: no such file or directory" },
+    { engine_text_start_reason, REASON(PROGRAM_NOT_EXECUTABLE), "exec: \"/etc\": permission denied: unknown" },
     { engine_text_reason, REASON(NOT_RUNNING), "Cannot kill container: c1: Container c1 is not running" },
     { engine_text_reason, REASON(IN_USE), "remove data: volume is in use - [c1]" },
 };

@@ -178,7 +178,7 @@ static void started(void *ctx, const struct engine_response *r)
         job_end_inspecting(j, TASK_RESULT_OK, "");
         return;
     }
-    j->reason = engine_text_reason(r->err.message);
+    j->reason = engine_text_start_reason(r->err.message);
     plain_format(text, sizeof(text), "starting container failed: %s", r->err.message);
     job_end_inspecting(j, TASK_RESULT_FATAL, text);
 }
