@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/json/json_rebalance.h"
@@ -10,8 +11,7 @@
 
 bool json_spec_is_job(const Skep__ServiceSpec *s)
 {
-    return s->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB ||
-           s->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    return service_is_job(s);
 }
 
 static Skep__UpdateConfig default_update(void)

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/model/task.h"
+
 const char *words_text(const struct word *words, int value)
 {
     for (; words->text != NULL; words++) {
@@ -25,37 +27,22 @@ static bool parse(const struct word *words, const char *text, int *ret)
 
 #define FIND(words, value) words_text(words, (int)(value))
 
-static const struct word task_states[] = {
-    { SKEP__TASK_STATE__TASK_NEW, "new" },
-    { SKEP__TASK_STATE__TASK_PENDING, "pending" },
-    { SKEP__TASK_STATE__TASK_ASSIGNED, "assigned" },
-    { SKEP__TASK_STATE__TASK_ACCEPTED, "accepted" },
-    { SKEP__TASK_STATE__TASK_PREPARING, "preparing" },
-    { SKEP__TASK_STATE__TASK_READY, "ready" },
-    { SKEP__TASK_STATE__TASK_STARTING, "starting" },
-    { SKEP__TASK_STATE__TASK_RUNNING, "running" },
-    { SKEP__TASK_STATE__TASK_COMPLETE, "complete" },
-    { SKEP__TASK_STATE__TASK_SHUTDOWN, "shutdown" },
-    { SKEP__TASK_STATE__TASK_FAILED, "failed" },
-    { SKEP__TASK_STATE__TASK_REJECTED, "rejected" },
-    { SKEP__TASK_STATE__TASK_REMOVE, "remove" },
-    { SKEP__TASK_STATE__TASK_ORPHANED, "orphaned" },
-    { 0, NULL },
-};
-
 const char *text_task_state(Skep__TaskState state)
 {
-    return FIND(task_states, state);
+    return task_state_name(state);
 }
 
 bool task_state_parse(const char *text, Skep__TaskState *ret)
 {
-    int value;
+    for (unsigned i = 0; i < skep__task_state__descriptor.n_values; i++) {
+        Skep__TaskState state = (Skep__TaskState)skep__task_state__descriptor.values[i].value;
 
-    if (!parse(task_states, text, &value))
-        return false;
-    *ret = (Skep__TaskState)value;
-    return true;
+        if (strcasecmp(task_state_name(state), text) == 0) {
+            *ret = state;
+            return true;
+        }
+    }
+    return false;
 }
 
 const char *text_node_state(Skep__NodeState state)

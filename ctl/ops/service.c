@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/model/level.h"
+#include "common/model/service.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -221,38 +222,7 @@ int service_send_run(struct context *c, const char *ref, bool stop, struct err *
     return context_send(c, METHOD(SERVICE_RUN), &body.base, NULL, e);
 }
 
-static bool same_message(const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    size_t size = a != NULL ? protobuf_c_message_get_packed_size(a) : 0;
-    bool same = size == (b != NULL ? protobuf_c_message_get_packed_size(b) : 0);
-    uint8_t *x;
-    uint8_t *y;
-
-    if (!same || size == 0)
-        return same;
-    x = xmalloc(size);
-    y = xmalloc(size);
-    (void)protobuf_c_message_pack(a, x);
-    (void)protobuf_c_message_pack(b, y);
-    same = memcmp(x, y, size) == 0;
-    free(x);
-    free(y);
-    return same;
-}
-
-/* Compares specs like the updater's dirty test: a change of placement, labels, replicas or update
- * settings replaces no task. */
 bool specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
-    Skep__TaskSpec x;
-    Skep__TaskSpec y;
-
-    if (a->task == NULL || b->task == NULL)
-        return false;
-    x = *a->task;
-    y = *b->task;
-    x.placement = NULL;
-    y.placement = NULL;
-    return same_message(&x.base, &y.base) && same_message((const ProtobufCMessage *)a->endpoint,
-                                                          (const ProtobufCMessage *)b->endpoint);
+    return service_specs_agree(a, b);
 }
