@@ -56,7 +56,7 @@ static int read_type(const json_t *body, enum ui_action_type *ret, struct err *e
 int ui_action_parse(struct arena *a, const json_t *body, struct ui_action *ret, struct err *e)
 {
     const json_t *replicas = json_object_get(body, "replicas");
-    struct ui_action action = { .target = "", .revision = "", .version = "" };
+    struct ui_action action = { .target = "", .revision = "", .version = "", .copy = "" };
     int rc = read_type(body, &action.type, e);
 
     if (rc == 0)
@@ -65,10 +65,14 @@ int ui_action_parse(struct arena *a, const json_t *body, struct ui_action *ret, 
         rc = read_text(a, body, "version", &action.version, e);
     if (rc == 0 && (action.type == UI_ROLLBACK || action.type == UI_ROLLBACK_STACK))
         rc = read_text(a, body, "revision", &action.revision, e);
+    if (rc == 0)
+        rc = read_text(a, body, "copy", &action.copy, e);
     if (rc < 0)
         return rc;
     if (action.target[0] == '\0')
         return err_set(e, ERR_INVALID, "\"target\" must name a service, stack, node or volume");
+    if (action.type == UI_FAILOVER && action.copy[0] == '\0')
+        return err_set(e, ERR_INVALID, "\"copy\" must name a copy of the volume");
     if (action.revision[strspn(action.revision, DIGITS)] != '\0')
         return err_set(e, ERR_INVALID, "\"revision\" must consist of digits");
     if (action.type == UI_SCALE && (!json_is_integer(replicas) || json_integer_value(replicas) < 0))
@@ -114,8 +118,11 @@ const char *ui_action_command(struct arena *a, const struct ui_action *action, c
 {
     const char *word =
         action->type == UI_SCALE ? arena_printf(a, "%s=%" PRIu64, name, action->replicas) : name;
+    const char *command = types[action->type].command;
 
-    return arena_printf(a, "ctl %s%s%s%s %s%s", types[action->type].command,
+    if (action->type == UI_FAILOVER)
+        command = arena_printf(a, "%s --from %s", command, shell_word(a, action->copy));
+    return arena_printf(a, "ctl %s%s%s%s %s%s", command,
                         action->revision[0] != '\0' ? " --to " : "", action->revision,
                         action->keeps_replicas ? " --keep-replicas" : "",
                         name[0] == '-' ? "-- " : "", shell_word(a, word));

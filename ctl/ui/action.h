@@ -27,9 +27,10 @@ struct ui_action {
     const char *revision; /* of a rollback, in digits; "": the usual one */
     bool keeps_replicas;  /* of a rollback; the server decides it */
     const char *version;  /* of the target, as its plan has told it; "" in a request for a plan */
+    const char *copy;     /* of UI_FAILOVER: the ID of the copy that the user has seen */
 };
 
-/* Reads {action, target, replicas?, revision?, version?}. The texts are copied into the arena. */
+/* Reads {action, target, replicas?, revision?, version?, copy?}, and copies the texts. */
 int ui_action_parse(struct arena *a, const json_t *body, struct ui_action *ret,
                     struct err *e) MUST_CHECK;
 /* Returns a line for a shell, in which `name` stands for the target. */

@@ -83,6 +83,21 @@ static int read_node(struct context *c, const char *ref, struct target *t, struc
     return 0;
 }
 
+/* A failover that names its copy also goes ahead if the holder is back or later data exists. The
+ * page does not warn of that, so the leader must first accept a plan that names no copy. */
+static int check_failover(struct context *c, const char *id, struct err *e)
+{
+    struct dry_run d;
+
+    dry_run_begin(&d, c);
+    int rc = volume_send_failover(c, id, "", NULL, e);
+
+    if (rc == 0)
+        rc = dry_run_ask(&d, e);
+    dry_run_end(&d);
+    return rc;
+}
+
 static int read_volume(struct context *c, const char *id, struct target *t, struct err *e)
 {
     Skep__Object *o = NULL;
@@ -97,7 +112,7 @@ static int read_volume(struct context *c, const char *id, struct target *t, stru
     t->name = arena_printf(c->arena, "%s@%s", t->volume->spec->annotations->name,
                            t->volume->holder->hostname);
     t->version = arena_printf(c->arena, "%" PRIu64, t->volume->meta->version);
-    return 0;
+    return check_failover(c, t->volume->id, e);
 }
 
 static int read_target(struct context *c, const struct ui_action *action, struct target *ret,
@@ -137,7 +152,7 @@ static int send_change(struct context *c, struct ui_action *action, struct targe
     if (t->history != NULL)
         return roll_back_to(c, action, t->history, e);
     if (t->volume != NULL)
-        return volume_send_failover(c, t->volume->id, "", NULL, e);
+        return volume_send_failover(c, t->volume->id, action->copy, NULL, e);
     if (t->node != NULL) {
         t->node->spec->availability = action->type == UI_DRAIN
                                           ? SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN

@@ -353,6 +353,7 @@ json_t *ui_volume_row(const Skep__Volume *v)
     set_bool(row, "missing",
              v->missing && !v->released && strcmp(v->seen_on, v->holder->node_id) == 0);
     set_text(row, "standby", standby != NULL ? host_name(standby->host) : "");
+    set_text(row, "standbyId", standby != NULL ? standby->id : "");
     set_time(row, "standbyAt", standby != NULL ? standby->taken_at : 0);
     set_text(row, "standbyError", v->standby_error);
     set_move(row, v);

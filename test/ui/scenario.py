@@ -57,6 +57,13 @@ class Scenario:
             "return [...document.querySelectorAll('.host')]"
             ".find(e => e.querySelector('h3').textContent === arguments[0])?.textContent ?? ''", name))
 
+    def failover_refusal(self, copy: str) -> str:
+        """Asks for the plan as a dialog does that was opened before the cluster changed."""
+        return str(self.browser.driver.execute_async_script(
+            "import('/api.js').then(api => api.postJson('/api/changes/plan', arguments[0]))"
+            ".then(answer => answer.refusal, error => error.message).then(arguments[1])",
+            {"action": "failover", "target": "rows", "copy": copy}))
+
     def empty_cluster(self) -> None:
         """a new cluster is shown as healthy, with its hosts and its leader"""
         self.load(self.write)
@@ -177,7 +184,9 @@ class Scenario:
         ctl("node", "update", "--availability", "active", "w1")
         self.browser.go("#/volumes")
         self.browser.wait_text("w1, copied", "main")
-        self.browser.go("#/")
+        self.load(self.write)
+        assert "which is not down" in self.failover_refusal("w1")
+        self.load(self.read_only)
         lab("kill", "w2")
         self.browser.wait_text("Host w2 is down")
         self.browser.wait("web.1 on w1", lambda: "web.1" in self.host_card("w1") and "Down" in self.host_card("w2"))
@@ -188,7 +197,9 @@ class Scenario:
         assert "Fail over" not in browser.text(), "a read-only page offers a failover"
         self.load(self.write)
         browser.go("#/volumes")
-        open_dialog(browser, "failover", "ctl volume failover rows@w2", "main")
+        assert "none of the complete copies" in self.failover_refusal("gone")
+        copy = ctl("volume", "inspect", "--format", "{{(index .Copies 0).ID}}", "rows").strip()
+        open_dialog(browser, "failover", f"ctl volume failover --from {copy} rows@w2", "main")
         browser.wait_text("The standby copy on w1 was taken", "dialog")
         browser.wait_text("lose everything that was written after that", "dialog")
         assert "w2" in browser.text("td[data-label=Holder]"), "a plan has moved the volume"
@@ -211,14 +222,18 @@ class Scenario:
         self.browser.wait("the end of the banner", lambda: not self.browser.text("#banner").strip())
 
     def wrong_token(self) -> None:
-        """a page with a wrong token says so and shows nothing of the cluster, and a bookmark still works"""
+        """a page with a wrong token uses the stored one, or else says so and shows nothing of the cluster"""
         self.load(self.read_only)
         self.browser.open(self.read_only + "0")
-        self.browser.wait_text("token is missing or wrong", "#banner")
-        assert "talker" not in self.browser.text()
+        self.browser.wait("the hosts or a refusal", lambda: self.browser.text(".host, #banner").strip())
+        assert self.host_card("m1"), "the stored token was not tried"
         self.browser.open(self.read_only.split("?")[0])
         self.browser.wait("the hosts or a refusal", lambda: self.browser.text(".host, #banner").strip())
         assert self.host_card("m1"), "the wrong token has replaced the stored one"
+        self.browser.js("localStorage.clear()")
+        self.browser.open(self.read_only + "0")
+        self.browser.wait_text("token is missing or wrong", "#banner")
+        assert not self.host_card("m1") and "talker" not in self.browser.text()
 
     def only_own_requests(self) -> None:
         """no request went anywhere else"""

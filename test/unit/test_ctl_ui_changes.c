@@ -63,22 +63,30 @@ static const struct {
     struct ui_action action;
     const char *name, *command;
 } commands[] = {
-    { { UI_SCALE, "", 3, "", false, "" }, "web", "ctl service scale web=3" },
-    { { UI_RESTART, "", 0, "", false, "" }, "a_b", "ctl service update --force a_b" },
-    { { UI_ROLLBACK, "", 0, "", false, "" }, "web", "ctl service rollback web" },
-    { { UI_ROLLBACK, "", 0, "2", false, "" }, "web", "ctl service rollback --to 2 web" },
-    { { UI_PROMOTE, "", 0, "", false, "" }, "web", "ctl service promote web" },
-    { { UI_DRAIN, "", 0, "", false, "" }, "w1.lan", "ctl node update --availability drain w1.lan" },
-    { { UI_ACTIVATE, "", 0, "", false, "" }, "-w", "ctl node update --availability active -- -w" },
-    { { UI_FAILOVER, "", 0, "", false, "" }, "data@w2", "ctl volume failover data@w2" },
-    { { UI_ROLLBACK_STACK, "", 0, "1", true, "" },
+    { { UI_SCALE, "", 3, "", false, "", "" }, "web", "ctl service scale web=3" },
+    { { UI_RESTART, "", 0, "", false, "", "" }, "a_b", "ctl service update --force a_b" },
+    { { UI_ROLLBACK, "", 0, "", false, "", "" }, "web", "ctl service rollback web" },
+    { { UI_ROLLBACK, "", 0, "2", false, "", "" }, "web", "ctl service rollback --to 2 web" },
+    { { UI_PROMOTE, "", 0, "", false, "", "" }, "web", "ctl service promote web" },
+    { { UI_DRAIN, "", 0, "", false, "", "" },
+      "w1.lan",
+      "ctl node update --availability drain w1.lan" },
+    { { UI_ACTIVATE, "", 0, "", false, "", "" },
+      "-w",
+      "ctl node update --availability active -- -w" },
+    { { UI_FAILOVER, "", 0, "", false, "", "c;1" },
+      "data@w2",
+      "ctl volume failover --from 'c;1' data@w2" },
+    { { UI_ROLLBACK_STACK, "", 0, "1", true, "", "" },
       "a $b;",
       "ctl stack rollback --to 1 --keep-replicas 'a $b;'" },
-    { { UI_ROLLBACK_STACK, "", 0, "", false, "" }, "it's", "ctl stack rollback 'it'\\''s'" },
-    { { UI_ROLLBACK_STACK, "", 0, "", false, "" },
+    { { UI_ROLLBACK_STACK, "", 0, "", false, "", "" }, "it's", "ctl stack rollback 'it'\\''s'" },
+    { { UI_ROLLBACK_STACK, "", 0, "", false, "", "" },
       "a\n'\\",
       "ctl stack rollback $'a\\012\\047\\134'" },
-    { { UI_ROLLBACK_STACK, "", 0, "", false, "" }, "\xc3\xa9", "ctl stack rollback $'\\303\\251'" },
+    { { UI_ROLLBACK_STACK, "", 0, "", false, "", "" },
+      "\xc3\xa9",
+      "ctl stack rollback $'\\303\\251'" },
 };
 
 FIXTURE(setup, teardown);
@@ -92,6 +100,7 @@ TEST_LOOP(commands_are_quoted_for_a_shell, 0, ARRAY_LEN(commands))
 static const struct {
     const char *body, *named;
 } bad[] = {
+    { "{\"action\":\"failover\",\"target\":\"data\"}", "\"copy\"" },
     { "{\"target\":\"web\"}", "\"action\"" },
     { "{\"action\":\"remove\",\"target\":\"web\"}", "\"action\"" },
     { "{\"action\":\"restart\"}", "\"target\"" },

@@ -246,12 +246,13 @@ TEST(a_volume_shows_its_standby_and_its_move)
     v->operation->target = copy->host = NEW(volume_host);
     copy->host->hostname = text("w2");
     copy->role = SKEP__VOLUME_COPY__ROLE__STANDBY;
+    copy->id = text("c1");
     copy->taken_at = 5000000;
     v->copies = &copy;
     v->n_copies = 1;
     const char *event = change(o);
 
-    has(event, "\"standby\":\"w2\",\"standbyAt\":5,");
+    has(event, "\"standby\":\"w2\",\"standbyId\":\"c1\",\"standbyAt\":5,");
     has(event, "\"move\":\"move\",\"movePhase\":\"copying\",\"moveTo\":\"w2\"");
     v->operation->type = SKEP__VOLUME_OPERATION__TYPE__REFRESH;
     has(change(o), "\"move\":\"\"");
@@ -299,9 +300,14 @@ TEST(the_page_gets_the_verdict_of_every_situation)
         for (size_t i = 0; i < o->count; i++)
             ui_mirror_put(mirror, o->all[i]);
         const char *event = change(node);
+        const struct cause cause = situation_verdict(&arena, o).cause;
+        json_t *sentence = json_string(cause.text);
+        CLEANUP_FREE char *quoted = json_dumps(sentence, JSON_ENCODE_ANY);
 
-        has(event, arena_printf(&arena, "\"state\":\"%s\",\"cause\"",
-                                verdict_state_name(s->expected.state)));
+        json_decref(sentence);
+        ck_assert_int_eq(cause.reason, s->expected.reason);
+        has(event, arena_printf(&arena, "\"state\":\"%s\",\"cause\":%s,",
+                                verdict_state_name(s->expected.state), quoted));
         has(event, arena_printf(&arena, "\"wanted\":%d,\"running\":%d,", (int)s->expected.desired,
                                 (int)s->expected.running));
     }

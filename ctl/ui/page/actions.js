@@ -92,7 +92,7 @@ export function failoverAction(volume) {
   const holder = state.nodes.get(volume.holder);
   const lost = volume.missing || !holder || holder.state === 'down';
   return lost && volume.standbyAt > 0 && !volume.move && group(button({
-    target: volume.id, action: 'failover', verb: 'Fail over', title: `Fail over ${volume.name} to ${volume.standby}`,
+    target: volume.id, copy: volume.standbyId, action: 'failover', verb: 'Fail over', title: `Fail over ${volume.name} to ${volume.standby}`,
     warning: `The standby copy on ${volume.standby} was taken ${ago(volume.standbyAt)} (${clock(volume.standbyAt)}). ` +
       'The tasks lose everything that was written after that, also in the other volumes that they mount.',
     about: `Its tasks start on the copy. If ${volume.holderName} returns with the data, it keeps that aside until "ctl volume prune".`,

@@ -1,6 +1,6 @@
 // Requests to the program that serves the page.
 
-import { currentToken, keepToken } from './token.js';
+import { currentToken, dropToken, keepToken } from './token.js';
 
 /** An answer other than success. The status is 0 when there was no answer. */
 export class ApiError extends Error {
@@ -27,6 +27,7 @@ async function request(path, options) {
     keepToken(token);
     return response;
   }
+  if (response.status === 401 && dropToken(token)) return request(path, options);
   const body = await response.json().catch(() => null);
   throw new ApiError(body?.message ?? `The request failed with status ${response.status}.`, response.status);
 }

@@ -15,6 +15,7 @@ import { notice } from './widgets.js';
  * @property {string} title
  * @property {string} [about]
  * @property {string} [warning] What it loses.
+ * @property {string} [copy] The ID of the copy that a failover takes.
  * @property {string} [revision] The one that a rollback starts with.
  * @property {{label: string, value: number}} [count] The number that scaling starts from.
  */
@@ -136,9 +137,9 @@ class ChangeDialog {
   /** The leader computes one plan at a time, so the next request waits for this one. */
   async ask() {
     if (this.asking || !this.dialog.open) return;
-    const { edits, change: { action, target, count } } = this;
+    const { edits, change: { action, target, count, copy } } = this;
     const replicas = count && this.count.valueAsNumber;
-    const request = { action, target, replicas, revision: this.revision.value };
+    const request = { action, target, replicas, copy, revision: this.revision.value };
     this.asking = true;
     try {
       if (replicas !== undefined && !(Number.isSafeInteger(replicas) && replicas >= 0)) {

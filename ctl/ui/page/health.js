@@ -13,12 +13,12 @@ const FAILURES_MAX = 3;
 /** @type {import('./types.js').Health} */
 const UNKNOWN = { usage: {}, paths: [], standbyIntervals: {}, rootExpiresAt: 0, backedUpAt: null };
 
-/** `revision` grows with every change. `error` says why nothing is known, or is "". */
-export const health = { ...UNKNOWN, revision: 0, error: '' };
+/** `loaded` tells that a request has ended. `error` says why nothing is known, or is "". */
+export const health = { ...UNKNOWN, loaded: false, error: '' };
 
 /** @param {Partial<typeof health>} fields */
 export function setHealth(fields) {
-  Object.assign(health, UNKNOWN, { error: '' }, fields, { revision: health.revision + 1 });
+  Object.assign(health, UNKNOWN, { loaded: true, error: '' }, fields);
 }
 
 /** @param {() => void} onChange */
@@ -34,7 +34,7 @@ export function watchHealth(onChange) {
       setHealth(await getJson('/api/health', AbortSignal.timeout(PATIENCE_MS)));
       failures = 0;
     } catch (error) {
-      if (!state.outage && (++failures >= FAILURES_MAX || health.revision === 0)) setHealth({ error: errorText(error) });
+      if (!state.outage && (++failures >= FAILURES_MAX || !health.loaded)) setHealth({ error: errorText(error) });
     }
     busy = false;
     if (state.loaded) onChange();

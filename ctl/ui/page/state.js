@@ -16,8 +16,6 @@ const CLOCK_INTERVAL_MS = 5000;
 export const state = {
   loaded: false,
   version: 0,
-  /** Grows whenever a row changes, so that results can be cached. */
-  revision: 0,
   write: false,
   /** @type {Outage | null} */
   outage: null,
@@ -84,7 +82,6 @@ export function applyChange({ version, cluster, put, removed }) {
   }
   state.cluster = cluster ?? state.cluster;
   state.version = version;
-  state.revision++;
 }
 
 /** @param {import('./types.js').Snapshot} snapshot */

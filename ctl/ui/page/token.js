@@ -5,7 +5,7 @@
 const KEY = 'skep.token';
 
 const address = new URL(location.href);
-/** The token in this tab's address, until it is stored. */
+/** The token in this tab's address, until it is stored or refused. */
 let given = address.searchParams.get('token');
 if (given !== null) {
   address.searchParams.delete('token');
@@ -30,4 +30,10 @@ export function keepToken(token) {
   } catch {
     // The token then lasts until the page is reloaded.
   }
+}
+
+/** Gives up a token that the server has refused, and tells whether there is another to try. @param {string} token */
+export function dropToken(token) {
+  if (token === given) given = null;
+  return currentToken() !== '' && currentToken() !== token;
 }

@@ -133,6 +133,7 @@
  * @property {number} backedUpAt
  * @property {boolean} missing Its node no longer has it.
  * @property {string} standby The name of the host with the standby copy, or "".
+ * @property {string} standbyId The ID of that copy.
  * @property {number} standbyAt When that copy was taken.
  * @property {string} standbyError
  * @property {string} move "", move or failover: what is under way.
