@@ -27,15 +27,30 @@ bool service_may_complete(const Skep__ServiceSpec *spec)
            (policy != NULL && policy->condition != SKEP__RESTART_CONDITION__RESTART_ANY);
 }
 
+/* A task that has its image needs no new registry credentials. */
+static bool body_equal(const Skep__TaskSpec *a, const Skep__TaskSpec *b)
+{
+    Skep__TaskSpec x = *a, y = *b;
+    Skep__ContainerSpec xc = SKEP__CONTAINER_SPEC__INIT, yc = SKEP__CONTAINER_SPEC__INIT;
+
+    if (a->container != NULL) {
+        xc = *a->container;
+        x.container = &xc;
+    }
+    if (b->container != NULL) {
+        yc = *b->container;
+        y.container = &yc;
+    }
+    x.placement = y.placement = NULL;
+    xc.registry_auth = yc.registry_auth = (char *)"";
+    return message_equal(&x.base, &y.base);
+}
+
 bool service_specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
-    if (a->task == NULL || b->task == NULL)
-        return false;
-    Skep__TaskSpec x = *a->task, y = *b->task;
-
-    x.placement = y.placement = NULL;
-    return message_equal(&x.base, &y.base) && message_equal((const ProtobufCMessage *)a->endpoint,
-                                                            (const ProtobufCMessage *)b->endpoint);
+    return a->task != NULL && b->task != NULL && body_equal(a->task, b->task) &&
+           message_equal((const ProtobufCMessage *)a->endpoint,
+                         (const ProtobufCMessage *)b->endpoint);
 }
 
 Skep__UpdateStatus__State service_update_state(const Skep__Service *s)

@@ -1,32 +1,12 @@
 #include "managerd/store/release.h"
 
-#include "common/message.h"
+#include "common/model/service.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/spec.h"
 
-static bool body_equal(const Skep__TaskSpec *a, const Skep__TaskSpec *b)
-{
-    Skep__TaskSpec x = *a, y = *b;
-    Skep__ContainerSpec xc = SKEP__CONTAINER_SPEC__INIT, yc = SKEP__CONTAINER_SPEC__INIT;
-
-    if (a->container != NULL) {
-        xc = *a->container;
-        x.container = &xc;
-    }
-    if (b->container != NULL) {
-        yc = *b->container;
-        y.container = &yc;
-    }
-    x.placement = y.placement = NULL;
-    xc.registry_auth = yc.registry_auth = (char *)"";
-    return message_equal(&x.base, &y.base);
-}
-
 bool release_same_tasks(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
-    return a->task != NULL && b->task != NULL && body_equal(a->task, b->task) &&
-           message_equal((const ProtobufCMessage *)a->endpoint,
-                         (const ProtobufCMessage *)b->endpoint);
+    return service_specs_agree(a, b);
 }
 
 bool release_is_pending(const Skep__Service *service)

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/message.h"
 #include "test/lib/unit.h"
 
 TEST_LOOP(the_verdict, 0, situation_count)
@@ -24,4 +25,24 @@ TEST_LOOP(the_verdict, 0, situation_count)
                   "%s: another culprit", s->name);
     ck_assert_msg((v.cause.text[0] == '\0') == (v.cause.reason == REASON(NONE)), "%s: '%s'",
                   s->name, v.cause.text);
+}
+
+TEST(new_registry_credentials_outdate_no_task)
+{
+    static const struct situation kept = {
+        .replicas = 1,
+        .tasks = { { .slot = 1,
+                     .state = SKEP__TASK_STATE__TASK_RUNNING,
+                     .desired = SKEP__TASK_STATE__TASK_RUNNING,
+                     .old_spec = true } },
+    };
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation_objects *o = situation_build(&a, &kept);
+    Skep__ServiceSpec *before =
+        (Skep__ServiceSpec *)message_clone_arena(&a, &o->service->spec->base);
+
+    ck_assert_int_eq(situation_verdict(&a, o).state, VERDICT_STARTING);
+    before->task->container->registry_auth = (char *)"expired";
+    o->revisions[0]->spec = before;
+    ck_assert_int_eq(situation_verdict(&a, o).state, VERDICT_RUNNING);
 }
