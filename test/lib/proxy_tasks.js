@@ -1,0 +1,53 @@
+// Serves as the tasks of proxy_rig.c: HTTP/1.1 on the ports 8000 and 8001, and gRPC on 9000.
+const crypto = require('crypto');
+const http = require('http');
+const http2 = require('http2');
+
+// Describes the request.
+function answer(request, response) {
+  const socket = request.socket;
+  let size = 0;
+
+  if (request.url === '/stream') {
+    response.write('first event\n');
+    return;
+  }
+  socket.requests = (socket.requests || 0) + 1;
+  request.on('data', (data) => (size += data.length));
+  request.on('end', () => {
+    const headers = Object.entries(request.headers).map(([name, value]) => `${name}=${value}\n`);
+    const connection = `task=${socket.localAddress}:${socket.localPort} from=${socket.remoteAddress}`;
+
+    response.end(`${connection} reused=${socket.requests > 1} url=${request.url} size=${size}\n${headers.join('')}`);
+  });
+}
+
+function echo(request, socket) {
+  const key = `${request.headers['sec-websocket-key']}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`;
+  const accept = crypto.createHash('sha1').update(key).digest('base64');
+
+  socket.on('error', () => socket.destroy());
+  socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\n');
+  socket.write(`Upgrade: ${request.headers.upgrade}\r\nSec-WebSocket-Accept: ${accept}\r\n\r\n`);
+  if (request.headers.upgrade === 'websocket') {
+    socket.pipe(socket);
+  } else {
+    socket.end();
+  }
+}
+
+function call(request, response) {
+  request.resume().on('end', () => {
+    response.addTrailers({ 'grpc-status': '0' });
+    response.end(`task=${request.socket.localAddress}\n`);
+  });
+}
+
+let last;
+for (const address of ['127.0.1.1', '127.0.1.2', '127.0.1.3']) {
+  for (const port of [8000, 8001]) {
+    http.createServer({ keepAliveTimeout: 0 }, answer).on('upgrade', echo).listen(port, address);
+  }
+  last = http2.createServer(call).listen(9000, address);
+}
+last.on('listening', () => console.log('ready'));
