@@ -207,8 +207,11 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
         return PROXY_FAILED;
     struct proxy_processes processes = ask_master(d, a);
 
-    if (worker.pid == 0 || worker.pid != processes.worker)
+    if (worker.pid == 0 || worker.pid != processes.worker) {
+        if (waited_ms(d) >= WAIT_MS_MAX)
+            proxy_files_prune(d->haproxy.folder, &d->files);
         return wait_or_fail(d, "HAProxy does not run or answer; " SEE_JOURNAL);
+    }
     /* The master has answered, so it is not reading the former files. */
     proxy_files_prune(d->haproxy.folder, &d->files);
     limit_old_workers(&processes);

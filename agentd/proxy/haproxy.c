@@ -71,12 +71,13 @@ static const char *first_alert(struct arena *a, const char *output)
     char *line = arena_strdup(a, alert != NULL ? alert + strcspn(alert, ":") : output);
 
     line += strspn(line, ": ");
-    size_t length = strcspn(line, "\n");
+    const char *next = strstr(line, "\n[");
+    size_t length = next != NULL ? (size_t)(next - line) : strlen(line);
 
     line[length] = '\0';
     for (char *c = line; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~' || *c == '"')
-            *c = '\'';
+            *c = ' ';
     }
     return length > CHARS_MAX ? line + length - CHARS_MAX : line;
 }

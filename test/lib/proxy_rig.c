@@ -153,7 +153,8 @@ void proxy_rig_turn(struct proxy_rig *r)
         return;
     (void)spawn_wait(&r->haproxy);
     if (access(config, F_OK) == 0)
-        start((const char *[]){ HAPROXY, "-W", "-f", config, "-S", master, NULL }, &r->haproxy);
+        start((const char *[]){ HAPROXY, "-q", "-W", "-f", config, "-S", master, NULL },
+              &r->haproxy);
 }
 
 const Skep__ProxyHealth *proxy_rig_apply(struct proxy_rig *r)

@@ -1,6 +1,7 @@
 /* Tests agentd/proxy with the real HAProxy. */
 #include "test/lib/unit.h"
 
+#include <inttypes.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
@@ -9,10 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agentd/proxy/haproxy.h"
+#include "agentd/proxy/files.h"
 #include "common/folder.h"
 #include "common/thread.h"
 #include "test/lib/proxy_rig.h"
+#include "test/lib/tmpdir.h"
 
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define THUMBPRINT "0123456789012345678901234567890123456789-_A"
@@ -255,8 +257,8 @@ TEST(tasks_change_without_a_reload)
     HAS(REQUEST("https://a.test", .client = client), "task=127.0.1.1");
     move_first_task(2);
     HAS(REQUEST("https://a.test", .client = client), "task=127.0.1.2");
-    while (strstr(REQUEST("https://a.test", .client = client), "reused=true") == NULL)
-        continue;
+    for (int i = 0; strstr(REQUEST("https://a.test", .client = client), "reused=true") == NULL; i++)
+        ck_assert_msg(i < 100, "no connection to the new task is reused");
     HAS(REQUEST("https://a.test/rpc", .body = "x", .headers = { GRPC }), "task=127.0.1.2");
     rig.backends[0].draining = true;
     apply();
@@ -430,6 +432,41 @@ TEST(the_proxy_ends_with_its_routes_and_waits_for_its_ports)
     while (proxy_health(rig.proxy, &rig.arena)->error[0] != '\0')
         proxy_rig_turn(&rig);
     HAS(REQUEST("https://a.test"), "task=127.0.1.1");
+}
+
+TEST(a_host_without_ipv6_gets_a_valid_configuration)
+{
+    struct haproxy haproxy = { .folder = arena_printf(&rig.arena, "%s/other", rig.dir) };
+    enum proxy_verdict verdict = PROXY_UNCHECKED;
+    const struct proxy_input input = { .routes = &rig.routes, .verdicts = &verdict };
+    const struct proxy_host host = { .folder = haproxy.folder, .ipv6 = false };
+    struct proxy_files files = { .routes = &rig.routes,
+                                 .table = proxy_table_make(&rig.arena, &input) };
+
+    files.config = proxy_config_make(&rig.arena, &files.table, &host);
+    ck_assert_ptr_null(strstr(files.config.text, "::"));
+    ck_assert_int_eq(proxy_files_check(&haproxy, &files, &verdict, NULL), 0);
+    ck_assert_int_eq(verdict, PROXY_ACCEPTED);
+    tmpdir_remove(xstrdup(haproxy.folder));
+}
+
+TEST(a_failed_reload_is_reported_while_the_former_routes_serve)
+{
+    apply();
+    const char *pem = arena_printf(&rig.arena, "%s/proxy/%016" PRIx64 ".pem", rig.dir,
+                                   rig.routes.certificates[0]->digest);
+
+    ck_assert_int_eq(truncate(pem, 10), 0);
+    proxy_rig_service(&rig, "a.test/new:8000", 3);
+    rig.backends[0].address.bytes[3] = 2;
+    HAS(proxy_rig_apply(&rig)->error, "cannot reload");
+    HAS(REQUEST("https://a.test/new"), "task=127.0.1.2");
+    rig.routes.n_certificates = 0;
+    proxy_rig_certificate(&rig, "a.test");
+    (void)proxy_rig_apply(&rig);
+    while (proxy_health(rig.proxy, &rig.arena)->error[0] != '\0')
+        proxy_rig_turn(&rig);
+    HAS(REQUEST("https://a.test/new"), "task=127.0.1.3");
 }
 
 TEST(a_thousand_routes_load_and_change)

@@ -6,7 +6,7 @@
 #include "common/ip.h"
 #include "proto/https.pb-c.h"
 
-/* A task that is not ready, or cannot be reached, is no backend. */
+/* A task that is not ready, or is about to stop, is no backend. */
 struct proxy_backend {
     const char *service_id;
     struct ip address;

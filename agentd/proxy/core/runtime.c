@@ -71,11 +71,13 @@ struct proxy_processes proxy_read_processes(struct arena *a, const char *answer)
 struct proxy_worker proxy_read_worker(struct arena *a, const char *answer)
 {
     struct proxy_worker w = { 0 };
+    bool in_backends = false;
     bool in_servers = false;
     size_t lines = 1;
 
     for (const char *c = strchr(answer, '\n'); c != NULL; c = strchr(c + 1, '\n'))
         lines++;
+    w.backends = arena_array(a, lines, sizeof(*w.backends));
     w.enabled = arena_array(a, lines, sizeof(*w.enabled));
     w.disabled = arena_array(a, lines, sizeof(*w.disabled));
     for (char *rest = arena_strdup(a, answer); rest != NULL;) {
@@ -87,7 +89,10 @@ struct proxy_worker proxy_read_worker(struct arena *a, const char *answer)
         } else if (strcmp(words[0], "description:") == 0) {
             w.digest = number_or_zero(words[1]);
         } else if (strcmp(words[0], "#") == 0) {
-            in_servers = true;
+            in_backends = strcmp(words[1], "name") == 0;
+            in_servers = strcmp(words[1], "be_id") == 0;
+        } else if (in_backends) {
+            w.backends[w.backend_count++] = words[0];
         } else if (in_servers && words[COLUMN_ADMIN_STATE][0] != '\0') {
             const char *name =
                 arena_printf(a, "%s/%s", words[COLUMN_BACKEND], words[COLUMN_SERVER]);
@@ -100,6 +105,7 @@ struct proxy_worker proxy_read_worker(struct arena *a, const char *answer)
     }
     if (!in_servers || strstr(answer, "\nStopping: 0\n") == NULL)
         w.pid = 0;
+    qsort(w.backends, w.backend_count, sizeof(*w.backends), text_list_compare);
     qsort(w.enabled, w.enabled_count, sizeof(*w.enabled), text_list_compare);
     qsort(w.disabled, w.disabled_count, sizeof(*w.disabled), text_list_compare);
     return w;
@@ -135,6 +141,8 @@ static const char **update_backend(struct arena *a, const struct proxy_pool *poo
     const char *prefix = arena_printf(a, "%s%s/", pool->name, protocol->suffix);
     size_t length = strlen(prefix);
 
+    if (!sorted_has(w->backends, w->backend_count, pool->name))
+        return end;
     for (size_t i = 0; i < pool->server_count; i++) {
         const char *name = arena_printf(a, "%s%s", prefix, pool->servers[i]);
 

@@ -6,7 +6,7 @@
 #include "agentd/proxy/core/table.h"
 
 #define PROXY_MASTER_QUERY "show proc"
-#define PROXY_WORKER_QUERY "show info; show servers state"
+#define PROXY_WORKER_QUERY "show info; show backend; show servers state"
 
 struct proxy_processes {
     int master, worker, oldest_worker; /* 0 = there is none */
@@ -19,11 +19,13 @@ struct proxy_worker {
     uint64_t digest;
     const char **enabled, **disabled; /* BACKEND/SERVER, sorted */
     size_t enabled_count, disabled_count;
+    const char **backends; /* sorted */
+    size_t backend_count;
 };
 
 struct proxy_processes proxy_read_processes(struct arena *a, const char *answer);
 struct proxy_worker proxy_read_worker(struct arena *a, const char *answer);
-/* Returns a list that ends with NULL. Pools that the table lacks serve on until the reload. */
+/* Returns a list that ends with NULL. Pools that either side lacks are left to the reload. */
 const char **proxy_server_commands(struct arena *a, const struct proxy_table *t,
                                    const struct proxy_worker *worker);
 
