@@ -424,6 +424,11 @@ TEST(the_proxy_ends_with_its_routes_and_waits_for_its_ports)
 
     ck_assert_int_eq(setsockopt(other, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
     ck_assert_int_eq(bind(other, (const struct sockaddr *)&address, sizeof(address)), 0);
+    /* The agent reserves a published port in this way, which must not rule out a route. */
+    ck_assert_int_eq(setsockopt(other, SOL_SOCKET, SO_REUSEADDR, &(int){ 0 }, sizeof(int)), 0);
+    HAS(proxy_rig_apply(&rig)->error, "still reserved");
+    ck_assert_str_eq(proxy_obstacle(rig.proxy), "");
+    ck_assert_int_eq(setsockopt(other, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
     ck_assert_int_eq(listen(other, 1), 0);
     while (proxy_obstacle(rig.proxy)[0] == '\0')
         proxy_rig_turn(&rig);
