@@ -2,12 +2,11 @@
 
 #include <string.h>
 
+#include "common/ip.h"
 #include "common/message.h"
 #include "common/model/route.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
-
-enum { IPV4_BITS = 32, IPV6_BITS = 128 };
 
 /* ---- values ---- */
 
@@ -33,15 +32,11 @@ int parse_redirect(struct arena *a, const char *text, const char **ret, struct e
 
 int parse_allowed(struct arena *a, const char *text, const char **ret, struct err *e)
 {
-    char *length = arena_strdup(a, text);
-    const char *address = strsep(&length, "/");
-    uint64_t bits = 0;
-    uint64_t bits_max = strchr(address, ':') != NULL ? IPV6_BITS : IPV4_BITS;
+    struct ip_net net;
 
-    if (!parse_is_ip(address) || (length != NULL && text_parse_u64(length, &bits, NULL) < 0) ||
-        bits > bits_max)
+    if (ip_net_parse_host(text, &net, NULL) < 0)
         return err_set(e, ERR_INVALID, "give an address or a subnet, such as 192.0.2.0/24");
-    *ret = text;
+    *ret = arena_strdup(a, text);
     return 0;
 }
 

@@ -1,6 +1,6 @@
 /* Lets a route move between the services of one deployment. The managers accept one owner at a
- * time, and the services are sent in the order of their dependencies. An owner that comes after its
- * successor therefore gives the route up beforehand. */
+ * time, and an update that may be rolled back keeps its former routes. The owner therefore gives
+ * the route up beforehand, in an update of its own. */
 #include <string.h>
 
 #include "common/message.h"
@@ -8,8 +8,7 @@
 #include "ctl/ops/service.h"
 #include "ctl/stack/deployment.h"
 
-static bool collides(const struct route *held, const char *certificate,
-                     const Skep__HttpsSpec *wanted)
+static bool collides(const struct route *held, const Skep__HttpsSpec *wanted)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct route *routes = NULL;
@@ -19,16 +18,14 @@ static bool collides(const struct route *held, const char *certificate,
         if (strcmp(routes[i].name, held->name) != 0)
             continue;
         if (strcmp(routes[i].path, held->path) == 0 || routes[i].redirect != NULL ||
-            held->redirect != NULL || strcmp(wanted->certificate, certificate) != 0)
+            held->redirect != NULL)
             return true;
     }
     return false;
 }
 
-/* Removes the routes or redirects that collide with those of the plan's first `earlier` services.
- */
-static void remove_taken(const struct stack_plan *plan, size_t earlier, const char *certificate,
-                         size_t *count, char **texts)
+/* Removes the routes or redirects that collide with those of the plan's other services. */
+static void remove_taken(const struct stack_plan *plan, size_t owner, size_t *count, char **texts)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     size_t kept = 0;
@@ -39,8 +36,8 @@ static void remove_taken(const struct stack_plan *plan, size_t earlier, const ch
                      route_parse_redirect(&a, texts[i], &held, NULL) == 0;
         bool taken = false;
 
-        for (size_t k = 0; valid && !taken && k < earlier; k++)
-            taken = collides(&held, certificate, plan->services.items[k]->https);
+        for (size_t k = 0; valid && !taken && k < plan->services.count; k++)
+            taken = k != owner && collides(&held, plan->services.items[k]->https);
         if (!taken)
             texts[kept++] = texts[i];
     }
@@ -58,12 +55,14 @@ static int release_routes(const struct deployment *d, size_t index, struct err *
     Skep__Service *s = (Skep__Service *)message_clone_arena(&c->arena, &there->base);
     Skep__HttpsSpec *https = s->spec->https;
 
-    remove_taken(&d->plan, index, https->certificate, &https->n_routes, https->routes);
-    remove_taken(&d->plan, index, https->certificate, &https->n_redirects, https->redirects);
+    remove_taken(&d->plan, index, &https->n_routes, https->routes);
+    remove_taken(&d->plan, index, &https->n_redirects, https->redirects);
     if (message_equal(&https->base, &there->spec->https->base))
         return 0;
     if (https->n_routes + https->n_redirects == 0)
         s->spec->https = NULL;
+    if (s->spec->update != NULL)
+        s->spec->update->failure_action = SKEP__UPDATE_FAILURE_ACTION__FAILURE_PAUSE;
     (void)fprintf(c->out, "Moving routes away from service %s\n", name);
     int rc = service_send_spec(ctl_context(c), s, e);
 
@@ -74,7 +73,7 @@ int deployment_release_routes(const struct deployment *d, struct err *e)
 {
     int rc = 0;
 
-    for (size_t i = 1; rc == 0 && i < d->plan.services.count; i++)
+    for (size_t i = 0; rc == 0 && i < d->plan.services.count; i++)
         rc = release_routes(d, i, e);
     return rc;
 }
