@@ -236,7 +236,7 @@ ${\ table([qw(Treatment Keys)], @in_stacks)}
 Under `x-skep` in a service, these keys set the option of `ctl service create` with the same name:
 ${\ join ', ', @settings}.
 
-`ctl compose up` refuses an unknown key, and `ctl stack deploy` warns of it. A volume has [its own keys](volumes.md#claims-and-policies).
+`ctl compose up` refuses an unknown key, and `ctl stack deploy` warns of it, or refuses it beside `https`. A volume has [its own keys](volumes.md#claims-and-policies).
 END
 }
 
