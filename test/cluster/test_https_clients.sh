@@ -1,11 +1,12 @@
 #!/bin/bash
 # Routes as users write them: docs/how-to/https.md, options, projects, stack files and Docker's client.
-# lab: -m 1 -w 0 --acme
+# lab: own
 # seconds: 45
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/page.sh"
 printed=$(mktemp)
-trap 'rm -f "$printed"' EXIT
+trap 'rm -f "$printed"; lab down 2>/dev/null' EXIT
+check "a lab starts" lab up -m 1 -w 0 --acme || finish
 
 run() { lab exec "$1" bash -ec "mkdir -p /run/site; cd /run/site; $2"; }
 prepare() { lab "$@"; }
