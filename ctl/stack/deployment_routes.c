@@ -1,6 +1,6 @@
 /* Lets a route move between the services of one deployment. The managers accept one owner at a
- * time, and an update that may be rolled back keeps its former routes. The owner therefore gives
- * the route up beforehand, in an update of its own. */
+ * time, and the services are sent in the order of their dependencies. An owner that comes after its
+ * successor therefore gives the route up beforehand. */
 #include <string.h>
 
 #include "common/message.h"
@@ -24,7 +24,7 @@ static bool collides(const struct route *held, const Skep__HttpsSpec *wanted)
     return false;
 }
 
-/* Removes the routes or redirects that collide with those of the plan's other services. */
+/* Removes the routes or redirects that collide with those of the services before the owner. */
 static void remove_taken(const struct stack_plan *plan, size_t owner, size_t *count, char **texts)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -36,8 +36,8 @@ static void remove_taken(const struct stack_plan *plan, size_t owner, size_t *co
                      route_parse_redirect(&a, texts[i], &held, NULL) == 0;
         bool taken = false;
 
-        for (size_t k = 0; valid && !taken && k < plan->services.count; k++)
-            taken = k != owner && collides(&held, plan->services.items[k]->https);
+        for (size_t k = 0; valid && !taken && k < owner; k++)
+            taken = collides(&held, plan->services.items[k]->https);
         if (!taken)
             texts[kept++] = texts[i];
     }
@@ -61,8 +61,6 @@ static int release_routes(const struct deployment *d, size_t index, struct err *
         return 0;
     if (https->n_routes + https->n_redirects == 0)
         s->spec->https = NULL;
-    if (s->spec->update != NULL)
-        s->spec->update->failure_action = SKEP__UPDATE_FAILURE_ACTION__FAILURE_PAUSE;
     (void)fprintf(c->out, "Moving routes away from service %s\n", name);
     int rc = service_send_spec(ctl_context(c), s, e);
 

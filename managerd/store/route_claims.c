@@ -151,6 +151,9 @@ static int check_service(const struct claim *c, const Skep__Service *other, stru
     const Skep__ServiceSpec *fallback = route_claims_fallback(other);
     int rc = check_against(c, other->spec, e);
 
+    /* One deployment can move a name. A failed update of its former owner then pauses. */
+    if (is_in_stack(other->spec, revisions_stack_name(c->spec)))
+        return rc;
     if (rc == 0 && fallback != NULL && check_against(c, fallback, NULL) < 0)
         return err_set(e, ERR_PRECONDITION,
                        "https: service %s keeps its former names, and ports 80 and 443, while it "

@@ -7,7 +7,7 @@
 #include "managerd/store/store.h"
 
 /* Returns the spec to which the service would roll back by itself, or NULL. That spec keeps its
- * claims. */
+ * claims, except against its own stack. */
 const Skep__ServiceSpec *route_claims_fallback(const Skep__Service *service);
 bool route_claims_uses_secret(const Skep__ServiceSpec *spec, const char *name);
 /* Checks a spec for the service with this id, which is "" for a new one. The services of

@@ -25,6 +25,7 @@ says "its certificate stays" "^shop.example.com unused" ctl route ls --format '{
 
 # ---- options ----
 
+check "Docker's API starts" start_api m1
 check "a service gets routes" ctl service create -d --no-resolve-image --name plain --replicas 0 --https A.example.com:80/api \
     --https b.example.com:80 --https-allow 10.0.0.0/8 --volume-failover-after 7m busybox
 says "a plan shows a new route" '\+ https: c.example.com:80' update --dry-run --https-add c.example.com:80 plain
@@ -70,6 +71,9 @@ stack=(stack deploy --resolve-image never -c - pair)
 up=(compose -p pair -f - up -d)
 check "a stack has two routes" deploy one two ctl "${stack[@]}"
 check "it swaps them" deploy two one ctl "${stack[@]}"
+check "it rolls back" ctl stack rollback -d pair
+same "to the former routes" '{"Routes":["one.example.com:80"]}' "$(https_of pair_a)"
+check "it swaps them again" deploy two one ctl "${stack[@]}"
 check "Docker's client deploys it without reading x-skep" deploy two one docker_api "${stack[@]}"
 same "and the routes stay" '{"Routes":["two.example.com:80"]}' "$(https_of pair_a)"
 says "compose up swaps them back" "^b: https://two.example.com$" deploy one two ctl "${up[@]}"
