@@ -15,7 +15,6 @@ https_of() { ctl service inspect "$1" | jq -c '.[0].Spec.HTTPS'; }
 update() { ctl service update -d "$@"; }
 
 for name in one two; do lab acme dns "$name.example.com" m1; done
-follow concepts/security.md || finish
 follow how-to/https.md || finish
 says "a one-off command runs beside the routed service" hello run m1 "ctl compose run --rm -T web echo hello"
 check "a changed password is deployed" run m1 "echo admin:$(printf %q "$(openssl passwd -5 other)") >users.txt; ctl compose up -d"
@@ -79,4 +78,9 @@ same "and the routes stay" '{"Routes":["two.example.com:80"]}' "$(https_of pair_
 says "compose up swaps them back" "^b: https://two.example.com$" deploy one two ctl "${up[@]}"
 refuses "a name of another service is refused" "plain" deploy two a ctl "${up[@]}"
 same "before anything has changed" '{"Routes":["two.example.com:80"]}' "$(https_of pair_b)"
+
+# This comes last, because the kernel may be unable to encrypt.
+check "all routes are removed" ctl service rm plain pair_a pair_b
+eventually 30 "their tasks have ended" no_output lab exec m1 docker ps -aq
+follow concepts/security.md
 finish
