@@ -1,7 +1,7 @@
 #!/bin/bash
 # Routes as users write them: docs/how-to/https.md, options, projects, stack files and Docker's client.
 # lab: own
-# seconds: 45
+# seconds: 30
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/page.sh"
 printed=$(mktemp)
