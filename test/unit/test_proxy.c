@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "agentd/proxy/files.h"
@@ -453,6 +454,34 @@ TEST(a_host_without_ipv6_gets_a_valid_configuration)
     ck_assert_int_eq(proxy_files_check(&haproxy, &files, &verdict, NULL), 0);
     ck_assert_int_eq(verdict, PROXY_ACCEPTED);
     tmpdir_remove(xstrdup(haproxy.folder));
+}
+
+/* Debian 12's headers lack these operations of prctl(). */
+enum { SET_MDWE = 65, GET_MDWE = 66 };
+
+static void deny_write_execute(const void *ctx)
+{
+    (void)ctx;
+    spawn_require(prctl(SET_MDWE, 1L, 0L, 0L, 0L) == 0, "deny executable memory");
+}
+
+TEST(the_check_needs_no_executable_memory)
+{
+    SKIP_UNLESS(prctl(GET_MDWE, 0L, 0L, 0L, 0L) >= 0, "needs Linux 6.3");
+    const char *config = arena_printf(&rig.arena, "%s/proxy/haproxy.cfg", rig.dir);
+    const char *argv[] = { "/usr/sbin/haproxy", "-q", "-c", "-f", config, NULL };
+    const char *env[] = { PROXY_CERTIFICATES_VARIABLE "=/dev/null", NULL };
+    const struct spawn check = { .argv = argv,
+                                 .env = env,
+                                 .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME },
+                                 .prepare = deny_write_execute };
+    struct child child;
+
+    require_password(proxy_rig_service(&rig, "a.test/admin:8000", 2), "user", HASH_OF_SECRET);
+    rig.routes.thumbprint = (char *)THUMBPRINT;
+    apply();
+    ck_assert_int_eq(spawn_start(&check, &child, NULL), 0);
+    ck_assert_int_eq(spawn_wait(&child), 0);
 }
 
 TEST(a_failed_reload_is_reported_while_the_former_routes_serve)

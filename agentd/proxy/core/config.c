@@ -291,6 +291,15 @@ static void write_forwarding(struct writer *w)
                   "  default_backend unknown\n");
 }
 
+/* Hides rules with regular expressions from the check. HAProxy compiles those to machine code,
+ * which agentd's unit forbids to its children. */
+static void write_unchecked(struct writer *w, void (*write_rules)(struct writer *))
+{
+    PUT(&w->text, ".if !defined(" PROXY_CERTIFICATES_VARIABLE ")\n");
+    write_rules(w);
+    PUT(&w->text, ".endif\n");
+}
+
 /* ---- backends ---- */
 
 static void write_fixed_backends(struct writer *w)
@@ -360,9 +369,9 @@ struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table 
     write_listeners(&w);
     write_client(&w);
     write_handover(&w);
-    write_names(&w);
+    write_unchecked(&w, write_names);
     write_routes(&w);
-    write_spelling_check(&w);
+    write_unchecked(&w, write_spelling_check);
     write_forwarding(&w);
     write_fixed_backends(&w);
     const char *head = arena_strdup(a, buf_str(&w.text));
