@@ -36,6 +36,16 @@ def stream(name):
     print(*(first + response.read()).decode().split())
 
 
+def proxied(name, through, source, client):
+    """Acts as an outer proxy that states a client's address with the PROXY protocol."""
+    plain = socket.create_connection((through, 443), TIMEOUT_S, (source, 0))
+    plain.sendall(f"PROXY TCP4 {client} {source} 50000 443\r\n".encode())
+    connection = Connection(name, through)
+    connection.sock = TLS.wrap_socket(plain, server_hostname=name)
+    connection.request("GET", "/")
+    print(connection.getresponse().read().decode())
+
+
 def websocket(url, flag_file=""):
     """Exchanges messages over one connection while the file exists, and once more."""
     import asyncio
@@ -97,4 +107,5 @@ def load(flag_file, names, hosts):
         threading.Thread(target=post_repeatedly, args=(flag_file, Connection(name, host), kind, pauses_s[kind])).start()
 
 
-{"stream": stream, "websocket": websocket, "grpc_echo": grpc_echo, "load": load}[sys.argv[1]](*sys.argv[2:])
+COMMANDS = {"stream": stream, "proxied": proxied, "websocket": websocket, "grpc_echo": grpc_echo, "load": load}
+COMMANDS[sys.argv[1]](*sys.argv[2:])
