@@ -1,13 +1,13 @@
 #!/bin/bash
 # The demo (`make demo`): a shop runs on a cluster of three managers and two workers on this machine, and takes orders
-# while it is updated and hosts lose power. Every claim is checked; the exit status is 0 if all of them held. --keep
+# by HTTPS while it is updated and hosts lose power. Every claim is checked; the exit status is 0 if all of them held. --keep
 # leaves the lab up. DEMO_STEPS names the steps to run, if not all.
 #
 # To add a step, write a function step_NAME and add NAME to STEPS. A step says what is done (`say`, `run`) and what
 # happened (`result`), in four lines or so. It starts and ends with a complete shop on five Ready nodes, and customers
 # are ordering through $customer_hosts meanwhile.
 set -u
-STEPS=(cluster images deploy order move rotation plan update rollback scale bad_update why worker_loss rebalance
+STEPS=(cluster images deploy https order move rotation plan update rollback scale bad_update why worker_loss rebalance
     leader_loss drain books)
 [ -z "${DEMO_STEPS:-}" ] || read -ra STEPS <<<"$DEMO_STEPS"
 here=$(cd "$(dirname "$0")" && pwd)
@@ -112,13 +112,15 @@ orders_resume() {
 }
 
 db_host() { ctl volume ls --filter name=shop_data --format '{{.Node}}'; }
-api_has_version() { lab exec client curl -s -m 10 -d '{"item": "honey"}' http://w1:8080/orders | grep "\"version\": \"$1\""; }
+through() { lab exec client curl -sSf -m 30 --connect-to "::$1:" "${@:2}"; }
+api_has_version() { through w1 -d '{"item": "honey"}' "$shop_url/orders" | grep "\"version\": \"$1\""; }
 
 # ---- the steps --------------------------------------------------------------------------------------
 
 step_cluster() {
-    say "A cluster on this machine: five hosts, each with a Docker engine of its own"
-    run lab up -m 3 -w 2
+    say "A cluster on this machine: five hosts, each with a Docker engine of its own, and a stand-in for Let's Encrypt"
+    run lab up -m 3 -w 2 --acme
+    run lab acme dns shop.example.com m1 m2 m3 w1 w2
     result "Ready: $(nodes | awk '{ printf "%s%s%s", (NR > 1 ? ", " : ""), $1, ($3 == "Leader" ? " (leader)" : $3 ? " (manager)" : "") }')"
 }
 
@@ -131,6 +133,7 @@ step_images() {
 step_deploy() {
     say "The shop of deploy/examples/shop: a plain Compose project, built from its source without a registry"
     quietly shop_copy
+    quietly shop_enable_https
     show ctl compose up -d --scale front=2
     quietly shop_up
     quietly in_project ctl compose ps --all --format 'table {{.Name}}\t{{.Image}}\t{{.Node}}\t{{.Status}}\t{{.Ports}}'
@@ -139,14 +142,24 @@ step_deploy() {
     result "the migration has run, and every other task runs and is healthy"
 }
 
+step_https() {
+    local host
+    say "HTTPS took one line of compose.yaml: $(in_project grep -o 'x-skep: {https.*' compose.yaml)"
+    for host in $(engines); do within 30 through "$host" "$shop_url/health"; done
+    run ctl route ls
+    output
+    [ "$(lab acme orders)" -eq 1 ] || failed "$(lab acme orders) certificates were ordered"
+    result "all five hosts serve $shop_url with one valid certificate"
+}
+
 step_order() {
     local id
-    is_shipped() { lab exec client curl -s -m 10 "http://m2:8080/orders/$1" | grep '"shipped": true'; }
+    is_shipped() { through m2 "$shop_url/orders/$1" | grep '"shipped": true'; }
     say "An order through one node, its state through another"
-    show curl -d '{"item": "honey"}' http://m1:8080/orders
-    quietly lab exec client curl -sSf -m 30 -d '{"item": "honey"}' http://m1:8080/orders
+    show curl -d '{"item": "honey"}' "$shop_url/orders"
+    quietly through m1 -d '{"item": "honey"}' "$shop_url/orders"
     id=$(jq -r .id "$orders/output")
-    show curl "http://m2:8080/orders/$id"
+    show curl "$shop_url/orders/$id"
     within 20 is_shipped "$id"
     output
     result "stored, queued and shipped. From now on, customers keep ordering"
@@ -298,7 +311,7 @@ finish() {
         cat <<TEXT
 The lab is up. Try:
   alias lab=$here/lab
-  lab ctl stack ps shop      lab exec client curl -s http://m1:8080/orders
+  lab ctl stack ps shop      lab exec client curl -s $shop_url/orders
   lab kill w2                lab ctl service logs --tail 5 shop_worker      lab help
 and when done: lab down
 TEXT

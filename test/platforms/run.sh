@@ -34,7 +34,7 @@ stage_unit() { part_in "$on13" "13 unit" make -s unit-plain; }
 stage_clusters() {
     local containerd="$on13 env LAB_IMAGE_STORE=containerd"
     # `make check` runs the other steps of the demo, which do not depend on the engine and its image store.
-    part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy order move scale worker_loss books" \
+    part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy https order move scale worker_loss books" \
         PATIENCE=3 make -s demo
     part_in "$containerd" "13 containerd" test/cluster/run.sh test_registry.sh test_engine_data.sh &
     part_in "$on13 env DEBIAN12_BUILD=build/debian12-bundle" "13 overlay2" \

@@ -10,11 +10,14 @@ raise_session_priority
 . "$here/lib/machines.sh"
 . "$here/lib/page.sh"
 . "$here/lib/shop.sh"
+NET=10.78.0
+. "$here/lib/acme.sh"
 root=$here/../..
 MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
 # shellcheck disable=SC2034 # page.sh uses it
 printed=$MACHINES/printed
-trap machines_down EXIT
+acme_servers=()
+trap 'kill "${acme_servers[@]}" 2>/dev/null; machines_down' EXIT
 
 on_workstation() {
     local command=$1
@@ -45,6 +48,26 @@ step_offline_images() {
     for host in m1 m2 m3; do on "$host" docker load -q <"$("$here/images/build.sh")" >/dev/null || return; done
     printf '%s\n' "${SHOP_IMAGES[@]}" | on m1 'cat >shop/.env'
     on m1 "sed -i -E 's/^( +)image: .*/&\n\1pull_policy: never/' shop/compose.yaml"
+}
+
+# Pebble takes the place of Let's Encrypt, and its name server that of the reader's domain.
+step_domain() {
+    local host
+    ip -n "$NETS-switch" link set lo up && ip -n "$NETS-switch" addr add "$ACME_ADDRESS/24" dev br0 &&
+        acme_configure "$MACHINES" || return
+    ip netns exec "$NETS-switch" "${ACME_DNS_COMMAND[@]}" >/dev/null 2>&1 &
+    acme_servers+=($!)
+    ip netns exec "$NETS-switch" env -C "$MACHINES" "${ACME_CA_COMMAND[@]}" >/dev/null 2>&1 &
+    acme_servers+=($!)
+    eventually 10 "$1 has records" on_workstation \
+        "curl -fsS -d '{\"host\": \"$1\", \"addresses\": [\"$NET.1\", \"$NET.2\", \"$NET.3\"]}' $ACME_ADDRESS:8055/add-a"
+    eventually 10 "pebble runs" on_workstation "curl -fsS --cacert ~/api.pem -o ~/root.pem https://$ACME_ADDRESS:15000/roots/0"
+    printf '%s\n' "cacert $MACHINES/root.pem" "resolve $1:443:$NET.3" >"$MACHINES/.curlrc"
+    for host in m1 m2 m3; do
+        on "$host" "cat >>/etc/ssl/certs/ca-certificates.crt && rm -f /etc/resolv.conf &&
+            echo nameserver $ACME_ADDRESS >/etc/resolv.conf" <"$MACHINES/api.pem" || return
+    done
+    on m1 ctl swarm update --acme-directory "$ACME_DIRECTORY" >/dev/null
 }
 
 step_database_on() {

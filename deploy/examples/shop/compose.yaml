@@ -32,6 +32,8 @@ services:
   front:
     image: ${NGINX_IMAGE:-nginx:stable-alpine}
     restart: unless-stopped
+    # For HTTPS on a cluster, enable the next line with a name of yours that points at the hosts.
+    # x-skep: {https: shop.example.com:80}
     ports: ["8080:80"]
     networks: [front]
     volumes: ["./nginx.conf:/etc/nginx/conf.d/default.conf:ro"]

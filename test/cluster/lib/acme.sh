@@ -1,8 +1,14 @@
 # The host `acme` of `lab up --acme`: pebble is the certificate authority, and pebble-challtestsrv is the name server of
 # all hosts. Both keep their state in memory, so they cannot be restarted.
+# shellcheck disable=SC2034 # other files start the commands
 
 ACME_ADDRESS=$NET.251
 ACME_DIRECTORY=https://$ACME_ADDRESS:14000/dir
+# By default pebble delays validations, rejects nonces and reuses authorizations, all at random.
+ACME_CA_COMMAND=(env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0
+    pebble -config pebble.json -dnsserver "$ACME_ADDRESS:53")
+ACME_DNS_COMMAND=(pebble-challtestsrv -dns01 "$ACME_ADDRESS:53" -management "$ACME_ADDRESS:8055" -defaultIPv4 '' -defaultIPv6 ''
+    -http01 '' -https01 '' -tlsalpn01 '')
 
 acme_exists() { [ -d "$LAB/hosts/acme" ]; }
 
@@ -13,16 +19,21 @@ host_addr6() {
 
 acme_request() { host_exec acme curl -fsS -m 30 --noproxy '*' --cacert /etc/skep/api.pem "$@"; }
 
-acme_start() {
-    local dir=$DATA/acme/etc-skep host
+# acme_configure FOLDER: prepares the folder in which ACME_CA_COMMAND runs.
+acme_configure() {
+    local dir=$1
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=acme \
-        -addext "subjectAltName=IP:$ACME_ADDRESS,DNS:acme" -keyout "$dir/api.key" -out "$dir/api.pem" 2>/dev/null ||
-        die "openssl could not create pebble's certificate"
+        -addext "subjectAltName=IP:$ACME_ADDRESS,DNS:acme" -keyout "$dir/api.key" -out "$dir/api.pem" 2>/dev/null || return 1
     cat >"$dir/pebble.json" <<JSON
 {"pebble": {"listenAddress": "$ACME_ADDRESS:14000", "managementListenAddress": "$ACME_ADDRESS:15000",
-            "certificate": "/etc/skep/api.pem", "privateKey": "/etc/skep/api.key", "httpPort": 80, "tlsPort": 443,
+            "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80, "tlsPort": 443,
             "certificateValidityPeriod": ${LAB_ACME_LIFETIME:-7776000}, "domainBlocklist": ["refused.test"]}}
 JSON
+}
+
+acme_start() {
+    local host
+    acme_configure "$DATA/acme/etc-skep" || die "openssl could not create pebble's certificate"
     host_start acme || return 1
     acme_request "https://$ACME_ADDRESS:15000/roots/0" >"$LAB/acme-root.pem" || return 1
     for host in $(all_hosts); do acme_attach "$host" || return 1; done

@@ -71,15 +71,8 @@ daemon_command() {
     managerd) daemon_argv=(managerd --state-dir /var/lib/skep --run-dir /run/skep --listen "$addr:2377") ;;
     agentd) daemon_argv=(agentd --state-dir /var/lib/skep --run-dir /run/skep --docker unix:///run/docker.sock) ;;
     registry) daemon_argv=(bash "$here/lib/registry.sh") ;;
-    pebble)
-        # By default pebble delays validations, rejects nonces and reuses authorizations, all at random.
-        daemon_argv=(env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0
-            pebble -config /etc/skep/pebble.json -dnsserver "$addr:53")
-        ;;
-    pebble-challtestsrv)
-        daemon_argv=(pebble-challtestsrv -dns01 "$addr:53" -management "$addr:8055" -defaultIPv4 '' -defaultIPv6 ''
-            -http01 '' -https01 '' -tlsalpn01 '')
-        ;;
+    pebble) daemon_argv=(env -C /etc/skep "${ACME_CA_COMMAND[@]}") ;;
+    pebble-challtestsrv) daemon_argv=("${ACME_DNS_COMMAND[@]}") ;;
     esac
 }
 

@@ -5,11 +5,13 @@ SHOP=$(cd "$here/../../deploy/examples/shop" && pwd)
 SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis:lab PYTHON_IMAGE=python:lab)
 export "${SHOP_IMAGES[@]}"
 customers=()
+shop_url=http://shop.example.com:8080 # Requests name their host with --connect-to.
 
 # The project is deployed from a copy on m1, whose files a step may change.
 shop_copy() { lab exec m1 cp -r "$SHOP" /run/shop; }
 in_project() { lab exec m1 env -C /run/shop "$@"; }
 shop_up() { in_project ctl compose up -d --pull never --wait-timeout 300 --scale front=2 "$@"; }
+shop_enable_https() { in_project sed -i 's/# x-skep: {https:/x-skep: {https:/' compose.yaml && shop_url=https://shop.example.com; }
 shop_set_login() { in_project sh -c "echo $1:$(new_password) >db-login.txt"; }
 
 tasks_of() { ctl service ps -q --filter desired-state=running "$1" | sort; }
@@ -39,13 +41,13 @@ shop_avoids() {
 # Answers are filed under a period, which names what is being done to the cluster. Each request has a connection of its
 # own and is never repeated.
 
-# customer HOST: orders through the published port of this host, up to ten times a second.
+# customer HOST: orders through this host, up to ten times a second.
 customer() {
     local period
     while read -r period <"$orders/period"; do
         lab exec client curl --silent --max-time 30 --rate 10/s --header 'Connection: close' --data '{"item": "honey"}' \
             --write-out "status %{http_code} through $1 after %{time_total} s %{errormsg}\n" \
-            "http://$1:8080/orders#[1-10]" >>"$orders/$period.$1.log"
+            --connect-to "::$1:" "$shop_url/orders#[1-10]" >>"$orders/$period.$1.log"
     done 2>/dev/null
 }
 
