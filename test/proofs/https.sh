@@ -49,15 +49,18 @@ check "five hosts and a certificate authority" lab up -m 3 -w 2 --acme || finish
 check "the image of nginx" lab debian-images
 # shellcheck disable=SC2086 # one record for each host
 for name in app.test nginx.test; do lab acme dns "$name" $HOSTS; done
-lab acme dns chat.test m2
+for name in chat.test stale.test; do lab acme dns "$name" m2; done
 ctl config create site - <<<'server { listen 80; access_log off; return 200 "ok\n"; }' >/dev/null
 first_order=$SECONDS
 check "a server that exits at once" python_service app '' --https app.test:8000 --ready-http :8000/ready "${ROLLING[@]}"
 check "nginx" ctl service create -d --no-resolve-image --name nginx --https nginx.test:80 --ready-tcp 80 "${ROLLING[@]}" \
     --config src=site,target=/etc/nginx/conf.d/default.conf nginx:lab
 check "a WebSocket server" python_service chat websockets --https chat.test:8000 --https chat.test/socket:8001 \
-    --ready-tcp 8001 --constraint node.hostname==m1
-for name in "${NAMES[@]}"; do eventually 40 "every host serves $name" all_serve "$HOSTS" "https://$name" || finish; done
+    --https stale.test:8000 --ready-tcp 8001 --constraint node.hostname==m1
+for name in "${NAMES[@]}" stale.test; do
+    eventually 40 "every host serves $name" all_serve "$HOSTS" "https://$name" || finish
+done
+lab acme dns stale.test
 first_serials=$(serials | sort -u)
 same "all hosts share one certificate for each name" 3 "$(wc -l <<<"$first_serials")"
 
@@ -79,7 +82,7 @@ for _ in 1 2 3; do
     eventually 30 "$old is back" all_managers_follow
 done
 holds "three changes of leader"
-same "each name was ordered once" 3 "$(lab acme orders)"
+same "each name was ordered once" 4 "$(lab acme orders)"
 
 check "two managers end" kill_all managerd m1 m2
 eventually 30 "there is no leader" fails_with leader lab exec m3 ctl service ls
@@ -159,7 +162,10 @@ holds "a reboot, through the other hosts" "$host"
 
 sleep $((SECONDS < first_order + RENEWAL_AGE_S ? first_order + RENEWAL_AGE_S - SECONDS : 0))
 eventually 40 "every host has renewed certificates" lacks "$first_serials" serials
-at_most "each renewal took one order" $((3 + 3 * ((SECONDS - first_order) / RENEWAL_AGE_S))) "$(lab acme orders)"
+at_most "each renewal took one order" $((4 + 3 * ((SECONDS - first_order) / RENEWAL_AGE_S))) "$(lab acme orders)"
+eventually 20 "why and status name the renewal that fails without a DNS record" reports chat stale.test
+lab acme dns stale.test m2
+eventually 40 "it succeeds when the record is back" route_is stale.test ready
 eventually 20 "idle connections have been used since" all_clients_have_sent $(($(now_ms) + 8000))
 holds "renewals"
 
