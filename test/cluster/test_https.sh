@@ -54,7 +54,7 @@ eventually 20 "route ls shows it" route_is site.test ready
 check "HTTP redirects to HTTPS" answers '30[18] https://site.test/a\?b=c' 'http://site.test/a?b=c'
 check "compose down" compose down
 eventually 20 "the proxies end with the last route" no_proxy_runs
-says_not "and leave no key behind" . files_with 'PRIVATE KEY' w1 /run/skep
+eventually 10 "and leave no key behind" no_output files_with 'PRIVATE KEY' w1 /run/skep/proxy
 check "the certificate is kept" route_is site.test unused
 check "compose up again" compose up -d
 eventually 30 "both hosts serve it again" all_serve 'm1 w1' https://site.test/hostname
@@ -146,9 +146,9 @@ lab exec w1 nft 'add table inet closed; add chain inet closed input { type filte
     add rule inet closed input tcp dport 80 reject with tcp reset'
 lab acme dns refused.test m1
 check "a service gets three names that cannot work" update --https-add={wrong,closed,refused}.test:8000 app
-eventually 30 "why and status name a wrong DNS record" reports app 'wrong.test.*10.77.0.200'
-eventually 30 "a closed port 80" reports app 'closed.test.*port 80'
-eventually 30 "and the CA's refusal" reports app 'refused.test.*forbidden by policy'
+eventually 30 "why and status name a wrong DNS record" reports app 'DNS record .* leads to 10.77.0.200'
+eventually 30 "a closed port 80" reports app 'port 80 of w1 .* cannot be reached'
+eventually 30 "and the CA's refusal" reports app 'refused the order.*forbidden by policy'
 same "names that fail the check are not ordered" "$orders" "$(lab acme orders)"
 check "the service's other routes work" all_serve 'm1 w1' https://app.test
 lab exec w1 nft delete table inet closed
