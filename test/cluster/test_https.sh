@@ -51,6 +51,7 @@ YAML
 says "compose up prints the address" https://site.test compose up -d
 eventually 30 "both hosts serve it with a valid certificate" all_serve 'm1 w1' https://site.test/hostname || finish
 eventually 20 "route ls shows it" route_is site.test ready
+eventually 20 "service why finds no fault" ctl service why site_web
 check "HTTP redirects to HTTPS" answers '30[18] https://site.test/a\?b=c' 'http://site.test/a?b=c'
 check "compose down" compose down
 eventually 20 "the proxies end with the last route" no_proxy_runs
@@ -167,7 +168,7 @@ check "a wildcard" update --https-add '*.wild.test:8000' app
 eventually 30 "both hosts serve any name under it" all_serve 'm1 w1' https://any.wild.test
 
 # A change of the CA renews the certificates at once.
-check "the cluster changes to a CA that does not answer" ctl swarm update --acme-directory https://acme:14001/dir
-eventually 30 "why and status name the failing renewal" reports site_web 'renew.*site.test|site.test.*renew'
+check "the cluster changes to a directory that does not exist" ctl swarm update --acme-directory https://acme:14000/typo
+eventually 30 "why and status name the failing renewal" reports site_web 'cannot renew the certificate for site.test'
 check "the old certificate still serves" all_serve 'm1 w1' https://site.test/hostname
 finish
