@@ -285,6 +285,19 @@ TEST_LOOP(the_name_is_looked_up_in_the_task, 0, ARRAY_LEN(name_cases))
     loop_unwatch_fd(options.loop, server);
 }
 
+TEST(a_task_of_a_compose_project_finds_its_own_address)
+{
+    CLEANUP_CLOSE int server = serve(task_ns, SOCK_DGRAM, "10.5.0.1", 53);
+    struct name_case c = { .rcode = DNS_NOERROR, .address = "10.5.0.5" };
+
+    given(NETWORK WEB "\nendpoint t1 web.1 s1 m1 UP n1=10.5.0.5/24 finds_itself\n");
+    (void)run_task("t1", "s1", "web");
+    options.port = 0;
+    ck_assert_int_eq(loop_watch_fd(options.loop, server, EPOLLIN, on_query, &c), 0);
+    expect_answer("\"Tried\":1,\"Failed\":0");
+    loop_unwatch_fd(options.loop, server);
+}
+
 static void expect_one_empty_connection(int server)
 {
     CLEANUP_CLOSE int fd = accept(server, NULL, NULL);

@@ -27,7 +27,8 @@ struct reach_target {
 
     /* These are set for REACH_NAME. */
     const char *name;
-    struct ip vip; /* must be in the answer; family 0: any address will do */
+    struct ip vip;     /* must be in the answer; family 0: any address will do */
+    bool finds_itself; /* the answer must have the asker's own address instead */
 };
 
 struct reach_plan {

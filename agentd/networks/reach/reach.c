@@ -86,6 +86,7 @@ static void send_query(struct attempt *at)
 
 static const char *judge_answer(struct attempt *at, const struct dns_lookup *answer)
 {
+    const struct ip *wanted = at->target->finds_itself ? &at->target->from : &at->target->vip;
     char text[IP_CHARS + 1];
 
     if (answer->rcode == DNS_REFUSED || answer->rcode == DNS_NXDOMAIN)
@@ -97,7 +98,7 @@ static const char *judge_answer(struct attempt *at, const struct dns_lookup *ans
     if (at->target->vip.family == 0 || answer->incomplete)
         return NULL;
     for (size_t i = 0; i < answer->count; i++) {
-        if (ip_equal(&answer->addresses[i], &at->target->vip))
+        if (ip_equal(&answer->addresses[i], wanted))
             return NULL;
     }
     return arena_printf(&at->reach->arena, "the answer has the wrong address %s",

@@ -60,6 +60,7 @@ static bool choose_asker(const struct planner *p, const char *network_id, struct
     }
     if (chosen == NULL)
         return false;
+    t->finds_itself = is_own(p, chosen) && tables_endpoint(p->o->tables, chosen->id)->finds_itself;
     t->pid = chosen->task.container.pid;
     t->asker = arena_strdup(p->a, chosen->assignment->service_name);
     return true;
