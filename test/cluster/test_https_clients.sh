@@ -32,7 +32,7 @@ check "an update changes a port and removes a route" update --https-add a.exampl
 refuses "a mistyped removal is refused" "does not have 10.0.0.0/9" update --https-allow-rm 10.0.0.0/9 plain
 check "Docker's client updates the service" docker_api service update -d --env-add A=1 plain
 same "which keeps its routes" '{"Routes":["a.example.com/api:81"],"Allow":["10.0.0.0/8"]}' "$(https_of plain)"
-says "and Skep's other settings" VolumeFailoverAfter ctl service inspect plain
+says "and Skep's other settings" VolumeFailoverAfter ctl service inspect --format '{{json .Spec}}' plain
 says "inspect --pretty shows them" 'Routes:.*a.example.com/api:81' ctl service inspect --pretty plain
 check "a setting of the cluster changes" ctl swarm update --https-trusted-proxy 192.0.2.0/24
 check "Docker's client updates the cluster" docker_api swarm update --task-history-limit 4

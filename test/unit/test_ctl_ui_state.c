@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/ui/rows.h"
 #include "test/lib/situations.h"
 #include "test/lib/unit.h"
 
@@ -311,4 +312,19 @@ TEST(the_page_gets_the_verdict_of_every_situation)
         has(event, arena_printf(&arena, "\"wanted\":%d,\"running\":%d,", (int)s->expected.desired,
                                 (int)s->expected.running));
     }
+}
+
+TEST(a_service_shows_its_routes)
+{
+    char *route = arena_strdup(&arena, "a.test:80/api");
+    Skep__HttpsSpec *https = make(&skep__https_spec__descriptor);
+
+    https->routes = arena_dup(&arena, &route, sizeof(route));
+    https->n_routes = 1;
+    service->service->spec->https = https;
+    json_t *row = ui_service_row(service->service, &(struct verdict){ 0 });
+    CLEANUP_FREE char *text = json_dumps(json_object_get(row, "routes"), JSON_COMPACT);
+
+    json_decref(row);
+    ck_assert_str_eq(text, "[{\"address\":\"a.test/api\",\"target\":\"80\"}]");
 }
