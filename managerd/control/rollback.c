@@ -8,6 +8,7 @@
 #include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
+#include "managerd/store/routes.h"
 
 /* ---- what stays as it is ---- */
 
@@ -47,6 +48,12 @@ void rollback_warn(const struct control_env *env, const Skep__ServiceSpec *now,
 {
     const Skep__ContainerSpec *c = then->task->container;
 
+    if (routes_lose_protection(now, then) && subject->warning_count < CONTROL_WARNINGS_MAX)
+        subject->warnings[subject->warning_count++] = arena_printf(
+            env->arena,
+            "the routes of service %s lose their password or their allowed addresses; set them "
+            "again with --https-basic-auth or --https-allow-add",
+            then->annotations->name);
     for (size_t i = 0; i < c->n_secrets && subject->warning_count < CONTROL_WARNINGS_MAX; i++) {
         const char *id = c->secrets[i]->secret_id;
         const ProtobufCMessage *secret = store_get(env->core->store, SKEP__KIND__KIND_SECRET, id);

@@ -20,7 +20,8 @@ struct rollback_keep {
 /* Returns a copy of an earlier spec with what is kept. It may point into the store. */
 Skep__ServiceSpec *rollback_spec(const struct control_env *env, const struct rollback_keep *keep,
                                  const Skep__ServiceSpec *then);
-/* Warns of each old version of a secret that comes back. now may be NULL. */
+/* Warns of each old version of a secret that comes back, and of routes that open. now may be NULL.
+ */
 void rollback_warn(const struct control_env *env, const Skep__ServiceSpec *now,
                    const Skep__ServiceSpec *then, struct control_subject *subject);
 /* Finds a history by "service/REF" or "stack/NAME". */

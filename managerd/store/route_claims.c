@@ -219,6 +219,8 @@ bool route_claims_allow_return(const struct store *s, const Skep__Service *servi
 {
     const Skep__HttpsSpec *https = service->previous_spec->https;
 
+    if (routes_lose_protection(service->spec, service->previous_spec))
+        return false;
     if (https != NULL && (is_missing(s, https->certificate) || is_missing(s, https->basic_auth)))
         return false;
     return route_claims_check(s, service->previous_spec, service->id, NULL, NULL) == 0;

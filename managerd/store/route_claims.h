@@ -14,7 +14,8 @@ bool route_claims_uses_secret(const Skep__ServiceSpec *spec, const char *name);
  * `replaced_stack` are ignored, unless that is NULL. */
 int route_claims_check(const struct store *s, const Skep__ServiceSpec *spec, const char *service_id,
                        const char *replaced_stack, struct err *e) MUST_CHECK;
-/* Tells whether the names, ports and HTTPS secrets of the previous spec are still available. */
+/* Tells whether the names, ports and HTTPS secrets of the previous spec are still available, and
+ * the return to it would open no protected route. */
 bool route_claims_allow_return(const struct store *s, const Skep__Service *service);
 
 #endif

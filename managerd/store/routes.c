@@ -17,6 +17,15 @@ bool routes_in_spec(const Skep__ServiceSpec *spec)
     return count_routes(spec) > 0;
 }
 
+bool routes_lose_protection(const Skep__ServiceSpec *now, const Skep__ServiceSpec *then)
+{
+    if (!routes_in_spec(now) || !routes_in_spec(then))
+        return false;
+    if (now->https->basic_auth[0] != '\0' && then->https->basic_auth[0] == '\0')
+        return true;
+    return now->https->n_allow > 0 && then->https->n_allow == 0;
+}
+
 static int compare_routes(const void *a, const void *b)
 {
     const struct service_route *x = a, *y = b;

@@ -24,6 +24,9 @@ struct routed_name {
 
 /* Tells whether a spec, which may be NULL, has a route or a redirect. */
 bool routes_in_spec(const Skep__ServiceSpec *spec);
+/* Tells whether the routes of `then` lack the password or the allowed addresses of `now`, which may
+ * be NULL. */
+bool routes_lose_protection(const Skep__ServiceSpec *now, const Skep__ServiceSpec *then);
 /* Lists the names of all routes and redirects in strcmp() order. It visits every service. */
 size_t routes_names(struct arena *a, const struct store *s, struct routed_name **ret_names);
 /* Searches that list. Returns NULL if no route has the name. */

@@ -6,6 +6,7 @@
 #include "common/model/route.h"
 #include "common/model/service.h"
 #include "common/rpc/rpc.h"
+#include "managerd/control/rollback.h"
 #include "managerd/control/turns.h"
 #include "managerd/dispatcher/routes.h"
 #include "managerd/store/routes.h"
@@ -313,6 +314,36 @@ TEST(no_automatic_rollback_takes_the_name_of_another_service)
     settle();
     ck_assert(service_update_has_failed(world_service(&world, "web")));
     ck_assert(proxies_have("b.test"));
+}
+
+static const char *const access_rules[] = { "https.basic_auth=users", "https.allow[0]=10.0.0.1" };
+
+TEST_LOOP(no_automatic_rollback_opens_a_route, 0, ARRAY_LEN(access_rules))
+{
+    OK(put_secret("users", "ann:" HASH));
+    OK(create("web", A));
+    settle();
+    OK(update("web", A FAILS ROLLS_BACK));
+    OK(update("web", arena_printf(&arena, A FAILS ROLLS_BACK "%s", access_rules[_i])));
+    settle();
+    const Skep__Service *web = world_service(&world, "web");
+
+    ck_assert(service_is_paused(web));
+    ck_assert(contains(&web->update_status->base, "would open"));
+}
+
+TEST_LOOP(a_manual_rollback_that_opens_a_route_warns, 0, ARRAY_LEN(access_rules))
+{
+    const struct control_env env = { .arena = &arena };
+    struct control_subject subject = { .warning_count = 0 };
+    const Skep__ServiceSpec *closed =
+        spec_service(&arena, "web", arena_printf(&arena, A "%s", access_rules[_i]));
+
+    rollback_warn(&env, closed, closed, &subject);
+    rollback_warn(&env, closed, spec_service(&arena, "web", ""), &subject);
+    ck_assert_uint_eq(subject.warning_count, 0);
+    rollback_warn(&env, closed, spec_service(&arena, "web", A), &subject);
+    ck_assert_uint_eq(subject.warning_count, 1);
 }
 
 TEST(a_plan_is_checked_and_shows_no_key)

@@ -20,6 +20,7 @@
 #include "common/text.h"
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/route_claims.h"
+#include "managerd/store/routes.h"
 #include "managerd/store/spec.h"
 
 typedef Skep__UpdateStatus__State state_t;
@@ -292,6 +293,7 @@ enum reaction { REACT_NONE, REACT_PAUSE, REACT_ROLL_BACK };
 static enum reaction react(struct pass *p, const struct update *u, const Skep__Task *failure)
 {
     bool back = rolling_back(u->state);
+    const char *paused = back ? "rollback paused" : "update paused";
 
     switch (u->rollout.config->failure_action) {
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE:
@@ -304,6 +306,8 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
                        message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
             return REACT_ROLL_BACK;
         }
+        if (!back && routes_lose_protection(p->service->spec, p->service->previous_spec))
+            paused = "update paused (a rollback would open its protected HTTPS routes)";
         break; /* a rollback is never rolled back, and none returns to what never completed */
     case SKEP__UPDATE_FAILURE_ACTION__FAILURE_PAUSE:
     case _SKEP__UPDATE_FAILURE_ACTION_IS_INT_SIZE:
@@ -311,8 +315,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     }
     set_status(
         p, back ? SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED : SKEP__UPDATE_STATUS__STATE__PAUSED,
-        reason_of(p, failure), message(p, back ? "rollback paused" : "update paused", failure),
-        CHANGE_STATE);
+        reason_of(p, failure), message(p, paused, failure), CHANGE_STATE);
     return REACT_PAUSE;
 }
 
