@@ -6,6 +6,7 @@
 
 #include "common/model/task_name.h"
 #include "ctl/composefile/extension.h"
+#include "ctl/model/https.h"
 
 const char *conversion_where(const struct conversion *c, const char *key)
 {
@@ -194,7 +195,8 @@ static void convert_extension(struct conversion *c, const struct member *m)
         if (key == NULL)
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s",
                          extension_unknown(c->arena, setting->key));
-        else if (v->kind != VALUE_NULL && extension_misshapen(key, v) != NULL)
+        else if ((v->kind != VALUE_NULL || https_is_access_rule(key->flag)) &&
+                 extension_misshapen(key, v) != NULL)
             loader_error(c->loader, setting, conversion_where(c, m->key), "%s %s", setting->key,
                          extension_misshapen(key, v));
         else if (extension_names_secret(setting))

@@ -4,6 +4,7 @@
 
 #include "common/alike.h"
 #include "common/assert.h"
+#include "ctl/model/https.h"
 #include "ctl/model/specs.h"
 #include "ctl/show/terminal.h"
 
@@ -40,6 +41,10 @@ const struct key *extension_keys(void)
 
 const char *extension_misshapen(const struct key *key, const struct value *v)
 {
+    bool empty = v->kind == VALUE_TEXT ? v->text[0] == '\0' : v->count == 0;
+
+    if (empty && https_is_access_rule(key->flag))
+        return HTTPS_EMPTY_RULE;
     if (key->shape == SHAPE_TEXT)
         return v->kind == VALUE_TEXT ? NULL : "must be a single value";
     /* A list whose entries are all commented out is null. */

@@ -8,6 +8,8 @@
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
 
+#define SEPARATORS ", \t\n"
+
 /* ---- values ---- */
 
 int parse_route(struct arena *a, const char *text, const char **ret, struct err *e)
@@ -38,6 +40,11 @@ int parse_allowed(struct arena *a, const char *text, const char **ret, struct er
         return err_set(e, ERR_INVALID, "give an address or a subnet, such as 192.0.2.0/24");
     *ret = arena_strdup(a, text);
     return 0;
+}
+
+bool https_is_access_rule(const char *flag)
+{
+    return strcmp(flag, "https-allow") == 0 || strcmp(flag, "https-basic-auth") == 0;
 }
 
 /* An empty message would still need feature level 5. */
@@ -93,7 +100,7 @@ static int set_from_label(struct arena *a, const struct field *f, const char *va
         return 0;
     }
     while (rest != NULL) {
-        const char *item = strsep(&rest, ", \t\n");
+        const char *item = strsep(&rest, SEPARATORS);
         const char *stored = NULL;
 
         if (item[0] == '\0')
@@ -121,6 +128,9 @@ int https_follow_labels(struct arena *a, const Skep__Annotations *before, Skep__
         const char *key = label_key(a, f);
         const char *value = label_value(spec->annotations, key);
 
+        if (value != NULL && value[strspn(value, SEPARATORS)] == '\0' &&
+            https_is_access_rule(f->flag.name))
+            return err_set(e, ERR_INVALID, "the label %s " HTTPS_EMPTY_RULE, key);
         if (value == NULL && label_value(before, key) != NULL)
             value = "";
         if (value != NULL)

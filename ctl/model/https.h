@@ -5,6 +5,11 @@
 #include "ctl/model/fields.h"
 #include "proto/specs.pb-c.h"
 
+#define HTTPS_EMPTY_RULE "is empty, which would admit everyone; give it a value, or remove it"
+
+/* Tells whether an option restricts access. Its key or label must not be empty, because a variable
+ * that is not set would then open the routes. */
+bool https_is_access_rule(const char *flag);
 bool https_is_label(const char *key);
 /* Docker's clients lack the options, so the label io.skep.OPTION stands for each of them. A label
  * sets its option, and the removal of a label that `before` has unsets it. `before` may be NULL. */
