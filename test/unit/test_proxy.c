@@ -199,6 +199,32 @@ TEST(only_trusted_proxies_state_the_client)
     HAS(REQUEST("https://a.test"), "for=127.0.0.1\n");
 }
 
+TEST(a_quote_does_not_hide_the_client_behind_a_trusted_proxy)
+{
+    SET_LIST(rig.routes.settings, trusted_proxies, "127.0.0.7");
+    SET_LIST(web->https, allow, "127.0.0.0/8");
+    apply();
+    HAS(REQUEST("https://a.test", .from = "127.0.0.7",
+                .headers = { "X-Forwarded-For: \", 192.0.2.1" }),
+        " 400 ");
+}
+
+TEST(a_quote_does_not_hide_an_upgrade_to_http2)
+{
+    apply();
+    HAS(REQUEST("https://a.test", .http1 = true,
+                .headers = { "Connection: upgrade", "Upgrade: \"x, h2c" }),
+        " 200 ");
+}
+
+TEST(only_a_port_may_follow_the_name)
+{
+    apply();
+    HAS(REQUEST("https://a.test", .http1 = true, .headers = { "Host: a.test:8443" }), " 200 ");
+    HAS(REQUEST("https://a.test", .http1 = true, .headers = { "Host: a.test:1@b.test" }), " 400 ");
+    HAS(REQUEST("https://a.test", .http1 = true, .headers = { "Host: a.test::@b.test" }), " 400 ");
+}
+
 TEST(no_spelling_avoids_a_guard)
 {
     static const char *const spellings[] = { "//admin",         "/%61dmin",     "/x/../admin",

@@ -118,7 +118,8 @@ static void write_listeners(struct writer *w)
         add_list(w, "certificates", certificates), w->host->folder);
 }
 
-/* The client is the last address in X-Forwarded-For that is no trusted proxy. */
+/* The client is the last address in X-Forwarded-For that is no trusted proxy. A client's open quote
+ * would hide the addresses that proxies append, and it would pass for the nearest proxy. */
 static void write_client(struct writer *w)
 {
     CLEANUP_BUF struct buf list = TEXT_INIT;
@@ -134,6 +135,7 @@ static void write_client(struct writer *w)
         return;
     PUT(&w->text,
         "  acl outer src -f %s\n"
+        "  http-request deny deny_status 400 if outer { req.fhdr(x-forwarded-for) -m sub '\"' }\n"
         "  acl secure var(txn.outer_scheme) -m str -i https\n"
         "  http-request set-var(txn.outer_scheme) req.hdr(x-forwarded-proto,-1) if outer\n",
         trusted);
@@ -153,6 +155,7 @@ static void write_handover(struct writer *w)
                   "  http-request allow if { var(txn.pool) -m found }\n");
 }
 
+/* Applications build links from the Host header, and NAME:1@OTHER would lead those to OTHER. */
 static void write_names(struct writer *w)
 {
     CLEANUP_BUF struct buf names = TEXT_INIT;
@@ -173,6 +176,7 @@ static void write_names(struct writer *w)
 
     PUT(&w->text,
         "  acl named var(txn.name) -m found\n"
+        "  http-request deny deny_status 400 if { req.fhdr(host) -m reg '^[^:[]*:[0-9]*[^0-9]' }\n"
         "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n"
         "  http-request set-var(txn.name) var(txn.host),map_str(%s)\n"
         "  http-request set-var(txn.name)"
@@ -275,7 +279,7 @@ static void write_spelling_check(struct writer *w)
  * HTTP/2, the client's requests would reach the task unseen. */
 static void write_forwarding(struct writer *w)
 {
-    PUT(&w->text, "  http-request del-header upgrade if { req.hdr(upgrade) -m beg -i h2 }\n"
+    PUT(&w->text, "  http-request del-header upgrade if { req.fhdr(upgrade) -m sub -i h2 }\n"
                   "  http-request del-header forwarded\n"
                   "  http-request del-header x-forwarded -m beg\n"
                   "  http-request del-header x_forwarded -m beg\n"
