@@ -8,6 +8,7 @@
 #include "common/map.h"
 #include "common/message.h"
 #include "common/text.h"
+#include "managerd/certificates/quota.h"
 #include "managerd/store/routes.h"
 
 enum {
@@ -23,8 +24,10 @@ enum step { IDLE, CHECKING, CHECKED, RESERVING, RESERVED, ORDERING };
 
 struct name {
     char *text;
-    struct id id; /* of its record; it follows from the text, so no name can get two */
-    bool routed;  /* and without an own certificate */
+    struct id id;          /* of its record; it follows from the text, so no name can get two */
+    bool routed;           /* and without an own certificate */
+    uint64_t spec_version; /* the newest of its services' */
+    bool retry;            /* one of them was updated after the last order */
     enum step step;
     uint64_t settings;          /* a hash of those that the step began with */
     Skep__Certificate *unsaved; /* is proposed until it is stored; the name waits meanwhile */
@@ -53,6 +56,7 @@ struct pass {
     const struct core_env *env;
     struct store_tx *tx;
     struct acme_settings settings;
+    struct quota *quota;
 };
 
 /* ---- the names ---- */
@@ -101,8 +105,13 @@ static void update_names(struct issuer *is, const struct store *s)
     for (size_t i = 0; i < is->name_count; i++)
         is->names[i]->routed = false;
     for (size_t i = 0; i < count; i++) {
-        if (routed[i].secret_name[0] == '\0')
-            get_name(is, routed[i].name)->routed = true;
+        if (routed[i].secret_name[0] != '\0')
+            continue;
+        struct name *n = get_name(is, routed[i].name);
+
+        n->routed = true;
+        for (size_t k = 0; k < routed[i].route_count; k++)
+            n->spec_version = MAX(n->spec_version, routed[i].routes[k].service->meta->spec_version);
     }
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_CERTIFICATE); o != NULL;
          o = store_next(s, o))
@@ -192,13 +201,18 @@ static void start_job(const struct pass *p, struct name *n, enum step step)
     p->issuer->ops->start(p->issuer->ctx, &job);
 }
 
+static bool quota_allows(const struct pass *p, const struct name *n, const Skep__Certificate *c)
+{
+    return has_come(p, quota_wait(p->quota, n->text, c).until_ns);
+}
+
 static void check_if_due(const struct pass *p, struct name *n, const Skep__Certificate *c)
 {
     /* Names that keep failing leave half of the places to the others. */
     bool keeps_failing = n->failed.any && p->env->now_ms - n->failed.since_ms >= PROXY_START_MS;
     size_t checks_max = keeps_failing ? ISSUER_CHECKS_MAX / 2 : ISSUER_CHECKS_MAX;
 
-    if (!has_come(p, record_due_ns(c, &p->settings, p->env->wall_ns)))
+    if (!has_come(p, record_due_ns(c, &p->settings, p->env->wall_ns)) || !quota_allows(p, n, c))
         return;
     if (p->env->now_ms < n->failed.retry_ms) {
         wake_at(p, n->failed.retry_ms);
@@ -222,6 +236,8 @@ static void advance(const struct pass *p, struct name *n)
     Skep__Certificate c = record_under(stored, &p->settings);
     uint64_t settings = hash_str(p->settings.both, 0);
 
+    if (c.failures > 0 && n->spec_version > c.meta->version)
+        n->retry = true;
     if (n->step == CHECKING || n->step == ORDERING)
         return;
     if (!n->routed || n->settings != settings)
@@ -232,14 +248,21 @@ static void advance(const struct pass *p, struct name *n)
     } else if (!n->routed) {
         if (stored != NULL && has_come(p, record_kept_until_ns(stored)))
             store_tx_remove(p->tx, SKEP__KIND__KIND_CERTIFICATE, stored->id, stored->meta->version);
+    } else if (n->step == IDLE && n->retry && record_retry_ns(&c) < c.attempt_at) {
+        c.attempt_at = record_retry_ns(&c);
+        propose_record(p, n, c);
     } else if (n->step == IDLE) {
         check_if_due(p, n, &c);
+    } else if (n->step == CHECKED && !quota_allows(p, n, &c)) {
+        start_over(p->issuer, n);
     } else if (n->step == CHECKED && p->issuer->orders < ISSUER_ORDERS_MAX) {
+        quota_add_order(p->quota, n->text, &c);
         record_begin_order(&c, !n->failed.any, p->env->wall_ns);
         propose_record(p, n, c);
         p->issuer->orders++;
         n->step = RESERVING;
     } else if (n->step == RESERVED) {
+        n->retry = false;
         start_job(p, n, ORDERING);
     }
 }
@@ -261,7 +284,8 @@ static void advance_all(const struct pass *p)
 void issuer_run(struct issuer *is, const struct core_env *env, struct store_tx *tx)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const struct pass p = { is, env, tx, record_settings(&a, env->store) };
+    const struct pass p = { is, env, tx, record_settings(&a, env->store),
+                            quota_count(&a, env->store, env->wall_ns) };
     const Skep__Cluster *cluster = store_cluster(env->store);
 
     is->ran_ms = env->now_ms;
@@ -284,9 +308,18 @@ uint64_t issuer_due_ms(const struct issuer *is)
 
 /* ---- events and results ---- */
 
+static bool updates_routed_service(const struct store_event *ev)
+{
+    if (ev->kind != SKEP__KIND__KIND_SERVICE || ev->after == NULL)
+        return false;
+    const Skep__Service *service = (const Skep__Service *)ev->after;
+
+    return routes_in_spec(service->spec) && service->meta->spec_version == service->meta->version;
+}
+
 void issuer_on_event(struct issuer *is, const struct store_event *ev)
 {
-    if (ev->kind == SKEP__KIND__KIND_SECRET || !routes_touched(ev))
+    if (ev->kind == SKEP__KIND__KIND_SECRET || (!routes_touched(ev) && !updates_routed_service(ev)))
         return;
     if (ev->kind == SKEP__KIND__KIND_SERVICE || ev->action == STORE_REMOVE)
         is->names_current = false;
@@ -352,7 +385,7 @@ void issuer_on_check(struct issuer *is, const struct core_env *env, const char *
 
     n->failed.retry_ms = env->now_ms + MIN(RECHECK_MS_MIN + failing_ms / 8, (uint64_t)SLEEP_MS_MAX);
     if (failing_ms >= UNCHECKED_AFTER_MS && v.reason != REASON(ORDER_FAILED) &&
-        record_allows_unchecked(&c, v.doubtful, env->wall_ns))
+        record_allows_unchecked(&c, v.doubtful, n->retry, env->wall_ns))
         n->step = CHECKED;
     else if (failing_ms >= PROXY_START_MS || r->error.code != 0)
         report_check(n, env, c, &v);

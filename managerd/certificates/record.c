@@ -4,7 +4,6 @@
 
 #include "common/text.h"
 
-#define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
 #define SECOND TEXT_NS_PER_S
 #define MINUTE (60 * SECOND)
 #define HOUR (60 * MINUTE)
@@ -79,14 +78,24 @@ int64_t record_due_ns(const Skep__Certificate *c, const struct acme_settings *s,
     return MAX(attempt_ns(c, now_ns), renewal_ns(c));
 }
 
-bool record_allows_unchecked(const Skep__Certificate *c, bool check_is_doubtful, int64_t now_ns)
+int64_t record_retry_ns(const Skep__Certificate *c)
+{
+    /* Only its longer delay tells a lost order from a failed one, and that delay must stay. */
+    if (c->failures == 0 || c->attempt_at - c->meta->updated_at > delays_of(c)->failed_ns + MINUTE)
+        return c->attempt_at;
+    return MIN(c->attempt_at, c->meta->updated_at + RETRY_MINUTES * MINUTE);
+}
+
+bool record_allows_unchecked(const Skep__Certificate *c, bool check_is_doubtful, bool retry,
+                             int64_t now_ns)
 {
     int64_t left_ns = c->not_after - now_ns;
     bool expires_soon = left_ns > 0 && left_ns < (c->not_after - c->not_before) / 6;
 
     if (!check_is_doubtful && !expires_soon)
         return false;
-    return c->failures == 0 || now_ns >= attempt_ns(c, now_ns) + delays_of(c)->unchecked_ns;
+    return c->failures == 0 || retry ||
+           now_ns >= attempt_ns(c, now_ns) + delays_of(c)->unchecked_ns;
 }
 
 int64_t record_kept_until_ns(const Skep__Certificate *c)
@@ -144,6 +153,6 @@ void record_end_order(Skep__Certificate *c, const struct order_result *r, bool c
         int64_t delay_ns = delays_of(c)->failed_ns;
 
         /* Whoever repairs what the check has found shall not wait for hours. */
-        c->attempt_at = now_ns + (checked ? delay_ns : MIN(delay_ns, 15 * MINUTE));
+        c->attempt_at = now_ns + (checked ? delay_ns : MIN(delay_ns, RETRY_MINUTES * MINUTE));
     }
 }

@@ -6,6 +6,11 @@
 #include "common/arena.h"
 #include "managerd/store/store.h"
 
+#define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
+
+/* With the first three delays, this spreads any six orders of a name over more than an hour. */
+enum { RETRY_MINUTES = 20 };
+
 /* A DNS hook waits until its record has spread, which can take minutes. */
 enum { ORDER_HTTP_S_MAX = 120, ORDER_DNS_S_MAX = 600 };
 
@@ -36,8 +41,11 @@ Skep__Certificate record_under(const Skep__Certificate *stored, const struct acm
 
 /* Returns the wall time of the next order. */
 int64_t record_due_ns(const Skep__Certificate *c, const struct acme_settings *s, int64_t now_ns);
+/* Returns what attempt_at becomes when an operator asks for a retry. */
+int64_t record_retry_ns(const Skep__Certificate *c);
 /* Tells whether an order may begin although the check of the name fails. */
-bool record_allows_unchecked(const Skep__Certificate *c, bool check_is_doubtful, int64_t now_ns);
+bool record_allows_unchecked(const Skep__Certificate *c, bool check_is_doubtful, bool retry,
+                             int64_t now_ns);
 /* Returns when a record that no route needs is removed. */
 int64_t record_kept_until_ns(const Skep__Certificate *c);
 

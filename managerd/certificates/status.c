@@ -6,7 +6,7 @@
 #include "common/model/level.h"
 #include "common/text.h"
 #include "common/tls/site.h"
-#include "managerd/certificates/record.h"
+#include "managerd/certificates/quota.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/routes.h"
 
@@ -16,6 +16,7 @@ struct listing {
     struct arena *arena;
     const struct route_facts *facts;
     struct acme_settings settings;
+    const struct quota *quota;
     const char *proxy_error; /* concerns every route */
     bool loading;
     const Skep__Secret *secret; /* the last one that was read, since many names may share it */
@@ -53,18 +54,39 @@ static void judge_own(struct listing *l, const Skep__Secret *secret, Skep__Route
                            r->secret, expired ? "has expired" : "expires soon"));
 }
 
+/* Adds to a stored error what the next order waits for. */
+static const char *explain_error(const struct listing *l, const Skep__Certificate *c,
+                                 const char *service_name, const char *quota_text)
+{
+    int64_t soon_ns = l->facts->now_ns + TEXT_NS_PER_S * 60 * RETRY_MINUTES;
+
+    if (quota_text != NULL)
+        return arena_printf(l->arena, "%s. Besides, %s", c->error, quota_text);
+    if (c->failures == 0 || record_retry_ns(c) > soon_ns)
+        return c->error;
+    return arena_printf(l->arena,
+                        "%s. After a repair, 'ctl service update --force %s' cuts the wait to at "
+                        "most %d minutes",
+                        c->error, service_name, RETRY_MINUTES);
+}
+
 static void judge_ordered(const struct listing *l, const Skep__Certificate *stored,
                           Skep__RouteStatus *r)
 {
     const Skep__Certificate c = record_under(stored, &l->settings);
     int64_t now_ns = l->facts->now_ns;
+    struct quota_wait wait = { 0 };
 
     r->expires_at = c.not_after;
     r->attempt_at = record_due_ns(&c, &l->settings, now_ns);
-    if (r->attempt_at <= now_ns)
-        r->attempt_at = 0;
+    if (r->attempt_at <= now_ns) {
+        wait = quota_wait(l->quota, r->name, &c);
+        r->attempt_at = wait.until_ns;
+    }
     if (c.error[0] != '\0')
-        set_error(r, now_ns, c.reason, c.error);
+        set_error(r, now_ns, c.reason, explain_error(l, &c, r->service_name, wait.why));
+    else if (wait.why != NULL && c.failures == 0)
+        set_error(r, now_ns, REASON(ORDER_FAILED), wait.why);
     else if (c.failures > 0 && now_ns - c.meta->updated_at > ORDER_DNS_S_MAX * TEXT_NS_PER_S)
         set_error(r, now_ns, REASON(ORDER_FAILED), "a change of leader interrupted the last order");
     else if (c.not_after > now_ns)
@@ -175,6 +197,7 @@ Skep__RouteListResponse route_status_list(struct arena *a, const struct route_fa
     if (capacity == 0)
         return list;
     list.routes = arena_array(a, capacity, sizeof(Skep__RouteStatus *));
+    l.quota = quota_count(a, s, facts->now_ns);
     judge_proxies(&l);
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < names[i].route_count; k++)

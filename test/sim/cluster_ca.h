@@ -10,7 +10,7 @@
 #define CA_HOUR_MS UINT64_C(3600000)
 #define CA_DAY_MS (24 * CA_HOUR_MS)
 
-enum { CA_NAMES_MAX = 128, CA_FAILURES_PER_HOUR = 5 };
+enum { CA_NAMES_MAX = 320, CA_FAILURES_PER_HOUR = 5 };
 
 struct ca_name {
     const char *name, *directory;

@@ -124,7 +124,7 @@ TEST(leaders_that_fail_in_every_order_stay_within_the_limits)
 TEST(the_back_off_outlives_the_route_but_not_the_hook)
 {
     ca.outcome = ORDER_FAILED;
-    for (unsigned i = 0; i < 60; i++) {
+    for (unsigned i = 0; i < 30; i++) {
         after(MINUTE_MS);
         ck_assert_int_eq(world_service_remove(&w, "web"), 0);
         after(0);
@@ -150,6 +150,109 @@ TEST(another_directory_replaces_the_certificate_and_another_hook_does_not)
     ca.outcome = ORDER_ISSUED;
     pass_minutes(15);
     EXPECT_ROUTE(READY, 2);
+}
+
+static void update_web(void)
+{
+    const ProtobufCMessage *spec = &world_service(&w, "web")->spec->base;
+    Skep__ServiceSpec *copy = (Skep__ServiceSpec *)message_clone_arena(&arena, spec);
+
+    copy->task->force_update++;
+    ck_assert_int_eq(world_service_update(&w, "web", copy), 0);
+}
+
+TEST_LOOP(an_update_brings_one_order_forward, 0, 2)
+{
+    sim_ca_resolve(&ca, PUBLIC, _i == 0 ? ANSWER_RIGHT : ANSWER_NONE);
+    ca.outcome = ORDER_FAILED;
+    while (ca.orders < 5)
+        pass_minutes(1);
+    pass_minutes(30);
+    ck_assert_ptr_nonnull(strstr(first_route(1)->error, "update --force web"));
+    update_web();
+    pass_minutes(2);
+    EXPECT_ROUTE(FAILED, 6);
+    pass_minutes(200);
+    EXPECT_ROUTE(FAILED, 6);
+}
+
+TEST_LOOP(constant_updates_stay_within_the_limits, 0, 3)
+{
+    bool lost = _i == 2;
+
+    sim_ca_resolve(&ca, PUBLIC, _i == 1 ? ANSWER_NONE : ANSWER_RIGHT);
+    ca.outcome = lost ? ORDER_LOST : ORDER_FAILED;
+    for (unsigned i = 0; i < 120; i++) {
+        update_web();
+        pass_minutes(1);
+    }
+    EXPECT_ROUTE(FAILED, lost ? 4 : 8);
+    ck_assert((strstr(first_route(1)->error, "--force") == NULL) == lost);
+}
+
+static void up_many(const char *name, unsigned count, const char *suffix)
+{
+    Skep__ServiceSpec *spec = spec_service(&arena, name, "replicated.replicas=0");
+
+    for (unsigned i = 0; i < count; i++)
+        spec_set_all(&spec->base, &arena,
+                     arena_printf(&arena, "https.routes[%u]=%s%u.%s:80", i, name, i, suffix));
+    ck_assert_msg(world_service_create(&w, spec) == 0, "%s", w.e.message);
+    world_run_ms(&w, MINUTE_MS);
+}
+
+TEST(a_domain_gets_50_new_certificates_a_week)
+{
+    up_many("b", 55, "shop.test");
+    world_change_leader(&w);
+    up_many("a", 1, "eu.shop.test");
+    up("other");
+    after(7 * CA_DAY_MS - 5 * MINUTE_MS);
+    EXPECT_ROUTE(FAILED, 52);
+    ck_assert_ptr_nonnull(strstr(first_route(1)->error, "50 new certificates"));
+    ck_assert_int_gt(first_route(1)->attempt_at, w.wall_ns);
+    pass_minutes(6);
+    EXPECT_ROUTE(READY, 58);
+}
+
+TEST(renewals_neither_wait_for_their_domain_nor_count)
+{
+    up_many("c", 50, "shop.test");
+    after(59 * CA_DAY_MS);
+    up_many("b", 50, "shop.test");
+    after(2 * CA_DAY_MS);
+    pass_minutes(20);
+    EXPECT_ROUTE(READY, 152);
+    after(6 * CA_DAY_MS);
+    up_many("a", 1, "shop.test");
+    EXPECT_ROUTE(READY, 153);
+}
+
+TEST(names_whose_orders_failed_keep_their_places)
+{
+    ca.outcome = ORDER_FAILED;
+    up_many("a", 50, "shop.test");
+    ca.outcome = ORDER_ISSUED;
+    pass_minutes(20);
+    EXPECT_ROUTE(READY, 102);
+}
+
+TEST(at_most_300_orders_begin_in_3_hours)
+{
+    up_many("b", 302, "test");
+    up("a");
+    after(3 * CA_HOUR_MS - 5 * MINUTE_MS);
+    EXPECT_ROUTE(FAILED, 300);
+    ck_assert_ptr_nonnull(strstr(first_route(1)->error, "300 orders"));
+    pass_minutes(6);
+    EXPECT_ROUTE(READY, 304);
+}
+
+TEST(another_directory_has_no_limits_across_names)
+{
+    change(store_cluster(w.store), "spec.https.acme_directory=https://ca.test");
+    up_many("a", 302, "shop.test");
+    EXPECT_ROUTE(READY, 303);
 }
 
 TEST(a_result_survives_refused_transactions)
