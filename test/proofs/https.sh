@@ -17,8 +17,9 @@ judged=0
 
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 update() { ctl service update -q --no-resolve-image --wait-timeout 180s "$@"; }
+update_is() { ctl service inspect --format '{{.UpdateStatus.State}}' app | grep -x "$1"; }
 requests_since() { awk -v since="$1" '$1 >= since' "$files/requests"; }
-all_clients_have_sent() { [ "$(requests_since "$1" | awk '$4 != "idle" { print $2, $3, $4 }' | sort -u | wc -l)" -eq 20 ]; }
+all_clients_have_sent() { [ "$(requests_since "$1" | awk '$4 != "idle" { print $2, $3, $4 }' | sort -u | wc -l)" -eq 21 ]; }
 task_serves() { [ "$(requests_since "$2" | awk -v task="$1" '$6 == task { print $2 }' | sort -u | xargs)" = "$HOSTS" ]; }
 versions_are() { [ "$(grep ' app.test ' "$files/requests" | tail -n 100 | cut -d ' ' -f 7 | sort -u | xargs)" = "$1" ]; }
 failures_except() { awk -v host="$1" '$5 != 200 && $2 != host' "$files/period"; }
@@ -32,6 +33,15 @@ holds() {
     judged=$((judged + count))
     prints_nothing "$1: none of $count requests failed" failures_except "${2:-}"
     check "the WebSocket is open" kill -0 "$websocket"
+}
+
+# Prints lines like those of `client load`, which has no HTTP/2.
+post_by_http2() {
+    while [ -e "$files/running" ]; do
+        request --http2 --rate 20/s --connect-to ::m1: -d honey -o /dev/null 'https://app.test#[1-30]' \
+            -w "$(now_ms) m1 app.test http2 %{http_code} %header{x-task} %header{x-version} %{errormsg}\n" |
+            grep --line-buffered ' http2 '
+    done
 }
 
 # Prints the serial number of each name's certificate on each host.
@@ -66,7 +76,7 @@ same "all hosts share one certificate for each name" 3 "$(wc -l <<<"$first_seria
 
 touch "$files/running"
 client load "$files/running" 'app.test nginx.test' "$HOSTS" >>"$files/requests" &
-load=$!
+post_by_http2 >>"$files/requests" &
 client websocket wss://chat.test/socket "$files/running" >"$files/messages" &
 websocket=$!
 eventually 20 "the WebSocket answers" grep -q 'echo 1' "$files/messages"
@@ -108,6 +118,14 @@ eventually 10 "only the new version answers" versions_are 2
 check "a rolling update of nginx" update --force nginx
 holds "rolling updates"
 
+old=$(leader)
+check "another update" update --detach --force app
+lab kill w2 agentd && lab start w2 agentd && lab kill "$old" managerd && lab start "$old" managerd
+report $? "an agent and the leader restart during an update"
+eventually 60 "the update completes" update_is completed
+eventually 30 "the cluster is whole" all_managers_follow
+holds "all three at once"
+
 self_signed '*.own.test' "$files/own"
 cat "$files"/own.{key,crt} | ctl secret create own - >/dev/null
 check "another service" web other 1 --https 0.own.test:80 --https-certificate own
@@ -128,9 +146,8 @@ check "it is promoted" ctl service promote app
 eventually 30 "only the new version answers" versions_are 4
 holds "a canary"
 
-has_rolled_back() { ctl service inspect --format '{{.UpdateStatus.State}}' app | grep -x rollback_completed; }
 check "a broken update" update --detach --update-canary 0 --env-add VERSION=broken app
-eventually 40 "it is rolled back" has_rolled_back
+eventually 40 "it is rolled back" update_is rollback_completed
 holds "a failed update"
 
 # ---- readiness --------------------------------------------------------------------------------------
@@ -172,5 +189,5 @@ holds "renewals"
 rm "$files/running"
 wait $websocket
 report $? "one WebSocket carried all $(wc -l <"$files/messages") messages"
-wait $load
+wait
 finish
