@@ -251,8 +251,9 @@ TEST(at_most_300_orders_begin_in_3_hours)
 TEST(another_directory_has_no_limits_across_names)
 {
     change(store_cluster(w.store), "spec.https.acme_directory=https://ca.test");
+    ca.outcome = ORDER_FAILED;
     up_many("a", 302, "shop.test");
-    EXPECT_ROUTE(READY, 303);
+    EXPECT_ROUTE(FAILED, 303);
 }
 
 TEST(a_result_survives_refused_transactions)
