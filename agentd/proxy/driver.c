@@ -16,7 +16,8 @@
 enum {
     OLD_WORKERS_MAX = 32,
     DISABLED_SERVERS_MAX = 1000,
-    LINE_BYTES_MAX = 8192, /* half of HAProxy's buffer */
+    CHECKED_FIRST_MAX = 32, /* new certificates */
+    LINE_BYTES_MAX = 8192,  /* half of HAProxy's buffer */
     RELOAD_AGAIN_MS = 1000,
     RELOAD_AFTER_FAILURE_MS = 10 * 1000,
     WAIT_MS_MAX = 20 * 1000,
@@ -83,20 +84,42 @@ static void generate(struct proxy_driver *d)
     d->installed = false;
 }
 
+static size_t count_unchecked(const struct proxy_driver *d)
+{
+    const struct proxy_table *table = &d->files.table;
+    size_t count = 0;
+
+    for (size_t i = 0; i < table->certificate_count; i++) {
+        if (d->verdicts[table->certificates[i].index] == PROXY_UNCHECKED)
+            count++;
+    }
+    return count;
+}
+
+static int check_with_certificates(struct proxy_driver *d)
+{
+    int rc = proxy_files_check(&d->haproxy, &d->files, d->verdicts, &d->error);
+
+    generate(d); /* leaves out the rejected certificates */
+    return rc;
+}
+
+/* Checking a certificate takes as long as loading it, so many new ones are installed unchecked. */
 static int install(struct proxy_driver *d, uint64_t served_digest)
 {
     const char *folder = d->haproxy.folder;
     const struct proxy_table *table = &d->files.table;
+    bool served = d->files.config.digest == served_digest;
 
+    for (size_t i = 0; served && i < table->certificate_count; i++)
+        d->verdicts[table->certificates[i].index] = PROXY_ACCEPTED;
     if (d->installed && proxy_files_installed(folder))
         return 0;
-    if (d->files.config.digest == served_digest) {
-        for (size_t i = 0; i < table->certificate_count; i++)
-            d->verdicts[table->certificates[i].index] = PROXY_ACCEPTED;
-    } else if (d->files.config.digest != d->checked_digest) {
-        int checked = proxy_files_check(&d->haproxy, &d->files, d->verdicts, &d->error);
+    if (!served && d->files.config.digest != d->checked_digest) {
+        int checked = count_unchecked(d) <= CHECKED_FIRST_MAX
+                          ? check_with_certificates(d)
+                          : proxy_files_check(&d->haproxy, &d->files, NULL, &d->error);
 
-        generate(d); /* leaves out the rejected certificates */
         if (checked < 0)
             return checked;
     }
@@ -207,6 +230,9 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
         return PROXY_FAILED;
     struct proxy_processes processes = ask_master(d, a);
 
+    /* A failed start leaves no master to report it, so the check runs while HAProxy starts. */
+    if (count_unchecked(d) > 0 && (processes.reload_failed || !haproxy_runs(&d->haproxy)))
+        return check_with_certificates(d) < 0 ? PROXY_FAILED : PROXY_WAITING;
     if (worker.pid == 0 || worker.pid != processes.worker) {
         if (waited_ms(d) >= WAIT_MS_MAX)
             proxy_files_prune(d->haproxy.folder, &d->files);

@@ -108,7 +108,7 @@ int proxy_files_check(struct haproxy *h, const struct proxy_files *f, enum proxy
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < f->table.certificate_count; i++) {
+    for (size_t i = 0; verdicts != NULL && i < f->table.certificate_count; i++) {
         if (verdicts[f->table.certificates[i].index] == PROXY_UNCHECKED)
             unchecked[count++] = f->table.certificates[i];
     }

@@ -11,7 +11,8 @@ struct proxy_files {
     struct proxy_config config;
 };
 
-/* Checks the configuration, and gives its unchecked certificates a verdict. */
+/* Checks the configuration, and gives its unchecked certificates a verdict. Without verdicts, it
+ * reads no certificate. */
 int proxy_files_check(struct haproxy *h, const struct proxy_files *f, enum proxy_verdict *verdicts,
                       struct err *e) MUST_CHECK;
 /* Makes these the files with which HAProxy starts and reloads. */

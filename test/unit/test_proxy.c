@@ -272,6 +272,27 @@ TEST(a_bad_route_or_certificate_breaks_no_other)
     HAS(REQUEST("https://a.test/hash"), " 503 ");
 }
 
+TEST(a_bad_certificate_among_many_stops_neither_a_reload_nor_a_start)
+{
+    apply();
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < 40; i++) {
+            const char *name = arena_printf(&rig.arena, "n%d.r%d.test", i, round);
+
+            proxy_rig_service(&rig, arena_printf(&rig.arena, "%s:8000", name), 2);
+            proxy_rig_certificate(&rig, name);
+        }
+        rig.routes.certificates[rig.routes.n_certificates - 1]->pem.len = 300;
+        if (round == 1) {
+            ck_assert(proxy_set_routes(rig.proxy, NULL));
+            while (proxy_rig_processes(&rig).master != 0)
+                proxy_rig_turn(&rig);
+        }
+        ck_assert_uint_eq(apply()->n_refused, (size_t)round + 1);
+        HAS(REQUEST(arena_printf(&rig.arena, "https://n0.r%d.test", round)), "task=127.0.1.2");
+    }
+}
+
 /* ---- changes ---- */
 
 TEST(tasks_change_without_a_reload)

@@ -71,6 +71,7 @@ static void write_settings(struct writer *w)
         "  stats socket 'unix@%s/" PROXY_ADMIN_SOCKET "' mode 600 level admin\n"
         "  fd-hard-limit 65536\n"
         "  noreuseport\n"
+        "  tune.pattern.cache-size 0\n" /* our patterns cost less than the cache of their results */
         "  tune.ssl.cachesize 5000\n"
         "  ssl-load-extra-files none\n"
         "  ssl-default-bind-options ssl-min-ver TLSv1.2\n"
