@@ -1,13 +1,14 @@
 #!/bin/bash
 # Measures Skep's proxy, a hand-configured HAProxy and Traefik as a task, in turns on one host, in front of two nginx
-# tasks on another. The rates are the medians of ROUNDS (3) rounds of SECONDS_EACH (4). It also measures the time to the
+# tasks on another. The rates are the medians of ROUNDS (15) rounds of SECONDS_EACH (2). It also measures the time to the
 # first valid response, the time to load 1 000 routes, and the proxy's memory. TRAEFIK names Traefik's program.
+# bench_https.c measures routes that each have a service and a certificate.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-rounds=${ROUNDS:-3} seconds=${SECONDS_EACH:-4} traefik=${TRAEFIK:-$(command -v traefik)}
-export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench} LAB_PATIENT=1
+rounds=${ROUNDS:-15} seconds=${SECONDS_EACH:-2} traefik=${TRAEFIK:-$(command -v traefik)}
+export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench} LAB_PATIENT=1 LC_ALL=C
 lab=test/cluster/lab dir=/run/bench
-declare -A ports=([Skep]=443 [HAProxy]=8443)
+declare -A ports=([Skep]=443 [HAProxy]=8443) rates=()
 
 die() { echo "bench_https: $*" >&2 && exit 1; }
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
@@ -106,23 +107,31 @@ YAML
         >/dev/null || die "Traefik does not start"
 }
 
+median() { sort -g | awk '{ value[NR] = $1 } END { print value[int((NR + 1) / 2)] }'; }
+
+# compare NAME GOAL: takes the ratio within each round, because the machine's speed drifts between rounds.
+compare() {
+    local ratios
+    ratios=$(paste <(printf %s "${rates[Skep]}") <(printf %s "${rates[$1]}") | awk '{ print $1 / $2 }' | sort -g)
+    printf 'requests per second: Skep %.0f, %s %.0f, median ratio %.2f, from %.2f to %.2f (goal: %s)\n' \
+        "$(printf %s "${rates[Skep]}" | median)" "$1" "$(printf %s "${rates[$1]}" | median)" \
+        "$(median <<<"$ratios")" "$(head -n 1 <<<"$ratios")" "$(tail -n 1 <<<"$ratios")" "$2"
+}
+
+# Round 0 warms up, and each round begins with another proxy.
 measure_rates() {
-    local name round output rates=''
-    for name in "${!ports[@]}"; do await -k "https://web.test:${ports[$name]}/"; done
-    for ((round = 0; round < rounds; round++)); do
-        for name in "${!ports[@]}"; do
+    local names=("${!ports[@]}") name round turn output
+    for name in "${names[@]}"; do await -k "https://web.test:${ports[$name]}/"; done
+    for ((round = 0; round <= rounds; round++)); do
+        for turn in "${!names[@]}"; do
+            name=${names[(round + turn) % ${#names[@]}]}
             output=$($lab exec client wrk -t 1 -c 32 -d "$seconds" --timeout 10 "https://web.test:${ports[$name]}/")
             [[ $output == *Requests/sec* && $output != *Non-2xx* && $output != *errors* ]] || die "$name: $output"
-            rates+="$name $(awk '/^Requests/ { print $2 }' <<<"$output")"$'\n'
+            [ "$round" -eq 0 ] || rates[$name]+=$(awk '/^Requests/ { print $2 }' <<<"$output")$'\n'
         done
     done
-    sort -k1,1 -k2,2n <<<"$rates" | awk '{ rate[$1, ++count[$1]] = $2 }
-        function median(name) { return rate[name, int((count[name] + 1) / 2)] }
-        function compare(name, goal) {
-            printf "requests per second: Skep %d, %s %d, ratio %.2f (goal: %s)\n",
-                median("Skep"), name, median(name), median("Skep") / median(name), goal
-        }
-        END { compare("HAProxy", "at least 0.8"); if ("Traefik" in count) compare("Traefik", "above 1") }'
+    compare HAProxy "at least 0.8"
+    [ -z "$traefik" ] || compare Traefik "above 1"
 }
 
 # The names have an own certificate, so the time includes no orders.
@@ -135,7 +144,7 @@ measure_routes() {
     begin=$(now_ms)
     $lab ctl service update -d --https-add=r{2..1000}.many.test:80 many >/dev/null || die "the routes were refused"
     await -k https://r1000.many.test/
-    echo "from the command until 1000 routes answer: $(($(now_ms) - begin)) ms (goal: at most 2000)"
+    echo "from the command until 1000 routes of one service and certificate answer: $(($(now_ms) - begin)) ms (goal: at most 2000)"
 }
 
 command -v wrk >/dev/null || die "wrk is missing; run: apt-get install wrk"
@@ -154,4 +163,4 @@ measure_rates
 memory "after the load"
 measure_routes
 sleep 2 # the former worker ends
-memory "with 1000 routes"
+memory "with these routes"

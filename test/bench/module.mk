@@ -4,3 +4,8 @@ $(B)/bench/agents: $(patsubst %.c,$(B)/obj/%.o,$(wildcard test/bench/agents/*.c)
 	$(LINK) -Wl,--wrap=nng_stream_dialer_alloc
 
 all: $(B)/bench/agents
+
+# The proxy's rig makes its certificates with OpenSSL.
+$(B)/bench/bench_https: $(B)/obj/test/bench/bench_https.o $(LIBS)
+	@mkdir -p $(dir $@)
+	$(LINK) -lcrypto
