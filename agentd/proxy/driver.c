@@ -8,6 +8,7 @@
 
 #include "agentd/proxy/core/certificates.h"
 #include "agentd/proxy/core/runtime.h"
+#include "agentd/proxy/dead_connections.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -293,6 +294,8 @@ void proxy_driver_pass(struct proxy_driver *d)
         d->outcome = stop(d, &a);
     else
         d->outcome = PROXY_IDLE;
+    if (d->outcome != PROXY_IDLE)
+        proxy_end_dead_connections(&d->backends.source);
     if (d->outcome == PROXY_SERVING || d->obstacle[0] != '\0')
         d->waiting_since_ms = 0;
 }

@@ -173,6 +173,18 @@ TEST(a_client_cannot_state_its_address_or_scheme)
         HAS(REQUEST("https://a.test", .from = "::1"), "x-forwarded-for=::1\n");
 }
 
+TEST(no_client_ip_header_reaches_the_task)
+{
+    apply();
+    const char *response =
+        REQUEST("https://a.test",
+                .headers = { "True-Client-IP: forged", "X-Client-IP: forged", "Client-IP: forged",
+                             "X-Client_IP: forged", "Client-ID: kept" });
+
+    ck_assert_ptr_null(strstr(response, "forged"));
+    HAS(response, "client-id=kept\n");
+}
+
 TEST(only_trusted_proxies_state_the_client)
 {
     const char *chain = "X-Forwarded-For: 192.0.2.66, 192.0.2.1, 10.1.1.1";
@@ -350,6 +362,44 @@ TEST(an_old_worker_uses_the_current_tasks)
     ck_assert(proxy_rig_exchange(second, POST, "x-forwarded-for=127.0.0.1\n"));
     curl_easy_cleanup(first);
     curl_easy_cleanup(second);
+}
+
+static void run_shell(const char *script)
+{
+    const char *argv[] = { "/bin/sh", "-ec", script, NULL };
+    const char *env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL };
+    const struct spawn shell = { .argv = argv,
+                                 .env = env,
+                                 .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME } };
+    struct child child;
+
+    ck_assert_int_eq(spawn_start(&shell, &child, NULL), 0);
+    ck_assert_int_eq(spawn_wait(&child), 0);
+}
+
+TEST(only_connections_to_a_dead_host_are_ended)
+{
+    char byte;
+    size_t size;
+
+    /* The route makes the retransmissions quick. */
+    run_shell("ip route add local 127.0.1.3 dev lo rto_min 5ms");
+    apply();
+    CURL *to_unready_task = open_websocket();
+
+    move_first_task(3);
+    CURL *client = proxy_rig_connect("https://a.test");
+
+    ck_assert(proxy_rig_exchange(client, POST, "proto=https\n"));
+    run_shell("nft 'table ip off { chain in { type filter hook input priority 0;"
+              " ip daddr 127.0.1.3 drop; }; }'");
+    ck_assert(proxy_rig_exchange(client, POST, ""));
+    while (curl_easy_recv(client, &byte, 1, &size) == CURLE_AGAIN)
+        proxy_rig_turn(&rig);
+    run_shell("nft delete table ip off; ip route del local 127.0.1.3 dev lo");
+    ck_assert(proxy_rig_exchange(to_unready_task, "still open", "still open"));
+    curl_easy_cleanup(to_unready_task);
+    curl_easy_cleanup(client);
 }
 
 static struct poster {

@@ -282,6 +282,8 @@ static void write_forwarding(struct writer *w)
 {
     PUT(&w->text, "  http-request del-header upgrade if { req.fhdr(upgrade) -m sub -i h2 }\n"
                   "  http-request del-header forwarded\n"
+                  "  http-request del-header client-ip -m end\n"
+                  "  http-request del-header client_ip -m end\n"
                   "  http-request del-header x-forwarded -m beg\n"
                   "  http-request del-header x_forwarded -m beg\n"
                   "  http-request del-header x_real_ip\n"
