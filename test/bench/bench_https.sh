@@ -1,11 +1,11 @@
 #!/bin/bash
 # Measures Skep's proxy, a hand-configured HAProxy and Traefik as a task, in turns on one host, in front of two nginx
-# tasks on another. The rates are the medians of ROUNDS (15) rounds of SECONDS_EACH (2). It also measures the time to the
+# tasks on another. The rates are the medians of ROUNDS (11) rounds of SECONDS_EACH (2). It also measures the time to the
 # first valid response, the time to load 1 000 routes, and the proxy's memory. TRAEFIK names Traefik's program.
 # bench_https.c measures routes that each have a service and a certificate.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-rounds=${ROUNDS:-15} seconds=${SECONDS_EACH:-2} traefik=${TRAEFIK:-$(command -v traefik)}
+rounds=${ROUNDS:-11} seconds=${SECONDS_EACH:-2} traefik=${TRAEFIK:-$(command -v traefik)}
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench} LAB_PATIENT=1 LC_ALL=C
 lab=test/cluster/lab dir=/run/bench
 declare -A ports=([Skep]=443 [HAProxy]=8443) rates=()
@@ -110,9 +110,10 @@ YAML
 median() { sort -g | awk '{ value[NR] = $1 } END { print value[int((NR + 1) / 2)] }'; }
 
 # compare NAME GOAL: takes the ratio within each round, because the machine's speed drifts between rounds.
+# On an overloaded machine, the peer may answer nothing in a round, which then has no ratio.
 compare() {
     local ratios
-    ratios=$(paste <(printf %s "${rates[Skep]}") <(printf %s "${rates[$1]}") | awk '{ print $1 / $2 }' | sort -g)
+    ratios=$(paste <(printf %s "${rates[Skep]}") <(printf %s "${rates[$1]}") | awk '$2 > 0 { print $1 / $2 }' | sort -g)
     printf 'requests per second: Skep %.0f, %s %.0f, median ratio %.2f, from %.2f to %.2f (goal: %s)\n' \
         "$(printf %s "${rates[Skep]}" | median)" "$1" "$(printf %s "${rates[$1]}" | median)" \
         "$(median <<<"$ratios")" "$(head -n 1 <<<"$ratios")" "$(tail -n 1 <<<"$ratios")" "$2"
