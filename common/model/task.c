@@ -43,11 +43,6 @@ uint32_t task_state_step(Skep__TaskState state)
     return find_state(state)->step;
 }
 
-bool task_state_is_known(Skep__TaskState state)
-{
-    return find_state(state) != &unknown;
-}
-
 bool task_failed(const Skep__Task *t)
 {
     return (task_state(t) == SKEP__TASK_STATE__TASK_FAILED ||

@@ -12,7 +12,6 @@ enum { TASK_STEP_RUNNING = 9 }; /* task_state_step() of a running task */
 const char *task_state_name(Skep__TaskState state);
 /* Returns Docker's number of the state, which is the length of a progress bar; 0 = it has none. */
 uint32_t task_state_step(Skep__TaskState state);
-bool task_state_is_known(Skep__TaskState state);
 
 static inline Skep__TaskState task_state(const Skep__Task *t)
 {

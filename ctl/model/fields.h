@@ -28,7 +28,6 @@ enum field_flags {
     FIELD_CREATE_ONLY = 1 << 4,
     FIELD_UPDATE_ONLY = 1 << 5,
     FIELD_ANY_CASE = 1 << 6, /* the option takes an enum's text in upper case too */
-    FIELD_PAIRS = 1 << 7,    /* the option's values are NAME=VALUE; Compose has a mapping */
 };
 
 struct edit;

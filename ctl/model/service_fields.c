@@ -166,7 +166,7 @@ const struct field container_fields[] = {
     /* `service create` takes the image and the arguments after its options. */
     FIELD("Image", "image", .compose = "image", .apply = apply_image, .flags = FIELD_UPDATE_ONLY,
           OPTION("image", FLAG_STRING, "Image for the service's containers")),
-    FIELD("Labels", "labels", .compose = "labels", .flags = FIELD_PAIRS,
+    FIELD("Labels", "labels", .compose = "labels",
           LIST_OPTION("container-label", "Container labels", "Add or update a container label",
                       "Remove a container label by its key")),
     FIELD("Command", "command", .compose = "entrypoint", .apply = apply_words, .flag.value_name = "command",
@@ -227,7 +227,7 @@ const struct field container_fields[] = {
     FIELD("Isolation", NULL, .compose = "isolation",
           .write = write_isolation, .read = read_isolation, .apply = apply_isolation,
           OPTION("isolation", FLAG_STRING, "Service container isolation mode"), .flag.choices = "default"),
-    FIELD("Sysctls", "sysctls", .compose = "sysctls", .flags = FIELD_PAIRS,
+    FIELD("Sysctls", "sysctls", .compose = "sysctls",
           LIST_OPTION("sysctl", "Set kernel parameters (sysctl)", "Add or update a kernel parameter (sysctl)",
                       "Remove a kernel parameter (sysctl)")),
     FIELD("CapabilityAdd", "cap_add", .compose = "cap_add", .apply = apply_capabilities, .also = "cap-drop",
@@ -272,10 +272,10 @@ const struct field container_fields[] = {
           OPTION("cpuset-cpus", FLAG_STRING, "CPUs on which the container may run (0-3 or 0,1)")),
     FIELD("OomKillDisable", "oom_kill_disable", .compose = "oom_kill_disable", .flags = FIELD_EXTENSION,
           OPTION("oom-kill-disable", FLAG_BOOL, "Disable the out-of-memory killer (only with cgroup v1)")),
-    FIELD("StorageOpt", "storage_options", .compose = "storage_opt", .flags = FIELD_EXTENSION | FIELD_PAIRS,
+    FIELD("StorageOpt", "storage_options", .compose = "storage_opt", .flags = FIELD_EXTENSION,
           LIST_OPTION("storage-opt", "Storage driver options for the container", "Add or update a storage driver option",
                       "Remove a storage driver option by its key")),
-    FIELD("Annotations", "runtime_annotations", .compose = "annotations", .flags = FIELD_EXTENSION | FIELD_PAIRS,
+    FIELD("Annotations", "runtime_annotations", .compose = "annotations", .flags = FIELD_EXTENSION,
           LIST_OPTION("annotation", "Annotations for the container's runtime", "Add or update an annotation for the runtime",
                       "Remove an annotation by its key")),
     FIELD("", "registry_auth", .internal = "it is a credential, which clients send as a header", .apply = apply_registry_auth,
@@ -407,7 +407,7 @@ static const struct field log_fields[] = {
     FIELD("Name", "name", .compose = "logging.driver",
           OPTION("log-driver", FLAG_STRING, "Logging driver for the service"),
           .flag.choices = "none|local|json-file|syslog|journald|gelf|fluentd|awslogs|splunk"),
-    FIELD("Options", "options", .compose = "logging.options", .flags = FIELD_PAIRS,
+    FIELD("Options", "options", .compose = "logging.options",
           OPTION("log-opt", FLAG_LIST, "Logging driver options")),
     { 0 },
 };
@@ -521,7 +521,7 @@ const struct field endpoint_spec_fields[] = {
 static const struct field service_annotation_fields[] = {
     FIELD("Name", "name", .apply = apply_name, .flags = FIELD_CREATE_ONLY,
           OPTION("name", FLAG_STRING, "Service name")),
-    FIELD("Labels", "labels", .compose = "deploy.labels", .flags = FIELD_ALWAYS | FIELD_PAIRS, .flag.letter = 'l',
+    FIELD("Labels", "labels", .compose = "deploy.labels", .flags = FIELD_ALWAYS, .flag.letter = 'l',
           LIST_OPTION("label", "Service labels", "Add or update a service label", "Remove a label by its key")),
     { 0 },
 };
