@@ -29,6 +29,7 @@
         X(compose_pause) X(compose_publish) X(compose_unpause) X(compose_watch) \
     X(task_inspect) X(task_why) \
     X(cp) X(exec) X(run) X(stats) X(top) \
+    X(notify_add) X(notify_ls) X(notify_rm) X(notify_test) \
     X(registry_login) X(registry_logout) X(registry_ls) \
     X(route_ls) \
     X(token_create) X(token_ls) X(token_revoke) \
@@ -58,6 +59,7 @@ static const struct cmd_group groups[] = {
     { "image", "Manage the images that were built in the cluster or pushed into it" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
+    { "notify", "Manage the receivers of messages about problems" },
     { "registry", "Manage the registry logins that the cluster keeps" },
     { "route", "Show HTTPS routes" },
     { "secret", "Manage Swarm secrets" },

@@ -28,6 +28,7 @@ static const char *lister(struct ctl *c, const char *what)
           "ctl service ls -q 2>/dev/null | xargs -r ctl service ps -q --no-trunc 2>/dev/null" },
         { "token", "ctl token ls -q" PLAIN },
         { "registry", "ctl registry ls -q 2>/dev/null" },
+        { "receiver", "ctl notify ls -q 2>/dev/null" },
         { "role", "echo worker; echo manager" },
         { "shell", "echo bash; echo zsh; echo fish" },
     };

@@ -31,6 +31,7 @@ void calls_free(struct calls *calls)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
     problem_calls_drop(calls);
+    notify_calls_drop(calls);
     plan_calls_free(calls);
     external_calls_free(calls);
     log_broker_free(calls->logs);
@@ -52,6 +53,7 @@ void calls_run_answers(struct calls *calls)
     log_calls_run(calls);
     control_watches_run(calls);
     problem_calls_run(calls);
+    notify_calls_run(calls);
 }
 
 void calls_on_leader_event(struct calls *calls, const struct store_event *ev)
@@ -82,4 +84,5 @@ void calls_drop(struct calls *calls)
     plan_calls_drop(calls);
     ca_calls_drop(calls);
     external_calls_drop(calls);
+    notify_calls_drop(calls);
 }

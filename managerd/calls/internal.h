@@ -56,6 +56,10 @@ struct calls {
     struct loop_timer problems_timer;
     uint64_t problems_pause_ms; /* no check begins before this time */
     uint64_t users_refused;     /* certificates for users beyond CONTROL_USERS_MAX */
+
+    struct channel *channels; /* one per receiver of messages */
+    struct loop_timer notify_timer;
+    uint64_t notify_store_ms; /* no receiver is stored before this time */
 };
 
 static inline struct calls *calls_of(const struct incoming *in)
@@ -140,6 +144,15 @@ bool problem_answers_now(const struct incoming *in);
 const Skep__ProblemListResponse *problem_calls_list(struct calls *calls);
 void problem_calls_run(struct calls *calls);
 void problem_calls_drop(struct calls *calls);
+/* Returns the problem that this manager has no leader, or NULL. */
+Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a);
+
+/* notify_calls.c */
+handler_fn receiver_test_call;
+/* Shows the receivers' outboxes the leader's list, which was just made from these facts. */
+void notify_calls_observe(struct calls *calls, const struct problem_facts *facts);
+void notify_calls_run(struct calls *calls);
+void notify_calls_drop(struct calls *calls);
 
 /* why_calls.c */
 handler_fn placement_explain_call;

@@ -65,6 +65,7 @@ static const struct method methods[] = {
     { M(CLUSTER_HEALTH),     OPERATORS, LEADER_FORWARD,  &skep__cluster_health_request__descriptor,     cluster_health_call },
     { M(PROBLEM_LIST),       OPERATORS, LEADER_FORWARD,  &skep__problem_list_request__descriptor,       problem_list_call },
     { M(ROUTE_LIST),         OPERATORS, LEADER_FORWARD,  &skep__route_list_request__descriptor,         route_list_call },
+    { M(RECEIVER_TEST),      OPERATORS, LEADER_FORWARD,  &skep__receiver_test_request__descriptor,      receiver_test_call },
     { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
     { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
     { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },

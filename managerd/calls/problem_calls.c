@@ -1,5 +1,6 @@
 /* Gathers the facts for the list of problems, keeps the list current while this manager leads, and
  * handles METHOD_PROBLEM_LIST. */
+#include "common/message.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
 
@@ -63,6 +64,8 @@ static void check(struct calls *calls, struct problems *problems)
                 env.wall_ns - (int64_t)(env.now_ms - leaderless_ms) * 1000000;
     }
     problems_check(problems, &facts);
+    if (facts.no_leader == NULL)
+        notify_calls_observe(calls, &facts);
 }
 
 const Skep__ProblemListResponse *problem_calls_list(struct calls *calls)
@@ -100,17 +103,37 @@ void problem_calls_drop(struct calls *calls)
     problems_deinit(&calls->problems);
 }
 
-bool problem_answers_now(const struct incoming *in)
+static bool knows_no_other_leader(const struct calls *calls)
 {
-    const struct calls *calls = calls_of(in);
     struct raft_status status;
 
-    if (in->method != SKEP__METHOD__METHOD_PROBLEM_LIST || replica_raft(calls->replica) == NULL ||
-        host_is_let_go(calls->host))
+    if (replica_raft(calls->replica) == NULL || host_is_let_go(calls->host))
         return false;
     raft_node_status(replica_raft(calls->replica), &status);
     /* An elected manager leads only after its first commit, which a full disk may prevent. */
     return status.state == RAFT_LEADER || replica_leader_address(calls->replica)[0] == '\0';
+}
+
+bool problem_answers_now(const struct incoming *in)
+{
+    return in->method == SKEP__METHOD__METHOD_PROBLEM_LIST && knows_no_other_leader(calls_of(in));
+}
+
+Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a)
+{
+    struct problems own = { 0 };
+
+    if (replica_leading(calls->replica) || !knows_no_other_leader(calls))
+        return NULL;
+    check(calls, &own);
+    Skep__Problem *p = (Skep__Problem *)message_clone_arena(a, &own.list->open[0]->base);
+
+    /* This manager's full disk may be the cause. */
+    for (size_t i = 1; i < own.list->n_open; i++)
+        p->detail = arena_printf(a, "%s The node %s %s.", p->detail, own.list->open[i]->name,
+                                 own.list->open[i]->summary);
+    problems_deinit(&own);
+    return p;
 }
 
 void problem_list_call(struct incoming *in)

@@ -22,6 +22,8 @@ static enum side side_of(Skep__Method method)
     if (method == SKEP__METHOD__METHOD_ENROL || method == SKEP__METHOD__METHOD_TOKEN_CREATE ||
         method == SKEP__METHOD__METHOD_TOKEN_REVOKE)
         return SIDE_ALONE;
+    if (method == SKEP__METHOD__METHOD_RECEIVER_ADD) /* the store does not check their names */
+        return SIDE_ALONE;
     if (method == SKEP__METHOD__METHOD_CLUSTER_UPDATE || method == SKEP__METHOD__METHOD_NODE_REMOVE)
         return SIDE_CLUSTER;
     /* A new version has to see every service that uses the name, and every other new version. */

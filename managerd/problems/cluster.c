@@ -54,6 +54,16 @@ void find_in_credentials(struct scan *s, const void *object)
     }
 }
 
+void find_in_receiver(struct scan *s, const void *object)
+{
+    const Skep__Receiver *r = object;
+
+    s->name = r->name;
+    if (r->error[0] != '\0')
+        scan_report(s, PROBLEM_RECEIVER_FAILING, "does not get its messages",
+                    "%s. Run 'ctl notify test %s'", r->error, r->name);
+}
+
 static bool lacks_room(const struct problem_facts *facts)
 {
     size_t voters = 0, working = 0;

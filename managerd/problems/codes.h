@@ -46,6 +46,7 @@
     X(STANDBY_OLD, "standby-old", "volume", WARNING)                                               \
     X(VOLUME_BACKUP_OLD, "volume-backup-old", "volume", WARNING)                                   \
     X(CLUSTER_BACKUP_OLD, "cluster-backup-old", "cluster", WARNING)                                \
+    X(RECEIVER_FAILING, "receiver-failing", "receiver", WARNING)                                   \
     X(USER_EXPIRING, "user-expiring", "user", WARNING)
 
 #define PROBLEM_CONSTANT(constant, name, kind, severity) PROBLEM_##constant,

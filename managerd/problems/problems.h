@@ -40,5 +40,7 @@ void problems_deinit(struct problems *p);
 void problems_on_event(struct problems *p, const struct store_event *ev);
 /* Replaces p->list. */
 void problems_check(struct problems *p, const struct problem_facts *facts);
+/* Tells whether the leader lacks the facts to see this problem, so that its absence is no end. */
+bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem *p);
 
 #endif

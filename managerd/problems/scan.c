@@ -13,6 +13,15 @@ static const struct {
     Skep__Problem__Severity severity;
 } codes[] = { PROBLEM_CODES(ROW) };
 
+enum problem_code scan_code_of(const Skep__Problem *p)
+{
+    size_t code = 0;
+
+    while (code < ARRAY_LEN(codes) && strcmp(codes[code].name, p->code) != 0)
+        code++;
+    return (enum problem_code)code;
+}
+
 void few_add(struct few *few, const char *name)
 {
     if (few->count < ARRAY_LEN(few->names))

@@ -45,6 +45,8 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
                            const char *detail_format, ...) PRINTF(4, 5);
 /* Returns what this check has found with the code and subject of `like`, or NULL. */
 Skep__Problem *scan_find(const struct scan *s, const Skep__Problem *like);
+/* Returns PROBLEM_CODE_COUNT for the code of a later version. */
+enum problem_code scan_code_of(const Skep__Problem *p);
 /* Adds the sentence "WHAT: NAMES." to what was not checked, if there are names. */
 void scan_unchecked(struct scan *s, const char *what, const struct few *names);
 const char *scan_node_name(const struct scan *s, const char *node_id);
@@ -54,6 +56,7 @@ const char *scan_when(const struct scan *s, int64_t at_ns);
 /* Checks one object, which is the subject when the function is called. */
 typedef void source_fn(struct scan *s, const void *object);
 source_fn find_in_cluster, find_in_credentials, find_in_managers, find_in_network; /* cluster.c */
+source_fn find_in_receiver;                                                        /* cluster.c */
 source_fn find_in_node, find_in_heartbeats;                                        /* nodes.c */
 source_fn find_in_service, find_in_task_faults;                                    /* services.c */
 source_fn find_in_volume;                                                          /* volumes.c */

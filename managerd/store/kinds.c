@@ -76,6 +76,14 @@ static const void *redact_certificate(struct arena *a, const void *object)
     return copy;
 }
 
+static const void *redact_receiver(struct arena *a, const void *object)
+{
+    Skep__Receiver *copy = arena_dup(a, object, sizeof(*copy));
+
+    copy->url = (char *)protobuf_c_empty_string;
+    return copy;
+}
+
 static Skep__RootCa *root_redacted(struct arena *a, Skep__RootCa *root)
 {
     if (root == NULL)
@@ -135,6 +143,7 @@ static const struct kind_info kinds[] = {
     KIND(IMAGE,    image,    0,             0,                 redact_nothing),
     KIND(HISTORY,  history,  0,             0,                 redact_nothing),
     KIND(CERTIFICATE, certificate, 0,       0,                 redact_certificate),
+    KIND(RECEIVER, receiver, 0,             0,                 redact_receiver),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");

@@ -42,7 +42,7 @@ static const struct row {
     const char *cluster, *node, *network, *volume, *service, *task, *health, *certificate;
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
-    const char *no_leader, *manager_error, *unchecked;
+    const char *no_leader, *manager_error, *unchecked, *receiver;
     unsigned full, unreachable, silent; /* a bit per manager */
     bool frozen;
 } rows[] = {
@@ -62,6 +62,8 @@ static const struct row {
     { "", .health = "root_ca_expires_at=1721h backup.taken_at=953h" },
     { "cluster-backup-old:default", .health = "backup.taken_at=951h" },
     { "user-expiring:ci", .cluster = USER "1010h" },
+    { "receiver-failing:chat", .receiver = "error=oops" },
+    { "", .receiver = "type=json" },
     { "", .cluster = USER "1010h users[0].refused_until=2h" },
     { "", .cluster = USER "1200h" },
     { "login-not-renewed:hub",
@@ -227,6 +229,8 @@ static void build(const struct row *r)
     add(with(fixture_task(&f, "t1", "s1", 1), RUNS), r->task);
     if (r->certificate != NULL)
         add_certificate(r->certificate);
+    if (r->receiver != NULL)
+        add(with(MESSAGE_NEW(&f.arena, receiver), "id=r name=chat"), r->receiver);
     if (r->own_left_ns != 0)
         add_own_certificate(r->own_left_ns);
 }
@@ -267,6 +271,33 @@ TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
     ck_assert_uint_eq(p.list->n_unchecked, r->unchecked != NULL);
     if (r->unchecked != NULL)
         ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
+}
+
+static const struct {
+    const char *problem;
+    struct row cluster;
+    bool unchecked;
+} absences[] = {
+    { "code=port-closed id=s1", { .health = "nodes[0].tasks_checked=false" }, true },
+    { "code=port-closed id=s1", { .health = "nodes[1].tasks_checked=false" }, false },
+    { "code=manager-disk-full kind=node id=n2", { .silent = 2 }, true },
+    { "code=manager-disk-full kind=node id=n2", { .silent = 4 }, false },
+    { "code=node-disk-full kind=node id=n2", { .node = DOWN }, true },
+    { "code=node-down kind=node id=n2", { .node = DOWN DRAINED }, false },
+    { "code=node-down kind=node id=removed", { 0 }, false },
+    { "code=proxy-failed id=s1", { .health = "nodes[1].node_id=other" }, true },
+    { "code=proxy-failed id=s1", { .node = DOWN }, false },
+    { "code=standby-old id=v", { .node = DOWN }, true },
+    { "code=cluster-backup-old", { 0 }, true },
+};
+
+TEST_LOOP(an_unchecked_problem_has_not_ended, 0, ARRAY_LEN(absences))
+{
+    Skep__Problem problem = SKEP__PROBLEM__INIT;
+
+    build(&absences[_i].cluster);
+    ck_assert(problem_is_unchecked(&facts, with(&problem, absences[_i].problem)) ==
+              absences[_i].unchecked);
 }
 
 #define NAME(constant, name, kind, severity) name,

@@ -1,0 +1,157 @@
+#include "managerd/local/delivery.h"
+
+#include <curl/curl.h>
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/clock.h"
+#include "common/message.h"
+#include "common/random.h"
+#include "common/text.h"
+#include "common/thread.h"
+#include "managerd/store/receivers.h"
+
+enum { DELIVERY_MS_MAX = 15 * 1000, ANSWER_BYTES_MAX = 64 << 10 };
+
+struct delivery {
+    Skep__Receiver *to;
+    char *body;
+    size_t sent_bytes, answer_bytes;
+    struct curl_slist *list; /* headers or recipients */
+    struct err error;
+    atomic_bool released; /* by the thread or by the owner; the second of them frees it */
+};
+
+void delivery_free(struct delivery *d)
+{
+    if (d == NULL || !atomic_exchange(&d->released, true))
+        return;
+    message_free(&d->to->base);
+    free(d->body);
+    free(d);
+}
+
+static size_t on_answer(char *mem, size_t size, size_t count, void *ctx)
+{
+    struct delivery *d = ctx;
+
+    (void)mem;
+    d->answer_bytes += size * count;
+    return d->answer_bytes <= ANSWER_BYTES_MAX ? size * count : 0;
+}
+
+static size_t on_upload(char *mem, size_t size, size_t count, void *ctx)
+{
+    struct delivery *d = ctx;
+    size_t bytes = strnlen(d->body + d->sent_bytes, size * count);
+
+    memcpy(mem, d->body + d->sent_bytes, bytes);
+    d->sent_bytes += bytes;
+    return bytes;
+}
+
+/* libcurl follows no redirects unless it is told to. */
+static bool set_transport(CURL *c, struct delivery *d)
+{
+    return curl_easy_setopt(c, CURLOPT_URL, d->to->url) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https,smtp,smtps") == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)DELIVERY_MS_MAX) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_SERVER_RESPONSE_TIMEOUT, DELIVERY_MS_MAX / 1000L) ==
+               CURLE_OK && /* of QUIT */
+           curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_USERAGENT, "skep") == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_answer) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_WRITEDATA, d) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_HEADERDATA, d) == CURLE_OK;
+}
+
+static bool set_mail(CURL *c, struct delivery *d)
+{
+    long tls = strchr(d->to->url, '@') != NULL ? CURLUSESSL_ALL : CURLUSESSL_TRY;
+
+    for (size_t i = 0; i < d->to->n_mail_to; i++)
+        d->list = curl_slist_append(d->list, d->to->mail_to[i]);
+    return curl_easy_setopt(c, CURLOPT_USE_SSL, tls) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_MAIL_FROM, d->to->mail_from) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_MAIL_RCPT, d->list) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_UPLOAD, 1L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_READFUNCTION, on_upload) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_READDATA, d) == CURLE_OK;
+}
+
+static bool set_http(CURL *c, struct delivery *d)
+{
+    enum receiver_type type = receiver_type(d->to);
+
+    if (type == RECEIVER_HEARTBEAT)
+        return true;
+    d->list =
+        curl_slist_append(NULL, type == RECEIVER_TEXT ? "Content-Type: text/plain; charset=utf-8"
+                                                      : "Content-Type: application/json");
+    return curl_easy_setopt(c, CURLOPT_HTTPHEADER, d->list) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_POSTFIELDS, d->body) == CURLE_OK;
+}
+
+static void *deliver(void *ctx)
+{
+    struct delivery *d = ctx;
+    bool is_mail = receiver_type(d->to) == RECEIVER_MAIL;
+    CURL *c = curl_easy_init();
+    CURLcode code = CURLE_FAILED_INIT;
+    long status = 0;
+
+    if (c != NULL && set_transport(c, d) && (is_mail ? set_mail(c, d) : set_http(c, d))) {
+        code = curl_easy_perform(c);
+        (void)curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &status);
+    }
+    /* A webhook has the message once it says so, however the rest of its answer goes. */
+    bool accepted = is_mail ? code == CURLE_OK : status / 100 == 2;
+
+    if (code == CURLE_USE_SSL_FAILED)
+        (void)err_set(&d->error, ERR_PRECONDITION,
+                      "the server offers no TLS, so the password was not sent");
+    else if (!accepted && status >= (is_mail ? 400 : 300))
+        (void)err_set(&d->error, ERR_PRECONDITION, "the server answered with status %ld", status);
+    else if (!accepted)
+        (void)err_set(&d->error, ERR_PRECONDITION, "%s", curl_easy_strerror(code));
+    curl_easy_cleanup(c);
+    curl_slist_free_all(d->list);
+    delivery_free(d);
+    return NULL;
+}
+
+static char *stamped_mail(const Skep__Receiver *to, const char *mail)
+{
+    time_t now = clock_wall_ns() / TEXT_NS_PER_S;
+    char date[64];
+    struct tm tm = { 0 };
+
+    (void)gmtime_r(&now, &tm);
+    (void)strftime(date, sizeof(date), "%a, %d %b %Y %T +0000", &tm);
+    return xasprintf("Date: %s\r\nMessage-ID: <%" PRIx64 ".%s>\r\n%s", date, random_u64(),
+                     to->mail_from, mail);
+}
+
+struct delivery *delivery_start(const Skep__Receiver *to, const char *body)
+{
+    struct delivery *d = xcalloc(1, sizeof(*d));
+    pthread_t thread;
+
+    d->to = (Skep__Receiver *)message_clone(&to->base);
+    d->body = receiver_type(to) == RECEIVER_MAIL ? stamped_mail(to, body) : xstrdup(body);
+    if (thread_start(deliver, d, &thread, &d->error) == 0)
+        (void)pthread_detach(thread);
+    else
+        atomic_store(&d->released, true);
+    return d;
+}
+
+const char *delivery_result(struct delivery *d)
+{
+    return atomic_load(&d->released) ? d->error.message : NULL;
+}

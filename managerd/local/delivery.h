@@ -1,0 +1,17 @@
+/* Delivers one message by HTTP or SMTP. Each delivery has a thread of its own, so that a slow
+ * receiver delays no other. The functions run on the loop thread. */
+#ifndef SKEP_MANAGERD_LOCAL_DELIVERY_H
+#define SKEP_MANAGERD_LOCAL_DELIVERY_H
+
+#include "proto/notify.pb-c.h"
+
+struct delivery;
+/* Copies its arguments. A mail gets its Date and Message-ID here. */
+struct delivery *delivery_start(const Skep__Receiver *to, const char *body);
+/* Returns NULL while it runs, "" after a success, or an error that quotes neither the URL nor the
+ * answer. */
+const char *delivery_result(struct delivery *d);
+/* Does not wait for a delivery that still runs. d may be NULL. */
+void delivery_free(struct delivery *d);
+
+#endif
