@@ -1,7 +1,7 @@
 #!/bin/bash
 # Receivers get a lost host once and its return once, across a change of leaders and their own outage.
 # lab: own
-# seconds: 150
+# seconds: 90
 . "$(dirname "$0")/lib/test.sh"
 
 inbox=/run/inbox
