@@ -31,7 +31,7 @@ void calls_free(struct calls *calls)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
     problem_calls_drop(calls);
-    notify_calls_drop(calls);
+    notify_calls_free(calls);
     plan_calls_free(calls);
     external_calls_free(calls);
     log_broker_free(calls->logs);

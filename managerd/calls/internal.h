@@ -153,6 +153,7 @@ handler_fn receiver_test_call;
 void notify_calls_observe(struct calls *calls, const struct problem_facts *facts);
 void notify_calls_run(struct calls *calls);
 void notify_calls_drop(struct calls *calls);
+void notify_calls_free(struct calls *calls);
 
 /* why_calls.c */
 handler_fn placement_explain_call;

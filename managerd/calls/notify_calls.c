@@ -8,7 +8,7 @@
 #include "managerd/notify/forms.h"
 #include "managerd/store/receivers.h"
 
-enum { TICK_MS = 1000, POLL_MS = 50, STORE_RETRY_MS = 5000 };
+enum { TICK_MS = 1000, POLL_MS = 50, STORE_RETRY_MS = 5000, EXIT_WAIT_S = 3 };
 
 struct sender {
     struct outbox outbox;
@@ -257,6 +257,12 @@ void notify_calls_drop(struct calls *calls)
     loop_timer_cancel(calls->loop, &calls->notify_timer);
     while (calls->channels != NULL)
         remove_channel(&calls->channels);
+}
+
+void notify_calls_free(struct calls *calls)
+{
+    notify_calls_drop(calls);
+    delivery_await_cancelled(EXIT_WAIT_S);
 }
 
 void receiver_test_call(struct incoming *in)

@@ -22,16 +22,61 @@ struct delivery {
     size_t sent_bytes, answer_bytes;
     struct curl_slist *list; /* headers or recipients */
     struct err error;
-    atomic_bool released; /* by the thread or by the owner; the second of them frees it */
+    pthread_t thread;
+    bool has_thread;
+    atomic_bool done, cancelled;
+    struct delivery *next;
 };
+
+static struct delivery *released; /* by their owners, while their threads may still run */
+
+static void free_ended(void)
+{
+    for (struct delivery **link = &released; *link != NULL;) {
+        struct delivery *d = *link;
+
+        if (!atomic_load(&d->done)) {
+            link = &d->next;
+            continue;
+        }
+        if (d->has_thread)
+            (void)pthread_join(d->thread, NULL);
+        *link = d->next;
+        message_free(&d->to->base);
+        free(d->body);
+        free(d);
+    }
+}
 
 void delivery_free(struct delivery *d)
 {
-    if (d == NULL || !atomic_exchange(&d->released, true))
+    if (d == NULL)
         return;
-    message_free(&d->to->base);
-    free(d->body);
-    free(d);
+    atomic_store(&d->cancelled, true);
+    d->next = released;
+    released = d;
+    free_ended();
+}
+
+void delivery_await_cancelled(unsigned seconds)
+{
+    const struct timespec deadline = { .tv_sec = clock_wall_ns() / TEXT_NS_PER_S + seconds };
+
+    for (struct delivery *d = released; d != NULL; d = d->next)
+        d->has_thread = pthread_timedjoin_np(d->thread, NULL, &deadline) != 0;
+    free_ended();
+}
+
+static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                       curl_off_t sent)
+{
+    struct delivery *d = ctx;
+
+    (void)to_get;
+    (void)got;
+    (void)to_send;
+    (void)sent;
+    return atomic_load(&d->cancelled);
 }
 
 static size_t on_answer(char *mem, size_t size, size_t count, void *ctx)
@@ -65,6 +110,9 @@ static bool set_transport(CURL *c, struct delivery *d)
                CURLE_OK && /* of QUIT */
            curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_USERAGENT, "skep") == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_XFERINFODATA, d) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_answer) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_WRITEDATA, d) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_HEADERDATA, d) == CURLE_OK;
@@ -121,7 +169,7 @@ static void *deliver(void *ctx)
         (void)err_set(&d->error, ERR_PRECONDITION, "%s", curl_easy_strerror(code));
     curl_easy_cleanup(c);
     curl_slist_free_all(d->list);
-    delivery_free(d);
+    atomic_store(&d->done, true);
     return NULL;
 }
 
@@ -140,18 +188,16 @@ static char *stamped_mail(const Skep__Receiver *to, const char *mail)
 struct delivery *delivery_start(const Skep__Receiver *to, const char *body)
 {
     struct delivery *d = xcalloc(1, sizeof(*d));
-    pthread_t thread;
 
     d->to = (Skep__Receiver *)message_clone(&to->base);
     d->body = receiver_type(to) == RECEIVER_MAIL ? stamped_mail(to, body) : xstrdup(body);
-    if (thread_start(deliver, d, &thread, &d->error) == 0)
-        (void)pthread_detach(thread);
-    else
-        atomic_store(&d->released, true);
+    d->has_thread = thread_start(deliver, d, &d->thread, &d->error) == 0;
+    if (!d->has_thread)
+        atomic_store(&d->done, true);
     return d;
 }
 
 const char *delivery_result(struct delivery *d)
 {
-    return atomic_load(&d->released) ? d->error.message : NULL;
+    return atomic_load(&d->done) ? d->error.message : NULL;
 }

@@ -86,6 +86,24 @@ static const char *without_markup(struct arena *a, const char *text)
     return safe;
 }
 
+/* A TextRun has no Markdown. Each line is a block, because clients differ on line breaks. */
+static json_t *teams_card_of(char *text)
+{
+    json_t *blocks = json_array();
+
+    while (text != NULL) {
+        json_t *run = json_pack("{ss ss}", "type", "TextRun", "text", strsep(&text, "\n"));
+
+        (void)json_array_append_new(
+            blocks, json_pack("{ss s[o]}", "type", "RichTextBlock", "inlines", run));
+    }
+    json_t *card =
+        json_pack("{ss ss so}", "type", "AdaptiveCard", "version", "1.2", "body", blocks);
+
+    return json_pack("{ss s[{ssso}]}", "type", "message", "attachments", "contentType",
+                     "application/vnd.microsoft.card.adaptive", "content", card);
+}
+
 static json_t *chat_of(struct arena *a, const struct letter *l)
 {
     enum receiver_type type = receiver_type(l->to);
@@ -93,15 +111,8 @@ static json_t *chat_of(struct arena *a, const struct letter *l)
 
     if (type == RECEIVER_TELEGRAM)
         return json_pack("{ss s{sb}}", "text", text, "link_preview_options", "is_disabled", true);
-    if (type == RECEIVER_TEAMS) { /* a TextRun has no Markdown */
-        json_t *block = json_pack("{ss s[{ssss}]}", "type", "RichTextBlock", "inlines", "type",
-                                  "TextRun", "text", text);
-        json_t *card =
-            json_pack("{ss ss s[o]}", "type", "AdaptiveCard", "version", "1.2", "body", block);
-
-        return json_pack("{ss s[{ssso}]}", "type", "message", "attachments", "contentType",
-                         "application/vnd.microsoft.card.adaptive", "content", card);
-    }
+    if (type == RECEIVER_TEAMS)
+        return teams_card_of(arena_strdup(a, text));
     return json_pack("{ss}", type == RECEIVER_DISCORD ? "content" : "text",
                      arena_printf(a, "```\n%s\n```", text));
 }

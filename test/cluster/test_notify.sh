@@ -48,10 +48,13 @@ lab start w1
 eventually 60 "the host's return is sent" got json 1 "$back"
 check "the election has repeated nothing" got json 1 "$down"
 
+# A slow election may have told the other receivers of a missing leader already.
+check "another webhook" add --name late http://$server:8080/late/hush
+eventually 30 "which learns of the lost manager" got late 1 manager-unreachable
 says_not "the list has no URL" hush ctl notify ls --format json
 says_not "nor has a message" hush messages json
 for host in m1 m2 m3; do says_not "nor the log of $host" hush lab logs $host managerd; done
 
 lab kill "$(leader)" managerd
-eventually 60 "the last manager reports the lost majority" got json 1 'no-leader[^}]*1 of 3[^}]*"EndedAt":""'
+eventually 60 "the last manager reports the lost majority" got late 1 'no-leader[^}]*[12] of 3[^}]*"EndedAt":""'
 finish

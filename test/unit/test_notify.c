@@ -1,10 +1,14 @@
 /* What receivers are told and when, the forms of messages, and the checks of new receivers. */
 #include <jansson.h>
+#include <netinet/in.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "common/message.h"
 #include "common/text.h"
 #include "managerd/control/control.h"
+#include "managerd/local/delivery.h"
 #include "managerd/notify/forms.h"
 #include "managerd/store/receivers.h"
 #include "test/lib/fixture.h"
@@ -240,6 +244,34 @@ TEST_LOOP(text_stays_text, 0, ARRAY_LEN(types))
 
     ck_assert(json != NULL && strstr(body, "See 'ctl status' for") != NULL);
     json_decref(json);
+    if (receiver_type(w.stored) == RECEIVER_TEAMS)
+        ck_assert_ptr_null(strstr(body, "\\n"));
+}
+
+TEST(no_delivery_runs_at_exit)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof(at);
+    int server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    char request[1024];
+    ssize_t got;
+
+    ck_assert(server >= 0 && bind(server, (struct sockaddr *)&at, size) == 0 &&
+              listen(server, 1) == 0);
+    ck_assert_int_eq(getsockname(server, (struct sockaddr *)&at, &size), 0);
+    w.stored->url = arena_printf(&f.arena, "http://127.0.0.1:%d", ntohs(at.sin_port));
+    struct delivery *d = delivery_start(w.stored, "{}");
+    int silent = accept4(server, NULL, NULL, SOCK_CLOEXEC);
+
+    ck_assert_int_gt(recv(silent, request, 1, 0), 0);
+    delivery_free(d);
+    delivery_await_cancelled(10);
+    do {
+        got = recv(silent, request, sizeof(request), MSG_DONTWAIT);
+    } while (got > 0);
+    ck_assert_int_eq(got, 0);
+    (void)close(silent);
+    (void)close(server);
 }
 
 #define MAIL " mail_from=a@b.test mail_to[0]=c@b.test"
