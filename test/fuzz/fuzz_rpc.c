@@ -177,6 +177,13 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__service_run_request__descriptor,
     &skep__token_create_request__descriptor,
     &skep__token_revoke_request__descriptor,
+    &skep__routes_request__descriptor,
+    &skep__routes_response__descriptor,
+    &skep__route_list_request__descriptor,
+    &skep__route_list_response__descriptor,
+    &skep__receiver_add_request__descriptor,
+    &skep__receiver_remove_request__descriptor,
+    &skep__receiver_test_request__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
