@@ -626,9 +626,11 @@ static void judge_peers(struct rpc_server *s)
     if (trust == s->trust)
         return;
     for (struct link *l = s->links, *next; l != NULL; l = next) {
+        next = l->next;
+        if (l->removed) /* it gets only refusals, and may not have had the first one yet */
+            continue;
         int rc = rpc_conn_check(l->conn, NULL);
 
-        next = l->next;
         verified += rc != 0;
         if (rc < 0)
             link_close(l);

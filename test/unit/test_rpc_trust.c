@@ -359,9 +359,13 @@ TEST(a_removed_node_is_cut)
     start(c, SKEP__METHOD__METHOD_WATCH, &r);
     UNTIL(held_count == 1);
     tls_context_set_removed(server_tls, &removed, 1);
+    struct rpc_client *later = client_of(tls);
+
+    ck_assert_int_eq(ask(later).rc, -ERR_UNAUTHENTICATED);
     UNTIL(r.count > 0);
     ck_assert_int_eq(r.rc, -ERR_UNAVAILABLE);
-    ck_assert_uint_eq(stats().connection_count, 0);
+    ck_assert_uint_eq(stats().connection_count, 1); /* the later one stays to be told why */
+    rpc_client_free(later);
     rpc_reply(held[0], NULL);
     rpc_client_free(c);
     tls_context_free(tls);
