@@ -119,6 +119,8 @@ const struct kind_row kind_rows[] = {
     ROW(IMAGE,    "image",    .flags = 0),
     ROW(HISTORY,  "history",  .flags = 0),
     ROW(CERTIFICATE, "certificate", .flags = 0),
+    ROW(BACKUP_REPOSITORY, "backup repository", .flags = 0),
+    ROW(BACKUP_RUN, "backup run", .flags = 0),
     ROW(RECEIVER, "receiver", .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },

@@ -84,6 +84,20 @@ static const void *redact_receiver(struct arena *a, const void *object)
     return copy;
 }
 
+static const void *redact_backup_repository(struct arena *a, const void *object)
+{
+    Skep__BackupRepository *copy = arena_dup(a, object, sizeof(*copy));
+
+    copy->node_password = (char *)protobuf_c_empty_string;
+    if (copy->access == NULL)
+        return copy;
+    copy->access = arena_dup(a, copy->access, sizeof(*copy->access));
+    copy->access->password = (char *)protobuf_c_empty_string;
+    copy->access->n_env = 0;
+    copy->access->env = NULL;
+    return copy;
+}
+
 static Skep__RootCa *root_redacted(struct arena *a, Skep__RootCa *root)
 {
     if (root == NULL)
@@ -144,6 +158,8 @@ static const struct kind_info kinds[] = {
     KIND(HISTORY,  history,  0,             0,                 redact_nothing),
     KIND(CERTIFICATE, certificate, 0,       0,                 redact_certificate),
     KIND(RECEIVER, receiver, 0,             0,                 redact_receiver),
+    KIND(BACKUP_REPOSITORY, backup_repository, 0, 0,           redact_backup_repository),
+    KIND(BACKUP_RUN, backup_run, 0,         0,                 redact_nothing),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");

@@ -184,6 +184,12 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__receiver_add_request__descriptor,
     &skep__receiver_remove_request__descriptor,
     &skep__receiver_test_request__descriptor,
+    &skep__backup_report__descriptor,
+    &skep__backup_configure_request__descriptor,
+    &skep__backup_run_request__descriptor,
+    &skep__backup_list_request__descriptor,
+    &skep__backup_list_response__descriptor,
+    &skep__backup_restore_request__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
