@@ -1,0 +1,48 @@
+/* Does the leader's work on the backup repository. Each operation has a thread of its own, and a
+ * copy of its arguments. Its callback runs once on the loop, never inside the call that starts it,
+ * and what it gets is valid until it returns. */
+#ifndef SKEP_MANAGERD_REPOSITORY_REPOSITORY_H
+#define SKEP_MANAGERD_REPOSITORY_REPOSITORY_H
+
+#include "common/loop.h"
+#include "managerd/store/store.h"
+#include "proto/backups.pb-c.h"
+
+struct repository;
+
+struct repository_result {
+    int rc; /* as of restic_result() */
+    struct err error;
+    const Skep__BackupAccess *access; /* after repository_open(), with its two ids */
+    Skep__BackupSnapshot **snapshots; /* the complete ones, newest first */
+    size_t snapshot_count;
+    const struct store *state;               /* repository_read_state() */
+    const char *node_password, *node_key_id; /* repository_open() */
+};
+typedef void repository_done_fn(void *ctx, const struct repository_result *result);
+typedef void repository_status_fn(void *ctx, const Skep__BackupJobStatus *status);
+
+/* on_status gets the last status of each job. */
+struct repository *repository_new(struct loop *loop, const char *state_dir,
+                                  repository_status_fn *on_status, void *ctx);
+/* Ends every restic. The waiting callbacks get -ERR_UNAVAILABLE at once. */
+void repository_drop(struct repository *r);
+void repository_free(struct repository *r);
+
+/* Starts the jobs that are new, and cancels those that are no longer listed. Their access has the
+ * user's password. */
+void repository_set_jobs(struct repository *r, const struct store *store,
+                         Skep__BackupJob *const *jobs, size_t count);
+
+/* These two write nothing to the repository, not even a lock. */
+void repository_list(struct repository *r, const Skep__BackupAccess *access,
+                     repository_done_fn *done, void *ctx);
+void repository_read_state(struct repository *r, const Skep__BackupAccess *access,
+                           const char *snapshot_id, repository_done_fn *done, void *ctx);
+
+/* Creates the repository and the nodes' key where they are missing. Refuses a repository with
+ * backups of another cluster, unless access->repository_id names it. */
+void repository_open(struct repository *r, const Skep__BackupAccess *access, const char *cluster_id,
+                     repository_done_fn *done, void *ctx);
+
+#endif
