@@ -1,0 +1,69 @@
+/* What the files of this folder share. A job runs on a thread, as plain blocking code.
+ *
+ * A snapshot has at its item's path: the files of a volume, a folder or a single bound file, the
+ * output of a dump as a file, or the engine's archive of image_name_local() as a file. */
+#ifndef SKEP_AGENTD_BACKUPS_INTERNAL_H
+#define SKEP_AGENTD_BACKUPS_INTERNAL_H
+
+#include <stdatomic.h>
+
+#include "agentd/backups/backups.h"
+#include "common/engine_client.h"
+#include "common/restic/restic.h"
+
+#define BACKUP_ITEM(type) SKEP__BACKUP_ITEM__TYPE__##type
+
+struct backup_thread;
+
+struct backup_job {
+    const struct backups_options *o;
+    Skep__BackupJob *spec;
+    const Skep__BackupItem *item; /* of spec->step->snapshot; none of these is NULL */
+    struct arena arena;           /* lives as long as the status */
+    Skep__BackupJobStatus status; /* backup_end() sets the state, the error and retry */
+    struct backup_job *next;      /* of the uploads that are copied under one pause */
+    struct backup_thread *thread;
+    atomic_bool canceled;
+};
+
+/* ---- the actions. Those with the same copy_id never run at the same time. ---- */
+
+/* Uploads a job and those that follow it, and ends each. */
+void backup_upload(struct backup_job *first);
+/* Does FETCH, VERIFY, ACTIVATE or DISCARD. The caller ends the job with the result. */
+int backup_restore(struct backup_job *job, struct err *e);
+
+/* ---- backups.c ---- */
+
+/* Runs a job of the volumes and waits for it. The result's strings are in job->arena, and ret may
+ * be NULL. REMOVE_COPY also works after a cancel. */
+int backup_volumes(struct backup_job *job, struct volumes_request q, struct volumes_result *ret,
+                   struct err *e);
+/* Gets the job's image from another node, unless the engine has it. */
+int backup_fetch_image(struct backup_job *job, struct err *e) MUST_CHECK;
+const struct engine_paths *backup_engine_paths(const struct backup_job *job);
+
+/* ---- job.c ---- */
+
+/* The leader may repeat a job whose result satisfies restic_may_pass(). */
+void backup_end(struct backup_job *job, int rc, const struct err *why);
+/* Fails with -ERR_CANCELED when the job is no longer wanted. */
+int backup_check(const struct backup_job *job, struct err *e) MUST_CHECK;
+/* Fails unless the host's engine-calls allow `what`, such as "a restore". */
+int backup_check_calls(const struct backup_job *job, enum engine_calls needed, const char *what,
+                       struct err *e) MUST_CHECK;
+/* Fails if a task could not mount this path for writing. A missing path passes. */
+int backup_check_path(const struct backup_job *job, const char *path, struct err *e) MUST_CHECK;
+/* Fills in the socket and the cancel. A status from 300 on is an error, and 404 -ERR_NOT_FOUND. */
+int backup_call_engine(struct backup_job *job, struct engine_client_request c,
+                       struct err *e) MUST_CHECK;
+/* Fills in the access and the cache. */
+struct restic *backup_start_restic(struct backup_job *job, struct restic_command c);
+/* Waits for restic's end and returns its result. Ends it when the job is canceled, or when the file
+ * system of `disk`, which may be NULL, is down to its reserve. The caller frees r. */
+int backup_wait_restic(struct backup_job *job, struct restic *r, const char *disk,
+                       struct err *e) MUST_CHECK;
+/* Fails unless this host sees the same repository as the leader. */
+int backup_check_repository(struct backup_job *job, struct err *e) MUST_CHECK;
+
+#endif
