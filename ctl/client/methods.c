@@ -14,6 +14,10 @@
 
 /* clang-format off */
 static const struct client_method methods[] = {
+    { METHOD(BACKUP_CONFIGURE), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__backup_repository__descriptor },
+    { METHOD(BACKUP_LIST), CALL_IS_NEW, &skep__backup_list_response__descriptor },
+    { METHOD(BACKUP_RESTORE), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__backup_run__descriptor },
+    { METHOD(BACKUP_RUN), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__backup_run__descriptor },
     { METHOD(CLUSTER_BACKUP), 0, &skep__cluster_backup_response__descriptor },
     { METHOD(CLUSTER_HEALTH), CALL_IS_NEW, &skep__cluster_health_response__descriptor },
     { METHOD(CLUSTER_UPDATE), CALL_CHANGES, &skep__cluster_update_response__descriptor },

@@ -248,6 +248,9 @@ Skep__ServiceSpec *one_off_take(struct up *u, struct wait_options *wait)
     }
     spec->n_depends_on = 0;
     https_remove(spec);
+    /* The commands belong to the service's own task. The schedules stay with the volumes. */
+    if (spec->backup != NULL)
+        spec->backup->before = spec->backup->dump = arena_strdup(&c->arena, "");
     for (size_t i = 0; i < spec->task->n_networks; i++) {
         spec->task->networks[i]->ipv4_address = arena_strdup(&c->arena, "");
         if (!flags_bool(c->flags, "use-aliases"))

@@ -101,13 +101,45 @@ static int put_secret(struct options *o, const struct stack *stack, struct origi
     return options_put(o, &option, e);
 }
 
+/* Adds the backup schedules that the top-level volumes of a service's mounts have. */
+static int put_volume_backups(struct options *o, const struct stack *stack,
+                              const struct value *mounts, struct err *e)
+{
+    struct arena *a = &o->ctl->arena;
+    struct strings seen = { 0 };
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && mounts != NULL && i < mounts->count; i++) {
+        const struct value *mount = mounts->members[i].value;
+        struct defined volume;
+
+        if (strcmp(value_get_text(mount, "type"), "volume") != 0 ||
+            !stack_find(stack, "volumes", value_get_text(mount, "source"), &volume))
+            continue;
+        const struct member *m = value_find(value_at(volume.from->value, "x-skep"), "backup");
+        struct origin option = { .flag = "backup-volume", .from = m };
+
+        if (m == NULL || strings_has(&seen, volume.name))
+            continue;
+        strings_add(a, &seen, volume.name);
+        option.where = arena_printf(a, "volumes.%s.x-skep.backup", volume.from->key);
+        if (m->value->kind != VALUE_TEXT || m->value->text[0] == '\0')
+            return compose_refuse(m, option.where, e, "must be off or a schedule such as @hourly");
+        option.text = arena_printf(a, "%s=%s", volume.name, m->value->text);
+        rc = options_put(o, &option, e);
+    }
+    return rc;
+}
+
 int extension_put(struct options *o, const struct stack *stack, const struct value *service,
                   const char *where, struct err *e)
 {
     struct arena *a = &o->ctl->arena;
     const struct member *m = value_find(service, "x-skep");
-    int rc = 0;
+    int rc = put_volume_backups(o, stack, value_get(service, "volumes"), e);
 
+    if (rc < 0)
+        return rc;
     if (value_get(service, "x-ports") != NULL)
         (void)ignore(o, arena_printf(a, "%s.x-ports", where), EXTENSION_PORTS_ADVICE);
     if (m == NULL || m->value->kind == VALUE_NULL)

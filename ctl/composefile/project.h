@@ -121,4 +121,9 @@ const struct value *project_printed(const struct project *p, bool all_resources)
 /* Writes a model as JSON in the form that Compose gives it. */
 int project_print_json(const struct value *model, FILE *out, struct err *e) MUST_CHECK;
 
+/* Reads an env file that belongs to no project. It refuses a reference to a variable that is not
+ * set, because that is usually a part of a password. */
+int project_read_credentials(struct ctl *c, const char *path, size_t *ret_count,
+                             Skep__KeyValue ***ret, struct err *e) MUST_CHECK;
+
 #endif

@@ -208,3 +208,28 @@ int sources_find(struct loader *l, struct project *p, struct err *e)
         read_env_files(l, &env_files, p->dir);
     return 0;
 }
+
+int project_read_credentials(struct ctl *c, const char *path, size_t *ret_count,
+                             Skep__KeyValue ***ret, struct err *e)
+{
+    const struct env_source file = { .path = path, .where = "", .required = true };
+    const struct project_options options = { 0 };
+    struct loader l;
+    struct scope found = { .first = &l.variables };
+
+    loader_init(&l, c, &options);
+    read_environment(&l);
+    sources_read_env(&l, &file, &found);
+    if (l.reader.variables.unset.count > 0)
+        loader_error(&l, NULL, path,
+                     "a value has a $ that names no variable; put that value in single quotes");
+    if (found.count == 0 && !loader_failed(&l))
+        loader_error(&l, NULL, path, "the file sets no variable; write lines of NAME=value");
+    int rc = loader_finish(&l, false, e);
+
+    if (rc < 0)
+        return rc;
+    *ret_count = found.count;
+    *ret = found.items;
+    return 0;
+}

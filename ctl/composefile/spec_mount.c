@@ -32,14 +32,16 @@ static int add_settings(struct arena *a, const struct value *volume, const char 
         return 0;
     if (settings->kind != VALUE_MAP)
         return err_set(e, ERR_INVALID,
-                       "x-skep of its volume must be a mapping with policy or standby");
+                       "x-skep of its volume must be a mapping with policy, standby or backup");
     for (size_t i = 0; i < settings->count; i++) {
         const struct member *m = &settings->members[i];
 
+        if (strcmp(m->key, "backup") == 0) /* see extension_put() */
+            continue;
         if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0)
             return err_set(
                 e, ERR_INVALID,
-                "x-skep of its volume has the unknown key \"%.60s\"; use policy or standby",
+                "x-skep of its volume has the unknown key \"%.60s\"; use policy, standby or backup",
                 m->key);
         *text = options_field(a, *text, arena_printf(a, "volume-%s", m->key), m->value->text);
     }

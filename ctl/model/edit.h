@@ -90,6 +90,9 @@ field_parse_fn parse_device;
 field_apply_fn apply_ready;
 /* edit_schedule.c */
 field_apply_fn apply_schedule;
+/* edit_backup.c */
+field_apply_fn apply_backup;
+field_parse_fn parse_backup_volume;
 /* edit_order.c */
 field_apply_fn apply_dependencies, apply_restart_mode;
 

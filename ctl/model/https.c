@@ -164,6 +164,10 @@ int apply_https(struct edit *c, const struct field *f, ProtobufCMessage *m, stru
 {
     Skep__ServiceSpec *spec = (Skep__ServiceSpec *)m;
 
+    if (flags_given(c->flags, "https-basic-auth") &&
+        flags_string(c->flags, "https-basic-auth")[0] == '\0')
+        return err_set(e, ERR_INVALID, "--https-basic-auth " HTTPS_EMPTY_RULE "%s",
+                       c->update ? " with --no-https-basic-auth" : "");
     for (const struct field *row = f->fields; row->key != NULL; row++) {
         const struct field only[] = { *row, { 0 } };
         const char *key = label_key(c->arena, row);
@@ -176,6 +180,22 @@ int apply_https(struct edit *c, const struct field *f, ProtobufCMessage *m, stru
 
     drop_if_empty(spec);
     return rc;
+}
+
+int apply_no_basic_auth(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
+{
+    static const char label[] = "io.skep.https-basic-auth";
+    Skep__ServiceSpec *spec = (Skep__ServiceSpec *)m;
+
+    if (!flags_bool(c->flags, f->flag.name) || spec->https == NULL)
+        return 0;
+    if (flags_given(c->flags, "https-basic-auth"))
+        return err_set(e, ERR_INVALID, "--%s conflicts with --https-basic-auth", f->flag.name);
+    if (label_value(spec->annotations, label) != NULL)
+        return err_set(e, ERR_INVALID, "the label %s sets the password; remove that label", label);
+    spec->https->basic_auth = arena_strdup(c->arena, "");
+    drop_if_empty(spec);
+    return 0;
 }
 
 /* Returns what identifies an entry of f's list, such as the name and path of a route. */

@@ -7,7 +7,7 @@
 
 #define HTTPS_EMPTY_RULE "is empty, which would admit everyone; give it a value, or remove it"
 
-/* Tells whether an option restricts access. Its key or label must not be empty, because a variable
+/* Tells whether an option restricts access. Its value must not be empty, because a variable
  * that is not set would then open the routes. */
 bool https_is_access_rule(const char *flag);
 bool https_is_label(const char *key);
@@ -18,7 +18,7 @@ int https_follow_labels(struct arena *a, const Skep__Annotations *before, Skep__
 /* Removes all routes with their options and labels. */
 void https_remove(Skep__ServiceSpec *spec);
 
-field_apply_fn apply_annotations, apply_https, apply_https_list;
+field_apply_fn apply_annotations, apply_https, apply_https_list, apply_no_basic_auth;
 field_parse_fn parse_route, parse_redirect, parse_allowed;
 
 #endif

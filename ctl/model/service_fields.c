@@ -565,12 +565,26 @@ const struct field https_fields[] = {
           OPTION("https-certificate", FLAG_STRING, "Secret with the routes' key and certificate chain (\"\" to order certificates)"),
           .flag.value_name = "secret", .flag.choices = "@secret"),
     FIELD("BasicAuth", "basic_auth", .x_skep = "https_basic_auth", .pretty = " Basic auth:\t",
-          OPTION("https-basic-auth", FLAG_STRING, "Secret with a line USER:HASH for each user of the routes (\"\" for no login)"),
+          OPTION("https-basic-auth", FLAG_STRING, "Secret with a line USER:HASH for each user of the routes"),
           .flag.value_name = "secret", .flag.choices = "@secret"),
     FIELD("Allow", "allow", .x_skep = "https_allow", .pretty = " Allow:\t\t",
           .apply = apply_https_list, .parse = parse_allowed,
           LIST_OPTION("https-allow", "Admit only clients from this address or subnet to the routes",
                       "Add an address or subnet that may use the routes", "Remove an allowed address or subnet; without any, all are allowed")),
+    { 0 },
+};
+
+const struct field backup_fields[] = {
+    FIELD("Before", "before", .x_skep = "backup_before", .pretty = " Before:\t", .flag.value_name = "command",
+          OPTION("backup-before", FLAG_STRING, "Shell command that runs in the task before its data is backed up")),
+    FIELD("Dump", "dump", .x_skep = "backup_dump", .pretty = " Dump:\t\t", .flag.value_name = "command",
+          OPTION("backup-dump", FLAG_STRING, "Shell command that runs in the task, and whose output is backed up")),
+    FIELD("Schedule", "schedule", .x_skep = "backup_schedule", .pretty = " Schedule:\t", .flag.value_name = "cron",
+          OPTION("backup-schedule", FLAG_STRING, "When the service's data is backed up, or \"off\" (\"\" for the cluster's schedule)")),
+    FIELD("Volumes", "volumes", .x_skep = "backup_volume", .pretty = " Volumes:\t", .parse = parse_backup_volume, .until = '=',
+          LIST_OPTION("backup-volume", "Give a volume or folder its own backup schedule (NAME=CRON|off)",
+                      "Add or update the backup schedule of a volume or folder (NAME=CRON|off)",
+                      "Remove the backup schedule of a volume or folder by its name")),
     { 0 },
 };
 
@@ -587,6 +601,9 @@ const struct field service_spec_fields[] = {
     FIELD("Networks", NULL, .read = fields_skip, .type = "[]"), /* see json_move_networks() */
     FIELD("EndpointSpec", "endpoint", .fields = endpoint_spec_fields),
     FIELD("HTTPS", "https", .fields = https_fields, .flags = FIELD_EXTENSION, .apply = apply_https),
+    NO_FIELD(.apply = apply_no_basic_auth, .flags = FIELD_UPDATE_ONLY,
+             OPTION("no-https-basic-auth", FLAG_BOOL, "Let the routes ask for no password")),
+    FIELD("Backup", "backup", .fields = backup_fields, .flags = FIELD_EXTENSION, .apply = apply_backup),
     FIELD("Rebalance", "rebalance", .words = words_rebalance_modes, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION,
           .x_skep = "rebalance",
           OPTION("rebalance", FLAG_STRING, "Whether tasks move to a node that joins or returns (\"auto\", \"manual\")"),

@@ -10,6 +10,8 @@
 #define PROBLEMS_FROZEN_TEXT                                                                       \
     "The cluster's state is frozen: what is shown of nodes and tasks may be out of date, and the " \
     "tasks of a failed node are not replaced."
+#define PROBLEMS_NO_BACKUPS_TEXT                                                                   \
+    "The cluster makes no backups by itself. Set them up with 'ctl backup configure'."
 
 /* The list lives in the context's arena. A manager that is too old to keep one yields a list that
  * says so under `unchecked`. */

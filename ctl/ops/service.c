@@ -68,8 +68,8 @@ static int check_update_limits(struct context *c, const Skep__ServiceSpec *spec,
     return 0;
 }
 
-/* Refuses routes that would have no effect: an older leader ignores them. */
-static int check_https(struct context *c, const Skep__ServiceSpec *spec, struct err *e)
+/* Refuses routes and backup settings that would have no effect: an older leader ignores them. */
+static int check_effective(struct context *c, const Skep__ServiceSpec *spec, struct err *e)
 {
     if (spec == NULL || spec->task == NULL)
         return 0;
@@ -82,6 +82,8 @@ static int check_https(struct context *c, const Skep__ServiceSpec *spec, struct 
                            "under deploy.labels",
                            k->labels[i]->key);
     }
+    if (spec->backup != NULL)
+        return cluster_need_level(c, LEVEL_5, "a setting of backups", e);
     return spec->https != NULL ? cluster_need_level(c, LEVEL_5, "--https", e) : 0;
 }
 
@@ -112,7 +114,7 @@ int service_send_request(struct context *c, const Skep__ServiceCreateRequest *re
     if (rc == 0)
         rc = check_update_limits(c, spec, e);
     if (rc == 0)
-        rc = check_https(c, spec, e);
+        rc = check_effective(c, spec, e);
     if (rc == 0 && body.run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         rc = cluster_need_level(c, LEVEL_4, "a service that does not start at once", e);
     if (rc < 0)
@@ -149,7 +151,7 @@ int service_send_update(struct context *c, const Skep__ServiceUpdateRequest *bod
     if (rc == 0)
         rc = check_update_limits(c, body->spec, e);
     if (rc == 0)
-        rc = check_https(c, body->spec, e);
+        rc = check_effective(c, body->spec, e);
     if (rc == 0)
         rc = keep_check(c, (struct keep){ body->keep_replicas, body->keep_secrets }, e);
     if (rc == 0)

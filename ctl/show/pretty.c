@@ -372,6 +372,10 @@ void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
         (void)fprintf(out, "HTTPS:\n");
         pretty_rows(out, https_fields, &s->spec->https->base);
     }
+    if (s->spec->backup != NULL) {
+        (void)fprintf(out, "Backup:\n");
+        pretty_rows(out, backup_fields, &s->spec->backup->base);
+    }
     if (t != NULL && t->container != NULL) {
         pretty_health(out, t->container->healthcheck);
         pretty_ready(out, t->container->ready_check);
