@@ -10,6 +10,11 @@
 int restic_check_access(const Skep__BackupAccess *access, struct err *e) MUST_CHECK;
 /* Returns the value of a variable, or NULL. */
 const char *restic_variable(const Skep__BackupAccess *access, const char *name);
+/* Returns the address for restic, which may contain credentials. */
+const char *restic_address(struct arena *a, const Skep__BackupAccess *access);
+/* Returns the arguments of ssh that name the server of an SFTP repository, or NULL. They need no
+ * quotes in a shell. */
+const char *restic_ssh_target(struct arena *a, const char *repository);
 /* Returns a copy of text without the password and the secret variables. */
 char *restic_redact(struct arena *a, const Skep__BackupAccess *access, const char *text);
 

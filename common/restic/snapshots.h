@@ -12,9 +12,18 @@
 #define RESTIC_TAG_COMPLETE "complete"
 #define RESTIC_STATE_PATH "/skep/state"
 
-/* Returns the arguments that upload the folder s->item->path, or else standard input as a file with
- * that path. The tags carry all of s but its id, so size_bytes should be set if it is known. restic
- * itself chooses the parent, which is the newest snapshot of the path. */
+/* Returns the file that holds an item from standard input: /skep-dumps-db for /skep/dumps/db.
+ * restic 0.18.0 cannot put its input into a folder. */
+const char *restic_input_path(struct arena *a, const char *item_path);
+/* Returns the arguments of first, and then those of second. */
+const char *const *restic_join_args(struct arena *a, const char *const *first,
+                                    const char *const *second);
+/* Tells whether text can be an id of restic, or its short form. */
+bool restic_is_id(const char *text);
+
+/* Returns the arguments that upload the folder s->item->path, or else standard input as the file
+ * restic_input_path(). The tags carry all of s but its id, so size_bytes should be set if it is
+ * known. restic itself chooses the parent, which is the newest snapshot of the path. */
 const char *const *restic_backup_args(struct arena *a, const Skep__BackupSnapshot *s,
                                       bool from_input);
 

@@ -1,0 +1,10 @@
+/* Starts the process of restic, with its environment and its files in memory. */
+#ifndef SKEP_COMMON_RESTIC_LAUNCH_H
+#define SKEP_COMMON_RESTIC_LAUNCH_H
+
+#include "common/restic/restic.h"
+#include "common/spawn.h"
+
+int restic_launch(const struct restic_command *c, struct child *ret, struct err *e) MUST_CHECK;
+
+#endif
