@@ -1,0 +1,28 @@
+/* Checks and interprets the settings of backups. Pure. */
+#ifndef SKEP_MANAGERD_BACKUPS_SETTINGS_H
+#define SKEP_MANAGERD_BACKUPS_SETTINGS_H
+
+#include "managerd/store/core.h"
+
+#define BACKUP_SCHEDULE_DEFAULT "0 3 * * *"
+#define BACKUP_SCHEDULE_OFF "off"
+#define BACKUP_KEEP_DEFAULT "daily=7,weekly=4,monthly=6"
+#define BACKUP_KEEP_ALL "all"
+
+/* Returns the cluster's repository, or NULL. */
+const Skep__BackupRepository *backup_repository(const struct store *s);
+
+/* Checks the schedule, the time zone and the retention. A valid retention is "", "all", or a list
+ * of NAME=COUNT, each of which means restic's --keep-NAME COUNT. */
+int backup_check_settings(const struct core_env *env, const Skep__BackupRepository *repository,
+                          struct err *e) MUST_CHECK;
+/* Checks spec->backup, and unsets it if it is empty. */
+int backup_check_spec(Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
+
+/* Uses UTC if load is NULL or fails: a backup at the wrong hour is better than none. */
+void backup_load_zone(const Skep__BackupRepository *repository, zone_load_fn *load,
+                      struct zone *ret);
+/* Returns the first time of a schedule after after_ns, or INT64_MAX if it is off. */
+int64_t backup_next_ns(const char *schedule, const struct zone *zone, int64_t after_ns);
+
+#endif
