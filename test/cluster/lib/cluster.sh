@@ -67,17 +67,14 @@ kill_trees() {
 
 # lab_build MANAGERS WORKERS DAEMONS-OF-MANAGERS REGISTRY LIVE-RESTORE STANDALONE ACME; an empty third: all daemons
 lab_build() {
-    local i host jobs=() daemons="dockerd managerd agentd"
+    local host jobs=() daemons="dockerd managerd agentd"
     [ -z "${LAB_NO_CLUSTER:-}" ] || daemons=dockerd
     # First the file that says "a lab": interrupted from here on, `down` and the next `up` remove the rest.
     mkdir -p "$LAB" && : >"$LAB/storage-driver" || return 1
     mkdir -p "$LAB/hosts" "$DATA"
     storage_driver >"$LAB/storage-driver"
     net_up || return 1
-    for ((i = 1; i <= $1; i++)); do
-        host_define "m$i" manager "$NET.$((10 + i))" "${3:-$daemons}"
-    done
-    for ((i = 1; i <= $2; i++)); do host_define "w$i" worker "$NET.$((100 + i))" "$daemons"; done
+    lab_define_nodes "$1" "$2" "${3:-$daemons}" "$daemons"
     host_define client client "$NET.200" ""
     [ -z "$4" ] || host_define registry registry "$NET.250" registry
     [ -z "$6" ] || host_define standalone standalone "$NET.201" dockerd
@@ -95,6 +92,37 @@ lab_build() {
     ! acme_exists || acme_start || return 1
     lab_start_engines || return 1
     [ -n "${LAB_NO_CLUSTER:-}" ] || lab_start_cluster
+}
+
+# lab_define_nodes MANAGERS WORKERS DAEMONS-OF-MANAGERS DAEMONS-OF-WORKERS
+lab_define_nodes() {
+    local i
+    for ((i = 1; i <= $1; i++)); do host_define "m$i" manager "$NET.$((10 + i))" "$3"; done
+    for ((i = 1; i <= $2; i++)); do host_define "w$i" worker "$NET.$((100 + i))" "$4"; done
+}
+
+# lab_replace MANAGERS WORKERS
+lab_replace() {
+    local host config jobs=() daemons="dockerd managerd agentd"
+    [[ $* =~ ^[1-9][0-9]?\ (0|[1-9][0-9]?)$ && $1 -le $LAB_MANAGERS_MAX ]] ||
+        die "replace takes 1 to $LAB_MANAGERS_MAX managers and 0 to $LAB_WORKERS_MAX workers"
+    config=$(<"$DATA/client/etc-docker/daemon.json")
+    [ -z "${SKEP_LAB_LOGS:-}" ] || lab_save_logs "$SKEP_LAB_LOGS/replaced"
+    for host in $(hosts_of manager) $(hosts_of worker); do
+        ! host_is_up "$host" || host_kill "$host" || return 1
+        rm -rf --one-file-system "$LAB/hosts/$host" "${DATA:?}/$host"
+    done
+    lab_define_nodes "$1" "$2" "$daemons" "$daemons"
+    for host in $(all_hosts); do
+        ! host_is_up "$host" || hosts_file | host_exec "$host" tee /etc/hosts >/dev/null
+    done
+    image_busybox "$LAB/busybox.tar" || return 1
+    for host in $(hosts_with agentd); do
+        echo "$config" >"$DATA/$host/etc-docker/daemon.json"
+        { host_boot "$host" && daemon_start_wait "$host" dockerd && image_load "$LAB/busybox.tar" "$host"; } &
+        jobs+=($!)
+    done
+    wait_all "${jobs[@]}" && lab_start_cluster
 }
 
 lab_start_engines() {
