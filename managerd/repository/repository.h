@@ -11,7 +11,7 @@
 struct repository;
 
 struct repository_result {
-    int rc; /* as of restic_result() */
+    int rc; /* fit for the answer to a call */
     struct err error;
     const Skep__BackupAccess *access; /* after repository_open(), with its two ids */
     Skep__BackupSnapshot **snapshots; /* the complete ones, newest first */

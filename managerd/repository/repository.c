@@ -1,0 +1,228 @@
+/* Starts, cancels and collects the threads of operations. */
+#include <string.h>
+#include <utlist.h>
+
+#include "common/message.h"
+#include "common/thread.h"
+#include "managerd/repository/internal.h"
+
+enum { CALLS_MAX = 4 }; /* each restic takes about 100 MB */
+
+struct repository {
+    struct loop *loop;
+    struct loop_timer timer;
+    char *cache;
+    repository_status_fn *on_status;
+    void *ctx;
+    struct operation *operations; /* a job stays while it is listed, so that it runs once */
+};
+
+struct repository *repository_new(struct loop *loop, const char *state_dir,
+                                  repository_status_fn *on_status, void *ctx)
+{
+    struct repository *r = xcalloc(1, sizeof(*r));
+
+    r->loop = loop;
+    r->cache = xasprintf("%s/prune-cache", state_dir);
+    r->on_status = on_status;
+    r->ctx = ctx;
+    return r;
+}
+
+static void remove_operation(struct operation **link)
+{
+    struct operation *op = *link;
+
+    *link = op->next;
+    if (op->has_thread)
+        (void)pthread_join(op->thread, NULL);
+    if (op->content != NULL)
+        store_snapshot_free(op->content);
+    if (op->state != NULL)
+        store_free(op->state);
+    restic_free(op->restic);
+    arena_deinit(&op->arena);
+    free(op);
+}
+
+static void report(const struct repository *r, struct operation *op)
+{
+    Skep__BackupJobStatus status = SKEP__BACKUP_JOB_STATUS__INIT;
+
+    op->reported = true;
+    if (op->result.rc == 0)
+        op->result.error = (struct err){ 0 };
+    if (op->job == NULL) {
+        op->cancelled = true;
+        /* Clients would take restic's other codes for faults of the manager, and retry. */
+        if (op->result.rc < 0) {
+            op->result.rc = -ERR_PRECONDITION;
+            op->result.error.code = ERR_PRECONDITION;
+        }
+        op->done(op->ctx, &op->result);
+        return;
+    }
+    status.id = op->job->id;
+    status.state =
+        op->result.rc < 0 ? SKEP__BACKUP_STEP__STATE__FAILED : SKEP__BACKUP_STEP__STATE__DONE;
+    status.error = op->result.error.message;
+    status.retry = restic_may_pass(op->result.rc);
+    status.snapshots = op->result.snapshots;
+    status.n_snapshots = op->result.snapshot_count;
+    status.added_bytes = op->added_bytes;
+    r->on_status(r->ctx, &status);
+}
+
+/* Callbacks may append and cancel operations, but only this function removes them. */
+static void on_poll(void *ctx, uint64_t now_ms)
+{
+    struct repository *r = ctx;
+
+    for (struct operation **link = &r->operations; *link != NULL;) {
+        struct operation *op = *link;
+
+        if (op->ended && !op->cancelled && !op->reported)
+            report(r, op);
+        if (op->ended && op->cancelled)
+            remove_operation(link);
+        else
+            link = &op->next;
+    }
+    if (r->operations != NULL)
+        loop_timer_set(r->loop, &r->timer, now_ms + RESTIC_POLL_MS, on_poll, r);
+}
+
+void repository_drop(struct repository *r)
+{
+    static const struct repository_result dropped = {
+        .rc = -ERR_UNAVAILABLE,
+        .error = { .code = ERR_UNAVAILABLE, .message = "the leader has changed; try again" },
+    };
+
+    for (struct operation *op = r->operations; op != NULL; op = op->next) {
+        if (!atomic_exchange(&op->cancelled, true) && op->job == NULL)
+            op->done(op->ctx, &dropped);
+    }
+}
+
+void repository_free(struct repository *r)
+{
+    if (r == NULL)
+        return;
+    repository_drop(r);
+    while (r->operations != NULL)
+        remove_operation(&r->operations);
+    loop_timer_cancel(r->loop, &r->timer);
+    free(r->cache);
+    free(r);
+}
+
+static struct operation *operation_new(const Skep__BackupAccess *access,
+                                       int (*run)(struct operation *op), repository_done_fn *done,
+                                       void *ctx)
+{
+    struct operation *op = xcalloc(1, sizeof(*op));
+
+    op->access = (Skep__BackupAccess *)message_clone_arena(&op->arena, &access->base);
+    op->result.access = op->access;
+    op->run = run;
+    op->done = done;
+    op->ctx = ctx;
+    return op;
+}
+
+static void *run_thread(void *ctx)
+{
+    struct operation *op = ctx;
+
+    op->result.rc = op->run(op);
+    op->ended = true;
+    return NULL;
+}
+
+static bool has_room(const struct repository *r, const struct operation *call)
+{
+    size_t count = 0;
+
+    for (const struct operation *op = r->operations; op != NULL; op = op->next) {
+        if (op->job != NULL || op->ended)
+            continue;
+        /* Two `restic init` at once would leave a key that fits no data. */
+        if (op->run == operation_open && call->run == operation_open)
+            return false;
+        count++;
+    }
+    return count < CALLS_MAX;
+}
+
+static void start(struct repository *r, struct operation *op)
+{
+    op->has_thread = (op->job != NULL || has_room(r, op)) &&
+                     thread_start(run_thread, op, &op->thread, NULL) == 0;
+    if (!op->has_thread) {
+        op->result.rc = err_set(&op->result.error, ERR_BUSY,
+                                "other commands are using the repository; try again");
+        op->ended = true;
+    }
+    LL_APPEND(r->operations, op);
+    loop_timer_set(r->loop, &r->timer, 0, on_poll, r);
+}
+
+static bool runs_job(const struct operation *op, const Skep__BackupJob *job)
+{
+    return op->job != NULL && !op->cancelled && strcmp(op->job->id, job->id) == 0;
+}
+
+static void provide_job(struct repository *r, const struct store *store, const Skep__BackupJob *job)
+{
+    for (const struct operation *op = r->operations; op != NULL; op = op->next) {
+        if (runs_job(op, job))
+            return;
+    }
+    struct operation *op = operation_new(job->access, operation_do_job, NULL, NULL);
+
+    op->job = (Skep__BackupJob *)message_clone_arena(&op->arena, &job->base);
+    op->cache = r->cache;
+    if (job->step->action == SKEP__BACKUP_STEP__ACTION__UPLOAD)
+        operation_take_state(op, store);
+    start(r, op);
+}
+
+void repository_set_jobs(struct repository *r, const struct store *store,
+                         Skep__BackupJob *const *jobs, size_t count)
+{
+    for (struct operation *op = r->operations; op != NULL; op = op->next) {
+        bool wanted = op->job == NULL;
+
+        for (size_t i = 0; i < count && !wanted; i++)
+            wanted = runs_job(op, jobs[i]);
+        if (!wanted)
+            op->cancelled = true;
+    }
+    for (size_t i = 0; i < count; i++)
+        provide_job(r, store, jobs[i]);
+}
+
+void repository_list(struct repository *r, const Skep__BackupAccess *access,
+                     repository_done_fn *done, void *ctx)
+{
+    start(r, operation_new(access, operation_list_complete, done, ctx));
+}
+
+void repository_read_state(struct repository *r, const Skep__BackupAccess *access,
+                           const char *snapshot_id, repository_done_fn *done, void *ctx)
+{
+    struct operation *op = operation_new(access, operation_read_state, done, ctx);
+
+    op->snapshot_id = arena_strdup(&op->arena, snapshot_id);
+    start(r, op);
+}
+
+void repository_open(struct repository *r, const Skep__BackupAccess *access, const char *cluster_id,
+                     repository_done_fn *done, void *ctx)
+{
+    struct operation *op = operation_new(access, operation_open, done, ctx);
+
+    op->cluster_id = arena_strdup(&op->arena, cluster_id);
+    start(r, op);
+}
