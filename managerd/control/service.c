@@ -20,6 +20,7 @@
 #include "managerd/store/release.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/writer.h"
 
@@ -591,6 +592,9 @@ int control_service_run(const struct control_env *env, const ProtobufCMessage *r
     subject->id = id_from_str(service.id);
     if (req->stop && service.run_state == SKEP__RUN_STATE__RUN_STOPPED)
         return 0;
+    rc = restore_check_start(env->core->store, &service, e);
+    if (rc < 0)
+        return rc;
     /* A prepared task has yet to run, so this start must not give it a second attempt. */
     service.start_count += !req->stop && service.run_state != SKEP__RUN_STATE__RUN_PREPARED;
     service.run_state = req->stop ? SKEP__RUN_STATE__RUN_STOPPED : SKEP__RUN_STATE__RUN_ACTIVE;

@@ -1,5 +1,6 @@
 /* Implements volume release, prune and rm. */
 #include "managerd/control/control.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
@@ -15,7 +16,7 @@ static int find_idle(const struct store *s, const char *ref, const Skep__Volume 
         return err_set(e, ERR_PRECONDITION,
                        "volume %.100s is being moved; wait until that has ended",
                        volume_name(*ret));
-    return rc;
+    return rc < 0 ? rc : restore_check_volume(s, volume_name(*ret), e);
 }
 
 int control_volume_release(const struct control_env *env, const ProtobufCMessage *request,

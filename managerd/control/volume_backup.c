@@ -5,6 +5,7 @@
 #include "common/model/volume_mark.h"
 #include "managerd/control/control.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
@@ -265,6 +266,8 @@ int control_volume_restore(const struct control_env *env, const ProtobufCMessage
         return err_set(e, ERR_NOT_FOUND, "node %.40s not found", req->node_id);
     int rc = check_name(req->name, e);
 
+    if (rc == 0 && req->check_only)
+        rc = restore_check_volume(s, req->name, e);
     if (rc == 0 && req->check_only)
         rc = check_node(node, volume_host_of(node).hostname, e);
     if (rc == 0 && req->check_only)

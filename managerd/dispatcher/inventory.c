@@ -7,6 +7,7 @@
 #include "common/message.h"
 #include "common/model/volume_mark.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
 
@@ -46,7 +47,8 @@ static bool is_inconclusive(const struct recorder *r, const Skep__Volume *v)
     bool moving =
         v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
 
-    return moving || v->meta->version > r->in->request->since;
+    return moving || v->meta->version > r->in->request->since ||
+           restore_holds_volume(r->env->store, volume_name(v));
 }
 
 /* Every change goes through the log, so small ones are left out. */
@@ -275,6 +277,10 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
  * node. The engine's volume there is then no volume of its own. */
 static bool is_in_transit(const struct recorder *r, const char *name)
 {
+    if (restore_holds_volume(r->env->store, name)) {
+        r->in->again = true;
+        return true;
+    }
     for (const Skep__Volume *v = volume_first_named(r->env->store, name); v != NULL;
          v = volume_next_named(r->env->store, v)) {
         bool found =

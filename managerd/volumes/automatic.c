@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/volumes/internal.h"
 
@@ -382,6 +383,20 @@ static void look_at(struct round *o, const Skep__Volume *v)
     }
 }
 
+/* A drain waits for a restore, and meanwhile lets the tasks run. */
+static bool awaits_restore(struct run *r, const Skep__Volume *v)
+{
+    if (restore_under_way(r->env->store) == NULL)
+        return false;
+    const struct plan p = plan_gather(r->env, &r->arena, v);
+
+    for (size_t i = 0; i < p.volume_count; i++) {
+        if (restore_holds_volume(r->env->store, volume_name(p.volumes[i])))
+            return true;
+    }
+    return false;
+}
+
 void automatic_run(struct run *r)
 {
     struct round o = {
@@ -392,7 +407,7 @@ void automatic_run(struct run *r)
 
     matcher_run(r->env->matcher);
     for (size_t i = 0; i < r->volume_count; i++) {
-        if (volume_moving(r->volumes[i]) == NULL)
+        if (volume_moving(r->volumes[i]) == NULL && !awaits_restore(r, r->volumes[i]))
             look_at(&o, r->volumes[i]);
     }
     qsort(o.refreshes, o.refresh_count, sizeof(*o.refreshes), oldest_first);

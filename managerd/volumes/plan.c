@@ -6,6 +6,7 @@
 #include "common/model/volume_mark.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/matcher.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/spec.h"
 #include "managerd/volumes/draft.h"
 
@@ -252,7 +253,10 @@ static int check_idle(const struct plan *p, struct err *e)
     for (size_t i = 0; i < p->volume_count; i++) {
         const Skep__VolumeOperation *op = volume_moving(p->volumes[i]);
         const char *name = volume_name(p->volumes[i]);
+        int rc = restore_check_volume(p->env->store, name, e);
 
+        if (rc < 0)
+            return rc;
         if (op != NULL)
             return err_set(e, ERR_PRECONDITION,
                            "volume %s is already moving to node %s; wait for that, or run 'ctl "

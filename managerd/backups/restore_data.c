@@ -1,0 +1,143 @@
+#include "managerd/backups/restore_data.h"
+
+#include <string.h>
+
+#include "common/model/task.h"
+#include "common/text_list.h"
+#include "managerd/store/volume_identity.h"
+#include "managerd/store/volume_use.h"
+
+void restore_list_add(struct arena *a, char ***list, size_t *count, const char *text)
+{
+    if (text_list_has(*list, *count, text))
+        return;
+    char **longer = arena_array(a, *count + 1, sizeof(char *));
+
+    for (size_t i = 0; i < *count; i++)
+        longer[i] = (*list)[i];
+    longer[(*count)++] = (char *)text;
+    *list = longer;
+}
+
+const char *restore_bound_path(const Skep__Mount *m)
+{
+    if (m->type == SKEP__MOUNT__TYPE__BIND)
+        return m->source;
+    for (size_t i = 0; m->volume_driver != NULL && i < m->volume_driver->n_options; i++) {
+        const Skep__KeyValue *option = m->volume_driver->options[i];
+
+        if (strcmp(option->key, "device") == 0 && option->value[0] == '/')
+            return option->value;
+    }
+    return NULL;
+}
+
+bool restore_path_within(const char *path, const char *folder)
+{
+    size_t size = strlen(folder);
+
+    return strncmp(path, folder, size) == 0 && (path[size] == '\0' || path[size] == '/');
+}
+
+bool restore_task_uses(const struct store *s, const Skep__Task *t, const Skep__BackupItem *item)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Revision *revision = store_task_revision(s, t);
+
+    if (task_has_ended(t) || revision == NULL || revision->spec->task->container == NULL)
+        return false;
+    if (item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME) {
+        const struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+        for (size_t i = 0; i < uses.count; i++) {
+            if (strcmp(uses.items[i].name, item->name) == 0)
+                return true;
+        }
+        return false;
+    }
+    const Skep__ContainerSpec *c = revision->spec->task->container;
+
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const char *path = restore_bound_path(c->mounts[i]);
+
+        if (path != NULL && restore_path_within(path, item->name))
+            return true;
+    }
+    return false;
+}
+
+const Skep__Volume *restore_volume_of(const struct store *s, const Skep__BackupStep *step)
+{
+    const Skep__Volume *v = store_volume(s, step->volume_id);
+
+    if (step->snapshot->item->type != SKEP__BACKUP_ITEM__TYPE__VOLUME)
+        return NULL;
+    return v != NULL ? v : volume_on_node(s, step->snapshot->item->name, step->node_id);
+}
+
+static Skep__Volume new_volume(const struct core_env *env, struct arena *a, char *name)
+{
+    Skep__Volume v = SKEP__VOLUME__INIT;
+    const struct id id = volume_new_id(name, env->prng);
+
+    v.id = arena_strdup(a, id.s);
+    v.spec = MESSAGE_NEW(a, volume_spec);
+    v.spec->annotations = MESSAGE_NEW(a, annotations);
+    v.spec->annotations->name = name;
+    return v;
+}
+
+/* The claim draws the service's task to the data. */
+static void add_claim(const struct store *s, struct arena *a, Skep__Volume *v,
+                      const Skep__BackupItem *item)
+{
+    Skep__VolumeClaim *claim = MESSAGE_NEW(a, volume_claim);
+
+    claim->service = item->service;
+    claim->slot = item->slot;
+    if (volume_claimant(s, v, claim) == NULL)
+        return;
+    v->claims = arena_dup(a, &claim, sizeof(Skep__VolumeClaim *));
+    v->n_claims = 1;
+}
+
+const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct arena *a,
+                                              const Skep__BackupStep *step, struct store_tx *tx)
+{
+    const struct store *s = env->store;
+    const Skep__BackupItem *item = step->snapshot->item;
+    const Skep__Volume *old = restore_volume_of(s, step);
+    const Skep__Volume *here = volume_on_node(s, item->name, step->node_id);
+    Skep__VolumeHost holder = volume_host_of(store_node(s, step->node_id));
+    Skep__Volume v = old != NULL ? *old : new_volume(env, a, item->name);
+    Skep__VolumeCopy *former = NULL;
+
+    (void)volume_edit_mark(a, &v);
+    volume_start_anew(env, a, &v);
+    v.holder = &holder;
+    /* The activation has also set aside what an earlier move had left in this engine. */
+    for (size_t i = 0; i < v.n_copies; i++)
+        v.copies[i]->in_engine &= strcmp(v.copies[i]->host->node_id, step->node_id) != 0;
+    if (step->aside[0] != '\0') {
+        former = volume_supersede(env, a, &v, here != NULL ? here : &v);
+        former->id = step->aside;
+        former->in_engine = false;
+    }
+    if (old != NULL && strcmp(old->holder->node_id, step->node_id) != 0 && !volume_is_missing(old))
+        former = volume_supersede(env, a, &v, old);
+    if (here != NULL && here != old) {
+        volume_take_copies(env, a, &v, here);
+        store_tx_remove(tx, SKEP__KIND__KIND_VOLUME, here->id, here->meta->version);
+    }
+    if (v.n_claims == 0)
+        add_claim(s, a, &v, item);
+    v.mark->identity = step->copy_id; /* the agent has marked the fetched data so */
+    v.size_bytes = step->snapshot->size_bytes;
+    v.released = false;
+    v.returned = false;
+    if (old != NULL)
+        store_tx_update(tx, &v.base, old->meta->version, 0);
+    else
+        store_tx_create(tx, &v.base);
+    return former;
+}

@@ -1,0 +1,23 @@
+/* Relates the data that a restore replaces to services, tasks and Volume objects. Pure. Private to
+ * this folder. */
+#ifndef SKEP_MANAGERD_BACKUPS_RESTORE_DATA_H
+#define SKEP_MANAGERD_BACKUPS_RESTORE_DATA_H
+
+#include "managerd/backups/restore.h"
+
+/* Returns the path of the host that a mount gives to its container, or NULL. */
+const char *restore_bound_path(const Skep__Mount *m);
+/* Tells whether `path` is the folder, or lies in it. */
+bool restore_path_within(const char *path, const char *folder);
+/* Tells whether a task has not ended, and mounts the volume or a part of the folder. */
+bool restore_task_uses(const struct store *s, const Skep__Task *t, const Skep__BackupItem *item);
+/* Returns the Volume whose data the step replaces, or NULL. */
+const Skep__Volume *restore_volume_of(const struct store *s, const Skep__BackupStep *step);
+/* Records that an ACTIVATE step has given a volume new data, and where its former data is. Returns
+ * the copy with that data, or NULL. */
+const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct arena *a,
+                                              const Skep__BackupStep *step, struct store_tx *tx);
+/* Adds a text to a list in the arena, unless it is there. */
+void restore_list_add(struct arena *a, char ***list, size_t *count, const char *text);
+
+#endif

@@ -1,0 +1,57 @@
+#include "managerd/store/restores.h"
+
+#include <string.h>
+
+#include "common/text_list.h"
+
+#define ADVICE "wait for that, or run 'ctl backup run --cancel'"
+
+const Skep__BackupRun *restore_under_way(const struct store *s)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__BackupRun *run = (const Skep__BackupRun *)o;
+
+        if (run->ended_at == 0 && (run->type == SKEP__BACKUP_RUN__TYPE__RESTORE ||
+                                   run->type == SKEP__BACKUP_RUN__TYPE__RECOVERY))
+            return run;
+    }
+    return NULL;
+}
+
+bool restore_holds_volume(const struct store *s, const char *name)
+{
+    const Skep__BackupRun *run = restore_under_way(s);
+
+    for (size_t i = 0; run != NULL && i < run->n_steps; i++) {
+        const Skep__BackupSnapshot *snapshot = run->steps[i]->snapshot;
+
+        if (snapshot != NULL && snapshot->item != NULL &&
+            snapshot->item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME &&
+            strcmp(snapshot->item->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+int restore_check_volume(const struct store *s, const char *name, struct err *e)
+{
+    if (!restore_holds_volume(s, name))
+        return 0;
+    return err_set(e, ERR_PRECONDITION, "volume %.100s is being restored; " ADVICE, name);
+}
+
+int restore_check_start(const struct store *s, const Skep__Service *service, struct err *e)
+{
+    const Skep__BackupRun *run = restore_under_way(s);
+
+    if (service->run_state != SKEP__RUN_STATE__RUN_STOPPED)
+        return 0;
+    for (size_t i = 0; run != NULL && i < run->n_steps; i++) {
+        if (text_list_has(run->steps[i]->service_ids, run->steps[i]->n_service_ids, service->id))
+            return err_set(e, ERR_PRECONDITION,
+                           "service %.100s stays stopped until its data is restored; " ADVICE,
+                           object_name(&service->base));
+    }
+    return 0;
+}

@@ -1,0 +1,17 @@
+/* Tells the other cores what the restores under way need them to leave alone. Pure. */
+#ifndef SKEP_MANAGERD_STORE_RESTORES_H
+#define SKEP_MANAGERD_STORE_RESTORES_H
+
+#include "managerd/store/store.h"
+
+/* Returns the restore or recovery that has not ended, or NULL. */
+const Skep__BackupRun *restore_under_way(const struct store *s);
+/* Tells whether a restore replaces a volume of this name. Its record may then lag behind the disk,
+ * and it must stay on its node. */
+bool restore_holds_volume(const struct store *s, const char *name);
+/* Fail if a restore holds the volume, or keeps the service stopped. */
+int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;
+int restore_check_start(const struct store *s, const Skep__Service *service,
+                        struct err *e) MUST_CHECK;
+
+#endif
