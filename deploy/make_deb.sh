@@ -33,7 +33,7 @@ Version: $version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
 Architecture: $arch
 Maintainer: Skep maintainers <skep@localhost>
 Depends: $needs, nftables, iproute2, rsync, tzdata
-Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates
+Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client
 Suggests: docker-buildx | docker-buildx-plugin
 Section: admin
 Priority: optional

@@ -19,10 +19,10 @@
     fail_on_autoremove: true
   when: skep_agent | bool and skep_engine_package != "" and skep_engine.rc != 0
 
-# An offline host works without these. Skep names a missing program when a service asks for HTTPS.
-- name: Install the programs for HTTPS
+# An offline host works without these. Skep names a missing program when it needs one.
+- name: Install the programs for HTTPS and backups
   ansible.builtin.apt:
-    name: "{{ ['uacme', 'ca-certificates'] + (['haproxy'] if skep_agent | bool else []) }}"
+    name: "{{ ['uacme', 'ca-certificates', 'restic', 'openssh-client'] + (['haproxy'] if skep_agent | bool else []) }}"
     install_recommends: false
     fail_on_autoremove: true
   ignore_errors: true
