@@ -5,6 +5,7 @@
 #include "managerd/calls/internal.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/logs/broker.h"
+#include "managerd/repository/repository.h"
 
 struct calls *calls_new(const struct calls_setup *setup)
 {
@@ -22,6 +23,7 @@ struct calls *calls_new(const struct calls_setup *setup)
     prng_init(&calls->prng, random_u64());
     calls->logs = log_broker_new();
     exchange_calls_init(calls);
+    repository_calls_init(calls);
     return calls;
 }
 
@@ -32,6 +34,7 @@ void calls_free(struct calls *calls)
     loop_timer_cancel(calls->loop, &calls->answers_timer);
     problem_calls_drop(calls);
     notify_calls_free(calls);
+    repository_free(calls->repository);
     plan_calls_free(calls);
     external_calls_free(calls);
     log_broker_free(calls->logs);
@@ -71,6 +74,7 @@ void calls_on_step_down(struct calls *calls)
 {
     agent_calls_drop(calls);
     log_calls_drop(calls);
+    repository_drop(calls->repository);
     problem_calls_drop(calls);
 }
 
@@ -85,4 +89,5 @@ void calls_drop(struct calls *calls)
     ca_calls_drop(calls);
     external_calls_drop(calls);
     notify_calls_drop(calls);
+    repository_drop(calls->repository);
 }

@@ -57,6 +57,8 @@ struct calls {
     uint64_t problems_pause_ms; /* no check begins before this time */
     uint64_t users_refused;     /* certificates for users beyond CONTROL_USERS_MAX */
 
+    struct repository *repository; /* runs restic */
+
     struct channel *channels; /* one per receiver of messages */
     struct loop_timer notify_timer;
     uint64_t notify_store_ms; /* no receiver is stored before this time */
@@ -154,6 +156,10 @@ void notify_calls_observe(struct calls *calls, const struct problem_facts *facts
 void notify_calls_run(struct calls *calls);
 void notify_calls_drop(struct calls *calls);
 void notify_calls_free(struct calls *calls);
+
+/* repository_calls.c */
+handler_fn backup_configure_call, backup_list_call;
+void repository_calls_init(struct calls *calls);
 
 /* why_calls.c */
 handler_fn placement_explain_call;

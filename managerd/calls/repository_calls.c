@@ -1,0 +1,255 @@
+/* Handles METHOD_BACKUP_CONFIGURE and METHOD_BACKUP_LIST, and gives the leader's jobs to
+ * managerd/repository. */
+#include <string.h>
+
+#include "common/message.h"
+#include "managerd/backups/backups.h"
+#include "managerd/backups/settings.h"
+#include "managerd/calls/internal.h"
+#include "managerd/repository/repository.h"
+#include "managerd/store/kinds.h"
+
+enum { CONFLICTS_MAX = 8, LIST_BYTES_MAX = RPC_MESSAGE_BYTES_MAX / 2 };
+
+static const struct store *store_of(const struct incoming *in)
+{
+    return replica_store(calls_of(in)->replica);
+}
+
+static int refuse_unconfigured(struct err *e)
+{
+    return err_set(
+        e, ERR_PRECONDITION,
+        "backups are not configured; run `ctl backup configure --repository REPOSITORY`");
+}
+
+/* ---- jobs ---- */
+
+void repository_calls_init(struct calls *calls)
+{
+    calls->repository = repository_new(calls->loop, calls->state_dir, NULL, calls);
+}
+
+/* ---- configuring ---- */
+
+/* It lives in the arena of its call. */
+struct change {
+    struct incoming *in;
+    const Skep__BackupConfigureRequest *request;
+    Skep__BackupAccess *opened; /* NULL unless restic has accepted a new access */
+    char *node_password, *node_key_id;
+    unsigned conflicts;
+};
+
+static char *given_or(char *given, char *stored)
+{
+    return given[0] != '\0' ? given : stored;
+}
+
+static bool changes_access(const Skep__BackupConfigureRequest *request)
+{
+    const Skep__BackupAccess *a = request->access;
+
+    return a != NULL && (a->repository[0] != '\0' || a->password[0] != '\0' || a->n_env > 0);
+}
+
+static int check_idle(const struct store *s, struct err *e)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
+         o = store_next(s, o)) {
+        if (((const Skep__BackupRun *)o)->ended_at == 0)
+            return err_set(e, ERR_PRECONDITION,
+                           "a run is using the present repository; wait for its end, or use `ctl "
+                           "backup run --cancel`");
+    }
+    return 0;
+}
+
+static int adopt_access(const struct change *c, Skep__BackupRepository *r, struct err *e)
+{
+    bool is_same =
+        r->access != NULL && strcmp(r->access->repository_id, c->opened->repository_id) == 0;
+
+    r->access = c->opened;
+    r->node_password = c->node_password;
+    r->node_key_id = c->node_key_id;
+    if (is_same)
+        return 0;
+    if (c->request->access->repository[0] == '\0')
+        return err_set(e, ERR_PRECONDITION,
+                       "the cluster's backups are no longer at %.100s; bring them back, or start "
+                       "anew with --repository",
+                       r->access->repository);
+    /* The new repository has none of the snapshots that the records name. */
+    r->n_records = 0;
+    r->error = r->check_error = (char *)protobuf_c_empty_string;
+    r->checked_at = 0;
+    r->configured_at = replica_env(calls_of(c->in)->replica).wall_ns;
+    return check_idle(store_of(c->in), e);
+}
+
+static int build_change(const struct change *c, struct store_tx *tx, struct err *e)
+{
+    struct calls *calls = calls_of(c->in);
+    const Skep__BackupConfigureRequest *request = c->request;
+    const Skep__BackupRepository *stored = backup_repository(store_of(c->in));
+    const struct core_env env = replica_env(calls->replica);
+    Skep__BackupRepository r = SKEP__BACKUP_REPOSITORY__INIT;
+
+    if (stored == NULL && (request->remove || !changes_access(request)))
+        return refuse_unconfigured(e);
+    if (stored != NULL && stored->rehearsal)
+        return err_set(e, ERR_PRECONDITION,
+                       "this cluster is a rehearsal, so its backups cannot be configured; recover "
+                       "onto a new cluster without --rehearsal");
+    if (stored != NULL && request->remove) {
+        store_tx_remove(tx, SKEP__KIND__KIND_BACKUP_REPOSITORY, stored->id, 0);
+        return check_idle(store_of(c->in), e);
+    }
+    /* With a fixed id, two calls at once cannot create two repositories. */
+    r.id = store_cluster(store_of(c->in))->id;
+    if (stored != NULL)
+        r = *stored;
+    r.schedule = given_or(request->schedule, r.schedule);
+    r.time_zone = given_or(request->time_zone, r.time_zone);
+    r.keep = given_or(request->keep, r.keep);
+    int rc = backup_check_settings(&env, &r, e);
+
+    if (rc == 0 && c->opened != NULL)
+        rc = adopt_access(c, &r, e);
+    if (rc < 0)
+        return rc;
+    if (stored != NULL)
+        store_tx_update(tx, &r.base, stored->meta->version, 0);
+    else
+        store_tx_create(tx, &r.base);
+    return replica_fit_level(calls->replica, tx, e);
+}
+
+static void advance(struct change *c);
+
+static void reply_settings(struct incoming *in)
+{
+    const Skep__BackupRepository *stored = backup_repository(store_of(in));
+
+    incoming_reply(in,
+                   stored != NULL
+                       ? kind_info(SKEP__KIND__KIND_BACKUP_REPOSITORY)->redact(&in->arena, stored)
+                       : NULL);
+}
+
+static void on_stored(void *ctx, int rc, const struct err *e)
+{
+    struct change *c = ctx;
+
+    /* The leader writes its records into the same object. */
+    if (rc == -ERR_CONFLICT && ++c->conflicts < CONFLICTS_MAX &&
+        replica_leading(calls_of(c->in)->replica))
+        advance(c);
+    else if (rc < 0)
+        incoming_fail(c->in, rc, e);
+    else
+        reply_settings(c->in);
+}
+
+static void on_opened(void *ctx, const struct repository_result *result)
+{
+    struct change *c = ctx;
+    struct arena *a = &c->in->arena;
+
+    if (result->rc < 0) {
+        incoming_fail(c->in, result->rc, &result->error);
+        return;
+    }
+    c->opened = (Skep__BackupAccess *)message_clone_arena(a, &result->access->base);
+    c->node_password = arena_strdup(a, result->node_password);
+    c->node_key_id = arena_strdup(a, result->node_key_id);
+    advance(c);
+}
+
+static void open_repository(struct change *c)
+{
+    const Skep__BackupRepository *stored = backup_repository(store_of(c->in));
+    const Skep__BackupAccess *given = c->request->access;
+    Skep__BackupAccess access = SKEP__BACKUP_ACCESS__INIT;
+
+    if (stored != NULL)
+        access = *stored->access;
+    access.repository = given_or(given->repository, access.repository);
+    access.password = given_or(given->password, access.password);
+    if (given->n_env > 0) {
+        access.env = given->env;
+        access.n_env = given->n_env;
+    }
+    repository_open(calls_of(c->in)->repository, &access, store_cluster(store_of(c->in))->id,
+                    on_opened, c);
+}
+
+/* The change is also built before restic runs, so that a wrong request creates no repository. */
+static void advance(struct change *c)
+{
+    struct store_tx *tx = store_tx_new();
+    struct err e = { 0 };
+    int rc = build_change(c, tx, &e);
+
+    if (rc < 0)
+        incoming_fail(c->in, rc, &e);
+    else if (c->opened == NULL && !c->request->remove && changes_access(c->request))
+        open_repository(c);
+    else
+        replica_propose(calls_of(c->in)->replica, tx, NULL, on_stored, c);
+    store_tx_free(tx);
+}
+
+void backup_configure_call(struct incoming *in)
+{
+    struct change *c = ARENA_NEW(&in->arena, struct change);
+
+    c->in = in;
+    c->request = (const Skep__BackupConfigureRequest *)in->request;
+    if (c->request->remove && backup_repository(store_of(in)) == NULL)
+        reply_settings(in); /* the call may be repeated after a change of leaders */
+    else
+        advance(c);
+}
+
+/* ---- listing ---- */
+
+static void on_listed(void *ctx, const struct repository_result *result)
+{
+    struct incoming *in = ctx;
+    const char *name = ((const Skep__BackupListRequest *)in->request)->name;
+    Skep__BackupListResponse answer = SKEP__BACKUP_LIST_RESPONSE__INIT;
+    size_t size = 0;
+
+    if (result->rc < 0) {
+        incoming_fail(in, result->rc, &result->error);
+        return;
+    }
+    answer.snapshots = arena_array(&in->arena, result->snapshot_count, sizeof(*answer.snapshots));
+    for (size_t i = 0; i < result->snapshot_count && !answer.truncated; i++) {
+        Skep__BackupSnapshot *s = result->snapshots[i];
+
+        if (name[0] != '\0' && strcmp(name, s->item->name) != 0 &&
+            strcmp(name, s->item->stack) != 0)
+            continue;
+        size += protobuf_c_message_get_packed_size(&s->base);
+        answer.truncated = size > LIST_BYTES_MAX;
+        if (!answer.truncated)
+            answer.snapshots[answer.n_snapshots++] = s;
+    }
+    incoming_reply(in, &answer.base);
+}
+
+void backup_list_call(struct incoming *in)
+{
+    const Skep__BackupAccess *access = ((const Skep__BackupListRequest *)in->request)->access;
+    const Skep__BackupRepository *stored = backup_repository(store_of(in));
+    struct err e = { 0 };
+
+    if (access == NULL && stored == NULL)
+        incoming_fail(in, refuse_unconfigured(&e), &e);
+    else
+        repository_list(calls_of(in)->repository, access != NULL ? access : stored->access,
+                        on_listed, in);
+}
