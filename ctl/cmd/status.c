@@ -76,11 +76,13 @@ static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
     print_rest(c->out, list->n_open + list->open_omitted, shown);
 }
 
-static void print_status(struct ctl *c, const Skep__ProblemListResponse *list)
+static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, bool no_backups)
 {
     char ago[TEXT_SHORT_MAX];
 
     print_headline(c->out, list);
+    if (no_backups)
+        (void)fprintf(c->out, PROBLEMS_NO_BACKUPS_TEXT "\n");
     print_open(c, list);
     if (list->n_unchecked > 0)
         (void)fprintf(c->out, "\nNot checked:\n");
@@ -106,10 +108,12 @@ static int system_status(struct ctl *c)
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
+    bool no_backups = problems_lack_backups(ctl_context(c));
+
     if (flags_given(c->flags, "format"))
-        rc = output_object(c, problems_json(&c->arena, list));
+        rc = output_object(c, problems_json(&c->arena, list, no_backups));
     else
-        print_status(c, list);
+        print_status(c, list, no_backups);
     return rc != 0 ? rc : exit_status(list);
 }
 

@@ -603,7 +603,7 @@ int complete_external_volume(struct compose *c, const struct member *m, struct v
     for (size_t i = 0; value_is(record, "external", "true") && i < record->count; i++) {
         const char *key = record->members[i].key;
 
-        if (strcmp(key, "name") != 0 && strcmp(key, "external") != 0)
+        if (strcmp(key, "name") != 0 && strcmp(key, "external") != 0 && strcmp(key, "x-skep") != 0)
             return err_set(e, ERR_INVALID,
                            "external and %s exclude each other: what is external exists already",
                            key);

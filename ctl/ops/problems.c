@@ -29,6 +29,17 @@ int problems_get(struct context *c, const Skep__ProblemListResponse **ret, struc
     return 0;
 }
 
+bool problems_lack_backups(const struct context *c)
+{
+    struct context local = *c;
+    struct objects found = { 0 };
+    struct err e = { 0 };
+
+    local.stale = true; /* the problems are also listed without a leader */
+    return object_list(&local, SKEP__KIND__KIND_BACKUP_REPOSITORY, NULL, &found, &e) == 0 &&
+           found.count == 0;
+}
+
 bool problem_is_fault(const Skep__Problem *p)
 {
     return p->severity != SKEP__PROBLEM__SEVERITY__NOTICE;
@@ -80,7 +91,7 @@ static json_t *rows_json(struct arena *a, Skep__Problem *const *problems, size_t
     return rows;
 }
 
-json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list)
+json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bool no_backups)
 {
     json_t *o = json_object(), *unchecked = json_array();
 
@@ -94,5 +105,6 @@ json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list)
     (void)json_object_set_new(o, "Unchecked", unchecked);
     (void)json_object_set_new(o, "Nodes", json_integer(list->nodes));
     (void)json_object_set_new(o, "Services", json_integer(list->services));
+    (void)json_object_set_new(o, "NoBackups", json_boolean(no_backups));
     return o;
 }

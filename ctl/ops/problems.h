@@ -17,16 +17,18 @@
  * says so under `unchecked`. */
 int problems_get(struct context *c, const Skep__ProblemListResponse **ret,
                  struct err *e) MUST_CHECK;
+/* Tells whether the cluster is known to have no backup repository. */
+bool problems_lack_backups(const struct context *c);
 
 /* Tells whether a problem is a fault, and not only something that waits. Pure, like the rest. */
 bool problem_is_fault(const Skep__Problem *p);
 const char *problem_severity_name(const Skep__Problem *p);
 /* Tells whether no problem is open and everything was checked. */
 bool problems_healthy(const Skep__ProblemListResponse *list);
-/* Returns {Healthy, Frozen, Problems, Recent, Omitted, Unchecked, Nodes, Services}, which the
- * caller owns. A problem is {Code, Severity, Kind, ID, Name, Summary, Detail, StartedAt, EndedAt}.
- * Severity is "notice", "warning" or "critical", times are RFC 3339 or null, and texts are safe to
- * print. */
-json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list);
+/* Returns {Healthy, Frozen, Problems, Recent, Omitted, Unchecked, Nodes, Services, NoBackups},
+ * which the caller owns. A problem is {Code, Severity, Kind, ID, Name, Summary, Detail, StartedAt,
+ * EndedAt}. Severity is "notice", "warning" or "critical", times are RFC 3339 or null, and texts
+ * are safe to print. */
+json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bool no_backups);
 
 #endif

@@ -96,5 +96,7 @@ int ui_problems(struct api_request *r, struct api_answer *a, struct err *e)
     const Skep__ProblemListResponse *list = NULL;
     int rc = problems_get(r->c, &list, e);
 
-    return rc < 0 ? rc : api_answer_json(a, 200, problems_json(r->c->arena, list));
+    if (rc < 0)
+        return rc;
+    return api_answer_json(a, 200, problems_json(r->c->arena, list, problems_lack_backups(r->c)));
 }

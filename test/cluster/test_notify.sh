@@ -33,6 +33,16 @@ refuses "it needs TLS" 'offers no TLS' ctl notify test login
 says_not "and gets no password" AUTH messages commands
 check "it is removed" ctl notify rm login
 
+check "a certificate for the mail server" lab exec client openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+    -subj /CN=mail -addext subjectAltName=IP:$server -keyout $inbox/key.pem -out $inbox/cert.pem
+check "a mail server with STARTTLS" add smtp://ops%40lab.test:hush@$server:2587 --name tls --from skep@lab.test --to ops@lab.test
+refuses "its certificate is checked" certificate ctl notify test tls
+for host in m1 m2 m3; do messages cert.pem | lab exec $host sh -c 'cat >/etc/ssl/certs/ca-certificates.crt'; done
+check "with a trusted certificate a test passes" ctl notify test tls
+check "the password arrives once, under TLS" got tls-logins 1 ':ops@lab.test:hush$'
+check "the mail arrives under TLS" got tls-mail 1 'this is a test'
+check "the server with STARTTLS is removed" ctl notify rm tls
+
 lab kill w1
 eventually 60 "a lost host and its services are one message" got json 1 "$down"'.*"db".*"web"'
 eventually 30 "and one mail" got mail 1 '^ops@lab.test .*critical: node w1 is down.*service db.*service web'

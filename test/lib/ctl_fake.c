@@ -32,6 +32,8 @@ static const char *id_of(const Skep__Object *o)
 {
     if (o->object_case == SKEP__OBJECT__OBJECT_REVISION)
         return o->revision->id;
+    if (o->object_case == SKEP__OBJECT__OBJECT_BACKUP_RUN)
+        return o->backup_run->id;
     return o->object_case == SKEP__OBJECT__OBJECT_SERVICE   ? o->service->id
            : o->object_case == SKEP__OBJECT__OBJECT_NODE    ? o->node->id
            : o->object_case == SKEP__OBJECT__OBJECT_TASK    ? o->task->id
@@ -43,14 +45,7 @@ static const char *id_of(const Skep__Object *o)
 
 static Skep__Kind kind_of(const Skep__Object *o)
 {
-    if (o->object_case == SKEP__OBJECT__OBJECT_REVISION)
-        return SKEP__KIND__KIND_REVISION;
-    return o->object_case == SKEP__OBJECT__OBJECT_SERVICE   ? SKEP__KIND__KIND_SERVICE
-           : o->object_case == SKEP__OBJECT__OBJECT_NODE    ? SKEP__KIND__KIND_NODE
-           : o->object_case == SKEP__OBJECT__OBJECT_NETWORK ? SKEP__KIND__KIND_NETWORK
-           : o->object_case == SKEP__OBJECT__OBJECT_SECRET  ? SKEP__KIND__KIND_SECRET
-           : o->object_case == SKEP__OBJECT__OBJECT_CONFIG  ? SKEP__KIND__KIND_CONFIG
-                                                            : SKEP__KIND__KIND_TASK;
+    return (Skep__Kind)o->object_case;
 }
 
 static bool named(const Skep__Object *o, const char *ref)
@@ -243,6 +238,18 @@ static void fake_events(struct fake *k, const Skep__EventsRequest *r, struct cli
         k->events_asked = (Skep__EventsRequest *)message_clone_arena(&k->arena, &r->base);
 }
 
+static bool fake_backup(struct fake *k, const struct client_wire *w, struct client_flight *f)
+{
+    if (w->method < METHOD(BACKUP_CONFIGURE) || w->method > METHOD(BACKUP_RESTORE))
+        return false;
+    k->sent_backup = message_clone_arena(&k->arena, w->body);
+    if (k->backup_answer != NULL)
+        answer(f, k->backup_answer);
+    else
+        refuse(f, ERR_IO, "the repository does not answer");
+    return true;
+}
+
 static void fake_rest(struct fake *k, const struct client_wire *w, struct client_flight *f)
 {
     if (w->method == SKEP__METHOD__METHOD_NETWORK_CREATE) {
@@ -287,7 +294,7 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         k->logs_lost = true;
     } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ && k->logs != NULL) {
         answer(f, &k->logs->base);
-    } else if (!fake_file(k, w, f)) {
+    } else if (!fake_file(k, w, f) && !fake_backup(k, w, f)) {
         refuse(f, ERR_UNSUPPORTED, "not faked");
     }
 }

@@ -19,7 +19,8 @@ TEST(every_kind_has_a_row)
 
         ck_assert_msg(k != NULL, "%s has no row in ctl/model/kinds.c", v->name);
         ck_assert_msg(d != NULL, "Object has no field with the number of %s", v->name);
-        ck_assert_str_eq(d->name, k->name);
+        for (size_t at = 0; at <= strlen(d->name); at++)
+            ck_assert_int_eq(k->name[at], d->name[at] == '_' ? ' ' : d->name[at]);
         const ProtobufCFieldDescriptor *id =
             protobuf_c_message_descriptor_get_field_by_name(d->descriptor, "id");
 

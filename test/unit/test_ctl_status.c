@@ -58,6 +58,16 @@ TEST_LOOP(only_a_healthy_cluster_gives_0, 0, ARRAY_LEN(lists))
     expect("--format=json", status, status == 0 ? "\"Healthy\":true" : "\"Healthy\":false");
 }
 
+TEST(a_cluster_without_backups_is_told_so_and_stays_healthy)
+{
+    ck_assert_uint_eq(expect(NULL, 0, "no backups"), 2);
+    expect("--format=json", 0, "\"NoBackups\":true");
+    manager.objects[manager.object_count++] = MESSAGE_NEW(&manager.arena, object);
+    spec_set_all(&manager.objects[0]->base, &manager.arena, "backup_repository.id=r");
+    ck_assert_uint_eq(expect(NULL, 0, "healthy"), 1);
+    expect("--format=json", 0, "\"NoBackups\":false");
+}
+
 TEST(an_older_manager_is_not_called_healthy)
 {
     manager.problems = NULL;

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "ctl/json/json.h"
 #include "test/lib/ctl_fake.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 enum { ARGS_MAX = 12 };
@@ -298,4 +299,35 @@ TEST_LOOP(a_given_restart_delay_is_fixed, 0, 3)
     ck_assert_int_eq(fake.sent->fixed_restart_delay, _i == 0);
     result_free(&r);
     fake_deinit(&fake);
+}
+
+TEST(only_its_own_option_removes_the_password_of_a_route)
+{
+    static const char *const unsafe[][ARGS_MAX] = {
+        { "service", "create", "-d", "--https=a.test:80", "--https-basic-auth=", "nginx" },
+        { "service", "update", "-d", "--https-basic-auth=", "web" },
+        { "service", "update", "-d", "--https-basic-auth=key", "--no-https-basic-auth", "web" },
+    };
+    struct fake k = { 0 };
+    Skep__Object *cluster = MESSAGE_NEW(&k.arena, object);
+    struct result r;
+
+    fake_fill(&k);
+    spec_set_all(&cluster->base, &k.arena,
+                 "cluster.feature_level=5 cluster.spec.annotations.name=c");
+    k.objects[k.object_count++] = cluster;
+    spec_set_all(&fake_service(&k, FAKE_WEB)->spec->base, &k.arena,
+                 "https.routes[0]=a.test:80 https.basic_auth=key");
+    for (size_t i = 0; i < ARRAY_LEN(unsafe); i++) {
+        r = fake_run(&k, unsafe[i]);
+        ck_assert_msg(k.sent == NULL && strstr(r.err, "--https-basic-auth") != NULL, "%s", r.err);
+        result_free(&r);
+    }
+    r = fake_run(
+        &k, (const char *[]){ "service", "update", "-d", "--no-https-basic-auth", "web", NULL });
+    ck_assert_msg(r.status == 0, "%s", r.err);
+    ck_assert_str_eq(k.sent->https->basic_auth, "");
+    ck_assert_uint_eq(k.sent->https->n_routes, 1);
+    result_free(&r);
+    fake_deinit(&k);
 }

@@ -77,6 +77,8 @@ static const char *example(const struct field *f)
         return "[b.test=a.test]";
     if (strcmp(f->x_skep, "https_allow") == 0)
         return "10.0.0.0/8";
+    if (strcmp(f->x_skep, "backup_volume") == 0)
+        return "[data=off]";
     if (f->words != NULL)
         return f->words[1].text;
     if (f->flag.kind == FLAG_BOOL)
@@ -169,4 +171,18 @@ TEST(pretty_omits_rows_that_are_not_set)
 
     ck_assert_ptr_nonnull(strstr(text, "Placement:\n Max Replicas"));
     ck_assert_ptr_nonnull(strstr(text, " Update order:      stop-first\nContainerSpec:"));
+}
+
+TEST_LOOP(a_top_level_volume_has_its_own_backup_schedule, 0, 2)
+{
+    file_text = "services: {a: {image: i, volumes: ['c:/c', 'c:/again', 'd:/d', 'e:/e', /f]}}\n"
+                "volumes:\n"
+                "  c: {x-skep: {backup: off}}\n"
+                "  d: {external: true, x-skep: {backup: '0 1,13 * * *'}}\n"
+                "  e:\n";
+    const Skep__BackupSpec *backup = (_i == 0 ? spec_in_stack() : spec_in_project())->backup;
+
+    ck_assert_uint_eq(backup->n_volumes, 2);
+    ck_assert_str_eq(backup->volumes[0], "p_c=off");
+    ck_assert_str_eq(backup->volumes[1], "d=0 1,13 * * *");
 }

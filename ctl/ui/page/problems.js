@@ -10,8 +10,8 @@ import { capitalize } from './format.js';
 export const TONES = /** @type {const} */ ({ notice: 'busy', warning: 'warn', critical: 'bad' });
 const STALE_MS = 20000;
 
-/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], at: number}} */
-export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], at: 0 };
+/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, at: number}} */
+export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], NoBackups: false, at: 0 };
 
 export async function loadProblems() {
   try {
