@@ -82,7 +82,7 @@ static const char *step_text(const struct follower *f, struct arena *a,
         [ACTION(STOP)] = "Stop",
         [ACTION(ACTIVATE)] = "Activate",
         [ACTION(START)] = "Start",
-        [ACTION(DISCARD)] = "Discard the fetched copy of",
+        [ACTION(DISCARD)] = "Remove the temporary files of",
     };
     const Skep__Node *node = objects_node(&f->nodes, step->node_id);
     const char *text =
@@ -195,7 +195,7 @@ int backup_print_plan(struct ctl *c, const Skep__BackupRun *run)
     for (size_t i = 0; i < run->n_steps; i++) {
         const Skep__BackupStep *step = run->steps[i];
 
-        if (step->action != ACTION(DISCARD)) /* it runs only after a failure */
+        if (step->action != ACTION(DISCARD)) /* it only cleans up */
             (void)fprintf(c->out, "%s%s%s\n", terminal_line(a, step_text(&f, a, step)),
                           step->error[0] != '\0' ? ": " : "", terminal_line(a, step->error));
         if (step->state == STATE(FAILED))

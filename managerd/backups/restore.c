@@ -344,8 +344,6 @@ static void record(struct pass *p, Skep__BackupStep *activation)
 {
     const Skep__BackupItem *item = activation->snapshot->item;
 
-    if (item->type != SKEP__BACKUP_ITEM__TYPE__VOLUME)
-        return;
     if (!id_valid(activation->aside)) /* it comes from the agent */
         activation->aside = (char *)"";
     const Skep__VolumeCopy *former = restore_record_volume(p->env, p->arena, activation, p->tx);
@@ -357,7 +355,7 @@ static void record(struct pass *p, Skep__BackupStep *activation)
                                  former->host->hostname, item->name, former->id));
 }
 
-/* Records the activated data, and has the other data removed. Until then the volumes' records have
+/* Records the activated volumes, and has all other remains removed. Until then the volumes' records have
  * their former identities, so no agent starts a task on a group that is only partly new. */
 static void settle_data(struct pass *p)
 {
@@ -369,7 +367,8 @@ static void settle_data(struct pass *p)
         Skep__BackupStep *activation = data_step(p, ACTION(ACTIVATE), step->copy_id);
 
         step->state = STATE(SKIPPED);
-        if (activation != NULL && activation->state == STATE(DONE))
+        if (activation != NULL && activation->state == STATE(DONE) &&
+            step->snapshot->item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME)
             record(p, activation);
         else if (!node_is_down(store_node(p->env->store, step->node_id)))
             begin(p, step);
@@ -441,7 +440,7 @@ static void end_run(struct pass *p)
         const Skep__BackupStep *step = run->steps[i];
 
         if (step->state == STATE(FAILED) && step->snapshot != NULL)
-            run->error = arena_printf(p->arena, "cannot restore %s: %s", step->snapshot->item->name,
+            run->error = arena_printf(p->arena, "cannot %s %s: %s", step->action == ACTION(DISCARD) ? "clean up after" : "restore", step->snapshot->item->name,
                                       step->error);
     }
     if (!run->cancelled || run->error[0] != '\0')

@@ -14,19 +14,20 @@ void host_init(struct host *h, const struct sharing *s)
     h->state_dir = s->o.state_dir;
     h->api_version = MAX(engine_version(s->o.engine), (unsigned)ENGINE_VERSION_MIN);
     h->stop = false;
+    h->canceled = NULL;
 }
 
 static bool stops(void *owner)
 {
     const struct host *h = owner;
 
-    return h->stop;
+    return h->stop || (h->canceled != NULL && *h->canceled);
 }
 
 int host_call(const struct host *h, struct engine_client_request c, struct err *e)
 {
     CLEANUP_FREE char *path =
-        xasprintf("/v%u.%u%s", h->api_version / 100, h->api_version % 100, c.path);
+        h->api_version == 0 ? xstrdup(c.path) : xasprintf("/v%u.%u%s", h->api_version / 100, h->api_version % 100, c.path);
     CLEANUP_BUF struct buf refusal = BUF_INIT(ENGINE_ERROR_BYTES_MAX);
 
     c.socket = h->engine_socket;

@@ -1,12 +1,15 @@
 /* Receives an image from a source and loads it into the engine, on a thread. */
 #include "agentd/images/sharing/internal.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "agentd/images/core/image.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
 #include "common/log.h"
@@ -310,6 +313,52 @@ int receive_image(struct reception *r, struct err *e)
     export_deinit(&l.base);
     json_decref(l.config);
     message_free((ProtobufCMessage *)l.offer);
+    arena_deinit(&l.arena);
+    return rc;
+}
+
+/* Loads an image whose files are all in l->base. */
+static int load_base(struct load *l, struct err *e)
+{
+    l->r->layer_count = l->base.layer_count;
+    l->offer = MESSAGE_NEW(&l->arena, image_offer);
+    l->offer->config.data = (uint8_t *)buf_str(&l->base.config);
+    l->offer->config.len = l->base.config.size;
+    l->offer->layer_sizes = arena_array(&l->arena, SHARING_LAYERS_MAX, sizeof(uint64_t));
+    for (size_t i = 0; i < l->base.layer_count; i++)
+        l->offer->layer_sizes[i] = l->base.layers[i].size;
+    l->config = docker_json_parse(buf_str(&l->base.config), l->base.config.size, e);
+    int rc = l->config != NULL ? check_digest(l->r, l->config, e) : -ERR_CORRUPT;
+
+    if (rc == 0)
+        rc = check_space(l, e);
+    if (rc < 0)
+        return rc;
+    l->present = l->base.layer_count;
+    plan_archive(l);
+    return load_archive(l, e);
+}
+
+int sharing_load(const struct sharing_archive *archive, struct err *e)
+{
+    struct reception r = { .host.engine_socket = archive->engine_socket,
+                           .host.canceled = archive->canceled,
+                           .reference = archive->reference,
+                           .engine_folder = (char *)archive->path };
+    struct load l = { .r = &r };
+    struct image_ref checked;
+
+    if (image_ref_parse(r.reference, &checked, NULL) < 0 || !image_name_is_cluster(r.reference) ||
+        image_name_hex(r.reference) == NULL)
+        return err_set(e, ERR_INVALID, "the archive is not named like an image of the cluster");
+    int fd = open(archive->path, O_RDONLY | O_CLOEXEC);
+    int rc = fd >= 0 ? export_open(&l.base, fd, e) : err_errno(e, errno, "open %s", archive->path);
+
+    if (rc < 0)
+        return rc;
+    rc = load_base(&l, e);
+    export_deinit(&l.base);
+    json_decref(l.config);
     arena_deinit(&l.arena);
     return rc;
 }

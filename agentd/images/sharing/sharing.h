@@ -12,6 +12,8 @@
 #ifndef SKEP_AGENTD_IMAGES_SHARING_SHARING_H
 #define SKEP_AGENTD_IMAGES_SHARING_SHARING_H
 
+#include <stdatomic.h>
+
 #include "agentd/images/space/images.h"
 #include "agentd/transfer/transfer.h"
 #include "proto/dispatcher.pb-c.h"
@@ -57,5 +59,14 @@ void sharing_report(struct sharing *s, const char *reference,
 void sharing_drop_copy(struct sharing *s, const char *reference, bool confirmed);
 /* Makes the next fetch try other nodes even if they were unreachable, as the registry is down. */
 void sharing_note_outage(struct sharing *s);
+
+struct sharing_archive {
+    const char *engine_socket;
+    const char *reference; /* of an image of the cluster */
+    const char *path;      /* of the output of `docker save`, on the engine's disk */
+    const atomic_bool *canceled;
+};
+/* Loads an archive with the same checks as an image from another node. Blocks; any thread. */
+int sharing_load(const struct sharing_archive *archive, struct err *e) MUST_CHECK;
 
 #endif

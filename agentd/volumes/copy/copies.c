@@ -341,7 +341,7 @@ static int make_way(struct volumes_job *job, struct engine_volume *volume, struc
     return rc < 0 ? rc : engine_volume_get(job, volume, e);
 }
 
-int copy_activate(struct volumes_job *job, struct err *e)
+static int activate(struct volumes_job *job, struct err *e)
 {
     CLEANUP_COPY struct copy c = { 0 };
     CLEANUP_VOLUME struct engine_volume volume = { 0 };
@@ -379,6 +379,17 @@ int copy_activate(struct volumes_job *job, struct err *e)
     if (rc == 0)
         rc = folder_sync(volume_dir, e);
     return rc < 0 ? rc : folder_sync_parent(volume_dir, e);
+}
+
+int copy_activate(struct volumes_job *job, struct err *e)
+{
+    CLEANUP_COPY struct copy aside = { 0 };
+    int rc = job->other_id != NULL ? copy_locate_other(job, &aside, e) : 0;
+
+    if (rc == 0)
+        rc = activate(job, e);
+    job->result.has_aside = aside.whole_data != NULL && folder_exists(aside.whole_data);
+    return rc;
 }
 
 /* ---- from a volume to a copy ---- */

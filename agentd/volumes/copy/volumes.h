@@ -97,6 +97,7 @@ struct volumes_result { /* borrowed */
     int64_t taken_at_ns;           /* SNAPSHOT */
     struct mark mark;              /* SNAPSHOT */
     struct volumes_survey *survey; /* SURVEY */
+    bool has_aside;                /* ACTIVATE: there was data to set aside */
 };
 
 struct volumes_request { /* copied */
