@@ -34,6 +34,30 @@ bool restore_holds_volume(const struct store *s, const char *name)
     return false;
 }
 
+bool restore_has_left_stopped(const struct store *s, const Skep__Service *service)
+{
+    const Skep__BackupRun *last = NULL;
+    bool failed = false;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__BackupRun *run = (const Skep__BackupRun *)o;
+
+        if (last != NULL && last->meta->version > run->meta->version)
+            continue;
+        for (size_t i = 0; i < run->n_steps; i++) {
+            const Skep__BackupStep *step = run->steps[i];
+
+            if (step->action == SKEP__BACKUP_STEP__ACTION__START &&
+                text_list_has(step->service_ids, step->n_service_ids, service->id)) {
+                last = run;
+                failed = step->state == SKEP__BACKUP_STEP__STATE__FAILED;
+            }
+        }
+    }
+    return failed && service->run_state == SKEP__RUN_STATE__RUN_STOPPED;
+}
+
 int restore_check_volume(const struct store *s, const char *name, struct err *e)
 {
     if (!restore_holds_volume(s, name))
@@ -53,5 +77,10 @@ int restore_check_start(const struct store *s, const Skep__Service *service, str
                            "service %.100s stays stopped until its data is restored; " ADVICE,
                            object_name(&service->base));
     }
+    if (restore_has_left_stopped(s, service))
+        return err_set(e, ERR_PRECONDITION,
+                       "the data of service %.64s is not completely restored; run the restore "
+                       "again, or remove and deploy the service to accept the data as it is",
+                       object_name(&service->base));
     return 0;
 }

@@ -9,6 +9,9 @@ const Skep__BackupRun *restore_under_way(const struct store *s);
 /* Tells whether a restore replaces a volume of this name. Its record may then lag behind the disk,
  * and it must stay on its node. */
 bool restore_holds_volume(const struct store *s, const char *name);
+/* Tells whether the last restore that was to start the service could not, because its data may be
+ * partly old and partly new. */
+bool restore_has_left_stopped(const struct store *s, const Skep__Service *service);
 /* Fail if a restore holds the volume, or keeps the service stopped. */
 int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;
 int restore_check_start(const struct store *s, const Skep__Service *service,
