@@ -124,7 +124,7 @@ sub check_layers {
         # The manager's cores meet in the store, which holds the contracts between them.
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and managerd/cron, not $inc")
             if $folder ne $own && $to !~ /^(common|agentd)$/ && $folder !~ m{^managerd/(store|cron)$}
-            && "$own <- $inc" !~ m{^managerd/(control|problems) <- managerd/volumes/plan\.h$}
+            && "$own <- $inc" !~ m{^managerd/(backups|control|problems) <- managerd/volumes/plan\.h$}
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
             && "$own <- $folder" ne 'ctl/model <- ctl/parse'

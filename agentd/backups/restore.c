@@ -78,8 +78,8 @@ static char *usable_description(const char *text)
         if (json_is_string(value))
             (void)json_object_set(labels, key, value);
     }
-    json_t *usable =
-        json_pack("{s:o,s:{s:s*}}", "Labels", labels, "DriverOpts", "size", json_string_value(size));
+    json_t *usable = json_pack("{s:o,s:{s:s*}}", "Labels", labels, "DriverOpts", "size",
+                               json_string_value(size));
     char *description = json_dumps(usable, JSON_COMPACT);
 
     json_decref(usable);

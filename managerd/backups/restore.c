@@ -140,8 +140,8 @@ static void add_fetch(struct pass *p, const struct restore_part *part)
     step->snapshot = (Skep__BackupSnapshot *)part->snapshot;
     step->node_id = (char *)part->node_id;
     step->volume_id = (char *)(part->volume_id != NULL ? part->volume_id : "");
-    step->group = part->group != NULL && part->group[0] != '\0' ? (char *)part->group
-                                                                : step->copy_id;
+    step->group =
+        part->group != NULL && part->group[0] != '\0' ? (char *)part->group : step->copy_id;
     step->service_ids = part->service_ids;
     step->n_service_ids = part->service_count;
 }
@@ -355,8 +355,8 @@ static void record(struct pass *p, Skep__BackupStep *activation)
                                  former->host->hostname, item->name, former->id));
 }
 
-/* Records the activated volumes, and has all other remains removed. Until then the volumes' records have
- * their former identities, so no agent starts a task on a group that is only partly new. */
+/* Records the activated volumes, and has all other remains removed. Until then the volumes' records
+ * have their former identities, so no agent starts a task on a group that is only partly new. */
 static void settle_data(struct pass *p)
 {
     Skep__BackupStep *step;
@@ -440,8 +440,10 @@ static void end_run(struct pass *p)
         const Skep__BackupStep *step = run->steps[i];
 
         if (step->state == STATE(FAILED) && step->snapshot != NULL)
-            run->error = arena_printf(p->arena, "cannot %s %s: %s", step->action == ACTION(DISCARD) ? "clean up after" : "restore", step->snapshot->item->name,
-                                      step->error);
+            run->error =
+                arena_printf(p->arena, "cannot %s %s: %s",
+                             step->action == ACTION(DISCARD) ? "clean up after" : "restore",
+                             step->snapshot->item->name, step->error);
     }
     if (!run->cancelled || run->error[0] != '\0')
         return;

@@ -116,7 +116,8 @@ static void add_former_volume(struct planner *p, Skep__BackupItem *item, const S
         const struct backup_item *other = &p->all.items[i];
 
         if (is_data(other) && same(other->item->service, item->service) &&
-            other->item->slot == item->slot && (v == NULL || same(other->node_id, v->holder->node_id))) {
+            other->item->slot == item->slot &&
+            (v == NULL || same(other->node_id, v->holder->node_id))) {
             it.group = other->group;
             it.node_id = other->node_id;
         }
@@ -471,8 +472,9 @@ int restore_plan_request(const struct core_env *env, struct arena *a, const stru
                        "name either a volume or a stack; only a whole cluster is mapped to other "
                        "hosts or rehearsed");
     if (restore_under_way(env->store) != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "another restore is under way; wait for it, or run 'ctl backup run --cancel'");
+        return err_set(
+            e, ERR_PRECONDITION,
+            "another restore is under way; wait for it, or run 'ctl backup run --cancel'");
     p.targets = arena_array(a, PARTS_MAX, sizeof(*p.targets));
     int rc = check_backup_id(&p, e);
 

@@ -34,6 +34,20 @@ bool restore_holds_volume(const struct store *s, const char *name)
     return false;
 }
 
+/* A recovery also leaves a service stopped whose data it has not touched. */
+static bool may_be_mixed(const Skep__BackupRun *run, const char *service_id)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupStep *step = run->steps[i];
+
+        if (step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE &&
+            step->state == SKEP__BACKUP_STEP__STATE__FAILED &&
+            text_list_has(step->service_ids, step->n_service_ids, service_id))
+            return true;
+    }
+    return run->type == SKEP__BACKUP_RUN__TYPE__RESTORE;
+}
+
 bool restore_has_left_stopped(const struct store *s, const Skep__Service *service)
 {
     const Skep__BackupRun *last = NULL;
@@ -51,7 +65,8 @@ bool restore_has_left_stopped(const struct store *s, const Skep__Service *servic
             if (step->action == SKEP__BACKUP_STEP__ACTION__START &&
                 text_list_has(step->service_ids, step->n_service_ids, service->id)) {
                 last = run;
-                failed = step->state == SKEP__BACKUP_STEP__STATE__FAILED;
+                failed = step->state == SKEP__BACKUP_STEP__STATE__FAILED &&
+                         may_be_mixed(run, service->id);
             }
         }
     }

@@ -26,8 +26,9 @@ static bool stops(void *owner)
 
 int host_call(const struct host *h, struct engine_client_request c, struct err *e)
 {
-    CLEANUP_FREE char *path =
-        h->api_version == 0 ? xstrdup(c.path) : xasprintf("/v%u.%u%s", h->api_version / 100, h->api_version % 100, c.path);
+    CLEANUP_FREE char *path = h->api_version == 0 ? xstrdup(c.path)
+                                                  : xasprintf("/v%u.%u%s", h->api_version / 100,
+                                                              h->api_version % 100, c.path);
     CLEANUP_BUF struct buf refusal = BUF_INIT(ENGINE_ERROR_BYTES_MAX);
 
     c.socket = h->engine_socket;

@@ -43,8 +43,8 @@ struct sharing {
 /* What a thread knows of this host. */
 struct host {
     const char *engine_socket, *state_dir;
-    unsigned api_version; /* 0 = the engine's own */
-    atomic_bool stop; /* ends the calls within a second */
+    unsigned api_version;        /* 0 = the engine's own */
+    atomic_bool stop;            /* ends the calls within a second */
     const atomic_bool *canceled; /* does the same; may be NULL */
 };
 void host_init(struct host *h, const struct sharing *s);

@@ -205,9 +205,6 @@ char *tree_path(const struct tree_entry *f);
 bool tree_sync_file(const struct tree_entry *f);
 /* Writes everything on the file system of `path` to disk. */
 int tree_sync(const char *path, struct err *e) MUST_CHECK;
-/* Returns "UID.GID" if the path is in the folder of an engine with userns-remap, and else "". To be
- * freed. */
-char *id_range_of(const char *path);
 
 /* ---- manifest.c ---- */
 

@@ -55,6 +55,10 @@ struct volumes *volumes_new(const struct volumes_options *o, struct err *e);
 /* Cancels all jobs and waits for them. No callback follows. NULL is allowed. */
 void volumes_free(struct volumes *v);
 
+/* Returns "UID.GID" if the path is in the folder of an engine with userns-remap, and else "". To be
+ * freed. Any thread. */
+char *id_range_of(const char *path);
+
 /* ---- the leader's steps ---- */
 
 /* Replaces the list of steps, which is copied. Starts those with a new id, and cancels and forgets
