@@ -33,6 +33,7 @@ static void on_leave(void *ctx)
     inventory_stop(ag->inventory);
     exchange_drop(ag->exchange);
     volumes_set_steps(ag->volumes, NULL, 0);
+    backups_set_jobs(ag->backups, NULL, 0);
     transfer_set_tls(ag->transfer, NULL);
     tasks_drain(ag->tasks); /* on_drained() finishes the leave */
     watch_list(ag->watch);  /* its answer finds containers that had no task here */
@@ -86,8 +87,11 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
 
     tasks_apply(ag->tasks, resp);
     volumes_set_steps(ag->volumes, resp->volume_steps, resp->n_volume_steps);
-    if (resp->complete) /* a new session */
+    backups_set_jobs(ag->backups, resp->backup_jobs, resp->n_backup_jobs);
+    if (resp->complete) { /* a new session */
         step_reports_due(ag->step_reports);
+        step_reports_due(ag->backup_reports);
+    }
     inventory_start(ag->inventory, resp->complete);
 }
 
@@ -148,6 +152,7 @@ static void on_removed(void *ctx)
 
     tasks_revoke_all(ag->tasks);
     volumes_set_steps(ag->volumes, NULL, 0);
+    backups_set_jobs(ag->backups, NULL, 0);
     routes_clear(ag->routes);
     networks_revoke(ag->networks);
 }
@@ -385,6 +390,44 @@ static struct watch *new_watch(struct agent *ag)
     return watch_new(&o);
 }
 
+/* ---- backups ---- */
+
+static void on_backup_status(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    step_reports_due(ag->backup_reports);
+}
+
+static struct rpc_request report_backups(const void *backups, char *session_id, struct arena *a)
+{
+    Skep__BackupReport *report = backups_report(backups, a);
+
+    report->session_id = session_id;
+    return (struct rpc_request){ .method = SKEP__METHOD__METHOD_BACKUP_REPORT,
+                                 .body = report->n_statuses > 0 ? &report->base : NULL };
+}
+
+static struct backups *new_backups(struct agent *ag)
+{
+    const struct backups_options o = {
+        .loop = ag->loop,
+        .volumes = ag->volumes,
+        .pauses = ag->pauses,
+        .sharing = ag->sharing,
+        .engine_state = watch_state(ag->watch),
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .engine_calls = ag->o.engine_calls,
+        .allow_engine_access = ag->o.allow_engine_access,
+        .on_status = on_backup_status,
+        .ctx = ag,
+    };
+
+    return backups_new(&o);
+}
+
 /* ---- networks ---- */
 
 static void on_networks_changed(void *ctx)
@@ -599,7 +642,7 @@ bool parts_create(struct agent *ag, struct err *e)
     ag->volumes = new_volumes(ag, e);
     if (ag->volumes == NULL)
         return false;
-    ag->step_reports = step_reports_new(ag->loop, ag->link, ag->volumes);
+    ag->step_reports = step_reports_new(ag->loop, ag->link, step_reports_of_volumes, ag->volumes);
     ag->inventory =
         inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes });
     ag->images = new_images(ag);
@@ -607,6 +650,8 @@ bool parts_create(struct agent *ag, struct err *e)
     if (ag->sharing == NULL)
         return false;
     ag->watch = new_watch(ag);
+    ag->backups = new_backups(ag);
+    ag->backup_reports = step_reports_new(ag->loop, ag->link, report_backups, ag->backups);
     ag->networks = new_networks(ag);
     if (networks_net(ag->networks) != NULL)
         link_enable_networks(ag->link);
@@ -627,7 +672,9 @@ bool parts_create(struct agent *ag, struct err *e)
 void parts_free(struct agent *ag)
 {
     exchange_destroy(ag->exchange);
-    link_close(ag->link);    /* ends the calls of other parts while these still exist */
+    link_close(ag->link); /* ends the calls of other parts while these still exist */
+    backups_free(ag->backups);
+    step_reports_free(ag->backup_reports);
     images_free(ag->images); /* early, because executor_free() may exit the process */
     step_reports_free(ag->step_reports);
     if (ag->inventory != NULL)

@@ -2,6 +2,7 @@
 #ifndef SKEP_AGENTD_PARTS_H
 #define SKEP_AGENTD_PARTS_H
 
+#include "agentd/backups/backups.h"
 #include "agentd/engine/watch.h"
 #include "agentd/exchange/exchange.h"
 #include "agentd/images/sharing/sharing.h"
@@ -48,6 +49,8 @@ struct agent {
     struct images *images;
     struct sharing *sharing;
     struct watch *watch;
+    struct backups *backups;
+    struct step_reports *backup_reports;
     struct networks *networks;
     struct routes *routes;
     struct attached *attached;

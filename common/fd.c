@@ -50,3 +50,8 @@ int fd_connect_unix(const char *path, int flags)
         return -1;
     return TAKE_FD(fd);
 }
+
+char *fd_path(int fd)
+{
+    return xasprintf("/proc/self/fd/%d", fd);
+}

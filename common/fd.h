@@ -15,5 +15,7 @@ bool fd_write_all(int fd, const void *data, size_t size) MUST_CHECK;
 bool fd_send_all(int fd, const void *data, size_t size);
 /* Returns a stream socket that is connected to a path, or -1. flags is 0 or SOCK_NONBLOCK. */
 int fd_connect_unix(const char *path, int flags) MUST_CHECK;
+/* Returns a path that leads to what fd has open, to be freed. */
+char *fd_path(int fd);
 
 #endif

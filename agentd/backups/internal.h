@@ -24,6 +24,13 @@ struct backup_job {
     struct backup_job *next;      /* of the uploads that are copied under one pause */
     struct backup_thread *thread;
     atomic_bool canceled;
+    uint64_t until_ms; /* not 0: when restic is given up */
+};
+
+struct backup_spool { /* a temporary file */
+    int fd;
+    const char *folder;
+    uint64_t size_bytes;
 };
 
 /* ---- the actions. Those with the same copy_id never run at the same time. ---- */
@@ -42,6 +49,17 @@ int backup_volumes(struct backup_job *job, struct volumes_request q, struct volu
 /* Gets the job's image from another node, unless the engine has it. */
 int backup_fetch_image(struct backup_job *job, struct err *e) MUST_CHECK;
 const struct engine_paths *backup_engine_paths(const struct backup_job *job);
+/* Returns a descriptor that becomes readable when a job of this thread is canceled. */
+int backup_cancel_fd(const struct backup_job *job);
+
+/* ---- command.c and snapshot.c ---- */
+
+/* Runs an entry of the job's commands. Only a dump has an output. */
+int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
+                       struct backup_spool *output, struct err *e) MUST_CHECK;
+/* Uploads the snapshot in the job's status, and gives it its id. */
+int backup_snapshot(struct backup_job *job, const struct volumes_view *view,
+                    struct err *e) MUST_CHECK;
 
 /* ---- job.c ---- */
 
@@ -57,6 +75,8 @@ int backup_check_path(const struct backup_job *job, const char *path, struct err
 /* Fills in the socket and the cancel. A status from 300 on is an error, and 404 -ERR_NOT_FOUND. */
 int backup_call_engine(struct backup_job *job, struct engine_client_request c,
                        struct err *e) MUST_CHECK;
+/* Fails when the disk is down to its reserve. */
+int backup_spool_write(void *spool, const char *data, size_t size, struct err *e) MUST_CHECK;
 /* Fills in the access and the cache. */
 struct restic *backup_start_restic(struct backup_job *job, struct restic_command c);
 /* Waits for restic's end and returns its result. Ends it when the job is canceled, or when the file

@@ -20,3 +20,17 @@ int disk_room_of(const char *path, struct disk_room *ret, struct err *e)
     ret->usable_bytes = ret->free_bytes - MIN(ret->free_bytes, ret->reserve_bytes);
     return 0;
 }
+
+int disk_room_check(const char *path, struct err *e)
+{
+    struct statvfs fs;
+    struct disk_room room;
+    int rc = disk_room_of(path, &room, e);
+    bool lacks_inodes = statvfs(path, &fs) == 0 && fs.f_favail < fs.f_files / 100;
+
+    if (rc < 0 || (room.usable_bytes > 0 && !lacks_inodes))
+        return rc;
+    return err_set(e, ERR_NO_SPACE,
+                   "the host's disk is nearly full; free some space on the file system of %.120s",
+                   path);
+}

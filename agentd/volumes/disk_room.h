@@ -13,5 +13,7 @@ struct disk_room {
 };
 
 int disk_room_of(const char *path, struct disk_room *ret, struct err *e) MUST_CHECK;
+/* Fails with -ERR_NO_SPACE when only the reserve is left. */
+int disk_room_check(const char *path, struct err *e) MUST_CHECK;
 
 #endif

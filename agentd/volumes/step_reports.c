@@ -7,7 +7,8 @@ enum { REPORT_CALL_MS = 10 * 1000, REPORT_RETRY_MS = 500 };
 struct step_reports {
     struct loop *loop;
     struct link *link;
-    const struct volumes *volumes;
+    step_reports_fn *build;
+    const void *source;
     struct loop_timer timer;
     bool due, in_flight;
 };
@@ -34,20 +35,14 @@ static void on_answer(void *ctx, int rc, const Skep__Response *response, const s
 static void send_report(void *ctx, uint64_t now_ms)
 {
     struct step_reports *r = ctx;
-    Skep__VolumeStepStatus *statuses[VOLUMES_STEPS_MAX];
-    Skep__VolumeStepReport report = SKEP__VOLUME_STEP_REPORT__INIT;
-    const struct rpc_request request = { .method = SKEP__METHOD__METHOD_VOLUME_STEP_REPORT,
-                                         .body = &report.base,
-                                         .deadline_ms = REPORT_CALL_MS };
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct rpc_request request = r->build(r->source, link_session_id(r->link), &a);
     struct err e = { 0 };
 
     (void)now_ms;
     r->due = false;
-    report.session_id = link_session_id(r->link);
-    report.statuses = statuses;
-    for (size_t i = 0; i < VOLUMES_STEPS_MAX && volumes_status(r->volumes, i) != NULL; i++)
-        statuses[report.n_statuses++] = (Skep__VolumeStepStatus *)volumes_status(r->volumes, i);
-    if (report.n_statuses == 0)
+    request.deadline_ms = REPORT_CALL_MS;
+    if (request.body == NULL)
         return;
     r->in_flight = link_call(r->link, &request, on_answer, r, &e) == 0;
     if (!r->in_flight)
@@ -56,18 +51,18 @@ static void send_report(void *ctx, uint64_t now_ms)
 
 void step_reports_due(struct step_reports *r)
 {
-    if (volumes_status(r->volumes, 0) != NULL)
-        send_after(r, 0);
+    send_after(r, 0);
 }
 
-struct step_reports *step_reports_new(struct loop *loop, struct link *link,
-                                      const struct volumes *volumes)
+struct step_reports *step_reports_new(struct loop *loop, struct link *link, step_reports_fn *build,
+                                      const void *source)
 {
     struct step_reports *r = xcalloc(1, sizeof(*r));
 
     r->loop = loop;
     r->link = link;
-    r->volumes = volumes;
+    r->build = build;
+    r->source = source;
     return r;
 }
 
@@ -77,4 +72,17 @@ void step_reports_free(struct step_reports *r)
         return;
     loop_timer_cancel(r->loop, &r->timer);
     free(r);
+}
+
+struct rpc_request step_reports_of_volumes(const void *volumes, char *session_id, struct arena *a)
+{
+    Skep__VolumeStepReport *report = MESSAGE_NEW(a, volume_step_report);
+
+    report->session_id = session_id;
+    report->statuses = arena_array(a, VOLUMES_STEPS_MAX, sizeof(Skep__VolumeStepStatus *));
+    for (size_t i = 0; i < VOLUMES_STEPS_MAX && volumes_status(volumes, i) != NULL; i++)
+        report->statuses[report->n_statuses++] =
+            (Skep__VolumeStepStatus *)volumes_status(volumes, i);
+    return (struct rpc_request){ .method = SKEP__METHOD__METHOD_VOLUME_STEP_REPORT,
+                                 .body = report->n_statuses > 0 ? &report->base : NULL };
 }

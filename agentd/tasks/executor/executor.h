@@ -49,6 +49,9 @@ void executor_start(struct executor *ex, struct task_entry *en, enum task_op op)
 void executor_cancel(struct executor *ex, struct task_entry *en);
 /* Removes the engine's networks that no task needs any more. */
 void executor_sweep_networks(struct executor *ex);
+/* Tells whether tasks may not mount a path. It may block; any thread. */
+bool executor_guards(const struct executor_options *o, const struct engine_paths *engine,
+                     const char *path);
 
 struct executor_prepull;
 /* -ERR_UNAVAILABLE may pass. */

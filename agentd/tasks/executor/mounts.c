@@ -73,6 +73,16 @@ static struct guard *guard_of(const struct executor_options *o, const struct eng
     return o->allow_engine_access ? NULL : guard_new(paths, count);
 }
 
+bool executor_guards(const struct executor_options *o, const struct engine_paths *engine,
+                     const char *path)
+{
+    struct guard *g = guard_of(o, engine);
+    bool covered = g != NULL && guard_covers(g, path);
+
+    guard_free(g);
+    return covered;
+}
+
 static bool has_mounts(const struct job *j)
 {
     const Skep__TaskAssignment *a = j->entry->assignment;

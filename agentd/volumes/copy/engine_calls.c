@@ -194,8 +194,12 @@ json_t *engine_users(struct volumes_job *job, struct err *e)
         "/containers/json?all=1&filters=%%7B%%22volume%%22%%3A%%5B%%22%s%%22%%5D%%7D", job->volume);
     struct call c = { .method = "GET" };
 
-    if (call_engine(job, &c, path, e) < 0)
+    if (call_engine(job, &c, job->capture != NULL ? "/containers/json?all=1" : path, e) < 0)
         return NULL;
+    for (size_t i = json_array_size(c.answer); job->capture != NULL && i > 0; i--) {
+        if (!capture_is_written_by(job->capture, json_array_get(c.answer, i - 1)))
+            (void)json_array_remove(c.answer, i - 1);
+    }
     bool valid = json_is_array(c.answer);
     for (size_t i = 0; valid && i < json_array_size(c.answer); i++)
         valid = container_id_valid(docker_json_str(json_array_get(c.answer, i), "Id"));

@@ -341,14 +341,14 @@ static int run_pass(struct volumes_job *job, const struct copy *c,
 
 /* What changes during the last live pass is copied while the tasks are stopped or paused. So a long
  * pass is followed by another, as long as the passes get much shorter. */
-static int run_live_passes(struct volumes_job *job, const struct copy *c, uint64_t *ret_last_ms,
-                           struct err *e)
+static int run_live_passes(struct volumes_job *job, const struct copy *c, pass_fn *pass,
+                           uint64_t *ret_last_ms, struct err *e)
 {
     uint64_t former_ms = UINT64_MAX;
 
     for (unsigned count = 1;; count++) {
         uint64_t began_ms = clock_now_ms();
-        int rc = run_pass(job, c, CONSISTENCY_LIVE, e);
+        int rc = pass(job, c, CONSISTENCY_LIVE, e);
         uint64_t took_ms = clock_now_ms() - began_ms;
 
         *ret_last_ms = took_ms;
@@ -362,20 +362,20 @@ static int run_live_passes(struct volumes_job *job, const struct copy *c, uint64
 /* The last live pass shows how long the pause should take. One that takes much longer is given up,
  * and is tried again after more live passes. Its limit then grows, so that every volume gets its
  * copy in the end. A peer that stalls completes no live pass, and so causes no longer pause. */
-static int run_paused_passes(struct volumes_job *job, const struct copy *c, struct err *e)
+int run_paused_passes(struct volumes_job *job, const struct copy *c, pass_fn *pass, struct err *e)
 {
     const struct volumes_options *o = &job->v->o;
 
     for (uint64_t limit_ms = o->short_pause_ms;; limit_ms *= PAUSE_GROWTH) {
         uint64_t live_ms = 0;
-        int rc = run_live_passes(job, c, &live_ms, e);
+        int rc = run_live_passes(job, c, pass, &live_ms, e);
         uint64_t began_ms = clock_now_ms();
 
         if (rc < 0)
             return rc;
         limit_ms = MAX(limit_ms, 2 * live_ms);
         job->pause_ms = (uint32_t)MIN(limit_ms, (uint64_t)o->pause_ms);
-        rc = run_pass(job, c, CONSISTENCY_PAUSED, e);
+        rc = pass(job, c, CONSISTENCY_PAUSED, e);
         bool expired = (rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE) &&
                        clock_now_ms() - began_ms >= job->pause_ms;
 
@@ -389,8 +389,8 @@ static int run_passes(struct volumes_job *job, const struct copy *c, struct err 
     uint64_t live_ms = 0;
 
     if (job->consistency == CONSISTENCY_LIVE)
-        return run_live_passes(job, c, &live_ms, e);
-    return job->consistency == CONSISTENCY_PAUSED ? run_paused_passes(job, c, e)
+        return run_live_passes(job, c, run_pass, &live_ms, e);
+    return job->consistency == CONSISTENCY_PAUSED ? run_paused_passes(job, c, run_pass, e)
                                                   : run_pass(job, c, CONSISTENCY_STOPPED, e);
 }
 

@@ -17,6 +17,7 @@
 #define CONSISTENCY_PAUSED SKEP__VOLUME_STEP__CONSISTENCY__PAUSED
 #define CONSISTENCY_STOPPED SKEP__VOLUME_STEP__CONSISTENCY__STOPPED
 
+struct capture;
 struct pause;
 struct step;
 
@@ -62,6 +63,7 @@ struct volumes_job {
     uint64_t pause_end_ms; /* while containers are paused: when the job gives up */
     uint32_t pause_ms;     /* the limit of the next pause */
     struct pause *pause;
+    struct capture *capture; /* its sources take the place of `volume` in a pause */
     _Atomic uint64_t bytes_done, bytes_total;
     char *path;
     struct volumes_result result;
@@ -282,8 +284,25 @@ int identity_write(const struct volumes_job *job, const char *data, const char *
 int identity_mark(struct volumes_job *job, struct err *e);
 int identity_survey(struct volumes_job *job, struct err *e);
 
+/* ---- capture.c and mirror.c ---- */
+
+/* Takes an entry of the engine's list of containers. */
+bool capture_is_written_by(const struct capture *c, const json_t *container);
+
+struct mirror;
+struct mirror *mirror_new(struct volumes_job *job, const char *folder, struct err *e);
+/* Makes `name` in the folder equal to the source. Fails when the disk is down to its reserve. */
+int mirror_update(struct mirror *m, int source_fd, const char *name, struct err *e) MUST_CHECK;
+/* Also removes the folder. */
+void mirror_free(struct mirror *m);
+
 /* ---- serve.c and fetch.c ---- */
 
+typedef int pass_fn(struct volumes_job *job, const struct copy *c,
+                    Skep__VolumeStep__Consistency kind, struct err *e);
+/* Runs live passes and a paused one, whose limit it puts in job->pause_ms. */
+int run_paused_passes(struct volumes_job *job, const struct copy *c, pass_fn *pass,
+                      struct err *e) MUST_CHECK;
 /* Serves one pass of job->volume on fd. *ret_told: the peer has been sent the error. */
 int serve_pass(struct volumes_job *job, int fd, bool *ret_told, struct err *e) MUST_CHECK;
 /* Jobs. */

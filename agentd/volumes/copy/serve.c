@@ -2,10 +2,10 @@
  * chooses only the kind of pass. */
 #include "agentd/volumes/copy/internal.h"
 
-#include <linux/magic.h>
-#include <sys/vfs.h>
+#include <fcntl.h>
 
 #include "agentd/session/core/plain.h"
+#include "agentd/volumes/copy/stamps.h"
 #include "common/clock.h"
 #include "common/log.h"
 
@@ -88,9 +88,9 @@ static int send_volume(struct pass *p, struct err *e)
 
 static bool is_in_memory(const char *path)
 {
-    struct statfs fs;
+    CLEANUP_CLOSE int fd = open(path, O_PATH | O_CLOEXEC);
 
-    return statfs(path, &fs) == 0 && (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC);
+    return !stamps_show_writes(fd);
 }
 
 static int serve(struct pass *p, struct err *e)

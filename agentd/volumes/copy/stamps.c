@@ -1,6 +1,8 @@
 #include "agentd/volumes/copy/stamps.h"
 
 #include <errno.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 
 #include "common/hash.h"
 #include "common/text.h"
@@ -29,6 +31,13 @@ uint64_t stamp_of(const struct stat *st, int64_t since_ns)
     uint64_t time_hash = hash_u64((uint64_t)st->st_ctim.tv_nsec, (uint64_t)st->st_ctim.tv_sec);
 
     return hash_u64(st->st_ino, time_hash);
+}
+
+bool stamps_show_writes(int fd)
+{
+    struct statfs fs;
+
+    return fstatfs(fd, &fs) == 0 && fs.f_type != TMPFS_MAGIC && fs.f_type != RAMFS_MAGIC;
 }
 
 uint64_t stamp_include(uint64_t folder_stamp, uint64_t stamp, const struct stat *st)

@@ -12,6 +12,7 @@
 #include "agentd/volumes/mark.h"
 #include "agentd/volumes/pause/pauses.h"
 #include "agentd/transfer/transfer.h"
+#include "common/arena.h"
 #include "proto/volume_steps.pb-c.h"
 
 /* Copies whose id begins with this are removed when the agent starts. */
@@ -36,6 +37,8 @@ struct volumes_options { /* strings are borrowed for the life of the part */
     uint32_t short_pause_ms;
     /* A live pass that takes this long is followed by another; 0 = 10 s. */
     uint32_t long_pass_ms;
+    /* volumes_capture() does not copy data that has been unchanged for this long; 0 = 1 min. */
+    uint32_t quiet_ms;
     /* A step has ended, or has made progress (at most once a second). May be NULL. */
     void (*on_status)(void *ctx, const Skep__VolumeStepStatus *status);
     /* A job has changed a volume or its mark, or has found that it is not as expected. May be NULL.
@@ -123,5 +126,42 @@ struct volumes_request { /* copied */
 struct volumes_job *volumes_start(struct volumes *v, const struct volumes_request *q);
 /* No callback follows. The copy stays until a REMOVE_COPY, which may be started at once. */
 void volumes_cancel(struct volumes_job *job);
+
+/* ---- reading several volumes and folders as they were at one moment ---- */
+
+struct volumes_source {
+    const char *name; /* of a volume, or the path of a folder or a file */
+    bool is_volume;
+    const Skep__VolumeMark *expected; /* may be NULL */
+    int fd;                           /* the caller opens it for a path, and always closes it */
+    void *ctx;
+    /* The results. A source that has failed already is left out. */
+    int rc;
+    struct err err;
+    uint64_t size_bytes;
+    const char *description, *id_range; /* of a volume */
+};
+
+struct volumes_view {
+    int fd;            /* the source or its copy */
+    const char *disk;  /* of a copy: the reader fails as soon as disk_room_check() does */
+    bool draft;        /* files may change or vanish, and a reading during a pause follows */
+    uint64_t until_ms; /* not 0: containers are paused, and the reader times out then */
+};
+
+struct volumes_capture {
+    struct volumes_source *sources;
+    size_t count;
+    const char *scratch; /* the path of a NEW_COPY; NULL if the disk is full */
+    int cancel_fd;
+    struct arena *arena;
+    /* May be called several times for a source; the last call counts. */
+    int (*read)(const struct volumes_source *source, const struct volumes_view *view,
+                struct err *e);
+};
+
+/* Blocks, and so runs on a thread of the caller. A REMOVE_COPY of the scratch must follow, whose
+ * end also takes care of containers that could not be resumed. */
+void volumes_capture(struct volumes *v, const struct volumes_capture *q);
 
 #endif

@@ -1,0 +1,366 @@
+/* Keeps the list of jobs, gives them threads when their turn has come, and does for these threads
+ * what only the loop thread may do. */
+#include "agentd/backups/internal.h"
+
+#include <errno.h>
+#include <semaphore.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <utlist.h>
+
+#include "common/message.h"
+#include "common/thread.h"
+
+enum { POLL_MS = 20, DOWNLOADS_MAX = 2, THREADS_MAX = 16 };
+
+#define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
+
+struct entry {
+    struct backup_job job; /* belongs to job.thread while it has one */
+    struct entry *prev, *next;
+    bool ended;
+};
+
+struct backup_thread {
+    struct backup_thread *next;
+    struct backup_job *first;
+    pthread_t id;
+    int cancel_fd;
+    struct engine_paths engine_paths;
+    atomic_bool ended, closing;
+
+    /* What the thread asks of the loop. */
+    atomic_bool asks;
+    const struct volumes_request *request; /* NULL: it wants the image */
+    struct volumes_job *volumes_job;
+    struct sharing_wait *image_wait;
+    struct volumes_result result;
+    sem_t answered;
+};
+
+struct backups {
+    struct backups_options o;
+    struct entry *entries;
+    struct backup_thread *threads;
+    struct loop_timer timer;
+};
+
+/* ---- on a job's thread ---- */
+
+static int ask(struct backup_thread *t, const struct volumes_request *request, struct err *e)
+{
+    if (!t->closing) {
+        t->request = request;
+        t->asks = true;
+        while (sem_wait(&t->answered) < 0)
+            continue;
+    }
+    if (t->closing)
+        return err_set(e, ERR_CANCELED, "the agent is stopping");
+    if (t->result.rc < 0 && e != NULL)
+        *e = t->result.err;
+    return t->result.rc;
+}
+
+int backup_volumes(struct backup_job *job, struct volumes_request q, struct volumes_result *ret,
+                   struct err *e)
+{
+    int rc = q.action == VOLUMES_REMOVE_COPY ? 0 : backup_check(job, e);
+
+    if (rc == 0)
+        rc = ask(job->thread, &q, e);
+    if (rc == 0 && ret != NULL)
+        *ret = job->thread->result;
+    return rc;
+}
+
+int backup_fetch_image(struct backup_job *job, struct err *e)
+{
+    return ask(job->thread, NULL, e);
+}
+
+const struct engine_paths *backup_engine_paths(const struct backup_job *job)
+{
+    return &job->thread->engine_paths;
+}
+
+int backup_cancel_fd(const struct backup_job *job)
+{
+    return job->thread->cancel_fd;
+}
+
+static bool is_upload(const struct backup_job *job)
+{
+    return job->spec->step->action == ACTION(UPLOAD);
+}
+
+static void *thread_main(void *arg)
+{
+    struct backup_thread *t = arg;
+    struct err e = { 0 };
+
+    if (is_upload(t->first))
+        backup_upload(t->first);
+    else
+        backup_end(t->first, backup_restore(t->first, &e), &e);
+    t->ended = true;
+    return NULL;
+}
+
+/* ---- serving the threads ---- */
+
+static void on_volumes(void *ctx, const struct volumes_result *r)
+{
+    struct backup_thread *t = ctx;
+    struct arena *a = &t->first->arena;
+
+    t->volumes_job = NULL;
+    t->result = *r;
+    t->result.path = r->path != NULL ? arena_strdup(a, r->path) : NULL;
+    t->result.description = r->description != NULL ? arena_strdup(a, r->description) : NULL;
+    (void)sem_post(&t->answered);
+}
+
+static void on_image(void *ctx, int rc, const struct err *why)
+{
+    struct backup_thread *t = ctx;
+
+    t->image_wait = NULL;
+    t->result.rc = rc;
+    if (rc < 0)
+        t->result.err = *why;
+    (void)sem_post(&t->answered);
+}
+
+/* A job of the volumes is not canceled, because half an activation leaves a volume without data. */
+static void serve(struct backups *b, struct backup_thread *t)
+{
+    struct err e = { 0 };
+
+    if (t->image_wait != NULL && t->first->canceled) {
+        sharing_cancel(t->image_wait);
+        on_image(t, backup_check(t->first, &e), &e);
+    }
+    if (!atomic_exchange(&t->asks, false))
+        return;
+    if (t->request != NULL) {
+        struct volumes_request q = *t->request;
+
+        q.done = on_volumes;
+        q.ctx = t;
+        t->volumes_job = volumes_start(b->o.volumes, &q);
+    } else if (sharing_covers(b->o.sharing, t->first->item->name)) {
+        t->image_wait = sharing_fetch(b->o.sharing, t->first->item->name, on_image, t);
+    } else {
+        on_image(t, 0, &e);
+    }
+}
+
+static void thread_free(struct backups *b, struct backup_thread *t)
+{
+    for (struct backup_job *job = t->first; job != NULL; job = job->next) {
+        job->thread = NULL;
+        CONTAINER_OF(job, struct entry, job)->ended = true;
+    }
+    LL_DELETE(b->threads, t);
+    mem_cleanup_close(&t->cancel_fd);
+    engine_paths_deinit(&t->engine_paths);
+    (void)sem_destroy(&t->answered);
+    free(t);
+}
+
+/* ---- taking turns ---- */
+
+static bool is_waiting(const struct entry *en)
+{
+    return !en->ended && en->job.thread == NULL;
+}
+
+static bool is_download(const struct backup_job *job)
+{
+    return job->spec->step->action == ACTION(FETCH) || job->spec->step->action == ACTION(VERIFY);
+}
+
+static bool may_start(const struct backups *b, const struct backup_job *job)
+{
+    const char *copy_id = job->spec->step->copy_id;
+    unsigned threads = 0, downloads = 0;
+
+    for (const struct backup_thread *t = b->threads; t != NULL; t = t->next) {
+        if ((is_upload(job) && is_upload(t->first)) ||
+            (copy_id[0] != '\0' && strcmp(copy_id, t->first->spec->step->copy_id) == 0))
+            return false;
+        threads++;
+        downloads += is_download(t->first);
+    }
+    return threads < THREADS_MAX && (!is_download(job) || downloads < DOWNLOADS_MAX);
+}
+
+static bool shares_pause(const struct backup_job *job)
+{
+    return is_upload(job) && job->spec->step->group[0] != '\0' &&
+           (job->item->type == BACKUP_ITEM(VOLUME) || job->item->type == BACKUP_ITEM(FOLDER));
+}
+
+static void start(struct backups *b, struct entry *first)
+{
+    struct backup_thread *t = xcalloc(1, sizeof(*t));
+    struct err e = { 0 };
+    int rc;
+
+    for (struct entry *en = first; en != NULL; en = en->next) {
+        if (en == first || (is_waiting(en) && shares_pause(&first->job) && shares_pause(&en->job) &&
+                            strcmp(en->job.spec->step->group, first->job.spec->step->group) == 0)) {
+            en->job.thread = t;
+            LL_APPEND(t->first, &en->job);
+        }
+    }
+    LL_PREPEND(b->threads, t);
+    (void)sem_init(&t->answered, 0, 0);
+    engine_paths_copy(&b->o.engine_state->engine_paths, &t->engine_paths);
+    engine_paths_add_readable(&t->engine_paths);
+    t->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (t->cancel_fd < 0)
+        rc = err_errno(&e, errno, "cannot start a thread");
+    else if (!b->o.engine_state->files_known)
+        rc = err_set(&e, ERR_UNAVAILABLE, "the host's Docker Engine does not answer");
+    else
+        rc = thread_start(thread_main, t, &t->id, &e);
+    if (rc == 0)
+        return;
+    for (struct backup_job *job = t->first; job != NULL; job = job->next)
+        backup_end(job, rc, &e);
+    thread_free(b, t);
+    b->o.on_status(b->o.ctx);
+}
+
+static void forget_canceled(struct backups *b)
+{
+    for (struct entry *en = b->entries, *next; en != NULL; en = next) {
+        next = en->next;
+        if (!en->job.canceled || en->job.thread != NULL)
+            continue;
+        DL_DELETE(b->entries, en);
+        message_free(&en->job.spec->base);
+        arena_deinit(&en->job.arena);
+        free(en);
+    }
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    struct backups *b = ctx;
+
+    for (struct backup_thread *t = b->threads, *next; t != NULL; t = next) {
+        next = t->next;
+        serve(b, t);
+        if (!t->ended)
+            continue;
+        (void)pthread_join(t->id, NULL);
+        thread_free(b, t);
+        b->o.on_status(b->o.ctx);
+    }
+    forget_canceled(b);
+    for (struct entry *en = b->entries; en != NULL; en = en->next) {
+        if (is_waiting(en) && may_start(b, &en->job))
+            start(b, en);
+    }
+    if (b->threads != NULL)
+        loop_timer_set(b->o.loop, &b->timer, now_ms + POLL_MS, on_timer, b);
+}
+
+/* ---- the list ---- */
+
+static void add(struct backups *b, const Skep__BackupJob *spec)
+{
+    Skep__BackupAccess no_access = SKEP__BACKUP_ACCESS__INIT;
+    Skep__BackupJob whole = *spec;
+    struct err e = { 0 };
+
+    for (const struct entry *en = b->entries; en != NULL; en = en->next) {
+        if (!en->job.canceled && strcmp(en->job.spec->id, spec->id) == 0)
+            return;
+    }
+    struct entry *en = xcalloc(1, sizeof(*en));
+    struct backup_job *job = &en->job;
+
+    if (whole.access == NULL)
+        whole.access = &no_access;
+    job->o = &b->o;
+    job->spec = (Skep__BackupJob *)message_clone(&whole.base);
+    skep__backup_job_status__init(&job->status);
+    job->status.id = job->spec->id;
+    DL_APPEND(b->entries, en);
+    if (spec->step != NULL && spec->step->snapshot != NULL)
+        job->item = job->spec->step->snapshot->item;
+    if (job->item != NULL)
+        return;
+    en->ended = true;
+    backup_end(job, err_set(&e, ERR_INVALID, "the job names no item"), &e);
+    b->o.on_status(b->o.ctx);
+}
+
+void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t count)
+{
+    count = MIN(count, (size_t)BACKUPS_JOBS_MAX);
+    for (struct entry *en = b->entries; en != NULL; en = en->next) {
+        bool listed = false;
+
+        for (size_t i = 0; i < count && !listed; i++)
+            listed = strcmp(jobs[i]->id, en->job.spec->id) == 0;
+        if (listed)
+            continue;
+        en->job.canceled = true;
+        if (en->job.thread != NULL) /* the rest of its group fails, and may be repeated */
+            (void)eventfd_write(en->job.thread->cancel_fd, 1);
+    }
+    forget_canceled(b);
+    for (size_t i = 0; i < count; i++)
+        add(b, jobs[i]);
+    if (b->entries != NULL)
+        loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
+}
+
+Skep__BackupReport *backups_report(const struct backups *b, struct arena *a)
+{
+    Skep__BackupReport *report = MESSAGE_NEW(a, backup_report);
+
+    report->statuses = arena_array(a, BACKUPS_JOBS_MAX, sizeof(Skep__BackupJobStatus *));
+    for (struct entry *en = b->entries; en != NULL; en = en->next) {
+        Skep__BackupJobStatus *running = MESSAGE_NEW(a, backup_job_status);
+
+        running->id = en->job.spec->id;
+        running->state = SKEP__BACKUP_STEP__STATE__RUNNING;
+        if (!en->job.canceled)
+            report->statuses[report->n_statuses++] = en->ended ? &en->job.status : running;
+    }
+    return report;
+}
+
+struct backups *backups_new(const struct backups_options *o)
+{
+    struct backups *b = xcalloc(1, sizeof(*b));
+
+    b->o = *o;
+    return b;
+}
+
+void backups_free(struct backups *b)
+{
+    if (b == NULL)
+        return;
+    backups_set_jobs(b, NULL, 0);
+    while (b->threads != NULL) {
+        struct backup_thread *t = b->threads;
+
+        volumes_cancel(t->volumes_job);
+        sharing_cancel(t->image_wait);
+        t->closing = true;
+        (void)sem_post(&t->answered);
+        (void)pthread_join(t->id, NULL);
+        thread_free(b, t);
+    }
+    forget_canceled(b);
+    loop_timer_cancel(b->o.loop, &b->timer);
+    free(b);
+}

@@ -1,0 +1,216 @@
+/* Runs a service's backup command in its container. */
+#include "agentd/backups/internal.h"
+
+#include <ctype.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+
+#include "agentd/engine/docker/json.h"
+#include "agentd/volumes/pause/freezer.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+enum {
+    SILENCE_S_DEFAULT = 60 * 60,
+    SILENCES_PER_DUMP = 12, /* limits the whole time of a dump */
+    INSPECT_MS = 10 * 1000,
+    POLL_MS = 50,
+    HEADER_BYTES = 8,
+    STREAM_OUTPUT = 1,
+    TAIL_BYTES = 150,
+};
+
+struct command {
+    struct backup_job *job;
+    const char *container, *exec_id;
+    struct backup_spool *output;
+    uint64_t heard_ms, silence_ms, end_ms;
+    /* The engine sends frames, each with a header that has its stream and its size. */
+    size_t header_size;
+    uint8_t stream;
+    uint32_t frame_left;
+    char tail[TAIL_BYTES + 1]; /* the end of its messages */
+};
+
+static void keep_tail(struct command *c, const char *data, size_t size)
+{
+    size_t added = MIN(size, (size_t)TAIL_BYTES);
+    size_t kept = MIN(strlen(c->tail), TAIL_BYTES - added);
+
+    memmove(c->tail, c->tail + strlen(c->tail) - kept, kept);
+    for (size_t i = size - added; i < size; i++)
+        c->tail[kept++] = iscntrl((unsigned char)data[i]) ? (char)' ' : data[i];
+    c->tail[kept] = '\0';
+}
+
+static int on_output(void *ctx, const char *data, size_t size, struct err *e)
+{
+    struct command *c = ctx;
+    int rc = 0;
+
+    c->heard_ms = clock_now_ms();
+    for (size_t at = 0; rc == 0 && at < size;) {
+        if (c->header_size < HEADER_BYTES) {
+            if (c->header_size++ == 0)
+                c->stream = (uint8_t)data[at];
+            c->frame_left = c->frame_left << 8 | (uint8_t)data[at++]; /* the last four stay */
+        } else {
+            size_t n = MIN(size - at, c->frame_left);
+
+            if (c->stream == STREAM_OUTPUT && c->output != NULL)
+                rc = backup_spool_write(c->output, data + at, n, e);
+            else
+                keep_tail(c, data + at, n);
+            at += n;
+            c->frame_left -= (uint32_t)n;
+        }
+        if (c->header_size == HEADER_BYTES && c->frame_left == 0)
+            c->header_size = 0;
+    }
+    return rc;
+}
+
+static int check_time(const struct command *c, struct err *e)
+{
+    char text[TEXT_SHORT_MAX];
+    uint64_t now_ms = clock_now_ms();
+
+    if (now_ms < c->end_ms && now_ms < c->heard_ms + c->silence_ms)
+        return backup_check(c->job, e);
+    return err_set(e, ERR_PRECONDITION,
+                   "it was stopped because it had not ended after more than %s",
+                   text_format_duration(text, (int64_t)c->silence_ms * TEXT_NS_PER_MS));
+}
+
+static bool is_over(void *command)
+{
+    return check_time(command, NULL) < 0;
+}
+
+static int create(struct command *c, const char *script, struct err *e)
+{
+    struct arena *a = &c->job->arena;
+    json_t *request = json_pack("{s:b,s:b,s:[s,s,s]}", "AttachStdout", 1, "AttachStderr", 1, "Cmd",
+                                "sh", "-c", script);
+    CLEANUP_FREE char *body = json_dumps(request, JSON_COMPACT);
+    CLEANUP_BUF struct buf answer = BUF_INIT(ENGINE_BODY_BYTES_MAX);
+    const struct engine_client_request call = { .method = "POST",
+                                                .path = arena_printf(a, "/containers/%s/exec",
+                                                                     c->container),
+                                                .json = body,
+                                                .answer = &answer };
+
+    json_decref(request);
+    if (body == NULL || !container_id_valid(c->container))
+        return err_set(e, ERR_INVALID, "its text or its container is not valid");
+    int rc = backup_call_engine(c->job, call, e);
+
+    if (rc < 0) /* the next attempt names the task's new container */
+        return rc == -ERR_NOT_FOUND ? -ERR_UNAVAILABLE : rc;
+    json_t *created = docker_json_parse(buf_str(&answer), answer.size, e);
+
+    c->exec_id = arena_strdup(a, docker_json_str(created, "Id"));
+    json_decref(created);
+    return container_id_valid(c->exec_id)
+               ? 0
+               : err_set(e, ERR_PROTO, "the Docker Engine sent an invalid id");
+}
+
+/* Also works after a cancel. Returns NULL if the engine does not answer. */
+static json_t *inspect(const struct command *c)
+{
+    CLEANUP_FREE char *path = xasprintf("/exec/%s/json", c->exec_id);
+    CLEANUP_BUF struct buf answer = BUF_INIT(ENGINE_BODY_BYTES_MAX);
+    const struct engine_client_request call = { .socket = c->job->o->engine_socket,
+                                                .method = "GET",
+                                                .path = path,
+                                                .answer = &answer,
+                                                .limit_ms = INSPECT_MS };
+    struct err e = { 0 };
+
+    return engine_client_call(&call, &e) == 200
+               ? docker_json_parse(buf_str(&answer), answer.size, &e)
+               : NULL;
+}
+
+/* The engine cannot end an exec, and a dump that hangs would keep its locks in the database. */
+static void stop(const struct command *c)
+{
+    json_t *state = inspect(c);
+    int pid = docker_json_bool(state, "Running") ? (int)docker_json_int(state, "Pid") : 0;
+    CLEANUP_FREE char *cgroup = pid > 1 ? freezer_find(c->container, pid) : NULL;
+
+    if (cgroup != NULL && kill(-pid, SIGKILL) < 0)
+        (void)kill(pid, SIGKILL);
+    json_decref(state);
+}
+
+/* Returns 1 while the command runs. */
+static int read_result(const struct command *c, struct err *e)
+{
+    json_t *state = inspect(c);
+    bool running = docker_json_bool(state, "Running");
+    bool known = json_is_integer(docker_json_get(state, "ExitCode"));
+    int status = (int)docker_json_int(state, "ExitCode");
+
+    json_decref(state);
+    if (running)
+        return 1;
+    if (!known || c->header_size != 0)
+        return err_set(e, ERR_UNAVAILABLE, "the Docker Engine has lost the command");
+    if (status == 0)
+        return 0;
+    return err_set(e, status == 128 + SIGKILL ? ERR_UNAVAILABLE : ERR_PRECONDITION,
+                   "it exited with status %d%s%s", status, c->tail[0] != '\0' ? ": " : "", c->tail);
+}
+
+static int run(struct command *c, struct err *e)
+{
+    const struct engine_client_request call = { .method = "POST",
+                                                .path = arena_printf(&c->job->arena,
+                                                                     "/exec/%s/start", c->exec_id),
+                                                .json = "{}",
+                                                .consume = on_output,
+                                                .ctx = c,
+                                                .is_canceled = is_over,
+                                                .owner = c };
+    int rc = backup_call_engine(c->job, call, e);
+
+    if (rc < 0 && rc != -ERR_CANCELED)
+        return rc;
+    if (rc < 0)
+        return check_time(c, e) < 0 ? -e->code : rc;
+    while ((rc = check_time(c, e)) == 0 && (rc = read_result(c, e)) > 0)
+        (void)poll(NULL, 0, POLL_MS);
+    return rc;
+}
+
+int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
+                       struct backup_spool *output, struct err *e)
+{
+    uint64_t silence_s =
+        job->o->command_silence_s != 0 ? job->o->command_silence_s : SILENCE_S_DEFAULT;
+    struct command c = { .job = job,
+                         .container = command->key,
+                         .output = output,
+                         .heard_ms = clock_now_ms(),
+                         .silence_ms = silence_s * 1000 };
+    int rc;
+
+    c.end_ms = c.heard_ms + c.silence_ms * (output != NULL ? SILENCES_PER_DUMP : 1);
+    while ((rc = check_time(&c, e)) == 0 && !pauses_admit_exec(job->o->pauses, c.container))
+        (void)poll(NULL, 0, POLL_MS);
+    if (rc == 0)
+        rc = create(&c, command->value, e);
+    if (rc == 0) {
+        rc = run(&c, e);
+        if (rc < 0)
+            stop(&c);
+    }
+    if (rc == 0 && output != NULL && output->size_bytes == 0)
+        rc = err_set(e, ERR_PRECONDITION, "it printed nothing; a dump must go to standard output");
+    return rc < 0
+               ? err_wrap(e, rc, "the backup-%s command failed", output != NULL ? "dump" : "before")
+               : 0;
+}
