@@ -16,6 +16,11 @@
 /* Chooses whose containers a task sees through the engine's socket: "host" or "cluster". */
 #define LABEL_API_SCOPE "io.skep.api.scope"
 
+/* Labels of a service that is bound to a host. Later deployments read them. */
+#define BINDS_LABEL_NODE "io.skep.compose.node"         /* the node's id */
+#define BINDS_LABEL_HOSTNAME "io.skep.compose.hostname" /* finds a node that has joined again */
+#define BINDS_LABEL_DIR "io.skep.compose.dir"           /* the project's directory on that host */
+
 enum { ANONYMOUS_VOLUMES_MAX = 32 }; /* of one container */
 
 /* Returns a label of the service, or NULL. spec may be NULL in all these functions. */

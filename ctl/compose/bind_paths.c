@@ -9,14 +9,6 @@
 #include "common/hash.h"
 #include "ctl/compose/volumes.h"
 
-const char *bind_path_below(const char *path, const char *dir)
-{
-    size_t size = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
-
-    return strncmp(path, dir, size) == 0 && (path[size] == '\0' || path[size] == '/') ? path + size
-                                                                                      : NULL;
-}
-
 bool bind_paths_overlap(const struct bind_path *a, const struct bind_path *b)
 {
     return bind_path_below(a->real, b->real) != NULL || bind_path_below(b->real, a->real) != NULL;
@@ -27,43 +19,6 @@ bool bind_service_is_global(const struct project_service *s)
     const struct value *deploy = value_get(s->from->value, "deploy");
 
     return deploy != NULL && strncmp(value_get_text(deploy, "mode"), "global", 6) == 0;
-}
-
-/* Tells whether the path describes the host itself, and holds no data of the application. */
-static bool is_system_path(const char *path)
-{
-    static const char *const trees[] = {
-        "/proc",         "/sys",           "/lib/modules",        "/run/udev",      "/run/dbus",
-        "/var/run/dbus", "/etc/ssl/certs", "/usr/share/zoneinfo", "/var/lib/docker"
-    };
-    static const char *const exact[] = { "/",
-                                         "/dev",
-                                         "/dev/null",
-                                         "/dev/shm",
-                                         "/dev/urandom",
-                                         "/dev/log",
-                                         "/etc/group",
-                                         "/etc/hostname",
-                                         "/etc/localtime",
-                                         "/etc/machine-id",
-                                         "/etc/os-release",
-                                         "/etc/resolv.conf",
-                                         "/etc/timezone",
-                                         "/run",
-                                         "/run/docker.sock",
-                                         "/var/log",
-                                         "/var/run",
-                                         "/var/run/docker.sock" };
-
-    for (size_t i = 0; i < ARRAY_LEN(trees); i++) {
-        if (bind_path_below(path, trees[i]) != NULL)
-            return true;
-    }
-    for (size_t i = 0; i < ARRAY_LEN(exact); i++) {
-        if (strcmp(path, exact[i]) == 0)
-            return true;
-    }
-    return false;
 }
 
 /* Resolves the symbolic links in the part of path that exists. */
@@ -126,7 +81,7 @@ static void classify(const struct project *p, struct bind_path *b)
     b->shown = shown_path(p, source);
     b->kind = BIND_STAYS;
     if (below == NULL &&
-        (is_system_path(source) || bind_service_is_global(&p->services[b->service])))
+        (bind_path_is_system(source) || bind_service_is_global(&p->services[b->service])))
         b->kind = BIND_EACH_HOST;
     else if (b->volume != NULL)
         b->why = arena_printf(a, "holds the volume %s", b->volume);

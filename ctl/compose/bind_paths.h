@@ -2,6 +2,7 @@
 #ifndef SKEP_CTL_COMPOSE_BIND_PATHS_H
 #define SKEP_CTL_COMPOSE_BIND_PATHS_H
 
+#include "common/model/bind_rules.h"
 #include "ctl/compose/pack.h"
 #include "ctl/composefile/project.h"
 
@@ -31,8 +32,6 @@ struct bind_paths {
 struct bind_paths bind_paths_find(const struct project *p);
 /* Tells whether the paths are equal, or one contains the other. */
 bool bind_paths_overlap(const struct bind_path *a, const struct bind_path *b);
-/* Returns the rest of path after dir ("" or "/…"), or NULL when path is not in dir. */
-const char *bind_path_below(const char *path, const char *dir);
 /* Tells whether a path appears to lie in the project, but leads out of it through a symbolic link.
  */
 bool bind_path_escapes(const struct project *p, const char *path);

@@ -4,12 +4,8 @@
 #ifndef SKEP_CTL_COMPOSE_BINDS_H
 #define SKEP_CTL_COMPOSE_BINDS_H
 
+#include "common/model/compose_rules.h"
 #include "ctl/composefile/project.h"
-
-/* Labels of a service that is bound to a host. Later deployments read them. */
-#define BINDS_LABEL_NODE "io.skep.compose.node"         /* the node's id */
-#define BINDS_LABEL_HOSTNAME "io.skep.compose.hostname" /* finds a node that has joined again */
-#define BINDS_LABEL_DIR "io.skep.compose.dir"           /* the project's directory on that host */
 
 struct binds_cluster {
     const struct objects *nodes;

@@ -7,6 +7,8 @@
 #include "common/arena.h"
 #include "managerd/store/core.h"
 
+enum { BACKUP_RUNS_KEPT = 10 }; /* of each type */
+
 struct backups_core;
 extern const struct core_ops backups_core_ops;
 
@@ -24,5 +26,9 @@ bool backups_core_next_changed(struct backups_core *b, struct id *ret_node);
  * has to run (replica_wake_cores()). */
 bool backups_core_report(struct backups_core *b, const char *node_id,
                          const Skep__BackupJobStatus *status);
+
+/* Adds an operator's backup or check to tx. Refuses it while any run is under way. */
+int backups_start_run(const struct core_env *env, const Skep__BackupRunRequest *request,
+                      struct store_tx *tx, struct id *ret_id, struct err *e) MUST_CHECK;
 
 #endif

@@ -18,6 +18,7 @@ struct backup_item {
     const char *group;                /* equal for the volumes and folders that a task mounts */
     const char *schedule;             /* a cron expression, or "off" if the cluster's is */
     const Skep__BackupRecord *record; /* NULL until the leader has stored one */
+    bool stopped;                     /* a dump whose service is not meant to run */
 };
 
 struct backup_items {

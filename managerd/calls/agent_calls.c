@@ -219,8 +219,10 @@ void assignments_call(struct incoming *in)
     int rc =
         dispatcher_assignments(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e);
 
-    if (rc == 0)
+    if (rc == 0) {
         volume_steps_attach(in, &answer);
+        backup_jobs_attach(in, &answer);
+    }
     finish(in, rc, &answer.base, &e);
 }
 
@@ -333,6 +335,7 @@ void agent_calls_run(struct calls *calls)
     struct dispatcher_due due;
 
     volume_steps_announce(calls);
+    backup_jobs_announce(calls);
     dispatcher_gather(replica_dispatcher(calls->replica), replica_in_batch(calls->replica));
     for (int i = 0;; i++) {
         CLEANUP_ARENA struct arena arena = { 0 };
@@ -351,8 +354,10 @@ void agent_calls_run(struct calls *calls)
             (void)err_set(&e, ERR_STALE, "session invalid: register again");
             incoming_fail(in, due.rc, &e);
         } else {
-            if (due.kind == DISPATCHER_ASSIGNMENTS)
+            if (due.kind == DISPATCHER_ASSIGNMENTS) {
                 volume_steps_attach(in, &due.assignments);
+                backup_jobs_attach(in, &due.assignments);
+            }
             incoming_reply(in, due_answer(&due));
         }
     }

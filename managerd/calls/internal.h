@@ -130,6 +130,11 @@ void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
 /* Makes answers due for the nodes whose steps have changed. */
 void volume_steps_announce(struct calls *calls);
 
+/* backup_job_calls.c does the same for the jobs of backups. */
+handler_fn backup_report_call;
+void backup_jobs_attach(struct incoming *in, Skep__AssignmentsResponse *answer);
+void backup_jobs_announce(struct calls *calls);
+
 /* Returns what another member of Raft's configuration has said, and asks again when that is due. */
 const struct manager_survey *survey_manager(struct calls *calls, size_t index);
 

@@ -99,6 +99,7 @@ static const struct method methods[] = {
     { M(EXCHANGE_INVITE),    MANAGERS,  LEADER_REDIRECT, &skep__exchange_invite_request__descriptor,    exchange_invite_call },
     { M(VOLUME_PROGRESS),    OPERATORS, LEADER_FORWARD,  &skep__volume_progress_request__descriptor,    volume_progress_call },
     { M(VOLUME_STEP_REPORT), AGENTS,    LEADER_REDIRECT, &skep__volume_step_report__descriptor,         volume_step_report_call },
+    { M(BACKUP_REPORT),      AGENTS,    LEADER_REDIRECT, &skep__backup_report__descriptor,              backup_report_call },
     { M(RAFT),               MANAGERS,  HERE,            NULL,                                          raft_call },
     { M(RAFT_SNAPSHOT),      MANAGERS,  HERE,            NULL,                                          raft_snapshot_call },
     { M(RAFT_JOIN),          MANAGERS,  LEADER_FORWARD,  &skep__raft_join_request__descriptor,          raft_join_call },

@@ -119,6 +119,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(IMAGE_PRUNE,    image_prune,    control_image_prune,    control_image_pruned) \
     X(VOLUME_BACKUP,  volume_backup,  control_volume_backup,  control_volume_backed_up) \
     X(VOLUME_RESTORE, volume_restore, control_volume_restore, NULL) \
+    X(BACKUP_RUN,     backup_run,     control_backup_run,     control_backup_running) \
     X(SECRET_CREATE,  secret_create,  control_secret_create,  control_secret_created) \
     X(SECRET_UPDATE,  secret_update,  control_secret_update,  NULL) \
     X(SECRET_REMOVE,  secret_remove,  control_secret_remove,  NULL) \
@@ -185,6 +186,9 @@ control_answer_fn control_image_pruned;
 /* volume_backup.c */
 control_change_fn control_volume_backup, control_volume_restore;
 control_answer_fn control_volume_backed_up;
+/* backup_run.c */
+control_change_fn control_backup_run;
+control_answer_fn control_backup_running;
 /* secret.c */
 control_change_fn control_secret_create, control_secret_update, control_secret_remove;
 control_change_fn control_config_create, control_config_update, control_config_remove;

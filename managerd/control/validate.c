@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "common/model/ports.h"
 #include "common/model/task_lease.h"
+#include "managerd/backups/settings.h"
 #include "managerd/control/defaults.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/spec.h"
@@ -372,6 +373,8 @@ int control_validate_service(const Skep__ServiceSpec *in, struct arena *a,
         rc = check_endpoint(spec, e);
     if (rc == 0)
         rc = validate_https(spec, e);
+    if (rc == 0)
+        rc = backup_check_spec(spec, e);
     if (rc == 0)
         *ret_spec = spec;
     return rc;

@@ -61,6 +61,7 @@ struct replica {
     struct allocator *allocator;
     struct ca_rotation *rotation;
     struct mover *mover;
+    struct backups_core *backups;
     struct silence *silence;                   /* measures the silence of other hosts' kernels */
     struct refusal *refusals, **refusals_last; /* of applied transactions, for their proposers */
     struct store_loader *loader;               /* while a snapshot is being installed */

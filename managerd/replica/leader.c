@@ -7,6 +7,7 @@
 #include "common/random.h"
 #include "managerd/local/zone_file.h"
 #include "managerd/allocator/allocator.h"
+#include "managerd/backups/backups.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/orchestrator/orchestrator.h"
@@ -46,6 +47,7 @@ void leader_init(struct replica *replica)
     replica->dispatcher = dispatcher_new();
     replica->rotation = ca_rotation_new();
     replica->mover = mover_new();
+    replica->backups = backups_core_new();
     scheduler_listen(replica->scheduler);
     /* Cores see a commit in this order: orchestrator (tasks), allocator (addresses), scheduler
      * (nodes), dispatcher (agents). */
@@ -55,6 +57,7 @@ void leader_init(struct replica *replica)
     add_core(replica, &dispatcher_ops, replica->dispatcher);
     add_core(replica, &ca_rotation_ops, replica->rotation);
     add_core(replica, &mover_ops, replica->mover);
+    add_core(replica, &backups_core_ops, replica->backups);
 }
 
 void leader_deinit(struct replica *replica)
@@ -69,6 +72,7 @@ void leader_deinit(struct replica *replica)
         dispatcher_free(replica->dispatcher);
         ca_rotation_free(replica->rotation);
         mover_free(replica->mover);
+        backups_core_free(replica->backups);
     }
     replica->core_count = 0;
     silence_free(TAKE_PTR(replica->silence));

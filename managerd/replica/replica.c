@@ -95,6 +95,11 @@ struct scheduler *replica_scheduler(const struct replica *replica)
     return replica->scheduler;
 }
 
+struct backups_core *replica_backups(const struct replica *replica)
+{
+    return replica->backups;
+}
+
 struct mover *replica_mover(const struct replica *replica)
 {
     return replica->mover;

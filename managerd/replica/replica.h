@@ -90,6 +90,7 @@ bool replica_in_batch(const struct replica *replica);
 struct scheduler *replica_scheduler(const struct replica *replica);
 struct dispatcher *replica_dispatcher(const struct replica *replica);
 struct mover *replica_mover(const struct replica *replica);
+struct backups_core *replica_backups(const struct replica *replica);
 struct ca_policy *replica_ca(const struct replica *replica);
 /* Proposes tx under the current leadership. done gets raft_node_propose()'s result, or the store's
  * refusal with its message in e. */

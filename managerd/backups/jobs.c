@@ -1,0 +1,294 @@
+/* Derives the nodes' jobs from the stored steps, and keeps what the nodes report. */
+#include <string.h>
+
+#include "common/hash.h"
+#include "common/message.h"
+#include "common/model/node.h"
+#include "common/text_list.h"
+#include "common/utf8.h"
+#include "managerd/backups/internal.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/volume_identity.h"
+#include "managerd/store/volume_use.h"
+
+enum {
+    ERROR_BYTES_MAX = 400,
+    ASIDE_BYTES_MAX = 1024,
+    /* Only the node knows whether it has replaced the data, so it gets the time for a reboot. */
+    ACTIVATE_PATIENCE_MS = 10 * 60 * 1000,
+};
+
+#define LOCK_STALE_NS (HOUR_NS / 2) /* restic's rule */
+
+const char *backup_node_obstacle(struct arena *a, const Skep__Node *node)
+{
+    if (node == NULL)
+        return "its node was removed";
+    if (node_is_down(node) || node->description == NULL || node->description->resources == NULL)
+        return arena_printf(a, "node %s is down", object_name(&node->base));
+    if (level_of_node(node) < LEVEL_5)
+        return arena_printf(a, "the agent of node %s is too old for backups; upgrade it",
+                            object_name(&node->base));
+    return NULL;
+}
+
+/* ---- the table ---- */
+
+static bool has_job(const Skep__BackupRun *run, const Skep__BackupStep *step)
+{
+    return run->ended_at == 0 && step->state == STATE(RUNNING) && step->action != ACTION(STOP) &&
+           step->action != ACTION(START);
+}
+
+/* Every leader computes the same id, so an election interrupts no node. */
+static struct id job_id(const Skep__BackupRun *run, size_t index)
+{
+    struct prng prng;
+
+    prng_init(&prng, hash_str(run->id, (uint64_t)index << 32 | run->steps[index]->attempts));
+    return id_from_prng(&prng);
+}
+
+struct listed_job *backup_job_of(const struct backups_core *b, const Skep__BackupRun *run,
+                                 size_t index)
+{
+    struct listed_job *job = NULL;
+
+    if (!has_job(run, run->steps[index]))
+        return NULL;
+    struct id id = job_id(run, index);
+
+    HASH_FIND_STR(b->jobs, id.s, job);
+    return job;
+}
+
+static void note_change(struct backups_core *b, const struct id *node)
+{
+    if (node->s[0] == '\0')
+        return;
+    b->changed = xrealloc(b->changed, (b->changed_count + 1) * sizeof(*b->changed));
+    b->changed[b->changed_count++] = *node;
+}
+
+bool backups_core_next_changed(struct backups_core *b, struct id *ret_node)
+{
+    if (b->changed_count == 0)
+        return false;
+    *ret_node = b->changed[--b->changed_count];
+    return true;
+}
+
+static void watch_node(struct listed_job *job, const struct core_env *env,
+                       const Skep__BackupStep *step)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Node *node = store_node(env->store, step->node_id);
+    const char *obstacle = step->node_id[0] != '\0' ? backup_node_obstacle(&a, node) : NULL;
+    uint64_t patience_ms =
+        step->action == ACTION(ACTIVATE) ? ACTIVATE_PATIENCE_MS : BACKUP_PATIENCE_MS;
+    Skep__BackupJobStatus lost = SKEP__BACKUP_JOB_STATUS__INIT;
+
+    if (obstacle == NULL) {
+        job->running_ms = env->now_ms;
+    } else if (node == NULL || env->now_ms >= job->running_ms + patience_ms) {
+        lost.state = STATE(FAILED);
+        lost.error = (char *)obstacle;
+        job->status = (Skep__BackupJobStatus *)message_clone(&lost.base);
+    }
+}
+
+static void drop_unwanted(struct backups_core *b)
+{
+    struct listed_job *job = b->jobs;
+
+    HASH_CLEAR(hh, b->jobs);
+    while (job != NULL) {
+        struct listed_job *next = job->hh.next;
+
+        if (job->wanted) {
+            job->wanted = false;
+            HASH_ADD_STR(b->jobs, id.s, job);
+        } else {
+            note_change(b, &job->node);
+            free(job->status);
+            free(job);
+        }
+        job = next;
+    }
+}
+
+void backup_jobs_follow(struct backups_core *b, const struct core_env *env)
+{
+    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(env->store, run)) != NULL;) {
+        for (size_t i = 0; i < run->n_steps; i++) {
+            if (!has_job(run, run->steps[i]))
+                continue;
+            struct listed_job *job = backup_job_of(b, run, i);
+
+            if (job == NULL) {
+                job = xcalloc(1, sizeof(*job));
+                job->id = job_id(run, i);
+                (void)snprintf(job->node.s, sizeof(job->node.s), "%s", run->steps[i]->node_id);
+                job->running_ms = env->now_ms;
+                HASH_ADD_STR(b->jobs, id.s, job);
+                note_change(b, &job->node);
+            }
+            job->wanted = true;
+            if (job->status == NULL)
+                watch_node(job, env, run->steps[i]);
+        }
+    }
+    drop_unwanted(b);
+}
+
+void backup_jobs_clear(struct backups_core *b)
+{
+    drop_unwanted(b);
+    free(TAKE_PTR(b->changed));
+    b->changed_count = 0;
+}
+
+static char *clean_text(struct arena *a, const char *text, size_t size_max)
+{
+    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, size_max), text);
+
+    utf8_clean(copy);
+    return copy;
+}
+
+bool backups_core_report(struct backups_core *b, const char *node_id,
+                         const Skep__BackupJobStatus *status)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__BackupJobStatus clean = *status;
+    struct listed_job *job = NULL;
+
+    HASH_FIND_STR(b->jobs, status->id, job);
+    if (job == NULL || job->status != NULL || strcmp(job->node.s, node_id) != 0 ||
+        (status->state != STATE(DONE) && status->state != STATE(FAILED)))
+        return false;
+    clean.error = clean_text(&a, status->error, ERROR_BYTES_MAX);
+    clean.aside = clean_text(&a, status->aside, ASIDE_BYTES_MAX);
+    if (clean.state == STATE(FAILED) && clean.error[0] == '\0')
+        clean.error = (char *)"the node gave no reason";
+    job->status = (Skep__BackupJobStatus *)message_clone(&clean.base);
+    b->due = true;
+    return true;
+}
+
+/* ---- what a job contains ---- */
+
+/* Returns the command that an upload runs in a task of its node, or "". */
+static const char *command_for(const struct store *s, const Skep__BackupStep *step,
+                               const Skep__Task *t)
+{
+    const Skep__Service *service = store_service(s, t->service_id);
+
+    if (!backup_task_runs(t) || service == NULL || service->spec->backup == NULL ||
+        !text_list_has(step->service_ids, step->n_service_ids, service->id))
+        return "";
+    if (step->snapshot->item->type != ITEM(DUMP))
+        return restore_task_uses(s, t, step->snapshot->item) ? service->spec->backup->before : "";
+    return t == backup_running_task(s, service->id, t->node_id) ? service->spec->backup->dump : "";
+}
+
+static void add_commands(struct arena *a, const struct store *s, Skep__BackupJob *job)
+{
+    struct store_iter it;
+    size_t room = 1;
+
+    for (size_t i = 0; i < job->step->n_service_ids; i++)
+        room += store_service_task_count(s, job->step->service_ids[i]);
+    job->commands = arena_array(a, room, sizeof(Skep__KeyValue *));
+    for (const Skep__Task *t = store_node_tasks(s, job->step->node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const char *text = command_for(s, job->step, t);
+
+        if (text[0] == '\0')
+            continue;
+        Skep__KeyValue *command = MESSAGE_NEW(a, key_value);
+
+        command->key = t->status->container->container_id;
+        command->value = (char *)text;
+        job->commands[job->n_commands++] = command;
+    }
+}
+
+static void fill_for_node(struct arena *a, const struct store *s, Skep__BackupJob *job)
+{
+    const Skep__BackupRepository *repository = backup_repository(s);
+    const Skep__Volume *v = store_volume(s, job->step->volume_id);
+
+    job->access = arena_dup(a, repository->access, sizeof(*job->access));
+    /* A rehearsal has no second key, because it must not write one. */
+    if (repository->node_password[0] != '\0' || !repository->rehearsal) {
+        job->access->password = repository->node_password;
+        job->access->key_id = repository->node_key_id;
+    }
+    if (v != NULL)
+        job->expected = volume_expected(a, v);
+    if (job->step->action != ACTION(UPLOAD))
+        return;
+    const Skep__BackupRecord *record =
+        backup_record_find(repository, job->step->snapshot->item->path);
+
+    if (record != NULL)
+        job->parent_id = record->snapshot_id;
+    add_commands(a, s, job);
+}
+
+static void fill_for_leader(struct arena *a, const struct store *s, const Skep__BackupRun *run,
+                            Skep__BackupJob *job)
+{
+    const Skep__BackupRepository *repository = backup_repository(s);
+
+    job->access = repository->access;
+    job->keep = repository->keep[0] != '\0' ? repository->keep : (char *)BACKUP_KEEP_DEFAULT;
+    job->paths = arena_array(a, repository->n_records + 1, sizeof(char *));
+    for (size_t i = 0; i < repository->n_records; i++)
+        job->paths[job->n_paths++] = repository->records[i]->item->path;
+    job->snapshots = arena_array(a, run->n_steps, sizeof(Skep__BackupSnapshot *));
+    for (size_t i = 0; i < run->n_steps; i++) {
+        if (run->steps[i]->action == ACTION(UPLOAD) && run->steps[i]->state == STATE(DONE))
+            job->snapshots[job->n_snapshots++] = run->steps[i]->snapshot;
+    }
+    for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;) {
+        if (other != run && other->ended_at < run->started_at - LOCK_STALE_NS)
+            continue;
+        for (size_t i = 0; i < other->n_interrupted_hosts; i++)
+            restore_list_add(a, &job->interrupted_hosts, &job->n_interrupted_hosts,
+                             other->interrupted_hosts[i]);
+    }
+}
+
+size_t backups_core_jobs(const struct backups_core *b, const struct store *s, const char *node_id,
+                         struct arena *a, Skep__BackupJob ***ret)
+{
+    size_t count = 0;
+
+    *ret = NULL;
+    if (b->jobs == NULL || backup_repository(s) == NULL)
+        return 0;
+    bool keeps_all = strcmp(backup_repository(s)->keep, BACKUP_KEEP_ALL) == 0;
+
+    *ret = arena_array(a, HASH_COUNT(b->jobs), sizeof(Skep__BackupJob *));
+    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+        for (size_t i = 0; run->ended_at == 0 && i < run->n_steps; i++) {
+            const struct listed_job *listed = backup_job_of(b, run, i);
+
+            if (listed == NULL || listed->inherited || strcmp(listed->node.s, node_id) != 0 ||
+                (keeps_all && run->steps[i]->action == ACTION(PRUNE)))
+                continue;
+            Skep__BackupJob *job = MESSAGE_NEW(a, backup_job);
+
+            job->id = arena_strdup(a, listed->id.s);
+            job->step = run->steps[i];
+            if (node_id[0] != '\0')
+                fill_for_node(a, s, job);
+            else
+                fill_for_leader(a, s, run, job);
+            (*ret)[count++] = job;
+        }
+    }
+    return count;
+}

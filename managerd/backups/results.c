@@ -1,0 +1,177 @@
+/* Turns the statuses of ended jobs into the states of their steps, or into further attempts. */
+#include <string.h>
+
+#include "managerd/backups/internal.h"
+
+enum { RETRY_MS = 2000, SNAPSHOT_ID_CHARS_MIN = 8, SNAPSHOT_ID_CHARS_MAX = 64 };
+
+/* Notes that a restic of this node may have left a lock. Any manager may have been the node "". */
+static void suspect_lock(struct backup_pass *p, const char *node_id)
+{
+    for (const ProtobufCMessage *o = store_first(p->env->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(p->env->store, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+
+        if (node_id[0] != '\0' ? strcmp(node->id, node_id) == 0 : node->manager != NULL)
+            restore_list_add(p->arena, &p->run->interrupted_hosts, &p->run->n_interrupted_hosts,
+                             object_name(o));
+    }
+}
+
+void backup_interrupt(struct backup_pass *p, Skep__BackupStep *step, Skep__BackupStep__State state,
+                      const char *error)
+{
+    if (step->state == STATE(RUNNING))
+        suspect_lock(p, step->node_id);
+    step->state = state;
+    step->error = (char *)error;
+}
+
+static bool is_running_upload(const Skep__BackupStep *step, const char *group)
+{
+    return step->action == ACTION(UPLOAD) && step->state == STATE(RUNNING) &&
+           strcmp(step->group, group) == 0;
+}
+
+void backup_repeat_group(struct backup_pass *p, const char *group)
+{
+    for (size_t i = 0; i < p->run->n_steps; i++) {
+        Skep__BackupStep *step = p->run->steps[i];
+
+        if (is_running_upload(step, group)) {
+            backup_interrupt(p, step, STATE(WAITING), "");
+            step->attempts++;
+        }
+    }
+}
+
+static bool wants_retry(const Skep__BackupStep *step, const struct listed_job *job)
+{
+    return job->status->state == STATE(FAILED) && job->status->retry &&
+           step->attempts + 1 < BACKUP_ATTEMPTS;
+}
+
+static bool retry_is_due(const struct backup_pass *p, const Skep__BackupStep *step,
+                         const struct listed_job *job)
+{
+    return p->env->now_ms >= job->running_ms + ((uint64_t)RETRY_MS << step->attempts);
+}
+
+/* The id becomes an argument of the leader's restic. */
+static bool is_snapshot_id(const char *id)
+{
+    size_t size = strspn(id, "0123456789abcdef");
+
+    return id[size] == '\0' && size >= SNAPSHOT_ID_CHARS_MIN && size <= SNAPSHOT_ID_CHARS_MAX;
+}
+
+static void end_upload(struct backup_pass *p, Skep__BackupStep *step,
+                       const Skep__BackupJobStatus *status)
+{
+    if (status->state == STATE(FAILED)) {
+        backup_interrupt(p, step, STATE(FAILED), status->error);
+    } else if (status->n_snapshots != 1 || !is_snapshot_id(status->snapshots[0]->id)) {
+        backup_interrupt(p, step, STATE(FAILED), "the node has reported no valid snapshot");
+    } else {
+        step->state = STATE(DONE);
+        step->snapshot->id = status->snapshots[0]->id;
+        step->snapshot->size_bytes = status->snapshots[0]->size_bytes;
+        step->added_bytes = status->added_bytes;
+    }
+}
+
+/* The uploads of a group end together or are repeated together, so that they are of one moment. */
+static void take_group(struct backup_pass *p, const char *group)
+{
+    Skep__BackupRun *run = p->run;
+    bool retry = false;
+
+    for (size_t i = 0; i < run->n_steps; i++) {
+        if (!is_running_upload(run->steps[i], group))
+            continue;
+        const struct listed_job *job = backup_job_of(p->core, run, i);
+
+        if (job->status == NULL ||
+            (wants_retry(run->steps[i], job) && !retry_is_due(p, run->steps[i], job)))
+            return;
+        retry |= wants_retry(run->steps[i], job);
+    }
+    if (retry)
+        backup_repeat_group(p, group);
+    for (size_t i = 0; i < run->n_steps; i++) {
+        if (is_running_upload(run->steps[i], group))
+            end_upload(p, run->steps[i], backup_job_of(p->core, run, i)->status);
+    }
+}
+
+static void take_complete_ids(struct backup_pass *p, const Skep__BackupJobStatus *status)
+{
+    for (size_t i = 0; i < p->run->n_steps; i++) {
+        Skep__BackupStep *step = p->run->steps[i];
+
+        if (step->action != ACTION(UPLOAD) || step->state != STATE(DONE))
+            continue;
+        step->snapshot->id = (char *)"";
+        for (size_t k = 0; k < status->n_snapshots; k++) {
+            if (strcmp(status->snapshots[k]->item->path, step->snapshot->item->path) == 0)
+                step->snapshot->id = status->snapshots[k]->id;
+        }
+        if (step->snapshot->id[0] == '\0')
+            backup_interrupt(p, step, STATE(FAILED),
+                             "the leader does not find the uploaded snapshot in the repository");
+    }
+    backup_records_complete(p);
+}
+
+/* An agent that restarts runs its jobs again, and nobody knows of the lock that it has left. */
+static void suspect_all_locks(struct backup_pass *p)
+{
+    for (size_t i = 0; i < p->run->n_steps; i++) {
+        if (p->run->steps[i]->action == ACTION(UPLOAD) && p->run->steps[i]->state == STATE(DONE))
+            suspect_lock(p, p->run->steps[i]->node_id);
+    }
+}
+
+static void take_step(struct backup_pass *p, Skep__BackupStep *step, const struct listed_job *job)
+{
+    const Skep__BackupJobStatus *status = job->status;
+
+    if (wants_retry(step, job) && !retry_is_due(p, step, job))
+        return;
+    /* PREPARE takes no lock, and the lock that it has failed on is somebody else's. */
+    if (status->state == STATE(FAILED) && step->action != ACTION(PREPARE)) {
+        suspect_lock(p, step->node_id);
+        suspect_all_locks(p);
+    }
+    step->error = status->error;
+    if (wants_retry(step, job)) {
+        step->attempts++;
+        return;
+    }
+    step->state = status->state;
+    if (step->state == STATE(DONE) && step->action == ACTION(ACTIVATE))
+        step->aside = status->aside;
+    if (step->state == STATE(DONE) && step->action == ACTION(COMPLETE))
+        take_complete_ids(p, status);
+}
+
+void backup_take_results(struct backup_pass *p)
+{
+    for (size_t i = 0; i < p->run->n_steps; i++) {
+        const struct listed_job *job = backup_job_of(p->core, p->run, i);
+        Skep__BackupStep *step = p->run->steps[i];
+
+        if (job == NULL)
+            continue;
+        if (p->repository == NULL) {
+            backup_interrupt(p, step, STATE(FAILED), "the cluster has no repository any more");
+        } else if (job->inherited) {
+            suspect_lock(p, "");
+            step->attempts++;
+        } else if (step->action == ACTION(UPLOAD)) {
+            take_group(p, step->group);
+        } else if (job->status != NULL) {
+            take_step(p, step, job);
+        }
+    }
+}
