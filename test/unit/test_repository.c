@@ -1,0 +1,572 @@
+/* Tests common/restic and managerd/repository with the restic in PATH, on a folder and through a
+ * real sshd. test/data/restic is an empty repository whose key takes no time to open (scrypt with
+ * N = 2). */
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "common/message.h"
+#include "common/restic/access.h"
+#include "common/restic/failure.h"
+#include "common/restic/restic.h"
+#include "common/restic/snapshots.h"
+#include "common/spawn.h"
+#include "common/text.h"
+#include "common/thread.h"
+#include "managerd/repository/repository.h"
+#include "test/lib/fixture.h"
+#include "test/lib/tmpdir.h"
+#include "test/lib/unit.h"
+
+#define PASSWORD "open-sesame"
+#define JOB(action) job_new(SKEP__BACKUP_STEP__ACTION__##action)
+#define TYPE(name) SKEP__BACKUP_ITEM__TYPE__##name
+#define EXPECT_TEXT(text, part)                                                                    \
+    do {                                                                                           \
+        const char *text_ = (text);                                                                \
+        ck_assert_msg(strstr(text_, part) != NULL, "got \"%s\"", text_);                           \
+    } while (0)
+
+enum { FOLDER, SFTP, BACKENDS, DAY = 24 };
+
+static struct fixture f;
+static char *dir;
+static struct loop *loop;
+static struct repository *repository;
+static Skep__BackupAccess *own;
+static struct child sshd;
+static Skep__BackupJobStatus *status;
+static struct repository_result result;
+static bool answered;
+static uint64_t state_hash;
+
+static char *str(const char *text)
+{
+    return fixture_str(&f, text);
+}
+
+/* Runs a script in the test's folder, with plain restic set up, and returns its output. */
+static char *sh(const char *script)
+{
+    CLEANUP_BUF struct buf out = BUF_INIT(1 << 20);
+    const char *whole = arena_printf(
+        &f.arena,
+        "cd %s; export RESTIC_REPOSITORY=disk/r RESTIC_CACHE_DIR=cache RESTIC_PASSWORD=" PASSWORD
+        "; %s",
+        dir, script);
+    const struct spawn s = { .argv = RESTIC_ARGS("sh", "-ec", whole),
+                             .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_SAME } };
+    struct child c;
+
+    ck_assert_int_eq(spawn_start(&s, &c, NULL), 0);
+    ck_assert_int_eq(buf_read_all(&out, c.pipes[1], NULL), 0);
+    ck_assert_msg(spawn_wait(&c) == 0, "%s", script);
+    return str(buf_str(&out));
+}
+
+static void set_variable(const char *name, const char *value)
+{
+    Skep__KeyValue *v = MESSAGE_NEW(&f.arena, key_value);
+
+    v->key = str(name);
+    v->value = str(value);
+    own->env[own->n_env++] = v;
+}
+
+static int bind_port(int *ret_port)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof(at);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    ck_assert(fd >= 0 && bind(fd, (void *)&at, size) == 0 &&
+              getsockname(fd, (void *)&at, &size) == 0);
+    *ret_port = ntohs(at.sin_port);
+    return fd;
+}
+
+static void end_with_parent(const void *ctx)
+{
+    (void)ctx;
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+}
+
+static void use_backend(int backend)
+{
+    int port;
+
+    if (backend == FOLDER)
+        return;
+    close(bind_port(&port));
+    sh(arena_printf(
+        &f.arena,
+        "mkdir -p /run/sshd; for k in host user; do ssh-keygen -qt ed25519 -N '' -f $k; done\n"
+        "cat >conf <<E\nListenAddress 127.0.0.1:%d\nHostKey $PWD/host\nPidFile "
+        "$PWD/pid\nAuthorizedKeysFile $PWD/user.pub\nStrictModes no\nPasswordAuthentication "
+        "no\nKexAlgorithms curve25519-sha256\nSubsystem sftp internal-sftp\nE",
+        port));
+    const struct spawn s = { .argv = RESTIC_ARGS("/usr/sbin/sshd", "-Df",
+                                                 arena_printf(&f.arena, "%s/conf", dir)),
+                             .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME },
+                             .prepare = end_with_parent };
+
+    ck_assert_int_eq(spawn_start(&s, &sshd, NULL), 0);
+    sh("until [ -s pid ]; do sleep 0.02; done");
+    own->repository = arena_printf(&f.arena, "sftp://root@127.0.0.1:%d/%s/disk/r", port, dir);
+    set_variable("SSH_PRIVATE_KEY", sh("head -c -1 user"));
+    set_variable("SSH_KNOWN_HOSTS",
+                 arena_printf(&f.arena, "[127.0.0.1]:%d %s", port, sh("cat host.pub")));
+}
+
+static void on_status(void *ctx, const Skep__BackupJobStatus *s)
+{
+    (void)ctx;
+    status = (Skep__BackupJobStatus *)message_clone_arena(&f.arena, &s->base);
+    answered = true;
+}
+
+static void on_done(void *ctx, const struct repository_result *r)
+{
+    (void)ctx;
+    result = *r;
+    result.snapshots = arena_array(&f.arena, r->snapshot_count, sizeof(*r->snapshots));
+    for (size_t i = 0; i < r->snapshot_count; i++)
+        result.snapshots[i] = (void *)message_clone_arena(&f.arena, &r->snapshots[i]->base);
+    result.node_password = r->node_password != NULL ? str(r->node_password) : NULL;
+    state_hash = r->state != NULL ? store_hash(r->state) : 0;
+    answered = true;
+}
+
+static void await(void)
+{
+    for (answered = false; !answered;)
+        ck_assert_int_eq(loop_run_once(loop, 100, NULL), 0);
+}
+
+static void setup(void)
+{
+    SKIP_UNLESS(access("/usr/bin/restic", X_OK) == 0 && access("/usr/sbin/sshd", X_OK) == 0,
+                "needs restic and sshd");
+    SKIP_UNLESS(unshare(CLONE_NEWNS) == 0 && mount("", "/", "", MS_REC | MS_PRIVATE, NULL) == 0,
+                "needs a mount namespace");
+    fixture_init(&f, 1);
+    dir = tmpdir_new_in_memory();
+    sh("mkdir disk; mount -t tmpfs -o size=8m tmpfs disk; cp -r \"$OLDPWD/test/data/restic\" "
+       "disk/r; cd disk/r; mkdir data index locks snapshots");
+    ck_assert_int_eq(fixture_add(&f, fixture_cluster(&f, "ours")), 0);
+    loop = loop_new(NULL);
+    repository = repository_new(loop, dir, on_status, NULL);
+    own = MESSAGE_NEW(&f.arena, backup_access);
+    own->repository = arena_printf(&f.arena, "%s/disk/r", dir);
+    own->repository_id = str("6868c94a3b79e03f9796791b35247e0b80564561302dce798929ea3a84e9716f");
+    own->password = str(PASSWORD);
+    own->env = arena_array(&f.arena, 8, sizeof(*own->env));
+}
+
+static void teardown(void)
+{
+    repository_free(repository);
+    loop_free(loop);
+    spawn_kill(&sshd, SIGKILL);
+    spawn_wait(&sshd);
+    sh("umount -l disk; rm -rf cache prune-cache");
+    tmpdir_remove(dir);
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+static Skep__BackupSnapshot *snapshot_new(Skep__BackupItem__Type type, const char *path, int hour)
+{
+    Skep__BackupSnapshot *s = MESSAGE_NEW(&f.arena, backup_snapshot);
+
+    s->item = MESSAGE_NEW(&f.arena, backup_item);
+    s->item->type = type;
+    s->item->path = s->item->name = str(path);
+    s->taken_at = (INT64_C(19000) * DAY + hour) * 3600 * TEXT_NS_PER_S;
+    return s;
+}
+
+static Skep__BackupJob *job_new(Skep__BackupStep__Action action)
+{
+    Skep__BackupJob *job = MESSAGE_NEW(&f.arena, backup_job);
+
+    job->id = str("job");
+    job->access = own;
+    job->keep = str("daily=1");
+    job->step = MESSAGE_NEW(&f.arena, backup_step);
+    job->step->action = action;
+    job->step->snapshot = snapshot_new(TYPE(STATE), RESTIC_STATE_PATH, 0);
+    return job;
+}
+
+/* Returns the job's error. */
+static const char *run(Skep__BackupJob *job)
+{
+    repository_set_jobs(repository, f.s, &job, 1);
+    await();
+    repository_set_jobs(repository, f.s, NULL, 0);
+    ck_assert((status->state == SKEP__BACKUP_STEP__STATE__DONE) == (status->error[0] == '\0'));
+    return status->error;
+}
+
+static int finish(struct restic *r, struct restic_summary *ret)
+{
+    while (!restic_poll(r, RESTIC_POLL_MS))
+        continue;
+    int rc = restic_result(r, &f.e);
+
+    if (rc == 0 && ret != NULL)
+        rc = restic_read_summary(buf_str(restic_output(r)), ret, &f.e);
+    restic_free(r);
+    return rc;
+}
+
+static int upload_file(Skep__BackupSnapshot *s, const char *path)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const struct restic_command c = { .access = own,
+                                      .args = restic_backup_args(&f.arena, s, true),
+                                      .input_fd = &fd };
+    struct restic_summary summary = { 0 };
+    int rc = finish(restic_start(&c), &summary);
+
+    s->id = str(summary.snapshot_id);
+    return rc;
+}
+
+static Skep__BackupSnapshot *upload(Skep__BackupItem__Type type, const char *path, int hour)
+{
+    Skep__BackupSnapshot *s = snapshot_new(type, path, hour);
+
+    ck_assert_msg(upload_file(s, "Makefile") == 0, "%s", f.e.message);
+    return s;
+}
+
+static const char *complete(Skep__BackupSnapshot *s)
+{
+    Skep__BackupJob *job = JOB(COMPLETE);
+
+    job->snapshots = arena_dup(&f.arena, &s, sizeof(void *));
+    job->n_snapshots = 1;
+    return run(job);
+}
+
+static const char *back_up_state(int hour)
+{
+    Skep__BackupJob *job = JOB(UPLOAD);
+
+    job->step->snapshot = snapshot_new(TYPE(STATE), RESTIC_STATE_PATH, hour);
+    ck_assert_str_eq(run(job), "");
+    ck_assert_str_eq(complete(status->snapshots[0]), "");
+    return status->snapshots[0]->id;
+}
+
+static size_t list(void)
+{
+    repository_list(repository, own, on_done, NULL);
+    await();
+    return result.snapshot_count;
+}
+
+static const char *open_as(const char *cluster_id)
+{
+    repository_open(repository, own, cluster_id, on_done, NULL);
+    await();
+    return result.error.message;
+}
+
+TEST_LOOP(the_state_comes_back_from_a_read_only_repository, 0, BACKENDS)
+{
+    use_backend(_i);
+    ck_assert_str_eq(run(JOB(CHECK)), "");
+    const char *id = back_up_state(0);
+
+    ck_assert_str_eq(run(JOB(CHECK)), "");
+    sh("mount -o remount,ro disk");
+    EXPECT_TEXT(run(JOB(PREPARE)), "read-only");
+    ck_assert(!status->retry);
+    ck_assert_uint_eq(list(), 1);
+    repository_read_state(repository, own, id, on_done, NULL);
+    await();
+    ck_assert_uint_eq(state_hash, store_hash(f.s));
+}
+
+TEST(only_a_completed_snapshot_is_listed_with_all_its_fields)
+{
+    Skep__BackupSnapshot *s = snapshot_new(TYPE(DUMP), "/skep/dumps/db", 0);
+
+    s->item->name = str(" a,complete %41\n\xff");
+    s->item->stack = str("shop");
+    s->item->service = str("db");
+    s->item->hostname = str("w1");
+    s->item->slot = 2;
+    s->run_id = str("run");
+    s->size_bytes = 7;
+    s->description = str("{\"a\": 1, \"b\": 2}");
+    s->id_range = str("0:1");
+    ck_assert_int_eq(upload_file(s, "Makefile"), 0);
+    ck_assert_str_eq(run(JOB(COMPLETE)), "");
+    ck_assert_uint_eq(list(), 0);
+    sh("cp -r disk/r/snapshots .");
+    ck_assert_str_eq(complete(s), "");
+    sh("cp snapshots/* disk/r/snapshots"); /* as if restic had died before it removed the old one */
+    ck_assert_str_eq(complete(s), "");
+    ck_assert_str_eq(complete(s), "");
+    ck_assert_uint_eq(list(), 1);
+    s->id = result.snapshots[0]->id;
+    ck_assert(message_equal(&s->base, &result.snapshots[0]->base));
+    s->id = str("00000000");
+    EXPECT_TEXT(complete(s), "is missing");
+}
+
+TEST(retention_keeps_the_last_good_snapshot_and_the_last_day)
+{
+    static const int hours[] = { 0, 5 * DAY + 1, 5 * DAY + 2 };
+
+    for (size_t i = 0; i < ARRAY_LEN(hours); i++)
+        ck_assert_str_eq(complete(upload(TYPE(DUMP), "/skep/dumps/db", hours[i])), "");
+    ck_assert_str_eq(complete(upload(TYPE(DUMP), "/skep/dumps/gone", 0)), "");
+    upload(TYPE(DUMP), "/skep/dumps/db", 9 * DAY);
+    sh("echo mine | restic backup -q --stdin --host skep");
+    ck_assert_str_eq(run(JOB(PRUNE)), "");
+    ck_assert_uint_eq(list(), 3);
+    ck_assert_str_eq(result.snapshots[2]->item->path, "/skep/dumps/gone");
+    ck_assert_str_eq(sh("ls disk/r/snapshots | wc -l; restic dump --path /stdin latest stdin"),
+                     "4\nmine\n");
+}
+
+TEST(an_image_stays_while_a_state_or_the_cluster_has_it)
+{
+    Skep__Image *image = MESSAGE_NEW(&f.arena, image);
+    Skep__BackupJob *prune = JOB(PRUNE);
+    char *current = str("/skep/images/22222222");
+
+    image->id = image->name = str("web");
+    image->reference = str("skep.internal/web:1@sha256:11111111");
+    ck_assert_int_eq(fixture_add(&f, image), 0);
+    back_up_state(0);
+    complete(upload(TYPE(IMAGE), "/skep/images/11111111", 0));
+    complete(upload(TYPE(IMAGE), current, 0));
+    prune->paths = &current;
+    prune->n_paths = 1;
+    ck_assert_str_eq(run(prune), "");
+    ck_assert_uint_eq(list(), 3);
+    ck_assert_int_eq(fixture_remove(&f, SKEP__KIND__KIND_IMAGE, "web"), 0);
+    back_up_state(3 * DAY);
+    ck_assert_str_eq(run(prune), "");
+    ck_assert_uint_eq(list(), 2);
+    ck_assert_str_eq(result.snapshots[1]->item->path, current);
+}
+
+TEST(opening_is_repeatable_and_the_nodes_key_opens_no_state)
+{
+    const char *id = back_up_state(0);
+
+    ck_assert_str_eq(open_as("recovered"), "");
+    const char *node_password = result.node_password;
+
+    own->repository_id = str("");
+    EXPECT_TEXT(run(JOB(PRUNE)), "another repository");
+    EXPECT_TEXT(open_as("theirs"), "another cluster");
+    ck_assert_str_eq(open_as("ours"), "");
+    ck_assert_str_eq(result.node_password, node_password);
+    ck_assert_str_eq(sh("ls disk/r/keys | wc -l"), "2\n");
+    own->password = str(node_password);
+    repository_read_state(repository, own, id, on_done, NULL);
+    await();
+    EXPECT_TEXT(result.error.message, "opens only with the password");
+}
+
+TEST_LOOP(a_wrong_password_or_place_is_named, 0, BACKENDS)
+{
+    use_backend(_i);
+    own->password = str("open-barley");
+    EXPECT_TEXT(open_as("ours"), "the password does not open");
+    sh("rm -r disk/r");
+    EXPECT_TEXT(run(JOB(PREPARE)), "finds no repository");
+}
+
+TEST(ssh_needs_both_keys_to_be_right)
+{
+    use_backend(SFTP);
+    set_variable("SSH_PRIVATE_KEY", sh("cat host"));
+    EXPECT_TEXT(run(JOB(PREPARE)), "refuses access");
+    set_variable("SSH_KNOWN_HOSTS", sh("echo \"* $(cat user.pub)\""));
+    EXPECT_TEXT(run(JOB(PREPARE)), "not trusted");
+}
+
+TEST_LOOP(a_full_repository_loses_nothing, 0, BACKENDS)
+{
+    use_backend(_i);
+    back_up_state(0);
+    const char *big = sh("head -c 9M /dev/urandom >big; printf %s $PWD/big");
+
+    ck_assert_msg(upload_file(snapshot_new(TYPE(DUMP), "/skep/dumps/db", 0), big) == -ERR_NO_SPACE,
+                  "%s", f.e.message);
+    sh("! cp big disk 2>/dev/null");
+    EXPECT_TEXT(run(JOB(PREPARE)), "full");
+    sh("rm disk/big");
+    ck_assert_str_eq(run(JOB(CHECK)), "");
+    ck_assert_uint_eq(list(), 1);
+}
+
+TEST_LOOP(damage_is_found, 0, 2 * BACKENDS)
+{
+    use_backend(_i % BACKENDS);
+    back_up_state(0);
+    sh(arena_printf(&f.arena, "find disk/r/%s -type f >victims",
+                    _i < BACKENDS ? "data" : "snapshots"));
+    complete(upload(TYPE(DUMP), "/skep/dumps/db", 0));
+    sh("for v in $(cat victims); do echo damage | dd of=$v bs=1 seek=30 conv=notrunc status=none; "
+       "done");
+    EXPECT_TEXT(run(JOB(CHECK)), "is damaged");
+    ck_assert_uint_eq(list(), _i < BACKENDS ? 2 : 1);
+}
+
+/* ---- locks ---- */
+
+static int input[2];
+
+static void rename_host(const void *name)
+{
+    spawn_require(name == NULL ||
+                      (unshare(CLONE_NEWUTS) == 0 && sethostname(name, strlen(name)) == 0),
+                  "rename the host");
+}
+
+/* Returns a restic that has a lock and waits for input. */
+static void *hold_lock(void *host)
+{
+    const struct restic_command c = { .access = own,
+                                      .args = RESTIC_ARGS("backup", "--stdin"),
+                                      .input_fd = &input[0],
+                                      .prepare = rename_host,
+                                      .ctx = host };
+    static const char more_than_a_pipe[128 << 10];
+
+    ck_assert_int_eq(pipe2(input, O_CLOEXEC), 0);
+    struct restic *r = restic_start(&c);
+
+    close(input[0]);
+    ck_assert_int_gt(write(input[1], more_than_a_pipe, sizeof(more_than_a_pipe)), 0);
+    return r;
+}
+
+/* restic dies with the thread that has started it. */
+static void leave_lock(char *host)
+{
+    pthread_t thread;
+    void *r;
+
+    ck_assert_int_eq(thread_start(hold_lock, host, &thread, NULL), 0);
+    pthread_join(thread, &r);
+    ck_assert_int_eq(finish(r, NULL), -ERR_CANCELED);
+    close(input[1]);
+    ck_assert_str_ne(sh("ls disk/r/locks"), "");
+}
+
+TEST_LOOP(only_stale_and_interrupted_locks_are_removed, 0, BACKENDS)
+{
+    Skep__BackupJob *job = JOB(CHECK);
+    char *hosts[] = { str("w1"), str("w2") };
+
+    use_backend(_i);
+    leave_lock(NULL);
+    ck_assert_str_eq(run(job), "");
+    leave_lock(hosts[1]);
+    job->interrupted_hosts = hosts;
+    job->n_interrupted_hosts = 1;
+    EXPECT_TEXT(run(job), "restic unlock");
+    EXPECT_TEXT(status->error, "on w2");
+    job->n_interrupted_hosts = 2;
+    ck_assert_str_eq(run(job), "");
+}
+
+/* ---- servers that do not answer ---- */
+
+TEST_LOOP(an_unreachable_server_ends_restic, 0, 4)
+{
+    const struct restic_command c = { .access = own,
+                                      .args = RESTIC_ARGS("cat", "config"),
+                                      .stall_ms = 900 };
+    int port;
+    CLEANUP_CLOSE int fd = bind_port(&port);
+
+    ck_assert(_i < 2 || listen(fd, 1) == 0);
+    own->repository =
+        arena_printf(&f.arena, "%s://127.0.0.1:%d/r", _i % 2 ? "sftp" : "rest:http", port);
+    set_variable("SSH_PRIVATE_KEY", "hush");
+    set_variable("SSH_KNOWN_HOSTS", "none");
+    set_variable("RESTIC_REST_USERNAME", "me");
+    set_variable("RESTIC_REST_PASSWORD", "hush/@");
+    ck_assert(restic_may_pass(finish(restic_start(&c), NULL)));
+    EXPECT_TEXT(f.e.message, "be reached");
+    ck_assert_ptr_null(strstr(f.e.message, "hush"));
+}
+
+/* The job's stall limit is longer than a test may run. */
+TEST_LOOP(a_dropped_job_ends_its_restic, 0, 2)
+{
+    CLEANUP_BUF struct buf request = BUF_INIT(1 << 16);
+    Skep__BackupJob *job = JOB(UPLOAD);
+    int port;
+    CLEANUP_CLOSE int fd = bind_port(&port);
+
+    ck_assert_int_eq(listen(fd, 1), 0);
+    own->repository = arena_printf(&f.arena, "rest:http://127.0.0.1:%d/r", port);
+    repository_set_jobs(repository, f.s, &job, 1);
+    CLEANUP_CLOSE int connection = accept(fd, NULL, NULL);
+
+    if (_i == 0) {
+        repository_set_jobs(repository, f.s, NULL, 0);
+    } else {
+        repository_list(repository, own, on_done, NULL);
+        repository_drop(repository);
+        ck_assert_int_eq(result.rc, -ERR_UNAVAILABLE);
+    }
+    ck_assert_int_eq(buf_read_all(&request, connection, NULL), 0);
+}
+
+TEST(output_is_bounded)
+{
+    const struct restic_command c = { .access = own,
+                                      .args = RESTIC_ARGS("cat", "config"),
+                                      .output_max = 10 };
+
+    ck_assert_int_eq(finish(restic_start(&c), NULL), -ERR_TOO_BIG);
+}
+
+TEST(an_access_names_no_program_and_errors_name_no_secret)
+{
+    static const char *const addresses[] = { "",
+                                             "relative",
+                                             "sftp:-v:/r",
+                                             "sftp:a b:/r",
+                                             "sftp:a'@h:/r",
+                                             "rclone::sftp:r",
+                                             "rest:http://me:hush@h/",
+                                             "s3:h/no-keys" };
+    static const char *const names[] = { "PATH", "LD_PRELOAD", "RESTIC_PASSWORD_COMMAND",
+                                         "OS_=NAME" };
+
+    set_variable("SSH_PRIVATE_KEY", "hu/sh");
+    set_variable("SSH_KNOWN_HOSTS", "none");
+    ck_assert_int_eq(restic_check_access(own, NULL), 0);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++, own->n_env--) {
+        set_variable(names[i], "x");
+        ck_assert_msg(restic_check_access(own, NULL) < 0, "%s", names[i]);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(addresses); i++) {
+        own->repository = str(addresses[i]);
+        ck_assert_msg(restic_check_access(own, NULL) < 0, "%s", addresses[i]);
+    }
+    ck_assert_str_eq(restic_ssh_target(&f.arena, "sftp://me@[::1]:23//r"), "-l me -p 23 ::1");
+    restic_explain("Fatal: hu/sh hu%2Fsh\033" PASSWORD, own, &f.e);
+    ck_assert_str_eq(f.e.message, "restic has failed (***** ******* ***********)");
+}
