@@ -57,6 +57,7 @@ void calls_run_answers(struct calls *calls)
     control_watches_run(calls);
     problem_calls_run(calls);
     notify_calls_run(calls);
+    repository_calls_run(calls);
 }
 
 void calls_on_leader_event(struct calls *calls, const struct store_event *ev)

@@ -165,6 +165,7 @@ void notify_calls_free(struct calls *calls);
 /* repository_calls.c */
 handler_fn backup_configure_call, backup_list_call;
 void repository_calls_init(struct calls *calls);
+void repository_calls_run(struct calls *calls);
 
 /* why_calls.c */
 handler_fn placement_explain_call;

@@ -25,9 +25,29 @@ static int refuse_unconfigured(struct err *e)
 
 /* ---- jobs ---- */
 
+static void on_status(void *ctx, const Skep__BackupJobStatus *status)
+{
+    struct calls *calls = ctx;
+
+    if (backups_core_report(replica_backups(calls->replica), "", status))
+        replica_wake_cores(calls->replica);
+}
+
 void repository_calls_init(struct calls *calls)
 {
-    calls->repository = repository_new(calls->loop, calls->state_dir, NULL, calls);
+    calls->repository = repository_new(calls->loop, calls->state_dir, on_status, calls);
+}
+
+void repository_calls_run(struct calls *calls)
+{
+    if (!replica_leading(calls->replica))
+        return;
+    CLEANUP_ARENA struct arena arena = { 0 };
+    const struct store *store = replica_store(calls->replica);
+    Skep__BackupJob **jobs = NULL;
+    size_t count = backups_core_jobs(replica_backups(calls->replica), store, "", &arena, &jobs);
+
+    repository_set_jobs(calls->repository, store, jobs, count);
 }
 
 /* ---- configuring ---- */
