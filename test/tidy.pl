@@ -127,6 +127,8 @@ sub check_layers {
             && "$own <- $inc" !~ m{^managerd/(backups|control|problems) <- managerd/volumes/plan\.h$}
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
+            && "$own <- $inc" ne 'managerd/certificates <- managerd/backups/settings.h'
+            && !($own eq 'managerd/recovery' && $inc =~ m{^managerd/(backups/(items|restore|restore_data|settings)|control/validate)\.h$})
             && "$own <- $folder" ne 'ctl/model <- ctl/parse'
             && "$own <- $inc" ne 'managerd/roles <- managerd/raft/raft.h'; # what it decides is a membership
     }

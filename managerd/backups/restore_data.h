@@ -1,5 +1,4 @@
-/* Relates the data that a restore replaces to services, tasks and Volume objects. Pure. Private to
- * this folder. */
+/* Relates the data that a restore replaces to services, tasks and Volume objects. Pure. */
 #ifndef SKEP_MANAGERD_BACKUPS_RESTORE_DATA_H
 #define SKEP_MANAGERD_BACKUPS_RESTORE_DATA_H
 

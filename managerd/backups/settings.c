@@ -12,6 +12,13 @@ const Skep__BackupRepository *backup_repository(const struct store *s)
     return (const Skep__BackupRepository *)store_first(s, SKEP__KIND__KIND_BACKUP_REPOSITORY);
 }
 
+bool backup_is_rehearsal(const struct store *s)
+{
+    const Skep__BackupRepository *repository = backup_repository(s);
+
+    return repository != NULL && repository->rehearsal;
+}
+
 void backup_load_zone(const Skep__BackupRepository *repository, zone_load_fn *load,
                       struct zone *ret)
 {

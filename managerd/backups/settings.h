@@ -11,6 +11,8 @@
 
 /* Returns the cluster's repository, or NULL. */
 const Skep__BackupRepository *backup_repository(const struct store *s);
+/* Tells whether the cluster only rehearses a recovery. */
+bool backup_is_rehearsal(const struct store *s);
 
 /* Checks the schedule, the time zone and the retention. A valid retention is "", "all", or a list
  * of NAME=COUNT, each of which means restic's --keep-NAME COUNT. */

@@ -58,6 +58,7 @@ struct calls {
     uint64_t users_refused;     /* certificates for users beyond CONTROL_USERS_MAX */
 
     struct repository *repository; /* runs restic */
+    bool importing;                /* a recovery proposes its transactions */
 
     struct channel *channels; /* one per receiver of messages */
     struct loop_timer notify_timer;
@@ -166,6 +167,9 @@ void notify_calls_free(struct calls *calls);
 handler_fn backup_configure_call, backup_list_call;
 void repository_calls_init(struct calls *calls);
 void repository_calls_run(struct calls *calls);
+
+/* recovery_calls.c */
+handler_fn recovery_call;
 
 /* why_calls.c */
 handler_fn placement_explain_call;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "managerd/backups/settings.h"
 #include "managerd/calls/internal.h"
 #include "managerd/local/delivery.h"
 #include "managerd/notify/forms.h"
@@ -171,7 +172,7 @@ static void run_sender(const struct calls *calls, const Skep__Receiver *r, struc
         outbox_on_result(&s->outbox, loop_now_ms(calls->loop), error);
         delivery_free(TAKE_PTR(s->delivery));
     }
-    if (may_send && s->delivery == NULL &&
+    if (may_send && s->delivery == NULL && !backup_is_rehearsal(replica_store(calls->replica)) &&
         outbox_take(&s->outbox, loop_now_ms(calls->loop), &arena, &news))
         s->delivery = start(calls, r, news);
 }

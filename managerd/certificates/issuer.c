@@ -8,6 +8,7 @@
 #include "common/map.h"
 #include "common/message.h"
 #include "common/text.h"
+#include "managerd/backups/settings.h"
 #include "managerd/certificates/quota.h"
 #include "managerd/store/routes.h"
 
@@ -292,7 +293,7 @@ void issuer_run(struct issuer *is, const struct core_env *env, struct store_tx *
     is->due_ms = CORE_NEVER;
     if (!is->names_current)
         update_names(is, env->store);
-    if (cluster == NULL || is->name_count == 0)
+    if (cluster == NULL || is->name_count == 0 || backup_is_rehearsal(env->store))
         return;
     if (cluster->acme_account == NULL)
         propose_account(&p, &a);

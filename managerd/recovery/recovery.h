@@ -13,4 +13,38 @@
  * all of it. */
 bool recovery_is_needed(const struct store *s, const Skep__BackupRestoreRequest *request);
 
+/* Returns the recovery under way that an earlier request of this kind has begun, or NULL. */
+const Skep__BackupRun *recovery_under_way(const struct store *s,
+                                          const Skep__BackupRestoreRequest *request);
+/* Refuses a request for which this cluster is not ready. */
+int recovery_check(const struct store *s, const Skep__BackupRestoreRequest *request,
+                   struct err *e) MUST_CHECK;
+
+struct recovery_source {
+    const Skep__BackupRestoreRequest *request;
+    Skep__BackupSnapshot *const *snapshots; /* the complete ones, newest first */
+    size_t snapshot_count;
+    /* recovery_next_state() sets these three. */
+    int64_t until_ns; /* later snapshots are ignored */
+    const Skep__BackupSnapshot *state;
+    size_t tried_count;
+};
+
+/* Chooses the snapshot of the state. Each further call chooses an older one. */
+int recovery_next_state(const struct store *s, struct recovery_source *source,
+                        struct err *e) MUST_CHECK;
+/* Tells whether a former state has what the request asks for. */
+bool recovery_state_fits(const struct store *former, const Skep__BackupRestoreRequest *request);
+
+struct recovery;
+
+/* The result borrows nothing. */
+int recovery_new(const struct core_env *env, const struct recovery_source *source,
+                 const struct store *former, struct recovery **ret, struct err *e) MUST_CHECK;
+void recovery_free(struct recovery *r);
+const Skep__BackupRun *recovery_run(const struct recovery *r);
+/* Fills the next transaction, after the one before it was applied to s. Returns true for the last
+ * one, which stores only the run. */
+bool recovery_fill(struct recovery *r, const struct store *s, struct store_tx *tx);
+
 #endif

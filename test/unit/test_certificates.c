@@ -96,6 +96,18 @@ TEST(a_certificate_is_ordered_once_and_renewed_after_two_thirds)
     EXPECT_ROUTE(READY, 2);
 }
 
+TEST(a_rehearsal_orders_no_certificate)
+{
+    Skep__BackupRepository repository = SKEP__BACKUP_REPOSITORY__INIT;
+
+    repository.id = (char *)"r";
+    repository.rehearsal = true;
+    store_tx_create(w.tx, &repository.base);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    after(MINUTE_MS);
+    EXPECT_ROUTE(PENDING, 0);
+}
+
 TEST(a_certificate_outlives_its_route_until_it_expires)
 {
     after(0);

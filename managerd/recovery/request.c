@@ -1,0 +1,172 @@
+/* Decides whether a request begins a recovery or continues one, and from which backup. */
+#include <string.h>
+
+#include "managerd/backups/settings.h"
+#include "managerd/recovery/internal.h"
+#include "managerd/store/file_versions.h"
+#include "managerd/store/levels.h"
+
+enum { STATES_TRIED_MAX = 24 }; /* each takes a run of restic */
+
+static bool has_service(const struct store *s, const char *stack, bool awaiting_start)
+{
+    EACH_OBJECT (Skep__Service, service, s, KIND(SERVICE)) {
+        if ((stack[0] == '\0' || file_stack_has(stack, service->spec->annotations)) &&
+            (!awaiting_start || import_awaits_start(service)))
+            return true;
+    }
+    return false;
+}
+
+const Skep__BackupStep *recovery_import_step(const Skep__BackupRun *run)
+{
+    if (run->type != SKEP__BACKUP_RUN__TYPE__RECOVERY || run->n_steps == 0)
+        return NULL;
+    const Skep__BackupStep *step = run->steps[0];
+
+    return step->action == SKEP__BACKUP_STEP__ACTION__PREPARE ? step : NULL;
+}
+
+static const Skep__BackupRun *last_run(const struct store *s, const char *stack)
+{
+    const Skep__BackupRun *last = NULL;
+
+    EACH_OBJECT (Skep__BackupRun, run, s, KIND(BACKUP_RUN)) {
+        const Skep__BackupStep *step = recovery_import_step(run);
+
+        if (step != NULL && strcmp(step->snapshot->item->stack, stack) == 0 &&
+            (last == NULL || run->meta->version > last->meta->version))
+            last = run;
+    }
+    return last;
+}
+
+const Skep__BackupRun *recovery_under_way(const struct store *s,
+                                          const Skep__BackupRestoreRequest *request)
+{
+    const Skep__BackupRun *run = last_run(s, request->stack);
+
+    return run != NULL && run->ended_at == 0 ? run : NULL;
+}
+
+const Skep__BackupRun *recovery_unfinished(const struct store *s,
+                                           const Skep__BackupRestoreRequest *request)
+{
+    const Skep__BackupRun *run = last_run(s, request->stack);
+
+    if (run == NULL || run->error[0] == '\0')
+        return NULL;
+    /* Once all services of a stack were started, its restore is an ordinary one. */
+    return has_service(s, request->stack, request->stack[0] != '\0') ? run : NULL;
+}
+
+bool recovery_is_needed(const struct store *s, const Skep__BackupRestoreRequest *request)
+{
+    if (request->volume[0] != '\0')
+        return false;
+    if (request->stack[0] == '\0')
+        return request->access != NULL;
+    return !has_service(s, request->stack, false) || recovery_under_way(s, request) != NULL ||
+           recovery_unfinished(s, request) != NULL;
+}
+
+int recovery_check(const struct store *s, const Skep__BackupRestoreRequest *request, struct err *e)
+{
+    const Skep__BackupRepository *own = backup_repository(s);
+
+    if (level_of_cluster(s) < LEVEL_5)
+        return err_set(e, ERR_PRECONDITION,
+                       "a restore needs feature level %d; upgrade all managers", LEVEL_5);
+    EACH_OBJECT (Skep__BackupRun, run, s, KIND(BACKUP_RUN)) {
+        if (run->ended_at == 0 && run->type >= SKEP__BACKUP_RUN__TYPE__RESTORE)
+            return err_set(
+                e, ERR_PRECONDITION,
+                "another restore is under way; wait for it, or run 'ctl backup run --cancel'");
+    }
+    if (request->stack[0] != '\0') {
+        if (request->access != NULL || request->rehearsal)
+            return err_set(
+                e, ERR_INVALID,
+                "--repository and --rehearsal apply to the whole cluster, not to a stack");
+        if (own == NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "this cluster has no backups; see 'ctl backup configure --help'");
+        return 0;
+    }
+    if (has_service(s, "", false) && recovery_unfinished(s, request) == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "this cluster has services, and a whole cluster is restored only onto one "
+                       "without services; use --stack or --volume, or a new cluster");
+    if (own == NULL)
+        return 0;
+    if (strcmp(own->access->repository, request->access->repository) != 0)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "this cluster has another repository; run 'ctl backup configure --remove' first");
+    if (own->rehearsal != request->rehearsal)
+        return err_set(e, ERR_PRECONDITION, "this cluster is %s --rehearsal, or use a new cluster",
+                       own->rehearsal ? "a rehearsal; add" : "no rehearsal; leave out");
+    return 0;
+}
+
+static int choose_time(const struct store *s, struct recovery_source *source, struct err *e)
+{
+    const Skep__BackupRestoreRequest *request = source->request;
+    const Skep__BackupRun *earlier = recovery_unfinished(s, request);
+    const Skep__BackupSnapshot *found = NULL;
+    int64_t at = request->at != 0 ? request->at : INT64_MAX;
+
+    /* The newest backup may by now be one of the half recovered cluster. */
+    if (earlier != NULL && request->at == 0 && request->run_id[0] == '\0')
+        at = recovery_import_step(earlier)->snapshot->taken_at;
+    for (size_t i = 0; i < source->snapshot_count; i++) {
+        const Skep__BackupSnapshot *snapshot = source->snapshots[i];
+
+        if (snapshot->taken_at > at ||
+            strncmp(snapshot->run_id, request->run_id, strlen(request->run_id)) != 0)
+            continue;
+        if (found == NULL)
+            found = snapshot;
+        if (request->run_id[0] != '\0' && strcmp(found->run_id, snapshot->run_id) != 0)
+            return err_set(e, ERR_INVALID, "several backups begin with %.30s; give more of the id",
+                           request->run_id);
+    }
+    if (found == NULL)
+        return err_set(e, ERR_NOT_FOUND,
+                       "the repository has no such backup; 'ctl backup ls' lists its backups");
+    source->until_ns = found->taken_at;
+    return 0;
+}
+
+int recovery_next_state(const struct store *s, struct recovery_source *source, struct err *e)
+{
+    int rc = source->state == NULL ? choose_time(s, source, e) : 0;
+    size_t count = 0;
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < source->snapshot_count && count < STATES_TRIED_MAX; i++) {
+        const Skep__BackupSnapshot *snapshot = source->snapshots[i];
+
+        if (snapshot->item->type != SKEP__BACKUP_ITEM__TYPE__STATE ||
+            snapshot->taken_at > source->until_ns)
+            continue;
+        if (++count > source->tried_count) {
+            source->state = snapshot;
+            source->tried_count = count;
+            return 0;
+        }
+    }
+    if (count == 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "no backup up to that time has the cluster's state; see 'ctl backup ls'");
+    return err_set(e, ERR_NOT_FOUND,
+                   "stack %.64s is not in the cluster, nor in any backup that was searched (%zu); "
+                   "check its name, or choose a backup with --at",
+                   source->request->stack, count);
+}
+
+bool recovery_state_fits(const struct store *former, const Skep__BackupRestoreRequest *request)
+{
+    return request->stack[0] == '\0' || has_service(former, request->stack, false);
+}

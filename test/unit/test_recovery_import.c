@@ -1,0 +1,424 @@
+/* Tests managerd/recovery: a former state comes back in another store. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/compose_rules.h"
+#include "common/model/level.h"
+#include "managerd/backups/items.h"
+#include "managerd/backups/restore.h"
+#include "managerd/backups/settings.h"
+#include "managerd/control/validate.h"
+#include "managerd/orchestrator/orchestrator.h"
+#include "managerd/recovery/recovery.h"
+#include "managerd/store/volume_use.h"
+#include "test/lib/core_rig.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define KIND(NAME) SKEP__KIND__KIND_##NAME
+#define MOUNT(name)                                                                                \
+    "task.container.mounts[0].type=VOLUME task.container.mounts[0].target=/d "                     \
+    "task.container.mounts[0].source=" name " "
+#define IN_STACK(name)                                                                             \
+    "annotations.labels[0].key=" STACK_LABEL " annotations.labels[0].value=" name " "
+#define USES_SECRET(name)                                                                          \
+    "task.container.secrets[0].secret_name=" name " task.container.secrets[0].file.name=s "
+#define JOB "replicated_job.total_completions=1 replicated_job.max_concurrent=1 "
+
+enum { ALL = 1000 };
+
+static struct fixture old;
+static struct core_rig rig;
+static struct fixture *const now = &rig.f;
+static Skep__BackupRestoreRequest *request;
+static Skep__BackupSnapshot *snapshots[32];
+static size_t snapshot_count;
+static Skep__BackupRun *run;
+static struct err error;
+
+static void add(struct fixture *f, void *object, const char *fields)
+{
+    spec_set_all(object, &f->arena, fields);
+    ck_assert_msg(fixture_add(f, object) == 0, "%s", f->e.message);
+}
+
+static void edit(struct fixture *f, Skep__Kind kind, const char *id, const char *fields)
+{
+    void *object = fixture_edit(f, kind, id);
+
+    spec_set_all(object, &f->arena, fields);
+    ck_assert_int_eq(fixture_update(f, object), 0);
+}
+
+static void add_node(struct fixture *f, const char *name)
+{
+    add(f, fixture_node(f, arena_printf(&f->arena, "id-%s", name), name),
+        "status.state=NODE_READY description.feature_level=5 description.engine.version=1");
+}
+
+static void add_repository(struct fixture *f)
+{
+    add(f, MESSAGE_NEW(&f->arena, backup_repository),
+        "id=r access.repository=/r access.repository_id=abc");
+}
+
+static void add_service(struct fixture *f, const char *name, const char *fields)
+{
+    Skep__Service *s = fixture_service(f, name, name, 1);
+
+    ck_assert_msg(control_validate_service(spec_service(&f->arena, name, fields), &f->arena,
+                                           &s->spec, &error) == 0,
+                  "%s", error.message);
+    ck_assert_msg(control_validate_service_in(s->spec, f->s, "", &error) == 0, "%s", error.message);
+    add(f, s, "waits_by_default=true");
+}
+
+static void add_volume(const char *name, const char *host, const char *service, int slot)
+{
+    const struct id id = volume_new_id(name, &old.prng);
+
+    add(&old, MESSAGE_NEW(&old.arena, volume),
+        arena_printf(
+            &old.arena,
+            "id=%s spec.annotations.name=%s holder.node_id=id-%s holder.hostname=%s seen_on=id-%s "
+            "mark.identity=x mark.filled=true claims[0].service=%s claims[0].slot=%d",
+            id.s, name, host, host, host, service, slot));
+}
+
+static void add_cluster(struct fixture *f, const char *id)
+{
+    store_tx_raise(f->tx, LEVEL_5);
+    add(f, fixture_cluster(f, id), arena_printf(&f->arena, "root_ca.digest=%s", id));
+}
+
+static void setup(void)
+{
+    fixture_init(&old, 7);
+    core_rig_init(&rig, &orchestrator_ops, orchestrator_new());
+    add_cluster(&old, "former");
+    add_cluster(now, "present");
+    add_repository(&old);
+    add_node(&old, "a");
+    add_node(&old, "b");
+    add_node(now, "x");
+    request = MESSAGE_NEW(&old.arena, backup_restore_request);
+    spec_set_all(&request->base, &old.arena, "access.repository=/r access.password=p");
+}
+
+static void teardown(void)
+{
+    orchestrator_free(rig.core);
+    core_rig_deinit(&rig);
+    fixture_deinit(&old);
+}
+
+FIXTURE(setup, teardown);
+
+/* Gives every item of the former state a snapshot, but the one of this name. */
+static void back_up(const char *left_out)
+{
+    const struct backup_items all = backup_items_find(&old.arena, old.s);
+
+    snapshot_count = 0;
+    for (size_t i = 0; i < all.count; i++) {
+        Skep__BackupSnapshot *s = MESSAGE_NEW(&old.arena, backup_snapshot);
+
+        spec_set_all(&s->base, &old.arena, "id=s run_id=first taken_at=100");
+        s->item = (Skep__BackupItem *)message_clone_arena(&old.arena, &all.items[i].item->base);
+        if (left_out == NULL || strcmp(s->item->name, left_out) != 0)
+            snapshots[snapshot_count++] = s;
+    }
+}
+
+static struct core_env present_env(void)
+{
+    return (struct core_env){ .store = now->s, .wall_ns = now->wall_ns, .prng = &now->prng };
+}
+
+/* Applies at most `limit` transactions. Returns their number, or an error. */
+static int recover(int limit)
+{
+    struct recovery_source source = { .request = request,
+                                      .snapshots = snapshots,
+                                      .snapshot_count = snapshot_count };
+    const struct core_env env = present_env();
+    struct recovery *r = NULL;
+    int count = 0, rc = recovery_next_state(now->s, &source, &error);
+
+    ck_assert(recovery_is_needed(now->s, request));
+    if (rc == 0)
+        rc = recovery_new(&env, &source, old.s, &r, &error);
+    if (rc < 0)
+        return rc;
+    for (bool last = false; !last && count < limit; count++) {
+        last = recovery_fill(r, now->s, now->tx);
+        ck_assert_uint_le(message_measure(&store_tx_message(now->tx)->base).packed,
+                          STORE_TX_BYTES_MAX);
+        ck_assert_msg(fixture_apply(now, NULL, NULL) == 0, "%s", now->e.message);
+    }
+    run = (Skep__BackupRun *)message_clone_arena(&now->arena, &recovery_run(r)->base);
+    recovery_free(r);
+    return count;
+}
+
+/* Recovers, and lets every job succeed but those of the item with this name. */
+static void recover_fully(const char *failing)
+{
+    ck_assert_msg(recover(ALL) > 0, "%s", error.message);
+    for (int pass = 0; run->ended_at == 0; pass++) {
+        const struct core_env env = present_env();
+
+        ck_assert_int_lt(pass, 20);
+        for (size_t i = 0; i < run->n_steps; i++) {
+            Skep__BackupStep *step = run->steps[i];
+
+            if (step->state != SKEP__BACKUP_STEP__STATE__RUNNING || step->snapshot == NULL)
+                continue;
+            bool fails = failing != NULL && strcmp(step->snapshot->item->name, failing) == 0;
+
+            spec_set_all(&step->base, &now->arena,
+                         fails ? "state=FAILED error=damaged" : "state=DONE");
+        }
+        restore_advance(&env, &now->arena, run, now->tx);
+        run = (Skep__BackupRun *)message_clone_arena(&now->arena, &run->base);
+        ck_assert_int_eq(fixture_update(now, run), 0);
+    }
+}
+
+static bool is_started(const char *name)
+{
+    return store_service(now->s, name)->run_state == SKEP__RUN_STATE__RUN_ACTIVE;
+}
+
+static bool has_note(const char *text)
+{
+    for (size_t i = 0; i < run->n_notes; i++) {
+        if (strstr(run->notes[i], text) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns "NAME@NODE " for each part that the run fetches. */
+static const char *fetched(void)
+{
+    const char *text = "";
+
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupStep *s = run->steps[i];
+
+        if (s->action == SKEP__BACKUP_STEP__ACTION__FETCH && s->node_id[0] != '\0')
+            text = arena_printf(&now->arena, "%s%s@%s ", text, s->snapshot->item->name, s->node_id);
+    }
+    return text;
+}
+
+static void add_two_databases(void)
+{
+    add_service(&old, "db", IN_STACK("shop") MOUNT("orders"));
+    add_service(&old, "wiki", IN_STACK("docs") MOUNT("pages"));
+    add_volume("orders", "a", "db", 1);
+    add_volume("pages", "b", "wiki", 1);
+}
+
+TEST(settings_come_back_under_the_new_ca)
+{
+    edit(&old, KIND(CLUSTER), "former",
+         "spec.task_history_limit=9 spec.autolock=true acme_account.thumbprint=t "
+         "registry_logins[0].registry=r.example users[0].name=ci users[0].created_at=1");
+    Skep__Certificate *certificate = MESSAGE_NEW(&old.arena, certificate);
+
+    certificate->chain_pem = (ProtobufCBinaryData){ 1, (uint8_t *)"x" };
+    add(&old, certificate, "id=c name=shop.example");
+    add(&old, MESSAGE_NEW(&old.arena, receiver), "id=h name=hook");
+    back_up(NULL);
+    recover_fully(NULL);
+    const Skep__Cluster *c = store_cluster(now->s);
+
+    ck_assert_str_eq(c->root_ca->digest, "present");
+    ck_assert_str_eq(c->acme_account->thumbprint, "t");
+    ck_assert(c->spec->task_history_limit == 9 && !c->spec->autolock);
+    ck_assert(c->n_registry_logins == 1 && c->n_users == 0 && has_note("User ci"));
+    ck_assert_uint_eq(store_count(now->s, KIND(NODE)), 1);
+    ck_assert_uint_eq(store_count(now->s, KIND(CERTIFICATE)), 1);
+    ck_assert_uint_eq(store_count(now->s, KIND(RECEIVER)), 1);
+    ck_assert_str_eq(backup_repository(now->s)->access->password, "p");
+}
+
+TEST(a_rehearsal_has_no_receivers)
+{
+    add(&old, MESSAGE_NEW(&old.arena, receiver), "id=h name=hook");
+    request->rehearsal = true;
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert(backup_is_rehearsal(now->s));
+    ck_assert_uint_eq(store_count(now->s, KIND(RECEIVER)), 0);
+}
+
+TEST(services_wait_for_their_data)
+{
+    add_two_databases();
+    back_up(NULL);
+    ck_assert_int_gt(recover(ALL), 0);
+    ck_assert(!is_started("db"));
+    ck_assert(volume_is_missing(volume_on_node(now->s, "orders", "id-x")));
+    ck_assert_ptr_nonnull(recovery_under_way(now->s, request));
+}
+
+TEST(a_repeated_command_restores_only_what_has_failed)
+{
+    add_two_databases();
+    add_service(&old, "idle", MOUNT("archive"));
+    add_volume("archive", "a", "idle", 1);
+    edit(&old, KIND(SERVICE), "idle", "run_state=RUN_STOPPED");
+    back_up(NULL);
+    recover_fully("pages");
+    ck_assert(is_started("db") && !is_started("wiki"));
+    recover_fully(NULL);
+    ck_assert_str_eq(fetched(), "pages@id-x ");
+    ck_assert(is_started("wiki") && !is_started("idle"));
+    ck_assert_int_eq(recover(ALL), -ERR_PRECONDITION);
+}
+
+TEST(only_a_volume_that_has_opted_out_starts_empty)
+{
+    add_two_databases();
+    add_service(&old, "cache", MOUNT("tmp") "backup.schedule=off");
+    add_volume("tmp", "a", "cache", 1);
+    add_service(&old, "files", MOUNT("nfs"));
+    add_volume("nfs", "a", "gone", 1);
+    edit(&old, KIND(VOLUME), volume_first_named(old.s, "nfs")->id, "remote=true");
+    back_up("orders");
+    recover_fully(NULL);
+    ck_assert(!is_started("db") && !is_started("files") && is_started("wiki"));
+    ck_assert_str_ne(run->error, "");
+    ck_assert(is_started("cache") && has_note("Volume tmp"));
+    ck_assert_ptr_null(volume_first_named(now->s, "tmp"));
+}
+
+#define HOME "aaaaaaaaaaaaaaaaaaaaaaaaa"
+
+TEST(labels_constraints_and_folders_follow_their_host)
+{
+    add_node(now, "y");
+    add(&old, fixture_node(&old, HOME, "home"),
+        "spec.annotations.labels[0].key=disk spec.annotations.labels[0].value=ssd");
+    add_service(
+        &old, "web",
+        "annotations.labels[0].key=" BINDS_LABEL_NODE " annotations.labels[0].value=" HOME
+        " annotations.labels[1].key=" BINDS_LABEL_HOSTNAME
+        " annotations.labels[1].value=home task.placement.constraints[0].key=node.id "
+        "task.placement.constraints[0].value=" HOME
+        " task.container.mounts[0].source=/srv/shop/up task.container.mounts[0].target=/up");
+    back_up(NULL);
+    for (size_t i = 0; i < snapshot_count; i++)
+        snapshots[i]->item->name = (char *)"/wrong"; /* the tags do not choose the path */
+    spec_set_all(&request->base, &old.arena, "hosts[0].key=c hosts[0].value=y");
+    ck_assert_int_eq(recover(ALL), -ERR_INVALID);
+    spec_set_all(&request->base, &old.arena, "hosts[0].key=home");
+    recover_fully(NULL);
+    const Skep__ServiceSpec *spec = store_service(now->s, "web")->spec;
+
+    ck_assert_str_eq(fetched(), "/srv/shop/up@id-y ");
+    ck_assert_str_eq(spec->task->placement->constraints[0]->value, "id-y");
+    ck_assert_str_eq(compose_label(spec, BINDS_LABEL_NODE), "id-y");
+    ck_assert_str_eq(compose_label(spec, BINDS_LABEL_HOSTNAME), "y");
+    ck_assert_str_eq(store_node(now->s, "id-y")->spec->annotations->labels[0]->value, "ssd");
+}
+
+TEST(fewer_hosts_name_what_does_not_fit)
+{
+    add_service(&old, "db",
+                MOUNT("data") "replicated.replicas=2 task.placement.max_replicas=1 "
+                              "volume_policy=VOLUME_POLICY_WAIT");
+    add_volume("data", "a", "db", 1);
+    add_volume("data", "b", "db", 2);
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_str_eq(fetched(), "data@id-x ");
+    ck_assert(has_note("another volume of that name") && has_note("1 of the 2 replicas"));
+}
+
+TEST(a_service_does_not_start_on_the_data_of_another)
+{
+    add_service(&old, "one", MOUNT("data"));
+    add_service(&old, "two", MOUNT("data"));
+    add_volume("data", "a", "one", 1);
+    add_volume("data", "b", "two", 1);
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert(is_started("one") != is_started("two"));
+}
+
+TEST(completed_jobs_and_missed_times_do_not_run)
+{
+    add_service(&old, "done", JOB);
+    add_service(&old, "open", JOB);
+    add_service(&old, "yearly", "schedule.expression=@yearly replicated_job.max_concurrent=1");
+    add(&old, fixture_task(&old, "t", "done", 0),
+        "node_id=id-a desired_state=TASK_COMPLETE status.state=TASK_COMPLETE");
+    Skep__Service *yearly = fixture_edit(&old, KIND(SERVICE), "yearly");
+
+    spec_set(&yearly->base, &old.arena, "schedule_status.planned=@yearly ");
+    ck_assert_int_eq(fixture_update(&old, yearly), 0);
+    back_up(NULL);
+    recover_fully(NULL);
+    orchestrator_ops.stop(rig.core);
+    core_rig_start(&rig);
+    (void)core_rig_run(&rig);
+    ck_assert_ptr_nonnull(store_task(now->s, "t"));
+    ck_assert_uint_eq(store_service_task_count(now->s, "done"), 1);
+    ck_assert_uint_eq(store_service_task_count(now->s, "open"), 1);
+    ck_assert_uint_eq(store_service_task_count(now->s, "yearly"), 0);
+}
+
+TEST_LOOP(a_large_import_continues_after_any_transaction, 1, 6)
+{
+    enum { SECRETS = 6, SECRET_BYTES = 400000 };
+
+    for (int i = 0; i < SECRETS; i++) {
+        const char *name = arena_printf(&old.arena, "s%d", i);
+        Skep__Secret *secret = fixture_secret(&old, name, name);
+
+        secret->spec->data =
+            (ProtobufCBinaryData){ SECRET_BYTES, arena_alloc(&old.arena, SECRET_BYTES) };
+        add(&old, secret, "");
+    }
+    add_two_databases();
+    add_service(&old, "done", JOB USES_SECRET("s5"));
+    add(&old, fixture_task(&old, "t", "done", 0), "status.state=TASK_COMPLETE");
+    back_up(NULL);
+    ck_assert_int_eq(recover(_i), _i);
+    add_node(now, "A"); /* a namesake does not change the first choice */
+    recover_fully(NULL);
+    ck_assert_str_eq(run->error, "");
+    ck_assert_uint_eq(store_count(now->s, KIND(SECRET)), SECRETS);
+    ck_assert_uint_eq(store_count(now->s, KIND(TASK)), 1);
+    ck_assert_ptr_nonnull(strstr(fetched(), "orders@id-x"));
+    ck_assert(is_started("db") && is_started("wiki"));
+}
+
+TEST(a_removed_stack_comes_back_alone)
+{
+    add_two_databases();
+    add(&old, fixture_secret(&old, "s1", "used"), "");
+    add(&old, fixture_secret(&old, "s2", "unused"), "");
+    add_service(&old, "web",
+                IN_STACK("shop") USES_SECRET(
+                    "used") "endpoint.ports[0].target_port=1 endpoint.ports[0].published_port=81");
+    add_service(now, "rival",
+                "endpoint.ports[0].target_port=1 endpoint.ports[0].published_port=81");
+    add_repository(now);
+    back_up(NULL);
+    request->access = NULL;
+    request->stack = (char *)"shop";
+    ck_assert_int_lt(recover(ALL), 0);
+    ck_assert_ptr_nonnull(strstr(error.message, "rival"));
+    ck_assert_int_eq(fixture_remove(now, KIND(SERVICE), "rival"), 0);
+    ck_assert_int_eq(recover(1), 1);
+    recover_fully(NULL);
+    ck_assert_str_eq(fetched(), "orders@id-x ");
+    ck_assert_uint_eq(store_count(now->s, KIND(SERVICE)), 2);
+    ck_assert_uint_eq(store_count(now->s, KIND(SECRET)), 1);
+    ck_assert(is_started("db") && !recovery_is_needed(now->s, request));
+}
