@@ -83,7 +83,5 @@ struct restic *backup_start_restic(struct backup_job *job, struct restic_command
  * system of `disk`, which may be NULL, is down to its reserve. The caller frees r. */
 int backup_wait_restic(struct backup_job *job, struct restic *r, const char *disk,
                        struct err *e) MUST_CHECK;
-/* Fails unless this host sees the same repository as the leader. */
-int backup_check_repository(struct backup_job *job, struct err *e) MUST_CHECK;
 
 #endif

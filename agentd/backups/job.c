@@ -8,7 +8,6 @@
 #include "agentd/volumes/disk_room.h"
 #include "common/clock.h"
 #include "common/fd.h"
-#include "common/restic/snapshots.h"
 #include "common/utf8.h"
 
 enum { CACHE_ROOM_BYTES = 1 << 30, ENGINE_SILENCE_S = 10 * 60 };
@@ -19,7 +18,7 @@ void backup_end(struct backup_job *job, int rc, const struct err *why)
     if (rc >= 0)
         return;
     job->status.n_snapshots = 0;
-    job->status.retry = restic_may_pass(rc) || rc == -ERR_BUSY;
+    job->status.retry = restic_may_pass(rc);
     job->status.error = arena_strdup(&job->arena, err_message(why, rc));
     utf8_clean(job->status.error);
 }
@@ -77,8 +76,6 @@ int backup_call_engine(struct backup_job *job, struct engine_client_request c, s
     }
     int status = engine_client_call(&c, e);
 
-    if (status == -ERR_IO) /* the engine may be restarting */
-        return -ERR_UNAVAILABLE;
     if (status < 300)
         return MIN(status, 0);
     return docker_json_error(buf_str(&body), body.size, (unsigned)status,
@@ -121,17 +118,5 @@ int backup_wait_restic(struct backup_job *job, struct restic *r, const char *dis
     restic_cancel(r);
     while (!restic_poll(r, RESTIC_POLL_MS))
         continue;
-    return rc;
-}
-
-int backup_check_repository(struct backup_job *job, struct err *e)
-{
-    const struct restic_command c = { .args = RESTIC_ARGS("cat", "config", "--no-lock") };
-    struct restic *r = backup_start_restic(job, c);
-    int rc = backup_wait_restic(job, r, NULL, e);
-
-    if (rc == 0)
-        rc = restic_check_config(buf_str(restic_output(r)), job->spec->access, e);
-    restic_free(r);
     return rc;
 }

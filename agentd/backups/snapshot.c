@@ -152,6 +152,8 @@ int backup_snapshot(struct backup_job *job, const struct volumes_view *view, str
     const char *parent = view->disk == NULL ? job->spec->parent_id : "";
     int rc = run(job, view, parent, e);
 
-    /* The parent may be forgotten or damaged. */
-    return rc < 0 && parent[0] != '\0' && !restic_may_pass(rc) ? run(job, view, "", e) : rc;
+    if (rc == 0 || parent[0] == '\0' || rc == -ERR_CANCELED || rc == -ERR_TIMEOUT ||
+        rc == -ERR_UNAVAILABLE)
+        return rc;
+    return run(job, view, "", e); /* the parent may be forgotten or damaged */
 }
