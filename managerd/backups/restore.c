@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/model/compose_rules.h"
 #include "common/model/node.h"
 #include "common/model/task.h"
 #include "common/text_list.h"
@@ -307,7 +308,9 @@ static bool stop_services(struct pass *p)
             continue;
         set_run_state(p, service, SKEP__RUN_STATE__RUN_STOPPED);
         begin(p, service_step(p, ACTION(STOP), ids[i]));
-        (void)service_step(p, ACTION(START), ids[i]);
+        /* A start would repeat the command of a `compose run`. */
+        if (compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) == NULL)
+            (void)service_step(p, ACTION(START), ids[i]);
     }
     return at_rest;
 }
