@@ -3,12 +3,15 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/image_name.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
 #include "managerd/backups/items.h"
 #include "managerd/backups/restore_data.h"
+#include "managerd/store/image_use.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/restores.h"
+#include "managerd/store/volume_identity.h"
 #include "managerd/volumes/plan.h"
 
 #define ITEM(name) SKEP__BACKUP_ITEM__TYPE__##name
@@ -164,7 +167,7 @@ static int target_volume(struct planner *p, struct err *e)
 
 static bool is_of_stack(const struct planner *p, const Skep__Service *service)
 {
-    return service != NULL && same(compose_label(service->spec, STACK_LABEL), p->q->request->stack);
+    return service != NULL && p->q->request->stack[0] != '\0' && same(compose_label(service->spec, STACK_LABEL), p->q->request->stack);
 }
 
 static void target_stack(struct planner *p)
@@ -183,19 +186,43 @@ static void target_stack(struct planner *p)
                 add_target(p, it);
         }
     }
-    char **removed = NULL;
-    size_t removed_count = 0;
+}
 
-    for (size_t i = 0; i < p->q->snapshot_count && removed_count < PARTS_MAX; i++) {
+static bool is_target(const struct planner *p, const char *name)
+{
+    for (size_t i = 0; i < p->target_count; i++) {
+        if (same(p->targets[i].item->name, name))
+            return true;
+    }
+    return false;
+}
+
+static bool is_of_named_volume(const struct planner *p, const Skep__BackupItem *item)
+{
+    return p->q->request->volume[0] != '\0' && p->target_count > 0 &&
+           same(p->targets[0].item->service, item->service) && p->targets[0].item->slot == item->slot;
+}
+
+/* Adds the volumes that the services still mount, but that have no data and so are no items. */
+static void add_removed_volumes(struct planner *p)
+{
+    const struct store *s = p->env->store;
+
+    for (size_t i = 0; i < p->q->snapshot_count; i++) {
         Skep__BackupItem *item = p->q->snapshots[i]->item;
         const Skep__Service *service =
             (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, item->service);
 
-        if (item->type != ITEM(VOLUME) || !is_of_stack(p, service) || is_claimed(s, item->name) ||
-            text_list_has(removed, removed_count, item->name) || !mounts(p, service, item, false))
+        if (item->type != ITEM(VOLUME) || service == NULL ||
+            (!is_of_stack(p, service) && !is_of_named_volume(p, item)) ||
+            is_target(p, item->name) || !mounts(p, service, item, false))
             continue;
-        restore_list_add(p->arena, &removed, &removed_count, item->name);
-        add_former_volume(p, item, NULL);
+        const Skep__Volume *v = volume_first_named(s, item->name);
+
+        while (v != NULL && !volume_has_claim(v, item->service, item->slot))
+            v = volume_next_named(s, v);
+        if (v != NULL ? volume_is_gone(s, v) || !volume_has_existed(v) : !is_claimed(s, item->name))
+            add_former_volume(p, item, v);
     }
 }
 
@@ -409,15 +436,32 @@ static const struct restore_part *part_of_service(const struct planner *p, const
     return NULL;
 }
 
+static bool has_keeper(const struct store *s, const char *hex)
+{
+    for (const Skep__Image *image = image_first(s); image != NULL; image = image_next(s, image)) {
+        for (size_t i = 0; i < image->n_keepers; i++) {
+            if (same(image_name_hex(image->reference), hex) &&
+                !node_is_down(store_node(s, image->keepers[i])))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* A built image may have been lost with the same hosts as the data. */
 static void add_image_if_lost(struct planner *p, const struct backup_item *image)
 {
+    const struct store *s = p->env->store;
+    const char *hex = image_name_hex(image->item->name);
     const struct restore_part *part = NULL;
 
-    if (!node_is_down(store_node(p->env->store, image->node_id)))
+    if (has_keeper(s, hex))
         return;
-    for (size_t i = 0; i < image->service_count && part == NULL; i++)
-        part = part_of_service(p, image->service_ids[i]);
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE);
+         o != NULL && part == NULL; o = store_next(s, o)) {
+        if (same(image_name_hex(image_of_spec(((const Skep__Service *)o)->spec)), hex))
+            part = part_of_service(p, object_id(o));
+    }
     for (size_t i = 0; part != NULL && i < p->q->snapshot_count; i++) {
         if (is_snapshot_of(p->q->snapshots[i], image)) {
             add_part(p, image, p->q->snapshots[i], part->node_id);
@@ -484,6 +528,7 @@ int restore_plan_request(const struct core_env *env, struct arena *a, const stru
         return rc;
     if (of_stack)
         target_stack(&p);
+    add_removed_volumes(&p);
     add_companions(&p);
     rc = drop_targets_without_backup(&p, e);
     if (rc == 0)
