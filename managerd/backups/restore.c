@@ -190,6 +190,13 @@ Skep__BackupRun *restore_new_run(const struct core_env *env, struct arena *a,
 
 /* ---- fetching, and giving up ---- */
 
+/* Once a part of a group is being activated, only going on makes the group consistent again. */
+static bool must_go_on(const struct pass *p, const Skep__BackupStep *step)
+{
+    return has_step(p, step, ACTION(ACTIVATE), STATE(RUNNING)) ||
+           has_step(p, step, ACTION(ACTIVATE), STATE(DONE));
+}
+
 /* Returns why the data cannot take its place, or NULL. */
 static const char *find_obstacle(const struct pass *p, const Skep__BackupStep *step)
 {
@@ -198,7 +205,8 @@ static const char *find_obstacle(const struct pass *p, const Skep__BackupStep *s
 
     if (node == NULL)
         return "its node was removed";
-    if (node_is_down(node))
+    /* A job gives its node the time for a reboot. */
+    if (node_is_down(node) && !has_open(p, ACTION(FETCH)) && !must_go_on(p, step))
         return arena_printf(p->arena, "node %s is down", object_name(&node->base));
     if (v != NULL && v->operation != NULL &&
         v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
@@ -206,14 +214,12 @@ static const char *find_obstacle(const struct pass *p, const Skep__BackupStep *s
     return NULL;
 }
 
-/* Once a part of a group is being activated, only going on makes the group consistent again. */
 static bool is_given_up(const struct pass *p, const Skep__BackupStep *step)
 {
     if (has_step(p, step, ACTION(FETCH), STATE(FAILED)) ||
         has_step(p, step, ACTION(ACTIVATE), STATE(FAILED)))
         return true;
-    return p->run->cancelled && !has_step(p, step, ACTION(ACTIVATE), STATE(RUNNING)) &&
-           !has_step(p, step, ACTION(ACTIVATE), STATE(DONE));
+    return p->run->cancelled && !must_go_on(p, step);
 }
 
 static void advance_fetches(struct pass *p)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/bind_rules.h"
 #include "common/model/task.h"
 #include "common/text_list.h"
 #include "managerd/store/volume_identity.h"
@@ -17,26 +18,6 @@ void restore_list_add(struct arena *a, char ***list, size_t *count, const char *
         longer[i] = (*list)[i];
     longer[(*count)++] = (char *)text;
     *list = longer;
-}
-
-const char *restore_bound_path(const Skep__Mount *m)
-{
-    if (m->type == SKEP__MOUNT__TYPE__BIND)
-        return m->source;
-    for (size_t i = 0; m->volume_driver != NULL && i < m->volume_driver->n_options; i++) {
-        const Skep__KeyValue *option = m->volume_driver->options[i];
-
-        if (strcmp(option->key, "device") == 0 && option->value[0] == '/')
-            return option->value;
-    }
-    return NULL;
-}
-
-bool restore_path_within(const char *path, const char *folder)
-{
-    size_t size = strlen(folder);
-
-    return strncmp(path, folder, size) == 0 && (path[size] == '\0' || path[size] == '/');
 }
 
 bool restore_task_uses(const struct store *s, const Skep__Task *t, const Skep__BackupItem *item)
@@ -58,9 +39,9 @@ bool restore_task_uses(const struct store *s, const Skep__Task *t, const Skep__B
     const Skep__ContainerSpec *c = revision->spec->task->container;
 
     for (size_t i = 0; i < c->n_mounts; i++) {
-        const char *path = restore_bound_path(c->mounts[i]);
+        const char *path = bind_data_path(&a, revision->spec, c->mounts[i]);
 
-        if (path != NULL && restore_path_within(path, item->name))
+        if (path != NULL && bind_path_below(path, item->name) != NULL)
             return true;
     }
     return false;

@@ -4,10 +4,6 @@
 
 #include "managerd/backups/restore.h"
 
-/* Returns the path of the host that a mount gives to its container, or NULL. */
-const char *restore_bound_path(const Skep__Mount *m);
-/* Tells whether `path` is the folder, or lies in it. */
-bool restore_path_within(const char *path, const char *folder);
 /* Tells whether a task has not ended, and mounts the volume or a part of the folder. */
 bool restore_task_uses(const struct store *s, const Skep__Task *t, const Skep__BackupItem *item);
 /* Returns the Volume whose data the step replaces, or NULL. */

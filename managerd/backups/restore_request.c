@@ -2,6 +2,7 @@
  * what is replaced. Tags only select a snapshot for it, because any node may have written them. */
 #include <string.h>
 
+#include "common/model/bind_rules.h"
 #include "common/model/compose_rules.h"
 #include "common/model/image_name.h"
 #include "common/model/node.h"
@@ -60,9 +61,9 @@ static bool mounts(const struct planner *p, const Skep__Service *service,
             return true;
     }
     for (size_t i = 0; item->type == ITEM(FOLDER) && i < c->n_mounts; i++) {
-        const char *path = restore_bound_path(c->mounts[i]);
+        const char *path = bind_data_path(&a, service->spec, c->mounts[i]);
 
-        if (path != NULL && restore_path_within(path, item->name) &&
+        if (path != NULL && bind_path_below(path, item->name) != NULL &&
             (!c->mounts[i]->read_only || !for_writing))
             return true;
     }
@@ -167,7 +168,8 @@ static int target_volume(struct planner *p, struct err *e)
 
 static bool is_of_stack(const struct planner *p, const Skep__Service *service)
 {
-    return service != NULL && p->q->request->stack[0] != '\0' && same(compose_label(service->spec, STACK_LABEL), p->q->request->stack);
+    return service != NULL && p->q->request->stack[0] != '\0' &&
+           same(compose_label(service->spec, STACK_LABEL), p->q->request->stack);
 }
 
 static void target_stack(struct planner *p)
@@ -200,7 +202,8 @@ static bool is_target(const struct planner *p, const char *name)
 static bool is_of_named_volume(const struct planner *p, const Skep__BackupItem *item)
 {
     return p->q->request->volume[0] != '\0' && p->target_count > 0 &&
-           same(p->targets[0].item->service, item->service) && p->targets[0].item->slot == item->slot;
+           same(p->targets[0].item->service, item->service) &&
+           p->targets[0].item->slot == item->slot;
 }
 
 /* Adds the volumes that the services still mount, but that have no data and so are no items. */

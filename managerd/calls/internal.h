@@ -98,6 +98,7 @@ handler_fn exchange_open_call, exchange_keepalive_call, exchange_read_call, exch
 handler_fn root_ca_call, enrol_call, renew_call, certificate_roots_call,
     guest_certificate_call;     /* ca_calls.c */
 handler_fn cluster_backup_call; /* backup_calls.c */
+handler_fn backup_restore_call; /* restore_calls.c */
 /* Each kind of waiting call has two functions: _run answers those that are ready (called after
  * commits and timers), _drop answers all of them because this manager stops or lost its
  * leadership. */

@@ -371,6 +371,10 @@ static bool fails_over_too(const struct plan *p, const Skep__Volume *other, bool
 
     if (beside == NULL)
         return false;
+    /* Data that was superseded at one moment, as by a restore, belongs together. */
+    if (beside->role == VOLUME_ROLE(SUPERSEDED) && beside->taken_at == p->from->taken_at &&
+        !volume_is_missing(v))
+        return true;
     /* A move loses nothing of an intact volume, so it comes along only if the operator goes back.
      */
     if (!down && !volume_is_missing(other))
