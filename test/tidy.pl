@@ -126,6 +126,7 @@ sub check_layers {
             if $folder ne $own && $to !~ /^(common|agentd)$/ && $folder !~ m{^managerd/(store|cron)$}
             && "$own <- $inc" !~ m{^managerd/(backups|control|problems) <- managerd/volumes/plan\.h$}
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
+            && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings)\.h$}
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
             && "$own <- $inc" ne 'managerd/certificates <- managerd/backups/settings.h'
             && !($own eq 'managerd/recovery' && $inc =~ m{^managerd/(backups/(items|restore|restore_data|settings)|control/validate)\.h$})

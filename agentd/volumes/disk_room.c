@@ -4,8 +4,7 @@
 #include <sys/statvfs.h>
 
 #include "common/mem.h"
-
-enum { RESERVE_PERCENT = 5, RESERVE_BYTES_MAX = 1 << 30 };
+#include "common/model/disk_reserve.h"
 
 int disk_room_of(const char *path, struct disk_room *ret, struct err *e)
 {
@@ -15,8 +14,7 @@ int disk_room_of(const char *path, struct disk_room *ret, struct err *e)
     if (statvfs(path, &fs) < 0)
         return err_errno(e, errno, "statvfs %s", path);
     ret->free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
-    ret->reserve_bytes = MIN((uint64_t)fs.f_blocks * fs.f_frsize / 100 * RESERVE_PERCENT,
-                             (uint64_t)RESERVE_BYTES_MAX);
+    ret->reserve_bytes = disk_reserve_bytes((uint64_t)fs.f_blocks * fs.f_frsize);
     ret->usable_bytes = ret->free_bytes - MIN(ret->free_bytes, ret->reserve_bytes);
     return 0;
 }

@@ -131,7 +131,8 @@ static int inline_file(struct ctl *c, Skep__BackupAccess *access, const char *na
 /* An env file that was written for restic often has the address and the password too. */
 static int read_env_file(struct ctl *c, Skep__BackupAccess *access, struct err *e)
 {
-    static const char *const files[] = { "SSH_PRIVATE_KEY", "SSH_KNOWN_HOSTS", "CA_CERTIFICATE" };
+    static const char *const files[] = { "SSH_PRIVATE_KEY", "SSH_KNOWN_HOSTS", "CA_CERTIFICATE",
+                                         "GOOGLE_CREDENTIALS" };
     const char *path = flags_string(c->flags, "env-file");
     int rc = project_read_credentials(c, path, &access->n_env, &access->env, e);
 

@@ -1,4 +1,5 @@
 /* Implements `backup configure`. */
+#include "common/model/backup_defaults.h"
 #include "common/model/level.h"
 #include "common/random.h"
 #include "common/text.h"
@@ -25,9 +26,9 @@ static void print_settings(struct arena *a, FILE *out, const Skep__BackupReposit
         last_ns = MAX(last_ns, r->records[i]->succeeded_at);
     if (r->access != NULL)
         print_setting(out, "Repository:", r->access->repository, NULL);
-    print_setting(out, "Schedule:", r->schedule, "0 3 * * *");
+    print_setting(out, "Schedule:", r->schedule, BACKUP_SCHEDULE_DEFAULT);
     print_setting(out, "Time zone:", r->time_zone, "UTC");
-    print_setting(out, "Keep:", r->keep, "daily=7,weekly=4,monthly=6");
+    print_setting(out, "Keep:", r->keep, BACKUP_KEEP_DEFAULT);
     print_setting(out, "Last backup:", backup_time_text(a, last_ns), NULL);
     print_setting(out, "Error:", r->error, NULL);
     print_setting(out, "Last check:", backup_time_text(a, r->checked_at), NULL);
@@ -118,11 +119,11 @@ const struct cmd command_backup_configure = {
                "necessary. Without --password-file, the first call generates a password and prints it once. Later calls "
                "change only the settings that they name.",
     OPTIONS(FLAG_BACKUP_ENV,
-            STR("keep", 0, NULL, NULL, "Backups to keep, or \"all\" (default \"daily=7,weekly=4,monthly=6\")", NULL),
+            STR("keep", 0, NULL, NULL, "Backups to keep, or \"all\" (default \"" BACKUP_KEEP_DEFAULT "\")", NULL),
             FLAG_BACKUP_PASSWORD,
             BOOL("remove", 0, "Stop making backups and forget the repository, whose content stays"),
             FLAG_BACKUP_REPOSITORY("Address as restic takes it, such as s3:https://HOST/BUCKET or sftp:USER@HOST:PATH"),
-            STR("schedule", 0, "cron", NULL, "When backups run, or \"off\" (default \"0 3 * * *\")", NULL),
+            STR("schedule", 0, "cron", NULL, "When backups run, or \"off\" (default \"" BACKUP_SCHEDULE_DEFAULT "\")", NULL),
             STR("time-zone", 0, "zone", NULL, "Time zone of all backup schedules (default \"UTC\")", NULL)),
 };
 /* clang-format on */

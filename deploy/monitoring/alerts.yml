@@ -104,17 +104,32 @@ groups:
 
   - name: backups
     rules:
+      # With a repository, the leader judges each backup by its own schedule. The next two rules are for backups by hand.
+      - alert: SkepBackupMissed
+        expr: >-
+          max by (kind, name, id) (skep_problem{code=~"cluster-backup-old|volume-backup-old"})
+          and on () skep_backup_configured == 1
+        for: 5m
+        keep_firing_for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup of the {{ $labels.kind }} {{ $labels.name }} has failed or is overdue. Run `ctl status`.
+
       # Only the manager that made a backup knows of it, and it may be down now. A cluster without any backup alerts too.
       - alert: SkepClusterBackupTooOld
-        expr: time() - max(max_over_time(skep_backup_timestamp_seconds[2d])) > 2 * 86400
+        expr: >-
+          time() - max(max_over_time(skep_backup_timestamp_seconds[2d])) > 2 * 86400
+          unless on () skep_backup_configured == 1
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: The cluster's state has no recent backup. Run `ctl cluster backup FILE` on a manager.
+          summary: The cluster's state has no recent backup. Run `ctl backup configure`.
 
       # A volume that was never backed up may be a cache. Remove "> 0" to demand a backup of every volume.
       - alert: SkepVolumeBackupTooOld
-        expr: time() - (max by (id, volume) (skep_volume_backup_timestamp_seconds) > 0) > 2 * 86400
+        expr: >-
+          time() - (max by (id, volume) (skep_volume_backup_timestamp_seconds) > 0) > 2 * 86400
+          unless on () skep_backup_configured == 1
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -2,11 +2,10 @@
 #ifndef SKEP_MANAGERD_BACKUPS_SETTINGS_H
 #define SKEP_MANAGERD_BACKUPS_SETTINGS_H
 
+#include "common/model/backup_defaults.h"
 #include "managerd/store/core.h"
 
-#define BACKUP_SCHEDULE_DEFAULT "0 3 * * *"
 #define BACKUP_SCHEDULE_OFF "off"
-#define BACKUP_KEEP_DEFAULT "daily=7,weekly=4,monthly=6"
 #define BACKUP_KEEP_ALL "all"
 
 /* Returns the cluster's repository, or NULL. */

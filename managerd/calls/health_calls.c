@@ -1,11 +1,27 @@
 /* Handles METHOD_CLUSTER_HEALTH and METHOD_ROUTE_LIST. */
 #include "common/tls/x509.h"
+#include "managerd/backups/settings.h"
 #include "managerd/calls/internal.h"
 #include "managerd/certificates/status.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/routes.h"
 #include "managerd/local/state.h"
 #include "managerd/store/volume_use.h"
+
+int64_t health_backup_time(const struct calls *calls, const char *cluster_id)
+{
+    const struct store *s = calls->replica != NULL ? replica_store(calls->replica) : NULL;
+    const Skep__BackupRepository *r = s != NULL ? backup_repository(s) : NULL;
+    int64_t newest_ns = state_backup_time(calls->state_dir, cluster_id);
+
+    for (size_t i = 0; r != NULL && i < r->n_records; i++) {
+        const Skep__BackupRecord *record = r->records[i];
+
+        if (record->item != NULL && record->item->type == SKEP__BACKUP_ITEM__TYPE__STATE)
+            newest_ns = MAX(newest_ns, record->succeeded_at);
+    }
+    return newest_ns;
+}
 
 /* Returns NULL while a manager has not told of its backups. */
 static Skep__BackupTime *newest_backup(struct calls *calls, const char *cluster_id, struct arena *a)
@@ -16,7 +32,7 @@ static Skep__BackupTime *newest_backup(struct calls *calls, const char *cluster_
     bool known = true;
 
     skep__backup_time__init(backup);
-    backup->taken_at = state_backup_time(calls->state_dir, cluster_id);
+    backup->taken_at = health_backup_time(calls, cluster_id);
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].raft_id == raft_node_id(raft))
             continue;

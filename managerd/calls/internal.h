@@ -144,6 +144,8 @@ const struct manager_survey *survey_manager(struct calls *calls, size_t index);
 handler_fn cluster_health_call, route_list_call;
 /* Fills in all but the standbys. Only for the leader. */
 void health_gather(struct calls *calls, struct arena *a, Skep__ClusterHealthResponse *ret);
+/* Returns when the state was last backed up, to the repository or through this manager. */
+int64_t health_backup_time(const struct calls *calls, const char *cluster_id);
 
 /* problem_calls.c */
 handler_fn problem_list_call;

@@ -5,6 +5,7 @@
 
 #include "common/log.h"
 #include "common/tls/x509.h"
+#include "managerd/backups/settings.h"
 #include "managerd/ca/ca.h"
 #include "managerd/calls/exposition.h"
 #include "managerd/calls/internal.h"
@@ -46,8 +47,8 @@ static void put_manager(struct exposition *x, const struct calls *calls)
     if (id != NULL)
         exposition_value(
             x, "skep_backup_timestamp_seconds",
-            "Time of the last backup taken through this manager, or 0 if there was none.",
-            state_backup_time(calls->state_dir, id->cluster.s) / 1e9);
+            "Time of the state's last backup, to the repository or through this manager, or 0.",
+            (double)health_backup_time(calls, id->cluster.s) / 1e9);
     loop_stalls(calls->loop, &longest_ms, &stalls);
     exposition_value(x, "skep_loop_stalls_total",
                      "Iterations of the main loop that took longer than 50 ms.", stalls);
@@ -332,11 +333,21 @@ static void put_volumes(struct exposition *x, const struct store *s)
                      (double)moving);
 }
 
+static void put_backups(struct exposition *x, const Skep__BackupRepository *r)
+{
+    exposition_value(x, "skep_backup_configured", "1 if the cluster has a backup repository.",
+                     r != NULL);
+    exposition_value(x, "skep_backup_check_timestamp_seconds",
+                     "Time of the repository's last check, or 0 if there was none.",
+                     r != NULL ? (double)r->checked_at / 1e9 : 0);
+}
+
 static void put_store(struct exposition *x, const struct store *s)
 {
     put_objects(x, s);
     put_nodes(x, s);
     put_volumes(x, s);
+    put_backups(x, backup_repository(s));
     exposition_value(x, "skep_removed_nodes",
                      "Removed nodes whose certificates have not expired yet.",
                      store_cluster(s) != NULL ? store_cluster(s)->n_removed_nodes : 0);

@@ -47,9 +47,11 @@ static void check(struct calls *calls, struct problems *problems)
     const struct core_env env = replica_env(calls->replica);
     Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
     struct problem_manager managers[RAFT_MEMBERS_MAX];
-    struct problem_facts facts = {
-        .store = env.store, .now_ns = env.wall_ns, .health = &health, .managers = managers
-    };
+    struct problem_facts facts = { .store = env.store,
+                                   .now_ns = env.wall_ns,
+                                   .health = &health,
+                                   .managers = managers,
+                                   .load_zone = env.load_zone };
     uint64_t leaderless_ms = host_membership(calls->host)->leaderless_ms;
     struct err why = { 0 };
 

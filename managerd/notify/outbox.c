@@ -44,7 +44,8 @@ static char *clean_copy(struct arena *a, const char *text, size_t bytes_max)
     return copy;
 }
 
-/* The details of services and logins quote the output of programs, which may contain secrets. */
+/* The details of services, logins and volumes' backups quote the output of programs, which may
+ * contain secrets. */
 static Skep__Problem *public_copy(const Skep__Problem *p)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
@@ -56,6 +57,8 @@ static Skep__Problem *public_copy(const Skep__Problem *p)
         copy.detail = arena_printf(&arena, "See 'ctl service why %s'.", copy.name);
     else if (strcmp(p->kind, "registry") == 0)
         copy.detail = arena_strdup(&arena, "See 'ctl registry ls'.");
+    else if (strcmp(p->code, "volume-backup-old") == 0)
+        copy.detail = arena_strdup(&arena, "See 'ctl status'.");
     else
         copy.detail = clean_copy(&arena, p->detail, DETAIL_BYTES_MAX);
     return (Skep__Problem *)message_clone(&copy.base);

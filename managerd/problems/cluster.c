@@ -1,5 +1,6 @@
 /* Finds the problems of the cluster as a whole: its managers, credentials and networks. */
 #include "common/model/node.h"
+#include "managerd/backups/settings.h"
 #include "managerd/problems/scan.h"
 
 #define ROOT_LIFE_MIN_NS (30 * DAY_NS)
@@ -17,7 +18,8 @@ void find_in_cluster(struct scan *s, const void *object)
                                            : "has an expired root CA",
                     "All certificates end with it (%s). Run 'ctl swarm ca --rotate'",
                     scan_when(s, expires_ns));
-    if (backup != NULL && s->now_ns - backup->taken_at > BACKUP_AGE_MAX_NS &&
+    if (backup_repository(s->store) == NULL && backup != NULL &&
+        s->now_ns - backup->taken_at > BACKUP_AGE_MAX_NS &&
         s->now_ns - cluster->meta->created_at > HOUR_NS) {
         const char *last = backup->taken_at == 0
                                ? "None was made yet"
@@ -25,7 +27,8 @@ void find_in_cluster(struct scan *s, const void *object)
                                               scan_when(s, backup->taken_at));
 
         scan_report(s, PROBLEM_CLUSTER_BACKUP_OLD, "has no recent backup",
-                    "%s. Run 'ctl cluster backup FILE' on a manager", last);
+                    "%s. Run 'ctl backup configure', or 'ctl cluster backup FILE' on a manager",
+                    last);
     }
 }
 

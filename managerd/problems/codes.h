@@ -19,6 +19,9 @@
     X(NETWORK_FAILED, "network-failed", "network", CRITICAL)                                       \
     X(NETWORK_IMPAIRED, "network-impaired", "network", WARNING)                                    \
     X(NETWORK_FILLING, "network-filling", "network", WARNING)                                      \
+    X(RESTORE_UNFINISHED, "restore-unfinished", "cluster", WARNING)                                \
+    X(RESTORE_RUNNING, "restore-running", "cluster", NOTICE)                                       \
+    X(REHEARSAL, "rehearsal", "cluster", NOTICE)                                                   \
     X(VOLUME_MISSING, "volume-missing", "volume", CRITICAL)                                        \
     X(VOLUME_UNAVAILABLE, "volume-unavailable", "volume", CRITICAL)                                \
     X(VOLUME_NOT_MOVED, "volume-not-moved", "volume", WARNING)                                     \
@@ -44,6 +47,10 @@
     X(SCHEDULE_HUNG, "schedule-hung", "service", WARNING)                                          \
     X(SCHEDULE_SKIPPED, "schedule-skipped", "service", WARNING)                                    \
     X(STANDBY_OLD, "standby-old", "volume", WARNING)                                               \
+    X(BACKUP_FAILED, "backup-failed", "cluster", WARNING)                                          \
+    X(BACKUP_CHECK_FAILED, "backup-check-failed", "cluster", WARNING)                              \
+    X(BACKUP_NO_ROOM, "backup-no-room", "node", WARNING)                                           \
+    X(SERVICE_BACKUP_OLD, "service-backup-old", "service", WARNING)                                \
     X(VOLUME_BACKUP_OLD, "volume-backup-old", "volume", WARNING)                                   \
     X(CLUSTER_BACKUP_OLD, "cluster-backup-old", "cluster", WARNING)                                \
     X(RECEIVER_FAILING, "receiver-failing", "receiver", WARNING)                                   \

@@ -21,6 +21,8 @@ static const struct source {
     { SKEP__KIND__KIND_CLUSTER, find_in_task_faults },
     { SKEP__KIND__KIND_CLUSTER, find_in_routes },
     { SKEP__KIND__KIND_RECEIVER, find_in_receiver },
+    { SKEP__KIND__KIND_CLUSTER, find_in_backups },
+    { SKEP__KIND__KIND_BACKUP_RUN, find_in_restore },
 };
 
 void problems_deinit(struct problems *p)
@@ -70,6 +72,8 @@ static void carry_over(struct scan *s, const Skep__ProblemListResponse *before)
                 found->started_at = old->started_at;
             continue;
         }
+        if (old->ended_at == 0 && backups_hide_problem(s->store, scan_code_of(old), old->id))
+            continue;
         if (old->ended_at == 0)
             old->ended_at = MAX(s->now_ns, old->started_at);
         if (found == NULL) {

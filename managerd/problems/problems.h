@@ -4,6 +4,7 @@
 #define SKEP_MANAGERD_PROBLEMS_PROBLEMS_H
 
 #include "common/map.h"
+#include "managerd/cron/zone.h"
 #include "managerd/store/store.h"
 #include "proto/health.pb-c.h"
 #include "proto/problems.pb-c.h"
@@ -26,6 +27,7 @@ struct problem_facts {
     size_t manager_count;
     const char *no_leader; /* why there is none; NULL on the leader */
     int64_t no_leader_since_ns;
+    zone_load_fn *load_zone; /* as in core_env */
 };
 
 struct problems {                    /* zero-initialise */

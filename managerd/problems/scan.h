@@ -61,10 +61,16 @@ source_fn find_in_node, find_in_heartbeats;                                     
 source_fn find_in_service, find_in_task_faults;                                    /* services.c */
 source_fn find_in_volume;                                                          /* volumes.c */
 source_fn find_in_routes;                                                          /* routes.c */
+source_fn find_in_backups;                                                         /* backups.c */
+source_fn find_in_restore;                                                         /* restores.c */
 
 /* Makes the next check judge every service. */
 void services_unsettle(struct problems *p);
 /* Tells whether the node was switched off on purpose. */
 bool node_is_retired(const Skep__Node *node);
+/* Returns NULL if the leader has none from this node. */
+const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id);
+/* Tells whether find_in_backups() would leave this problem out, although it may go on. */
+bool backups_hide_problem(const struct store *s, enum problem_code code, const char *id);
 
 #endif

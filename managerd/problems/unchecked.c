@@ -3,9 +3,10 @@
 
 #include "common/model/node.h"
 #include "common/model/task.h"
+#include "managerd/backups/settings.h"
 #include "managerd/problems/scan.h"
 
-static const Skep__NodeHealth *heartbeat_of(const struct problem_facts *f, const char *node_id)
+const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id)
 {
     for (size_t i = 0; i < f->health->n_nodes; i++) {
         if (strcmp(f->health->nodes[i]->node_id, node_id) == 0)
@@ -19,7 +20,7 @@ static bool node_is_silent(const struct problem_facts *f, const char *node_id)
     const Skep__Node *node = store_node(f->store, node_id);
 
     return node != NULL && !node_is_retired(node) &&
-           (!node_is_ready(node) || heartbeat_of(f, node_id) == NULL);
+           (!node_is_ready(node) || facts_heartbeat(f, node_id) == NULL);
 }
 
 static bool awaits_heartbeats(const struct problem_facts *f)
@@ -49,7 +50,7 @@ static bool has_unchecked_task(const struct problem_facts *f, const char *servic
          t = store_iter_next(&it)) {
         if (!task_is_live(t) || t->node_id[0] == '\0')
             continue;
-        const Skep__NodeHealth *health = heartbeat_of(f, t->node_id);
+        const Skep__NodeHealth *health = facts_heartbeat(f, t->node_id);
 
         if (health == NULL || !health->tasks_checked || health->task_faults_omitted > 0)
             return true;
@@ -61,6 +62,8 @@ bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem
 {
     enum problem_code code = scan_code_of(p);
 
+    if (backups_hide_problem(facts->store, code, p->id))
+        return true;
     if (code == PROBLEM_MANAGER_DISK_FULL || code == PROBLEM_MANAGER_IMPAIRED ||
         code == PROBLEM_MANAGER_UNREACHABLE)
         return manager_is_silent(facts, p->id);
@@ -69,7 +72,7 @@ bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem
     if (code == PROBLEM_PATH_FAILING || code == PROBLEM_PROXY_FAILED)
         return awaits_heartbeats(facts);
     if (code == PROBLEM_CLUSTER_BACKUP_OLD)
-        return facts->health->backup == NULL;
+        return backup_repository(facts->store) == NULL && facts->health->backup == NULL;
     if (code == PROBLEM_STANDBY_OLD || code == PROBLEM_VOLUME_UNAVAILABLE) {
         const Skep__Volume *v =
             (const Skep__Volume *)store_get(facts->store, SKEP__KIND__KIND_VOLUME, p->id);

@@ -1,5 +1,6 @@
 /* Finds the problems of volumes and of their copies. */
 #include "common/model/node.h"
+#include "managerd/backups/settings.h"
 #include "managerd/problems/scan.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/plan.h"
@@ -73,7 +74,8 @@ void find_in_volume(struct scan *s, const void *object)
         find_in_standby(s, v, settings.standby_ns);
     find_in_move(s, v);
     /* A volume that was never backed up may be a cache. */
-    if (settings.in_use && v->backed_up_at > 0 && s->now_ns - v->backed_up_at > BACKUP_AGE_MAX_NS)
+    if (backup_repository(s->store) == NULL && settings.in_use && v->backed_up_at > 0 &&
+        s->now_ns - v->backed_up_at > BACKUP_AGE_MAX_NS)
         scan_report(s, PROBLEM_VOLUME_BACKUP_OLD, "has no recent backup",
                     "The last one was made %s. Run 'ctl volume backup %s FILE'",
                     scan_when(s, v->backed_up_at), s->name);

@@ -165,6 +165,14 @@ check "w1 has room again" lab exec w1 umount /var/lib/docker/tmp
 check "a rollback" ctl service rollback -d web
 for name in SkepUpdatePaused SkepReplicasMissing SkepNodeDiskFull SkepStandbyTooOld SkepNodeDown; do silent $name; done
 
+check "a backup repository" ctl backup configure --repository "$work/repository"
+silent SkepVolumeBackupTooOld
+check "a service whose backup fails" service unsaved --backup-before false --mount src=unsaved,dst=/data busybox:latest sleep 1d
+eventually 60 "it runs" tasks_run unsaved 1
+refuses "the backup fails" unsaved ctl backup run unsaved
+fires SkepBackupMissed unsaved
+check "the repository is removed" ctl backup configure --remove
+
 # The volume's two nodes are m1 and w1, so its standby copy has nowhere to go.
 check "w1 dies" lab kill w1
 fires SkepNodeDown w1

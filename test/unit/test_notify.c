@@ -68,7 +68,8 @@ static void observe(struct arena *a)
         Skep__Problem *p = MESSAGE_NEW(a, problem);
 
         p->id = arena_printf(a, "%u-%u", i, w.generation);
-        p->kind = arena_strdup(a, "service");
+        p->kind = arena_strdup(a, i % 2 == 0 ? "service" : "volume");
+        p->code = arena_strdup(a, i % 2 == 0 ? "task-failed" : "volume-backup-old");
         p->summary = arena_printf(a, "fails at %u", (unsigned)w.now_ms);
         p->detail = arena_strdup(a, "The password hush is wrong.");
         if (((w.open & ~w.unchecked) >> i & 1) != 0)

@@ -34,6 +34,12 @@
 #define COPY "copies[0].role=STANDBY copies[0].host.hostname=m3 copies[0].taken_at="
 #define ROLLED_BACK "update_status.state=ROLLBACK_COMPLETED update_status.completed_at="
 #define ROUTE "spec.https.routes[0]=web.test:80 "
+#define RECORD(path) "records[0].item.path=/skep/" path " records[0].first_seen_at=900h "
+#define DATA RECORD("volumes/data")
+#define GOOD "records[0].succeeded_at=999h "
+#define BAD GOOD "records[0].error=oops "
+#define DISK "nodes[1].disk.size_bytes=1000 nodes[1].disk.free_bytes=149"
+#define RESTORE "type=RESTORE steps[0].service_ids[0]=s1 "
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
@@ -42,7 +48,7 @@ static const struct row {
     const char *cluster, *node, *network, *volume, *service, *task, *health, *certificate;
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
-    const char *no_leader, *manager_error, *unchecked, *receiver;
+    const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
     unsigned full, unreachable, silent; /* a bit per manager */
     bool frozen;
 } rows[] = {
@@ -96,6 +102,29 @@ static const struct row {
     { "", .service = STANDBY, .volume = COPY "999h58m" },
     { "volume-backup-old:data", .service = MOUNT, .volume = "backed_up_at=951h" },
     { "", .volume = "backed_up_at=951h" },
+    { "", .service = MOUNT, .repository = DATA GOOD, .health = "backup.taken_at=1h" },
+    { "volume-backup-old:data", .service = MOUNT, .repository = DATA },
+    { "volume-backup-old:data", .service = MOUNT, .repository = DATA BAD },
+    { "", .service = MOUNT, .repository = DATA "schedule=@yearly", .volume = "backed_up_at=900h" },
+    { "", .service = MOUNT "spec.backup.schedule=off", .repository = DATA BAD },
+    { "node-down:m2! volume-unavailable:data!", .node = DOWN, .service = MOUNT,
+      .repository = DATA BAD },
+    { "backup-failed:default", .service = MOUNT, .repository = DATA BAD "error=a check_error=b" },
+    { "backup-check-failed:default", .repository = "check_error=oops" },
+    { "cluster-backup-old:default", .repository = RECORD("state") },
+    { "service-backup-old:web", .service = "spec.backup.dump=x",
+      .repository = RECORD("dumps/web") BAD },
+    { "rehearsal:default", .service = MOUNT, .repository = DATA "rehearsal=true" },
+    { "backup-no-room:m2", .service = MOUNT, .repository = "", .volume = "size_bytes=100",
+      .health = DISK },
+    { "", .service = MOUNT, .repository = "", .volume = "size_bytes=99", .health = DISK },
+    { "", .service = MOUNT, .repository = "", .volume = "size_bytes=100", .health = DISK,
+      .run = "" },
+    { "restore-running:default", .run = RESTORE },
+    { "restore-unfinished:default", .run = RESTORE "error=oops ended_at=999h30m" },
+    { "", .run = RESTORE "error=oops ended_at=998h" },
+    { "restore-unfinished:default", .run = RESTORE "error=oops ended_at=998h",
+      .service = "run_state=RUN_STOPPED" },
     { "task-failed:web!", .task = FAILS },
     { "out-of-memory:web!", .task = KILLED },
     { "replicas-missing:web!", .task = "node_id=gone" },
@@ -223,7 +252,7 @@ static void build(const struct row *r)
     with(&health, r->health);
     add(with(&network, "id=net spec.annotations.name=back"), r->network);
     add(with(&volume, "id=v spec.annotations.name=data holder.node_id=n2 claims[0].service=web "
-                      "claims[0].slot=1"),
+                      "claims[0].slot=1 seen_on=n2"),
         r->volume);
     add(fixture_service(&f, "s1", "web", 1), r->service);
     add(with(fixture_task(&f, "t1", "s1", 1), RUNS), r->task);
@@ -231,6 +260,10 @@ static void build(const struct row *r)
         add_certificate(r->certificate);
     if (r->receiver != NULL)
         add(with(MESSAGE_NEW(&f.arena, receiver), "id=r name=chat"), r->receiver);
+    if (r->repository != NULL)
+        add(with(MESSAGE_NEW(&f.arena, backup_repository), "id=b"), r->repository);
+    if (r->run != NULL)
+        add(with(MESSAGE_NEW(&f.arena, backup_run), "id=run"), r->run);
     if (r->own_left_ns != 0)
         add_own_certificate(r->own_left_ns);
 }
@@ -289,6 +322,11 @@ static const struct {
     { "code=proxy-failed id=s1", { .node = DOWN }, false },
     { "code=standby-old id=v", { .node = DOWN }, true },
     { "code=cluster-backup-old", { 0 }, true },
+    { "code=cluster-backup-old id=c", { .repository = "" }, false },
+    { "code=volume-backup-old id=v", { .service = MOUNT, .repository = "" }, false },
+    { "code=volume-backup-old id=v", { .service = MOUNT, .repository = "error=oops" }, true },
+    { "code=volume-backup-old id=v", { .service = MOUNT, .repository = "", .node = DOWN }, true },
+    { "code=backup-no-room kind=node id=n2", { .repository = "", .run = "" }, true },
 };
 
 TEST_LOOP(an_unchecked_problem_has_not_ended, 0, ARRAY_LEN(absences))
@@ -314,6 +352,24 @@ TEST(each_code_is_tested_and_documented)
             tested |= strstr(rows[k].open, names[i]) != NULL;
         ck_assert_msg(tested && strstr(buf_str(&page), names[i]) != NULL, "%s", names[i]);
     }
+}
+
+TEST(a_failed_repository_does_not_end_the_problem_of_a_volume)
+{
+    build(&(struct row){ .service = MOUNT, .repository = DATA BAD });
+    expect(0, "volume-backup-old:data", "");
+    change(SKEP__KIND__KIND_BACKUP_REPOSITORY, "b", "error=oops");
+    expect(1, "backup-failed:default", "");
+}
+
+TEST(a_repeated_restore_ends_the_problem)
+{
+    build(&(struct row){ .run = RESTORE "error=oops ended_at=999h30m",
+                         .service = "run_state=RUN_STOPPED" });
+    add(MESSAGE_NEW(&f.arena, backup_run), "type=RESTORE id=other started_at=1h ended_at=2h");
+    expect(0, "restore-unfinished:default", "");
+    add(MESSAGE_NEW(&f.arena, backup_run), RESTORE "id=again started_at=1h ended_at=2h");
+    expect(1, "", "restore-unfinished:default");
 }
 
 TEST(a_problem_starts_ends_returns_and_expires)
