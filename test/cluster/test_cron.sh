@@ -1,5 +1,5 @@
 #!/bin/bash
-# Scheduled services: runs at their times and by hand, the backup of docs/how-to/schedule-a-job.md, Compose and stack files,
+# Scheduled services: runs at their times and by hand, the example of docs/how-to/schedule-a-job.md, Compose and stack files,
 # and Docker's client.
 # lab: -m 1 -w 2
 # seconds: 45
@@ -54,17 +54,17 @@ check "an update by docker" docker_api service update -d --label-add by=docker b
 check "keeps a condition that was chosen" inspect both_r '.Spec.TaskTemplate.RestartPolicy.Condition == "any"'
 ctl stack rm both >/dev/null
 
-# ---- the backup in the documentation --------------------------------------------------------------------
+# ---- the example in the documentation -------------------------------------------------------------------
 check "a service with files on w2" create shop -d --constraint node.hostname==w2 \
-    --mount type=volume,source=shop_uploads,target=/data busybox sh -c 'echo picture >/data/a.png; exec sleep 600'
+    --mount type=volume,source=shop_uploads,target=/data busybox sh -c \
+    'cd /data; touch -t 202001010000 a.png old.part; touch new.part; exec sleep 600'
 eventually 60 "it runs" only_on shop w2 1
 eventually 60 "its volume is known" ctl volume inspect shop_uploads
-lab exec w2 mkdir -p $dir
 # shellcheck disable=SC2016
 example=$(sed -n '/^```sh/,/^```$/p' "$(dirname "$0")/../../docs/how-to/schedule-a-job.md" | grep -v '^```' |
-    sed "s|/mnt/backups|$dir|; s|service create|& --no-resolve-image|")
-says "the example runs" 'Run [0-9]+ of uploads-backup succeeded' at "$example"
-says "and has saved the files" '^picture$' lab exec w2 sh -c "tar -xzOf $dir/uploads-*.tar.gz ./a.png"
+    sed "s|service create|& --no-resolve-image|")
+says "the example runs" 'Run [0-9]+ of uploads-cleanup succeeded' at "$example"
+same "and has deleted only the old upload" "a.png new.part" "$(in_task shop w2 ls /data | xargs)"
 
 # ---- files ----------------------------------------------------------------------------------------------
 at 'cat >compose.yaml' <<'END'

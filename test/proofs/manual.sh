@@ -1,9 +1,9 @@
 #!/bin/bash
 # The tutorial and the how-to pages that go on with its shop are true, on machines with systemd and from the package.
 # The machines have no Internet, so the shop runs on the lab's images.
-# test_operations.sh, test_cron.sh, test_firewall.sh and from_swarm.sh have the other pages.
+# test_operations.sh, test_cron.sh, test_firewall.sh and from_swarm.sh have the other pages. PAGES selects some of these.
 # lab: own
-# seconds: 1800
+# seconds: 2400
 # shellcheck disable=SC2317 # the steps are called by name
 . "$(dirname "$0")/../cluster/lib/test.sh"
 raise_session_priority
@@ -43,9 +43,13 @@ run() {
 
 prepare() { "step_${1//-/_}" "${@:2}"; }
 
-step_offline_images() {
+step_registry_images() {
     local host
     for host in m1 m2 m3; do on "$host" docker load -q <"$("$here/images/build.sh")" >/dev/null || return; done
+}
+
+step_offline_images() {
+    step_registry_images || return
     printf '%s\n' "${SHOP_IMAGES[@]}" | on m1 'cat >shop/.env'
     on m1 "sed -i -E 's/^( +)image: .*/&\n\1pull_policy: never/' shop/compose.yaml"
 }
@@ -133,14 +137,28 @@ step_new_host() {
         on_workstation "scp build/skep_*_$(dpkg --print-architecture).deb w1:"
 }
 
+step_authorize_key() {
+    on m1 cat backup/key.pub | on vault "useradd -m -p '*' vault && install -D -m 644 /dev/stdin ~vault/.ssh/authorized_keys"
+}
+
+step_replace_hosts() {
+    local host
+    for host in m1 m2 m3 w1; do [ ! -d "$MACHINES/$host" ] || machine_discard "$host" || return; done
+    rm -f "$MACHINES"/*.folder
+    for host in m1 m2 m3; do machine_boot "$host" "$NET.${host#m}" && machine_ready "$host" || return; done
+}
+
 # ---- the pages ---------------------------------------------------------------------------------------
 
-machines_up m1 m2 m3
-report $? "three empty hosts"
+machines_up m1 m2 m3 && printf 'Host vault\n  HostName %s\n' "$NET.9" >>"$MACHINES/ssh_config" &&
+    machine_boot vault "$NET.9" && machine_ready vault
+report $? "three empty hosts, and a machine for backups"
 [ "$failed" -eq 0 ] || finish
 mkdir "$MACHINES/group_vars"
 echo 'skep_agentd_options: {pull: missing}' >"$MACHINES/group_vars/all.yml"
-for page in tutorial how-to/{database,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,remote-access,upgrade,install}; do
+pages=(tutorial how-to/{database,back-up,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,remote-access}
+    how-to/{upgrade,install,recover-the-cluster})
+for page in ${PAGES:-${pages[*]}}; do
     follow "$page.md" || break
 done
 finish
