@@ -15,6 +15,7 @@ part mix build/release/mix --seeds 1..5000 -j"$jobs" &
 part "unit build" make -s -j"$jobs" unit-programs || summary
 wait
 part "fuzz corpus" make -s fuzz-corpus &
+part backups test/cluster/run.sh test_repository.sh &
 part unit make -s unit
 wait
 # A real application loses a worker and the leader, and its database moves. As a test of failover it runs alone.

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.." || exit 1
 export DEBUG_INFO=${DEBUG_INFO:--g1}
 jobs=$(nproc)
 idle=(nice -n 19)
-mapfile -t patient < <(cd test/cluster && grep -Lx '# failover: yes' test_*.sh)
+mapfile -t patient < <(cd test/cluster && grep -Lx '# failover: yes' test_*.sh | grep -vx test_repository.sh)
 mapfile -t failover < <(cd test/cluster && grep -lx '# failover: yes' test_*.sh | grep -vx test_demo.sh)
 
 # Everything in build/release is built here, so that no two parts write to it at the same time.
