@@ -399,13 +399,13 @@ static void on_backup_status(void *ctx)
     step_reports_due(ag->backup_reports);
 }
 
-static struct rpc_request report_backups(const void *backups, char *session_id, struct arena *a)
+static const ProtobufCMessage *report_backups(const void *backups, char *session_id,
+                                              struct arena *a)
 {
     Skep__BackupReport *report = backups_report(backups, a);
 
     report->session_id = session_id;
-    return (struct rpc_request){ .method = SKEP__METHOD__METHOD_BACKUP_REPORT,
-                                 .body = report->n_statuses > 0 ? &report->base : NULL };
+    return report->n_statuses > 0 ? &report->base : NULL;
 }
 
 static struct backups *new_backups(struct agent *ag)
@@ -642,7 +642,8 @@ bool parts_create(struct agent *ag, struct err *e)
     ag->volumes = new_volumes(ag, e);
     if (ag->volumes == NULL)
         return false;
-    ag->step_reports = step_reports_new(ag->loop, ag->link, step_reports_of_volumes, ag->volumes);
+    ag->step_reports = step_reports_new(ag->loop, ag->link, SKEP__METHOD__METHOD_VOLUME_STEP_REPORT,
+                                        step_reports_of_volumes, ag->volumes);
     ag->inventory =
         inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes });
     ag->images = new_images(ag);
@@ -651,7 +652,8 @@ bool parts_create(struct agent *ag, struct err *e)
         return false;
     ag->watch = new_watch(ag);
     ag->backups = new_backups(ag);
-    ag->backup_reports = step_reports_new(ag->loop, ag->link, report_backups, ag->backups);
+    ag->backup_reports = step_reports_new(ag->loop, ag->link, SKEP__METHOD__METHOD_BACKUP_REPORT,
+                                          report_backups, ag->backups);
     ag->networks = new_networks(ag);
     if (networks_net(ag->networks) != NULL)
         link_enable_networks(ag->link);

@@ -11,13 +11,14 @@
 #include "common/message.h"
 #include "common/thread.h"
 
-enum { POLL_MS = 20, DOWNLOADS_MAX = 2, THREADS_MAX = 16 };
+enum { POLL_MS = 20, DOWNLOADS_MAX = 2, THREADS_MAX = 16, ENGINE_WAIT_MS = 60 * 1000 };
 
 #define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
 
 struct entry {
     struct backup_job job; /* belongs to job.thread while it has one */
     struct entry *prev, *next;
+    uint64_t listed_ms;
     bool ended;
 };
 
@@ -250,6 +251,7 @@ static void forget_canceled(struct backups *b)
 static void on_timer(void *ctx, uint64_t now_ms)
 {
     struct backups *b = ctx;
+    bool has_work = false;
 
     for (struct backup_thread *t = b->threads, *next; t != NULL; t = next) {
         next = t->next;
@@ -262,10 +264,14 @@ static void on_timer(void *ctx, uint64_t now_ms)
     }
     forget_canceled(b);
     for (struct entry *en = b->entries; en != NULL; en = en->next) {
-        if (is_waiting(en) && may_start(b, &en->job))
+        /* After a reboot the jobs may arrive before the engine answers. */
+        bool is_early = !b->o.engine_state->files_known && now_ms < en->listed_ms + ENGINE_WAIT_MS;
+
+        if (is_waiting(en) && !is_early && may_start(b, &en->job))
             start(b, en);
+        has_work |= !en->ended;
     }
-    if (b->threads != NULL)
+    if (has_work)
         loop_timer_set(b->o.loop, &b->timer, now_ms + POLL_MS, on_timer, b);
 }
 
@@ -286,6 +292,7 @@ static void add(struct backups *b, const Skep__BackupJob *spec)
 
     if (whole.access == NULL)
         whole.access = &no_access;
+    en->listed_ms = loop_now_ms(b->o.loop);
     job->o = &b->o;
     job->spec = (Skep__BackupJob *)message_clone(&whole.base);
     skep__backup_job_status__init(&job->status);

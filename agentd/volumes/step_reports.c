@@ -7,6 +7,7 @@ enum { REPORT_CALL_MS = 10 * 1000, REPORT_RETRY_MS = 500 };
 struct step_reports {
     struct loop *loop;
     struct link *link;
+    Skep__Method method;
     step_reports_fn *build;
     const void *source;
     struct loop_timer timer;
@@ -36,12 +37,13 @@ static void send_report(void *ctx, uint64_t now_ms)
 {
     struct step_reports *r = ctx;
     CLEANUP_ARENA struct arena a = { 0 };
-    struct rpc_request request = r->build(r->source, link_session_id(r->link), &a);
+    const struct rpc_request request = { .method = r->method,
+                                         .body = r->build(r->source, link_session_id(r->link), &a),
+                                         .deadline_ms = REPORT_CALL_MS };
     struct err e = { 0 };
 
     (void)now_ms;
     r->due = false;
-    request.deadline_ms = REPORT_CALL_MS;
     if (request.body == NULL)
         return;
     r->in_flight = link_call(r->link, &request, on_answer, r, &e) == 0;
@@ -54,13 +56,14 @@ void step_reports_due(struct step_reports *r)
     send_after(r, 0);
 }
 
-struct step_reports *step_reports_new(struct loop *loop, struct link *link, step_reports_fn *build,
-                                      const void *source)
+struct step_reports *step_reports_new(struct loop *loop, struct link *link, Skep__Method method,
+                                      step_reports_fn *build, const void *source)
 {
     struct step_reports *r = xcalloc(1, sizeof(*r));
 
     r->loop = loop;
     r->link = link;
+    r->method = method;
     r->build = build;
     r->source = source;
     return r;
@@ -74,7 +77,8 @@ void step_reports_free(struct step_reports *r)
     free(r);
 }
 
-struct rpc_request step_reports_of_volumes(const void *volumes, char *session_id, struct arena *a)
+const ProtobufCMessage *step_reports_of_volumes(const void *volumes, char *session_id,
+                                                struct arena *a)
 {
     Skep__VolumeStepReport *report = MESSAGE_NEW(a, volume_step_report);
 
@@ -83,6 +87,5 @@ struct rpc_request step_reports_of_volumes(const void *volumes, char *session_id
     for (size_t i = 0; i < VOLUMES_STEPS_MAX && volumes_status(volumes, i) != NULL; i++)
         report->statuses[report->n_statuses++] =
             (Skep__VolumeStepStatus *)volumes_status(volumes, i);
-    return (struct rpc_request){ .method = SKEP__METHOD__METHOD_VOLUME_STEP_REPORT,
-                                 .body = report->n_statuses > 0 ? &report->base : NULL };
+    return report->n_statuses > 0 ? &report->base : NULL;
 }

@@ -70,5 +70,6 @@ lab start m1 agentd
 dumped_again() { stored dump | grep -x again; }
 eventually 90 "the next agent completes the run" dumped_again
 eventually 30 "no temporary copy is left" no_output lab exec m1 ls "$copies"
+lab kill m1 # its task writes to the folder
 rm -rf "$outside"
 finish

@@ -19,6 +19,7 @@
     "; touch -r time " file
 
 static struct arena arena;
+static struct engine_state engine;
 static struct backups_options options;
 static struct backups *backups;
 static Skep__BackupJob *jobs[8];
@@ -32,8 +33,7 @@ static void ignore(void *ctx)
 /* The script `after` runs once, when the next restic has ended. */
 static void setup(void)
 {
-    static const struct engine_state engine = { .files_known = true };
-
+    engine.files_known = true;
     setup_on_disk();
     sh("mkdir bin; cat >bin/restic <<'END'\n#!/bin/sh\n/usr/bin/restic \"$@\" || exit\n"
        "cd %s; if [ -e after ]; then mv after ran; exec sh ran; fi\nEND\nchmod +x bin/restic",
@@ -241,6 +241,16 @@ TEST(a_host_that_allows_no_exec_runs_no_command)
     start();
     fails(result(0)->error, "engine-calls exec", false);
     ck_assert_uint_eq(fake_engine_count(a.engine, "POST /"), 0);
+}
+
+TEST(a_job_waits_for_an_engine_that_is_starting)
+{
+    engine.files_known = false;
+    (void)add(ITEM(VOLUME), "other");
+    start();
+    turn();
+    engine.files_known = true;
+    fails(result(0)->error, "has no volume other", false);
 }
 
 TEST(a_failed_command_and_a_lost_or_empty_dump_are_errors)

@@ -47,10 +47,10 @@ static bool reaches(const json_t *mount, const struct volumes_source *s)
 
     if (s->is_volume)
         return strcmp(docker_json_str(mount, "Name"), s->name) == 0;
-    CLEANUP_FREE char *real_from = realpath(from, NULL);
+    /* The path of the mount is not resolved, because it may lead to a dead file system. */
     CLEANUP_FREE char *real_name = realpath(s->name, NULL);
 
-    return overlap(real_from != NULL ? real_from : from, real_name != NULL ? real_name : s->name);
+    return overlap(from, s->name) || (real_name != NULL && overlap(from, real_name));
 }
 
 bool capture_is_written_by(const struct capture *c, const json_t *container)
