@@ -55,6 +55,8 @@ static const char *object_text(const struct follower *f, struct arena *a,
 
             if (s != NULL)
                 strings_add(a, &names, service_name(s));
+            else if (item != NULL)
+                strings_add(a, &names, item->service);
         }
         return names.count > 0 ? strings_join(a, &names, ", ") : "the services";
     }

@@ -207,8 +207,6 @@ static void restore_volume(struct import *im, const struct backup_item *it)
 
     if (!is_wanted(im, &part, present != NULL && !has_data))
         return;
-    if (!has_snapshot && (!volume_has_existed(former) || volume_is_empty(former)))
-        return;
     if (has_data && (!has_snapshot || has_other_user(im, present))) {
         import_note(im, "volume %s keeps its present data, because %s", volume_name(former),
                     has_snapshot ? "another stack uses it" : "it has no backup");

@@ -59,6 +59,21 @@ static void choose_starts(struct import *im, struct restore_plan *plan)
     }
 }
 
+/* After a dry run the services do not exist, so the client cannot look their names up. */
+static void name_services(struct import *im, const Skep__BackupRun *run)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        Skep__BackupStep *step = run->steps[i];
+
+        if (step->snapshot != NULL || step->n_service_ids == 0)
+            continue;
+        step->snapshot = MESSAGE_NEW(im->arena, backup_snapshot);
+        step->snapshot->item = MESSAGE_NEW(im->arena, backup_item);
+        step->snapshot->item->service =
+            store_service(im->former, step->service_ids[0])->spec->annotations->name;
+    }
+}
+
 static void put_run(struct import *im, char *id)
 {
     struct restore_plan plan = { .type = SKEP__BACKUP_RUN__TYPE__RECOVERY,
@@ -81,6 +96,8 @@ static void put_run(struct import *im, char *id)
     run->meta = MESSAGE_NEW(im->arena, meta);
     run->notes = im->notes;
     run->n_notes = im->note_count;
+    if (im->source->request->dry_run)
+        name_services(im, run);
     im->only_data = false; /* the run is stored in any case */
     import_put(im, run);
 }

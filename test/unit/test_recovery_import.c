@@ -288,6 +288,8 @@ TEST(only_a_volume_that_has_opted_out_starts_empty)
     add_service(&old, "files", MOUNT("nfs"));
     add_volume("nfs", "a", "gone", 1);
     edit(&old, KIND(VOLUME), volume_first_named(old.s, "nfs")->id, "remote=true");
+    /* The last inventory may be older than the files. */
+    edit(&old, KIND(VOLUME), volume_first_named(old.s, "orders")->id, "mark.filled=false");
     back_up("orders");
     recover_fully(NULL);
     ck_assert(!is_started("db") && !is_started("files") && is_started("wiki"));
