@@ -2,6 +2,7 @@
 #include "common/model/node.h"
 #include "managerd/backups/settings.h"
 #include "managerd/problems/scan.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/plan.h"
 
@@ -59,7 +60,7 @@ void find_in_volume(struct scan *s, const void *object)
     const Skep__Node *holder = store_node(s->store, v->holder->node_id);
     const struct volume_settings settings = volume_settings_of(s->store, v);
 
-    if (v->remote)
+    if (v->remote || restore_holds_volume(s->store, volume_name(v)))
         return;
     s->name = volume_name(v);
     if (volume_is_missing(v))

@@ -5,6 +5,7 @@
 #include "managerd/recovery/internal.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/restores.h"
 
 enum { STATES_TRIED_MAX = 24 }; /* each takes a run of restic */
 
@@ -77,12 +78,10 @@ int recovery_check(const struct store *s, const Skep__BackupRestoreRequest *requ
     if (level_of_cluster(s) < LEVEL_5)
         return err_set(e, ERR_PRECONDITION,
                        "a restore needs feature level %d; upgrade all managers", LEVEL_5);
-    EACH_OBJECT (Skep__BackupRun, run, s, KIND(BACKUP_RUN)) {
-        if (run->ended_at == 0 && run->type >= SKEP__BACKUP_RUN__TYPE__RESTORE)
-            return err_set(
-                e, ERR_PRECONDITION,
-                "another restore is under way; wait for it, or run 'ctl backup run --cancel'");
-    }
+    if (restore_under_way(s) != NULL)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "another restore is under way; wait for it, or run 'ctl backup run --cancel'");
     if (request->stack[0] != '\0') {
         if (request->access != NULL || request->rehearsal)
             return err_set(

@@ -424,3 +424,34 @@ TEST(a_removed_stack_comes_back_alone)
     ck_assert_uint_eq(store_count(now->s, KIND(SECRET)), 1);
     ck_assert(is_started("db") && !recovery_is_needed(now->s, request));
 }
+
+TEST(a_failed_update_does_not_spread)
+{
+    add_service(&old, "web", "");
+    Skep__Service *web = fixture_edit(&old, KIND(SERVICE), "web");
+
+    web->previous_spec = store_service(old.s, "web")->spec;
+    web->previous_spec_version = web->meta->spec_version;
+    spec_set_all(&web->base, &old.arena,
+                 "spec.task.container.image=bad update_status.state=PAUSED");
+    web->update_status->started_at = old.wall_ns;
+    ck_assert_int_eq(fixture_update(&old, web), 0);
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_str_eq(store_service(now->s, "web")->spec->task->container->image, "nginx:1");
+}
+
+TEST(a_repeated_command_ignores_backups_of_the_new_cluster)
+{
+    add_two_databases();
+    back_up(NULL);
+    recover_fully("pages");
+    Skep__BackupSnapshot later = *snapshots[0];
+
+    spec_set_all(&later.base, &old.arena, "run_id=later taken_at=200");
+    snapshots[snapshot_count++] = snapshots[0];
+    snapshots[0] = &later;
+    recover_fully(NULL);
+    ck_assert(has_note("those of backup first"));
+    snapshots[0] = NULL;
+}
