@@ -1,10 +1,11 @@
 #!/bin/bash
 # Restores of volumes and folders that meet trouble: a cancel, crashes, a drain, no room, snapshots with the wrong content, a
 # failed activation, a removed volume and a lost host.
-# lab: -m 1 -w 1
-# seconds: 240
+# lab: own
+# seconds: 900
 . "$(dirname "$0")/../cluster/lib/test.sh"
 . "$here/lib/backups.sh"
+trap 'lab down; rm -rf "$outside"' EXIT
 
 in_db() { ctl exec db.1 sh -ec "$1"; }
 write() { check "db writes $1" in_db "echo $1 | tee /data/note /wal/note"; }
@@ -28,6 +29,7 @@ forge() {
         chroot . restic -q --no-cache -r $repository -p $outside/password backup --host skep --tag '$tags' $folder_path"
 }
 
+check "a lab" lab up -m 1 -w 1 || finish
 check "a small disk on w1" lab exec w1 sh -ec 'mkdir /opt/disk; mount -t tmpfs -o size=8m none /opt/disk; cd /opt/disk
     mkdir files; echo saved >files/note; ln -s /etc files/link; head -c 2000000 /dev/urandom >files/big'
 ctl node update --availability pause m1 >/dev/null
@@ -121,5 +123,4 @@ says "restore" 'When node w1 is back' ctl backup restore --volume data
 eventually 60 "the service runs on the backup" reads 'saved saved'
 lab start w1
 eventually 90 "w1 sets its data aside" no_output lab docker w1 volume ls -q
-rm -rf "$outside"
 finish
