@@ -71,7 +71,7 @@ static bool mounts(const struct planner *p, const Skep__Service *service,
 }
 
 /* What one service writes must go back to the same moment, as a database's files and its log do.
- * From a lost host, all that is mounted together has to come along. */
+ * All of a group comes along from a lost host, and if no service is left to tell what it writes. */
 static bool must_come_along(const struct planner *p, const struct backup_item *a,
                             const struct backup_item *b)
 {
@@ -83,7 +83,8 @@ static bool must_come_along(const struct planner *p, const struct backup_item *a
         if (mounts(p, service, a->item, true) && mounts(p, service, b->item, true))
             return true;
     }
-    return node_is_down(store_node(p->env->store, a->node_id));
+    return a->service_count + b->service_count == 0 ||
+           node_is_down(store_node(p->env->store, a->node_id));
 }
 
 static void add_target(struct planner *p, const struct backup_item *it)
@@ -116,9 +117,11 @@ static void add_former_volume(struct planner *p, Skep__BackupItem *item, const S
     it.group = arena_printf(p->arena, "%s@%s", item->service, item->hostname);
     if (service != NULL && mounts(p, service, item, false))
         restore_list_add(p->arena, &it.service_ids, &it.service_count, service->id);
-    for (size_t i = 0; it.service_count > 0 && i < p->all.count; i++) {
+    for (size_t i = 0; i < p->all.count; i++) {
         const struct backup_item *other = &p->all.items[i];
 
+        if (it.service_count == 0 && other->service_count > 0)
+            continue;
         if (is_data(other) && same(other->item->service, item->service) &&
             other->item->slot == item->slot &&
             (v == NULL || same(other->node_id, v->holder->node_id))) {

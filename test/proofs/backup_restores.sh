@@ -49,6 +49,7 @@ ctl node update --availability active m1 >/dev/null
 write saved
 check "configure" ctl backup configure "${access[@]}" --schedule @yearly
 check "a backup" ctl backup run || finish
+says "a check restores a sample" 'Verify .*: done' ctl backup check
 
 echo "  ---- there and back"
 write later
@@ -62,8 +63,14 @@ echo "  ---- folders"
 task=$(task_of site_web)
 lab exec w1 sh -c 'echo later >/opt/disk/files/note; fallocate -l 5M /opt/disk/filler'
 refuses "no room" 'space|room' ctl backup restore --stack site
-same "the task keeps running" "$task" "$(task_of site_web)"
 lab exec w1 rm /opt/disk/filler
+pack=$(find "$repository/data" -type f -size +500k -print -quit)
+cp "$pack" "$outside/pack"
+check "damage the backup" dd if=/dev/zero of="$pack" bs=1k seek=100 count=1 conv=notrunc
+refuses "a damaged snapshot" damaged ctl backup restore --stack site
+cp "$outside/pack" "$pack"
+same "the task keeps running" "$task" "$(task_of site_web)"
+check "on its data" web_reads later
 check "restore the project" ctl backup restore --stack site
 eventually 30 "it has the backup" web_reads saved
 same "the former folder is kept" later "$(lab exec w1 sh -c 'cat /opt/disk/files.before-restore-*/note')"
@@ -101,9 +108,10 @@ check "remove the service" ctl service rm db
 eventually 30 "and its volume" ctl volume rm -f wal
 check "restore the volume" ctl backup restore --volume wal
 check "create the service" create_db
-eventually 60 "it finds the volume" reads 'later saved'
+eventually 60 "it finds the whole group restored" reads 'saved saved'
 
 echo "  ---- crashes and a drain"
+write later
 check "begin a restore" ctl backup restore -d --volume data
 check "drain the node" ctl node update --availability drain w1
 lab kill w1 agentd

@@ -320,3 +320,29 @@ TEST(a_reboot_between_two_activations_does_not_divide_the_group)
     succeed(ALL);
     ck_assert(!is_stopped("db") && is_new("wal"));
 }
+
+TEST(a_group_stays_one_after_its_service_is_removed)
+{
+    add(MESSAGE_NEW(&f.arena, backup_repository),
+        "id=cluster records[0].item.path=/skep/volumes/data "
+        "records[1].item.path=/skep/volumes/wal");
+    ck_assert_int_eq(fixture_remove(&f, SKEP__KIND__KIND_SERVICE, "db"), 0);
+    ck_assert_int_eq(plan("volume=data"), 0);
+    ck_assert_str_eq(run->steps[1]->snapshot->item->name, "wal");
+}
+
+#define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define BUILT "skep.internal/db:latest@sha256:" HEX
+
+TEST(an_image_is_fetched_only_if_its_keepers_are_lost)
+{
+    add(MESSAGE_NEW(&f.arena, image), "id=image name=db:latest keepers[0]=n0 reference=" BUILT);
+    change(SKEP__KIND__KIND_SERVICE, "db", "spec.task.container.image=" BUILT);
+    spec_set_all(&snapshots[0]->base, &f.arena, "item.type=IMAGE item.path=/skep/images/" HEX);
+    ck_assert_int_eq(plan("volume=data"), 0);
+    ck_assert_int_eq(run->steps[2]->action, ACTION(STOP));
+    change(SKEP__KIND__KIND_NODE, "n0", "status.state=NODE_DOWN");
+    ck_assert_int_eq(plan("volume=data"), 0);
+    ck_assert_int_eq(run->steps[2]->action, ACTION(FETCH));
+    ck_assert_str_eq(run->steps[2]->snapshot->item->name, BUILT);
+}
