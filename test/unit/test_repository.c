@@ -533,6 +533,18 @@ TEST_LOOP(a_dropped_job_ends_its_restic, 0, 2)
     ck_assert_int_eq(buf_read_all(&request, connection, NULL), 0);
 }
 
+TEST(a_failing_server_is_not_called_damaged_or_empty)
+{
+    static const char *const messages[] = {
+        "Save(<data/0a>) returned error, retrying after 1s: We encountered an internal error",
+        "Load(<data/0a>, 0, 0) returned error, retrying after 1s: Get \"http://h/r\": EOF",
+        "Fatal: unable to open config file: Stat: 500 Internal Server Error",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(messages); i++)
+        ck_assert_msg(restic_may_pass(restic_explain(messages[i], own, NULL)), "%s", messages[i]);
+}
+
 TEST(output_is_bounded)
 {
     const struct restic_command c = { .access = own,
