@@ -64,7 +64,8 @@ static struct obstacle find_obstacle(const struct backup_pass *p, const struct b
     if (it->node_id[0] == '\0' && it->item->type == ITEM(DUMP))
         return (struct obstacle){ "the service has no running task for its dump", PATIENCE_NS };
     if (it->node_id[0] == '\0')
-        return (struct obstacle){ "every node is down or too old for backups", PATIENCE_NS };
+        return (struct obstacle){ "the nodes that keep it are down or too old for backups",
+                                  PATIENCE_NS };
     if (text != NULL)
         return (struct obstacle){ text, node == NULL || node_is_ready(node) ? 0 : PATIENCE_NS };
     if (is_being_restored(p, it->item))

@@ -52,7 +52,7 @@ struct backup_pass {
 
 static inline bool backup_task_runs(const Skep__Task *t)
 {
-    return t->status->state == SKEP__TASK_STATE__TASK_RUNNING && t->status->container != NULL;
+    return t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
 }
 
 static inline bool backup_step_is_open(const Skep__BackupStep *step)

@@ -164,7 +164,7 @@ static bool has_data(const struct finder *f, const Skep__Volume *v)
         return settings.in_use && settings.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
                !volume_is_dormant(f->store, v);
     }
-    if (volume_has_existed(v))
+    if (v->anonymous || volume_has_existed(v))
         return true;
     struct volume_tasks tasks =
         volume_tasks_on(f->arena, f->store, volume_name(v), v->holder->node_id);
@@ -247,7 +247,7 @@ static struct folder_use *find_folder_uses(const struct finder *f)
         const Skep__Service *service = (const Skep__Service *)o;
         const char *node_id = compose_label(service->spec, BINDS_LABEL_NODE);
 
-        if (node_id == NULL || !id_valid(node_id) ||
+        if (node_id == NULL || node_id[0] == '\0' || strlen(node_id) > ID_CHARS ||
             compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
             continue;
         for (size_t i = 0; i < service->spec->task->container->n_mounts; i++) {
@@ -346,22 +346,45 @@ static void add_dump(struct finder *f, const Skep__Service *service)
     add_item(f, it, arena_printf(f->arena, "/skep/dumps/%s", name));
 }
 
-/* Prefers a keeper. Any other node fetches the image first. */
+/* Prefers a keeper. If their agents are too old, another node fetches the image first. */
 static const char *image_node(const struct finder *f, const Skep__Image *image)
 {
     const char *found = "";
+    bool is_kept = false;
 
     for (const ProtobufCMessage *o = store_first(f->store, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(f->store, o)) {
         const Skep__Node *node = (const Skep__Node *)o;
 
+        is_kept |= !node_is_down(node) && image_is_kept_by(f->store, image, node);
         if (!node_is_ready(node) || backup_node_obstacle(f->arena, node) != NULL)
             continue;
         if (text_list_has(image->keepers, image->n_keepers, node->id))
             return node->id;
         found = node->id;
     }
-    return found;
+    return is_kept ? found : "";
+}
+
+static void add_image(struct finder *f, const Skep__Image *image, const char *hex)
+{
+    const char *path = arena_printf(f->arena, "/skep/images/%s", hex);
+
+    if (backup_items_get(&f->all, path) != NULL)
+        return;
+    struct backup_item it = new_item(f, ITEM(IMAGE), image->reference, image_node(f, image));
+
+    for (const ProtobufCMessage *o = store_first(f->store, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(f->store, o)) {
+        if (strstr(image_of_spec(((const Skep__Service *)o)->spec), hex) != NULL)
+            restore_list_add(f->arena, &it.service_ids, &it.service_count, object_id(o));
+    }
+    const Skep__BackupRecord *record = backup_record_find(f->repository, path);
+
+    /* A lost image that no service runs would fail every backup. */
+    if (it.node_id[0] != '\0' || it.service_count > 0 ||
+        (record != NULL && record->succeeded_at != 0))
+        add_item(f, it, path);
 }
 
 static void add_images(struct finder *f)
@@ -374,13 +397,9 @@ static void add_images(struct finder *f)
          image = image_next(f->store, image)) {
         const char *hex = image_name_hex(image->reference);
 
-        if (hex == NULL ||
-            (!image_digests_have(&needed, hex) && image_current(f->store, image->name) != image))
-            continue;
-        const char *path = arena_printf(f->arena, "/skep/images/%s", hex);
-
-        if (backup_items_get(&f->all, path) == NULL)
-            add_item(f, new_item(f, ITEM(IMAGE), image->reference, image_node(f, image)), path);
+        if (hex != NULL &&
+            (image_digests_have(&needed, hex) || image_current(f->store, image->name) == image))
+            add_image(f, image, hex);
     }
 }
 

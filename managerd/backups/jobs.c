@@ -24,7 +24,7 @@ const char *backup_node_obstacle(struct arena *a, const Skep__Node *node)
 {
     if (node == NULL)
         return "its node was removed";
-    if (node_is_down(node) || node->description == NULL || node->description->resources == NULL)
+    if (node_is_down(node))
         return arena_printf(a, "node %s is down", object_name(&node->base));
     if (level_of_node(node) < LEVEL_5)
         return arena_printf(a, "the agent of node %s is too old for backups; upgrade it",
@@ -184,7 +184,8 @@ static const char *command_for(const struct store *s, const Skep__BackupStep *st
 {
     const Skep__Service *service = store_service(s, t->service_id);
 
-    if (!backup_task_runs(t) || service == NULL || service->spec->backup == NULL ||
+    if (!backup_task_runs(t) || t->status->container == NULL || service == NULL ||
+        service->spec->backup == NULL ||
         !text_list_has(step->service_ids, step->n_service_ids, service->id))
         return "";
     if (step->snapshot->item->type != ITEM(DUMP))
@@ -220,11 +221,8 @@ static void fill_for_node(struct arena *a, const struct store *s, Skep__BackupJo
     const Skep__Volume *v = store_volume(s, job->step->volume_id);
 
     job->access = arena_dup(a, repository->access, sizeof(*job->access));
-    /* A rehearsal has no second key, because it must not write one. */
-    if (repository->node_password[0] != '\0' || !repository->rehearsal) {
-        job->access->password = repository->node_password;
-        job->access->key_id = repository->node_key_id;
-    }
+    job->access->password = repository->node_password;
+    job->access->key_id = repository->node_key_id;
     if (v != NULL)
         job->expected = volume_expected(a, v);
     if (job->step->action != ACTION(UPLOAD))

@@ -138,7 +138,7 @@ static void take_step(struct backup_pass *p, Skep__BackupStep *step, const struc
 
     if (wants_retry(step, job) && !retry_is_due(p, step, job))
         return;
-    /* PREPARE takes no lock, and the lock that it has failed on is somebody else's. */
+    /* A lock that PREPARE has failed on is somebody else's. */
     if (status->state == STATE(FAILED) && step->action != ACTION(PREPARE)) {
         suspect_lock(p, step->node_id);
         suspect_all_locks(p);

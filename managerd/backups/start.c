@@ -47,8 +47,8 @@ static bool is_stored_image(const struct backup_item *it)
     return it->item->type == ITEM(IMAGE) && it->record->succeeded_at != 0;
 }
 
-/* An item goes with the chosen ones of its group, unless it has another schedule. The images go
- * with the state, which is the first item. After a failed check they may be damaged. */
+/* An item goes with the chosen ones of its group, unless it has asked for another schedule. The
+ * images go with the state, which is the first item. After a failed check they may be damaged. */
 static bool is_included(const struct backup_pass *p, const struct backup_item *it,
                         const bool *chosen)
 {
@@ -57,7 +57,8 @@ static bool is_included(const struct backup_pass *p, const struct backup_item *i
                              p->repository->check_error[0] != '\0');
     for (size_t i = 0; i < p->all.count; i++) {
         if (chosen[i] && p->all.items[i].group == it->group &&
-            strcmp(p->all.items[i].schedule, it->schedule) == 0)
+            (it->schedule == p->all.items[0].schedule ||
+             strcmp(p->all.items[i].schedule, it->schedule) == 0))
             return true;
     }
     return false;
@@ -113,7 +114,7 @@ bool backup_item_is_overdue(const struct backup_item *it, const struct zone *zon
 
     if (r == NULL || it->stopped || is_stored_image(it))
         return false;
-    int64_t since_ns = r->succeeded_at != 0 ? r->succeeded_at : r->first_seen_at;
+    int64_t since_ns = MAX(r->succeeded_at, r->first_seen_at);
 
     return backup_next_ns(it->schedule, zone, since_ns) < now_ns - OVERDUE_NS;
 }
@@ -137,8 +138,8 @@ static int64_t item_due_ns(const struct backup_item *it, const struct zone *zone
 static int64_t check_due_ns(const struct backup_pass *p, const struct zone *zone)
 {
     const Skep__BackupRepository *r = p->repository;
-    int64_t last_ns =
-        plausible(r->checked_at != 0 ? r->checked_at : r->configured_at, p->env->wall_ns);
+    int64_t checked_ns = plausible(r->checked_at, p->env->wall_ns);
+    int64_t last_ns = MAX(checked_ns, plausible(r->configured_at, p->env->wall_ns));
     int64_t from_ns = last_ns + (r->check_error[0] != '\0' ? 1 : CHECK_DAYS) * DAY_NS - DAY_NS / 2;
 
     for (size_t i = 0; i < r->n_records; i++) {
