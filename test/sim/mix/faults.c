@@ -88,6 +88,7 @@ void mix_disturb(struct life *l, unsigned steps)
             mix_command_volume(l);
         else
             mix_command(l);
+        mix_backups_command(l);
         l->disturbed_ms = l->world.now_ms;
         if (life_one_in(l, 60))
             mix_plan_only(l, life_any_member(l));
@@ -114,6 +115,7 @@ void mix_end_faults(struct life *l)
         for (size_t k = 0; k < a->container_count; k++)
             a->containers[k].unready &= a->containers[k].state != TASK(RUNNING);
     }
+    mix_backups_calm(l);
 }
 
 static bool has_bad_secret(const struct life *l, const Skep__Task *t)

@@ -8,6 +8,7 @@
 #include "managerd/problems/problems.h"
 #include "common/text.h"
 #include "managerd/store/spec.h"
+#include "test/sim/cluster_backups.h"
 #include "test/sim/cluster_ca.h"
 #include "test/sim/cluster_disks.h"
 #include "test/sim/cluster_files.h"
@@ -82,6 +83,7 @@ struct life {
     struct file_model files;
     bool has_routes;
     struct sim_ca ca;
+    struct sim_backups backups; /* its core is NULL in a seed without a repository */
     struct {
         int64_t recorded_ns;        /* the last scheduled time that has an entry */
         uint64_t started, created;  /* the last run that was started, and that got a task */
@@ -219,6 +221,13 @@ void mix_draw_shared_name(struct life *l, Skep__ServiceSpec *spec);
 bool mix_is_ordering(struct life *l, const struct member *m);
 void mix_routes_event(struct life *l, const struct store_event *ev);
 void mix_pass_weeks(struct life *l);
+
+void mix_backups_begin(struct life *l);
+void mix_backups_command(struct life *l);
+/* Turns the schedule off, and waits for the runs. */
+void mix_backups_calm(struct life *l);
+void mix_backups_end(struct life *l);
+bool mix_backups_concern(const struct life *l, const struct member *m, Skep__BackupRun__Type type);
 
 void mix_plan_only(struct life *l, struct member *m);
 void mix_plan_and_compare(struct life *l);

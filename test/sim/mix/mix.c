@@ -50,6 +50,7 @@ static void on_event(void *ctx, const struct store_event *ev)
     if (l->trace != NULL)
         cluster_trace_event(l->trace, w, ev);
     disks_on_event(l->disks, ev);
+    sim_backups_on_event(&l->backups, ev);
     if (l->restored)
         return;
     if (l->checks_history)
@@ -91,6 +92,7 @@ static void after_transaction(void *ctx)
 static uint64_t after_tick(void *ctx)
 {
     struct life *l = ctx;
+    uint64_t backups_ms = sim_backups_tick(&l->backups);
     const char *broken = disks_tick(l->disks);
 
     if (broken[0] != '\0')
@@ -101,7 +103,7 @@ static uint64_t after_tick(void *ctx)
     if (l->meetings_due)
         mix_note_meetings(l);
     l->meetings_due = false;
-    return disks_due_ms(l->disks);
+    return MIN(backups_ms, disks_due_ms(l->disks));
 }
 
 static void begin(struct life *l, uint64_t seed)
@@ -137,6 +139,8 @@ static void begin(struct life *l, uint64_t seed)
     l->omitted &= (uint32_t)prng_next(&l->dice);
     if (seed % 3 == 1)
         mix_routes_begin(l);
+    if (seed % 4 == 2)
+        mix_backups_begin(l);
     life_tell(l, "a transaction takes up to %u ticks", w->flight_ticks_max);
 }
 
@@ -172,12 +176,14 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
         mix_recover(l);
     if (!life_is_broken(l))
         mix_converge(l);
+    mix_backups_end(l);
     experiment(l);
     mix_pass_weeks(l);
     l->result.store_hash = store_hash(l->world.store);
     disks_detach(l->disks);
     sim_ca_deinit(&l->ca);
     world_deinit(&l->world);
+    sim_backups_deinit(&l->backups);
     arena_deinit(&l->arena);
     return l->result;
 }

@@ -27,6 +27,8 @@ enum mix_feature {
     MIX_NEW_LEADER,
     MIX_PLAN,
     MIX_CERTIFICATE,
+    MIX_BACKUP,
+    MIX_RESTORE,
     MIX_FEATURES
 };
 extern const char *const mix_feature_names[MIX_FEATURES];

@@ -26,6 +26,8 @@ const char *const mix_feature_names[MIX_FEATURES] = {
     [MIX_NEW_LEADER] = "new leader",
     [MIX_PLAN] = "dry run",
     [MIX_CERTIFICATE] = "certificate order",
+    [MIX_BACKUP] = "backup",
+    [MIX_RESTORE] = "restore",
 };
 
 static uint32_t when(bool acts, enum mix_feature feature)
@@ -93,6 +95,8 @@ void mix_note_meetings(struct life *l)
 
         features[m->role] = s != NULL ? features_of(l, m, s) : 0;
         features[m->role] |= when(mix_is_ordering(l, m), MIX_CERTIFICATE);
+        features[m->role] |= when(mix_backups_concern(l, m, BACKUP_TYPE(BACKUP)), MIX_BACKUP) |
+                             when(mix_backups_concern(l, m, BACKUP_TYPE(RESTORE)), MIX_RESTORE);
     }
     for (enum role a = 0; a < ROLES; a++) {
         uint32_t near = 0;

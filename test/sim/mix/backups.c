@@ -1,0 +1,81 @@
+/* Lets backups, checks and restores run beside all else, and checks K7: after the faults every run
+ * ends, and the schedule backs up every volume. */
+#include "common/text_list.h"
+#include "managerd/store/volume_use.h"
+#include "test/sim/mix/life.h"
+
+enum { RUN_MS_MAX = 120 * 1000 };
+
+void mix_backups_begin(struct life *l)
+{
+    sim_backups_init(&l->backups, l->disks);
+    sim_backups_configure(&l->backups, life_pick(l, "*/5 * * * * *|*/20 * * * * *"), "");
+}
+
+void mix_backups_command(struct life *l)
+{
+    if (l->backups.core == NULL || !life_one_in(l, 4))
+        return;
+    const Skep__BackupRun *open = sim_backups_open(&l->backups);
+    const char *what =
+        life_pick(l, "type=BACKUP|type=CHECK|names[0]=data|data|data|wal|shard1|solo");
+    bool restores = strchr(what, '=') == NULL;
+
+    if (restores && l->has_accident)
+        return; /* V5 and V6 do not know that data can come from a repository */
+    if (!restores && open != NULL && life_one_in(l, 2))
+        what = arena_printf(&l->arena, "cancel_id=%s", open->id);
+    life_tell(l, "backup %s %s", restores ? "restore" : "run", what);
+    if ((restores ? sim_backups_restore : sim_backups_request)(&l->backups, what) < 0)
+        life_tell(l, "refused: %s", l->world.e.message);
+}
+
+static void await_runs(struct life *l)
+{
+    for (uint64_t ms = 0; sim_backups_open(&l->backups) != NULL && !life_is_broken(l); ms += 100) {
+        world_run_ms(&l->world, 100);
+        if (ms > RUN_MS_MAX)
+            life_break(l, "K7: a run does not end");
+    }
+}
+
+void mix_backups_calm(struct life *l)
+{
+    if (l->backups.core == NULL)
+        return;
+    sim_backups_configure(&l->backups, "off", "");
+    await_runs(l);
+}
+
+void mix_backups_end(struct life *l)
+{
+    const struct store *s = l->world.store;
+    int64_t since_ns = l->world.wall_ns;
+
+    if (l->backups.core == NULL || life_is_broken(l))
+        return;
+    await_runs(l);
+    sim_backups_configure(&l->backups, "* * * * * *", "");
+    /* A former leader's clock may have been ahead. */
+    world_run_ms(&l->world, l->has_skew ? 30 * 1000 : 3000);
+    mix_backups_calm(l);
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Volume *v = (const Skep__Volume *)o;
+
+        if (v == disks_claimed(l->disks, volume_name(v)) && v->backed_up_at < since_ns)
+            life_break(l, "K7: %s gets no backup", volume_name(v));
+    }
+}
+
+bool mix_backups_concern(const struct life *l, const struct member *m, Skep__BackupRun__Type type)
+{
+    const Skep__BackupRun *run =
+        l->backups.core != NULL ? sim_backups_last(&l->backups, type) : NULL;
+
+    for (size_t i = 0; run != NULL && run->ended_at == 0 && i < run->n_steps; i++) {
+        if (text_list_has(run->steps[i]->service_ids, run->steps[i]->n_service_ids, m->id.s))
+            return true;
+    }
+    return false;
+}
