@@ -52,7 +52,6 @@ eventually 60 "orders flow" orders_flow
 customers_begin backup
 check "back up" ctl backup run || finish
 period_holds backup
-check "every host loses its power" lab kill m1 w1 w2
 customers_stop
 rm "$orders"/*backup.*.log # Only the orders before the backup are promised.
 

@@ -35,11 +35,12 @@ leave_lock() {
     eventually 30 "a restic on $1 has a lock" has_lock && check "it is killed" lab exec "$1" xargs -a /run/restic.pid kill -9
 }
 
-# is_reported TEXT COMMAND: `ctl backup COMMAND`, the status and a message all name the cause.
+# is_reported TEXT COMMAND: `ctl backup COMMAND` and the status name the cause. A message about a volume only points to
+# the status, because its error may quote the output of a service.
 is_reported() {
     refuses "the $2 fails, and says why" "$1" ctl backup "$2"
     eventually 30 "status says so" fails_with "$1" ctl status
-    eventually 60 "a message says so" got_message "$1"
+    eventually 60 "a message says so" got_message "$1|has a failed backup"
     says_not "no message has a secret" 'hush|PRIVATE KEY' cat "$outside/inbox"
 }
 

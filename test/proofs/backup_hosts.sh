@@ -58,7 +58,7 @@ eventually 60 "it runs" tasks_run bad 1 && eventually 30 "its volume is known" n
 before=$(newest_backup pgdata)
 refuses "the run names it" 'volume bad.*failed' ctl backup run
 says_not "the database has a new backup" "^$before\$" newest_backup pgdata
-eventually 60 "a message names it" got_message 'volume bad'
+eventually 60 "a message names it" got_message '"bad".*has a failed backup'
 check "it opts out" ctl service update -d --backup-schedule off bad
 
 echo "  ---- a host without room"
