@@ -28,7 +28,7 @@ my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h fnmatch.h inttyp
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 
 # Folders of one program use those below them.
-my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'common/tls' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
+my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'common/tls' => 1, 'common/restic' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
     'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/watch' => 3.5, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
     'ctl/composefile' => 7, 'ctl/stack' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
     'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/ui' => 7.5, 'ctl/api' => 8);

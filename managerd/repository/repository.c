@@ -1,4 +1,6 @@
 /* Starts, cancels and collects the threads of operations. */
+#include "managerd/repository/repository.h"
+
 #include <string.h>
 #include <utlist.h>
 
