@@ -1,6 +1,7 @@
 /* Runs the backups' core: decides when to look at the store, and stores what has changed. */
-#include "common/message.h"
 #include "managerd/backups/internal.h"
+
+#include "common/message.h"
 #include "managerd/store/restores.h"
 
 enum {
