@@ -2,6 +2,7 @@
  * ends, and the schedule backs up every volume. */
 #include "common/text_list.h"
 #include "managerd/store/volume_use.h"
+#include "managerd/volumes/plan.h"
 #include "test/sim/mix/life.h"
 
 enum { RUN_MS_MAX = 120 * 1000 };
@@ -25,6 +26,11 @@ void mix_backups_command(struct life *l)
         return; /* V5 and V6 do not know that data can come from a repository */
     if (!restores && open != NULL && life_one_in(l, 2))
         what = arena_printf(&l->arena, "cancel_id=%s", open->id);
+    const Skep__Volume *data = disks_claimed(l->disks, "data");
+
+    /* A restore and a move exclude each other, so they meet only in a refusal. */
+    if (strcmp(what, "data") == 0 && data != NULL && volume_moving(data) != NULL)
+        mix_note_moment(l, &l->members[DB], MIX_RESTORE);
     life_tell(l, "backup %s %s", restores ? "restore" : "run", what);
     if ((restores ? sim_backups_restore : sim_backups_request)(&l->backups, what) < 0)
         life_tell(l, "refused: %s", l->world.e.message);
