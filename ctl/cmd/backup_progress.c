@@ -150,8 +150,7 @@ static int conclude(struct ctl *c, const Skep__BackupRun *run)
         if (run->steps[i]->state == STATE(FAILED))
             error = run->steps[i]->error;
     }
-    if (run->cancelled)
-        return ctl_fail(c, "the %s %s was cancelled", name, id);
+    /* A cancel that has taken effect is the run's error. A restore may be completed despite one. */
     if (error != NULL)
         return ctl_fail(c, "the %s %s failed: %s", name, id, terminal_line(&c->arena, error));
     (void)fprintf(c->out, "The %s %s is complete.\n", name, id);

@@ -176,6 +176,17 @@ TEST(a_failed_step_fails_the_command)
     RUN_CTL(1, "the backup r1 failed: full", "backup", "run");
 }
 
+TEST(a_cancel_does_not_hide_what_a_restore_has_done)
+{
+    Skep__BackupRun *run = add("backup_run.id=r1")->backup_run;
+
+    manager.backup_answer = &run->base;
+    spec_set_all(&run->base, &manager.arena, "type=RESTORE ended_at=1h cancelled=true");
+    RUN_CTL(0, "is complete", "backup", "restore", "--volume=v");
+    spec_set_all(&run->base, &manager.arena, "error=full");
+    RUN_CTL(1, "failed: full", "backup", "restore", "--volume=v");
+}
+
 TEST(cancel_ends_only_one_run)
 {
     add("backup_run.id=a backup_run.ended_at=1h");
