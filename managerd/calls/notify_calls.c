@@ -277,6 +277,14 @@ void receiver_test_call(struct incoming *in)
         incoming_fail(in, -ERR_NOT_FOUND, &e);
         return;
     }
+    if (backup_is_rehearsal(replica_store(calls->replica))) {
+        incoming_fail(in,
+                      err_set(&e, ERR_PRECONDITION,
+                              "this cluster is a rehearsal, and sends no message; test the "
+                              "receiver in the real cluster"),
+                      &e);
+        return;
+    }
     struct channel *ch = channel_of(calls, r);
 
     if (ch->test != NULL) {
