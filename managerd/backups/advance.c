@@ -53,6 +53,16 @@ static bool is_being_restored(const struct backup_pass *p, const Skep__BackupIte
     return false;
 }
 
+/* A snapshot of such data would be the newest one, which the next restore takes. */
+static bool is_half_restored(const struct store *s, const struct backup_item *it)
+{
+    for (size_t i = 0; it->item->type != ITEM(IMAGE) && i < it->service_count; i++) {
+        if (restore_has_left_stopped(s, store_service(s, it->service_ids[i])))
+            return true;
+    }
+    return false;
+}
+
 static struct obstacle find_obstacle(const struct backup_pass *p, const struct backup_item *it)
 {
     const Skep__Node *node = store_node(p->env->store, it->node_id);
@@ -70,6 +80,8 @@ static struct obstacle find_obstacle(const struct backup_pass *p, const struct b
         return (struct obstacle){ text, node == NULL || node_is_ready(node) ? 0 : PATIENCE_NS };
     if (is_being_restored(p, it->item))
         return (struct obstacle){ "it is being restored", HOUR_NS };
+    if (is_half_restored(p->env->store, it))
+        return (struct obstacle){ "it is not completely restored; run the restore again", 0 };
     if (v != NULL && volume_holds_tasks(v))
         return (struct obstacle){ "it is being moved", HOUR_NS };
     if (v != NULL && volume_is_missing(v))

@@ -417,10 +417,27 @@ static bool may_start(const struct pass *p, const char *id)
     return all_new || (all_old && has_run);
 }
 
+/* A service that was stopped beforehand has no START step. It needs a failed one if its data is
+ * mixed, because that is what refuses a later start. */
+static void hold_stopped_services(struct pass *p)
+{
+    const Skep__BackupStep *stop;
+
+    for (size_t at = 0; (stop = next_step(p, ACTION(STOP), &at)) != NULL;) {
+        const Skep__Service *service = store_service(p->env->store, stop->service_ids[0]);
+
+        if (service != NULL && compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) == NULL &&
+            !may_start(p, service->id))
+            (void)service_step(p, ACTION(START), service->id);
+    }
+}
+
 static void start_services(struct pass *p)
 {
     Skep__BackupStep *step;
 
+    if (p->run->type == SKEP__BACKUP_RUN__TYPE__RESTORE)
+        hold_stopped_services(p);
     for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;) {
         if (!is_open(step) || store_tx_full(p->tx))
             continue;

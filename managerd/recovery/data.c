@@ -103,6 +103,7 @@ static bool has_step(const Skep__BackupRun *run, const char *path, bool activate
 static bool is_wanted(const struct import *im, const struct restore_part *part, bool is_absent)
 {
     const char *path = part->snapshot->item->path;
+    bool is_awaited = false;
 
     if (!im->only_data)
         return import_is_whole(im) || part->service_count > 0;
@@ -111,12 +112,16 @@ static bool is_wanted(const struct import *im, const struct restore_part *part, 
             return false;
     }
     for (size_t i = 0; i < part->service_count && !is_absent; i++) {
-        const Skep__Service *service = store_service(im->trial, part->service_ids[i]);
+        const Skep__Service *service =
+            import_counterpart(im, store_service(im->former, part->service_ids[i]));
 
-        if (service == NULL || !import_awaits_start(service))
+        if (service == NULL)
+            continue;
+        if (strcmp(service->id, part->service_ids[i]) != 0 || !import_awaits_start(service))
             return false;
+        is_awaited = true;
     }
-    return has_step(im->earlier, path, false) && (is_absent || part->service_count > 0);
+    return has_step(im->earlier, path, false) && (is_absent || is_awaited);
 }
 
 /* ---- volumes ---- */
@@ -293,26 +298,6 @@ void import_volume(struct import *im, const void *object)
 
 /* ---- folders ---- */
 
-static bool folder_is_taken(const struct import *im, const struct restore_part *part)
-{
-    const char *path = part->snapshot->item->name;
-
-    for (size_t i = 0; i < im->items.count; i++) {
-        const struct backup_item *other = &im->items.items[i];
-        const Skep__Node *node = import_node_for(im, other->node_id);
-
-        if (other->item == part->snapshot->item)
-            break;
-        if (other->item->type == TYPE(FOLDER) && node != NULL &&
-            strcmp(node->id, part->node_id) == 0 &&
-            strcmp(other->item->hostname, part->snapshot->item->hostname) != 0 &&
-            (bind_path_below(path, other->item->name) != NULL ||
-             bind_path_below(other->item->name, path) != NULL))
-            return true;
-    }
-    return false;
-}
-
 static bool folder_is_item(const struct import *im, const char *service_id, const char *path)
 {
     for (size_t i = 0; i < im->items.count; i++) {
@@ -357,7 +342,7 @@ void import_folders(struct import *im)
             add_failure(
                 im, &part,
                 "it has no backup up to that time; provide the folder, and start its services");
-        else if (folder_is_taken(im, &part))
+        else if (import_folder_is_taken(im, it, import_node_for(im, it->node_id), i))
             add_failure(im, &part,
                         "its node gets this path from another host; a recovery onto more nodes, or "
                         "with another --map, avoids this");

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/model/bind_rules.h"
 #include "common/model/node.h"
 #include "managerd/recovery/internal.h"
 #include "managerd/store/constraint.h"
@@ -139,6 +140,36 @@ static bool volumes_collide(const struct import *im, const struct import_host *h
     return false;
 }
 
+bool import_folder_is_taken(const struct import *im, const struct backup_item *folder,
+                            const Skep__Node *node, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct backup_item *other = &im->items.items[i];
+
+        if (other->item->type == SKEP__BACKUP_ITEM__TYPE__FOLDER &&
+            strcmp(other->node_id, folder->node_id) != 0 &&
+            (bind_path_below(folder->item->name, other->item->name) != NULL ||
+             bind_path_below(other->item->name, folder->item->name) != NULL) &&
+            import_node_for(im, other->node_id) == node)
+            return true;
+    }
+    return false;
+}
+
+static bool folders_collide(const struct import *im, const struct import_host *host,
+                            const Skep__Node *node)
+{
+    for (size_t i = 0; i < im->items.count; i++) {
+        const struct backup_item *it = &im->items.items[i];
+
+        if (it->item->type == SKEP__BACKUP_ITEM__TYPE__FOLDER &&
+            strcmp(it->node_id, host->id) == 0 &&
+            import_folder_is_taken(im, it, node, im->items.count))
+            return true;
+    }
+    return false;
+}
+
 /* Tells whether a service with mounts on the host asks for a role or a platform that the node
  * lacks. Names and labels do not count, because they move with the host. */
 static bool strands_service(const struct import *im, const struct import_host *host,
@@ -171,7 +202,7 @@ static uint64_t cost_of(const struct import *im, const struct import_host *host,
     enum { OTHER_ROLE = 1, PER_HOST = 2, STRANDED = 1 << 20, COLLISION = 1 << 21 };
     uint64_t cost = 0;
 
-    if (volumes_collide(im, host, node))
+    if (volumes_collide(im, host, node) || folders_collide(im, host, node))
         cost += COLLISION;
     if (strands_service(im, host, node))
         cost += STRANDED;

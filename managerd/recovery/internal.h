@@ -81,6 +81,10 @@ int import_map_hosts(struct import *im) MUST_CHECK;
 /* Returns the node in the place of a former one, by its id or name, or NULL. */
 const Skep__Node *import_node_for(const struct import *im, const char *former);
 bool import_node_is_usable(const Skep__Node *node);
+/* Tells whether one of the first `count` items is a folder of another host that overlaps this one
+ * and goes to the node. */
+bool import_folder_is_taken(const struct import *im, const struct backup_item *folder,
+                            const Skep__Node *node, size_t count);
 void import_node_labels(struct import *im);
 
 /* Each of these gets one object of the former state. */

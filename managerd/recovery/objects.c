@@ -94,6 +94,7 @@ void import_repository(struct import *im)
         record->first_seen_at = im->env->wall_ns;
         record->tried_at = im->env->wall_ns;
         record->error = (char *)"";
+        record->snapshot_id = (char *)""; /* retention may have removed it since */
         if (node != NULL)
             record->item->hostname = (char *)object_name(&node->base);
     }

@@ -34,14 +34,17 @@ bool restore_holds_volume(const struct store *s, const char *name)
     return false;
 }
 
-/* A recovery also leaves a service stopped whose data it has not touched. */
-static bool may_be_mixed(const Skep__BackupRun *run, const char *service_id)
+/* A recovery also leaves a service stopped for an image, or for data that has no backup. Only the
+ * operator can provide those, and may then start it. */
+static bool lacks_data(const Skep__BackupRun *run, const char *service_id)
 {
     for (size_t i = 0; i < run->n_steps; i++) {
         const Skep__BackupStep *step = run->steps[i];
 
-        if (step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE &&
-            step->state == SKEP__BACKUP_STEP__STATE__FAILED &&
+        if ((step->action == SKEP__BACKUP_STEP__ACTION__FETCH ||
+             step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE) &&
+            step->state != SKEP__BACKUP_STEP__STATE__DONE && step->snapshot->id[0] != '\0' &&
+            step->snapshot->item->type != SKEP__BACKUP_ITEM__TYPE__IMAGE &&
             text_list_has(step->service_ids, step->n_service_ids, service_id))
             return true;
     }
@@ -65,8 +68,8 @@ bool restore_has_left_stopped(const struct store *s, const Skep__Service *servic
             if (step->action == SKEP__BACKUP_STEP__ACTION__START &&
                 text_list_has(step->service_ids, step->n_service_ids, service->id)) {
                 last = run;
-                failed = step->state == SKEP__BACKUP_STEP__STATE__FAILED &&
-                         may_be_mixed(run, service->id);
+                failed =
+                    step->state == SKEP__BACKUP_STEP__STATE__FAILED && lacks_data(run, service->id);
             }
         }
     }

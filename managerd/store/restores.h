@@ -10,7 +10,7 @@ const Skep__BackupRun *restore_under_way(const struct store *s);
  * and it must stay on its node. */
 bool restore_holds_volume(const struct store *s, const char *name);
 /* Tells whether the last restore that was to start the service could not, because its data may be
- * partly old and partly new. */
+ * absent, or partly old and partly new. */
 bool restore_has_left_stopped(const struct store *s, const Skep__Service *service);
 /* Fail if a restore holds the volume, or keeps the service stopped. */
 int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;

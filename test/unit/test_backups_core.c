@@ -381,6 +381,21 @@ TEST(a_restore_goes_before_a_backup)
     settle(5000);
 }
 
+TEST(half_restored_data_does_not_become_the_newest_backup)
+{
+    (void)run("");
+    b.failing = OF(ACTIVATE);
+    b.failing_name = "wal";
+    ck_assert_int_eq(sim_backups_restore(&b, "data"), 0);
+    (void)finish();
+    b.failing = 0;
+    contains(run(""), "not completely restored");
+    ck_assert_uint_eq(snapshots("data"), 1);
+    ck_assert_int_eq(sim_backups_restore(&b, "data"), 0);
+    (void)finish();
+    ck_assert_str_eq(run(""), "");
+}
+
 TEST(a_cancelled_run_completes_nothing)
 {
     hang_at(OF(UPLOAD));

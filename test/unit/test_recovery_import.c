@@ -10,6 +10,7 @@
 #include "managerd/control/validate.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/recovery/recovery.h"
+#include "managerd/store/restores.h"
 #include "managerd/store/volume_use.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/spec_text.h"
@@ -326,6 +327,76 @@ TEST(labels_constraints_and_folders_follow_their_host)
     ck_assert_str_eq(compose_label(spec, BINDS_LABEL_NODE), "id-y");
     ck_assert_str_eq(compose_label(spec, BINDS_LABEL_HOSTNAME), "y");
     ck_assert_str_eq(store_node(now->s, "id-y")->spec->annotations->labels[0]->value, "ssd");
+}
+
+static void add_tied_service(const char *name, const char *host, const char *folder)
+{
+    add_service(
+        &old, name,
+        arena_printf(&old.arena,
+                     "annotations.labels[0].key=" BINDS_LABEL_NODE
+                     " annotations.labels[0].value=id-%s task.container.mounts[0].target=/f "
+                     "task.container.mounts[0].source=%s",
+                     host, folder));
+}
+
+static bool may_start(const char *name)
+{
+    return restore_check_start(now->s, store_service(now->s, name), &error) == 0;
+}
+
+TEST(a_service_does_not_start_on_the_folder_of_another_host)
+{
+    add_tied_service("one", "a", "/srv/files");
+    add_tied_service("two", "b", "/srv/files/two");
+    back_up(NULL);
+    for (int i = 0; i < 2; i++) {
+        recover_fully(NULL);
+        ck_assert(is_started("one") && !is_started("two"));
+        ck_assert(!may_start("two"));
+    }
+}
+
+TEST(hosts_with_the_same_folder_get_different_nodes)
+{
+    add_node(&old, "c");
+    add_node(now, "y");
+    add_tied_service("s1", "a", "/srv/files");
+    add_tied_service("s2", "b", "/srv/other");
+    add_tied_service("s3", "c", "/srv/files");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_str_eq(run->error, "");
+}
+
+TEST(only_a_folder_without_a_backup_is_left_to_the_operator)
+{
+    add_tied_service("one", "a", "/srv/damaged");
+    add_tied_service("two", "a", "/srv/new");
+    back_up("/srv/new");
+    recover_fully("/srv/damaged");
+    ck_assert(!may_start("one") && may_start("two"));
+}
+
+TEST(a_shared_folder_comes_back_after_one_of_its_services_was_removed)
+{
+    add_tied_service("one", "a", "/srv/files");
+    add_tied_service("two", "a", "/srv/files");
+    back_up(NULL);
+    recover_fully("/srv/files");
+    ck_assert_int_eq(fixture_remove(now, KIND(SERVICE), "two"), 0);
+    recover_fully(NULL);
+    ck_assert_str_eq(fetched(), "/srv/files@id-x ");
+}
+
+/* The records in a state name the backup before it, which retention may have removed. */
+TEST(no_check_samples_a_snapshot_of_the_former_records)
+{
+    edit(&old, KIND(BACKUP_REPOSITORY), "r",
+         "records[0].item.path=/skep/volumes/orders records[0].snapshot_id=forgotten");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_str_eq(backup_repository(now->s)->records[0]->snapshot_id, "");
 }
 
 TEST(fewer_hosts_name_what_does_not_fit)

@@ -267,6 +267,19 @@ TEST(a_service_that_was_stopped_stays_so)
     ck_assert(is_stopped("db") && is_new("data") && may_start_db());
 }
 
+TEST(a_service_that_was_stopped_does_not_start_on_mixed_data)
+{
+    change(SKEP__KIND__KIND_SERVICE, "db", "run_state=RUN_STOPPED");
+    begin();
+    succeed(HALF_ACTIVATED);
+    ck_assert(end_job(ACTION(ACTIVATE), STATE(FAILED)));
+    succeed(ALL);
+    ck_assert(!may_start_db());
+    begin();
+    succeed(ALL);
+    ck_assert(may_start_db());
+}
+
 TEST(a_service_that_arrives_meanwhile_is_stopped_too)
 {
     begin();

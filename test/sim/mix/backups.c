@@ -1,6 +1,7 @@
 /* Lets backups, checks and restores run beside all else, and checks K7: after the faults every run
  * ends, and the schedule backs up every volume. */
 #include "common/text_list.h"
+#include "managerd/backups/items.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/plan.h"
 #include "test/sim/mix/life.h"
@@ -53,6 +54,18 @@ void mix_backups_calm(struct life *l)
     await_runs(l);
 }
 
+/* Nobody repeats a restore that has failed halfway, and its data must get no backup. */
+static bool is_half_restored(struct life *l, const Skep__Volume *v)
+{
+    const struct backup_items all = backup_items_find(&l->arena, l->world.store);
+
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.items[i].volume == v && all.items[i].record != NULL)
+            return strstr(all.items[i].record->error, "not completely restored") != NULL;
+    }
+    return false;
+}
+
 void mix_backups_end(struct life *l)
 {
     const struct store *s = l->world.store;
@@ -69,7 +82,8 @@ void mix_backups_end(struct life *l)
          o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
 
-        if (v == disks_claimed(l->disks, volume_name(v)) && v->backed_up_at < since_ns)
+        if (v == disks_claimed(l->disks, volume_name(v)) && v->backed_up_at < since_ns &&
+            !is_half_restored(l, v))
             life_break(l, "K7: %s gets no backup", volume_name(v));
     }
 }
