@@ -290,6 +290,28 @@ static bool is_covered(const struct folder_use *all, const struct folder_use *us
     return false;
 }
 
+/* A project may have one folder on several hosts. Like volumes, each keeps its recorded path. */
+static const char *folder_path(const struct finder *f, const struct folder_use *all,
+                               const struct backup_item *it)
+{
+    const Skep__BackupItem *item = it->item;
+    /* A label may hold any text. */
+    const char *owner = volume_name_valid(item->stack) ? item->stack : item->service;
+    const char *plain = arena_printf(f->arena, "/skep/folders/%s%s", owner, item->name);
+    const char *suffixed = arena_printf(f->arena, "%s@%s", plain, item->service);
+    const Skep__BackupRecord *record = backup_record_find(f->repository, plain);
+
+    if (backup_record_find(f->repository, suffixed) != NULL ||
+        backup_items_get(&f->all, plain) != NULL)
+        return suffixed;
+    for (const struct folder_use *use = all; record != NULL && use != NULL; use = use->next) {
+        if (strcmp(use->node_id, it->node_id) != 0 && strcmp(use->path, item->name) == 0 &&
+            strcmp(object_name(&use->service->base), record->item->service) == 0)
+            return suffixed;
+    }
+    return plain;
+}
+
 static void add_folders(struct finder *f)
 {
     const struct folder_use *all = find_folder_uses(f);
@@ -304,10 +326,7 @@ static void add_folders(struct finder *f)
             if (folder_contains(use, other) || folder_contains(other, use))
                 add_user(f, &it, other->service, other->schedule);
         }
-        /* A label may hold any text. */
-        const char *owner = volume_name_valid(it.item->stack) ? it.item->stack : it.item->service;
-
-        add_item(f, it, arena_printf(f->arena, "/skep/folders/%s%s", owner, use->path));
+        add_item(f, it, folder_path(f, all, &it));
     }
 }
 

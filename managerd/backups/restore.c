@@ -8,12 +8,9 @@
 #include "common/model/node.h"
 #include "common/model/task.h"
 #include "common/text_list.h"
-#include "managerd/backups/restore_data.h"
+#include "managerd/backups/internal.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
-
-#define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
-#define STATE(name) SKEP__BACKUP_STEP__STATE__##name
 
 struct pass {
     const struct core_env *env;
@@ -86,11 +83,6 @@ static Skep__BackupStep *data_step(const struct pass *p, Skep__BackupStep__Actio
             break;
     }
     return step;
-}
-
-static bool is_open(const Skep__BackupStep *step)
-{
-    return step->state == STATE(WAITING) || step->state == STATE(RUNNING);
 }
 
 /* Tells whether an action is in a state for data that succeeds or fails together with that of
@@ -239,7 +231,7 @@ static void advance_fetches(struct pass *p)
             fail(step, "its node was removed");
     }
     for (size_t at = 0; (step = next_step(p, ACTION(FETCH), &at)) != NULL;) {
-        if (is_open(step) && is_given_up(p, step))
+        if (backup_step_is_open(step) && is_given_up(p, step))
             step->state = STATE(SKIPPED);
         else if (step->state == STATE(WAITING))
             begin(p, step);
@@ -326,7 +318,7 @@ static void end_stops(struct pass *p)
     Skep__BackupStep *step;
 
     for (size_t at = 0; (step = next_step(p, ACTION(STOP), &at)) != NULL;) {
-        if (is_open(step))
+        if (backup_step_is_open(step))
             step->state = step->state == STATE(RUNNING) ? STATE(DONE) : STATE(SKIPPED);
     }
 }
@@ -439,7 +431,7 @@ static void start_services(struct pass *p)
     if (p->run->type == SKEP__BACKUP_RUN__TYPE__RESTORE)
         hold_stopped_services(p);
     for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;) {
-        if (!is_open(step) || store_tx_full(p->tx))
+        if (!backup_step_is_open(step) || store_tx_full(p->tx))
             continue;
         const Skep__Service *service = store_service(p->env->store, step->service_ids[0]);
 

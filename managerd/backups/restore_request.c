@@ -7,15 +7,12 @@
 #include "common/model/image_name.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
-#include "managerd/backups/items.h"
-#include "managerd/backups/restore_data.h"
+#include "managerd/backups/internal.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/restores.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/volumes/plan.h"
-
-#define ITEM(name) SKEP__BACKUP_ITEM__TYPE__##name
 
 struct planner {
     const struct core_env *env;
@@ -70,6 +67,25 @@ static bool mounts(const struct planner *p, const Skep__Service *service,
     return false;
 }
 
+static bool was_left_out_by_recovery(const struct store *s, const Skep__BackupItem *item)
+{
+    uint64_t version = 0;
+    bool left_out = false;
+
+    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+        for (size_t i = 0; i < run->n_steps && run->meta->version > version; i++) {
+            const Skep__BackupStep *step = run->steps[i];
+
+            if (step->action != ACTION(ACTIVATE) || !same(step->snapshot->item->path, item->path) ||
+                (run->type != RUN(RECOVERY) && step->state != STATE(DONE)))
+                continue;
+            version = run->meta->version;
+            left_out = step->state != STATE(DONE);
+        }
+    }
+    return left_out;
+}
+
 /* What one service writes must go back to the same moment, as a database's files and its log do.
  * All of a group comes along from a lost host, and if no service is left to tell what it writes. */
 static bool must_come_along(const struct planner *p, const struct backup_item *a,
@@ -81,6 +97,10 @@ static bool must_come_along(const struct planner *p, const struct backup_item *a
         const Skep__Service *service = store_service(p->env->store, a->service_ids[i]);
 
         if (mounts(p, service, a->item, true) && mounts(p, service, b->item, true))
+            return true;
+        /* This run starts the service, which also needs what it only reads. */
+        if (restore_has_left_stopped(p->env->store, service) &&
+            was_left_out_by_recovery(p->env->store, b->item))
             return true;
     }
     return a->service_count + b->service_count == 0 ||

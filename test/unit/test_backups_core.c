@@ -266,6 +266,19 @@ TEST(only_the_outermost_data_folders_of_tied_services_are_items)
     ck_assert_uint_eq(snapshots("data"), 0);
 }
 
+TEST(equal_folders_of_several_hosts_keep_their_paths)
+{
+    create("web", TIED BIND(0) "/srv/c");
+    (void)run("");
+    create("api", TIED BIND(0) "/srv/c annotations.labels[0].value=n1");
+    create("mail", TIED BIND(0) "/srv/c annotations.labels[0].value=n2");
+    (void)run("");
+    ck_assert_str_eq(item("folders/shop/srv/c")->node_id, "n0");
+    ck_assert_int_eq(world_service_remove(w, "web"), 0);
+    ck_assert_ptr_null(item("folders/shop/srv/c"));
+    ck_assert_str_eq(item("folders/shop/srv/c@api")->node_id, "n1");
+}
+
 TEST(a_stopped_service_has_its_volumes_backed_up_but_no_dump)
 {
     create("pg", DATA "tables backup.dump=pg_dump");

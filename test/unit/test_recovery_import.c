@@ -389,6 +389,27 @@ TEST(a_shared_folder_comes_back_after_one_of_its_services_was_removed)
     ck_assert_str_eq(fetched(), "/srv/files@id-x ");
 }
 
+TEST(a_volume_brings_along_what_its_recovery_has_left_out)
+{
+    Skep__BackupRestoreRequest of_volume = SKEP__BACKUP_RESTORE_REQUEST__INIT;
+
+    add_service(
+        &old, "db",
+        MOUNT("orders") "annotations.labels[0].key=" BINDS_LABEL_NODE
+                        " annotations.labels[0].value=id-a task.container.mounts[1].target=/f "
+                        "task.container.mounts[1].source=/srv/conf "
+                        "task.container.mounts[1].read_only=true");
+    add_volume("orders", "a", "db", 1);
+    back_up(NULL);
+    recover_fully("orders");
+    const struct restore_query q = { &of_volume, snapshots, snapshot_count };
+    const struct core_env env = present_env();
+
+    of_volume.volume = (char *)"orders";
+    ck_assert_int_eq(restore_plan_request(&env, &now->arena, &q, &run, &error), 0);
+    ck_assert_str_eq(fetched(), "orders@id-x /srv/conf@id-x ");
+}
+
 /* The records in a state name the backup before it, which retention may have removed. */
 TEST(no_check_samples_a_snapshot_of_the_former_records)
 {
