@@ -5,11 +5,21 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agentd/engine/docker/json.h"
 #include "agentd/volumes/pause/freezer.h"
 #include "common/clock.h"
 #include "common/text.h"
+
+/* A file in the run folder with the container and the exec of the one command that may run. */
+#define RECORD "backup-command"
+
+/* Without pipefail, `pg_dump | gzip` succeeds when pg_dump fails. Debian 12's sh lacks it. */
+static const char dump_launcher[] =
+    "for shell in sh bash; do "
+    "$shell -o pipefail -c : 2>/dev/null && exec $shell -o pipefail -c \"$0\"; "
+    "done; exec sh -c \"$0\"";
 
 enum {
     SILENCE_S_DEFAULT = 60 * 60,
@@ -19,6 +29,7 @@ enum {
     HEADER_BYTES = 8,
     STREAM_OUTPUT = 1,
     TAIL_BYTES = 150,
+    RECORD_BYTES_MAX = 256,
 };
 
 struct command {
@@ -91,8 +102,9 @@ static bool is_over(void *command)
 static int create(struct command *c, const char *script, struct err *e)
 {
     struct arena *a = &c->job->arena;
-    json_t *request = json_pack("{s:b,s:b,s:[s,s,s]}", "AttachStdout", 1, "AttachStderr", 1, "Cmd",
-                                "sh", "-c", script);
+    json_t *request =
+        json_pack("{s:b,s:b,s:[s,s,s*,s]}", "AttachStdout", 1, "AttachStderr", 1, "Cmd", "sh", "-c",
+                  c->output != NULL ? dump_launcher : NULL, script);
     CLEANUP_FREE char *body = json_dumps(request, JSON_COMPACT);
     CLEANUP_BUF struct buf answer = BUF_INIT(ENGINE_BODY_BYTES_MAX);
     const struct engine_client_request call = { .method = "POST",
@@ -144,6 +156,25 @@ static void stop(const struct command *c)
     if (cgroup != NULL && kill(-pid, SIGKILL) < 0)
         (void)kill(pid, SIGKILL);
     json_decref(state);
+}
+
+static const char *record_path(struct backup_job *job)
+{
+    return arena_printf(&job->arena, "%s/" RECORD, job->o->run_dir);
+}
+
+void backup_stop_former_command(struct backup_job *job)
+{
+    CLEANUP_BUF struct buf record = BUF_INIT(RECORD_BYTES_MAX);
+
+    if (buf_read_file(&record, record_path(job), NULL) < 0)
+        return;
+    char *exec_id = arena_strdup(&job->arena, buf_str(&record));
+    const char *container = strsep(&exec_id, " ");
+
+    if (exec_id != NULL && container_id_valid(container) && container_id_valid(exec_id))
+        stop(&(struct command){ .job = job, .container = container, .exec_id = exec_id });
+    (void)unlink(record_path(job));
 }
 
 /* Returns 1 while the command runs. */
@@ -203,10 +234,14 @@ int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
         (void)poll(NULL, 0, POLL_MS);
     if (rc == 0)
         rc = create(&c, command->value, e);
+    if (rc == 0)
+        rc = buf_replace_file(job->o->run_dir, RECORD,
+                              arena_printf(&job->arena, "%s %s", c.container, c.exec_id), e);
     if (rc == 0) {
         rc = run(&c, e);
         if (rc < 0)
             stop(&c);
+        (void)unlink(record_path(job));
     }
     if (rc == 0 && output != NULL && output->size_bytes == 0)
         rc = err_set(e, ERR_PRECONDITION, "it printed nothing; a dump must go to standard output");

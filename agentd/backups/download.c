@@ -13,6 +13,7 @@
 
 #include "agentd/volumes/disk_room.h"
 #include "common/folder.h"
+#include "common/restic/snapshots.h"
 #include "common/spawn.h"
 #include "common/text.h"
 
@@ -35,7 +36,7 @@ static int run_restic(struct backup_job *job, struct restic_command c, const cha
 {
     const char *id = job->spec->step->snapshot->id;
 
-    if (id[0] == '\0' || id[strspn(id, "0123456789abcdef")] != '\0' || job->item->path[0] != '/')
+    if (!restic_is_id(id) || job->item->path[0] != '/')
         return err_set(e, ERR_INVALID, "the snapshot has an invalid id or path");
     struct restic *r = backup_start_restic(job, c);
     int rc = backup_wait_restic(job, r, disk, e);

@@ -57,6 +57,8 @@ int backup_cancel_fd(const struct backup_job *job);
 /* Runs an entry of the job's commands. Only a dump has an output. */
 int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
                        struct backup_spool *output, struct err *e) MUST_CHECK;
+/* Ends the command that was running when the agent was killed. */
+void backup_stop_former_command(struct backup_job *job);
 /* Uploads the snapshot in the job's status, and gives it its id. */
 int backup_snapshot(struct backup_job *job, const struct volumes_view *view,
                     struct err *e) MUST_CHECK;
@@ -70,7 +72,8 @@ int backup_check(const struct backup_job *job, struct err *e) MUST_CHECK;
 /* Fails unless the host's engine-calls allow `what`, such as "a restore". */
 int backup_check_calls(const struct backup_job *job, enum engine_calls needed, const char *what,
                        struct err *e) MUST_CHECK;
-/* Fails if a task could not mount this path for writing. A missing path passes. */
+/* Fails if a task could not mount this path for writing, or if it contains the repository. A
+ * missing path passes. */
 int backup_check_path(const struct backup_job *job, const char *path, struct err *e) MUST_CHECK;
 /* Fills in the socket and the cancel. A status from 300 on is an error, and 404 -ERR_NOT_FOUND. */
 int backup_call_engine(struct backup_job *job, struct engine_client_request c,

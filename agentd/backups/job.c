@@ -2,12 +2,14 @@
 #include "agentd/backups/internal.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/executor/executor.h"
 #include "agentd/volumes/disk_room.h"
 #include "common/clock.h"
 #include "common/fd.h"
+#include "common/model/bind_rules.h"
 #include "common/utf8.h"
 
 enum { CACHE_ROOM_BYTES = 1 << 30, ENGINE_SILENCE_S = 10 * 60 };
@@ -39,6 +41,17 @@ int backup_check_calls(const struct backup_job *job, enum engine_calls needed, c
                    what, engine_calls_names[needed], engine_calls_names[job->o->engine_calls]);
 }
 
+/* Each backup of such a folder would store all earlier ones, and a restore would set them aside. */
+static bool contains_repository(const char *path, const char *address)
+{
+    if (strncmp(address, "local:", strlen("local:")) == 0)
+        address += strlen("local:");
+    CLEANUP_FREE char *repository = address[0] == '/' ? realpath(address, NULL) : NULL;
+    CLEANUP_FREE char *folder = realpath(path, NULL);
+
+    return repository != NULL && folder != NULL && bind_path_below(repository, folder) != NULL;
+}
+
 int backup_check_path(const struct backup_job *job, const char *path, struct err *e)
 {
     const struct executor_options host = { .engine_socket = job->o->engine_socket,
@@ -48,6 +61,11 @@ int backup_check_path(const struct backup_job *job, const char *path, struct err
 
     if (path[0] != '/' || job->item->name[0] != '/')
         return err_set(e, ERR_INVALID, "%.100s is not an absolute path", job->item->name);
+    if (contains_repository(path, job->spec->access->repository))
+        return err_set(e, ERR_PRECONDITION,
+                       "%.100s contains the repository; move the repository, or leave the folder "
+                       "out with --backup-volume PATH=off",
+                       job->item->name);
     if (!executor_guards(&host, backup_engine_paths(job), path))
         return 0;
     return err_set(e, ERR_PERMISSION,

@@ -8,12 +8,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/folder.h"
+#include "common/model/bind_rules.h"
 #include "common/spawn.h"
 
 struct places {
@@ -93,16 +95,24 @@ static int make_parents(const char *path, struct err *e)
     return rc;
 }
 
+/* A mount within the folder would move aside with it, and cover the restored files after a reboot.
+ */
 static int check_movable(const struct backup_job *job, const char *path, struct err *e)
 {
-    struct statx st;
+    CLEANUP_FILE FILE *mounts = fopen("/proc/self/mounts", "re");
+    char line[2 * PATH_MAX];
+    struct mntent mount;
 
-    if (statx(AT_FDCWD, path, 0, 0, &st) < 0 || (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)
-        return 0;
-    return err_set(e, ERR_PRECONDITION,
-                   "%.80s is a mount point, and cannot be set aside; make it a link to a folder "
-                   "on that disk, or get the files with 'restic restore %.8s'",
-                   path, job->spec->step->snapshot->id);
+    if (mounts == NULL)
+        return err_errno(e, errno, "cannot read the host's mounts");
+    while (getmntent_r(mounts, &mount, line, sizeof(line)) != NULL) {
+        if (bind_path_below(mount.mnt_dir, path) != NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "%.80s is a mount point, and cannot be set aside; bind a folder "
+                           "on that disk instead, or get the files with 'restic restore %.8s'",
+                           mount.mnt_dir, job->spec->step->snapshot->id);
+    }
+    return 0;
 }
 
 static int fetch(struct backup_job *job, const struct places *p, struct err *e)

@@ -162,6 +162,7 @@ void backup_upload(struct backup_job *first)
         job->status.n_snapshots = 1;
         count++;
     }
+    backup_stop_former_command(first);
     /* A backup reads files, as `docker cp` does. Every node may have the cluster's images. */
     if (first->item->type != BACKUP_ITEM(IMAGE))
         rc = backup_check_calls(first, ENGINE_CALLS_EXEC, "a backup", &e);

@@ -83,8 +83,7 @@ static bool belongs_to_host(const char *path, bool read_only)
     return bind_path_is_system(path);
 }
 
-/* Removes ".", ".." and needless slashes. The root becomes "". */
-static const char *normalize(struct arena *a, const char *path)
+const char *bind_path_normalize(struct arena *a, const char *path)
 {
     char *clean = arena_alloc(a, strlen(path) + 1), *end = clean;
 
@@ -120,7 +119,7 @@ const char *bind_data_path(struct arena *a, const Skep__ServiceSpec *spec, const
         path = driver_option(m, "device");
     if (path[0] != '/')
         return NULL;
-    path = normalize(a, path);
+    path = bind_path_normalize(a, path);
     const char *suffix = strrchr(path, '.');
     bool in_project = dir != NULL && strlen(dir) > 1 && bind_path_below(path, dir) != NULL;
 

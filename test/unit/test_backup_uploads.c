@@ -1,6 +1,7 @@
 /* Tests the agent's uploads with real restic and real folders. */
 #include "test/lib/copies_rig.h"
 
+#include <jansson.h>
 #include <sys/mman.h>
 
 #include "agentd/backups/backups.h"
@@ -49,6 +50,7 @@ static void setup(void)
                                         .on_status = ignore };
     a.options.quiet_ms = UINT32_MAX;
     job_count = 0;
+    answer(&a, "GET /volumes?", 200, "{}");
     answer(&a, LIST, 200, USERS("paused"));
     answer_once(&a, LIST, USERS("running"));
 }
@@ -287,4 +289,90 @@ TEST(a_cancel_resumes_the_containers_and_removes_the_copy_and_that_of_a_crash)
     wait_for_requests(&a, RESUME, 1);
     while (access("a/skep-copies/tmp-backup", F_OK) == 0)
         turn();
+}
+
+TEST(a_container_that_writes_a_folder_through_a_volume_is_paused)
+{
+    sh("mkdir folder");
+    answer(&a, "GET /volumes?", 200,
+           arena_printf(&arena,
+                        "{\"Volumes\":[{\"Name\":\"db\",\"Options\":{\"o\":\"bind\",\"device\":\"%"
+                        "s/./folder/\"}}]}",
+                        dir));
+    (void)add(ITEM(FOLDER), "folder");
+    start();
+    wait_for_requests(&a, LIST, 2);
+    ck_assert_uint_eq(fake_engine_count(a.engine, PAUSE), 1);
+}
+
+TEST(a_volume_that_is_removed_meanwhile_is_not_stored_as_empty)
+{
+    sh(RESTIC "init");
+    (void)add(ITEM(VOLUME), "db");
+    start();
+    wait_for_requests(&a, LIST, 1);
+    sh("rm -r " DATA "; mkdir " DATA);
+    fails(result(0)->error, "was removed or replaced", true);
+}
+
+TEST(a_folder_that_contains_the_repository_is_neither_stored_nor_replaced)
+{
+    sh("mkdir -p folder/repository; ln -s folder/repository .");
+    (void)add(ITEM(FOLDER), "folder");
+    Skep__BackupStep *fetch = add(ITEM(FOLDER), "folder")->step;
+
+    fetch->action = SKEP__BACKUP_STEP__ACTION__FETCH;
+    fetch->copy_id = (char *)"aaaaaaaaaaaaaaaaaaaaaaaaa";
+    options.engine_calls = ENGINE_CALLS_ALL;
+    start();
+    fails(result(0)->error, "contains the repository", false);
+    fails(result(1)->error, "contains the repository", false);
+}
+
+TEST(a_dump_fails_if_the_first_command_of_its_pipeline_does)
+{
+    add_command(add(ITEM(DUMP), "db"), "{}");
+    jobs[0]->commands[0]->value = (char *)"(exit 3) | echo compressed";
+    start();
+    (void)result(0);
+    json_auto_t *exec = json_loads(fake_engine_body(a.engine, "POST /containers/"), 0, NULL);
+    const json_t *words = json_object_get(exec, "Cmd");
+    const char *line = "";
+
+    for (size_t i = 0; i < json_array_size(words); i++)
+        line = arena_printf(&arena, "%s '%s'", line, json_string_value(json_array_get(words, i)));
+    sh("%s >out || echo $? >status; grep -qx 3 status && grep -qx compressed out", line);
+    sh("ln -s /bin/sh bin; env PATH=$PWD/bin %s | grep -qx compressed", line); /* without bash */
+}
+
+TEST(the_next_upload_looks_for_the_command_of_a_killed_agent)
+{
+    add_command(add(ITEM(DUMP), "db"), "{\"Running\":true}");
+    start();
+    wait_for_requests(&a, "POST /exec/", 1);
+    sh("cp -a a.state at-kill");
+    answer(&a, "GET /exec/", 200, "{}");
+    (void)result(0);
+    backups_free(TAKE_PTR(backups));
+    sh("cp -a at-kill/. a.state");
+    unsigned before = fake_engine_count(a.engine, "GET /exec/" EXEC);
+
+    job_count = 0;
+    (void)add(ITEM(VOLUME), "other");
+    start();
+    (void)result(0);
+    ck_assert_uint_eq(fake_engine_count(a.engine, "GET /exec/" EXEC), before + 1);
+}
+
+TEST(a_folder_with_a_mount_point_in_it_is_not_replaced)
+{
+    Skep__BackupStep *fetch = add(ITEM(FOLDER), "a")->step;
+
+    sh("mkdir a/skep-copies; mount -t tmpfs none a/skep-copies");
+    fetch->action = SKEP__BACKUP_STEP__ACTION__FETCH;
+    fetch->copy_id = (char *)"aaaaaaaaaaaaaaaaaaaaaaaaa";
+    options.engine_calls = ENGINE_CALLS_ALL;
+    options.allow_engine_access = true;
+    start();
+    fails(result(0)->error, "a/skep-copies is a mount point", false);
 }

@@ -17,6 +17,7 @@
 #include "agentd/volumes/disk_room.h"
 #include "common/clock.h"
 #include "common/fd.h"
+#include "common/model/bind_rules.h"
 #include "common/text.h"
 
 enum { QUIET_MS_DEFAULT = 60 * 1000, IN_PLACE_PAUSE_MS = 60 * 1000 };
@@ -27,6 +28,7 @@ struct capture {
     struct volumes_source **sources; /* those that can be read */
     size_t count;
     struct mirror *mirror;
+    json_t *local_volumes; /* NULL if all sources are volumes */
 };
 
 /* ---- the containers to pause ---- */
@@ -34,19 +36,35 @@ struct capture {
 /* Tells whether one of two paths lies within the other. */
 static bool overlap(const char *a, const char *b)
 {
-    size_t size = MIN(strlen(a), strlen(b));
-
-    if (size == 0 || strncmp(a, b, size) != 0)
-        return false;
-    return a[size - 1] == '/' || a[size] == b[size] || a[size] == '/' || b[size] == '/';
+    return bind_path_below(a, b) != NULL || bind_path_below(b, a) != NULL;
 }
 
-static bool reaches(const json_t *mount, const struct volumes_source *s)
+/* A volume may bind a folder of the host, which only the volume's options show. */
+static const char *host_path(const struct capture *c, const json_t *mount)
 {
-    const char *from = docker_json_str(mount, "Source");
+    const json_t *volumes = docker_json_get(c->local_volumes, "Volumes");
 
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const json_t *volume = json_array_get(volumes, i);
+        const json_t *options = docker_json_get(volume, "Options");
+
+        if (strcmp(docker_json_str(volume, "Name"), docker_json_str(mount, "Name")) == 0 &&
+            strstr(docker_json_str(options, "o"), "bind") != NULL)
+            return docker_json_str(options, "device");
+    }
+    return docker_json_str(mount, "Source");
+}
+
+static bool reaches(const struct capture *c, const json_t *mount, const struct volumes_source *s)
+{
     if (s->is_volume)
         return strcmp(docker_json_str(mount, "Name"), s->name) == 0;
+    CLEANUP_ARENA struct arena arena = { 0 };
+    const char *from = host_path(c, mount);
+
+    if (from[0] != '/')
+        return false;
+    from = bind_path_normalize(&arena, from);
     /* The path of the mount is not resolved, because it may lead to a dead file system. */
     CLEANUP_FREE char *real_name = realpath(s->name, NULL);
 
@@ -61,7 +79,7 @@ bool capture_is_written_by(const struct capture *c, const json_t *container)
         const json_t *mount = json_array_get(mounts, i);
 
         for (size_t k = 0; k < c->count; k++) {
-            if (docker_json_bool(mount, "RW") && reaches(mount, c->sources[k]))
+            if (docker_json_bool(mount, "RW") && reaches(c, mount, c->sources[k]))
                 return true;
         }
     }
@@ -282,8 +300,26 @@ static int read_all(struct capture *c, struct err *e)
         rc = scan.changed ? 1 : read_quiet(c, &scan, e);
     if (rc <= 0)
         return rc;
+    for (size_t i = 0; i < c->count && c->local_volumes == NULL; i++) {
+        if (c->sources[i]->is_volume)
+            continue;
+        c->local_volumes = engine_local_volumes(&c->job, e);
+        if (c->local_volumes == NULL)
+            return -e->code;
+    }
     rc = read_copy(c, scan.size_bytes, e);
     return rc == -ERR_NO_SPACE ? read_paused(c, e) : rc;
+}
+
+/* The descriptor of a removed folder stays usable, and shows an empty one. */
+static int check_not_removed(const struct volumes_source *s, struct err *e)
+{
+    struct stat st;
+
+    if (fstat(s->fd, &st) == 0 && (!S_ISDIR(st.st_mode) || st.st_nlink > 0))
+        return 0;
+    return err_set(e, ERR_BUSY, "%.100s was removed or replaced during its backup; try again",
+                   s->name);
 }
 
 void volumes_capture(struct volumes *v, const struct volumes_capture *q)
@@ -308,6 +344,9 @@ void volumes_capture(struct volumes *v, const struct volumes_capture *q)
         (char *)plain_quotable(arena_alloc(q->arena, PLAIN_QUOTABLE_MAX), c.sources[0]->name);
     int rc = read_all(&c, &e);
 
+    json_decref(c.local_volumes);
+    for (size_t i = 0; rc == 0 && i < c.count; i++)
+        rc = check_not_removed(c.sources[i], &e);
     for (size_t i = 0; i < c.count; i++) {
         c.sources[i]->rc = rc;
         c.sources[i]->err = e;

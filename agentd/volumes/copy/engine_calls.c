@@ -186,6 +186,14 @@ int engine_volume_remove(struct volumes_job *job, struct err *e)
     return remove_unless_used(job, path, e);
 }
 
+json_t *engine_local_volumes(struct volumes_job *job, struct err *e)
+{
+    const char *path = "/volumes?filters=%7B%22driver%22%3A%5B%22local%22%5D%7D";
+    struct call c = { .method = "GET" };
+
+    return call_engine(job, &c, path, e) == 0 ? c.answer : NULL;
+}
+
 /* ---- containers ---- */
 
 json_t *engine_users(struct volumes_job *job, struct err *e)

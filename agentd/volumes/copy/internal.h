@@ -112,6 +112,8 @@ int engine_volume_create(struct volumes_job *job, const char *description,
                          struct err *e) MUST_CHECK;
 /* Removes job->volume, unless a container refers to it. */
 int engine_volume_remove(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Returns the engine's answer that lists the volumes of its own driver. */
+json_t *engine_local_volumes(struct volumes_job *job, struct err *e);
 /* Returns the engine's list of the containers that mount job->volume, in any state. */
 json_t *engine_users(struct volumes_job *job, struct err *e);
 /* Returns the engine's description of a container, which is empty if the container is gone. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agentd/volumes/copy/stamps.h"
+#include "common/fd.h"
 #include "common/folder.h"
 #include "common/hash.h"
 
@@ -167,7 +168,7 @@ bool tree_sync_file(const struct tree_entry *f)
     if (path_fd < 0 || fstat(path_fd, &st) < 0 || !S_ISREG(st.st_mode) ||
         st.st_ino != f->st->st_ino)
         return false;
-    CLEANUP_FREE char *path = xasprintf("/proc/self/fd/%d", path_fd);
+    CLEANUP_FREE char *path = fd_path(path_fd);
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
     return fd >= 0 && fsync(fd) == 0;
