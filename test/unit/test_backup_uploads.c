@@ -376,3 +376,18 @@ TEST(a_folder_with_a_mount_point_in_it_is_not_replaced)
     start();
     fails(result(0)->error, "a/skep-copies is a mount point", false);
 }
+
+TEST(a_bound_link_out_of_a_folder_is_not_taken_for_its_data)
+{
+    sh(RESTIC "init; mkdir -p project/logs disk; ln -s ../disk project/data");
+    (void)add(ITEM(FOLDER), "project");
+    answer(
+        &a, LIST, 200,
+        arena_printf(&arena,
+                     "[" MOUNTING(RUNNER, "paused",
+                                  "{\"Source\":\"%s/project/logs\",\"RW\":true},{\"Source\":\"%s/"
+                                  "project/data\",\"RW\":true}") "]",
+                     dir, dir));
+    start();
+    fails(result(0)->error, "project/data leads out", false);
+}

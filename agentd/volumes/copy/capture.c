@@ -290,16 +290,8 @@ static int read_copy(struct capture *c, uint64_t size_bytes, struct err *e)
     return rc;
 }
 
-static int read_all(struct capture *c, struct err *e)
+static int list_local_volumes(struct capture *c, struct err *e)
 {
-    uint32_t quiet_ms = c->job.v->o.quiet_ms != 0 ? c->job.v->o.quiet_ms : QUIET_MS_DEFAULT;
-    struct scan scan = { .since_ns = clock_wall_ns() - quiet_ms * TEXT_NS_PER_MS };
-    int rc = scan_all(c, &scan, e);
-
-    if (rc == 0)
-        rc = scan.changed ? 1 : read_quiet(c, &scan, e);
-    if (rc <= 0)
-        return rc;
     for (size_t i = 0; i < c->count && c->local_volumes == NULL; i++) {
         if (c->sources[i]->is_volume)
             continue;
@@ -307,6 +299,21 @@ static int read_all(struct capture *c, struct err *e)
         if (c->local_volumes == NULL)
             return -e->code;
     }
+    return 0;
+}
+
+static int read_all(struct capture *c, struct err *e)
+{
+    uint32_t quiet_ms = c->job.v->o.quiet_ms != 0 ? c->job.v->o.quiet_ms : QUIET_MS_DEFAULT;
+    struct scan scan = { .since_ns = clock_wall_ns() - quiet_ms * TEXT_NS_PER_MS };
+    int rc = list_local_volumes(c, e);
+
+    if (rc == 0)
+        rc = scan_all(c, &scan, e);
+    if (rc == 0)
+        rc = scan.changed ? 1 : read_quiet(c, &scan, e);
+    if (rc <= 0)
+        return rc;
     rc = read_copy(c, scan.size_bytes, e);
     return rc == -ERR_NO_SPACE ? read_paused(c, e) : rc;
 }
@@ -320,6 +327,44 @@ static int check_not_removed(const struct volumes_source *s, struct err *e)
         return 0;
     return err_set(e, ERR_BUSY, "%.100s was removed or replaced during its backup; try again",
                    s->name);
+}
+
+static int check_inner_mount(const struct volumes_source *s, const char *from, struct err *e)
+{
+    if (bind_path_below(from, s->name) == NULL)
+        return 0;
+    CLEANUP_FREE char *outer = realpath(s->name, NULL);
+    CLEANUP_FREE char *inner = realpath(from, NULL);
+
+    if (outer == NULL || inner == NULL || bind_path_below(inner, outer) != NULL)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "%.100s leads out of the folder by a link, so the backup would lack its data; "
+                   "bind the link's target instead",
+                   from);
+}
+
+/* A folder also stands for the paths in it that tasks write, but a link is stored only as a link.
+ */
+static int check_inner_mounts(struct capture *c, const struct volumes_source *s, struct err *e)
+{
+    json_auto_t *users = engine_users(&c->job, e);
+    int rc = users != NULL ? 0 : -e->code;
+
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        const json_t *user = json_array_get(users, i);
+        const json_t *mounts = docker_json_get(user, "Mounts");
+
+        if (strcmp(docker_json_str(user, "State"), "exited") == 0)
+            continue;
+        for (size_t k = 0; rc == 0 && k < json_array_size(mounts); k++) {
+            const json_t *mount = json_array_get(mounts, k);
+
+            if (docker_json_bool(mount, "RW"))
+                rc = check_inner_mount(s, host_path(c, mount), e);
+        }
+    }
+    return rc;
 }
 
 void volumes_capture(struct volumes *v, const struct volumes_capture *q)
@@ -344,11 +389,13 @@ void volumes_capture(struct volumes *v, const struct volumes_capture *q)
         (char *)plain_quotable(arena_alloc(q->arena, PLAIN_QUOTABLE_MAX), c.sources[0]->name);
     int rc = read_all(&c, &e);
 
-    json_decref(c.local_volumes);
     for (size_t i = 0; rc == 0 && i < c.count; i++)
         rc = check_not_removed(c.sources[i], &e);
     for (size_t i = 0; i < c.count; i++) {
-        c.sources[i]->rc = rc;
-        c.sources[i]->err = e;
+        struct volumes_source *s = c.sources[i];
+
+        s->err = e;
+        s->rc = rc == 0 && !s->is_volume ? check_inner_mounts(&c, s, &s->err) : rc;
     }
+    json_decref(c.local_volumes);
 }
