@@ -91,5 +91,4 @@ check "and the services" ctl service rm tick shop uploads-cleanup
 eventually 90 "nothing runs" no_containers
 eventually 60 "the volume is removed" ctl volume rm shop_uploads
 lab exec m1 rm -r $dir
-lab exec w2 rm -r $dir
 finish
