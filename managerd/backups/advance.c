@@ -190,6 +190,15 @@ static bool has_uploaded(const Skep__BackupRun *run)
     return false;
 }
 
+/* A host that is cut off may go on uploading after its lock was removed. A prune would delete data
+ * that its index then lists, and later backups would rely on that data. */
+static bool may_have_unlocked_upload(const struct backup_pass *p)
+{
+    char **hosts;
+
+    return backup_interrupted_hosts(p->arena, p->env->store, p->run, &hosts) > 0;
+}
+
 /* Returns NULL if the step is to run, and else the reason to show, which may be "". */
 static const char *reason_to_skip(const struct backup_pass *p, const Skep__BackupStep *step)
 {
@@ -203,6 +212,8 @@ static const char *reason_to_skip(const struct backup_pass *p, const Skep__Backu
         return "";
     if (p->repository->check_error[0] != '\0')
         return "no backup is removed until 'ctl backup check' succeeds";
+    if (step->started_at == 0 && may_have_unlocked_upload(p))
+        return "an interrupted host may still be uploading";
     return restore_under_way(p->env->store) != NULL ? "a restore is under way" : NULL;
 }
 

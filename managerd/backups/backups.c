@@ -19,7 +19,7 @@ static void forget_old_runs(const struct backup_pass *p)
 
         for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;)
             newer += other->type == run->type && other->meta->version > run->meta->version;
-        if (run->ended_at != 0 && newer >= BACKUP_RUNS_KEPT)
+        if (run->ended_at != 0 && newer >= BACKUP_RUNS_KEPT && !restore_decides_start(s, run))
             store_tx_remove(p->tx, SKEP__KIND__KIND_BACKUP_RUN, run->id, run->meta->version);
     }
 }

@@ -92,6 +92,9 @@ const char *backup_node_obstacle(struct arena *a, const Skep__Node *node);
 /* Makes the jobs follow the stored steps, and fails those whose nodes are lost. */
 void backup_jobs_follow(struct backups_core *b, const struct core_env *env);
 void backup_jobs_clear(struct backups_core *b);
+/* Lists the hosts whose locks the run may remove, and returns their number. */
+size_t backup_interrupted_hosts(struct arena *a, const struct store *s, const Skep__BackupRun *run,
+                                char ***ret);
 /* Returns the job of a step, or NULL. */
 struct listed_job *backup_job_of(const struct backups_core *b, const Skep__BackupRun *run,
                                  size_t index);

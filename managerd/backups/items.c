@@ -221,10 +221,13 @@ static void add_volume(struct finder *f, const Skep__Volume *v)
         add_user(f, &it, service, schedule);
         wanted |= !is_off(schedule);
     }
-    /* After its services are removed, only the record tells that they had not opted out. */
-    if (it.service_count == 0 && record != NULL && !v->anonymous) {
-        it.item->stack = record->item->stack;
-        wanted = true;
+    /* After its services are removed, only the record tells that they had not opted out. A new
+     * repository has no records to tell that, and takes the volume. */
+    if (it.service_count == 0 && !v->anonymous) {
+        wanted = record != NULL ||
+                 (!v->remote && f->repository != NULL && f->repository->n_records == 0);
+        if (record != NULL)
+            it.item->stack = record->item->stack;
     }
     if (wanted)
         add_item(f, it, path);

@@ -235,6 +235,21 @@ static void fill_for_node(struct arena *a, const struct store *s, Skep__BackupJo
     add_commands(a, s, job);
 }
 
+size_t backup_interrupted_hosts(struct arena *a, const struct store *s, const Skep__BackupRun *run,
+                                char ***ret)
+{
+    size_t count = run->n_interrupted_hosts;
+
+    *ret = run->interrupted_hosts;
+    for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;) {
+        if (other->ended_at < run->started_at - LOCK_STALE_NS)
+            continue;
+        for (size_t i = 0; i < other->n_interrupted_hosts; i++)
+            restore_list_add(a, ret, &count, other->interrupted_hosts[i]);
+    }
+    return count;
+}
+
 static void fill_for_leader(struct arena *a, const struct store *s, const Skep__BackupRun *run,
                             Skep__BackupJob *job)
 {
@@ -250,13 +265,7 @@ static void fill_for_leader(struct arena *a, const struct store *s, const Skep__
         if (run->steps[i]->action == ACTION(UPLOAD) && run->steps[i]->state == STATE(DONE))
             job->snapshots[job->n_snapshots++] = run->steps[i]->snapshot;
     }
-    for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;) {
-        if (other != run && other->ended_at < run->started_at - LOCK_STALE_NS)
-            continue;
-        for (size_t i = 0; i < other->n_interrupted_hosts; i++)
-            restore_list_add(a, &job->interrupted_hosts, &job->n_interrupted_hosts,
-                             other->interrupted_hosts[i]);
-    }
+    job->n_interrupted_hosts = backup_interrupted_hosts(a, s, run, &job->interrupted_hosts);
 }
 
 size_t backups_core_jobs(const struct backups_core *b, const struct store *s, const char *node_id,

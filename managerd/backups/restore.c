@@ -424,12 +424,62 @@ static void hold_stopped_services(struct pass *p)
     }
 }
 
+static bool stays_stopped(const struct pass *p, const char *name)
+{
+    const Skep__Service *service =
+        (const Skep__Service *)store_find_name(p->env->store, SKEP__KIND__KIND_SERVICE, name);
+    const Skep__BackupStep *step;
+
+    if (service == NULL || service->run_state != SKEP__RUN_STATE__RUN_STOPPED)
+        return false;
+    for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;) {
+        if (names_service(step, service->id))
+            return step->state == STATE(FAILED) || !may_start(p, service->id);
+    }
+    return false;
+}
+
+/* Returns the name of a required service that this run cannot start, or NULL. */
+static const char *held_dependency(const struct pass *p, const Skep__ServiceSpec *spec)
+{
+    const char *owner = spec->task->network_of;
+
+    for (size_t i = 0; i < spec->n_depends_on; i++) {
+        if (!spec->depends_on[i]->optional && stays_stopped(p, spec->depends_on[i]->service))
+            return spec->depends_on[i]->service;
+    }
+    return owner[0] != '\0' && stays_stopped(p, owner) ? owner : NULL;
+}
+
+static void hold_dependents(struct pass *p)
+{
+    Skep__BackupStep *step;
+
+    for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;) {
+        const Skep__Service *service = store_service(p->env->store, step->service_ids[0]);
+
+        if (service == NULL || !backup_step_is_open(step))
+            continue;
+        const char *held = held_dependency(p, service->spec);
+
+        if (held == NULL)
+            continue;
+        fail(step, arena_printf(
+                       p->arena,
+                       "service %s stays stopped, because it depends on %s; run the restore again",
+                       object_name(&service->base), held));
+        at = 0; /* an earlier service may depend on this one */
+    }
+}
+
 static void start_services(struct pass *p)
 {
     Skep__BackupStep *step;
 
     if (p->run->type == SKEP__BACKUP_RUN__TYPE__RESTORE)
         hold_stopped_services(p);
+    else
+        hold_dependents(p);
     for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;) {
         if (!backup_step_is_open(step) || store_tx_full(p->tx))
             continue;

@@ -67,23 +67,29 @@ static bool mounts(const struct planner *p, const Skep__Service *service,
     return false;
 }
 
-static bool was_left_out_by_recovery(const struct store *s, const Skep__BackupItem *item)
+/* Tells whether a service of `target` stays stopped for a run that has not finished `action` for
+ * `other`. A RESTORE counts only as a whole. */
+static bool is_owed(const struct planner *p, const struct backup_item *target,
+                    const struct backup_item *other, Skep__BackupStep__Action action)
 {
-    uint64_t version = 0;
-    bool left_out = false;
+    for (size_t i = 0; is_data(other) && i < target->service_count; i++) {
+        const char *id = target->service_ids[i];
 
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
-        for (size_t i = 0; i < run->n_steps && run->meta->version > version; i++) {
-            const Skep__BackupStep *step = run->steps[i];
+        if (!text_list_has(other->service_ids, other->service_count, id))
+            continue;
+        const Skep__BackupRun *run =
+            restore_holding(p->env->store, store_service(p->env->store, id));
 
-            if (step->action != ACTION(ACTIVATE) || !same(step->snapshot->item->path, item->path) ||
-                (run->type != RUN(RECOVERY) && step->state != STATE(DONE)))
-                continue;
-            version = run->meta->version;
-            left_out = step->state != STATE(DONE);
+        for (size_t k = 0; run != NULL && k < run->n_steps; k++) {
+            const Skep__BackupStep *step = run->steps[k];
+
+            if (step->action == action && same(step->snapshot->item->path, other->item->path) &&
+                (run->type == RUN(RESTORE) ||
+                 (step->state != STATE(DONE) && step->snapshot->id[0] != '\0')))
+                return true;
         }
     }
-    return left_out;
+    return false;
 }
 
 /* What one service writes must go back to the same moment, as a database's files and its log do.
@@ -91,6 +97,9 @@ static bool was_left_out_by_recovery(const struct store *s, const Skep__BackupIt
 static bool must_come_along(const struct planner *p, const struct backup_item *a,
                             const struct backup_item *b)
 {
+    /* This run starts the service, which also needs what it only reads, and all its replicas. */
+    if (is_owed(p, a, b, ACTION(ACTIVATE)))
+        return true;
     if (!is_data(b) || !same(a->group, b->group))
         return false;
     for (size_t i = 0; i < a->service_count; i++) {
@@ -98,22 +107,23 @@ static bool must_come_along(const struct planner *p, const struct backup_item *a
 
         if (mounts(p, service, a->item, true) && mounts(p, service, b->item, true))
             return true;
-        /* This run starts the service, which also needs what it only reads. */
-        if (restore_has_left_stopped(p->env->store, service) &&
-            was_left_out_by_recovery(p->env->store, b->item))
-            return true;
     }
     return a->service_count + b->service_count == 0 ||
            node_is_down(store_node(p->env->store, a->node_id));
 }
 
-static void add_target(struct planner *p, const struct backup_item *it)
+static bool has_target(const struct planner *p, const struct backup_item *it)
 {
     for (size_t i = 0; i < p->target_count; i++) {
         if (same(p->targets[i].item->path, it->item->path))
-            return;
+            return true;
     }
-    if (p->target_count < PARTS_MAX)
+    return false;
+}
+
+static void add_target(struct planner *p, const struct backup_item *it)
+{
+    if (!has_target(p, it) && p->target_count < PARTS_MAX)
         p->targets[p->target_count++] = *it;
 }
 
@@ -359,6 +369,28 @@ static int drop_targets_without_backup(struct planner *p, struct err *e)
                    req->at != 0 || req->run_id[0] != '\0' ? "such " : "");
 }
 
+/* Only its last run tells what a stopped service lacks, so the next one must take over all of it.
+ */
+static int check_nothing_owed(const struct planner *p, struct err *e)
+{
+    for (size_t k = 0; k < p->all.count; k++) {
+        const struct backup_item *other = &p->all.items[k];
+
+        if (has_target(p, other))
+            continue;
+        for (size_t i = 0; i < p->target_count; i++) {
+            if (is_owed(p, &p->targets[i], other, ACTION(FETCH)) ||
+                is_owed(p, &p->targets[i], other, ACTION(ACTIVATE)))
+                return err_set(
+                    e, ERR_PRECONDITION,
+                    "this restore would leave %.80s incomplete; choose a backup that has it with "
+                    "--at, or remove and deploy its service to accept the data as it is",
+                    other->item->name);
+        }
+    }
+    return 0;
+}
+
 /* ---- onto which node ---- */
 
 /* A removed volume goes back to its former host if that can run its service. */
@@ -557,6 +589,8 @@ int restore_plan_request(const struct core_env *env, struct arena *a, const stru
     add_removed_volumes(&p);
     add_companions(&p);
     rc = drop_targets_without_backup(&p, e);
+    if (rc == 0)
+        rc = check_nothing_owed(&p, e);
     if (rc == 0)
         rc = add_parts(&p, e);
     if (rc < 0)

@@ -69,6 +69,10 @@ static void end_upload(struct backup_pass *p, Skep__BackupStep *step,
                        const Skep__BackupJobStatus *status)
 {
     if (status->state == STATE(FAILED)) {
+        /* A node that reports a failure has no restic left. If it counted as interrupted, an item
+         * that fails every night would prevent every prune. */
+        if (backup_node_obstacle(p->arena, store_node(p->env->store, step->node_id)) == NULL)
+            step->state = STATE(FAILED);
         backup_interrupt(p, step, STATE(FAILED), status->error);
     } else if (status->n_snapshots != 1 || !is_snapshot_id(status->snapshots[0]->id)) {
         backup_interrupt(p, step, STATE(FAILED), "the node has reported no valid snapshot");
@@ -127,7 +131,7 @@ static void take_complete_ids(struct backup_pass *p, const Skep__BackupJobStatus
 static void suspect_all_locks(struct backup_pass *p)
 {
     for (size_t i = 0; i < p->run->n_steps; i++) {
-        if (p->run->steps[i]->action == ACTION(UPLOAD) && p->run->steps[i]->state == STATE(DONE))
+        if (p->run->steps[i]->action == ACTION(UPLOAD) && p->run->steps[i]->state != STATE(SKIPPED))
             suspect_lock(p, p->run->steps[i]->node_id);
     }
 }

@@ -84,7 +84,8 @@ static void add_failure(struct import *im, const struct restore_part *part, cons
     im->failures[im->failure_count++] = step;
 }
 
-static bool has_step(const Skep__BackupRun *run, const char *path, bool activated)
+static const Skep__BackupStep *find_step(const Skep__BackupRun *run, const char *path,
+                                         bool activated)
 {
     for (size_t i = 0; i < run->n_steps; i++) {
         const Skep__BackupStep *step = run->steps[i];
@@ -93,13 +94,37 @@ static bool has_step(const Skep__BackupRun *run, const char *path, bool activate
             continue;
         if (!activated || (step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE &&
                            step->state == SKEP__BACKUP_STEP__STATE__DONE))
+            return step;
+    }
+    return NULL;
+}
+
+/* Tells whether the run has activated the item, but not all of its group. */
+static bool has_divided(const Skep__BackupRun *run, const char *path)
+{
+    const Skep__BackupStep *own = find_step(run, path, true);
+
+    for (size_t i = 0; own != NULL && i < run->n_steps; i++) {
+        const Skep__BackupStep *step = run->steps[i];
+
+        if (step->action == own->action && step->state != own->state &&
+            strcmp(step->group, own->group) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool was_divided(const struct import *im, const char *path)
+{
+    EACH_OBJECT (Skep__BackupRun, run, im->trial, KIND(BACKUP_RUN)) {
+        if (im->only_data && has_divided(run, path))
             return true;
     }
     return false;
 }
 
 /* Tells whether this request restores the part. One that continues a recovery never replaces data
- * that has come back since, or on which a service has run. */
+ * that has come back since with all of its group, or on which a service has run. */
 static bool is_wanted(const struct import *im, const struct restore_part *part, bool is_absent)
 {
     const char *path = part->snapshot->item->path;
@@ -108,7 +133,8 @@ static bool is_wanted(const struct import *im, const struct restore_part *part, 
     if (!im->only_data)
         return import_is_whole(im) || part->service_count > 0;
     EACH_OBJECT (Skep__BackupRun, run, im->trial, KIND(BACKUP_RUN)) {
-        if (run->meta->version >= im->earlier->meta->version && has_step(run, path, true))
+        if (run->meta->version >= im->earlier->meta->version &&
+            find_step(run, path, true) != NULL && !has_divided(run, path))
             return false;
     }
     for (size_t i = 0; i < part->service_count && !is_absent; i++) {
@@ -121,7 +147,7 @@ static bool is_wanted(const struct import *im, const struct restore_part *part, 
             return false;
         is_awaited = true;
     }
-    return has_step(im->earlier, path, false) && (is_absent || is_awaited);
+    return find_step(im->earlier, path, false) != NULL && (is_absent || is_awaited);
 }
 
 /* ---- volumes ---- */
@@ -212,6 +238,12 @@ static void restore_volume(struct import *im, const struct backup_item *it)
 
     if (!is_wanted(im, &part, present != NULL && !has_data))
         return;
+    if (has_data && !has_snapshot && was_divided(im, it->item->path)) {
+        add_failure(
+            im, &part,
+            "it has the data of another backup, and is not in this one; choose another with --at");
+        return;
+    }
     if (has_data && (!has_snapshot || has_other_user(im, present))) {
         import_note(im, "volume %s keeps its present data, because %s", volume_name(former),
                     has_snapshot ? "another stack uses it" : "it has no backup");

@@ -51,29 +51,61 @@ static bool lacks_data(const Skep__BackupRun *run, const char *service_id)
     return run->type == SKEP__BACKUP_RUN__TYPE__RESTORE;
 }
 
-bool restore_has_left_stopped(const struct store *s, const Skep__Service *service)
+static bool has_start(const Skep__BackupRun *run, const char *service_id, bool only_failed)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupStep *step = run->steps[i];
+
+        if (step->action == SKEP__BACKUP_STEP__ACTION__START &&
+            text_list_has(step->service_ids, step->n_service_ids, service_id))
+            return !only_failed || step->state == SKEP__BACKUP_STEP__STATE__FAILED;
+    }
+    return false;
+}
+
+static const Skep__BackupRun *last_with_start(const struct store *s, const char *service_id,
+                                              bool only_failed)
 {
     const Skep__BackupRun *last = NULL;
-    bool failed = false;
 
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
          o = store_next(s, o)) {
         const Skep__BackupRun *run = (const Skep__BackupRun *)o;
 
-        if (last != NULL && last->meta->version > run->meta->version)
-            continue;
-        for (size_t i = 0; i < run->n_steps; i++) {
-            const Skep__BackupStep *step = run->steps[i];
-
-            if (step->action == SKEP__BACKUP_STEP__ACTION__START &&
-                text_list_has(step->service_ids, step->n_service_ids, service->id)) {
-                last = run;
-                failed =
-                    step->state == SKEP__BACKUP_STEP__STATE__FAILED && lacks_data(run, service->id);
-            }
-        }
+        if ((last == NULL || run->meta->version >= last->meta->version) &&
+            has_start(run, service_id, only_failed))
+            last = run;
     }
-    return failed && service->run_state == SKEP__RUN_STATE__RUN_STOPPED;
+    return last;
+}
+
+const Skep__BackupRun *restore_holding(const struct store *s, const Skep__Service *service)
+{
+    if (service->run_state != SKEP__RUN_STATE__RUN_STOPPED)
+        return NULL;
+    const Skep__BackupRun *run = last_with_start(s, service->id, false);
+
+    return run != NULL && has_start(run, service->id, true) && lacks_data(run, service->id) ? run
+                                                                                            : NULL;
+}
+
+bool restore_has_left_stopped(const struct store *s, const Skep__Service *service)
+{
+    return restore_holding(s, service) != NULL;
+}
+
+bool restore_decides_start(const struct store *s, const Skep__BackupRun *run)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        if (run->steps[i]->action != SKEP__BACKUP_STEP__ACTION__START)
+            continue;
+        const char *id = run->steps[i]->service_ids[0];
+
+        if (store_service(s, id) != NULL && last_with_start(s, id, false) == run &&
+            last_with_start(s, id, true) != NULL)
+            return true;
+    }
+    return false;
 }
 
 int restore_check_volume(const struct store *s, const char *name, struct err *e)

@@ -12,6 +12,11 @@ bool restore_holds_volume(const struct store *s, const char *name);
 /* Tells whether the last restore that was to start the service could not, because its data may be
  * absent, or partly old and partly new. */
 bool restore_has_left_stopped(const struct store *s, const Skep__Service *service);
+/* Returns that restore, or NULL. */
+const Skep__BackupRun *restore_holding(const struct store *s, const Skep__Service *service);
+/* Tells whether a stored run must be kept, because it has left a service stopped, or overrules a
+ * stored run that has. That is at most one run per service. */
+bool restore_decides_start(const struct store *s, const Skep__BackupRun *run);
 /* Fail if a restore holds the volume, or keeps the service stopped. */
 int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;
 int restore_check_start(const struct store *s, const Skep__Service *service,

@@ -4,6 +4,7 @@
 #include "managerd/backups/items.h"
 #include "managerd/backups/settings.h"
 #include "managerd/store/anonymous.h"
+#include "managerd/store/restores.h"
 #include "test/lib/disks_rig.h"
 #include "test/sim/cluster_backups.h"
 
@@ -192,6 +193,7 @@ TEST(nothing_is_pruned_after_a_failed_check_or_with_keep_all)
     ck_assert_uint_eq(STARTED(PRUNE), 1);
     b.failing = 0;
     (void)run("type=CHECK");
+    pass_hours(1); /* the failed step counts as interrupted */
     (void)run("");
     sim_backups_configure(&b, NULL, "keep=all");
     (void)run("");
@@ -449,4 +451,55 @@ TEST(wrong_settings_are_refused)
     }
     for (size_t i = 0; i < ARRAY_LEN(specs); i++)
         refused(world_service_create(w, spec_service(&b.arena, "web", specs[i])), "backup");
+}
+
+TEST(a_volume_whose_service_was_removed_before_the_configuration_is_backed_up)
+{
+    store_tx_remove(w->tx, SKEP__KIND__KIND_BACKUP_REPOSITORY, "repository", 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    run_ms(70000);
+    ck_assert_int_eq(world_service_remove(w, "db"), 0);
+    run_ms(5000);
+    sim_backups_configure(&b, NULL, "");
+    run_ms(5000);
+    ck_assert_str_eq(run(""), "");
+    ck_assert_uint_eq(snapshots("data"), 1);
+}
+
+TEST(newer_restores_do_not_release_half_restored_data)
+{
+    create("web", DATA "files");
+    (void)run("");
+    b.failing = OF(ACTIVATE);
+    b.failing_name = "wal";
+    ck_assert_int_eq(sim_backups_restore(&b, "data"), 0);
+    (void)finish();
+    b.failing = OF(FETCH);
+    b.failing_name = "files";
+    for (int i = 0; i <= BACKUP_RUNS_KEPT; i++) {
+        ck_assert_int_eq(sim_backups_restore(&b, "files"), 0);
+        (void)finish();
+    }
+    refused(restore_check_start(w->store, world_service(w, "db"), &w->e), "not completely");
+}
+
+TEST(nothing_is_pruned_while_a_lost_host_may_still_upload)
+{
+    hang_at(OF(UPLOAD));
+    lose("n0");
+    contains(finish(), "n0 is down");
+    (void)run("");
+    ck_assert_uint_eq(STARTED(COMPLETE), 2);
+    ck_assert_uint_eq(STARTED(PRUNE), 0);
+    pass_hours(1);
+    (void)run("");
+    ck_assert_uint_eq(STARTED(PRUNE), 1);
+}
+
+TEST(an_item_that_fails_for_good_does_not_prevent_pruning)
+{
+    b.failing = OF(UPLOAD);
+    b.failing_name = "wal";
+    contains(run(""), "it broke");
+    ck_assert_uint_eq(STARTED(PRUNE), 1);
 }

@@ -162,8 +162,8 @@ static int recover(int limit)
     return count;
 }
 
-/* Recovers, and lets every job succeed but those of the item with this name. */
-static void recover_fully(const char *failing)
+/* Recovers, and lets every job succeed but one action for the item with this name. */
+static void recover_failing_at(Skep__BackupStep__Action action, const char *failing)
 {
     ck_assert_msg(recover(ALL) > 0, "%s", error.message);
     for (int pass = 0; run->ended_at == 0; pass++) {
@@ -175,7 +175,8 @@ static void recover_fully(const char *failing)
 
             if (step->state != SKEP__BACKUP_STEP__STATE__RUNNING || step->snapshot == NULL)
                 continue;
-            bool fails = failing != NULL && strcmp(step->snapshot->item->name, failing) == 0;
+            bool fails = failing != NULL && step->action == action &&
+                         strcmp(step->snapshot->item->name, failing) == 0;
 
             spec_set_all(&step->base, &now->arena,
                          fails ? "state=FAILED error=damaged" : "state=DONE");
@@ -184,6 +185,11 @@ static void recover_fully(const char *failing)
         run = (Skep__BackupRun *)message_clone_arena(&now->arena, &run->base);
         ck_assert_int_eq(fixture_update(now, run), 0);
     }
+}
+
+static void recover_fully(const char *failing)
+{
+    recover_failing_at(SKEP__BACKUP_STEP__ACTION__FETCH, failing);
 }
 
 static bool is_started(const char *name)
@@ -546,4 +552,58 @@ TEST(a_repeated_command_ignores_backups_of_the_new_cluster)
     recover_fully(NULL);
     ck_assert(has_note("those of backup first"));
     snapshots[0] = NULL;
+}
+
+TEST(a_volume_brings_along_the_incomplete_data_of_another_replica)
+{
+    Skep__BackupRestoreRequest of_volume = SKEP__BACKUP_RESTORE_REQUEST__INIT;
+
+    add_node(now, "y");
+    add_service(&old, "db", MOUNT("data") "replicated.replicas=2 volume_policy=VOLUME_POLICY_WAIT");
+    add_volume("data", "a", "db", 1);
+    add_volume("data", "b", "db", 2);
+    back_up(NULL);
+    recover_fully("data");
+    const struct restore_query q = { &of_volume, snapshots, snapshot_count };
+    const struct core_env env = present_env();
+
+    of_volume.volume = (char *)"data@x";
+    ck_assert_int_eq(restore_plan_request(&env, &now->arena, &q, &run, &error), 0);
+    ck_assert_str_eq(fetched(), "data@id-x data@id-y ");
+}
+
+TEST(dependents_and_their_schedules_stay_stopped_with_a_service)
+{
+    add_two_databases();
+    add_service(&old, "web", "depends_on[0].service=db");
+    add_service(&old, "bill",
+                "depends_on[0].service=web schedule.expression=@yearly "
+                "replicated_job.max_concurrent=1");
+    add_service(&old, "loose", "depends_on[0].service=db depends_on[0].optional=true");
+    back_up(NULL);
+    recover_fully("orders");
+    ck_assert(!is_started("web") && !is_started("bill"));
+    ck_assert(is_started("loose") && may_start("web"));
+    recover_fully(NULL);
+    ck_assert(is_started("web") && is_started("bill"));
+}
+
+TEST_LOOP(a_half_activated_group_is_continued_only_as_a_whole, 0, 2)
+{
+    add_service(
+        &old, "db",
+        MOUNT("orders") "annotations.labels[0].key=" BINDS_LABEL_NODE
+                        " annotations.labels[0].value=id-a task.container.mounts[1].target=/f "
+                        "task.container.mounts[1].source=/srv/wal");
+    add_volume("orders", "a", "db", 1);
+    back_up(NULL);
+    recover_failing_at(SKEP__BACKUP_STEP__ACTION__ACTIVATE, "/srv/wal");
+    ck_assert(!volume_is_missing(volume_first_named(now->s, "orders")));
+    back_up(_i == 0 ? NULL : "orders");
+    for (size_t i = 0; i < snapshot_count; i++)
+        spec_set_all(&snapshots[i]->base, &old.arena, "run_id=earlier taken_at=50");
+    request->at = 50;
+    recover_fully(NULL);
+    ck_assert_str_eq(fetched(), _i == 0 ? "orders@id-x /srv/wal@id-x " : "/srv/wal@id-x ");
+    ck_assert(is_started("db") == (_i == 0));
 }

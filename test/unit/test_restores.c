@@ -359,3 +359,13 @@ TEST(an_image_is_fetched_only_if_its_keepers_are_lost)
     ck_assert_int_eq(run->steps[2]->action, ACTION(FETCH));
     ck_assert_str_eq(run->steps[2]->snapshot->item->name, BUILT);
 }
+
+TEST(a_mixed_group_is_not_continued_from_a_backup_that_lacks_a_part)
+{
+    begin();
+    succeed(HALF_ACTIVATED);
+    ck_assert(end_job(ACTION(ACTIVATE), STATE(FAILED)));
+    succeed(ALL);
+    ck_assert_int_eq(plan("volume=data run_id=run3"), -ERR_PRECONDITION);
+    ck_assert_int_eq(plan("volume=data run_id=run1"), 0);
+}
