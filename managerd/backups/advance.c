@@ -210,6 +210,9 @@ static const char *reason_to_skip(const struct backup_pass *p, const Skep__Backu
         return NULL;
     if (strcmp(p->repository->keep, BACKUP_KEEP_ALL) == 0 || p->all.truncated)
         return "";
+    /* An operator waits for a manual run, and may be about to need the older backups. */
+    if (!p->run->scheduled && strcmp(p->repository->schedule, BACKUP_SCHEDULE_OFF) != 0)
+        return "";
     if (p->repository->check_error[0] != '\0')
         return "no backup is removed until 'ctl backup check' succeeds";
     if (step->started_at == 0 && may_have_unlocked_upload(p))

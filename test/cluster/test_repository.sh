@@ -39,7 +39,7 @@ eventually 30 "its volume is known" node_of notes_data
 says "status says that there are no backups" 'ctl backup configure' ctl status
 
 echo "  ---- backups"
-ctl backup configure --repository "$repository" --schedule @yearly >"$outside/password"
+ctl backup configure --repository "$repository" --schedule off >"$outside/password"
 report $? "configure prints a password"
 check "a backup" ctl backup run || finish
 listed=$(ctl backup ls --format '{{.ID}} {{.Contents}}')

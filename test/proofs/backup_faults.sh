@@ -95,7 +95,7 @@ receiver_start
 check "a service" create app 1 --constraint node.hostname==w1 --mount type=volume,src=data,dst=/data
 eventually 60 "it has data" change_data && eventually 30 "its volume is known" node_of data
 check "configure" ctl backup configure --repository "$sftp" --password-file "$outside/password" --env-file "$outside/sftp.env" \
-    --schedule @yearly || finish
+    --schedule off || finish
 check "a backup" ctl backup run || finish
 for fault in $FAULTS; do
     echo "  ---- $fault"

@@ -51,7 +51,7 @@ interrupted_run() {
 check "a lab" lab up -m 3 -w 1 || finish
 s3_start || finish
 start_db_and_client --stop-grace-period 1m
-check "configure" ctl backup configure "${access[@]}" --schedule @yearly || finish
+check "configure" ctl backup configure "${access[@]}" --schedule off || finish
 began_ms=$(now_ms)
 check "an undisturbed backup" ctl backup run || finish
 run_ms=$(($(now_ms) - began_ms))

@@ -183,8 +183,17 @@ TEST(weekly_checks_rotate_and_old_runs_are_forgotten)
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_BACKUP_RUN), BACKUP_RUNS_KEPT + 2);
 }
 
+TEST(a_manual_run_leaves_pruning_to_the_schedule)
+{
+    ck_assert_str_eq(run(""), "");
+    ck_assert_uint_eq(STARTED(PRUNE), 0);
+    pass_hours(3);
+    ck_assert_uint_eq(STARTED(PRUNE), 1);
+}
+
 TEST(nothing_is_pruned_after_a_failed_check_or_with_keep_all)
 {
+    sim_backups_configure(&b, "off", "");
     (void)run("");
     b.failing = OF(VERIFY);
     (void)run("type=CHECK");
@@ -485,6 +494,7 @@ TEST(newer_restores_do_not_release_half_restored_data)
 
 TEST(nothing_is_pruned_while_a_lost_host_may_still_upload)
 {
+    sim_backups_configure(&b, "off", "");
     hang_at(OF(UPLOAD));
     lose("n0");
     contains(finish(), "n0 is down");
@@ -498,6 +508,7 @@ TEST(nothing_is_pruned_while_a_lost_host_may_still_upload)
 
 TEST(an_item_that_fails_for_good_does_not_prevent_pruning)
 {
+    sim_backups_configure(&b, "off", "");
     b.failing = OF(UPLOAD);
     b.failing_name = "wal";
     contains(run(""), "it broke");
