@@ -121,6 +121,7 @@ const struct kind_row kind_rows[] = {
     ROW(CERTIFICATE, "certificate", .flags = 0),
     ROW(BACKUP_REPOSITORY, "backup repository", .flags = 0),
     ROW(BACKUP_RUN, "backup run", .flags = 0),
+    ROW(AUDIT_PAGE, "audit page", .flags = 0),
     ROW(RECEIVER, "receiver", .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },

@@ -160,6 +160,7 @@ static const struct kind_info kinds[] = {
     KIND(RECEIVER, receiver, 0,             0,                 redact_receiver),
     KIND(BACKUP_REPOSITORY, backup_repository, 0, 0,           redact_backup_repository),
     KIND(BACKUP_RUN, backup_run, 0,         0,                 redact_nothing),
+    KIND(AUDIT_PAGE, audit_page, 0,         0,                 redact_nothing),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");

@@ -190,6 +190,10 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__backup_list_request__descriptor,
     &skep__backup_list_response__descriptor,
     &skep__backup_restore_request__descriptor,
+    &skep__audit_list_request__descriptor,
+    &skep__audit_list_response__descriptor,
+    &skep__audit_report__descriptor,
+    &skep__user_update_request__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
