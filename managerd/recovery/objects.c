@@ -233,6 +233,7 @@ static const struct {
     { KIND(NODE), false, NULL },              /* import_node_labels() */
     { KIND(BACKUP_REPOSITORY), false, NULL }, /* import_repository() */
     { KIND(BACKUP_RUN), false, NULL },        /* the repository lists the backups */
+    { KIND(AUDIT_PAGE), false, NULL },        /* it records what was done to the former cluster */
     { KIND(REVISION), false, NULL },          /* the store derives it from a service */
     { KIND(HISTORY), false, NULL },           /* likewise */
 };
