@@ -1,8 +1,24 @@
 # The directory with the packages from `make deb`, on the machine that runs Ansible. Each host gets the package for
 # its release and architecture.
 skep_packages: "{{ playbook_dir }}/../../build/packages"
+# Package files to choose from instead of that directory. They must keep their names, skep_VERSION+SYSTEM_ARCH.deb.
+skep_package_list: []
 # A package file to install on the host instead.
 skep_package: ""
+# Skep's source archive, with one top-level directory. If it exists and no package fits, one host of each system builds one.
+skep_source: "{{ playbook_dir }}/../source.tar.gz"
+# Where the machine that runs Ansible keeps the packages that hosts have built.
+skep_cache: "{{ lookup('env', 'XDG_CACHE_HOME') or lookup('env', 'HOME') + '/.cache' }}/skep"
+# Whether hosts that already belong to the cluster get the package too. Their daemons restart one at a time.
+skep_upgrade: true
+# A file on the machine that runs Ansible. A successful run writes the managers' inventory names to it, one per line.
+skep_report: ""
+# Whether a new cluster encrypts every network. With "auto", it does if a host's address is public.
+skep_encrypt_networks: auto
+# Whether the SSH user joins the group skep, so that `ctl -H ssh://USER@HOST` works. This is equivalent to root access.
+skep_ssh_access: "{{ 'skep' in group_names }}"
+# The checks to leave out, of "system", "clock", "swarm", "addresses", "ports" and "network".
+skep_skip_checks: []
 # The package that provides the Docker Engine on hosts without one.
 skep_engine_package: docker.io
 # Whether the host runs tasks. A dedicated manager does not, and needs no engine.
