@@ -75,6 +75,7 @@ static const struct cmd_group groups[] = {
 };
 
 static const struct flag global_flags[] = {
+    STR("context", 0, "name", NULL, "Context to use instead of the current one (SKEP_CONTEXT)", NULL),
     { "help", 'h', FLAG_BOOL, NULL, NULL, "Print usage", NULL, true },
     STR("host", 'H', NULL, "unix:///run/skep/control.sock",
         "Manager to talk to: unix:///PATH or HOST[:PORT], with mutual TLS (SKEP_HOST)", NULL),
