@@ -6,6 +6,13 @@
 
 enum { REFUSAL_LINE_MS = 1000 };
 
+const char *caller_name(const struct caller *c)
+{
+    if (c->user.name[0] != '\0')
+        return c->user.name;
+    return c->account[0] != '\0' ? c->account : c->node_id;
+}
+
 void call_fail(struct rpc_call *call, int rc, const struct err *e)
 {
     Skep__Response response = SKEP__RESPONSE__INIT;

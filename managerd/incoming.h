@@ -14,7 +14,13 @@ struct caller {
     char node_id[ID_CHARS + 1]; /* "" for the local socket */
     int64_t issued_ns;          /* when its certificate was issued; 0: the call was forwarded */
     char address[64];           /* ip:port or "" */
+    /* A caller with a user's name, or with read_only, has only those rights, even if it is local.
+     */
+    struct tls_user user;
+    char account[100]; /* of a local caller: "alice@m1"; else "" */
 };
+/* Returns the authenticated name: of the user, or else of the account, or else the node's id. */
+const char *caller_name(const struct caller *c);
 
 /* A decoded request with its caller, for handlers that may answer later. */
 struct incoming {

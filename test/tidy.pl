@@ -21,7 +21,7 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(raft|store|orchestrator|scheduler|dispatcher|backups|ca|certificates|control|cron|exchange|logs|allocator|volumes|notify|plan|problems|recovery|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
+my $core = qr{^(managerd/(access|raft|store|orchestrator|scheduler|dispatcher|backups|ca|certificates|control|cron|exchange|logs|allocator|volumes|notify|plan|problems|recovery|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert buf crc32c err pattern flags hash id ip map mem message prng
     template/task_template text timer utf8 base64 bytes json_member text_list tls/crypto tls/site tls/x509 recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h fnmatch.h inttypes.h limits.h stdarg.h stdbool.h
@@ -125,6 +125,7 @@ sub check_layers {
         finding($file, $n, "a pure core uses common/, its own folder, managerd/store and managerd/cron, not $inc")
             if $folder ne $own && $to !~ /^(common|agentd)$/ && $folder !~ m{^managerd/(store|cron)$}
             && "$own <- $inc" !~ m{^managerd/(backups|control|problems) <- managerd/volumes/plan\.h$}
+            && "$own <- $folder" !~ m{^managerd/(control|exchange|logs|plan) <- managerd/access$}
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
             && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings)\.h$}
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them

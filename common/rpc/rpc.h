@@ -56,13 +56,14 @@ void rpc_free(struct rpc *rpc);
 struct rpc_server;
 struct rpc_call; /* one request that waits for its answer */
 
-/* The peer as proved by its certificate; for the ipc socket `local` is set and the rest is empty.
- */
+/* The peer as proved by its certificate; for the ipc socket `local` is set. */
 struct rpc_peer {
     bool local;
     struct tls_identity
-        identity;     /* node id, cluster id, role; zero when no certificate was asked */
-    char address[64]; /* remote ip:port, "" for ipc */
+        identity;         /* node id, cluster id, role; zero when no certificate was asked */
+    char address[64];     /* remote ip:port, "" for ipc */
+    struct tls_user user; /* has a name if the certificate is a user's; identity is then zero */
+    char account[33];     /* for ipc: the account that logged in, even if it used sudo */
 };
 
 /* Called for every well-formed request. The handler must call one of the rpc_reply functions
@@ -83,7 +84,10 @@ struct rpc_listen_options {
     uint32_t handshake_ms_max; /* 0 = TLS_HANDSHAKE_MS_MAX */
     rpc_handler_fn *handler;
     rpc_refused_fn *refused; /* NULL = nobody wants to know */
-    void *ctx;               /* of both */
+    /* Is asked again and again about each connected user. The connections of one that it rejects
+     * are closed. NULL rejects all. */
+    bool (*user_valid)(void *ctx, const struct tls_user *user);
+    void *ctx; /* of all three */
 };
 /* Returns NULL with e naming the address (in use, permission). */
 struct rpc_server *rpc_listen(struct rpc *rpc, const struct rpc_listen_options *o, struct err *e);
@@ -152,7 +156,7 @@ struct rpc_request {
     Skep__Method method;
     const ProtobufCMessage *body; /* packed before return; may be NULL */
     uint32_t deadline_ms;
-    const Skep__Caller *on_behalf_of;    /* forwarding only */
+    const Skep__Caller *on_behalf_of;    /* forwarding, or a local caller's user */
     const uint8_t *request_id;           /* 16 bytes or NULL */
     const ProtobufCBinaryData *raw_body; /* instead of body: already packed (forwarding) */
     const char *address;                 /* NULL, or where the caller is reached */

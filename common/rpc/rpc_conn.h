@@ -129,4 +129,7 @@ bool rpc_conn_peer(const struct rpc_conn *c, struct tls_peer *ret);
 /* Remote "ip:port", "" for ipc. */
 void rpc_conn_address(const struct rpc_conn *c, char *ret_text, size_t size);
 
+/* Names the account at the other end of an ipc stream (rpc_account.c); "" if it is unknown. */
+void rpc_account_of(nng_stream *stream, char *ret_name, size_t size);
+
 #endif

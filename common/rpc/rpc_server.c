@@ -574,6 +574,8 @@ static void add_link(struct rpc_server *s, nng_stream *stream)
     o.ctx = l;
     l->server = s;
     l->accepted_ms = loop_now_ms(s->rpc->loop);
+    if (s->tls == NULL)
+        rpc_account_of(stream, l->peer.account, sizeof(l->peer.account));
     l->conn = rpc_conn_new(s->rpc, stream, &o);
     rpc_conn_address(l->conn, l->peer.address, sizeof(l->peer.address));
     const char *colon = strrchr(l->peer.address, ':');

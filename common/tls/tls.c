@@ -57,13 +57,27 @@ static bool has_key_of_leaf(struct tls_credentials *c)
            memcmp(own + sizeof(own) - size, of_leaf + sizeof(own) - size, (size_t)size) == 0;
 }
 
+/* Checks a user's certificate and finds its cluster. Its end has no allowance for clock skew. */
+static int check_user(const struct tls_credentials *c, const mbedtls_x509_crt *leaf,
+                      const struct tls_user *user, struct id *ret_cluster, struct err *e)
+{
+    if (c->context->wall_now() > user->not_after_ns)
+        return err_set(e, ERR_UNAUTHENTICATED,
+                       "the credential of user %.64s has expired; ask an admin for a new one",
+                       user->name);
+    return x509_crt_cluster(leaf, ret_cluster, e);
+}
+
 static int check_own(struct tls_credentials *c, struct err *e)
 {
     uint32_t flags;
     char when[32];
+    struct tls_user user;
 
     if (!has_key_of_leaf(c))
         return err_set(e, ERR_INVALID, "node certificate: the private key belongs to another");
+    if (c->check == TLS_CHECK_CLUSTER && x509_crt_user(&c->chain, &user, NULL) == 0)
+        return check_user(c, &c->chain, &user, &c->own.cluster, e);
     if (tls_check_time(c, &c->chain) != 0) {
         const mbedtls_x509_time *t = &c->chain.valid_to;
 
@@ -128,6 +142,7 @@ static struct tls_credentials *credentials_new(struct tls_context *t,
     c->refs = 1;
     c->context = t;
     c->check = o->check;
+    c->admit_users = o->admit_users;
     mbedtls_x509_crt_init(&c->roots);
     mbedtls_x509_crt_init(&c->chain);
     mbedtls_pk_init(&c->key);
@@ -348,6 +363,15 @@ int tls_check_peer(const struct tls_credentials *c, const mbedtls_x509_crt *leaf
 
     if (c->check == TLS_CHECK_USERS)
         return x509_crt_user(leaf, &user, e);
+    if (server_side && c->admit_users && x509_crt_user(leaf, &user, NULL) == 0) {
+        if (check_user(c, leaf, &user, &identity.cluster, e) < 0)
+            return -ERR_UNAUTHENTICATED;
+        if (!id_equal(&identity.cluster, &c->own.cluster))
+            return err_set(e, ERR_UNAUTHENTICATED, "user %.64s belongs to another cluster",
+                           user.name);
+        *ret = identity;
+        return 0;
+    }
     int rc = check_node(c, leaf, server_side, &identity, e);
     if (rc < 0)
         return rc;

@@ -29,19 +29,20 @@ struct tls_identity {
     int64_t issued_ns;    /* in whole seconds */
 };
 
-/* A client of Docker's API, as its certificate describes it. */
+/* A user of the cluster, as its certificate describes it. */
 enum { TLS_USER_NAME_CHARS = 253 };
 struct tls_user {
     char name[TLS_USER_NAME_CHARS + 1];
-    bool read_only;
-    int64_t issued_ns;
+    bool read_only, deployer; /* neither: an admin */
+    int64_t issued_ns, not_after_ns;
 };
 
 struct tls_context;
 
 /* How a context verifies the peer. */
 enum tls_peer_check {
-    TLS_CHECK_CLUSTER, /* mutual: both sides need a certificate of this cluster */
+    TLS_CHECK_CLUSTER, /* mutual: both sides need a certificate of this cluster; a client's own may
+                          be a user's */
     TLS_CHECK_SERVER,  /* server side: no client certificate (enrolment); client side: the server
                           must be a manager, the client has no certificate yet */
     TLS_CHECK_NONE,    /* client side only: to fetch the root CA, which its digest then proves */
@@ -57,6 +58,7 @@ struct tls_context_options {
     const char *root_ca_pem;   /* one or more certificates; NULL only with TLS_CHECK_NONE */
     const char *node_pem;      /* own chain and key, leaf first; NULL for a client without */
     int64_t (*wall_now)(void); /* NULL = clock_wall_ns; for tests */
+    bool admit_users;          /* a TLS_CHECK_CLUSTER server accepts users besides nodes */
 };
 /* Returns NULL with e naming what is wrong (expired, key does not fit, not of this root). One
  * context may serve listeners and clients alike. Both texts are copied. */

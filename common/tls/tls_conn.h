@@ -21,7 +21,8 @@ struct tls_peer {
     bool closed;       /* the peer has said that it sends no more; it may still read */
     bool try_again;    /* the server refused the client's ticket; the client connects without it */
     struct tls_identity identity;
-    struct err why; /* why the handshake failed, if it did; code 0 otherwise */
+    struct tls_user user; /* without a name unless the peer is a user */
+    struct err why;       /* why the handshake failed, if it did; code 0 otherwise */
 };
 
 /* The public part of a connection. */

@@ -105,6 +105,8 @@ static int check_peer(struct tls_state *s)
     if (s->faults != 0 || leaf == NULL)
         return err_set(&peer->why, ERR_UNAUTHENTICATED, "its certificate is not valid");
     int rc = tls_check_leaf(s, leaf, &peer->identity, &peer->why);
+    if (rc == 0 && peer->identity.role == TLS_ROLE_NONE)
+        rc = x509_crt_user(leaf, &peer->user, &peer->why);
     s->faults = fault_of(rc, 0);
     return rc;
 }
@@ -274,7 +276,7 @@ static int succeed(struct tls_state *s)
 {
     struct tls_peer *peer = &s->conn.peer;
 
-    peer->has_identity = needs_certificate(s) && s->credentials->check != TLS_CHECK_USERS;
+    peer->has_identity = peer->identity.role != TLS_ROLE_NONE;
     peer->resumed = needs_certificate(s) && s->verified == NULL;
     peer->handshake_done = true;
     tls_context_count(s->credentials->context, peer);

@@ -14,6 +14,7 @@ struct tls_credentials {
     atomic_uint refs;
     struct tls_context *context; /* outlives them: their holder also holds the context */
     enum tls_peer_check check;
+    bool admit_users;
     bool has_chain;
     bool has_own; /* the chain is a node's */
     struct tls_identity own;

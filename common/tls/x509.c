@@ -247,14 +247,34 @@ int x509_crt_user(const mbedtls_x509_crt *crt, struct tls_user *ret, struct err 
         rc = one_name(&crt->subject, MBEDTLS_OID_AT_ORG_UNIT, "OU", &ou, e);
     if (rc < 0)
         return rc;
-    if (!names_equal(ou, X509_GUEST_USER) && !names_equal(ou, X509_GUEST_READER))
+    if (!names_equal(ou, X509_GUEST_USER) && !names_equal(ou, X509_GUEST_READER) &&
+        !names_equal(ou, X509_GUEST_DEPLOYER))
         return err_set(e, ERR_INVALID, "certificate: it is not a user's");
-    if (cn->len > TLS_USER_NAME_CHARS || memchr(cn->p, '\0', cn->len) != NULL)
+    if (cn->len == 0 || cn->len > TLS_USER_NAME_CHARS || memchr(cn->p, '\0', cn->len) != NULL)
         return err_set(e, ERR_INVALID, "certificate: the CN is not a user's name");
-    *ret = (struct tls_user){ .read_only = !names_equal(ou, X509_GUEST_USER),
+    *ret = (struct tls_user){ .read_only = names_equal(ou, X509_GUEST_READER),
+                              .deployer = names_equal(ou, X509_GUEST_DEPLOYER),
+                              .not_after_ns = x509_crt_not_after_ns(crt),
                               .issued_ns = issued_ns(crt) };
     memcpy(ret->name, cn->p, cn->len);
     return 0;
+}
+
+int x509_crt_cluster(const mbedtls_x509_crt *crt, struct id *ret, struct err *e)
+{
+    const mbedtls_x509_buf *o;
+    int rc = one_name(&crt->subject, MBEDTLS_OID_AT_ORGANIZATION, "O", &o, e);
+
+    return rc < 0 ? rc : id_of(o, "O", ret, e);
+}
+
+int x509_user(const char *pem, struct tls_user *ret, struct err *e)
+{
+    CLEANUP_CRT mbedtls_x509_crt crt;
+
+    mbedtls_x509_crt_init(&crt);
+    int rc = x509_parse_chain(pem, &crt, e);
+    return rc < 0 ? rc : x509_crt_user(&crt, ret, e);
 }
 
 int x509_identity(const char *pem, struct tls_identity *ret, struct err *e)

@@ -58,6 +58,7 @@ void x509_ca_free(struct x509_ca *ca);
 enum { X509_GUEST_NAMES_MAX = 16, X509_GUEST_NAME_CHARS = TLS_USER_NAME_CHARS };
 #define X509_GUEST_USER "skep-user" /* the OU of a guest */
 #define X509_GUEST_READER "skep-reader"
+#define X509_GUEST_DEPLOYER "skep-deployer" /* versions without that role refuse it */
 #define X509_GUEST_SERVER "skep-api"
 /* The subject of a certificate that is not a node's: x509_identity() refuses its OU. Texts have
  * only letters, digits, '.', '-', '_' and ':'. */
@@ -108,6 +109,8 @@ int x509_split_first(const char *pem, struct buf *ret_first, const char **ret_re
 /* Extracts the node's identity from the first certificate of pem. -ERR_INVALID unless it has
  * exactly one CN (an id), OU (a role) and O (an id). */
 int x509_identity(const char *pem, struct tls_identity *ret, struct err *e) MUST_CHECK;
+/* Extracts the user from the first certificate of pem, without verifying it. */
+int x509_user(const char *pem, struct tls_user *ret, struct err *e) MUST_CHECK;
 /* Extracts a node's identity from a chain that may have expired. Checks that one of the roots
  * signed it, and that the CSR is signed with its key. Chain and CSR may come from anybody. */
 int x509_check_holder(const char *chain_pem, const char *roots_pem, const char *csr_pem,

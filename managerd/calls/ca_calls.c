@@ -578,7 +578,7 @@ void guest_certificate_call(struct incoming *in)
                                     .names = req->server_names,
                                     .name_count = req->n_server_names };
     if (req->n_server_names == 0)
-        make_younger(j, control_user_find(replica_store(calls_of(in)->replica), j->guest.name));
+        make_younger(j, access_user_find(replica_store(calls_of(in)->replica), j->guest.name));
     if (j->external && in->certificate == NULL)
         sign_first(j, guest_certificate_call);
     else if (req->n_server_names > 0)

@@ -2,6 +2,7 @@
 #ifndef SKEP_MANAGERD_CALLS_INTERNAL_H
 #define SKEP_MANAGERD_CALLS_INTERNAL_H
 
+#include "managerd/access/access.h"
 #include "managerd/calls/calls.h"
 #include "managerd/control/turns.h"
 #include "managerd/dispatcher/image_sources.h"
@@ -69,6 +70,12 @@ static inline struct calls *calls_of(const struct incoming *in)
 {
     return in->owner;
 }
+
+/* Finds the rights that a caller has now (rights.c). Fails once its user is removed or expired. */
+int calls_rights(const struct calls *calls, const struct caller *c, struct access *ret,
+                 struct err *e) MUST_CHECK;
+/* Does the same, and checks the request with access_check(). */
+int calls_check_rights(struct incoming *in, struct access *ret, struct err *e) MUST_CHECK;
 
 /* Sets e to why there is no leader, which managers are missing since when, and what to do. */
 void calls_explain_no_leader(struct calls *calls, struct err *e);

@@ -8,6 +8,7 @@
 #define SKEP_MANAGERD_CONTROL_CONTROL_H
 
 #include "common/arena.h"
+#include "managerd/access/access.h"
 #include "managerd/store/core.h"
 #include "proto/control.pb-c.h"
 #include "proto/file_versions.pb-c.h"
@@ -38,7 +39,8 @@ struct control_member {
 
 struct control_env {
     const struct core_env *core;
-    struct arena *arena; /* lives until the answer is packed */
+    const struct access *who; /* the caller; NULL stands for an admin */
+    struct arena *arena;      /* lives until the answer is packed */
     const struct control_member *members;
     size_t member_count;
     uint64_t leadership;                  /* a random id of this leadership */
@@ -99,6 +101,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(SERVICE_TRIGGER, service_trigger, control_service_trigger, NULL) \
     X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
     X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
+    X(USER_UPDATE,    user_update,    control_user_update,    NULL) \
     X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
     X(REGISTRY_LOGIN, registry_login, control_registry_login, NULL) \
     X(REGISTRY_LOGOUT, registry_logout, control_registry_logout, NULL) \
@@ -165,11 +168,9 @@ control_answer_fn control_receiver_added;
 /* token.c */
 control_change_fn control_token_create, control_token_revoke;
 /* user.c */
-control_change_fn control_user_remove;
+control_change_fn control_user_update, control_user_remove;
 /* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */
 void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
-/* Finds a user by name; NULL if no certificate of that name is on record. */
-const Skep__User *control_user_find(const struct store *s, const char *name);
 /* Records a certificate that is about to be issued. -ERR_TOO_BIG at CONTROL_USERS_MAX users. */
 int control_user_certified(const struct control_env *env, const Skep__User *new,
                            struct store_tx *tx, struct err *e) MUST_CHECK;

@@ -8,17 +8,6 @@
 /* Certificates are taken for that much longer than they say (TLS_CLOCK_SKEW_NS). */
 #define CERTIFICATE_SKEW_NS (INT64_C(3600) * 1000000000)
 
-const Skep__User *control_user_find(const struct store *s, const char *name)
-{
-    const Skep__Cluster *cluster = store_cluster(s);
-
-    for (size_t i = 0; cluster != NULL && i < cluster->n_users; i++) {
-        if (strcmp(cluster->users[i]->name, name) == 0)
-            return cluster->users[i];
-    }
-    return NULL;
-}
-
 /* Tells whether a record is still needed. One that a rotation has ended (control_users_end())
  * serves endpoints of older versions until they have the new root, and then gives way to others. */
 static bool is_needed(const struct control_env *env, const Skep__Cluster *cluster,
@@ -70,7 +59,7 @@ static int put(const struct control_env *env, Skep__User *user, struct store_tx 
 int control_user_certified(const struct control_env *env, const Skep__User *new,
                            struct store_tx *tx, struct err *e)
 {
-    const Skep__User *old = control_user_find(env->core->store, new->name);
+    const Skep__User *old = access_user_find(env->core->store, new->name);
     Skep__User *user = ARENA_NEW(env->arena, Skep__User);
 
     if (check_level(env, e) < 0)
@@ -105,7 +94,7 @@ int control_user_remove(const struct control_env *env, const ProtobufCMessage *r
 {
     const Skep__UserRemoveRequest *req = (const Skep__UserRemoveRequest *)request;
     const Skep__Cluster *cluster = store_cluster(env->core->store);
-    const Skep__User *old = control_user_find(env->core->store, req->name);
+    const Skep__User *old = access_user_find(env->core->store, req->name);
     Skep__User *user = ARENA_NEW(env->arena, Skep__User);
 
     if (cluster == NULL)
@@ -118,5 +107,27 @@ int control_user_remove(const struct control_env *env, const ProtobufCMessage *r
     /* Revokes the certificate even if this leader's clock is behind that of the signer. */
     user->refused_until = MAX(env->core->wall_ns, old->created_at);
     subject->id = id_from_str(cluster->id);
+    return put(env, user, tx, e);
+}
+
+int control_user_update(const struct control_env *env, const ProtobufCMessage *request,
+                        struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__UserUpdateRequest *req = (const Skep__UserUpdateRequest *)request;
+    const Skep__User *old = access_user_find(env->core->store, req->name);
+
+    if (old == NULL || old->created_at <= old->refused_until)
+        return err_set(e, ERR_NOT_FOUND, "no such user: %.64s", req->name);
+    if (old->deployer == NULL)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "user %.64s is no deployer; to change its role, remove it and create it again",
+            req->name);
+    if (req->grants == NULL)
+        return err_set(e, ERR_INVALID, "grants: missing");
+    Skep__User *user = arena_dup(env->arena, old, sizeof(*old));
+
+    user->deployer = req->grants;
+    subject->id = id_from_str(store_cluster(env->core->store)->id);
     return put(env, user, tx, e);
 }

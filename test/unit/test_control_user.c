@@ -61,12 +61,12 @@ TEST(what_was_issued_is_refused_and_what_comes_later_is_not)
     ck_assert_int_eq(certify("bob", true), 0);
     core.wall_ns += 5 * S;
     ck_assert_int_eq(take_back("ann"), 0);
-    ck_assert_int_eq(control_user_find(f.s, "ann")->refused_until, 1005 * S);
-    ck_assert_int_eq(control_user_find(f.s, "bob")->refused_until, 0);
+    ck_assert_int_eq(access_user_find(f.s, "ann")->refused_until, 1005 * S);
+    ck_assert_int_eq(access_user_find(f.s, "bob")->refused_until, 0);
     ck_assert_int_eq(take_back("ann"), -ERR_NOT_FOUND);
     core.wall_ns += 5 * S;
     ck_assert_int_eq(certify("ann", true), 0);
-    const Skep__User *u = control_user_find(f.s, "ann");
+    const Skep__User *u = access_user_find(f.s, "ann");
     ck_assert_int_eq(u->refused_until, 1005 * S);
     ck_assert_int_eq(u->created_at, 1010 * S);
     ck_assert(u->read_only);
@@ -77,7 +77,7 @@ TEST(a_leader_whose_clock_is_behind_takes_back_too)
     ck_assert_int_eq(certify("ann", false), 0);
     core.wall_ns -= 100 * S;
     ck_assert_int_eq(take_back("ann"), 0);
-    ck_assert_int_eq(control_user_find(f.s, "ann")->refused_until, 1000 * S);
+    ck_assert_int_eq(access_user_find(f.s, "ann")->refused_until, 1000 * S);
 }
 
 TEST(they_are_forgotten_with_their_last_certificate)
@@ -86,10 +86,10 @@ TEST(they_are_forgotten_with_their_last_certificate)
     ck_assert_int_eq(take_back("ann"), 0);
     core.wall_ns += DAY * S;
     ck_assert_int_eq(certify("bob", false), 0);
-    ck_assert_ptr_nonnull(control_user_find(f.s, "ann")); /* clocks differ */
+    ck_assert_ptr_nonnull(access_user_find(f.s, "ann")); /* clocks differ */
     core.wall_ns += 3601 * S;
     ck_assert_int_eq(certify("bob", false), 0);
-    ck_assert_ptr_null(control_user_find(f.s, "ann"));
+    ck_assert_ptr_null(access_user_find(f.s, "ann"));
 }
 
 static void rotate(void)
@@ -120,8 +120,8 @@ TEST(a_rotation_revokes_all_earlier_certificates)
     ck_assert_int_eq(take_back("ann"), -ERR_NOT_FOUND);
     core.wall_ns += 2 * DAY * S; /* a node that is down holds the rotation up */
     ck_assert_int_eq(certify("bob", false), 0);
-    ck_assert_int_eq(control_user_find(f.s, "ann")->refused_until, 1005 * S);
-    ck_assert_int_eq(control_user_find(f.s, "bob")->refused_until, 0);
+    ck_assert_int_eq(access_user_find(f.s, "ann")->refused_until, 1005 * S);
+    ck_assert_int_eq(access_user_find(f.s, "bob")->refused_until, 0);
 }
 
 TEST(there_is_a_limit)
