@@ -115,7 +115,7 @@ $(B)/unit-files: now = $(UNIT_SHARED)
 $(B)/version $(B)/sources $(B)/ui-files $(B)/unit-files: FORCE
 	@mkdir -p $(dir $@)
 	@echo '$(now)' | cmp -s - $@ || echo '$(now)' >$@
-$(patsubst %.c,$(B)/obj/%.o,$(shell grep -rl --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version
+$(patsubst %.c,$(B)/obj/%.o,$(shell grep -rls --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version
 
 LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
        -Wl,--end-group -Wl,--as-needed $(LDLIBS)
@@ -222,7 +222,7 @@ DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libcla
             systemd-container openssh-client openssh-server openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm golang-cfssl \
             flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata \
-            ca-certificates haproxy uacme pebble wrk python3-grpcio python3-websockets
+            ca-certificates haproxy uacme pebble wrk python3-grpcio python3-websockets lintian
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 
@@ -255,7 +255,7 @@ help:
 	@echo "make reference regenerate the lists of commands, keys, options, metrics and events in docs/reference"
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"
-	@echo "make deb       install what building needs, and make the same as a Debian package"
+	@echo "make deb       install what building needs, and make the Debian packages skep and skep-client"
 	@echo "               DEBIAN=12|13 ARCH=amd64|arm64: for another system than this one (root)"
 	@echo "make platforms tests on Debian 13 and arm64, and of mixed clusters (test/platforms/README.md)"
 	@echo "make deps      install Debian packages for building, testing and the demo (root)"

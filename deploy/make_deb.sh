@@ -1,62 +1,87 @@
 #!/bin/sh
-# make deb: what `make install` installs, as a Debian package with the libraries it needs.
-# Usage: make_deb.sh VERSION+SYSTEM ARCH BUILD-FOLDER OUTPUT.deb
+# make deb: the package skep has all that `make install` installs, and skep-client has the part for workstations.
+# Each installs from its file alone, so they conflict instead of depending on each other.
+# Usage: make_deb.sh VERSION+SYSTEM ARCH BUILD-FOLDER OUTPUT-FOLDER
 set -e
-version=$1 arch=$2 build=$3 output=$4
+umask 022
+version=$1 arch=$2 build=$3 output=${4%/}
+maintainer='Skep maintainers <maintainers@skep.invalid>'
 eval "$(dpkg-architecture -a "$arch" -s 2>/dev/null)" # for dpkg-shlibdeps and the name of strip
 # A later build of the same version is an upgrade too, or apt would not install it. So is a build for a later
 # release of Debian, whose name comes first in the version.
-built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd deploy/deb_*.sh "$0" -type f -printf '%Ts\n' |
-    sort -n | tail -n 1)
+built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd \
+    deploy/ansible/skep.yml deploy/ansible/roles deploy/ansible/callback_plugins deploy/deb_*.sh "$0" \
+    -type f ! -name '*.pyc' -printf '%Ts\n' | sort -n | tail -n 1)
 export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
-tree=$(mktemp -d)
-trap 'rm -rf "$tree"' EXIT
-chmod 0755 "$tree"
-make -s install DESTDIR="$tree" PREFIX=/usr ARCH="$arch"
-mv "$tree/usr/share/zsh/site-functions" "$tree/usr/share/zsh/vendor-completions" # where Debian's zsh looks
-"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded "$tree"/usr/bin/* "$tree/usr/libexec/skep/skep-api" "$tree/usr/libexec/skep/skep-tar"
-gzip -9n "$tree"/usr/share/man/man*/*
+full_version=$version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
-# dpkg-shlibdeps reads a source package's control file; an empty one will do.
-mkdir -p "$tree/debian" "$tree/DEBIAN"
-touch "$tree/debian/control"
-needs=$(cd "$tree" && dpkg-shlibdeps -O usr/bin/managerd usr/bin/agentd usr/bin/ctl usr/libexec/skep/skep-api usr/libexec/skep/skep-tar 2>/dev/null |
-    sed -n 's/^shlibs:Depends=//p')
-rm -r "$tree/debian"
-[ -n "$needs" ]
-# After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
-[ "${version##*+}" = debian12 ] || needs="$needs, tzdata-legacy"
+# libraries_of PACKAGE: dpkg-shlibdeps reads a source package's control file; an empty one will do.
+libraries_of() {
+    mkdir -p "$work/debian"
+    touch "$work/debian/control"
+    (cd "$work" && dpkg-shlibdeps -O "$1"/usr/bin/* "$1"/usr/libexec/skep/* 2>/dev/null) | sed -n 's/^shlibs:Depends=//p' | grep .
+}
 
-cat >"$tree/DEBIAN/control" <<CONTROL
-Package: skep
-Version: $version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
+# pack PACKAGE: reads the package's own control fields from standard input.
+pack() {
+    tree=$work/$1 doc=$work/$1/usr/share/doc/$1
+    mkdir -p "$tree/DEBIAN" "$doc" "$output"
+    gzip -9n <CHANGELOG.md >"$doc/NEWS.gz"
+    printf '%s (%s) unstable; urgency=medium\n\n  * NEWS.gz lists the changes.\n\n -- %s  %s\n' \
+        "$1" "$full_version" "$maintainer" "$(date -u -R -d "@$built")" | gzip -9n >"$doc/changelog.gz"
+    (cd "$tree" && find usr -type f -exec md5sum {} + | sort -k 2) >"$tree/DEBIAN/md5sums"
+    cat >"$tree/DEBIAN/control" <<CONTROL
+Package: $1
+Version: $full_version
 Architecture: $arch
-Maintainer: Skep maintainers <skep@localhost>
-Depends: $needs, nftables, iproute2, rsync, tzdata
-Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client
-Suggests: docker-buildx | docker-buildx-plugin
+Maintainer: $maintainer
+Installed-Size: $(du -sk --apparent-size "$tree/usr" | cut -f 1)
 Section: admin
 Priority: optional
-Description: container orchestrator
- Managers keep the cluster's state under Raft; agents drive the Docker Engine of their hosts.
- Installing it starts nothing: systemctl enable --now skep-managerd skep-agentd.
+$(cat)
 CONTROL
-cp deploy/deb_preinst.sh "$tree/DEBIAN/preinst"
-cat >"$tree/DEBIAN/postinst" <<'POSTINST'
-#!/bin/sh
-set -e
-getent group skep >/dev/null || groupadd --system skep
-sysctl -q -p /usr/lib/sysctl.d/60-skep.conf || :
-[ -d /run/systemd/system ] || exit 0
-systemctl daemon-reload
-# An upgrade restarts what runs; containers and the proxy go on without their agent. The playbook restarts managers itself, one by one.
-[ "$1" != configure ] || [ -z "$2" ] || [ -n "$SKEP_NO_RESTART" ] || systemctl try-restart skep-managerd skep-agentd \
-    skep-api skep-api-read-only skep-api-tls skep-ui
-POSTINST
-cp deploy/deb_prerm.sh "$tree/DEBIAN/prerm"
-cp deploy/deb_postrm.sh "$tree/DEBIAN/postrm"
-chmod 0755 "$tree/DEBIAN/preinst" "$tree/DEBIAN/postinst" "$tree/DEBIAN/prerm" "$tree/DEBIAN/postrm"
-mkdir -p "${output%/*}"
-rm -f "${output%/*}"/skep_*+"${output##*+}" # the playbook takes the one that is there
-dpkg-deb --root-owner-group --build "$tree" "$output" >/dev/null
-echo "$output"
+    rm -f "$output/$1"_*+"${version##*+}_$arch.deb" # the playbook takes the one that is there
+    dpkg-deb --root-owner-group -z1 --build "$tree" "$output/$1_${version}_$arch.deb" >/dev/null
+    echo "$output/$1_${version}_$arch.deb"
+}
+
+usr=$work/skep/usr
+make -s install DESTDIR="$work/skep" PREFIX=/usr ARCH="$arch"
+mv "$usr/share/zsh/site-functions" "$usr/share/zsh/vendor-completions" # where Debian's zsh looks
+"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded --remove-section=.comment "$usr"/bin/* "$usr"/libexec/skep/*
+gzip -9n "$usr"/share/man/man*/*
+
+mkdir "$work/skep-client"
+(cd "$work/skep" && cp -a --parents usr/bin/ctl usr/libexec/skep/skep-api usr/share/skep usr/share/man/man1 \
+    usr/share/bash-completion usr/share/zsh usr/share/fish ../skep-client)
+needs=$(libraries_of skep-client)
+pack skep-client <<CONTROL
+Depends: $needs, openssh-client, tzdata
+Recommends: ansible-core, ca-certificates
+Suggests: docker-cli | docker-ce-cli | docker.io, docker-buildx | docker-buildx-plugin
+Conflicts: skep
+Description: client of the container orchestrator Skep
+ The command ctl creates clusters over SSH, and deploys Compose projects on
+ them. This package is for workstations and CI. It has no daemons.
+CONTROL
+
+needs=$(libraries_of skep)
+# After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
+[ "${version##*+}" = debian12 ] || needs="$needs, tzdata-legacy"
+for script in preinst postinst prerm postrm; do install -D -m 0755 "deploy/deb_$script.sh" "$work/skep/DEBIAN/$script"; done
+install -D -m 0644 deploy/lintian/skep "$usr/share/lintian/overrides/skep"
+pack skep <<CONTROL
+Depends: $needs, nftables, iproute2, rsync, tzdata
+Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client
+Suggests: docker-buildx | docker-buildx-plugin, ansible-core
+Conflicts: skep-client
+Replaces: skep-client
+Description: container orchestrator
+ Managers keep the cluster's state under Raft, and agents drive the Docker
+ Engine of their hosts. This package has both daemons and the client.
+ .
+ Installing it starts nothing. To start the daemons, run:
+ systemctl enable --now skep-managerd skep-agentd
+CONTROL

@@ -17,6 +17,7 @@ install: programs
 	    install -m 0644 $(DESTDIR)$(UNITDIR)/skep-api.service $(DESTDIR)$(UNITDIR)/skep-api-$$u.service || exit 1; done
 	install -D -m 0644 deploy/sysctl/60-skep.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf
 	deploy/install_docs.sh $(B) $(DESTDIR)$(SHARE) $(EMULATOR)
+	deploy/install_playbook.sh $(DESTDIR)$(SHARE)/skep
 
 # make deb [DEBIAN=12|13] [ARCH=amd64|arm64]: a package for another release or architecture than this machine's is built
 # in a Debian system of its own (debian_root.sh), which sets SKEP_ROOT.
@@ -46,7 +47,7 @@ endif
 deb:
 	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) dpkg-dev
 	@$(MAKE) --no-print-directory programs
-	+@deploy/make_deb.sh $(VERSION)+$(SYSTEM) $(ARCH) $(B) $(PACKAGE)
+	+@deploy/make_deb.sh $(VERSION)+$(SYSTEM) $(ARCH) $(B) $(dir $(PACKAGE))
 else
 ifneq ($(filter-out deb,$(or $(MAKECMDGOALS),all)),)
   $(error ARCH and DEBIAN go with `make deb` only; deploy/debian_root.sh runs other targets on another system)
