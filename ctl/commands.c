@@ -37,7 +37,7 @@
     X(user_create) X(user_ls) X(user_rm) \
     X(volume_backup) X(volume_failover) X(volume_move) X(volume_restore) X(volume_ls) X(volume_inspect) \
         X(volume_prune) X(volume_release) X(volume_rm) \
-    X(inspect) X(status) X(info) X(events) X(import) X(api) X(ui) X(metrics) X(version) X(completion) X(generate_man)
+    X(inspect) X(status) X(info) X(events) X(audit) X(import) X(api) X(ui) X(metrics) X(version) X(completion) X(generate_man)
 
 #define DECLARE(name) extern const struct cmd command_##name;
 #define ADDRESS(name) &command_##name,

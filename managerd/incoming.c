@@ -33,8 +33,15 @@ void incoming_free(struct incoming *in)
     free(in);
 }
 
+static void tell_result(struct incoming *in, int rc)
+{
+    if (in->call != NULL && in->on_answer != NULL)
+        in->on_answer(in->answer_ctx, in, rc);
+}
+
 void incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
 {
+    tell_result(in, 0);
     if (in->call != NULL)
         rpc_reply(in->call, answer);
     incoming_free(in);
@@ -42,6 +49,7 @@ void incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
 
 void incoming_fail(struct incoming *in, int rc, const struct err *e)
 {
+    tell_result(in, rc);
     if (in->call != NULL)
         call_fail(in->call, rc, e);
     else

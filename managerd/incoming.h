@@ -41,6 +41,11 @@ struct incoming {
     /* What a call has got from external CAs (calls/external_calls.h); NULL without them. */
     const struct external_certificate *certificate;
     ProtobufCMessage *update;
+    /* For the audit log (calls/audit_calls.h). The pointers may be NULL. */
+    void (*on_answer)(void *ctx, struct incoming *in, int rc);
+    void *answer_ctx;
+    struct Skep__AuditRecord *audit;
+    bool audit_attached;
     struct arena arena;
     struct incoming *next; /* while it waits to be redirected */
 };

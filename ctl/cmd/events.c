@@ -186,7 +186,7 @@ const struct cmd command_events = {
                "Containers, images and volumes are the engines': see `docker events`. A manager keeps the last 16384 "
                "changes, those of tasks among them, for --since, and none from before its start.\n\n"
                "Filters: config, event, label, network, node, scope, secret, service, type.",
-    OPTIONS(BOOL("explain", 0, "Also show failed tasks with their reason, and omit updates that name no change"),
+    OPTIONS(BOOL("explain", 0, "Also show who made a change and failed tasks with their reason, and omit updates that name no change"),
             LIST("filter", 'f', "filter", "Filter output based on conditions provided", NULL),
             STR("format", 0, NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json"),
             STR("since", 0, NULL, NULL, "Show all events created since timestamp", NULL),

@@ -14,6 +14,7 @@
 #include "managerd/ca/ca.h"
 #include "managerd/ca/limited.h"
 #include "managerd/ca/rotation.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
@@ -551,6 +552,7 @@ static void note_user(struct issue_job *j, bool read_only)
     user.expires_at = j->identity.not_after_ns;
     int rc = control_user_certified(&env, &user, tx, &e);
     calls->users_refused += rc == -ERR_TOO_BIG;
+    audit_attach(in, tx);
     if (rc < 0)
         job_fail(j, rc, &e);
     else

@@ -2,6 +2,7 @@
 #include "managerd/calls/calls.h"
 
 #include "common/random.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/logs/broker.h"
@@ -22,6 +23,7 @@ struct calls *calls_new(const struct calls_setup *setup)
     calls->host = setup->host;
     prng_init(&calls->prng, random_u64());
     calls->logs = log_broker_new();
+    audit_calls_init(calls);
     exchange_calls_init(calls);
     repository_calls_init(calls);
     return calls;
@@ -40,12 +42,14 @@ void calls_free(struct calls *calls)
     log_broker_free(calls->logs);
     image_sources_deinit(&calls->image_sources);
     exchanges_free(calls->exchanges);
+    audit_calls_free(calls);
     free(calls);
 }
 
 void calls_run_changes(struct calls *calls)
 {
     control_changes_run(calls);
+    audit_calls_run(calls);
 }
 
 void calls_run_answers(struct calls *calls)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/level.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/next_root.h"
@@ -199,6 +200,8 @@ static void change_in_turn(struct control_work *w)
         rc = replica_fit_level(calls->replica, tx, &e);
     if (rc < 0 || store_tx_action_count(tx) == 0)
         control_turns_leave(&calls->turns, &w->turn);
+    else
+        audit_attach(in, tx);
     if (rc < 0)
         refuse(w, rc, &e);
     else if (store_tx_action_count(tx) == 0) /* nothing to write: answer as a read */

@@ -34,6 +34,7 @@ struct calls {
     struct prng prng;
     struct log_broker *logs;
     struct exchanges *exchanges;
+    struct audit *audit;
     struct image_sources image_sources;
     uint64_t call_logged_ms, enrol_logged_ms, renewal_logged_ms; /* for refusal_may_log() */
 

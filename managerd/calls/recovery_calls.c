@@ -2,6 +2,7 @@
  * state, and proposes the transactions of its import one after another. */
 #include "common/message.h"
 #include "managerd/backups/settings.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/recovery/recovery.h"
 #include "managerd/repository/repository.h"
@@ -71,6 +72,8 @@ static void propose(struct recovery_work *w)
 
     w->is_last = recovery_fill(w->recovery, replica_store(w->calls->replica), tx);
     store_tx_author(tx, w->in->author, w->in->batch);
+    if (w->is_last)
+        audit_attach(w->in, tx);
     replica_propose(w->calls->replica, tx,
                     w->is_last && w->in->has_request_id ? w->in->request_id : NULL, on_applied, w);
     store_tx_free(tx);

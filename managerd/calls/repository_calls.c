@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "managerd/backups/backups.h"
 #include "managerd/backups/settings.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/repository/repository.h"
 #include "managerd/store/kinds.h"
@@ -211,13 +212,16 @@ static void advance(struct change *c)
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
     int rc = build_change(c, tx, &e);
+    /* After a conflict, the store would answer the same id with that conflict again. */
+    const uint8_t *id = c->in->has_request_id && c->conflicts == 0 ? c->in->request_id : NULL;
 
+    audit_attach(c->in, tx);
     if (rc < 0)
         incoming_fail(c->in, rc, &e);
     else if (c->opened == NULL && !c->request->remove && changes_access(c->request))
         open_repository(c);
     else
-        replica_propose(calls_of(c->in)->replica, tx, NULL, on_stored, c);
+        replica_propose(calls_of(c->in)->replica, tx, id, on_stored, c);
     store_tx_free(tx);
 }
 

@@ -2,6 +2,7 @@
  * a stack. recovery_calls.c serves the requests that need a former state. */
 #include "managerd/backups/restore.h"
 #include "managerd/backups/settings.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/recovery/recovery.h"
 #include "managerd/repository/repository.h"
@@ -56,6 +57,7 @@ static void propose(struct incoming *in, const Skep__BackupRun *run)
     p->in = in;
     p->run_id = id_from_str(run->id);
     store_tx_create(tx, &run->base);
+    audit_attach(in, tx);
     calls_of(in)->importing = true;
     replica_propose(calls_of(in)->replica, tx, in->has_request_id ? in->request_id : NULL,
                     on_stored, p);

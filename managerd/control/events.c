@@ -9,6 +9,7 @@
 #include "common/model/task.h"
 #include "common/text.h"
 #include "managerd/control/control.h"
+#include "managerd/store/audit_log.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"
 
@@ -216,6 +217,15 @@ static Skep__Event *make_failure(const struct control_env *env, const struct sto
     return m.event;
 }
 
+static void add_user(const struct control_env *env, const struct store_event *ev,
+                     Skep__Event *event)
+{
+    const char *user = audit_log_user(env->core->store, ev->version);
+
+    if (user != NULL)
+        add(&(struct maker){ env->arena, event }, "user", user);
+}
+
 /* Tells whether an event is an update with no attribute but the name. */
 static bool says_nothing(const Skep__Event *event)
 {
@@ -337,6 +347,8 @@ static void collect(void *ctx, const struct store_event *ev)
         event = make_failure(c->env, ev);
     if (c->req->explained && event != NULL && says_nothing(event))
         return;
+    if (c->req->explained && event != NULL) /* plain events have only Docker's attributes */
+        add_user(c->env, ev, event);
     if (event != NULL && matches(c->req, event))
         push(c, event);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "managerd/store/audit_log.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
@@ -201,6 +202,19 @@ static void record_revisions(struct apply *a, uint32_t level)
     }
 }
 
+static void record_audit(const struct apply *a)
+{
+    const Skep__Kind kind = SKEP__KIND__KIND_AUDIT_PAGE;
+    struct audit_append next;
+
+    audit_log_append(a->s, a->t, &next);
+    struct entry *e = table_find(a->s, kind, next.page.id);
+
+    put(a, e != NULL ? e : table_add(a->s, kind, next.page.id), &next.page.base, &next.meta, NULL);
+    if (next.dropped_id != NULL)
+        set_object(a->s, table_find(a->s, kind, next.dropped_id), NULL);
+}
+
 static void remove_entry(struct store *s, struct entry *e)
 {
     set_object(s, e, NULL);
@@ -265,6 +279,8 @@ static int unwrap_checked(const struct apply *a, const Skep__Object *wrapped,
     const char *text = kind_info(kind)->text, *id = object_id(object);
     if (kind == SKEP__KIND__KIND_REVISION || kind == SKEP__KIND__KIND_HISTORY)
         return err_set(a->e, ERR_INVALID, "%s %s: revisions follow their service", text, id);
+    if (kind == SKEP__KIND__KIND_AUDIT_PAGE)
+        return err_set(a->e, ERR_INVALID, "the audit log cannot be edited");
     if (!id_fits(id))
         return err_set(a->e, ERR_INVALID, "%s: the id is empty, too long or unprintable", text);
     if (kind_info(kind)->spec_offset != 0 && object_spec(object, kind) == NULL)
@@ -451,7 +467,7 @@ static int apply_remove(struct apply *a, const Skep__StoreAction *action)
     const Skep__ObjectRef *ref = action->remove;
 
     if (ref == NULL || !kind_valid((int)ref->kind) || ref->kind == SKEP__KIND__KIND_REVISION ||
-        ref->kind == SKEP__KIND__KIND_HISTORY)
+        ref->kind == SKEP__KIND__KIND_HISTORY || ref->kind == SKEP__KIND__KIND_AUDIT_PAGE)
         return err_set(a->e, ERR_INVALID, "remove: not a kind of object");
     struct entry *e = table_find_live(a->s, ref->kind, ref->id);
     if (e == NULL)
@@ -592,6 +608,9 @@ static int apply_all(struct apply *a)
 
     if (revisions_check(a->s, t->origin, a->e) < 0)
         return -ERR_CONFLICT;
+    if (t->audit != NULL && t->audit->base.n_unknown_fields > 0 &&
+        message_measure(&t->audit->base).damaged) /* a snapshot with it could not be loaded */
+        return err_set(a->e, ERR_INVALID, "the audit record is damaged: field 0");
     if (t->n_actions > STORE_TX_ACTIONS_MAX)
         return err_set(a->e, ERR_TOO_BIG, "a transaction of %zu actions", t->n_actions);
     for (size_t i = 0; i < t->n_actions; i++) {
@@ -608,6 +627,8 @@ static int apply_all(struct apply *a)
     record_revisions(a, level);
     collect_revisions(a->s);
     file_needs_collect(a->s, remove_entry);
+    if (t->audit != NULL)
+        record_audit(a);
     return 0;
 }
 
@@ -635,8 +656,8 @@ static void finish(struct store *s, int64_t wall_ns, const struct store_listener
                     : ev.after == NULL ? STORE_REMOVE
                                        : STORE_UPDATE;
         s->changed[ev.kind] = s->version;
-        /* Nobody watches histories, and their events would push others out of the ring. */
-        if (ev.kind == SKEP__KIND__KIND_HISTORY) {
+        /* Nobody watches these kinds, and their events would push others out of the ring. */
+        if (ev.kind == SKEP__KIND__KIND_HISTORY || ev.kind == SKEP__KIND__KIND_AUDIT_PAGE) {
             if (ev.before != NULL)
                 graveyard_bury(s->graveyard, ev.before, s->version);
             continue;

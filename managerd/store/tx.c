@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "managerd/store/audit_log.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
 
@@ -37,6 +38,7 @@ void store_tx_clear(struct store_tx *tx)
     tx->message.n_actions = 0;
     tx->message.check = NULL;
     tx->message.origin = NULL;
+    tx->message.audit = NULL;
     tx->message.feature_level = 0;
     tx->packed = 0;
 }
@@ -151,6 +153,11 @@ void store_tx_author(struct store_tx *tx, const char *author, uint64_t batch)
 {
     origin_of(tx)->author = arena_strdup(&tx->arena, author);
     origin_of(tx)->batch = batch;
+}
+
+void store_tx_audit(struct store_tx *tx, const Skep__AuditRecord *record)
+{
+    tx->message.audit = (Skep__AuditRecord *)message_clone_arena(&tx->arena, &record->base);
 }
 
 void store_tx_restores(struct store_tx *tx, const Skep__History *history, uint64_t number)

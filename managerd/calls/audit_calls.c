@@ -1,0 +1,331 @@
+#include "managerd/calls/audit_calls.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/hash.h"
+#include "common/log.h"
+#include "common/message.h"
+#include "managerd/audit/attempts.h"
+#include "managerd/audit/record.h"
+#include "managerd/calls/internal.h"
+#include "managerd/control/control.h"
+#include "managerd/exchange/exchanges.h"
+#include "managerd/store/audit_log.h"
+
+#define RESULT(name) SKEP__AUDIT_RECORD__RESULT__##name
+
+enum { WAITING_MAX = 1024, REPORT_CALL_MS = 2000, RETRY_MS = 500 };
+
+struct audit {
+    struct attempts attempts;
+    Skep__AuditRecord *waiting[WAITING_MAX]; /* a ring of records for the store or the leader */
+    size_t first, count;
+    bool sending; /* the first one is on its way */
+    uint64_t retry_ms, flood_logged_ms, full_logged_ms;
+};
+
+/* ---- records that travel with no change ---- */
+
+static void drop_first(struct audit *audit)
+{
+    free(audit->waiting[audit->first]);
+    audit->first = (audit->first + 1) % WAITING_MAX;
+    audit->count--;
+}
+
+static void enqueue(struct calls *calls, const Skep__AuditRecord *r)
+{
+    struct audit *audit = calls->audit;
+    /* A flood of refusals leaves room for what was done. */
+    size_t room = r->result == RESULT(DONE) ? WAITING_MAX : WAITING_MAX / 4;
+
+    if (level_of_cluster(replica_store(calls->replica)) < LEVEL_5)
+        return;
+    if (audit->count < room)
+        audit->waiting[(audit->first + audit->count++) % WAITING_MAX] =
+            (Skep__AuditRecord *)message_clone(&r->base);
+    else if (refusal_may_log(&audit->full_logged_ms, loop_now_ms(calls->loop)))
+        log_warn("audit.dropped", "waiting=%zu", audit->count);
+}
+
+static void on_sent(void *ctx, int rc, const struct err *e)
+{
+    struct calls *calls = ctx;
+
+    (void)e; /* every failure is retried */
+    calls->audit->sending = false;
+    if (rc == 0)
+        drop_first(calls->audit);
+    else
+        calls->audit->retry_ms = loop_now_ms(calls->loop) + RETRY_MS;
+}
+
+static void on_reported(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    (void)response; /* it is empty */
+    on_sent(ctx, rc, e);
+}
+
+static void propose(struct calls *calls, const Skep__AuditRecord *r)
+{
+    /* The request id follows from the record, so one that is sent again is stored once. */
+    const uint64_t id[] = { (uint64_t)r->at, hash_str(r->user, hash_str(r->object, 0)) };
+    struct store_tx *tx = store_tx_new();
+
+    static_assert(sizeof(id) == STORE_REQUEST_ID_BYTES, "it is a request id");
+    store_tx_audit(tx, r);
+    replica_propose(calls->replica, tx, (const uint8_t *)id, on_sent, calls);
+    store_tx_free(tx);
+}
+
+static void report(struct calls *calls, Skep__AuditRecord *r)
+{
+    const char *leader = replica_leader_address(calls->replica);
+    struct rpc_client *client = leader[0] != '\0' ? peers_client(calls->peers, leader, NULL) : NULL;
+    Skep__AuditReport body = SKEP__AUDIT_REPORT__INIT;
+    const struct rpc_request request = { .method = SKEP__METHOD__METHOD_AUDIT_REPORT,
+                                         .body = &body.base,
+                                         .deadline_ms = REPORT_CALL_MS };
+
+    body.n_records = 1;
+    body.records = &r;
+    if (client == NULL || rpc_call_start(client, &request, on_reported, calls, NULL) < 0)
+        on_sent(calls, -ERR_UNAVAILABLE, NULL);
+}
+
+void audit_calls_run(struct calls *calls)
+{
+    struct audit *audit = calls->audit;
+    bool is_member = replica_raft(calls->replica) != NULL;
+    bool leading = replica_leading(calls->replica);
+
+    if (!is_member) /* this host may join another cluster next */
+        attempts_clear(&audit->attempts);
+    while (audit->count > 0 && !audit->sending) {
+        Skep__AuditRecord *r = audit->waiting[audit->first];
+
+        if (!is_member || (leading && r->result != RESULT(DONE))) {
+            drop_first(audit);
+            continue;
+        }
+        if (loop_now_ms(calls->loop) < audit->retry_ms)
+            return;
+        audit->sending = true;
+        if (leading)
+            propose(calls, r);
+        else
+            report(calls, r);
+    }
+}
+
+/* ---- recording a call ---- */
+
+static void write_journal(const Skep__AuditRecord *r, const char *result)
+{
+    log_info("audit.record", "user=%s source=%s action=%s object=%s stack=%s result=%s detail=%s",
+             r->user, r->source, r->action, r->object, r->stack, result, r->detail);
+}
+
+static void keep_attempt(struct calls *calls, Skep__AuditRecord *r,
+                         Skep__AuditRecord__Result result)
+{
+    r->result = result;
+    r->at = clock_wall_ns();
+    if (attempts_add(&calls->audit->attempts, r) ||
+        refusal_may_log(&calls->audit->flood_logged_ms, loop_now_ms(calls->loop)))
+        write_journal(r, result == RESULT(REFUSED) ? "refused" : "failed");
+    if (!replica_leading(calls->replica))
+        enqueue(calls, r);
+}
+
+/* Returns the client's address without its port, or the host whose socket it used. */
+static char *source_of(struct incoming *in)
+{
+    const char *port = strrchr(in->caller.address, ':');
+    char *host = strrchr(in->caller.account, '@');
+
+    if (port != NULL)
+        return arena_printf(&in->arena, "%.*s", (int)(port - in->caller.address),
+                            in->caller.address);
+    return host != NULL ? host + 1 : in->caller.address;
+}
+
+/* Turns METHOD_LOGS_OPEN into "logs open". */
+static char *method_words(struct incoming *in)
+{
+    const ProtobufCEnumValue *value =
+        protobuf_c_enum_descriptor_get_value(&skep__method__descriptor, (int)in->method);
+    char *words = arena_strdup(&in->arena, value != NULL ? value->name + strlen("METHOD_") : "");
+
+    for (char *c = words; *c != '\0'; c++)
+        *c = (char)(*c == '_' ? ' ' : tolower((unsigned char)*c));
+    return words;
+}
+
+static bool describe_exchange(struct incoming *in, const struct store *s, bool refused,
+                              Skep__AuditRecord *r)
+{
+    Skep__ExchangeOpenRequest open = *(const Skep__ExchangeOpenRequest *)in->request;
+    char *container = NULL;
+    struct exchange_target to;
+
+    if (!audit_record_exchange(r, &in->arena, &open, &container) && !refused)
+        return false;
+    if (exchange_find(s, &open, &in->arena, &to, NULL) < 0)
+        return true;
+    r->detail = arena_printf(&in->arena, "on %s%s%s", object_name(&to.node->base),
+                             r->detail[0] != '\0' ? ": " : "", r->detail);
+    open.container = container;
+    if (exchange_find(s, &open, &in->arena, &to, NULL) == 0 && store_task(s, to.task_id) != NULL)
+        audit_record_task(r, &in->arena, s, store_task(s, to.task_id));
+    return true;
+}
+
+/* Returns the call's record, or NULL if it needs none. A refused call always has one. */
+static Skep__AuditRecord *describe(struct calls *calls, struct incoming *in, const char *action,
+                                   bool refused)
+{
+    const struct store *s = replica_store(calls->replica);
+    Skep__AuditRecord r = SKEP__AUDIT_RECORD__INIT;
+
+    r.user = in->author;
+    r.source = source_of(in);
+    r.action = action != NULL ? (char *)action : method_words(in);
+    if (in->request == NULL)
+        return audit_record_copy(&in->arena, &r);
+    if (in->method == SKEP__METHOD__METHOD_CLUSTER_BACKUP && !refused &&
+        ((const Skep__ClusterBackupRequest *)in->request)->backup_id[0] != '\0')
+        return NULL; /* it reads a further piece */
+    if (in->method != SKEP__METHOD__METHOD_EXCHANGE_OPEN)
+        audit_record_request(&r, s, in->request);
+    else if (!describe_exchange(in, s, refused, &r))
+        return NULL;
+    return audit_record_copy(&in->arena, &r);
+}
+
+/* Such a call succeeds without a transaction only if it is repeated or has nothing to do. */
+static bool acts_by_transaction(Skep__Method method)
+{
+    const struct control_method *control = control_method_find(method);
+
+    return (control != NULL && control->change != NULL) ||
+           method == SKEP__METHOD__METHOD_BACKUP_RESTORE;
+}
+
+static void on_answer(void *ctx, struct incoming *in, int rc)
+{
+    struct calls *calls = ctx;
+    Skep__AuditRecord *r = in->audit;
+
+    if (rc == -ERR_PERMISSION) {
+        keep_attempt(calls, r != NULL ? r : describe(calls, in, NULL, true), RESULT(REFUSED));
+        return;
+    }
+    /* Clients repeat a call after a conflict or a change of leader. Its last attempt counts. */
+    if (r == NULL || rc == -ERR_CONFLICT || rc == -ERR_NOT_LEADER)
+        return;
+    if (in->audit_attached && (rc == 0 || rc == -ERR_UNAVAILABLE)) {
+        write_journal(r, rc == 0 ? "done" : "unknown");
+    } else if (rc < 0) {
+        r->detail = (char *)err_message(NULL, rc); /* the full message may quote a value */
+        keep_attempt(calls, r, RESULT(FAILED));
+    } else if (!acts_by_transaction(in->method)) {
+        r->at = clock_wall_ns();
+        write_journal(r, "done");
+        enqueue(calls, r);
+        audit_calls_run(calls);
+    }
+}
+
+void audit_begin(struct incoming *in, const char *action)
+{
+    in->on_answer = on_answer;
+    in->answer_ctx = calls_of(in);
+    if (action != NULL || in->method == SKEP__METHOD__METHOD_EXCHANGE_OPEN)
+        in->audit = describe(calls_of(in), in, action, false);
+}
+
+void audit_refuse(struct incoming *in, const char *action)
+{
+    in->on_answer = NULL;
+    keep_attempt(calls_of(in), describe(calls_of(in), in, action, true), RESULT(REFUSED));
+}
+
+void audit_attach(struct incoming *in, struct store_tx *tx)
+{
+    if (in->audit == NULL)
+        return;
+    store_tx_audit(tx, in->audit);
+    in->audit_attached = true;
+}
+
+/* ---- the log's own calls ---- */
+
+static void on_read_ready(void *ctx, int rc, uint64_t index)
+{
+    struct incoming *in = ctx;
+    struct calls *calls = calls_of(in);
+    struct err e = { 0 };
+
+    (void)index; /* the store has applied at least this entry */
+    if (rc < 0) {
+        calls_explain_no_leader(calls, &e);
+        incoming_fail(in, rc, &e);
+        return;
+    }
+    const Skep__AuditListResponse *list =
+        attempts_list_with_stored(&calls->audit->attempts, replica_store(calls->replica),
+                                  (const Skep__AuditListRequest *)in->request, &in->arena);
+
+    incoming_reply(in, &list->base);
+}
+
+void audit_list_call(struct incoming *in)
+{
+    struct replica *replica = calls_of(in)->replica;
+    uint32_t level = level_of_cluster(replica_store(replica));
+    struct err e = { 0 };
+
+    if (level >= LEVEL_5) {
+        raft_node_read(replica_raft(replica), on_read_ready, in);
+        return;
+    }
+    (void)err_set(&e, ERR_PRECONDITION,
+                  "the audit log needs feature level 5, and the cluster has %u; until it rises, "
+                  "look for audit.record in the managers' journals",
+                  level);
+    incoming_fail(in, -ERR_PRECONDITION, &e);
+}
+
+void audit_report_call(struct incoming *in)
+{
+    const Skep__AuditReport *body = (const Skep__AuditReport *)in->request;
+    struct calls *calls = calls_of(in);
+
+    for (size_t i = 0; i < MIN(body->n_records, (size_t)WAITING_MAX); i++) {
+        Skep__AuditRecord *r = audit_record_copy(&in->arena, body->records[i]);
+
+        if (!in->caller.manager) /* the API server does nothing itself, and only refuses */
+            keep_attempt(calls, r, RESULT(REFUSED));
+        else if (r->result == RESULT(DONE))
+            enqueue(calls, r);
+        else
+            (void)attempts_add(&calls->audit->attempts, r); /* its sender has logged it */
+    }
+    incoming_reply(in, NULL);
+}
+
+void audit_calls_init(struct calls *calls)
+{
+    calls->audit = xcalloc(1, sizeof(*calls->audit));
+}
+
+void audit_calls_free(struct calls *calls)
+{
+    attempts_clear(&calls->audit->attempts);
+    while (calls->audit->count > 0)
+        drop_first(calls->audit);
+    free(calls->audit);
+}
