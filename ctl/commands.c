@@ -34,7 +34,7 @@
     X(registry_login) X(registry_logout) X(registry_ls) \
     X(route_ls) \
     X(token_create) X(token_ls) X(token_revoke) \
-    X(user_create) X(user_ls) X(user_rm) \
+    X(user_create) X(user_ls) X(user_rm) X(user_update) \
     X(volume_backup) X(volume_failover) X(volume_move) X(volume_restore) X(volume_ls) X(volume_inspect) \
         X(volume_prune) X(volume_release) X(volume_rm) \
     X(inspect) X(status) X(info) X(events) X(audit) X(import) X(api) X(ui) X(metrics) X(version) X(completion) X(generate_man)
@@ -70,7 +70,7 @@ static const struct cmd_group groups[] = {
     { "swarm", "Manage Swarm" },
     { "task", "Manage Swarm tasks" },
     { "token", "Manage limited join tokens" },
-    { "user", "Manage the client certificates of users" },
+    { "user", "Manage users and their credentials" },
     { "volume", "Manage the local volumes of all nodes" },
 };
 

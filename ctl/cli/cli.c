@@ -1,3 +1,4 @@
+#include "ctl/client/credential.h"
 #include "ctl/cli/cli.h"
 
 #include <errno.h>
@@ -409,6 +410,22 @@ static char *environment(const char *name)
     return NULL;
 }
 
+/* Lets SKEP_CREDENTIAL supply --identity and --host. An empty value is an error: a CI job whose
+ * secret is missing must not continue with the rights of its host. */
+static int apply_credential(struct ctl *c, struct err *e)
+{
+    const char *line = getenv(CREDENTIAL_VARIABLE);
+    struct credential credential;
+
+    if (line == NULL || flags_given(c->globals, "identity"))
+        return 0;
+    int rc = credential_parse(&c->arena, line, &credential, e);
+
+    if (rc == 0 && !flags_given(c->globals, "host"))
+        rc = flags_set(c->globals, "host", credential.managers, e);
+    return rc < 0 ? rc : flags_set(c->globals, "identity", CREDENTIAL_IN_VARIABLE, e);
+}
+
 int cmd_main(struct ctl *c, int count, char *const args[])
 {
     struct err e = { 0 };
@@ -420,6 +437,8 @@ int cmd_main(struct ctl *c, int count, char *const args[])
         status = ctl_usage_error(c, FLAGS_EXIT_USAGE, "%s", e.message);
     else if (flags_bool(c->globals, "help") && flags_arg_count(c->globals) == 0)
         status = (cmd_print_main_help(c, c->out), 0);
+    else if (apply_credential(c, &e) < 0)
+        status = ctl_fail(c, "%s", e.message);
     else
         status = dispatch(c);
     if (c->client != NULL)

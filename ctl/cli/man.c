@@ -12,6 +12,7 @@ static const char files_section[] =
     ".SH ENVIRONMENT\n"
     ".TP\n.B SKEP_HOST\nAs \\-\\-host.\n"
     ".TP\n.B SKEP_IDENTITY\nAs \\-\\-identity.\n"
+    ".TP\n.B SKEP_CREDENTIAL\nA user's credential, in place of \\-\\-identity and \\-\\-host.\n"
     ".TP\n.B SKEP_TIMEOUT\nAs \\-\\-timeout.\n"
     ".TP\n.B SKEP_LOG_LEVEL\nAs \\-\\-log\\-level.\n"
     ".TP\n.B DOCKER_HOST\nIf unix://PATH: the engine that is asked what an image's tag stands "

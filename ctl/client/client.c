@@ -16,6 +16,7 @@ struct client {
     const char *advice;
     client_write_fn *on_write; /* NULL outside a dry run */
     void *on_write_ctx;
+    const Skep__Caller *user;
 };
 
 struct client *client_new(const struct client_transport *t, uint32_t timeout_ms)
@@ -207,7 +208,9 @@ static int flight_wait(struct client *c, const struct client_flight *f, uint64_t
 static const Skep__InfoResponse *ask_info(struct client *c)
 {
     Skep__InfoRequest body = SKEP__INFO_REQUEST__INIT;
-    struct client_wire w = { SKEP__METHOD__METHOD_INFO, &body.base, CLIENT_INFO_MS, NULL, NULL };
+    struct client_wire w = { .method = METHOD(INFO),
+                             .body = &body.base,
+                             .deadline_ms = CLIENT_INFO_MS };
     struct client_flight *f = NULL;
     const Skep__InfoResponse *info = NULL;
 
@@ -265,6 +268,7 @@ static int attempt(struct client *c, const struct client_request *r, const uint8
         .deadline_ms = r->wait_ms > 0 ? r->wait_ms + CLIENT_PATIENCE_MS : c->timeout_ms,
         .request_id = request_id,
         .origin = r->origin,
+        .user = c->user,
     };
     uint64_t deadline_ms =
         client_now_ms(c) + (r->grace_ms > 0 ? r->wait_ms + r->grace_ms : w.deadline_ms);
@@ -379,6 +383,11 @@ static bool worth_retrying(struct client *c, const struct client_request *r,
         return false;
     *patience_until_ms = client_now_ms(c) + CLIENT_PATIENCE_MS;
     return true;
+}
+
+void client_act_for(struct client *c, const Skep__Caller *user)
+{
+    c->user = user;
 }
 
 bool client_is_outage(int rc)

@@ -48,6 +48,7 @@ struct client_wire {
     uint32_t deadline_ms;
     const uint8_t *request_id;  /* NULL for reads */
     const Skep__Origin *origin; /* may be NULL */
+    const Skep__Caller *user;   /* of client_act_for(), or NULL */
 };
 
 struct client_transport {
@@ -92,6 +93,10 @@ struct client_request {
  * the manager refused; -ERR_CANCELED after Ctrl-C. */
 int client_call(struct client *c, const struct client_request *r, struct arena *a,
                 ProtobufCMessage **ret, struct err *e) MUST_CHECK;
+
+/* Makes all further calls in the name of this user, and so with its rights. NULL returns to the
+ * connection's own. user is borrowed until then. */
+void client_act_for(struct client *c, const Skep__Caller *user);
 
 /* Tells whether a call has failed for a reason that passes, such as an election or the restart of a
  * manager. */

@@ -18,6 +18,7 @@
 #include "common/rpc/rpc.h"
 #include "common/tls/tls.h"
 #include "ctl/client/client.h"
+#include "ctl/client/credential.h"
 
 enum { PEM_BYTES_MAX = 1 << 20, PROBE_MS = 300 };
 
@@ -104,16 +105,14 @@ static void transport_done(void *ctx, int rc, const Skep__Response *response, co
     }
 }
 
-/* Loads the node's identity into *tls, and creates the context if *tls is NULL. */
+/* Loads the node's or user's identity into *tls, and creates the context if *tls is NULL. */
 static int load_identity(struct transport *t, struct tls_context **tls, struct err *e)
 {
     CLEANUP_BUF struct buf root = BUF_INIT(PEM_BYTES_MAX);
     CLEANUP_BUF struct buf node = BUF_INIT(PEM_BYTES_MAX);
     struct tls_context_options o = { .check = TLS_CHECK_CLUSTER };
-    int rc = buf_read_file(&root, arena_printf(&t->arena, "%s/ca.pem", t->identity_dir), e);
+    int rc = credential_read(t->identity_dir, &root, &node, e);
 
-    if (rc == 0)
-        rc = buf_read_file(&node, arena_printf(&t->arena, "%s/node.pem", t->identity_dir), e);
     if (rc == 0) {
         o.root_ca_pem = buf_str(&root);
         o.node_pem = buf_str(&node);
@@ -161,6 +160,7 @@ static int transport_start(void *ctx, const struct client_wire *w, struct client
         .deadline_ms = w->deadline_ms,
         .request_id = w->request_id,
         .origin = w->origin,
+        .on_behalf_of = w->user,
         .client_level = LEVEL_NEWEST,
     };
     /* Updates the loop's clock, which stood still while ctl waited for the user or an engine. */

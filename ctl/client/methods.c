@@ -72,6 +72,7 @@ static const struct client_method methods[] = {
     { METHOD(TOKEN_REVOKE), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
     { METHOD(UNLOCK_KEY), 0, &skep__unlock_key_response__descriptor },
     { METHOD(USER_REMOVE), CALL_CHANGES | CALL_IS_NEW, NULL },
+    { METHOD(USER_UPDATE), CALL_CHANGES | CALL_IS_NEW, NULL },
     { METHOD(VOLUME_BACKUP), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__volume_backup_response__descriptor },
     { METHOD(VOLUME_FAILOVER), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__volume_move_response__descriptor },
     { METHOD(VOLUME_MOVE), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__volume_move_response__descriptor },

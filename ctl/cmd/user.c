@@ -1,60 +1,194 @@
-/* Implements `user create`, `ls` and `rm`: manages certificates for Docker's API over TCP. `create`
- * writes a directory that can be used as DOCKER_CERT_PATH. */
+/* Implements `user create`, `update`, `ls` and `rm`. `create` writes a folder that ctl takes as
+ * --identity and docker as DOCKER_CERT_PATH. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/ops/certificate.h"
+#include "ctl/ops/service.h"
+#include "ctl/client/credential.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/cmd/cmd.h"
 
 enum { API_PORT = 2376 };
 
-static int write_folder(const char *path, const struct issued_certificate *g, struct err *e)
+static const char *joined(struct ctl *c, size_t count, char **items)
 {
-    int rc = 0;
+    return strings_join(&c->arena, &(struct strings){ count, items }, ",");
+}
 
-    if (mkdir(path, 0700) < 0)
-        return err_errno(e, errno, "make the folder %.150s", path);
-    rc = buf_replace_file(path, "ca.pem", buf_str(&g->roots), e);
+/* Replaces the list if the option is given, and tells whether it is. */
+static bool read_grant(struct ctl *c, const char *option, size_t *count, char ***items)
+{
+    struct strings values = { 0 };
+
+    if (!flags_given(c->flags, option))
+        return false;
+    for (size_t i = 0; i < flags_list_count(c->flags, option); i++) {
+        const char *value = flags_list_at(c->flags, option, i);
+
+        if (value[0] != '\0' && !strings_has(&values, value))
+            strings_add(&c->arena, &values, value);
+    }
+    *count = values.count;
+    *items = values.items;
+    return true;
+}
+
+static bool read_grants(struct ctl *c, Skep__Grants *g)
+{
+    bool given = read_grant(c, "stack", &g->n_stacks, &g->stacks);
+
+    given |= read_grant(c, "domain", &g->n_domains, &g->domains);
+    given |= read_grant(c, "port", &g->n_ports, &g->ports);
+    given |= read_grant(c, "path", &g->n_paths, &g->paths);
+    given |= read_grant(c, "repository", &g->n_repositories, &g->repositories);
+    return given;
+}
+
+/* ---- create ---- */
+
+static int read_role(struct ctl *c, struct certificate_options *o, struct err *e)
+{
+    Skep__Grants *grants = MESSAGE_NEW(&c->arena, grants);
+    bool has_grants = read_grants(c, grants), read_only = flags_bool(c->flags, "read-only");
+    const char *role = has_grants ? "deployer" : "admin";
+
+    if (flags_given(c->flags, "role"))
+        role = flags_string(c->flags, "role");
+    else if (read_only)
+        role = "viewer";
+    o->read_only = strcmp(role, "viewer") == 0;
+    o->deployer = strcmp(role, "deployer") == 0 ? grants : NULL;
+    if (!o->read_only && o->deployer == NULL && strcmp(role, "admin") != 0)
+        return err_set(e, ERR_INVALID, "invalid --role \"%.40s\": use admin, viewer or deployer",
+                       role);
+    if (read_only && !o->read_only)
+        return err_set(e, ERR_INVALID, "--read-only conflicts with --role %s", role);
+    if (has_grants && o->deployer == NULL)
+        return err_set(e, ERR_INVALID,
+                       "--stack, --domain, --port, --path and --repository need --role deployer");
+    if (o->deployer != NULL && grants->n_stacks == 0)
+        return err_set(e, ERR_INVALID, "a deployer needs at least one --stack");
+    return 0;
+}
+
+static int write_folder(struct ctl *c, const char *path, const struct issued_certificate *g,
+                        const Skep__InfoResponse *info, struct err *e)
+{
+    const struct credential credential = {
+        .managers = joined(c, info->n_manager_addresses, info->manager_addresses),
+        .roots = buf_str(&g->roots),
+        .chain_and_key = arena_printf(&c->arena, "%s%s", buf_str(&g->chain), buf_str(&g->key)),
+    };
+    const char *line = arena_printf(&c->arena, "%s\n", credential_format(&c->arena, &credential));
+    int rc = buf_replace_file(path, "ca.pem", buf_str(&g->roots), e);
+
     if (rc == 0)
         rc = buf_replace_file(path, "cert.pem", buf_str(&g->chain), e);
-    return rc < 0 ? rc : buf_replace_file(path, "key.pem", buf_str(&g->key), e);
+    if (rc == 0)
+        rc = buf_replace_file(path, "key.pem", buf_str(&g->key), e);
+    return rc < 0 ? rc : buf_replace_file(path, "credential", line, e);
+}
+
+static const char *rights_text(struct ctl *c, const struct certificate_options *o)
+{
+    if (o->deployer != NULL)
+        return arena_printf(&c->arena, "deploy %s",
+                            joined(c, o->deployer->n_stacks, o->deployer->stacks));
+    return o->read_only ? "see the cluster's objects" : "do in the cluster what root may";
+}
+
+static int issue(struct ctl *c, const struct certificate_options *o, const char *path,
+                 struct err *e)
+{
+    struct issued_certificate g;
+    Skep__InfoResponse *info = NULL;
+    char time[TEXT_TIME_MAX];
+    int rc = manager_info(ctl_context(c), &info, e);
+
+    issued_certificate_init(&g);
+    /* An older leader would ignore these fields, and issue an admin's certificate. */
+    if (rc == 0 && (o->deployer != NULL || o->lifetime_ns != 0))
+        rc = cluster_need_level(ctl_context(c), LEVEL_5,
+                                o->deployer != NULL ? "the role deployer" : "--expires", e);
+    if (rc == 0)
+        rc = issued_certificate_get(ctl_context(c), o, &g, e);
+    if (rc == 0)
+        rc = write_folder(c, path, &g, info, e);
+    if (rc == 0) {
+        CLEANUP_FREE char *whole = realpath(path, NULL);
+
+        (void)fprintf(c->out,
+                      "export DOCKER_HOST=tcp://%s:%d DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=%s\n",
+                      info->hostname, API_PORT, whole != NULL ? whole : path);
+        (void)fprintf(c->err,
+                      "The certificate is valid until %.10s. Whoever has the folder may %s.\n"
+                      "For ctl, set " CREDENTIAL_VARIABLE " to the line in %s/credential.\n",
+                      text_format_time(time, g.expires_at_ns), rights_text(c, o), path);
+    }
+    issued_certificate_deinit(&g);
+    return rc;
 }
 
 static int user_create(struct ctl *c)
 {
     const char *name = flags_arg(c->flags, 0), *given = flags_string(c->flags, "output");
     const char *path = given[0] != '\0' ? given : name;
-    struct certificate_options o = { .name = name, .read_only = flags_bool(c->flags, "read-only") };
-    CLEANUP_FREE char *whole = NULL;
-    struct issued_certificate g;
-    Skep__InfoResponse *info = NULL;
-    char time[TEXT_TIME_MAX];
+    struct certificate_options o = { .name = name,
+                                     .lifetime_ns = flags_duration(c->flags, "expires") };
     struct err e = { 0 };
 
+    if (read_role(c, &o, &e) < 0)
+        return ctl_fail(c, "%s", e.message);
+    if (flags_given(c->flags, "expires") && o.lifetime_ns <= 0)
+        return ctl_fail(c, "--expires must be more than 0");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    issued_certificate_init(&g);
-    int rc = manager_info(ctl_context(c), &info, &e);
+    /* The folder comes first, because issuing a certificate also sets the user's rights. */
+    if (mkdir(path, 0700) < 0)
+        return ctl_error(c, err_errno(&e, errno, "make the folder %.150s", path), &e);
+    int rc = issue(c, &o, path, &e);
+
     if (rc == 0)
-        rc = issued_certificate_get(ctl_context(c), &o, &g, &e);
-    if (rc == 0)
-        rc = write_folder(path, &g, &e);
-    if (rc == 0) {
-        whole = realpath(path, NULL);
-        (void)fprintf(c->out,
-                      "export DOCKER_HOST=tcp://%s:%d DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=%s\n",
-                      info->hostname, API_PORT, whole != NULL ? whole : path);
-        (void)fprintf(
-            c->err, "The certificate is valid until %.10s. Whoever has the folder may %s.\n",
-            text_format_time(time, g.expires_at_ns),
-            o.read_only ? "see the cluster's objects" : "do in the cluster what root may");
+        return 0;
+    (void)rmdir(path);
+    return ctl_error(c, rc, &e);
+}
+
+/* ---- update ---- */
+
+static int update_one(struct ctl *c, const char *name, void *ctx, struct err *e)
+{
+    Skep__UserUpdateRequest body = SKEP__USER_UPDATE_REQUEST__INIT;
+    Skep__Cluster *cluster = NULL;
+    int rc = cluster_get(ctl_context(c), &cluster, e);
+
+    (void)ctx;
+    if (rc < 0)
+        return rc;
+    body.name = arena_strdup(&c->arena, name);
+    body.grants = MESSAGE_NEW(&c->arena, grants); /* the manager refuses whoever is no deployer */
+    for (size_t i = 0; i < cluster->n_users; i++) {
+        if (strcmp(cluster->users[i]->name, name) == 0 && cluster->users[i]->deployer != NULL)
+            body.grants = cluster->users[i]->deployer;
     }
-    issued_certificate_deinit(&g);
-    return rc < 0 ? ctl_error(c, rc, &e) : 0;
+    if (!read_grants(c, body.grants))
+        return err_set(e, ERR_INVALID, "give --stack, --domain, --port, --path or --repository");
+    rc = context_send(ctl_context(c), METHOD(USER_UPDATE), &body.base, NULL, e);
+    if (rc == 0)
+        (void)fprintf(c->out, "%s\n", name);
+    return rc;
+}
+
+static int user_update(struct ctl *c)
+{
+    return ctl_each(c, update_one, NULL);
 }
 
 /* ---- ls ---- */
@@ -64,6 +198,12 @@ static const struct column columns[] = {
     { "Access", "ACCESS" },
     { "CreatedAt", "CREATED" },
     { "ExpiresAt", "EXPIRES" },
+    { "Role", "ROLE" },
+    { "Stacks", "STACKS" },
+    { "Domains", "DOMAINS" },
+    { "Ports", "PORTS" },
+    { "Paths", "PATHS" },
+    { "Repositories", "REPOSITORIES" },
     { 0 },
 };
 static const struct listing listing = {
@@ -73,14 +213,30 @@ static const struct listing listing = {
         "name: {{.Name}}\naccess: {{.Access}}\ncreated: {{.CreatedAt}}\nexpires: {{.ExpiresAt}}\n",
 };
 
-static json_t *row(const struct ctl *c, const Skep__User *u)
+static json_t *row(struct ctl *c, const Skep__User *u)
 {
+    const Skep__Grants *g = u->deployer != NULL ? u->deployer : MESSAGE_NEW(&c->arena, grants);
+    const char *role = u->read_only ? "viewer" : "admin", *access = u->read_only ? "read" : "all";
+    const char *stacks = joined(c, g->n_stacks, g->stacks);
     char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
 
-    return json_pack("{sssssssoso}", "ID", u->name, "Name", u->name, "Access",
-                     u->read_only ? "read" : "all", "CreatedAt",
-                     json_sprintf("%s ago", text_format_age(age, c->now_ns - u->created_at)),
-                     "ExpiresAt", json_sprintf("%.10s", text_format_time(time, u->expires_at)));
+    if (u->deployer != NULL) {
+        role = "deployer";
+        access = arena_printf(&c->arena, "deploy:%s", stacks);
+    }
+    json_t *o =
+        json_pack("{sssssssoso}", "ID", u->name, "Name", u->name, "Access", access, "CreatedAt",
+                  json_sprintf("%s ago", text_format_age(age, c->now_ns - u->created_at)),
+                  "ExpiresAt", json_sprintf("%.10s", text_format_time(time, u->expires_at)));
+
+    (void)json_object_set_new(o, "Role", json_string(role));
+    (void)json_object_set_new(o, "Stacks", json_string(stacks));
+    (void)json_object_set_new(o, "Domains", json_string(joined(c, g->n_domains, g->domains)));
+    (void)json_object_set_new(o, "Ports", json_string(joined(c, g->n_ports, g->ports)));
+    (void)json_object_set_new(o, "Paths", json_string(joined(c, g->n_paths, g->paths)));
+    (void)json_object_set_new(o, "Repositories",
+                              json_string(joined(c, g->n_repositories, g->repositories)));
+    return o;
 }
 
 static int compare_users(const void *a, const void *b)
@@ -129,19 +285,43 @@ static int user_rm(struct ctl *c)
 }
 
 /* clang-format off */
+#define FLAG_DOMAIN LIST("domain", 0, "name", "Host name that a deployer may serve by HTTPS; *.NAME covers the names below it", NULL)
+#define FLAG_PATH LIST("path", 0, "path", "Folder of the hosts that a deployer may mount", NULL)
+#define FLAG_PORT LIST("port", 0, "port", "Port that a deployer may publish, such as 8080, 8000-8010 or 53/udp", NULL)
+#define FLAG_REPOSITORY LIST("repository", 0, "name", "Repository that a deployer may pull with the cluster's registry logins", NULL)
+#define FLAG_STACK LIST("stack", 0, "name", "Stack or Compose project that a deployer may deploy", NULL)
+
 const struct cmd command_user_create = {
     .name = "user create", .run = user_create, ARGS(1, 1, "NAME"),
-    .summary = "Make a certificate for Docker's API over TCP",
-    .details = "Writes a folder with a key, a certificate of the cluster's CA and that CA, which docker takes as "
-               "DOCKER_CERT_PATH, and prints the variables for it. The key is made here. A certificate is valid as "
-               "long as a node's (ctl swarm update --cert-expiry); ctl user rm takes it back before.",
-    OPTIONS(STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
-            BOOL("read-only", 0, "Allow only requests that change nothing")),
+    .summary = "Make a credential for a user",
+    .details = "An admin may do everything, a viewer may read, and a deployer may deploy, build, roll back, read logs "
+               "and exec in its own stacks.\n\n"
+               "Writes a folder that ctl takes as --identity and docker as DOCKER_CERT_PATH, and prints docker's "
+               "variables. The file \"credential\" in it has one line for the variable SKEP_CREDENTIAL, with which ctl "
+               "needs no option. The key is made here. ctl user rm revokes the credential.",
+    OPTIONS(FLAG_DOMAIN,
+            OPT("expires", FLAG_DURATION, NULL, "Time until the credential expires, such as 720h (default: as for nodes' certificates)"),
+            STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
+            FLAG_PATH,
+            FLAG_PORT,
+            BOOL("read-only", 0, "The same as --role viewer"),
+            FLAG_REPOSITORY,
+            STR("role", 0, NULL, NULL, "\"admin\", \"viewer\" or \"deployer\" (default: deployer with --stack, and else admin)",
+                "admin|viewer|deployer"),
+            FLAG_STACK),
+};
+
+const struct cmd command_user_update = {
+    .name = "user update", .run = user_update, ARGS(1, 1, "NAME"),
+    .summary = "Change what a deployer is granted",
+    .details = "Each option that is given replaces that list, and \"\" empties it. The other lists stay, and the "
+               "deployer's credentials remain valid.",
+    OPTIONS(FLAG_DOMAIN, FLAG_PATH, FLAG_PORT, FLAG_REPOSITORY, FLAG_STACK),
 };
 
 const struct cmd command_user_ls = {
     .name = "user ls", .alias = "user list", .run = user_ls,
-    .summary = "List who has a certificate for Docker's API over TCP",
+    .summary = "List users",
     OPTIONS(STR("format", 0, NULL, NULL, "Format output using a custom template: 'table', 'table TEMPLATE', 'json' or a Go template", "json"),
             BOOL("quiet", 'q', "Only display names")),
 };

@@ -41,6 +41,8 @@ int issued_certificate_get(struct context *c, const struct certificate_options *
     body.csr_pem = (ProtobufCBinaryData){ .len = csr.size, .data = csr.data };
     body.name = arena_strdup(c->arena, o->name != NULL ? o->name : "");
     body.read_only = o->read_only;
+    body.deployer = o->deployer;
+    body.lifetime = o->lifetime_ns;
     body.n_server_names = o->server_name_count;
     body.server_names = o->server_names;
     rc = context_send(c, METHOD(GUEST_CERTIFICATE), &body.base, &m, e);
