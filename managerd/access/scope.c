@@ -1,0 +1,159 @@
+#include "managerd/access/scope.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/model/compose_rules.h"
+#include "common/model/task_name.h"
+#include "common/text_list.h"
+#include "managerd/store/volume_owner.h"
+
+/* ctl shortens a stack's name to no less than this in the names that it makes up. */
+enum { SHORTENED_STACK_CHARS = 20 };
+
+int scope_refuse(const char *path, const char *what, struct err *e)
+{
+    return err_set(e, ERR_PERMISSION,
+                   "%s: a deployer may not use %.80s; remove it, or have an admin deploy it", path,
+                   what);
+}
+
+bool scope_word_is_in(const char *word, const char *list)
+{
+    size_t wanted = strlen(word);
+
+    while (list[0] != '\0') {
+        size_t size = strcspn(list, " ");
+
+        if (size == wanted && memcmp(list, word, size) == 0)
+            return true;
+        list += size + strspn(list + size, " ");
+    }
+    return false;
+}
+
+/* ---- owners ---- */
+
+const char *scope_stack(const Skep__Annotations *named)
+{
+    for (size_t i = 0; named != NULL && i < named->n_labels; i++) {
+        if (strcmp(named->labels[i]->key, STACK_LABEL) == 0)
+            return named->labels[i]->value;
+    }
+    return "";
+}
+
+bool scope_has_stack(const struct scope *c, const char *stack)
+{
+    return stack[0] != '\0' && text_list_has(c->grants->stacks, c->grants->n_stacks, stack);
+}
+
+bool scope_has(const struct scope *c, const ProtobufCMessage *object)
+{
+    if (object == NULL)
+        return false;
+    if (object_kind(object) == SKEP__KIND__KIND_VOLUME)
+        return scope_has_stack(c, volume_stack(c->store, (const Skep__Volume *)object));
+    return scope_has_stack(c, scope_stack(object_annotations(object)));
+}
+
+/* ---- names ---- */
+
+/* Returns how many characters of the stack's name the name begins with, or 0 if the stack would
+ * not use the name. Names are unique without case, and those of services have dashes for dots. */
+static size_t prefix_size(const char *stack, const char *name)
+{
+    size_t size = 0;
+
+    while (stack[size] != '\0' && (strncasecmp(stack + size, name + size, 1) == 0 ||
+                                   (stack[size] == '.' && name[size] == '-')))
+        size++;
+    if (stack[size] != '\0')
+        return size >= SHORTENED_STACK_CHARS ? SHORTENED_STACK_CHARS : 0;
+    return name[size] == '_' || strcmp(name + size, ".pulled") == 0 ? size : 0;
+}
+
+static bool is_rival(const struct scope *c, const char *stack, const char *name, size_t own_size)
+{
+    size_t size = prefix_size(stack, name);
+
+    return size >= own_size && size == strlen(stack) && !scope_has_stack(c, stack);
+}
+
+/* Tells whether a stack that is deployed, or granted to anyone, fits the name at least as well. */
+static bool has_rival(const struct scope *c, const char *name, size_t own_size)
+{
+    const Skep__Cluster *cluster = store_cluster(c->store);
+
+    for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(c->store, o)) {
+        if (is_rival(c, scope_stack(object_annotations(o)), name, own_size))
+            return true;
+    }
+    for (size_t i = 0; cluster != NULL && i < cluster->n_users; i++) {
+        const Skep__Grants *grants = cluster->users[i]->deployer;
+
+        for (size_t k = 0; grants != NULL && k < grants->n_stacks; k++) {
+            if (is_rival(c, grants->stacks[k], name, own_size))
+                return true;
+        }
+    }
+    return false;
+}
+
+int scope_check_name(const struct scope *c, const char *stack, const char *name, struct err *e)
+{
+    size_t size = prefix_size(stack, name);
+
+    if (size == 0)
+        return err_set(e, ERR_PERMISSION,
+                       "the name %.64s must begin with %.40s_; rename it, or have an admin deploy "
+                       "it first",
+                       name, stack);
+    if (has_rival(c, name, size))
+        return err_set(e, ERR_PERMISSION,
+                       "the name %.64s is reserved for another stack; rename it, or have an admin "
+                       "deploy it first",
+                       name);
+    return 0;
+}
+
+/* ---- labels ---- */
+
+static bool is_reserved(const char *key)
+{
+    static const char *const prefixes[] = { "io.skep.", "com.docker.swarm." };
+    static const char allowed[] =
+        LABEL_CONTAINER_NAME " " BINDS_LABEL_NODE " " BINDS_LABEL_HOSTNAME " " BINDS_LABEL_DIR
+                             " " SCOPE_ROUTE_LABELS " " SCOPE_SECRET_LABELS " io.skep.https-allow";
+
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+        if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
+            return !scope_word_is_in(key, allowed);
+    }
+    return false;
+}
+
+int scope_check_label(const char *path, const Skep__KeyValue *label, const char *stack,
+                      struct err *e)
+{
+    if (scope_word_is_in(label->key, STACK_LABEL " " PROJECT_LABEL) &&
+        strcmp(label->value, stack) != 0)
+        return err_set(e, ERR_PERMISSION, "%s: %s must be %.64s", path, label->key, stack);
+    return is_reserved(label->key) ? scope_refuse(path, label->key, e) : 0;
+}
+
+int scope_check_annotations(const struct scope *c, const Skep__Annotations *named, struct err *e)
+{
+    const char *stack = scope_stack(named);
+    int rc = 0;
+
+    if (stack[0] == '\0')
+        return err_set(e, ERR_PERMISSION,
+                       "a deployer works only in its stacks; add --label " STACK_LABEL "=STACK");
+    if (!scope_has_stack(c, stack))
+        return err_set(e, ERR_PERMISSION, "the stack %.64s " SCOPE_NOT_GRANTED, stack);
+    for (size_t i = 0; rc == 0 && i < named->n_labels; i++)
+        rc = scope_check_label("labels", named->labels[i], stack, e);
+    return rc;
+}

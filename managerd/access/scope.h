@@ -1,0 +1,49 @@
+/* Tells which objects, names and labels are within a deployer's reach. Pure. Private to the checks
+ * of changes. */
+#ifndef SKEP_MANAGERD_ACCESS_SCOPE_H
+#define SKEP_MANAGERD_ACCESS_SCOPE_H
+
+#include "common/arena.h"
+#include "managerd/store/store.h"
+
+#define SCOPE_NOT_GRANTED "is not granted; an admin can grant it with 'ctl user update'"
+#define SCOPE_ROUTE_LABELS "io.skep.https io.skep.https-redirect"
+#define SCOPE_SECRET_LABELS "io.skep.https-certificate io.skep.https-basic-auth"
+
+struct scope {
+    const struct store *store;
+    const Skep__Grants *grants;
+    struct arena *arena;
+    const Skep__ServiceSpec *old; /* the spec whose references may stay, or NULL */
+};
+
+/* Returns the stack label, or "". `named` may be NULL. */
+const char *scope_stack(const Skep__Annotations *named);
+bool scope_has_stack(const struct scope *c, const char *stack);
+/* Tells whether an object, which may be NULL, belongs to one of the deployer's stacks. */
+bool scope_has(const struct scope *c, const ProtobufCMessage *object);
+/* Checks that a new object's name is one that no other stack would use. */
+int scope_check_name(const struct scope *c, const char *stack, const char *name,
+                     struct err *e) MUST_CHECK;
+/* Checks the stack label and the other labels that Skep interprets. */
+int scope_check_annotations(const struct scope *c, const Skep__Annotations *named,
+                            struct err *e) MUST_CHECK;
+int scope_check_label(const char *path, const Skep__KeyValue *label, const char *stack,
+                      struct err *e) MUST_CHECK;
+/* Refuses something that no grant allows. */
+int scope_refuse(const char *path, const char *what, struct err *e) MUST_CHECK;
+/* Searches a list of words that are separated by single spaces. */
+bool scope_word_is_in(const char *word, const char *list);
+
+/* Each checks one part of a service's spec. */
+typedef int scope_check_fn(const struct scope *c, const Skep__ServiceSpec *spec, struct err *e);
+/* mounts.c */
+scope_check_fn scope_check_mounts;
+/* references.c */
+scope_check_fn scope_check_networks, scope_check_files, scope_check_services;
+/* pulls.c */
+scope_check_fn scope_check_image;
+/* published.c */
+scope_check_fn scope_check_ports, scope_check_routes;
+
+#endif
