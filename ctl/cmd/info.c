@@ -65,6 +65,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s)
                   s->task_history_limit);
     if (s->strategy != SKEP__STRATEGY__STRATEGY_UNSET)
         (void)fprintf(out, "   Strategy: %s\n", text_strategy(s->strategy));
+    if (s->encrypt_networks)
+        (void)fprintf(out, "  Encrypt Networks: true\n");
     (void)fprintf(out, "  Raft:\n   Snapshot Interval: %" PRIu64 "\n", s->snapshot_interval);
     (void)fprintf(out, "  Dispatcher:\n   Heartbeat Period: %s\n",
                   text_format_duration(text, s->heartbeat_period));

@@ -52,6 +52,8 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
         s->heartbeat_period = flags_duration(c->flags, "dispatcher-heartbeat");
     if (s->heartbeat_period < 0)
         return err_set(e, ERR_INVALID, "--dispatcher-heartbeat must not be negative");
+    if (flags_given(c->flags, "encrypt-networks"))
+        s->encrypt_networks = flags_bool(c->flags, "encrypt-networks");
     if (flags_given(c->flags, "fast-failover"))
         s->no_fast_failover = !flags_bool(c->flags, "fast-failover");
     if (flags_given(c->flags, "volume-policy") &&
@@ -104,6 +106,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "feature-level",     "max-snapshots",
         "fast-failover",     "volume-policy",
         "strategy",          "external-ca",
+        "encrypt-networks",
     };
     Skep__ClusterSpec *s = cluster_spec_default(ctl_context(c));
     uint64_t port = flags_u64(c->flags, "data-path-port");
@@ -145,6 +148,9 @@ static int swarm_init(struct ctl *c)
     body.listen_addr = given_string(c, "listen-addr");
     body.data_path_addr = given_string(c, "data-path-addr");
     body.force_new_cluster = flags_bool(c->flags, "force-new-cluster");
+    if (body.force_new_cluster && flags_given(c->flags, "encrypt-networks"))
+        return ctl_fail(c, "--force-new-cluster keeps the networks as they are; use "
+                           "'ctl swarm update --encrypt-networks' afterwards");
     if (body.force_new_cluster && flags_given(c->flags, "external-ca"))
         return ctl_fail(c, "--force-new-cluster keeps the external CAs; change them afterwards "
                            "with 'ctl swarm update'");
@@ -460,6 +466,7 @@ static int swarm_update(struct ctl *c)
 #define FLAG_FEATURE_LEVEL                                                                         \
     STR("feature-level", 0, "N|auto", NULL,                                                        \
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
+#define FLAG_ENCRYPT_NETWORKS BOOL("encrypt-networks", 0, "Encrypt every overlay network, including ingress")
 #define FLAG_FAST_FAILOVER                                                                         \
     BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
 #define FLAG_VOLUME_POLICY                                                                         \
@@ -482,6 +489,7 @@ const struct cmd command_swarm_init = {
             LIST("default-addr-pool", 0, NULL, "Default address pool in CIDR format", NULL),
             OPT("default-addr-pool-mask-length", FLAG_U64, NULL, "Default address pool subnet mask length (default 20)"),
             FLAG_HEARTBEAT,
+            FLAG_ENCRYPT_NETWORKS,
             FLAG_EXTERNAL_CA,
             FLAG_FAST_FAILOVER,
             FLAG_FEATURE_LEVEL,
@@ -540,6 +548,7 @@ const struct cmd command_swarm_update = {
             FLAG_AUTOLOCK,
             FLAG_CERT_EXPIRY,
             FLAG_HEARTBEAT,
+            FLAG_ENCRYPT_NETWORKS,
             FLAG_EXTERNAL_CA,
             FLAG_FAST_FAILOVER,
             FLAG_FEATURE_LEVEL,

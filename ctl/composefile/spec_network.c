@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/ip.h"
+#include "common/model/encryption.h"
 #include "ctl/composefile/options.h"
 #include "ctl/composefile/stack.h"
 #include "ctl/spec/network_spec.h"
@@ -47,12 +48,17 @@ int stack_network_spec(const struct stack *s, const struct defined *network,
 
 /* ---- a network that is there ---- */
 
-static bool is_encrypted(const Skep__NetworkSpec *s)
+static const char *encryption_of(const Skep__NetworkSpec *s)
 {
     const char *value =
         s->driver != NULL ? kv_get(s->driver->n_options, s->driver->options, "encrypted") : NULL;
 
-    return value != NULL && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0;
+    return value != NULL ? value : "false";
+}
+
+static bool is_encrypted(const Skep__NetworkSpec *s)
+{
+    return strcasecmp(encryption_of(s), "false") != 0 && strcmp(encryption_of(s), "0") != 0;
 }
 
 static bool has_subnet(const Skep__Network *n, const char *text)
@@ -81,7 +87,8 @@ const char *stack_network_differs(struct arena *a, const Skep__Network *there,
     } checks[] = {
         { "driver", is->driver == NULL || strcmp(is->driver->name, spec->driver->name) != 0 },
         { "internal", is->internal != spec->internal },
-        { "encrypted", is_encrypted(is) != is_encrypted(spec) },
+        { "encrypted", is_encrypted(is) != is_encrypted(spec) &&
+                           strcmp(encryption_of(is), ENCRYPTED_BY_CLUSTER) != 0 },
         { "attachable", is->attachable != spec->attachable },
         { "enable_ipv6", is->ipv6 != spec->ipv6 },
         { "subnet", subnet },

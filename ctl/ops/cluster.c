@@ -75,6 +75,7 @@ static void set_own_settings(json_t *cluster, const Skep__ClusterSpec *s)
                         ? text_volume_policy(s->volume_policy)
                         : "default");
     json_object_set_new(cluster, "FastFailover", json_boolean(!s->no_fast_failover));
+    json_object_set_new(cluster, "EncryptNetworks", json_boolean(s->encrypt_networks));
 }
 
 json_t *system_info_json(struct context *c, const Skep__InfoResponse *info)

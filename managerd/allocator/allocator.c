@@ -76,7 +76,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     gather_nodes(a, env);
     if (a->predefined_due) {
         a->predefined_due = false;
-        allocator_predefined(env->store, env->prng, false, tx);
+        allocator_predefined(env->store, env->prng, NULL, tx);
         if (wrote(tx))
             return env->now_ms;
     }

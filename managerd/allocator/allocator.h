@@ -56,9 +56,9 @@ extern const struct core_ops allocator_ops;
 int allocator_audit(const struct allocator *a, const struct store *s, struct err *e) MUST_CHECK;
 
 /* Adds the networks of every cluster that s has not: host, bridge and none, which every engine has.
- * With ingress: also the routing mesh's; for a new cluster, because an operator may remove or
+ * Only a new cluster (else NULL) also gets the routing mesh's, because an operator may remove or
  * replace that one. */
-void allocator_predefined(const struct store *s, struct prng *prng, bool ingress,
-                          struct store_tx *tx);
+void allocator_predefined(const struct store *s, struct prng *prng,
+                          const Skep__Cluster *new_cluster, struct store_tx *tx);
 
 #endif

@@ -1,10 +1,13 @@
 /* The networks that every cluster has. */
 #include "managerd/allocator/internal.h"
+#include "managerd/store/encryption.h"
 #include "managerd/store/spec.h"
 
-static void add(const char *name, const char *driver, bool ingress, struct prng *prng,
-                struct store_tx *tx)
+static void add(const char *name, const char *driver, const Skep__Cluster *new_cluster,
+                struct prng *prng, struct store_tx *tx)
 {
+    CLEANUP_ARENA struct arena arena = { 0 };
+    bool ingress = new_cluster != NULL;
     Skep__Network n = SKEP__NETWORK__INIT;
     Skep__NetworkSpec spec = SKEP__NETWORK_SPEC__INIT;
     Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
@@ -13,7 +16,6 @@ static void add(const char *name, const char *driver, bool ingress, struct prng 
     struct id id = id_from_prng(prng);
 
     n.id = id.s;
-    n.spec = &spec;
     annotations.name = text(name);
     label.key = text(NETWORK_PREDEFINED);
     if (!ingress) {
@@ -25,11 +27,12 @@ static void add(const char *name, const char *driver, bool ingress, struct prng 
     spec.driver = &with;
     spec.ingress = ingress;
     spec.scope = text(ingress ? "swarm" : "local");
+    n.spec = encryption_apply(&arena, new_cluster, &spec);
     store_tx_create(tx, &n.base);
 }
 
-void allocator_predefined(const struct store *s, struct prng *prng, bool ingress,
-                          struct store_tx *tx)
+void allocator_predefined(const struct store *s, struct prng *prng,
+                          const Skep__Cluster *new_cluster, struct store_tx *tx)
 {
     static const char *const networks[][2] = { { "host", "host" },
                                                { "bridge", "bridge" },
@@ -37,8 +40,8 @@ void allocator_predefined(const struct store *s, struct prng *prng, bool ingress
 
     for (size_t i = 0; i < ARRAY_LEN(networks); i++) {
         if (store_find_name(s, SKEP__KIND__KIND_NETWORK, networks[i][0]) == NULL)
-            add(networks[i][0], networks[i][1], false, prng, tx);
+            add(networks[i][0], networks[i][1], NULL, prng, tx);
     }
-    if (ingress)
-        add("ingress", "overlay", true, prng, tx);
+    if (new_cluster != NULL)
+        add("ingress", "overlay", new_cluster, prng, tx);
 }

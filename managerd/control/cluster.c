@@ -4,6 +4,7 @@
 #include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/https.h"
+#include "managerd/control/network.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 
@@ -92,6 +93,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
             return rc;
         if (env->client_lacks_https && req->spec->https == NULL)
             cluster.spec->https = old->spec->https;
+        if (env->client_lacks_https) /* it is too old for this setting as well */
+            cluster.spec->encrypt_networks |= old->spec->encrypt_networks;
         uint32_t level = level_of_cluster(env->core->store), max = cluster.spec->feature_level_max;
         if (max != 0 && max < level)
             return err_set(
@@ -117,6 +120,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
         rc = check_external_cas(&cluster, e);
     if (rc == 0)
         rc = https_check_cluster(env, &cluster, e);
+    if (rc == 0)
+        rc = control_networks_encrypt(env, &cluster, tx, e);
     if (rc < 0)
         return rc;
     store_tx_update(tx, &cluster.base, old->meta->version, 0);

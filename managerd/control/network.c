@@ -1,12 +1,14 @@
 /* Implements network create and rm, checking the network against the rest of the cluster. The
  * allocator assigns subnets, VNIs and addresses; a spec that it could only refuse later is refused
  * here, with an explanation. */
+#include "managerd/control/network.h"
+
 #include <string.h>
 #include <strings.h>
 
 #include "common/ip.h"
 #include "common/text.h"
-#include "managerd/control/control.h"
+#include "managerd/store/encryption.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -282,6 +284,7 @@ int control_network_create(const struct control_env *env, const ProtobufCMessage
     if (rc < 0)
         return rc;
     network.id = id.s;
+    network.spec = encryption_apply(env->arena, store_cluster(store), network.spec);
     network.warning = warning_for(env, network.spec);
     store_tx_create(tx, &network.base);
     subject->id = id;
@@ -416,5 +419,46 @@ int control_network_remove(const struct control_env *env, const ProtobufCMessage
         return rc;
     store_tx_remove(tx, SKEP__KIND__KIND_NETWORK, n->id, 0);
     subject->id = id_from_str(n->id);
+    return 0;
+}
+
+/* ---- encrypting all ---- */
+
+/* Encryption lowers the MTU, which running containers cannot follow. Other networks than ingress
+ * are not replaced even when unused, because revisions and stopped containers know their IDs. */
+int control_networks_encrypt(const struct control_env *env, const Skep__Cluster *cluster,
+                             struct store_tx *tx, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__Network *ingress = NULL;
+    const char *names = "";
+
+    for (const Skep__Network *n = next_network(s, NULL); n != NULL; n = next_network(s, n)) {
+        if (encryption_apply(env->arena, cluster, n->spec) == n->spec)
+            continue;
+        if (n->spec->ingress)
+            ingress = n;
+        else if (strlen(names) < ERR_MESSAGE_BYTES_MAX)
+            names = arena_printf(env->arena, "%s %s", names, object_name(&n->base));
+    }
+    if (names[0] != '\0')
+        return err_set(e, ERR_PRECONDITION,
+                       "existing networks cannot be encrypted; remove these with 'ctl compose "
+                       "down' or 'ctl network rm', repeat this command, and deploy again:%s",
+                       names);
+    if (ingress == NULL)
+        return 0;
+    if (check_services(env, ingress, NULL) < 0 || check_tasks(s, ingress, NULL) < 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "the ingress network cannot be encrypted while it is in use; remove the "
+                       "published ports and HTTPS routes ('ctl service ls', 'ctl route ls'), "
+                       "repeat this command, and deploy again");
+    Skep__Network network = SKEP__NETWORK__INIT;
+    struct id id = id_from_prng(env->core->prng);
+
+    network.id = id.s;
+    network.spec = encryption_apply(env->arena, cluster, ingress->spec);
+    store_tx_remove(tx, SKEP__KIND__KIND_NETWORK, ingress->id, 0);
+    store_tx_create(tx, &network.base);
     return 0;
 }

@@ -253,7 +253,7 @@ static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx
     store_tx_create(tx, &cluster.base);
     store_tx_raise(tx, cluster.spec->feature_level_max != 0 ? cluster.spec->feature_level_max
                                                             : LEVEL_NEWEST);
-    allocator_predefined(replica_store(host->replica), &host->prng, true, tx);
+    allocator_predefined(replica_store(host->replica), &host->prng, &cluster, tx);
 }
 
 void host_on_leading(struct host *host)

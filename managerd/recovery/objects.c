@@ -4,14 +4,15 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "managerd/recovery/internal.h"
+#include "managerd/store/encryption.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/receivers.h"
 #include "managerd/store/registry_logins.h"
 
 /* ---- the cluster ---- */
 
-/* The CA, the addresses, the lock and the feature level belong to the new hosts, and so do HTTPS
- * settings that an operator has made there. */
+/* The CA, the addresses, the encryption, the lock and the feature level belong to the new hosts,
+ * and so do HTTPS settings that an operator has made there. */
 static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *former)
 {
     const Skep__ClusterSpec own = *spec;
@@ -21,6 +22,7 @@ static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *form
     spec->address_pools = own.address_pools;
     spec->subnet_size = own.subnet_size;
     spec->data_path_port = own.data_path_port;
+    spec->encrypt_networks = own.encrypt_networks;
     spec->autolock = own.autolock;
     spec->feature_level_max = own.feature_level_max;
     spec->force_rotate = own.force_rotate;
@@ -60,6 +62,9 @@ static void import_cluster(struct import *im, const void *object)
     if (former->spec->autolock && !cluster->spec->autolock)
         import_note(
             im, "the former cluster was locked; lock this one with 'ctl swarm update --autolock'");
+    if (former->spec->encrypt_networks && !cluster->spec->encrypt_networks)
+        import_note(im, "the former cluster encrypted all networks, but this one does not; see "
+                        "--encrypt-networks of 'ctl swarm update'");
     if (former->spec->n_external_cas > cluster->spec->n_external_cas)
         import_note(im, "this cluster does not use the former external CAs");
     if (former->spec->https != NULL &&
@@ -155,18 +160,18 @@ static void import_network(struct import *im, const void *object)
 
     if (!network_is_needed(im, former))
         return;
+    network.spec = encryption_apply(im->arena, store_cluster(im->trial), former->spec);
     EACH_OBJECT (Skep__Network, other, im->trial, KIND(NETWORK)) {
         if (former->spec->ingress && other->spec->ingress)
             present = other;
     }
     if (present != NULL) {
-        if (!message_equal(&present->spec->base, &former->spec->base))
+        if (!message_equal(&present->spec->base, &network.spec->base))
             import_note(im, "network %s stays as it is, although it differs from the backup",
                         object_name(&present->base));
         return;
     }
     network.id = import_is_whole(im) ? former->id : id.s;
-    network.spec = former->spec;
     import_put(im, &network);
 }
 

@@ -112,6 +112,8 @@ static const char *network_error(const struct needs *needs, const Skep__Node *no
         return n->error;
     if (needs->encrypted && n->encryption[0] == '\0')
         return "the kernel has neither WireGuard nor ESP for encrypted ones";
+    if (needs->encrypted && strchr(n->data_path_address, ':') != NULL)
+        return "encrypted ones need an IPv4 data path address";
     return NULL;
 }
 

@@ -145,7 +145,14 @@ static void learn_networks(struct needs *n, const Skep__ServiceSpec *spec, const
     for (size_t i = 0; spec->task != NULL && i < spec->task->n_networks; i++)
         learn_network(n, (const Skep__Network *)store_get(s, SKEP__KIND__KIND_NETWORK,
                                                           spec->task->networks[i]->target));
-    n->overlay |= service_joins_ingress(spec);
+    if (!service_joins_ingress(spec))
+        return;
+    n->overlay = true;
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
+         o = store_next(s, o)) {
+        if (((const Skep__Network *)o)->spec->ingress)
+            learn_network(n, (const Skep__Network *)o);
+    }
 }
 
 static void learn_needs(struct needs *n, const Skep__ServiceSpec *spec, const struct store *s)

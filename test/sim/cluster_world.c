@@ -199,7 +199,7 @@ void world_add_core(struct world *w, const struct core_ops *ops, void *core)
 void world_use_allocator(struct world *w)
 {
     w->allocator = allocator_new();
-    allocator_predefined(w->store, &w->prng, true, w->tx);
+    allocator_predefined(w->store, &w->prng, &cluster, w->tx);
     flush(w);
     world_add_core(w, &allocator_ops, w->allocator);
 }

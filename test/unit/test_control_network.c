@@ -136,7 +136,7 @@ static void setup(void)
     Skep__Cluster *cluster = fixture_cluster(&rig.f, "cluster");
     cluster->spec = control_cluster_defaults(a);
     core_rig_add(&rig, cluster);
-    allocator_predefined(rig.f.s, &rig.f.prng, true, rig.f.tx);
+    allocator_predefined(rig.f.s, &rig.f.prng, cluster, rig.f.tx);
     core_rig_apply(&rig);
     (void)core_rig_run(&rig);
 }

@@ -147,6 +147,7 @@ int api_swarm_update(struct api_request *r, struct api_answer *a, struct err *e)
     body.spec->data_path_port = c->spec->data_path_port;
     body.spec->feature_level_max = c->spec->feature_level_max;
     body.spec->no_fast_failover = c->spec->no_fast_failover;
+    body.spec->encrypt_networks = c->spec->encrypt_networks;
     body.spec->strategy = c->spec->strategy;
     body.spec->volume_policy = c->spec->volume_policy;
     body.spec->https = c->spec->https;
