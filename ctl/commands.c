@@ -10,7 +10,7 @@
     X(swarm_init) X(swarm_join) X(swarm_join_token) X(swarm_leave) X(swarm_renew) X(swarm_unlock) \
         X(swarm_unlock_key) X(swarm_update) X(swarm_ca) \
     X(backup_configure) X(backup_run) X(backup_ls) X(backup_check) X(backup_restore) \
-    X(cluster_backup) X(cluster_upgrade) \
+    X(cluster_create) X(cluster_add) X(cluster_backup) X(cluster_upgrade) \
     X(image_ls) X(image_push) X(image_prune) \
     X(network_create) X(network_ls) X(network_inspect) X(network_rm) X(network_prune) X(network_check) \
     X(secret_create) X(secret_ls) X(secret_inspect) X(secret_rm) X(secret_update) X(secret_versions) \
@@ -55,7 +55,7 @@ const struct cmd command_generate_man = {
 
 static const struct cmd_group groups[] = {
     { "backup", "Manage the backups of the cluster and its data" },
-    { "cluster", "Manage the cluster's state" },
+    { "cluster", "Create, upgrade and save the cluster" },
     { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
     { "image", "Manage the images that were built in the cluster or pushed into it" },

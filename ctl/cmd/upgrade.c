@@ -7,7 +7,7 @@
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
-#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/provision.h"
 
 enum {
     BATCHES = 10,      /* batches of workers */
@@ -206,9 +206,7 @@ static int cluster_upgrade(struct ctl *c)
     struct err e = { 0 };
 
     if (!flags_bool(c->flags, "plan"))
-        return ctl_fail(c, "ctl installs nothing: the package (apt install ./skep_….deb) or the "
-                           "playbook does, in the "
-                           "order that 'ctl cluster upgrade --plan' shows");
+        return provision_upgrade(c);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     int rc = manager_info(ctl_context(c), &info, &e);
@@ -224,14 +222,18 @@ static int cluster_upgrade(struct ctl *c)
 
 /* clang-format off */
 const struct cmd command_cluster_upgrade = {
-    .name = "cluster upgrade", .run = cluster_upgrade, ARGS(0, 0, "--plan"),
-    .summary = "Show how to upgrade the cluster's hosts",
-    .details = "Hosts with the same step may be upgraded together. Containers go on meanwhile, and old and new "
+    .name = "cluster upgrade", .run = cluster_upgrade,
+    .summary = "Upgrade the cluster's hosts, or show how to",
+    .details = "Installs the version of this ctl, or --package, on the hosts of a context that 'cluster create' saved. "
+               "Their daemons restart one host at a time.\n\n"
+               "--plan changes nothing, and needs no context. "
+               "Hosts with the same step may be upgraded together. Containers go on meanwhile, and old and new "
                "versions work together for as long as it takes. Exits with 1 when something stands in the way, and "
                "names it. The package restarts the daemons itself. New features that the whole cluster must know are "
                "there when the last manager runs the new version (ctl info shows the feature level); until then every "
                "host can go one version back.",
     OPTIONS(FLAG_FORMAT(""),
+            FLAG_PACKAGE,
             BOOL("plan", 0, "Show the order in which hosts get the new package, and what stands in the way")),
 };
 /* clang-format on */
