@@ -198,6 +198,10 @@ void world_add_core(struct world *w, const struct core_ops *ops, void *core)
 
 void world_use_allocator(struct world *w)
 {
+    Skep__ClusterSpec settings = SKEP__CLUSTER_SPEC__INIT;
+    Skep__Cluster cluster = SKEP__CLUSTER__INIT;
+
+    cluster.spec = &settings;
     w->allocator = allocator_new();
     allocator_predefined(w->store, &w->prng, &cluster, w->tx);
     flush(w);
