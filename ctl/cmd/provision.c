@@ -62,7 +62,7 @@ static int read_list(const struct provision *p, const char *file, struct strings
     return rc;
 }
 
-static int parse_host(struct arena *a, const char *text, struct target *ret, struct err *e)
+static int parse_target(struct arena *a, const char *text, struct target *ret, struct err *e)
 {
     struct ssh_address ssh;
     int rc = hosts_parse_ssh(a, text, &ssh, e);
@@ -94,7 +94,7 @@ static struct target *find_host(struct provision *p, const char *name)
 static int add_host(struct provision *p, const char *text, struct err *e)
 {
     struct target host;
-    int rc = parse_host(p->arena, text, &host, e);
+    int rc = parse_target(p->arena, text, &host, e);
 
     if (rc < 0)
         return rc;
@@ -138,7 +138,7 @@ static int open_new_context(struct provision *p, struct err *e)
         const char *url = former.hosts.items[i];
         struct target host;
 
-        if (parse_host(p->arena, url, &host, NULL) < 0 || find_host(p, host.name) == NULL)
+        if (parse_target(p->arena, url, &host, NULL) < 0 || find_host(p, host.name) == NULL)
             return err_set(e, ERR_EXISTS,
                            "context %s already has the host %s; use 'ctl cluster add' for that "
                            "cluster, or --name for another one",
@@ -288,7 +288,7 @@ static void confirm_host_keys(const struct provision *p)
     for (int i = 0; i < flags_arg_count(p->c->flags) && isatty(STDIN_FILENO); i++) {
         struct target host;
 
-        if (parse_host(p->arena, flags_arg(p->c->flags, i), &host, NULL) == 0)
+        if (parse_target(p->arena, flags_arg(p->c->flags, i), &host, NULL) == 0)
             (void)run(p->c,
                       (const char *[]){ "ssh", "-o", "ConnectTimeout=10", host.url, "true", NULL },
                       NULL);
