@@ -129,6 +129,8 @@ bool rpc_conn_peer(const struct rpc_conn *c, struct tls_peer *ret);
 /* Remote "ip:port", "" for ipc. */
 void rpc_conn_address(const struct rpc_conn *c, char *ret_text, size_t size);
 
+/* Checks a request from a peer whose own cluster is known, or "" (rpc_envelope.c). */
+int rpc_check_request(const Skep__Request *req, const struct id *own, struct err *e) MUST_CHECK;
 /* Names the account at the other end of an ipc stream (rpc_account.c); "" if it is unknown. */
 void rpc_account_of(nng_stream *stream, char *ret_name, size_t size);
 

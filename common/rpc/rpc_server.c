@@ -31,6 +31,7 @@ struct link {
     bool stranger;     /* connected by TLS, but showed no certificate */
     bool identified;   /* counted in the server's links_of */
     bool removed;      /* its node was removed: it stays only to be told so */
+    bool user_was_valid;
     uint64_t accepted_ms;
     size_t ip_chars; /* of peer.address without the port */
 };
@@ -84,10 +85,25 @@ static void link_remove(struct link *l)
 
 /* ---- owners ---- */
 
-/* Whose place it takes: a node's, or while that is not known, an address's. */
+static bool is_user(const struct link *l)
+{
+    return l->peer.user.name[0] != '\0';
+}
+
+static const char *kind_of(const struct link *l)
+{
+    return is_user(l) ? "user" : "node";
+}
+
+static const char *name_of(const struct link *l)
+{
+    return is_user(l) ? l->peer.user.name : l->peer.identity.node.s;
+}
+
+/* Whose place it takes: a node's or user's, or while that is not known, an address's. */
 static const char *owner_of(const struct link *l, size_t *ret_size)
 {
-    const char *node = l->peer.identity.node.s;
+    const char *node = name_of(l);
 
     *ret_size = node[0] != '\0' ? strlen(node) : l->ip_chars;
     return node[0] != '\0' ? node : l->peer.address;
@@ -116,7 +132,7 @@ static int check_share(const struct link *l, size_t more, struct err *e)
     struct rpc_server *s = l->server;
     size_t held = more, held_max = RPC_MESSAGES_PER_NODE * s->o.message_bytes_max;
 
-    if (more <= RPC_LARGE_BYTES || l->peer.identity.role != TLS_ROLE_WORKER)
+    if (more <= RPC_LARGE_BYTES || (l->peer.identity.role != TLS_ROLE_WORKER && !is_user(l)))
         return 0;
     for (const struct link *other = s->links; other != NULL; other = other->next) {
         if (same_owner(other, l))
@@ -126,9 +142,9 @@ static int check_share(const struct link *l, size_t more, struct err *e)
         return 0;
     s->stats.over_share++;
     return err_set(e, ERR_BUSY,
-                   "node %s has messages of more than %zu bytes on their way; try again when it "
+                   "%s %.64s has messages of more than %zu bytes on their way; try again when it "
                    "has read its answers",
-                   l->peer.identity.node.s, held_max);
+                   kind_of(l), name_of(l), held_max);
 }
 
 /* ---- calls ---- */
@@ -277,26 +293,6 @@ void rpc_reply(struct rpc_call *call, const ProtobufCMessage *body)
         buf_deinit(scratch);
 }
 
-void rpc_reply_error(struct rpc_call *call, int code, const char *message)
-{
-    Skep__Response r = SKEP__RESPONSE__INIT;
-
-    ASSERT(code != 0);
-    r.code = (uint32_t)(code < 0 ? -code : code);
-    r.message = (char *)(message != NULL ? message : err_str(code)); /* only packed */
-    rpc_reply_raw(call, &r);
-}
-
-void rpc_reply_not_leader(struct rpc_call *call, const char *leader_address)
-{
-    Skep__Response r = SKEP__RESPONSE__INIT;
-
-    r.code = ERR_NOT_LEADER;
-    r.message = (char *)err_str(ERR_NOT_LEADER); /* only packed */
-    r.leader_address = (char *)(leader_address != NULL ? leader_address : "");
-    rpc_reply_raw(call, &r);
-}
-
 bool rpc_call_awaited(const struct rpc_call *call)
 {
     return call->link != NULL;
@@ -312,6 +308,8 @@ uint64_t rpc_call_deadline_ms(const struct rpc_call *call)
 /* Checks that the peer's certificate is still accepted on an established connection. */
 static int check_still_welcome(struct link *l, struct err *e)
 {
+    if (is_user(l))
+        return rpc_conn_check(l->conn, e) < 0 ? -ERR_UNAUTHENTICATED : 0;
     if (l->server->tls == NULL || l->peer.identity.role == TLS_ROLE_NONE)
         return 0;
     int rc = tls_context_check(l->server->tls, &l->peer.identity, e);
@@ -327,21 +325,6 @@ static void refuse_removed(struct link *l, uint32_t number)
     (void)err_set(&e, ERR_UNAUTHENTICATED, TLS_REMOVED_FORMAT, l->peer.identity.node.s);
     e.reason = REASON(NODE_REMOVED);
     link_respond_error(l, number, &e);
-}
-
-static int check_request(const struct link *l, const Skep__Request *req, struct err *e)
-{
-    const struct id *own = &l->peer.identity.cluster;
-
-    if (req->method == SKEP__METHOD__METHOD_NONE)
-        return err_set(e, ERR_INVALID, "method: missing");
-    if (req->deadline_ms == 0)
-        return err_set(e, ERR_INVALID, "deadline_ms: missing");
-    if (req->request_id.len != 0 && req->request_id.len != 16)
-        return err_set(e, ERR_INVALID, "request_id: not 16 bytes");
-    if (req->cluster_id[0] != '\0' && own->s[0] != '\0' && strcmp(req->cluster_id, own->s) != 0)
-        return err_set(e, ERR_INVALID, "cluster_id: this is another cluster");
-    return 0;
 }
 
 static int on_request(struct link *l, uint32_t number, const uint8_t *body, size_t size,
@@ -368,7 +351,7 @@ static int on_request(struct link *l, uint32_t number, const uint8_t *body, size
     Skep__Request *req = (Skep__Request *)message;
     rc = check_still_welcome(l, e);
     if (rc == 0)
-        rc = check_request(l, req, e);
+        rc = rpc_check_request(req, &l->peer.identity.cluster, e);
     if (rc == 0 && s->stats.call_count >= s->o.slot_count)
         rc = err_set(e, ERR_BUSY, "too many calls wait for their answer");
     if (rc == 0)
@@ -505,7 +488,8 @@ static int identify(struct link *l, struct err *e)
         return 0;
     if (!rpc_conn_peer(l->conn, &peer) || !peer.handshake_done)
         return err_set(e, ERR_UNAUTHENTICATED, "no TLS handshake");
-    if (peer.has_identity) {
+    l->peer.user = peer.user;
+    if (peer.has_identity || is_user(l)) {
         l->peer.identity = peer.identity;
         l->identified = true;
         bool many = ++l->server->links_of[owner_bucket(l)] > RPC_LINKS_PER_NODE &&
@@ -520,8 +504,8 @@ static int identify(struct link *l, struct err *e)
         /* Each may hold a whole message in memory. Managers have operators' calls beside their own.
          */
         if (rc >= 0 && l->peer.identity.role != TLS_ROLE_MANAGER && many)
-            return err_set(e, ERR_RATE, "node %s has too many connections",
-                           l->peer.identity.node.s);
+            return err_set(e, ERR_RATE, "%s %.64s has too many connections", kind_of(l),
+                           name_of(l));
         return MIN(rc, 0);
     }
     l->stranger = true;
@@ -642,6 +626,22 @@ static void judge_peers(struct rpc_server *s)
     s->trust = trust;
 }
 
+/* Closes the connections of users that were removed or have expired. One that was never valid
+ * stays for a while, so that its first call is told why. */
+static void judge_users(struct rpc_server *s, uint64_t now_ms)
+{
+    for (struct link *l = s->links, *next; l != NULL; l = next) {
+        next = l->next;
+        if (!is_user(l))
+            continue;
+        if (s->o.user_valid != NULL && s->o.user_valid(s->o.ctx, &l->peer.user) &&
+            rpc_conn_check(l->conn, NULL) >= 0)
+            l->user_was_valid = true;
+        else if (l->user_was_valid || now_ms - l->accepted_ms >= s->o.handshake_ms_max)
+            link_close(l);
+    }
+}
+
 static void look_at_links(struct rpc_server *s, uint64_t now_ms)
 {
     for (struct link *l = s->links, *next; l != NULL; l = next) {
@@ -672,6 +672,7 @@ static void sweep(void *ctx, uint64_t now_ms)
     if (++s->sweep_count % SWEEPS_PER_LOOK == 0)
         look_at_links(s, now_ms);
     judge_peers(s);
+    judge_users(s, now_ms);
     if (s->closed_count >= TRIM_AFTER_CLOSED && s->stats.handshake_count == 0) {
         (void)malloc_trim(
             0); /* a wave of connections is over: their buffers go back to the kernel */

@@ -57,15 +57,22 @@ static bool has_key_of_leaf(struct tls_credentials *c)
            memcmp(own + sizeof(own) - size, of_leaf + sizeof(own) - size, (size_t)size) == 0;
 }
 
-/* Checks a user's certificate and finds its cluster. Its end has no allowance for clock skew. */
-static int check_user(const struct tls_credentials *c, const mbedtls_x509_crt *leaf,
-                      const struct tls_user *user, struct id *ret_cluster, struct err *e)
+int tls_check_user_expiry(const struct tls_credentials *c, const struct tls_user *user,
+                          struct err *e)
 {
     if (c->context->wall_now() > user->not_after_ns)
         return err_set(e, ERR_UNAUTHENTICATED,
                        "the credential of user %.64s has expired; ask an admin for a new one",
                        user->name);
-    return x509_crt_cluster(leaf, ret_cluster, e);
+    return 0;
+}
+
+static int check_user(const struct tls_credentials *c, const mbedtls_x509_crt *leaf,
+                      const struct tls_user *user, struct id *ret_cluster, struct err *e)
+{
+    int rc = tls_check_user_expiry(c, user, e);
+
+    return rc < 0 ? rc : x509_crt_cluster(leaf, ret_cluster, e);
 }
 
 static int check_own(struct tls_credentials *c, struct err *e)

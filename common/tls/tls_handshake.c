@@ -382,10 +382,12 @@ int tls_conn_check(struct tls_conn *conn, struct err *e)
 {
     struct tls_state *s = tls_state_of(conn);
     struct tls_credentials *own = s->credentials;
+    const struct tls_user *user = &conn->peer.user;
 
-    if (!conn->peer.has_identity || own->check != TLS_CHECK_CLUSTER)
+    if (!conn->peer.handshake_done || own->check != TLS_CHECK_CLUSTER)
         return 0;
-    int rc = tls_context_check(own->context, &conn->peer.identity, e);
+    int rc = conn->peer.has_identity ? tls_context_check(own->context, &conn->peer.identity, e)
+                                     : tls_check_user_expiry(own, user, e);
     if (rc < 0)
         return rc;
     struct tls_credentials *now = tls_credentials_get(own->context);

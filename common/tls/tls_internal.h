@@ -80,6 +80,9 @@ int tls_check_peer(const struct tls_credentials *c, const mbedtls_x509_crt *leaf
 /* Applies those rules to the peer of a connection, which may have to be one particular node. */
 int tls_check_leaf(const struct tls_state *s, const mbedtls_x509_crt *leaf,
                    struct tls_identity *ret, struct err *e) MUST_CHECK;
+/* Checks the end of a user's certificate, which has no allowance for clock skew. */
+int tls_check_user_expiry(const struct tls_credentials *c, const struct tls_user *user,
+                          struct err *e) MUST_CHECK;
 /* 0, or the MBEDTLS_X509_BADCERT_* flag that says how now is outside of a validity. */
 uint32_t tls_check_time(const struct tls_credentials *c, const mbedtls_x509_crt *crt);
 

@@ -21,8 +21,8 @@ int x509_parse_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr,
 
 int x509_crt_identity(const mbedtls_x509_crt *crt, struct tls_identity *ret,
                       struct err *e) MUST_CHECK;
-/* Fails unless the certificate is a user's or a reader's (X509_GUEST_USER, X509_GUEST_READER). */
 int x509_crt_cluster(const mbedtls_x509_crt *crt, struct id *ret, struct err *e) MUST_CHECK;
+/* Fails unless the certificate is an admin's, a viewer's or a deployer's. */
 int x509_crt_user(const mbedtls_x509_crt *crt, struct tls_user *ret, struct err *e) MUST_CHECK;
 int64_t x509_crt_not_before_ns(const mbedtls_x509_crt *crt);
 int64_t x509_crt_not_after_ns(const mbedtls_x509_crt *crt);

@@ -96,6 +96,17 @@ static const char *stack_of_service(const struct store *s, const char *id)
     return service != NULL ? STACK_OF_SPEC(Skep__Service, service) : "";
 }
 
+/* The tasks of a removed service stay in its stack until they have stopped. */
+static const char *stack_of_revision(const struct store *s, const char *service_id,
+                                     uint64_t version)
+{
+    if (store_service(s, service_id) != NULL)
+        return stack_of_service(s, service_id);
+    const Skep__Revision *revision = store_revision(s, service_id, version);
+
+    return revision != NULL ? STACK_OF_SPEC(Skep__Revision, revision) : "";
+}
+
 const char *access_stack_of(const struct store *s, const ProtobufCMessage *object)
 {
     const ProtobufCMessageDescriptor *type = object->descriptor;
@@ -112,17 +123,40 @@ const char *access_stack_of(const struct store *s, const ProtobufCMessage *objec
         return ((const Skep__Volume *)object)->stack;
     if (type == &skep__image__descriptor)
         return ((const Skep__Image *)object)->stack;
-    if (type == &skep__task__descriptor)
-        return stack_of_service(s, ((const Skep__Task *)object)->service_id);
-    if (type == &skep__revision__descriptor)
-        return stack_of_service(s, ((const Skep__Revision *)object)->service_id);
+    if (type == &skep__task__descriptor) {
+        const Skep__Task *task = (const Skep__Task *)object;
+
+        return stack_of_revision(s, task->service_id, task->spec_version);
+    }
+    if (type == &skep__revision__descriptor) {
+        const Skep__Revision *revision = (const Skep__Revision *)object;
+
+        return stack_of_revision(s, revision->service_id, revision->spec_version);
+    }
+    if (type == &skep__history__descriptor) {
+        const Skep__History *history = (const Skep__History *)object;
+
+        return history->stack[0] != '\0' ? history->stack : stack_of_service(s, history->id);
+    }
     return "";
 }
 
 bool access_sees(const struct access *who, const struct store *s, const ProtobufCMessage *object)
 {
-    if (!access_is_deployer(who) || object->descriptor == &skep__node__descriptor ||
-        object->descriptor == &skep__cluster__descriptor)
+    /* A kind that is not listed here is for admins. */
+    static const Skep__Kind of_stacks[] = {
+        SKEP__KIND__KIND_TASK,   SKEP__KIND__KIND_SERVICE,  SKEP__KIND__KIND_NETWORK,
+        SKEP__KIND__KIND_SECRET, SKEP__KIND__KIND_CONFIG,   SKEP__KIND__KIND_VOLUME,
+        SKEP__KIND__KIND_IMAGE,  SKEP__KIND__KIND_REVISION, SKEP__KIND__KIND_HISTORY,
+    };
+
+    if (who == NULL || who->role == ACCESS_ADMIN)
         return true;
-    return access_has_stack(who, access_stack_of(s, object));
+    Skep__Kind kind = object_kind(object);
+
+    for (size_t i = 0; i < ARRAY_LEN(of_stacks); i++) {
+        if (kind == of_stacks[i])
+            return access_has_stack(who, access_stack_of(s, object));
+    }
+    return kind == SKEP__KIND__KIND_NODE || kind == SKEP__KIND__KIND_CLUSTER;
 }

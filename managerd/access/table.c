@@ -1,5 +1,6 @@
 /* Lists which roles may call each method. */
 #include "managerd/access/access.h"
+#include "managerd/access/reads.h"
 
 enum {
     NO_USER = 0,
@@ -19,17 +20,17 @@ static const struct access_row rows[] = {
     { M(EVENTS),               ALL,              NULL, "events", false },
     { M(INFO),                 ALL,              NULL, "info", false },
     { M(FILE_VERSION_LIST),    ALL,              NULL, "file history", false },
-    { M(LOGS_OPEN),            ALL,              NULL, "service logs", false },
+    { M(LOGS_OPEN),            ALL,              access_check_logs, "service logs", false },
     { M(LOGS_READ),            ALL,              NULL, "service logs", false },
-    { M(PLACEMENT_EXPLAIN),    ALL,              NULL, "service why", false },
+    { M(PLACEMENT_EXPLAIN),    ALL,              access_check_placement, "service why", false },
     { M(CLUSTER_HEALTH),       ALL,              NULL, "cluster health", false },
     { M(PROBLEM_LIST),         ALL,              NULL, "problem list", false },
     { M(ROUTE_LIST),           ALL,              NULL, "route list", false },
-    { M(VOLUME_PROGRESS),      ALL,              NULL, "volume progress", false },
+    { M(VOLUME_PROGRESS),      ALL,              access_check_progress, "volume progress", false },
 
     /* Reads about the whole cluster. */
     { M(METRICS),              ADMIN | VIEWER,   NULL, "metrics", false },
-    { M(BACKUP_LIST),          ADMIN | VIEWER,   NULL, "backup list", false },
+    { M(BACKUP_LIST),          ADMIN,            NULL, "backup list", false },
     { M(AUDIT_LIST),           ADMIN,            NULL, "audit", false },
     { M(NETWORK_CHECK),        ADMIN,            NULL, "network check", false },
 

@@ -283,7 +283,12 @@ int ca_check_guest(const Skep__GuestCertificateRequest *req, const char **ret_un
                        "\"%.60s\" is no name of a user: at most 64 letters, digits, '.', '-' and "
                        "'_'",
                        req->name);
+    if (req->deployer != NULL && (req->read_only || req->n_server_names > 0))
+        return err_set(e, ERR_INVALID, "deployer: a viewer or a server has no grants");
+    if (req->lifetime != 0 && (req->lifetime < 1000000000 || req->lifetime > X509_ROOT_LIFE_NS))
+        return err_set(e, ERR_INVALID, "--expires: a credential lasts between 1s and 20 years");
     *ret_unit = req->n_server_names > 0 ? X509_GUEST_SERVER
+                : req->deployer != NULL ? X509_GUEST_DEPLOYER
                 : req->read_only        ? X509_GUEST_READER
                                         : X509_GUEST_USER;
     return check_csr(req->csr_pem, e);

@@ -536,7 +536,7 @@ static void make_younger(struct issue_job *j, const Skep__User *old)
 }
 
 /* Stores the user before the certificate exists, so that it can always be revoked. */
-static void note_user(struct issue_job *j, bool read_only)
+static void note_user(struct issue_job *j, const Skep__GuestCertificateRequest *req)
 {
     struct incoming *in = j->in;
     struct calls *calls = calls_of(in);
@@ -547,7 +547,8 @@ static void note_user(struct issue_job *j, bool read_only)
     struct err e = { 0 };
 
     user.name = (char *)(uintptr_t)j->guest.name;
-    user.read_only = read_only;
+    user.read_only = req->read_only;
+    user.deployer = req->deployer;
     user.created_at = j->now_ns;
     user.expires_at = j->identity.not_after_ns;
     int rc = control_user_certified(&env, &user, tx, &e);
@@ -569,12 +570,17 @@ void guest_certificate_call(struct incoming *in)
     int rc = cluster != NULL ? ca_check_guest(req, &unit, &e)
                              : err_set(&e, ERR_NOT_FOUND, "no cluster yet");
 
+    if (rc == 0 && req->lifetime != 0 && signs_externally(in))
+        rc = err_set(&e, ERR_PRECONDITION,
+                     "--expires: the external CA decides when its certificates expire");
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
     struct issue_job *j = job_new(in, cluster->id, SKEP__NODE_ROLE__ROLE_WORKER, req->csr_pem);
 
+    if (req->lifetime != 0)
+        j->identity.not_after_ns = j->now_ns + req->lifetime;
     j->guest = (struct x509_guest){ .name = req->n_server_names > 0 ? "api" : req->name,
                                     .unit = unit,
                                     .names = req->server_names,
@@ -586,7 +592,7 @@ void guest_certificate_call(struct incoming *in)
     else if (req->n_server_names > 0)
         send_to_worker(j);
     else
-        note_user(j, req->read_only);
+        note_user(j, req);
 }
 
 /* ---- rotation of the root ---- */

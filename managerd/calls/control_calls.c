@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/level.h"
+#include "managerd/access/reads.h"
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
@@ -58,6 +59,31 @@ static bool waits_for_keys(struct control_work *w)
            host_settle_keys(calls_of(w->in)->host, &o);
 }
 
+/* Finds the rights with which a call is answered. They may have changed since it came, or since the
+ * first attempt of a repeated request. */
+static int answer_rights(const struct control_work *w, struct access *who, struct err *e)
+{
+    const struct store *s = replica_store(calls_of(w->in)->replica);
+
+    /* An admin's change may have revoked the admin's own credential. */
+    if (access_row_find(w->in->method)->roles == ACCESS_ADMIN) {
+        *who = (struct access){ .role = ACCESS_ADMIN, .name = "" };
+        return 0;
+    }
+    int rc = calls_rights(calls_of(w->in), &w->in->caller, who, e);
+
+    for (int kind = 1; rc == 0 && access_is_deployer(who) && kind < kind_count(); kind++) {
+        const ProtobufCMessage *subject = store_get(s, (Skep__Kind)kind, w->subject.id.s);
+
+        if (subject != NULL && !access_sees(who, s, subject))
+            rc =
+                err_set(e, ERR_PERMISSION,
+                        "the change was made, but its object is no longer in a stack of user %.64s",
+                        who->name);
+    }
+    return rc;
+}
+
 static void work_answer(struct control_work *w)
 {
     struct incoming *in = w->in;
@@ -66,16 +92,19 @@ static void work_answer(struct control_work *w)
         return;
     struct core_env core = replica_env(calls_of(in)->replica);
     struct control_member members[RAFT_MEMBERS_MAX];
+    struct access who;
+    const struct access_call call = { .store = core.store, .who = &who, .arena = &in->arena };
     struct control_env env = { .core = &core,
+                               .who = &who,
                                .arena = &in->arena,
                                .members = members,
                                .member_count = info_members(calls_of(in), members),
                                .leadership = replica_leadership(calls_of(in)->replica) };
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
-    int rc = 0;
+    int rc = answer_rights(w, &who, &e);
 
-    if (w->method->answer != NULL)
+    if (rc == 0 && w->method->answer != NULL)
         rc = w->method->answer(&env, in->request, &w->subject, &answer, &e);
     if (answer != NULL && w->warning_count > 0) {
         ((Skep__ClusterUpdateResponse *)answer)->warnings = w->warnings;
@@ -84,7 +113,7 @@ static void work_answer(struct control_work *w)
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else
-        incoming_reply(in, answer);
+        incoming_reply(in, access_answer_view(&call, answer));
     free(w);
 }
 
@@ -184,13 +213,16 @@ static void change_in_turn(struct control_work *w)
     struct incoming *in = w->in;
     struct calls *calls = calls_of(in);
     struct core_env core = replica_env(calls->replica);
-    struct control_env env = { .core = &core,
-                               .arena = &in->arena,
-                               .client_lacks_https = in->level < LEVEL_5 };
+    struct access who;
+    struct control_env env = {
+        .core = &core, .who = &who, .arena = &in->arena, .client_lacks_https = in->level < LEVEL_5
+    };
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
-    int rc = in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE ? make_root(in, &env, &e) : 0;
+    int rc = calls_check_rights(in, &who, &e);
 
+    if (rc == 0 && in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE)
+        rc = make_root(in, &env, &e);
     if (in->author[0] != '\0' || in->batch != 0)
         store_tx_author(tx, in->author, in->batch);
     if (rc == 0)
@@ -378,15 +410,13 @@ static bool is_events(const struct incoming *in)
 }
 
 /* Answers EVENTS when there is news or last_chance. Returns true when in was answered and freed. */
-static bool events_try(struct incoming *in, bool last_chance)
+static bool events_try(struct incoming *in, const struct control_env *env, bool last_chance)
 {
-    struct core_env core = replica_env(calls_of(in)->replica);
-    struct control_env env = { .core = &core, .arena = &in->arena };
     Skep__EventsRequest *req = (Skep__EventsRequest *)in->request;
     Skep__EventsResponse answer;
     bool ready;
 
-    control_events(&env, req, &ready, &answer);
+    control_events(env, req, &ready, &answer);
     if (ready || last_chance) {
         incoming_reply(in, &answer.base);
         return true;
@@ -401,16 +431,19 @@ static bool events_try(struct incoming *in, bool last_chance)
 static bool watch_try(struct incoming *in, bool last_chance)
 {
     struct core_env core = replica_env(calls_of(in)->replica);
-    struct control_env env = { .core = &core, .arena = &in->arena };
+    struct access who;
+    struct control_env env = { .core = &core, .who = &who, .arena = &in->arena };
     Skep__WatchRequest *req = (Skep__WatchRequest *)in->request;
     Skep__WatchResponse answer;
     struct err e = { 0 };
-    bool ready;
+    bool ready = false;
+    int rc = calls_rights(calls_of(in), &in->caller, &who, &e);
 
-    if (is_events(in))
-        return events_try(in, last_chance);
-    int rc = control_watch(&env, req, &ready, &answer, &e);
-    if (rc < 0) {
+    if (rc == 0 && is_events(in))
+        return events_try(in, &env, last_chance);
+    if (rc == 0)
+        rc = control_watch(&env, req, &ready, &answer, &e);
+    if (rc != 0) {
         incoming_fail(in, rc, &e);
         return true;
     }

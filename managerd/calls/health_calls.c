@@ -2,6 +2,7 @@
 #include "common/tls/x509.h"
 #include "managerd/backups/settings.h"
 #include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
 #include "managerd/certificates/status.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/routes.h"
@@ -84,7 +85,7 @@ void cluster_health_call(struct incoming *in)
 
     health_gather(calls, &in->arena, &answer);
     add_standbys(replica_store(calls->replica), &in->arena, &answer);
-    incoming_reply(in, &answer.base);
+    rights_reply(in, &answer.base);
 }
 
 void route_list_call(struct incoming *in)
@@ -102,5 +103,5 @@ void route_list_call(struct incoming *in)
     dispatcher_health(replica_dispatcher(replica), &in->arena, &health);
     const Skep__RouteListResponse answer = route_status_list(&in->arena, &facts);
 
-    incoming_reply(in, &answer.base);
+    rights_reply(in, &answer.base);
 }

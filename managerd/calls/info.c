@@ -11,6 +11,7 @@
 #include "common/text.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 #include "managerd/local/state.h"
 #include "proto/dispatcher.pb-c.h"
@@ -343,7 +344,7 @@ static void answer_info(struct incoming *in, const char *refused)
         answer.error = e.message;
         answer.state = SKEP__INFO_RESPONSE__STATE__ERROR;
     }
-    incoming_reply(in, &answer.base);
+    rights_reply(in, &answer.base);
 }
 
 /* ---- is this worker still a member? ---- */

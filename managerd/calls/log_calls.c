@@ -1,6 +1,7 @@
 /* Handles calls for services' logs: `ctl service logs` opens a subscription and reads it, agents
  * ask which logs are wanted and publish them. managerd/logs decides which call gets what. */
 #include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/logs/broker.h"
 
@@ -30,6 +31,7 @@ void logs_open_call(struct incoming *in)
         incoming_fail(in, rc, &e);
         return;
     }
+    log_broker_set_reader(calls->logs, id.s, in->caller.user.name);
     answer.subscription_id = id.s;
     calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
@@ -43,14 +45,19 @@ void logs_read_call(struct incoming *in)
     struct log_call c = log_call_of(in, &env, req->wait_ms);
     Skep__LogsReadResponse answer = SKEP__LOGS_READ_RESPONSE__INIT;
     struct err e = { 0 };
-    int rc = req->renew_id[0] != '\0'
-                 ? log_broker_renew(calls->logs, &env, req->renew_id, &e)
-                 : log_broker_read(calls->logs, &c, req->subscription_id, &answer, &e);
+    bool renews = req->renew_id[0] != '\0';
+    const char *id = renews ? req->renew_id : req->subscription_id;
+
+    if (in->caller.user.name[0] != '\0' &&
+        !log_broker_has_reader(calls->logs, id, in->caller.user.name))
+        id = ""; /* another's subscription looks like one that is over */
+    int rc = renews ? log_broker_renew(calls->logs, &env, id, &e)
+                    : log_broker_read(calls->logs, &c, id, &answer, &e);
 
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (rc != LOGS_PARKED)
-        incoming_reply(in, &answer.base);
+        rights_reply(in, &answer.base);
 }
 
 static int check_session(const struct incoming *in, const char *session_id, struct err *e)
@@ -123,7 +130,7 @@ void log_calls_run(struct calls *calls)
 
         if (!log_broker_next_call(calls->logs, &env, &arena, &due))
             return;
-        incoming_reply(due.call, due.is_read ? &due.read.base : &due.subscriptions.base);
+        rights_reply(due.call, due.is_read ? &due.read.base : &due.subscriptions.base);
     }
 }
 

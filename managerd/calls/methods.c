@@ -4,14 +4,17 @@
  * Each method is one row of the table. Followers forward operators' calls to the leader, with the
  * caller's identity. They redirect agents, which then call the leader themselves. */
 #include <string.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "common/log.h"
 #include "common/tls/tls.h"
 #include "managerd/calls/clone_calls.h"
 #include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 #include "managerd/roles/roles.h"
+#include "managerd/store/levels.h"
 #include "proto/ca.pb-c.h"
 #include "proto/dispatcher.pb-c.h"
 #include "proto/exchange.pb-c.h"
@@ -138,6 +141,11 @@ static void caller_from_peer(struct caller *c, const struct rpc_peer *peer)
     c->issued_ns = peer->identity.issued_ns;
     memcpy(c->node_id, peer->identity.node.s, sizeof(c->node_id));
     (void)snprintf(c->address, sizeof(c->address), "%s", peer->address);
+    c->user = peer->user;
+    char host[65] = "";
+
+    if (peer->account[0] != '\0' && gethostname(host, sizeof(host)) == 0)
+        (void)snprintf(c->account, sizeof(c->account), "%s@%s", peer->account, host);
 }
 
 static bool is_still_manager(const struct calls *calls, const struct method *method,
@@ -173,9 +181,18 @@ static int caller_forwarded(struct caller *c, const Skep__Caller *on_behalf_of, 
     c->manager = on_behalf_of->manager;
     c->issued_ns = 0;
     (void)snprintf(c->node_id, sizeof(c->node_id), "%s", on_behalf_of->node_id);
-    if (on_behalf_of->address[0] != '\0')
-        (void)snprintf(c->address, sizeof(c->address), "%s", on_behalf_of->address);
-    return 0;
+    if (strcmp(on_behalf_of->account, RIGHTS_NO_ACCOUNT) != 0)
+        (void)snprintf(c->account, sizeof(c->account), "%s", on_behalf_of->account);
+    return rights_take_user(c, on_behalf_of, e);
+}
+
+/* Tells a call that a follower has forwarded from one in which an API server names its user. */
+static bool was_forwarded(const Skep__Request *req)
+{
+    const Skep__Caller *named = req->on_behalf_of;
+
+    return named != NULL &&
+           (named->account[0] != '\0' || (named->user[0] == '\0' && !named->read_only));
 }
 
 /* A request with on_behalf_of, and how it came here. */
@@ -188,6 +205,8 @@ struct forwarder {
 static int check_forwarded(const struct method *method, struct caller *c, const struct forwarder *f,
                            struct err *e)
 {
+    if (!was_forwarded(f->req) && (c->local || c->manager))
+        return rights_take_user(c, f->req->on_behalf_of, e);
     if (f->enrol_port || method->where != LEADER_FORWARD)
         return err_set(e, ERR_PERMISSION, "on_behalf_of: this call is not forwarded");
     /* The sender was promoted and this manager does not know yet, or was demoted and does not know
@@ -204,6 +223,8 @@ static int check_allowed(const struct method *method, const struct caller *c, bo
 
     if (!enrol_port && c->local)
         who = LOCAL | ANYONE;
+    else if (!enrol_port && rights_apply_to(c))
+        who = OPERATOR;
     else if (!enrol_port && c->node_id[0] != '\0')
         who = AGENTS | (c->manager ? OPERATOR | MANAGERS : 0);
     else if (!enrol_port)
@@ -212,8 +233,45 @@ static int check_allowed(const struct method *method, const struct caller *c, bo
         return 0;
     if (method->who == LOCAL)
         return err_set(e, ERR_PERMISSION, "this call changes a host and works only on that host");
+    if (rights_apply_to(c))
+        return err_set(e, ERR_PERMISSION, "a user's certificate does not allow this call");
     return err_set(e, ERR_PERMISSION, "a %s's certificate does not allow this call",
                    c->manager ? "manager" : "worker");
+}
+
+static void refuse(struct incoming *in, int rc, const struct err *e)
+{
+    incoming_fail(in, rc, e);
+}
+
+/* Checks the rights for a call that this manager answers. */
+static int check_rights(struct incoming *in, struct err *e)
+{
+    const struct control_method *control = control_method_find(in->method);
+    struct access who;
+
+    /* A host that is no active manager knows no users, and tells only of itself. */
+    if (in->method == M(INFO) && in->caller.local &&
+        host_membership(calls_of(in)->host)->phase != MEMBERSHIP_ACTIVE)
+        in->caller.user = (struct tls_user){ .read_only = rights_apply_to(&in->caller) };
+    if (control == NULL || control->change == NULL)
+        return calls_check_rights(in, &who, e);
+    /* A change is checked in its turn. A repeated removal would not find its object here. */
+    int rc = calls_rights(calls_of(in), &in->caller, &who, e);
+
+    return rc < 0 ? rc : access_check_role(&who, in->method, e);
+}
+
+static void answer_here(struct incoming *in, const struct method *method)
+{
+    struct err e = { 0 };
+    int rc = check_rights(in, &e);
+
+    if (rc < 0) {
+        refuse(in, rc, &e);
+        return;
+    }
+    method->handler(in);
 }
 
 /* ---- forwarding ---- */
@@ -269,7 +327,8 @@ void calls_on_leader(struct calls *calls)
 static void forward(struct incoming *in, const Skep__Request *req)
 {
     struct calls *calls = calls_of(in);
-    Skep__Caller on_behalf_of = SKEP__CALLER__INIT;
+    const Skep__Caller on_behalf_of =
+        rights_forwarded(&in->caller, level_of_cluster(replica_store(calls->replica)));
     struct err e = { 0 };
     const char *leader = replica_leader_address(calls->replica);
 
@@ -278,15 +337,15 @@ static void forward(struct incoming *in, const Skep__Request *req)
         incoming_fail(in, -ERR_UNAVAILABLE, &e);
         return;
     }
-    if (req->on_behalf_of != NULL) {
+    if (was_forwarded(req)) {
         (void)err_set(&e, ERR_NOT_LEADER, "managers are changing; try again");
         incoming_fail(in, -ERR_NOT_LEADER, &e);
         return;
     }
-    on_behalf_of.local = in->caller.local;
-    on_behalf_of.manager = in->caller.manager;
-    on_behalf_of.node_id = in->caller.node_id;
-    on_behalf_of.address = in->caller.address;
+    if (rights_check_forward(in, &e) < 0) {
+        refuse(in, -e.code, &e);
+        return;
+    }
     struct rpc_client *client = peers_client(calls->peers, leader, &e);
     struct rpc_request r = {
         .method = req->method,
@@ -402,11 +461,14 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
     in->level = MAX(req->feature_level, (uint32_t)LEVEL_1);
     in->method = req->method;
     take_origin(in, req->origin);
+    if (!was_forwarded(req))
+        rights_scope_request_id(in);
+    rights_keep_from_older_leader(in);
     rc = (method->who & OPERATORS) == 0 ? clone_calls_check(in, &e) : 0;
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (!sent_to_leader(in, method, req))
-        method->handler(in);
+        answer_here(in, method);
 }
 
 static void on_request(struct calls *calls, struct rpc_call *call, const struct rpc_peer *peer,

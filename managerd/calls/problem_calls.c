@@ -2,6 +2,7 @@
  * handles METHOD_PROBLEM_LIST. */
 #include "common/message.h"
 #include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 
 enum {
@@ -144,10 +145,10 @@ void problem_list_call(struct incoming *in)
     struct problems own = { 0 };
 
     if (replica_leading(calls->replica)) {
-        incoming_reply(in, &problem_calls_list(calls)->base);
+        rights_reply(in, &problem_calls_list(calls)->base);
         return;
     }
     check(calls, &own);
-    incoming_reply(in, &own.list->base);
+    rights_reply(in, &own.list->base);
     problems_deinit(&own);
 }

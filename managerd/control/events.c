@@ -8,6 +8,7 @@
 #include "common/model/reason.h"
 #include "common/model/task.h"
 #include "common/text.h"
+#include "managerd/access/reads.h"
 #include "managerd/control/control.h"
 #include "managerd/store/audit_log.h"
 #include "managerd/store/spec.h"
@@ -338,6 +339,8 @@ static void collect(void *ctx, const struct store_event *ev)
         return;
     c->ret->version = ev->version;
     if (c->req->since == 0 && ev->wall_ns < c->req->since_ns)
+        return;
+    if (!access_shows(c->env->who, c->env->core->store, ev->after != NULL ? ev->after : ev->before))
         return;
     Skep__Event *event = ev->kind == SKEP__KIND__KIND_TASK     ? make_fresh(c->env, ev)
                          : ev->kind == SKEP__KIND__KIND_VOLUME ? make_volume_news(c->env->arena, ev)

@@ -410,6 +410,8 @@ int control_file_version_list(const struct control_env *env, const ProtobufCMess
     int rc = control_file_resolve(env->core->store, req->kind, req->ref, &file, e);
 
     (void)subject; /* a read has none */
+    if (rc == 0 && !access_sees(env->who, env->core->store, file))
+        return err_set(e, ERR_NOT_FOUND, "%s %s not found", object_kind_str(req->kind), req->ref);
     if (rc == 0)
         *ret_answer = &list_versions(env, file)->base;
     return rc;

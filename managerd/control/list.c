@@ -7,6 +7,7 @@
 #include "common/hash.h"
 #include "common/text_list.h"
 #include "common/utf8.h"
+#include "managerd/access/reads.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/filter.h"
 #include "managerd/control/rollback.h"
@@ -78,6 +79,8 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
         if (rc < 0)
             return rc;
     }
+    if (!access_shows(env->who, env->core->store, object))
+        return err_set(e, ERR_NOT_FOUND, "%s %s not found", object_kind_str(req->kind), req->ref);
     answer->object = control_redacted(env, object);
     *ret_answer = &answer->base;
     return 0;
@@ -91,6 +94,8 @@ struct page {
 /* False when the page is full. */
 static bool page_add(const struct control_env *env, struct page *p, const ProtobufCMessage *object)
 {
+    if (!access_shows(env->who, env->core->store, object))
+        return true;
     Skep__Object *redacted = control_redacted(env, object);
     size_t size = skep__object__get_packed_size(redacted) + 8;
 
@@ -236,13 +241,30 @@ static Skep__WatchEvent *watch_event(const struct control_env *env, const struct
     return out;
 }
 
+/* Tells whether the caller may know an object whose change it cannot be shown: the object has left
+ * the caller's stacks, or it was a task of a service that is gone. */
+static bool vanishes(const struct control_env *env, const struct store_event *ev)
+{
+    const struct store *s = env->core->store;
+
+    if (ev->kind == SKEP__KIND__KIND_TASK && ev->after == NULL)
+        return store_service(s, ((const Skep__Task *)ev->before)->service_id) == NULL;
+    return ev->before != NULL && access_shows(env->who, s, ev->before);
+}
+
 static void watch_collect(const struct control_env *env, const Skep__WatchRequest *req,
                           const struct store_event *events, size_t count, Skep__WatchResponse *ret)
 {
     ret->events = arena_array(env->arena, count, sizeof(*ret->events));
     for (size_t i = 0; i < count; i++) {
-        if (watch_wants(req, &events[i]))
-            ret->events[ret->n_events++] = watch_event(env, &events[i]);
+        const struct store_event *ev = &events[i];
+
+        if (!watch_wants(req, ev))
+            continue;
+        if (access_shows(env->who, env->core->store, ev->after != NULL ? ev->after : ev->before))
+            ret->events[ret->n_events++] = watch_event(env, ev);
+        else if (vanishes(env, ev))
+            ret->resync = true;
     }
 }
 
@@ -274,8 +296,9 @@ int control_watch(const struct control_env *env, const Skep__WatchRequest *req, 
         if (count == 0)
             break;
         watch_collect(env, req, events, (size_t)count, ret);
-        if (skep__watch_response__get_packed_size(ret) > CONTROL_LIST_BYTES_MAX) {
-            ret->n_events = 0; /* more than an answer takes: it is told to look anew */
+        if (ret->resync || skep__watch_response__get_packed_size(ret) > CONTROL_LIST_BYTES_MAX) {
+            ret->n_events = 0; /* no answer can say it all, so the client lists again */
+            ret->version = version;
             ret->resync = true;
             *ret_ready = true;
             return 0;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/reason.h"
+#include "managerd/access/reads.h"
 #include "managerd/control/control.h"
 #include "managerd/store/spec.h"
 
@@ -76,6 +77,8 @@ Skep__Object *control_redacted(const struct control_env *env, const ProtobufCMes
         shown = node_completed(env, shown);
     else if (kind == SKEP__KIND__KIND_TASK)
         shown = task_shown(env, shown);
+    else if (kind == SKEP__KIND__KIND_CLUSTER)
+        shown = access_cluster_view(env->who, env->arena, shown);
     object_wrap(shown, kind, wrapped);
     return wrapped;
 }

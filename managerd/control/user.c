@@ -1,4 +1,4 @@
-/* Records the users of Docker's API over TCP: who has certificates, and whose are revoked. An
+/* Records the users of the cluster: who has certificates, and whose are revoked. An
  * issued certificate cannot be changed, so endpoints compare its time of issue. */
 #include <string.h>
 
@@ -65,10 +65,21 @@ int control_user_certified(const struct control_env *env, const Skep__User *new,
     if (check_level(env, e) < 0)
         return -ERR_PRECONDITION;
     *user = *new;
+    /* A new user's rights must not pass to earlier certificates of the name, such as those that
+     * a restored state has no record of. Certificates are dated in whole seconds. */
+    user->refused_until = new->created_at - new->created_at % 1000000000 - 1;
     if (old != NULL) {
-        bool valid = old->created_at > old->refused_until;
+        bool removed = old->created_at <= old->refused_until;
+        bool valid = !removed && old->expires_at >= env->core->wall_ns;
 
-        user->refused_until = old->refused_until;
+        if (valid && (old->deployer == NULL) != (new->deployer == NULL))
+            return err_set(
+                e, ERR_EXISTS,
+                "user %.64s exists with another role; remove it first with 'ctl user rm'",
+                new->name);
+        if (valid || removed)
+            user->refused_until = old->refused_until;
+        user->created_at = MAX(old->created_at, new->created_at);
         user->expires_at = MAX(old->expires_at, new->expires_at);
         user->read_only = new->read_only && (!valid || old->read_only);
     }

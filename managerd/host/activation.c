@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/clock.h"
 #include "common/failpoint.h"
 #include "common/identity/local_manager.h"
 #include "common/log.h"
 #include "common/random.h"
 #include "common/tls/tls.h"
+#include "managerd/access/access.h"
 #include "managerd/host/internal.h"
 #include "managerd/local/state.h"
 #include "proto/raft_control.pb-c.h"
@@ -76,7 +78,8 @@ static struct tls_context *make_context(const struct host *host, enum tls_peer_c
 {
     struct tls_context_options o = { .check = check,
                                      .root_ca_pem = host->identity->root_ca_pem,
-                                     .node_pem = host->identity->node_pem };
+                                     .node_pem = host->identity->node_pem,
+                                     .admit_users = true };
 
     return tls_context_new(&o, e);
 }
@@ -105,6 +108,16 @@ static void on_enrol_request(void *ctx, struct rpc_call *call, const struct rpc_
     struct host *host = ctx;
 
     host->events->on_enrol_request(host->ctx, call, peer, req);
+}
+
+static bool is_valid_user(void *ctx, const struct tls_user *user)
+{
+    const struct host *host = ctx;
+    const struct access_claim claim = { user->name, user->issued_ns, user->read_only,
+                                        user->deployer };
+    struct access who;
+
+    return access_resolve(replica_store(host->replica), &claim, clock_wall_ns(), &who, NULL) == 0;
 }
 
 void host_listener_stats(const struct host *host, struct rpc_server_stats *ret_cluster,
@@ -138,6 +151,7 @@ static int listen_cluster(struct host *host, struct err *e)
     struct rpc_listen_options o = { .url = url,
                                     .tls = peers_tls(host->peers),
                                     .handler = on_request,
+                                    .user_valid = is_valid_user,
                                     .refused = on_refused,
                                     .ctx = host };
     struct rpc_listen_options enrol = { .url = enrol_url,

@@ -90,7 +90,8 @@ static void update_contexts(struct host *host)
 {
     struct tls_context_options o = { .check = TLS_CHECK_CLUSTER,
                                      .root_ca_pem = host->identity->root_ca_pem,
-                                     .node_pem = host->identity->node_pem };
+                                     .node_pem = host->identity->node_pem,
+                                     .admit_users = true };
     struct err e = { 0 };
 
     if (peers_tls(host->peers) != NULL && tls_context_update(peers_tls(host->peers), &o, &e) < 0)

@@ -26,6 +26,7 @@ struct awaited {
 struct subscription {
     struct id id;
     Skep__LogsOpenRequest *request; /* owned copy */
+    char *reader;                   /* a user's name, or NULL */
     struct awaited *awaited;
     struct message *first, **last;
     size_t bytes;
@@ -96,6 +97,7 @@ static void subscription_free(struct log_broker *b, struct subscription *s)
     }
     for (size_t i = 0; i < s->warning_count; i++)
         free(s->warnings[i]);
+    free(s->reader);
     free(s->request);
     free(s);
 }
@@ -286,6 +288,21 @@ int log_broker_open(struct log_broker *b, const struct core_env *env,
     b->token++;
     *ret_id = s->id;
     return 0;
+}
+
+void log_broker_set_reader(struct log_broker *b, const char *id, const char *user)
+{
+    struct subscription *s = find(b, id);
+
+    ASSERT(s != NULL && s->reader == NULL);
+    s->reader = xstrdup(user);
+}
+
+bool log_broker_has_reader(const struct log_broker *b, const char *id, const char *user)
+{
+    const struct subscription *s = find(b, id);
+
+    return s != NULL && s->reader != NULL && strcmp(s->reader, user) == 0;
 }
 
 static bool finished(const struct subscription *s)

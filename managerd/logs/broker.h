@@ -39,6 +39,9 @@ void log_broker_free(struct log_broker *b);
 
 int log_broker_open(struct log_broker *b, const struct core_env *env,
                     const Skep__LogsOpenRequest *req, struct id *ret_id, struct err *e) MUST_CHECK;
+/* Names the user who has just opened a subscription. */
+void log_broker_set_reader(struct log_broker *b, const char *id, const char *user);
+bool log_broker_has_reader(const struct log_broker *b, const char *id, const char *user);
 /* A call of a reader or an agent. */
 struct log_call {
     const struct core_env *env;

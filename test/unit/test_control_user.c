@@ -62,7 +62,8 @@ TEST(what_was_issued_is_refused_and_what_comes_later_is_not)
     core.wall_ns += 5 * S;
     ck_assert_int_eq(take_back("ann"), 0);
     ck_assert_int_eq(access_user_find(f.s, "ann")->refused_until, 1005 * S);
-    ck_assert_int_eq(access_user_find(f.s, "bob")->refused_until, 0);
+    ck_assert_int_lt(access_user_find(f.s, "bob")->refused_until,
+                     access_user_find(f.s, "bob")->created_at);
     ck_assert_int_eq(take_back("ann"), -ERR_NOT_FOUND);
     core.wall_ns += 5 * S;
     ck_assert_int_eq(certify("ann", true), 0);
@@ -121,7 +122,8 @@ TEST(a_rotation_revokes_all_earlier_certificates)
     core.wall_ns += 2 * DAY * S; /* a node that is down holds the rotation up */
     ck_assert_int_eq(certify("bob", false), 0);
     ck_assert_int_eq(access_user_find(f.s, "ann")->refused_until, 1005 * S);
-    ck_assert_int_eq(access_user_find(f.s, "bob")->refused_until, 0);
+    ck_assert_int_lt(access_user_find(f.s, "bob")->refused_until,
+                     access_user_find(f.s, "bob")->created_at);
 }
 
 TEST(there_is_a_limit)

@@ -1,0 +1,20 @@
+/* Limits reads to what the caller may see. Pure. `who` may be NULL, which stands for an admin. */
+#ifndef SKEP_MANAGERD_ACCESS_READS_H
+#define SKEP_MANAGERD_ACCESS_READS_H
+
+#include "managerd/access/access.h"
+
+/* Tells whether reads show an object. Besides what access_sees(), that is the ingress network,
+ * which published services refer to. */
+bool access_shows(const struct access *who, const struct store *s, const ProtobufCMessage *object);
+/* Returns the part of a cluster that the caller may see. Its keys must be removed already. */
+const Skep__Cluster *access_cluster_view(const struct access *who, struct arena *a,
+                                         const Skep__Cluster *cluster);
+/* Returns the caller's part of an answer to INFO, CLUSTER_HEALTH, PROBLEM_LIST, ROUTE_LIST,
+ * LOGS_READ or FILE_VERSION_*. Other answers are returned as they are. */
+const ProtobufCMessage *access_answer_view(const struct access_call *call,
+                                           const ProtobufCMessage *answer);
+
+access_check_fn access_check_logs, access_check_placement, access_check_progress;
+
+#endif
