@@ -64,6 +64,8 @@ struct client *clients_take(struct clients *p, struct err *e)
 
 void clients_give(struct clients *p, struct client *c, bool broken)
 {
+    if (c != NULL)
+        client_act_for(c, NULL);
     (void)pthread_mutex_lock(&p->lock);
     p->lent--;
     if (c != NULL && !broken && p->idle_count < CLIENTS_IDLE_MAX) {

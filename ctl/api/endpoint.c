@@ -3,11 +3,11 @@
 #include "common/log.h"
 #include "ctl/api/http/tls_terminator.h"
 
-static void take_connection(void *ctx, int fd, const char *user, bool read_only)
+static void take_connection(void *ctx, int fd, const struct remote_user *user)
 {
     struct endpoint *p = ctx;
 
-    http_daemon_add(&p->http[read_only].daemon, fd, user);
+    http_daemon_add(&p->http[user->certificate.read_only].daemon, fd, user);
 }
 
 /* The manager may be down or locked, or have no leader; clients are then turned away, and the
@@ -18,6 +18,7 @@ static int start_tls(struct endpoint *p, struct context *c, struct err *e)
     const struct tls_terminator_options o = { .fd = d->fd,
                                               .take = take_connection,
                                               .ctx = p,
+                                              .feature_level = &p->server->feature_level,
                                               .managers = p->server->managers,
                                               .names = p->tls_names };
 

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "common/model/level.h"
 #include "common/random.h"
 #include "ctl/api/cache/response_cache.h"
 #include "ctl/api/clients.h"
@@ -16,8 +17,11 @@ struct call {
     struct http_call http;
     bool streamed; /* the body is streamed to an engine, or dropped if already answered */
     bool too_big;
-    size_t unwanted; /* body bytes that were discarded */
-    bool failed;     /* the manager connection may be in the middle of a call */
+    size_t unwanted;         /* body bytes that were discarded */
+    bool failed;             /* the manager connection may be in the middle of a call */
+    struct remote_user user; /* has no name on a Unix socket */
+    Skep__Caller caller;
+    bool has_caller; /* the managers are called in that caller's name */
 };
 
 static struct call *call_of(struct http_call *w)
@@ -70,14 +74,37 @@ static void set_origin(struct http_call *w)
     struct stat socket_file;
 
     w->c.author = "";
-    if (http_call_user(w) != NULL)
-        w->c.author = arena_strdup(&w->arena, http_call_user(w));
+    if (call_of(w)->user.certificate.name[0] != '\0')
+        w->c.author = call_of(w)->user.certificate.name;
     else if (getsockopt(w->request.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
              peer.uid != (uid_t)-1)
         w->c.author = context_author(&w->arena, peer.uid);
     if (strncmp(http_call_header(w, "User-Agent"), docker_cli, strlen(docker_cli)) == 0 &&
         fstat(w->request.fd, &socket_file) == 0)
         w->c.batch = listener_of(w)->batch_seed + socket_file.st_ino;
+}
+
+/* Leaves it to the managers what a remote user may see and do. The request therefore gets neither
+ * the answers that were cached for others nor the direct way to this host's agent. */
+static void act_for_user(struct http_call *w)
+{
+    struct call *call = call_of(w);
+    struct tls_user *user = &call->user.certificate;
+
+    /* Older managers refuse a local call that names a user, and they have no deployers. */
+    if (!user->deployer && listener_of(w)->server->feature_level < LEVEL_5)
+        return;
+    call->has_caller = true;
+    skep__caller__init(&call->caller);
+    call->caller.user = user->name;
+    call->caller.issued_at = user->issued_ns;
+    call->caller.read_only = user->read_only;
+    call->caller.address = call->user.address;
+    w->request.deployer = user->deployer;
+    w->request.json_cache = NULL;
+    w->request.responses = NULL;
+    w->request.agent_socket = NULL;
+    w->request.host_only = false;
 }
 
 static void init_request(struct http_call *w)
@@ -98,6 +125,8 @@ static void init_request(struct http_call *w)
     r->has_body = http_call_header(w, "Transfer-Encoding")[0] != '\0' ||
                   (length[0] != '\0' && strcmp(length, "0") != 0);
     buf_init(&w->body, API_BODY_BYTES_MAX);
+    if (http_call_user(w, &call_of(w)->user))
+        act_for_user(w);
     if (strcmp(r->method, "POST") == 0 || strcmp(r->method, "DELETE") == 0)
         set_origin(w);
 }
@@ -105,6 +134,8 @@ static void init_request(struct http_call *w)
 static int take_client(struct http_call *w, struct err *e)
 {
     w->c.client = clients_take(listener_of(w)->server->clients, e);
+    if (w->c.client != NULL && call_of(w)->has_caller)
+        client_act_for(w->c.client, &call_of(w)->caller);
     return w->c.client != NULL ? 0 : -e->code;
 }
 

@@ -20,6 +20,7 @@ struct server {
     struct json_cache *json_cache;
     struct response_cache *responses;
     struct clients *clients;
+    _Atomic uint32_t feature_level; /* of the cluster; 0 without a TLS endpoint */
 };
 
 /* An HTTP server for a listening socket, or for the connections that a TLS terminator accepts. */

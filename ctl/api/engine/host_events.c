@@ -288,19 +288,21 @@ int host_events_new(struct api_request *r, void (*heard)(void *ctx), void *ctx,
 {
     struct host_events *h = xcalloc(1, sizeof(*h));
 
-    *h = (struct host_events){ .c = r->c,
-                               .version = r->version,
-                               .heard = heard,
-                               .ctx = ctx,
-                               .since = xstrdup(api_param(r, "since")),
-                               .until = xstrdup(api_param(r, "until")),
-                               .filters = xstrdup(api_param(r, "filters")),
-                               .container_filters =
-                                   r->host_only ? NULL : only_containers(api_param(r, "filters")) };
+    *h =
+        (struct host_events){ .c = r->c,
+                              .version = r->version,
+                              .heard = heard,
+                              .ctx = ctx,
+                              .since = xstrdup(api_param(r, "since")),
+                              .until = xstrdup(api_param(r, "until")),
+                              .filters = xstrdup(api_param(r, "filters")),
+                              .container_filters = r->host_only || r->deployer
+                                                       ? NULL
+                                                       : only_containers(api_param(r, "filters")) };
     if (text_parse_time(h->until, &h->until_ns, NULL) < 0)
         h->until_ns = INT64_MAX;
     (void)pthread_mutex_init(&h->lock, NULL); /* cannot fail */
-    int rc = start_own(h, r, e);
+    int rc = r->deployer ? 0 : start_own(h, r, e);
     if (rc < 0) {
         host_events_free(h);
         return rc;

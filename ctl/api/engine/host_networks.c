@@ -20,6 +20,8 @@ static int ask(struct api_request *r, const char *method, const char *path, json
 {
     const struct subrequest q = { .method = method, .path = path, .limit_ms = ENGINE_LIMIT_MS };
 
+    if (r->deployer)
+        return err_set(e, ERR_PERMISSION, "a deployer sees no networks of a host");
     return subrequest_send(r, &q, ret, e);
 }
 

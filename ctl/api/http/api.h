@@ -46,9 +46,10 @@ struct api_request {
     const char *registry_auth; /* X-Registry-Auth header; "" when absent */
     const void *body;
     size_t body_size;
-    bool read_only;                /* arrived on a read-only socket */
-    bool host_only;                /* arrived on a socket that shows only this host's containers */
-    struct json_cache *json_cache; /* cache of serialized services, or NULL */
+    bool read_only; /* arrived on a read-only socket */
+    bool deployer;  /* the managers would refuse, and record, a look at a whole engine */
+    bool host_only; /* arrived on a socket that shows only this host's containers */
+    struct json_cache *json_cache;    /* cache of serialized services, or NULL */
     struct response_cache *responses; /* cache of answers, or NULL */
     const void *requester;            /* identifies the client's connection */
     const char *agent_socket;         /* the local agent's socket, used on workers; or NULL */

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/un.h>
 
+#include "common/assert.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "ctl/api/http/hangup.h"
@@ -177,14 +178,17 @@ bool http_call_send(struct http_call *w)
 
 /* ---- requests ---- */
 
-const char *http_call_user(const struct http_call *w)
+bool http_call_user(const struct http_call *w, struct remote_user *ret)
 {
-    const union MHD_ConnectionInfo *i =
-        MHD_get_connection_info(w->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    struct http_daemon *d = w->daemon;
 
-    if (!w->daemon->handed_over || i == NULL)
-        return NULL;
-    return ((const struct sockaddr_un *)(const void *)i->client_addr)->sun_path;
+    if (!d->handed_over)
+        return false;
+    (void)pthread_mutex_lock(&d->users_lock);
+    ASSERT((size_t)w->request.fd < d->user_count);
+    *ret = d->users[w->request.fd];
+    (void)pthread_mutex_unlock(&d->users_lock);
+    return true;
 }
 
 const char *http_call_header(const struct http_call *w, const char *name)
@@ -313,6 +317,7 @@ int http_daemon_start(struct http_daemon *d, int fd, struct err *e)
                      MHD_USE_POLL | MHD_USE_ITC;
 
     d->handed_over = fd < 0;
+    (void)pthread_mutex_init(&d->users_lock, NULL);
     flags |= d->handed_over ? MHD_USE_NO_LISTEN_SOCKET : 0;
     flags |= d->certificate_pem != NULL ? MHD_USE_TLS : MHD_ALLOW_UPGRADE;
     d->mhd = MHD_start_daemon(
@@ -329,12 +334,17 @@ int http_daemon_start(struct http_daemon *d, int fd, struct err *e)
     return d->mhd != NULL ? 0 : err_set(e, ERR_IO, "cannot serve HTTP");
 }
 
-void http_daemon_add(struct http_daemon *d, int fd, const char *user)
+void http_daemon_add(struct http_daemon *d, int fd, const struct remote_user *user)
 {
     struct sockaddr_un from = { .sun_family = AF_UNIX };
 
-    /* The address is all that libmicrohttpd keeps with a connection, so it carries the name. */
-    (void)snprintf(from.sun_path, sizeof(from.sun_path), "%s", user);
+    (void)pthread_mutex_lock(&d->users_lock);
+    if ((size_t)fd >= d->user_count) {
+        d->user_count = (size_t)fd + 1;
+        d->users = xrealloc_array(d->users, d->user_count, sizeof(*d->users));
+    }
+    d->users[fd] = *user;
+    (void)pthread_mutex_unlock(&d->users_lock);
     /* libmicrohttpd closes fd on failure. */
     (void)MHD_add_connection(d->mhd, fd, (const struct sockaddr *)&from, sizeof(from));
 }
@@ -342,4 +352,5 @@ void http_daemon_add(struct http_daemon *d, int fd, const char *user)
 void http_daemon_stop(struct http_daemon *d)
 {
     MHD_stop_daemon(d->mhd);
+    free(d->users);
 }

@@ -4,7 +4,10 @@
 #ifndef SKEP_CTL_API_HTTP_DAEMON_H
 #define SKEP_CTL_API_HTTP_DAEMON_H
 
+#include <pthread.h>
+
 #include "ctl/api/http/api.h"
+#include "ctl/api/http/remote_user.h"
 
 /* The state of a request, from its request line to the last byte of the response. */
 struct http_call {
@@ -46,18 +49,22 @@ struct http_daemon {
     struct MHD_Daemon *mhd;
     bool handed_over; /* its connections come from http_daemon_add() */
     _Atomic unsigned connection_count;
+    /* The users of those connections, by descriptor. An entry stays until its number is reused. */
+    struct remote_user *users;
+    size_t user_count;
+    pthread_mutex_t users_lock;
 };
 
 /* The caller sets the first members of d. fd is a listening socket, which d then owns, or -1 when
  * connections are handed over. */
 int http_daemon_start(struct http_daemon *d, int fd, struct err *e) MUST_CHECK;
 /* Hands over a connected socket of this user, which d then owns. */
-void http_daemon_add(struct http_daemon *d, int fd, const char *user);
+void http_daemon_add(struct http_daemon *d, int fd, const struct remote_user *user);
 /* Closes all connections and waits for their threads. */
 void http_daemon_stop(struct http_daemon *d);
 
-/* Returns the user of a connection that was handed over, or NULL. */
-const char *http_call_user(const struct http_call *w);
+/* Finds the user of a connection that was handed over. Returns false for other connections. */
+bool http_call_user(const struct http_call *w, struct remote_user *ret);
 /* Returns "" for a header that is absent. */
 const char *http_call_header(const struct http_call *w, const char *name);
 /* Lists the first count_max headers in w->request. Returns false if there are more. */

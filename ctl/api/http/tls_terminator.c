@@ -1,5 +1,6 @@
 #include "ctl/api/http/tls_terminator.h"
 
+#include <netdb.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -22,8 +23,9 @@ enum { HOST_NAME_BYTES_MAX = 256, ACCEPT_PAUSE_US = 100000 };
 
 struct tls_terminator {
     int fd;
-    void (*take)(void *ctx, int fd, const char *user, bool read_only);
+    void (*take)(void *ctx, int fd, const struct remote_user *user);
     void *ctx;
+    _Atomic uint32_t *feature_level;
     struct users *users;
     const struct strings *names; /* of --tls-name */
     pthread_mutex_t lock;        /* protects connections and both roots */
@@ -122,8 +124,10 @@ static int certify(struct tls_terminator *f, struct context *c, struct err *e)
         rc = issued_certificate_get(c, &o, &g, e);
     if (rc == 0)
         rc = cluster_get(c, &cluster, e);
-    if (rc == 0)
+    if (rc == 0) {
+        *f->feature_level = cluster->feature_level;
         rc = install_certificate(f, &g, newest_root(cluster), e);
+    }
     issued_certificate_deinit(&g);
     return rc;
 }
@@ -162,17 +166,19 @@ struct tls_connection {
 static bool is_allowed(const struct tls_connection *l)
 {
     return strcmp(l->root, l->terminator->newest_root) == 0 &&
+           clock_wall_ns() <= l->peer.not_after_ns &&
            users_allowed(l->terminator->users, l->peer.name, l->peer.issued_ns);
 }
 
-/* Shuts down the connections whose certificates were revoked or are of a former root; their threads
- * clean up. Then follows the new root, if there is one. */
+/* Shuts down the connections whose certificates were revoked, have expired or are of a former root;
+ * their threads clean up. Then follows the new root, if there is one. */
 static int on_cluster(void *ctx, struct context *c, const Skep__Cluster *cluster, struct err *e)
 {
     const char *root = newest_root(cluster)->digest;
     struct tls_terminator *f = ctx;
     struct tls_connection *l;
 
+    *f->feature_level = cluster->feature_level;
     (void)pthread_mutex_lock(&f->lock);
     (void)snprintf(f->newest_root, sizeof(f->newest_root), "%s", root);
     DL_FOREACH(f->connections, l)
@@ -208,6 +214,21 @@ static void unregister_connection(struct tls_connection *l)
     (void)pthread_mutex_unlock(&l->terminator->lock);
 }
 
+static void hand_over(const struct tls_connection *l, int fd)
+{
+    struct remote_user user = { .certificate = l->peer };
+    struct sockaddr_storage from = { 0 };
+    socklen_t size = sizeof(from);
+    char host[INET6_ADDRSTRLEN], port[sizeof("65535")];
+
+    if (getpeername(l->outer, (struct sockaddr *)&from, &size) == 0 &&
+        getnameinfo((struct sockaddr *)&from, size, host, sizeof(host), port, sizeof(port),
+                    NI_NUMERICHOST | NI_NUMERICSERV) == 0)
+        (void)snprintf(user.address, sizeof(user.address),
+                       from.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+    l->terminator->take(l->terminator->ctx, fd, &user);
+}
+
 static void *serve(void *ctx)
 {
     struct tls_connection *l = ctx;
@@ -219,7 +240,7 @@ static void *serve(void *ctx)
         l->inner = pair[0];
         l->peer = tls_conn_user(tls);
         if (register_connection(l)) {
-            l->terminator->take(l->terminator->ctx, pair[1], l->peer.name, l->peer.read_only);
+            hand_over(l, pair[1]);
             tls_socket_relay(tls, l->outer, l->inner);
         } else {
             (void)close(pair[1]);
@@ -276,6 +297,7 @@ struct tls_terminator *tls_terminator_new(struct context *c, const struct tls_te
     f->fd = o->fd;
     f->take = o->take;
     f->ctx = o->ctx;
+    f->feature_level = o->feature_level;
     (void)pthread_mutex_init(&f->lock, NULL);
     (void)pthread_mutex_init(&f->renewal, NULL);
     f->names = o->names;

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "ctl/api/http/remote_user.h"
 #include "ctl/client/client.h"
 #include "ctl/client/context.h"
 
@@ -19,10 +20,10 @@ struct tls_terminator;
 
 struct tls_terminator_options {
     int fd; /* listening socket */
-    /* Receives a plain socket, which it then owns, the user's name, and whether the user may only
-     * read. */
-    void (*take)(void *ctx, int fd, const char *user, bool read_only);
+    /* Receives a plain socket, which it then owns, and its user. */
+    void (*take)(void *ctx, int fd, const struct remote_user *user);
     void *ctx;
+    _Atomic uint32_t *feature_level;       /* is kept at the cluster's */
     const struct strings *names;           /* more names for the certificate; must stay valid */
     const struct client_options *managers; /* used to follow certificate revocations */
 };

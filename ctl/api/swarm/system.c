@@ -101,7 +101,7 @@ static json_t *engine_info(struct api_request *r, const Skep__InfoResponse *info
     struct exchange *x = NULL;
     Skep__Object *o = NULL;
 
-    if (object_get(r->c, SKEP__KIND__KIND_NODE, info->node_id, &o, NULL) < 0 ||
+    if (r->deployer || object_get(r->c, SKEP__KIND__KIND_NODE, info->node_id, &o, NULL) < 0 ||
         !engine_is_up(o->node) || engine_start(r, &ask, &x, NULL) < 0)
         return NULL;
     return engine_take_info(x);
