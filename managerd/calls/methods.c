@@ -9,6 +9,7 @@
 
 #include "common/log.h"
 #include "common/tls/tls.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/clone_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/rights.h"
@@ -72,6 +73,8 @@ static const struct method methods[] = {
     { M(BACKUP_RESTORE),     OPERATORS, LEADER_FORWARD,  &skep__backup_restore_request__descriptor,     backup_restore_call },
     { M(ROUTE_LIST),         OPERATORS, LEADER_FORWARD,  &skep__route_list_request__descriptor,         route_list_call },
     { M(RECEIVER_TEST),      OPERATORS, LEADER_FORWARD,  &skep__receiver_test_request__descriptor,      receiver_test_call },
+    { M(AUDIT_LIST),         OPERATORS, LEADER_FORWARD,  &skep__audit_list_request__descriptor,         audit_list_call },
+    { M(AUDIT_REPORT),       OPERATORS, LEADER_FORWARD,  &skep__audit_report__descriptor,               audit_report_call },
     { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
     { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
     { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },
@@ -241,6 +244,10 @@ static int check_allowed(const struct method *method, const struct caller *c, bo
 
 static void refuse(struct incoming *in, int rc, const struct err *e)
 {
+    const struct access_row *row = access_row_find(in->method);
+
+    if (rc != -ERR_UNAVAILABLE)
+        audit_refuse(in, row != NULL ? row->action : NULL);
     incoming_fail(in, rc, e);
 }
 
@@ -271,6 +278,10 @@ static void answer_here(struct incoming *in, const struct method *method)
         refuse(in, rc, &e);
         return;
     }
+    const struct access_row *row = access_row_find(in->method);
+
+    if (row->roles != 0)
+        audit_begin(in, row->audited ? row->action : NULL);
     method->handler(in);
 }
 
@@ -434,11 +445,14 @@ static bool sent_to_leader(struct incoming *in, const struct method *method,
 
 static void take_origin(struct incoming *in, const Skep__Origin *origin)
 {
-    if (origin == NULL)
-        return;
-    in->batch = origin->batch;
-    for (size_t i = 0; i + 1 < sizeof(in->author) && origin->author[i] != '\0'; i++) {
-        in->author[i] = origin->author[i];
+    const char *name = caller_name(&in->caller);
+
+    if (origin != NULL)
+        in->batch = origin->batch;
+    if (origin != NULL && name[0] == '\0') /* an older follower does not name its local caller */
+        name = origin->author;
+    for (size_t i = 0; i + 1 < sizeof(in->author) && name[i] != '\0'; i++) {
+        in->author[i] = name[i];
         if (in->author[i] < ' ' || in->author[i] > '~')
             in->author[i] = '?';
     }
