@@ -11,6 +11,7 @@
         X(swarm_unlock_key) X(swarm_update) X(swarm_ca) \
     X(backup_configure) X(backup_run) X(backup_ls) X(backup_check) X(backup_restore) \
     X(cluster_create) X(cluster_add) X(cluster_backup) X(cluster_upgrade) \
+    X(context_create) X(context_ls) X(context_inspect) X(context_use) X(context_rm) X(dial_stdio) \
     X(image_ls) X(image_push) X(image_prune) \
     X(network_create) X(network_ls) X(network_inspect) X(network_rm) X(network_prune) X(network_check) \
     X(secret_create) X(secret_ls) X(secret_inspect) X(secret_rm) X(secret_update) X(secret_versions) \
@@ -58,6 +59,7 @@ static const struct cmd_group groups[] = {
     { "cluster", "Create, upgrade and save the cluster" },
     { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
+    { "context", "Manage the saved addresses of clusters" },
     { "image", "Manage the images that were built in the cluster or pushed into it" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
@@ -78,7 +80,7 @@ static const struct flag global_flags[] = {
     STR("context", 0, "name", NULL, "Context to use instead of the current one (SKEP_CONTEXT)", NULL),
     { "help", 'h', FLAG_BOOL, NULL, NULL, "Print usage", NULL, true },
     STR("host", 'H', NULL, "unix:///run/skep/control.sock",
-        "Manager to talk to: unix:///PATH or HOST[:PORT], with mutual TLS (SKEP_HOST)", NULL),
+        "Manager to talk to: unix:///PATH, ssh://[USER@]HOST, or HOST[:PORT] with mutual TLS; commas separate several (SKEP_HOST)", NULL),
     STR("identity", 0, "dir", "/var/lib/skep/identity",
         "Certificate and key for a remote manager (SKEP_IDENTITY)", "@dir"),
     STR("log-level", 'l', NULL, "warn", "Set the logging level (\"debug\", \"info\", \"warn\", \"error\")",

@@ -23,6 +23,7 @@ enum { CHECK_S = 10, CHECKS_PER_RENEWAL = 6, HEAP_STEP_BYTES = 4 << 20 };
 static const struct flag options[] = {
     { .name = "address-file", .kind = FLAG_STRING, .help = "" },
     { .name = "agent", .kind = FLAG_STRING, .help = "" },
+    { .name = "any-manager", .kind = FLAG_BOOL, .help = "" },
     { .name = "host", .kind = FLAG_STRING, .help = "" },
     { .name = "identity", .kind = FLAG_STRING, .help = "" },
     { .name = "listen", .kind = FLAG_LIST, .help = "" },
@@ -108,6 +109,7 @@ static struct client_options managers_of(const struct flags *f)
         .host = flags_string(f, "host"),
         .identity_dir = flags_string(f, "identity"),
         .timeout_ns = flags_duration(f, "timeout"),
+        .any_manager = flags_bool(f, "any-manager"),
     };
 }
 
@@ -138,7 +140,7 @@ static void serve(const struct flags *f)
     const struct strings tls_names = list_option(&lists, f, "tls-name");
     const struct client_options o = managers_of(f);
     struct server s = { .managers = &o,
-                        .agent_socket = flags_string(f, "agent"),
+                        .agent_socket = flags_given(f, "agent") ? flags_string(f, "agent") : NULL,
                         .node = flags_given(f, "node") ? flags_string(f, "node") : NULL,
                         .json_cache = json_cache_new(),
                         .responses = response_cache_new() };

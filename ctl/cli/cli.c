@@ -11,7 +11,9 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/text.h"
+#include "ctl/cli/target.h"
 #include "ctl/client/client.h"
+#include "ctl/client/tunnel.h"
 #include "ctl/watch/watch.h"
 
 enum { WORDS_MAX = 2 }; /* of a command's name */
@@ -115,15 +117,12 @@ int ctl_each(struct ctl *c, ctl_one_fn *one, void *ctx)
 struct client *ctl_client(struct ctl *c)
 {
     struct err e = { 0 };
-    struct client_options o = {
-        .host = flags_string(c->globals, "host"),
-        .identity_dir = flags_string(c->globals, "identity"),
-        .timeout_ns = flags_duration(c->globals, "timeout"),
-    };
+    struct client_options o = { 0 };
 
     if (c->client != NULL)
         return c->client;
-    c->client = client_open(&o, &e);
+    if (ctl_target_open(c, &o, &e) == 0)
+        c->client = client_open(&o, &e);
     if (c->client == NULL)
         (void)ctl_error(c, -e.code, &e);
     return c->client;
@@ -222,7 +221,7 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
 /* Tells whether word is a docker command for a single host's containers, images or volumes. */
 static bool is_dockers(const char *word)
 {
-    static const char words[] = " attach build commit container context diff export history "
+    static const char words[] = " attach build commit container diff export history "
                                 "image images kill load login logout logs pause port ps pull push "
                                 "rename restart rm rmi save search start stop system tag unpause "
                                 "update wait ";
@@ -444,6 +443,8 @@ int cmd_main(struct ctl *c, int count, char *const args[])
     if (c->client != NULL)
         client_close(c->client);
     c->client = NULL;
+    tunnel_close(c->tunnel);
+    c->tunnel = NULL;
     flags_free(c->globals);
     c->globals = NULL;
     arena_deinit(&c->arena);

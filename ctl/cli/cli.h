@@ -19,6 +19,7 @@
 
 struct client;
 struct cmd;
+struct tunnel;
 
 struct ctl {
     FILE *out;
@@ -35,6 +36,7 @@ struct ctl {
     const char *bad_flag;   /* the error is about this option's value, */
     const char *bad_value;  /* which does not parse; NULL otherwise */
     struct client *client;  /* see ctl_client() */
+    struct tunnel *tunnel;  /* see ctl_target_open(); NULL without SSH */
     struct context context; /* see ctl_context() */
     const char *author;     /* for the context; NULL until it is first needed */
     uint64_t batch;
@@ -105,7 +107,7 @@ int cmd_run(struct ctl *c);
 /* Parses args (without the program name), runs the command, returns the exit status. */
 int cmd_main(struct ctl *c, int count, char *const args[]);
 
-/* The manager named by --host; opened on first use. NULL after printing why not. */
+/* The manager that target.h chooses; opened on first use. NULL after printing why not. */
 struct client *ctl_client(struct ctl *c);
 /* Returns the context in which this command calls ctl/client and ctl/ops: its client and arena,
  * its --stale and --filter options, and c->err for warnings. */

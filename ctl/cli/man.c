@@ -10,6 +10,7 @@ static const char files_section[] =
     ".TP\n.I /run/skep/control.sock\nThe socket of the manager on this host.\n"
     ".TP\n.I /var/lib/skep/identity\nCertificate and key of this node, for remote managers.\n"
     ".SH ENVIRONMENT\n"
+    ".TP\n.B SKEP_CONTEXT\nAs \\-\\-context.\n"
     ".TP\n.B SKEP_HOST\nAs \\-\\-host.\n"
     ".TP\n.B SKEP_IDENTITY\nAs \\-\\-identity.\n"
     ".TP\n.B SKEP_CREDENTIAL\nA user's credential, in place of \\-\\-identity and \\-\\-host.\n"

@@ -12,12 +12,15 @@
 struct client {
     struct client_transport t;
     uint32_t timeout_ms;
+    size_t host_index;
     struct arena arena; /* for the advice */
     const char *advice;
     client_write_fn *on_write; /* NULL outside a dry run */
     void *on_write_ctx;
     const Skep__Caller *user;
 };
+
+static void choose_manager(struct client *c);
 
 struct client *client_new(const struct client_transport *t, uint32_t timeout_ms)
 {
@@ -26,6 +29,7 @@ struct client *client_new(const struct client_transport *t, uint32_t timeout_ms)
     c->t = *t;
     c->timeout_ms = timeout_ms;
     c->advice = "";
+    choose_manager(c);
     return c;
 }
 
@@ -57,7 +61,7 @@ uint64_t client_now_ms(const struct client *c)
 
 struct client_options client_options_of(const struct client *c)
 {
-    return (struct client_options){ .host = c->t.name,
+    return (struct client_options){ .host = c->t.socket != NULL ? c->t.socket : c->t.name,
                                     .identity_dir = c->t.identity_dir,
                                     .timeout_ns = (int64_t)c->timeout_ms * 1000000 };
 }
@@ -221,6 +225,52 @@ static const Skep__InfoResponse *ask_info(struct client *c)
             &c->arena, &skep__info_response__descriptor, f->body, f->body_size);
     flight_drop(f);
     return info;
+}
+
+enum client_fitness client_fitness(struct client *c)
+{
+    struct client probe = { .t = c->t }; /* its arena is freed, and c keeps its advice */
+    const Skep__InfoResponse *info = ask_info(&probe);
+    enum client_fitness fitness = info != NULL ? CLIENT_NO_MANAGER : CLIENT_SILENT;
+
+    if (info != NULL && info->is_manager)
+        fitness = info->quorum ? CLIENT_FIT : CLIENT_NO_QUORUM;
+    arena_deinit(&probe.arena);
+    return fitness;
+}
+
+static void move_to(struct client *c, size_t index)
+{
+    if (index != c->host_index)
+        c->t.name = c->t.move(c->t.ctx, index);
+    c->host_index = index;
+}
+
+/* Moves to the fittest of several managers, and prefers the present one. */
+static void choose_manager(struct client *c)
+{
+    enum client_fitness best = CLIENT_SILENT;
+    size_t first = c->host_index, chosen = first;
+
+    if (c->t.host_count < 2)
+        return;
+    for (size_t i = 0; i < c->t.host_count && best != CLIENT_FIT; i++) {
+        move_to(c, (first + i) % c->t.host_count);
+        enum client_fitness fitness = client_fitness(c);
+
+        if (fitness > best) {
+            best = fitness;
+            chosen = c->host_index;
+        }
+    }
+    move_to(c, chosen);
+}
+
+int client_refuse_any_manager(struct err *e)
+{
+    return err_set(e, ERR_INVALID,
+                   "this changes one host, but a context or a list of hosts stands for any "
+                   "manager; name the host with --host ssh://USER@HOST");
 }
 
 static int no_answer(struct client *c, struct err *e)
@@ -428,6 +478,8 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
 
     if (e == NULL)
         e = &own;
+    if (c->t.any_manager && has_flag(r, CALL_ONE_HOST))
+        return client_refuse_any_manager(e);
     if (client_is_dry(c) && !only_reads(r))
         return mutation ? c->on_write(c->on_write_ctx, r, ret, e)
                         : err_set(e, ERR_PRECONDITION, "this step is not possible in a dry run");
@@ -453,6 +505,8 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
             rc = decode(r, f, a, ret, e);
         }
         flight_drop(f);
+        if (client_is_outage(rc)) /* a command that waits calls again */
+            choose_manager(c);
         return rc;
     }
 }
@@ -488,11 +542,9 @@ int client_url(struct arena *a, const char *host, char **ret_url, struct err *e)
     if (strncmp(name, "tcp://", 6) == 0)
         name += 6;
     if (strstr(name, "://") != NULL)
-        return err_set(
-            e, ERR_INVALID,
-            "invalid --host \"%.60s\": use unix:///PATH or HOST[:PORT]; through ssh, forward "
-            "the socket: ssh -fNL /tmp/skep.sock:/run/skep/control.sock USER@HOST",
-            host);
+        return err_set(e, ERR_INVALID,
+                       "invalid --host \"%.60s\": use unix:///PATH, ssh://USER@HOST or HOST[:PORT]",
+                       host);
     if (is_ipv6(name)) {
         *ret_url = arena_printf(a, "tls+tcp://[%s]:%d", name, CLIENT_PORT);
         return 0;
@@ -501,8 +553,9 @@ int client_url(struct arena *a, const char *host, char **ret_url, struct err *e)
     colon = colon != NULL ? strchr(colon, ':') : NULL;
     if (name[0] == '\0' || colon == name || strpbrk(name, "/ \t@") != NULL ||
         (name[0] == '[' && strchr(name, ']') == NULL))
-        return err_set(e, ERR_INVALID, "invalid --host \"%.100s\": use unix:///PATH or HOST[:PORT]",
-                       host);
+        return err_set(
+            e, ERR_INVALID,
+            "invalid --host \"%.100s\": use unix:///PATH, ssh://USER@HOST or HOST[:PORT]", host);
     if (colon != NULL && (text_parse_u64(colon + 1, &port, NULL) < 0 || port == 0 || port > 65535))
         return err_set(e, ERR_INVALID, "invalid --host \"%.100s\": the port is not 1 to 65535",
                        host);

@@ -63,17 +63,24 @@ struct client_transport {
     const char *(*diagnose)(void *ctx);
     /* Opens another connection to the same manager, on rpc's loop. Optional. */
     struct rpc_client *(*connect)(void *ctx, struct rpc *rpc, struct err *e);
+    /* Sends further calls to another of host_count managers, and returns its name. */
+    const char *(*move)(void *ctx, size_t index);
     void (*free)(void *ctx);
     uint64_t (*now_ms)(void *ctx);
     void *ctx;
     const char *name; /* "unix:///run/skep/control.sock", for messages; lives as long as ctx */
     const char *identity_dir; /* as in client_options, or NULL; lives as long as ctx */
+    const char *socket;       /* of the tunnel through which `name` is reached, or NULL */
+    size_t host_count;
+    bool any_manager;
 };
 
 struct client_options {
-    const char *host;         /* unix:///PATH, HOST[:PORT] or tcp://HOST[:PORT] */
+    const char *host;         /* unix:///PATH, or a list of [tcp://]HOST[:PORT] (hosts.h) */
     const char *identity_dir; /* for remote managers */
     int64_t timeout_ns;
+    const char *name; /* of the manager, if host is the socket of a tunnel; else NULL */
+    bool any_manager; /* the user has named a cluster, and not one host */
 };
 
 /* The real thing; NULL with e saying why and what to do. client_rpc.c */
@@ -81,6 +88,12 @@ struct client *client_open(const struct client_options *o, struct err *e);
 /* Takes over t. */
 struct client *client_new(const struct client_transport *t, uint32_t timeout_ms);
 void client_close(struct client *c);
+
+/* Ranks the hosts to which calls could go. `ctl dial-stdio` sends these numbers. */
+enum client_fitness { CLIENT_SILENT, CLIENT_NO_MANAGER, CLIENT_NO_QUORUM, CLIENT_FIT };
+enum client_fitness client_fitness(struct client *c);
+/* Returns the error for a change of one host that was asked of any_manager. */
+int client_refuse_any_manager(struct err *e);
 
 struct client_request {
     Skep__Method method;          /* methods.c says what it answers */

@@ -19,6 +19,7 @@
 #include "common/tls/tls.h"
 #include "ctl/client/client.h"
 #include "ctl/client/credential.h"
+#include "ctl/client/hosts.h"
 
 enum { PEM_BYTES_MAX = 1 << 20, PROBE_MS = 300 };
 
@@ -28,6 +29,8 @@ struct transport {
     struct rpc_client *client;
     struct tls_context *tls;
     struct arena arena;
+    struct strings hosts;
+    char **urls; /* of the hosts */
     const char *url;
     const char *identity_dir;
     bool called;   /* before */
@@ -310,14 +313,36 @@ static int check_socket(const char *path, struct err *e)
 
 /* ---- opening ---- */
 
+static const char *transport_move(void *ctx, size_t index)
+{
+    struct transport *t = ctx;
+    const struct rpc_client_options o = { .url = t->urls[index],
+                                          .tls = t->tls,
+                                          .server_role = TLS_ROLE_MANAGER };
+    struct rpc_client *client = rpc_client_new(t->rpc, &o, NULL);
+
+    if (client != NULL) {
+        rpc_client_free(t->client);
+        t->client = client;
+        t->url = o.url;
+    }
+    return t->hosts.items[index];
+}
+
 static int connect_to(struct transport *t, const struct client_options *o, struct err *e)
 {
     struct rpc_client_options co = { 0 };
-    char *url = NULL;
-    int rc = client_url(&t->arena, o->host, &url, e);
+    int rc = hosts_parse(&t->arena, o->host, &t->hosts, e);
 
     if (rc < 0)
         return rc;
+    t->urls = arena_array(&t->arena, t->hosts.count, sizeof(*t->urls));
+    for (size_t i = 0; i < t->hosts.count && rc == 0; i++)
+        rc = client_url(&t->arena, t->hosts.items[i], &t->urls[i], e);
+    if (rc < 0)
+        return rc;
+    const char *url = t->urls[0];
+
     t->url = url;
     if (strncmp(url, "ipc://", 6) == 0) {
         rc = check_socket(url + 6, e);
@@ -345,6 +370,7 @@ struct client *client_open(const struct client_options *o, struct err *e)
         .catch_interrupt = transport_catch_interrupt,
         .diagnose = transport_diagnose,
         .connect = transport_connect,
+        .move = transport_move,
         .free = transport_free,
         .now_ms = transport_now_ms,
         .ctx = t,
@@ -357,7 +383,10 @@ struct client *client_open(const struct client_options *o, struct err *e)
         transport_free(t);
         return NULL;
     }
-    ops.name = arena_strdup(&t->arena, o->host);
+    ops.name = o->name != NULL ? arena_strdup(&t->arena, o->name) : t->hosts.items[0];
+    ops.socket = o->name != NULL ? t->hosts.items[0] : NULL;
+    ops.host_count = t->hosts.count;
+    ops.any_manager = o->any_manager;
     ops.identity_dir = o->identity_dir != NULL ? arena_strdup(&t->arena, o->identity_dir) : NULL;
     return client_new(&ops, (uint32_t)MIN(MAX(o->timeout_ns / 1000000, 1), RPC_DEADLINE_MS_MAX));
 }

@@ -13,6 +13,7 @@
 #include "ctl/client/hosts.h"
 
 #define CONTEXT_FILE "context.json"
+#define PREFERRED_FILE "preferred-host"
 #define CURRENT_FILE "current-context"
 
 enum { NAME_BYTES_MAX = 64, FILE_BYTES_MAX = 64 << 10, OPEN_FOLDERS_MAX = 8 };
@@ -177,4 +178,29 @@ const char *contexts_current(struct arena *a)
         buf_read_file(&text, arena_printf(a, "%s/" CURRENT_FILE, config), NULL) < 0)
         return CONTEXTS_DEFAULT;
     return parse_trimmed(a, buf_str(&text), text.size);
+}
+
+void contexts_prefer(struct arena *a, const char *name, const char *host)
+{
+    const char *folder = folder_of(a, name, NULL);
+    int rc = folder != NULL ? buf_replace_file(folder, PREFERRED_FILE, host, NULL) : 0;
+
+    (void)rc; /* the next command only takes longer */
+}
+
+const char *contexts_hosts_in_order(struct arena *a, const struct saved_context *s)
+{
+    CLEANUP_BUF struct buf preferred = BUF_INIT(FILE_BYTES_MAX);
+    const char *folder = folder_of(a, s->name, NULL);
+    struct strings hosts = { 0 };
+
+    if (folder != NULL &&
+        buf_read_file(&preferred, arena_printf(a, "%s/" PREFERRED_FILE, folder), NULL) == 0 &&
+        strings_has(&s->hosts, buf_str(&preferred)))
+        strings_add(a, &hosts, buf_str(&preferred));
+    for (size_t i = 0; i < s->hosts.count; i++) {
+        if (!strings_has(&hosts, s->hosts.items[i]))
+            strings_add(a, &hosts, s->hosts.items[i]);
+    }
+    return strings_join(a, &hosts, ",");
 }

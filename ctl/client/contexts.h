@@ -33,4 +33,9 @@ int contexts_use(struct arena *a, const char *name, struct err *e) MUST_CHECK;
 /* Commands call ctl_context_name() of ctl/cli/target.h, which also follows their options. */
 const char *contexts_current(struct arena *a);
 
+/* Remembers the manager that has answered, so that only one command waits for a dead one. */
+void contexts_prefer(struct arena *a, const char *name, const char *host);
+/* Returns the hosts as a value of --host, with the preferred one first. */
+const char *contexts_hosts_in_order(struct arena *a, const struct saved_context *s);
+
 #endif

@@ -14,6 +14,7 @@ enum {
     CALL_REPEATS = 1 << 1,
     CALL_IS_NEW = 1 << 2,     /* 0.1.0 does not know it */
     CALL_IN_DRY_RUN = 1 << 3, /* it only reads, and a dry run needs it */
+    CALL_ONE_HOST = 1 << 4,   /* it changes the host that receives it */
 };
 
 struct client_method {

@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "common/spawn.h"
+#include "ctl/cli/target.h"
+#include "ctl/client/tunnel.h"
 
 static void add_option(struct ctl *c, struct strings *args, const char *name, const char *value)
 {
@@ -24,14 +26,22 @@ static void add_list(struct ctl *c, struct strings *args, const char *name)
 /* Adds the global options to args and executes the server. Returns only on failure. */
 static int execute(struct ctl *c, struct strings *args)
 {
-    static const char *const globals[] = { "host", "identity", "log-level" };
+    struct client_options o = { 0 };
     struct err e = { 0 };
     CLEANUP_FREE char *server = spawn_find("skep-api", &e);
 
-    if (server == NULL)
+    if (server == NULL || ctl_target_open(c, &o, &e) < 0)
         return ctl_error(c, -e.code, &e);
-    for (size_t k = 0; k < ARRAY_LEN(globals); k++)
-        add_option(c, args, globals[k], flags_string(c->globals, globals[k]));
+    add_option(c, args, "host", o.host);
+    add_option(c, args, "identity", o.identity_dir);
+    add_option(c, args, "log-level", flags_string(c->globals, "log-level"));
+    if (o.any_manager)
+        strings_add(&c->arena, args, "--any-manager");
+    if (c->tunnel != NULL)
+        tunnel_keep_on_exec(c->tunnel);
+    else if (flags_exists(c->flags,
+                          "agent")) /* an agent of this machine is not the remote host's */
+        add_option(c, args, "agent", flags_string(c->flags, "agent"));
     add_option(c, args, "timeout",
                arena_printf(&c->arena, "%" PRId64 "ns", flags_duration(c->globals, "timeout")));
     char **argv = arena_array(&c->arena, args->count + 1, sizeof(*argv));
@@ -50,7 +60,6 @@ static int api_serve(struct ctl *c)
     add_list(c, &args, "listen");
     add_list(c, &args, "listen-read-only");
     add_list(c, &args, "tls-name");
-    add_option(c, &args, "agent", flags_string(c->flags, "agent"));
     return execute(c, &args);
 }
 
@@ -95,7 +104,7 @@ const struct cmd command_ui = {
                "it. Each start makes a new token, unless --address-file has one.\n\n"
                "systemctl enable --now skep-ui serves the page permanently, at the address in "
                "/var/lib/skep-ui/address. To replace its token, remove that file and restart the service.\n\n"
-               "To see the page from another machine, run ssh -L 8377:127.0.0.1:8377 MANAGER ctl ui, or use --listen "
+               "To see the page from another machine, run ctl ui there with a context, or use --listen "
                "with --tls-cert and --tls-key.",
     OPTIONS(STR("address-file", 0, "path", NULL, "Write the address to this file, and keep its token at the next start", "@file"),
             STR("listen", 0, "address", NULL, "Where to listen, as ADDRESS:PORT; an address other than loopback needs TLS "

@@ -146,10 +146,11 @@ static double figure(const char *text, const char *name)
 /* Fetches metrics directly from a manager: no other host knows the state of its disk. */
 static int ask_figures(struct ctl *c, const char *address, const char **ret, struct err *e)
 {
-    struct client_options o = { .host = address,
-                                .identity_dir = flags_string(c->globals, "identity"),
-                                .timeout_ns = flags_duration(c->globals, "timeout") };
+    struct client_options o = client_options_of(c->client);
     struct client_request r = { .method = METHOD(METRICS) };
+
+    if (c->tunnel == NULL)
+        o.host = address;
     struct client *client = client_open(&o, e);
     ProtobufCMessage *m = NULL;
 
@@ -174,6 +175,13 @@ static bool disk_or_backup_missing(struct ctl *c, const Skep__InfoResponse *info
 
         if (m->address[0] == '\0')
             continue;
+        /* SSH leads to one manager, and this machine has no certificate for the others. */
+        if (c->tunnel != NULL && strcmp(m->node_id, info->node_id) != 0) {
+            (void)fprintf(c->err,
+                          "The disk and the backups of manager %s are not checked over SSH.\n",
+                          m->hostname);
+            continue;
+        }
         if (ask_figures(c, m->address, &text, &e) < 0)
             bad = in_the_way(c, arena_printf(&c->arena, "manager %s does not answer: %s",
                                              m->hostname, e.message));

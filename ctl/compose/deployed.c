@@ -1,6 +1,7 @@
 #include "ctl/compose/deployed.h"
 
 #include <limits.h>
+#include <netdb.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -299,6 +300,25 @@ bool compose_runs_on(const Skep__Node *node)
     return gethostname(host, sizeof(host) - 1) == 0 && strcmp(node_name(node), host) == 0;
 }
 
+/* A name alone proves little: a laptop and a server may both be called "debian". */
+static bool is_member_as(struct ctl *c, const Skep__Node *node)
+{
+    const struct addrinfo hints = { .ai_flags = AI_NUMERICHOST };
+    const char *identity = client_options_of(c->client).identity_dir;
+    struct addrinfo *address = NULL;
+
+    if (c->tunnel == NULL && identity != NULL &&
+        access(arena_printf(&c->arena, "%s/node.pem", identity), F_OK) == 0)
+        return true;
+    if (node->status == NULL || getaddrinfo(node->status->address, NULL, &hints, &address) != 0)
+        return false;
+    CLEANUP_CLOSE int fd = socket(address->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool has_address = fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) == 0;
+
+    freeaddrinfo(address);
+    return has_address;
+}
+
 const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes)
 {
     Skep__Node *self = NULL;
@@ -306,7 +326,7 @@ const Skep__Node *compose_this_node(struct ctl *c, const struct objects *nodes)
     if (strncmp(client_name(c->client), "unix://", strlen("unix://")) == 0)
         return node_get(ctl_context(c), "self", &self, NULL) == 0 ? self : NULL;
     for (size_t i = 0; i < nodes->count; i++) {
-        if (compose_runs_on(nodes->items[i]->node))
+        if (compose_runs_on(nodes->items[i]->node) && is_member_as(c, nodes->items[i]->node))
             return nodes->items[i]->node;
     }
     return NULL;

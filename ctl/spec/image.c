@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "ctl/client/hosts.h"
 #include "ctl/ops/image.h"
 #include "ctl/ops/registry.h"
 #include "ctl/spec/local_engine.h"
@@ -62,6 +63,20 @@ static bool ask_engine(struct arena *a, const char *registry_auth, struct image 
 
     return take_digest(a, answer.json,
                        answer.error != NULL || answer.no_engine ? answer.error : NO_DIGEST, to);
+}
+
+/* Lets a manager's engine do the lookup for a machine without one, such as a laptop. */
+static bool ask_manager(struct ctl *c, struct image *to)
+{
+    json_t *root = NULL;
+    struct err e = { 0 };
+
+    if (to->reason != NULL || c->client == NULL || hosts_is_socket(client_name(c->client)))
+        return false;
+    int rc = registry_lookup(ctl_context(c), to->asked, &root, &e);
+
+    return take_digest(&c->arena, root, rc < 0 ? arena_strdup(&c->arena, e.message) : NO_DIGEST,
+                       to);
 }
 
 /* Repeats a failed lookup with the cluster's login, if it has one for the image's registry. */
@@ -142,7 +157,7 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;
         else if (!ask_engine(&c->arena, credentials(c, k, &e), image) &&
-                 !ask_with_login(c, image, &e) && !known->quiet)
+                 !ask_with_login(c, image, &e) && !ask_manager(c, image) && !known->quiet)
             say_unresolved(c, k->image, image->reason, &e);
     }
     return image->name[0] != '\0' ? image : NULL;

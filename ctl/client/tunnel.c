@@ -1,0 +1,276 @@
+#include "ctl/client/tunnel.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/fd.h"
+#include "common/spawn.h"
+#include "ctl/client/client.h"
+#include "ctl/client/hosts.h"
+#include "ctl/client/relay.h"
+
+enum {
+    LIFELINE = 3, /* its number in the keeper */
+    LOGIN_TEXT_BYTES_MAX = 64 << 10,
+    PARENT_BYTES_MAX = 64, /* the path of a socket is short */
+    RETRY_MS_MIN = 1000,
+    RETRY_MS_MAX = 30 * 1000,
+    EXIT_NO_COMMAND = 127,
+    EXIT_OF_SSH = 255,
+};
+
+/* What the keeper tells its parent after the first attempt. */
+struct outcome {
+    int rc;
+    struct err e;
+    size_t chosen;
+    struct sockaddr_un address;
+};
+
+/* ---- sessions ---- */
+
+/* Returns false if the parent has ended. fd and wait_ms may be -1. */
+static bool wait_readable(int fd, int wait_ms)
+{
+    struct pollfd fds[] = { { LIFELINE, POLLIN, 0 }, { fd, POLLIN, 0 } };
+
+    while (poll(fds, ARRAY_LEN(fds), wait_ms) < 0 && errno == EINTR)
+        continue;
+    return fds[0].revents == 0;
+}
+
+static int start_ssh(const char *host, bool has_others, struct child *ret, struct err *e)
+{
+    /* These undo the user's settings for interactive logins, and detect a silent host. */
+    static const char *const fixed[] = { "ssh",
+                                         "-T",
+                                         "-x",
+                                         "-a",
+                                         "-oRemoteCommand=none",
+                                         "-oClearAllForwardings=yes",
+                                         "-oServerAliveInterval=5" };
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct strings args = { 0 };
+    struct ssh_address address;
+    int rc = hosts_parse_ssh(&a, host, &address, e);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
+        strings_add(&a, &args, fixed[i]);
+    if (has_others)
+        strings_add(&a, &args, "-oConnectTimeout=5");
+    if (address.user != NULL)
+        strings_add(&a, &args, arena_printf(&a, "-l%s", address.user));
+    if (address.port != NULL)
+        strings_add(&a, &args, arena_printf(&a, "-p%s", address.port));
+    strings_add(&a, &args, "--");
+    strings_add(&a, &args, address.host);
+    strings_add(&a, &args, arena_printf(&a, "ctl dial-stdio %s", address.socket));
+    if (has_others)
+        strings_add(&a, &args, "--while-manager");
+    const char **argv = arena_array(&a, args.count + 1, sizeof(*argv));
+    const struct spawn s = { .argv = argv, .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_SAME } };
+
+    for (size_t i = 0; i < args.count; i++)
+        argv[i] = args.items[i];
+    rc = spawn_start(&s, ret, e);
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(e, ERR_NOT_FOUND, "ssh is not installed; install openssh-client");
+    return rc;
+}
+
+static void end_ssh(struct child *ssh)
+{
+    spawn_kill(ssh, SIGTERM);
+    spawn_kill(ssh, SIGCONT); /* it may have been stopped at a question in the background */
+    (void)spawn_wait(ssh);
+}
+
+static int explain_exit(const char *host, int status, struct err *e)
+{
+    const char *why = "'ctl dial-stdio' failed there. It needs Skep 0.4.0 or later, a running "
+                      "managerd, and root, the group skep or sudo without a password";
+
+    if (status == EXIT_OF_SSH)
+        why = "ssh failed; check that you can log in there with ssh";
+    else if (status == EXIT_NO_COMMAND)
+        why = "ctl is not in the PATH there; install Skep on that host";
+    return err_set(e, ERR_UNAVAILABLE, "Cannot connect to %.80s: %s", host, why);
+}
+
+/* Returns the manager's fitness, or -ERR_*. There is no deadline, because the user may be typing a
+ * password. */
+static int read_greeting(const char *host, struct child *ssh, struct err *e)
+{
+    static const char greeting[] = TUNNEL_GREETING;
+    size_t matched = 0;
+    char byte;
+
+    for (size_t i = 0; i < LOGIN_TEXT_BYTES_MAX; i++) {
+        if (!wait_readable(ssh->pipes[STDOUT_FILENO], -1))
+            return err_set(e, ERR_CANCELED, "interrupted");
+        if (fd_read(ssh->pipes[STDOUT_FILENO], &byte, 1) != 1)
+            return explain_exit(host, spawn_wait(ssh), e);
+        if (greeting[matched] == '\0')
+            return MAX(byte - '0', 0);
+        if (byte != greeting[matched])
+            matched = 0;
+        if (byte == greeting[matched])
+            matched++;
+    }
+    return err_set(e, ERR_PROTO, "Cannot connect to %.80s: its login prints text without end",
+                   host);
+}
+
+/* Tries the hosts from *chosen on, and keeps the session with the fittest in *best. */
+static int choose(const struct strings *hosts, size_t *chosen, struct child *best, struct err *e)
+{
+    size_t first = *chosen;
+    int best_fitness = -1, rc = 0;
+
+    for (size_t i = 0; i < hosts->count && rc < CLIENT_FIT && rc != -ERR_CANCELED; i++) {
+        size_t index = (first + i) % hosts->count;
+        struct child ssh = { 0 };
+
+        rc = start_ssh(hosts->items[index], hosts->count > 1, &ssh, e);
+        if (rc == 0)
+            rc = read_greeting(hosts->items[index], &ssh, e);
+        if (rc <= best_fitness) {
+            end_ssh(&ssh);
+            continue;
+        }
+        end_ssh(best);
+        *best = ssh;
+        *chosen = index;
+        best_fitness = rc;
+    }
+    return best_fitness >= 0 ? 0 : rc;
+}
+
+/* ---- the keeper ---- */
+
+static void serve(const struct strings *hosts, size_t chosen, struct child *ssh, int listener)
+{
+    for (;;) {
+        const struct relay_options o = { .from_link = ssh->pipes[STDOUT_FILENO],
+                                         .to_link = ssh->pipes[STDIN_FILENO],
+                                         .listener = listener,
+                                         .stop = LIFELINE };
+
+        relay_run(&o);
+        end_ssh(ssh);
+        chosen = (chosen + 1) % hosts->count;
+        /* The pauses grow, because a host may ban a client whose logins fail quickly. */
+        for (int pause_ms = RETRY_MS_MIN;; pause_ms = MIN(2 * pause_ms, RETRY_MS_MAX)) {
+            if (!wait_readable(listener, -1))
+                return;
+            if (choose(hosts, &chosen, ssh, NULL) == 0)
+                break;
+            (void)wait_readable(-1, pause_ms);
+        }
+    }
+}
+
+/* Makes the keeper and ssh outlast Ctrl-C, because the parent may need them to clean up. They stay
+ * in its process group, where ssh can read from the terminal. */
+static void detach(int lifeline)
+{
+    sigset_t blocked;
+
+    (void)signal(SIGINT, SIG_IGN);
+    (void)signal(SIGQUIT, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)sigemptyset(&blocked);
+    (void)sigaddset(&blocked, SIGTERM);
+    (void)sigaddset(&blocked, SIGHUP);
+    (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
+    spawn_require(dup2(lifeline, LIFELINE) == LIFELINE, "pass a descriptor");
+    closefrom(LIFELINE + 1);
+}
+
+static int listen_in(char *folder, int fd, struct sockaddr_un *address, struct err *e)
+{
+    if (fd < 0 || mkdtemp(folder) == NULL)
+        return err_errno(e, errno, "make a socket in %s", folder);
+    address->sun_family = AF_UNIX;
+    (void)snprintf(address->sun_path, sizeof(address->sun_path), "%.90s/control.sock", folder);
+    if (bind(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 ||
+        listen(fd, SOMAXCONN) < 0)
+        return err_errno(e, errno, "listen at %s", address->sun_path);
+    return 0;
+}
+
+static void keep(const struct strings *hosts)
+{
+    const char *parent = getenv("TMPDIR");
+    struct outcome outcome = { 0 };
+    struct child ssh = { 0 };
+
+    if (parent == NULL || parent[0] != '/' || strlen(parent) > PARENT_BYTES_MAX)
+        parent = "/tmp";
+    CLEANUP_FREE char *folder = xasprintf("%s/skep-ssh-XXXXXX", parent);
+    CLEANUP_CLOSE int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    outcome.rc = listen_in(folder, listener, &outcome.address, &outcome.e);
+    if (outcome.rc == 0)
+        outcome.rc = choose(hosts, &outcome.chosen, &ssh, &outcome.e);
+    if (fd_send_all(LIFELINE, &outcome, sizeof(outcome)) && outcome.rc == 0)
+        serve(hosts, outcome.chosen, &ssh, listener);
+    end_ssh(&ssh);
+    (void)unlink(outcome.address.sun_path);
+    (void)rmdir(folder);
+}
+
+/* ---- the parent ---- */
+
+int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **ret, struct err *e)
+{
+    struct tunnel *t = ARENA_NEW(a, struct tunnel);
+    struct outcome outcome = { 0 };
+    int ends[2];
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
+        return err_errno(e, errno, "start ssh");
+    t->lifeline = ends[0];
+    t->keeper = fork();
+    if (t->keeper == 0) {
+        (void)close(ends[0]);
+        detach(ends[1]);
+        keep(hosts);
+        _exit(0);
+    }
+    (void)close(ends[1]);
+    if (fd_read(t->lifeline, &outcome, sizeof(outcome)) != (ssize_t)sizeof(outcome))
+        outcome.rc = err_set(&outcome.e, ERR_IO, "cannot start a process for ssh");
+    if (outcome.rc < 0) {
+        tunnel_close(t);
+        *e = outcome.e;
+        return outcome.rc;
+    }
+    t->socket = arena_printf(a, "unix://%s", outcome.address.sun_path);
+    t->host = hosts->items[outcome.chosen];
+    *ret = t;
+    return 0;
+}
+
+void tunnel_keep_on_exec(const struct tunnel *t)
+{
+    (void)fcntl(t->lifeline, F_SETFD, 0);
+}
+
+void tunnel_close(struct tunnel *t)
+{
+    if (t == NULL)
+        return;
+    (void)close(t->lifeline);
+    while (t->keeper > 0 && waitpid(t->keeper, NULL, 0) < 0 && errno == EINTR)
+        continue;
+}

@@ -1,0 +1,34 @@
+/* Offers the control socket of a remote manager as a private socket on this machine.
+ *
+ * The system's ssh runs `ctl dial-stdio` on the manager, and that one session carries all
+ * connections (relay.h). It therefore needs no forwarding, works through sudo, and is not limited
+ * by sshd's MaxSessions. A child process, the keeper, owns ssh and the socket. It moves to another
+ * manager when one is lost, and it cleans up however this process ends. */
+#ifndef SKEP_CTL_CLIENT_TUNNEL_H
+#define SKEP_CTL_CLIENT_TUNNEL_H
+
+#include <sys/types.h>
+
+#include "ctl/parse/parse.h"
+
+/* `ctl dial-stdio` begins with this text and one digit, its manager's enum client_fitness. Whatever
+ * a login script prints before it is skipped. */
+#define TUNNEL_GREETING "\nskep-relay-1 "
+
+struct tunnel {
+    const char *socket; /* unix:///PATH */
+    const char *host;   /* the one that was chosen at first */
+    pid_t keeper;
+    int lifeline; /* the keeper ends when this is closed */
+};
+
+/* Connects to the fittest of hosts, which are SSH addresses. ssh asks its questions on the
+ * terminal, and prints its errors itself. *ret is in the arena. */
+int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **ret,
+                struct err *e) MUST_CHECK;
+/* Keeps the tunnel open for the program that replaces this process. */
+void tunnel_keep_on_exec(const struct tunnel *t);
+/* Returns when ssh has ended and the socket is removed. t may be NULL. */
+void tunnel_close(struct tunnel *t);
+
+#endif
