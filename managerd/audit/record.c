@@ -7,6 +7,7 @@
 #include "common/message.h"
 #include "common/model/compose_rules.h"
 #include "managerd/store/volume_use.h"
+#include "proto/ca.pb-c.h"
 #include "proto/control.pb-c.h"
 #include "proto/file_versions.pb-c.h"
 
@@ -98,11 +99,33 @@ static bool may_be_secret(const ProtobufCMessage *request, const char *name)
     return strpbrk(name, "@=?") != NULL || strstr(name, "//") != NULL;
 }
 
+/* Tells apart the commands that share a method. */
+static void take_variant(Skep__AuditRecord *r, const ProtobufCMessage *request)
+{
+    const ProtobufCMessageDescriptor *type = request->descriptor;
+
+    if (type == &skep__service_update_request__descriptor) {
+        const Skep__ServiceUpdateRequest *update = (const Skep__ServiceUpdateRequest *)request;
+
+        if (update->rollback || update->to_revision != 0)
+            r->detail = (char *)"rollback";
+    } else if (type == &skep__service_run_request__descriptor) {
+        r->detail = (char *)(((const Skep__ServiceRunRequest *)request)->stop ? "stop" : "start");
+    } else if (type == &skep__backup_configure_request__descriptor &&
+               ((const Skep__BackupConfigureRequest *)request)->remove) {
+        r->detail = (char *)"remove";
+    } else if (type == &skep__guest_certificate_request__descriptor &&
+               ((const Skep__GuestCertificateRequest *)request)->n_server_names > 0) {
+        r->action = (char *)"api certificate";
+    }
+}
+
 void audit_record_request(Skep__AuditRecord *r, const struct store *s,
                           const ProtobufCMessage *request)
 {
     char *name = name_in(request);
 
+    take_variant(r, request);
     if (name != NULL && take_stored(r, s, kind_of(request), name))
         return;
     const ProtobufCMessage *part = new_object(request);

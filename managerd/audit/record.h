@@ -6,7 +6,7 @@
 #include "managerd/store/store.h"
 #include "proto/exchange.pb-c.h"
 
-/* Sets the object and the stack. The store must not have the request's change yet. */
+/* Sets the object, the stack and the detail. The store must not have the request's change yet. */
 void audit_record_request(Skep__AuditRecord *r, const struct store *s,
                           const ProtobufCMessage *request);
 /* Sets the action and the object of a call to an engine. *ret_container gets the container that it

@@ -228,6 +228,8 @@ static void on_answer(void *ctx, struct incoming *in, int rc)
         return;
     if (in->audit_attached && (rc == 0 || rc == -ERR_UNAVAILABLE)) {
         write_journal(r, rc == 0 ? "done" : "unknown");
+    } else if (rc == -ERR_UNAVAILABLE && in->has_request_id && !replica_leading(calls->replica)) {
+        write_journal(r, "unknown");
     } else if (rc < 0) {
         r->detail = (char *)err_message(NULL, rc); /* the full message may quote a value */
         keep_attempt(calls, r, RESULT(FAILED));
