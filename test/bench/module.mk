@@ -9,3 +9,10 @@ all: $(B)/bench/agents
 $(B)/bench/bench_https: $(B)/obj/test/bench/bench_https.o $(LIBS)
 	@mkdir -p $(dir $@)
 	$(LINK) -lcrypto
+
+# The baseline of bench_roles.sh. It checks no rights, and is never installed.
+$(B)/bench/without_roles/managerd: $(B)/obj/managerd/main.o $(B)/obj/test/bench/without_roles.o $(call libs_of_program,managerd)
+	@mkdir -p $(dir $@)
+	$(LINK) -Wl,--wrap=audit_begin,--wrap=calls_check_rights,--wrap=access_check_role
+
+benches: $(B)/bench/without_roles/managerd

@@ -92,9 +92,10 @@ TEST(a_record_exists_exactly_if_its_change_does)
 
 TEST(a_repeated_request_is_one_record)
 {
-    const Skep__Transaction *t =
-        make(TYPE(transaction), "request_id=0123456789abcdef audit.object=a");
+    Skep__Transaction *t = make(TYPE(transaction), "audit.object=a");
+    uint8_t id[STORE_REQUEST_ID_BYTES] = { 1 };
 
+    t->request_id = (ProtobufCBinaryData){ sizeof(id), id };
     ck_assert_int_eq(store_apply(f.s, 1, t, NULL, NULL), 0);
     ck_assert_int_eq(store_apply(f.s, 2, t, NULL, NULL), 0);
     check_objects("", "a");
@@ -236,7 +237,7 @@ static const struct {
     { TYPE(service_update_request), "id=s1 rollback=true", "object=web stack=shop detail=rollback" },
     { TYPE(service_run_request), "ref=s stop=true", "object=web stack=shop detail=stop" },
     { TYPE(service_remove_request), "ref=gone", "object=gone" },
-    { TYPE(secret_create_request), "spec.annotations.name=web spec.data=hidden", "object=web" },
+    { TYPE(secret_create_request), "spec.annotations.name=web", "object=web" },
     { TYPE(stack_rollback_request), "stack=shop", "object=shop stack=shop" },
     { TYPE(image_put_request), "image.name=shop/web:1 image.stack=shop", "object=shop/web:1 stack=shop" },
     { TYPE(receiver_add_request), "receiver.name=chat receiver.url=hidden", "object=chat" },
