@@ -72,8 +72,7 @@ static void request_free(Skep__Request *req)
     if (req->body.data != NULL)
         xfree_secret(req->body.data, req->body.len);
     free(req->request_id.data);
-    if (req->on_behalf_of != NULL)
-        skep__caller__free_unpacked(req->on_behalf_of, NULL);
+    free(req->on_behalf_of);
     if (req->address != protobuf_c_empty_string)
         free(req->address);
     req->address = (char *)protobuf_c_empty_string;
@@ -575,14 +574,8 @@ static void fill_rest(Skep__Request *req, const struct rpc_request *r)
     }
     if (r->origin != NULL)
         req->origin = (Skep__Origin *)message_clone(&r->origin->base);
-    if (r->on_behalf_of != NULL) {
-        req->on_behalf_of = xcalloc(1, sizeof(*req->on_behalf_of));
-        skep__caller__init(req->on_behalf_of);
-        req->on_behalf_of->node_id = xstrdup(r->on_behalf_of->node_id);
-        req->on_behalf_of->address = xstrdup(r->on_behalf_of->address);
-        req->on_behalf_of->manager = r->on_behalf_of->manager;
-        req->on_behalf_of->local = r->on_behalf_of->local;
-    }
+    if (r->on_behalf_of != NULL)
+        req->on_behalf_of = (Skep__Caller *)message_clone(&r->on_behalf_of->base);
 }
 
 static struct call *call_new(struct rpc_client *c, const struct rpc_request *r, struct err *e)
