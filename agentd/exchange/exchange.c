@@ -186,5 +186,6 @@ void exchange_destroy(struct exchange *x)
     exchange_drop(x);
     exchange_backups_reap(x);
     engine_call_cancel(x->version_call);
+    execs_deinit(&x->execs);
     free(x);
 }

@@ -35,6 +35,7 @@ struct exchange_call {
     bool only_attached; /* only attached containers are allowed; others get `refused` */
     char *network; /* the network to connect a container to, or disconnect it from; else NULL */
     bool leaves;
+    char *stack; /* of a deployer's call; else NULL */
     char *exec_in;   /* the container of a new exec, until its pause allows the response */
     bool execs;      /* creates an exec whose body the policy judges */
     bool creating;   /* that, create, connect or disconnect: the body is checked first */
@@ -74,6 +75,7 @@ void exchange_call_free(struct exchange_call *c)
     exchange_filter_free(c->filter);
     buf_deinit(&c->body);
     free(c->network);
+    free(c->stack);
     free(c->exec_in);
     exchange_end_close(c->end, ERR_CANCELED, "the agent has ended the call");
     http_answer_deinit(&c->answer);
@@ -203,6 +205,8 @@ static void on_body(void *ctx, const char *data, size_t size)
 {
     struct exchange_call *c = ctx;
 
+    if (c->execs && c->stack != NULL && buf_append(&c->body, data, size) == 0)
+        execs_add(&c->o.x->execs, c->stack, buf_str(&c->body));
     if (c->filter != NULL)
         exchange_filter_feed(c->filter, data, size);
     else
@@ -353,6 +357,8 @@ static void on_planned(void *ctx, const char *text, size_t size, const struct er
     }
     put_body(c, text, size);
     put(c, "0\r\n\r\n", 5);
+    if (c->execs)
+        buf_clear(&c->body); /* makes room for the answer */
     c->creating = false;
     c->finished = true;
     flush(c);
@@ -369,7 +375,12 @@ static bool judge_body(struct exchange_call *c)
     if (container && engine_images_check_create(&c->o.x->o.image_policy, buf_str(&c->body),
                                                 c->body.size, &c->refused) < 0)
         return false;
-    return !judged || engine_body_rebuild(kind, &c->body, &c->refused) == 0;
+    int rc = judged ? engine_body_rebuild(kind, &c->body, &c->refused) : 0;
+
+    if (rc == -ERR_PERMISSION && c->stack != NULL)
+        rc = err_set(&c->refused, ERR_PERMISSION,
+                     "a deployer's exec may not be privileged or have unknown options");
+    return rc == 0;
 }
 
 static void collect_body(struct exchange_call *c, const Skep__ExchangeReadResponse *r)
@@ -518,7 +529,8 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
 
     c->plain = strcmp(r->method, "POST") == 0 && strcmp(r->path, "/networks/create") == 0;
     c->exec_in = exec_in != NULL ? xstrndup(exec_in, exec_size) : NULL;
-    c->execs = c->o.x->o.engine_calls < ENGINE_CALLS_ALL && exec_in != NULL;
+    c->stack = r->n_stacks > 0 ? xstrdup(r->stacks[0]) : NULL;
+    c->execs = (c->o.x->o.engine_calls < ENGINE_CALLS_ALL || c->stack != NULL) && exec_in != NULL;
     c->creating = r->has_body && (c->execs || c->plain || network != NULL ||
                                   engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
@@ -531,6 +543,8 @@ static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
     CLEANUP_FREE char *path = NULL;
     int rc = check_policy(c, r);
 
+    if (rc == 0)
+        rc = execs_check(&c->o.x->execs, r, &c->refused);
     if (rc == 0)
         rc = engine_images_check_call(&c->o.x->o.image_policy, r->method, r->path, &c->refused);
     /* judge_body() never sees this create, but the engine could take a raw stream for its body. */
@@ -572,8 +586,11 @@ static void on_fetched(void *ctx, int rc, const struct err *why)
 
 static void answer_probe(void *ctx, uint64_t now_ms)
 {
-    (void)now_ms;
-    on_fetched(ctx, 0, NULL);
+    struct exchange_call *c = ctx;
+
+    if (c->stack != NULL)
+        ASSERT(buf_append_str(&c->body, "{\"" IMAGE_RESTRICTED_KEY "\":true}") == 0);
+    answer_body(c, now_ms);
 }
 
 static void on_reached(void *ctx, const char *json)

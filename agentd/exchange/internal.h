@@ -2,6 +2,7 @@
 #ifndef SKEP_AGENTD_EXCHANGE_INTERNAL_H
 #define SKEP_AGENTD_EXCHANGE_INTERNAL_H
 
+#include "agentd/exchange/core/execs.h"
 #include "agentd/exchange/exchange.h"
 #include "agentd/networks/reach/reach.h"
 #include "common/rpc/exchange_end.h"
@@ -27,6 +28,7 @@ struct exchange {
     struct exchange_backup *backups;
     unsigned api_min; /* the engine's oldest API version, as a minor number; 0: not known */
     struct engine_call *version_call;
+    struct execs execs;
 };
 
 /* exchange_listener.c */

@@ -1,10 +1,12 @@
 #include "common/model/image_name.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/hash.h"
 
 enum { REPOSITORY_BYTES_MAX = 255 };
 
@@ -56,6 +58,12 @@ char *image_name_reference(struct arena *a, const char *name, const char *hex)
     }
     return arena_printf(a, IMAGE_NAME_PREFIX "%.*s%s@sha256:%s", (int)kept, path,
                         path[first] == '/' ? name + first : name, hex);
+}
+
+/* The zeros keep these tags apart from the digests of an image that is called "build". */
+char *image_name_build_prefix(struct arena *a, const char *stack)
+{
+    return arena_printf(a, IMAGE_NAME_PREFIX "build:%032" PRIx64, hash_str(stack, 0));
 }
 
 void image_name_local(const char *reference, char ret[IMAGE_LOCAL_BYTES_MAX])

@@ -13,6 +13,8 @@
 #define IMAGE_NAME_PREFIX "skep.internal/"
 /* A POST to this path and a reference, in an exchange, makes the agent fetch that image. */
 #define IMAGE_FETCH_PATH "/skep/images/fetch?image="
+/* Without a reference, the agent answers a deployer with a JSON object that has this member. */
+#define IMAGE_RESTRICTED_KEY "Restricted"
 enum { IMAGE_HEX_CHARS = 64, IMAGE_LOCAL_BYTES_MAX = 336 };
 
 /* Returns whether a service's image is one of the cluster, and not of a registry. */
@@ -26,5 +28,8 @@ char *image_name_reference(struct arena *a, const char *name, const char *hex);
 /* Writes the engine's tag for a reference that has a digest. A registry's image has this tag only
  * when it came from another node and the registry could not confirm it. */
 void image_name_local(const char *reference, char ret[IMAGE_LOCAL_BYTES_MAX]);
+/* Returns how the temporary tags of a stack's builds begin. Random digits complete them to the form
+ * of image_name_local(). */
+char *image_name_build_prefix(struct arena *a, const char *stack);
 
 #endif

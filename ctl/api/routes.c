@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/engine_route.h"
 #include "common/model/ps_args.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_engine.h"
@@ -10,13 +11,12 @@
 #include "ctl/api/swarm/handlers.h"
 
 enum route_flags {
-    READS = 1 << 0,  /* changes nothing, shows no secret: allowed on read-only sockets */
+    READS = 1 << 0,  /* changes nothing, shows no secret: for ENGINE routes, see reads() */
     ENGINE = 1 << 1, /* the handler opens r->exchange, and the body is streamed there */
     HOST = 1 << 2,   /* on a worker the local engine answers, as for ENGINE routes */
     STORE = 1 << 3,  /* reads only the store, so the answer may be cached */
     ALONE = 1 << 4,  /* needs neither a manager nor an engine */
     CALLS = 1 << 5,  /* the handler gets the whole body and calls engines itself, on workers too */
-    PS = 1 << 8,     /* runs the host's ps, whose options are restricted for readers */
 };
 
 /* clang-format off */
@@ -75,11 +75,7 @@ static const struct route {
     { "POST", "containers/create", api_container_create, CALLS, NULL },
     { "POST", "containers/prune", api_engine, ENGINE, NULL },
     { "POST", "containers/*/exec", api_container, ENGINE, api_exec_created },
-    { "GET", "containers/*/json", api_container, ENGINE | READS, api_container_inspected },
-    { "GET", "containers/*/logs", api_container, ENGINE | READS, NULL },
-    { "GET", "containers/*/stats", api_container, ENGINE | READS, NULL },
-    { "GET", "containers/*/top", api_container, ENGINE | READS | PS, NULL },
-    { "GET", "containers/*/changes", api_container, ENGINE | READS, NULL },
+    { "GET", "containers/*/json", api_container, ENGINE, api_container_inspected },
     { NULL, "containers/*/**", api_container, ENGINE, NULL },
     { "DELETE", "containers/*", api_container, ENGINE, NULL },
     { "POST", "commit", api_commit, ENGINE, NULL },
@@ -88,20 +84,11 @@ static const struct route {
 
 /* Routes for a single engine; also used for every path under /node/NAME. */
 static const struct route engine_routes[] = {
-    { "GET", "containers/json", api_engine, ENGINE | READS, NULL },
-    { "GET", "containers/*/json", api_engine, ENGINE | READS, NULL },
-    { "GET", "images/json", api_engine, ENGINE | READS, api_images_shown },
-    { "GET", "images/**/json", api_engine, ENGINE | READS, api_images_shown },
-    { "GET", "images/**/history", api_engine, ENGINE | READS, NULL },
+    { "GET", "images/json", api_engine, ENGINE, api_images_shown },
+    { "GET", "images/**/json", api_engine, ENGINE, api_images_shown },
     { "POST", "containers/create", api_container_create, CALLS, NULL },
     { "POST", "volumes/prune", api_volumes_prune, CALLS, NULL },
-    { "GET", "volumes", api_engine, ENGINE | READS, NULL },
-    { "GET", "volumes/*", api_engine, ENGINE | READS, NULL },
-    { "GET", "system/df", api_engine, ENGINE | READS, api_containers_listed },
-    { "GET", "distribution/**/json", api_engine, ENGINE | READS, NULL },
-    { "GET", "plugins", api_engine, ENGINE | READS, NULL },
-    { "GET", "info", api_engine, ENGINE | READS, NULL },
-    { "GET", "version", api_engine, ENGINE | READS, NULL },
+    { "GET", "system/df", api_engine, ENGINE, api_containers_listed },
 };
 static const char *const engine_parts[] = { "images", "volumes", "build",   "commit",
                                             "auth",   "plugins", "session", "grpc",
@@ -176,18 +163,30 @@ static bool restrict_ps(struct api_request *r)
     return tail != NULL;
 }
 
+/* Tells whether the request is allowed on read-only sockets. */
+static enum engine_read reads(const struct api_request *r, const struct route *route)
+{
+    if (route == NULL)
+        return ENGINE_READ_NO;
+    if ((route->flags & ENGINE) == 0)
+        return (route->flags & READS) != 0 ? ENGINE_READ_YES : ENGINE_READ_NO;
+    enum engine_read kind = engine_route_reads(r->method, r->tail);
+
+    return r->node != NULL && kind != ENGINE_READ_YES ? ENGINE_READ_NO : kind;
+}
+
 /* Returns the request's route, or NULL after filling a with 403 or 404. */
 static const struct route *allowed(struct api_request *r, struct api_answer *a)
 {
     const struct route *route = find(r);
 
-    if (r->read_only && (route == NULL || (route->flags & READS) == 0)) {
+    if (r->read_only && reads(r, route) == ENGINE_READ_NO) {
         (void)api_answer_message(
             a, 403, "%s /%s is not allowed here: this socket of Skep is for reading only",
             r->method, r->path.count > 0 ? r->path.items[0] : "");
         return NULL;
     }
-    if (r->read_only && (route->flags & PS) != 0 && !restrict_ps(r)) {
+    if (r->read_only && reads(r, route) == ENGINE_READ_PS && !restrict_ps(r)) {
         (void)api_answer_message(a, 403,
                                  "these options of ps could show secrets, and this socket of Skep "
                                  "is for reading only; use none, -ef or aux");

@@ -182,6 +182,7 @@ static int run_build(struct builder *o, const struct project_service *s, struct 
     add_options(a, section, &options);
     const struct image_build b = {
         .name = s->image,
+        .stack = p->name,
         .context = s->build->context,
         .dockerfile = s->build->dockerfile,
         .dockerfile_inline = s->build->dockerfile_inline,

@@ -155,6 +155,15 @@ static int build(struct image_choice *c, const struct project_service *source,
     return build_service(&c->builder, source, &x->image, e);
 }
 
+/* Project "shop" can take the name that "shop-x" gives its own image by default. */
+static bool is_of_other_stack(const struct image_choice *c, const struct project_service *source,
+                              const Skep__Image *record)
+{
+    return record != NULL && record->stack[0] != '\0' &&
+           strcmp(record->stack, c->project->name) != 0 &&
+           value_get(source->from->value, "image") == NULL;
+}
+
 /* Pulls, pushes or builds the service's image if that is due. */
 static int provide(struct image_choice *c, const Skep__ServiceSpec *spec, struct chosen_image *x,
                    struct err *e)
@@ -171,6 +180,8 @@ static int provide(struct image_choice *c, const Skep__ServiceSpec *spec, struct
         take_pulled(c, x, newest, s->pull_every_ns > 0);
     if (x->local != NULL && is_local_due(c, spec, x))
         return take_local(c, spec, x, e);
+    if (source != NULL && x->pulled == NULL && is_of_other_stack(c, source, x->image.record))
+        return build(c, source, x, e);
     if (source == NULL || x->pulled != NULL || x->image.record != NULL)
         return 0;
     if (there != NULL && image_name_hex(there->spec->task->container->image) != NULL)

@@ -54,7 +54,7 @@ void image_pin(struct context *c, const struct cluster_image *image, Skep__TaskS
 
 /* An image that has arrived on a node's engine. */
 struct arrival {
-    const char *name;
+    const char *name, *stack;
     const Skep__Node *node;
     const char *id; /* the engine's id, or a tag that stands for nothing else */
     bool pushed;
@@ -69,6 +69,7 @@ static Skep__Image *make_record(struct context *c, const struct arrival *in, con
 
     image_digest(image, hex);
     m->name = arena_strdup(c->arena, in->name);
+    m->stack = arena_strdup(c->arena, in->stack);
     m->reference = image_name_reference(c->arena, in->name, hex);
     m->platform = MESSAGE_NEW(c->arena, platform);
     m->platform->os = member(c->arena, image, "Os");
@@ -132,14 +133,14 @@ static int parse_name(struct context *c, const char *text, const char **ret, str
 
 /* Returns a tag by which one build finds its result. Another build may move the name meanwhile, and
  * the id that docker reports is not the engine's with containerd's store. */
-static const char *temporary_tag(struct arena *a)
+static const char *temporary_tag(struct arena *a, const char *stack)
 {
-    uint8_t bytes[IMAGE_HEX_CHARS / 2];
+    uint8_t bytes[IMAGE_HEX_CHARS / 4];
     char hex[IMAGE_HEX_CHARS + 1];
 
     random_bytes(bytes, sizeof(bytes));
     text_format_hex(hex, bytes, sizeof(bytes));
-    return arena_printf(a, IMAGE_NAME_PREFIX "build:%s", hex);
+    return arena_printf(a, "%s%s", image_name_build_prefix(a, stack), hex);
 }
 
 /* Records an image with a made-up digest in a dry run, which neither builds nor copies. */
@@ -163,7 +164,8 @@ static int pretend(struct context *c, const struct arrival *in, struct cluster_i
 int image_build(struct context *c, const struct image_build *b, struct cluster_image *ret,
                 struct err *e)
 {
-    struct arrival in = { .id = temporary_tag(c->arena) };
+    const char *stack = b->stack != NULL ? b->stack : "";
+    struct arrival in = { .stack = stack, .id = temporary_tag(c->arena, stack) };
     int rc = parse_name(c, b->name, &in.name, e);
 
     if (rc == 0)
@@ -242,7 +244,7 @@ static bool is_on_own_node(struct context *c, struct arrival *in)
 
 int image_push(struct context *c, const char *name, struct cluster_image *ret, struct err *e)
 {
-    struct arrival in = { .pushed = true };
+    struct arrival in = { .stack = "", .pushed = true };
     json_t *local = NULL;
     int rc = parse_name(c, name, &in.name, e);
 

@@ -153,7 +153,7 @@ static bool has_buildkit(struct arena *a, const char *docker)
 }
 
 /* Returns the first client in PATH that can use BuildKit, else the first at all, else NULL. */
-static const char *find_client(struct context *c, bool *ret_buildkit)
+static const char *find_client(struct context *c, bool legacy, bool *ret_buildkit)
 {
     const char *path = getenv("PATH"), *wish = getenv("DOCKER_BUILDKIT"), *first = NULL;
     char *folders = arena_strdup(c->arena, path != NULL ? path : "/usr/local/bin:/usr/bin");
@@ -166,7 +166,7 @@ static const char *find_client(struct context *c, bool *ret_buildkit)
 
         if (access(docker, X_OK) < 0)
             continue;
-        if (wish != NULL && strcmp(wish, "0") == 0)
+        if (legacy || (wish != NULL && strcmp(wish, "0") == 0))
             return docker;
         *ret_buildkit = has_buildkit(c->arena, docker);
         if (*ret_buildkit)
@@ -188,6 +188,7 @@ struct build {
     const Skep__Node *node;
     const char *tag, *docker;
     bool buildkit;
+    bool restricted; /* a deployer's build: the legacy builder, and no tag but `tag` */
     char *folder, *socket, *inline_file; /* the folder is private and temporary */
 };
 
@@ -264,7 +265,7 @@ static char **arguments(const struct build *w)
     const struct image_build *b = w->b;
     const struct {
         const char *option, *value;
-    } texts[] = { { "tag", b->name },
+    } texts[] = { { "tag", w->restricted ? NULL : b->name },
                   { "tag", w->tag },
                   { "file", dockerfile(w) },
                   { "target", b->target },
@@ -298,6 +299,10 @@ static int run_build(const struct build *w, struct err *e)
 
     if (rc > 0 && s.show == NULL)
         (void)fputs(buf_str(&s.tail), w->c->warnings);
+    if (rc > 0 && w->restricted)
+        (void)fprintf(w->c->warnings,
+                      "Note: deployers build with the legacy builder. If the image needs BuildKit, "
+                      "build it elsewhere and push it to a registry.\n");
     if (rc > 0)
         rc = err_set(e, ERR_PRECONDITION, "the build of %.60s on node %.40s failed: %s", w->b->name,
                      node_name(w->node), last_line(w->c->arena, &s));
@@ -336,7 +341,8 @@ int image_docker_build(struct context *c, const struct image_build *b, const Ske
     const char *parent = getenv("TMPDIR");
     struct build w = { .c = c, .b = b, .node = node, .tag = tag };
 
-    w.docker = find_client(c, &w.buildkit);
+    w.restricted = image_node_restricts(c, node);
+    w.docker = find_client(c, w.restricted, &w.buildkit);
     if (w.docker == NULL)
         return no_client(e);
     if (parent == NULL || parent[0] != '/' || strlen(parent) > PARENT_BYTES_MAX)

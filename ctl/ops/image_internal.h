@@ -28,6 +28,8 @@ struct image_choice {
 /* Chooses the node on which an image enters the cluster. */
 int image_nodes_choose(struct context *c, const struct image_choice *want, const Skep__Node **ret,
                        struct err *e) MUST_CHECK;
+/* Tells whether the node restricts this client's builds, as it does for deployers. */
+bool image_node_restricts(struct context *c, const Skep__Node *node);
 /* Inspects an image on a node's engine. The caller owns *ret, and ret may be NULL. */
 int image_inspect_on(struct context *c, const Skep__Node *node, const char *image, json_t **ret,
                      struct err *e) MUST_CHECK;

@@ -94,6 +94,19 @@ static int fetch_on(struct context *c, const Skep__Node *node, const char *refer
     return client_is_dry(c->client) ? 0 : engine_json(c->client, &q, NULL, e);
 }
 
+bool image_node_restricts(struct context *c, const Skep__Node *node)
+{
+    const struct engine_request q = {
+        .node = node->id, .method = "POST", .path = IMAGE_FETCH_PATH, .limit_ms = IMAGE_CALL_MS
+    };
+    json_t *answer = NULL;
+    bool restricts = engine_json(c->client, &q, &answer, NULL) == 0 &&
+                     json_is_true(json_object_get(answer, IMAGE_RESTRICTED_KEY));
+
+    json_decref(answer);
+    return restricts;
+}
+
 /* ---- the first node ---- */
 
 static bool has_platform(const Skep__Node *n, const char *platform)

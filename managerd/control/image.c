@@ -7,7 +7,7 @@
 #include "managerd/control/image_ref.h"
 #include "managerd/store/image_use.h"
 
-enum { IMAGES_MAX = 2000, KEEPERS_MAX = 8, PLATFORM_BYTES_MAX = 64 };
+enum { IMAGES_MAX = 2000, KEEPERS_MAX = 8, PLATFORM_BYTES_MAX = 64, STACK_BYTES_MAX = 255 };
 
 static int check(const struct control_env *env, const Skep__Image *m, struct err *e)
 {
@@ -21,6 +21,8 @@ static int check(const struct control_env *env, const Skep__Image *m, struct err
         return err_set(e, ERR_INVALID, "image.reference: does not belong to %.80s", m->name);
     if (strlen(m->platform->os) + strlen(m->platform->architecture) > PLATFORM_BYTES_MAX)
         return err_set(e, ERR_INVALID, "image.platform: more than %d bytes", PLATFORM_BYTES_MAX);
+    if (strlen(m->stack) > STACK_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "image.stack: more than %d bytes", STACK_BYTES_MAX);
     if (m->n_keepers == 0 || m->n_keepers > KEEPERS_MAX)
         return err_set(e, ERR_INVALID, "image.keepers: must be 1 to %d nodes", KEEPERS_MAX);
     for (size_t i = 0; i < m->n_keepers; i++) {
@@ -72,6 +74,8 @@ int control_image_put(const struct control_env *env, const ProtobufCMessage *req
         return err_set(e, ERR_TOO_BIG,
                        "the cluster has %d images, its limit; remove some with 'ctl image prune'",
                        IMAGES_MAX);
+    if (!req->only_keepers) /* a push names no stack, and leaves the name to its owner */
+        image.stack = req->image->stack[0] == '\0' && current != NULL ? current->stack : req->image->stack;
     image.n_keepers = req->image->n_keepers;
     image.keepers = req->image->keepers;
     if (!req->only_keepers && (old == NULL || old != current))

@@ -71,7 +71,17 @@ void exchange_finish(struct exchanges *x, struct exchange *ex, const struct err 
 
 /* ---- parties ---- */
 
-static struct party *party_get(struct exchanges *x, char kind, const char *id, uint64_t now_ms)
+static const char *user_of(const struct exchange_call *c)
+{
+    return c->user != NULL ? c->user : "";
+}
+
+static bool is_party_of(const struct party *p, const struct exchange_call *c)
+{
+    return strcmp(p->user, user_of(c)) == 0;
+}
+
+static struct party *party_get(struct exchanges *x, char kind, const char *id, const struct exchange_call *c)
 {
     char key[1 + ID_CHARS + 1] = { kind };
     struct party *p;
@@ -82,7 +92,8 @@ static struct party *party_get(struct exchanges *x, char kind, const char *id, u
         return p;
     p = xcalloc(1, sizeof(*p));
     memcpy(p->key, key, sizeof(key));
-    p->heard_ms = now_ms;
+    p->user = xstrdup(kind == 'c' ? user_of(c) : "");
+    p->heard_ms = c->env->now_ms;
     HASH_ADD_STR(x->parties, key, p);
     return p;
 }
@@ -90,6 +101,7 @@ static struct party *party_get(struct exchanges *x, char kind, const char *id, u
 static void party_free(struct exchanges *x, struct party *p)
 {
     HASH_DEL(x->parties, p);
+    free(p->user);
     free(p);
 }
 
@@ -136,8 +148,10 @@ int exchanges_attend(struct exchanges *x, const struct exchange_call *c,
         return err_set(e, ERR_PERMISSION, "only managers and their operators use engines");
     if (!id_valid(id))
         return err_set(e, ERR_INVALID, "client_id: not an id");
-    struct party *p = party_get(x, agent ? 'a' : 'c', id, c->env->now_ms);
+    struct party *p = party_get(x, agent ? 'a' : 'c', id, c);
 
+    if (!is_party_of(p, c))
+        return err_set(e, ERR_PERMISSION, "client_id: belongs to another user");
     if (p->parked != NULL && x->gone(p->parked))
         cut(x, p); /* the party has restarted: this caller is a new process */
     (void)err_set(&why, ERR_STALE, "replaced by a newer call");
@@ -217,6 +231,15 @@ static char *fill_path(struct arena *a, const char *path, const char *container_
     return arena_printf(a, "%.*s%s%s", (int)(at - path), path, container_id, at + sizeof(mark) - 1);
 }
 
+static size_t count_of_user(const struct exchanges *x, const struct exchange_call *c)
+{
+    size_t count = 0;
+
+    for (const struct exchange *ex = x->all; ex != NULL; ex = ex->hh.next)
+        count += is_party_of(ex->client, c);
+    return count;
+}
+
 static int check_open(struct exchanges *x, const struct exchange_call *c,
                       const Skep__ExchangeOpenRequest *req, struct err *e)
 {
@@ -229,6 +252,11 @@ static int check_open(struct exchanges *x, const struct exchange_call *c,
     if (head_size(req->request) > EXCHANGE_HEAD_BYTES_MAX)
         return err_set(e, ERR_TOO_BIG, "path and headers have more than %d bytes",
                        EXCHANGE_HEAD_BYTES_MAX);
+    if (c->user != NULL && count_of_user(x, c) >= EXCHANGES_PER_USER_MAX) {
+        x->stats.refused++;
+        return err_set(e, ERR_BUSY, "user %.64s has %d calls to engines open, the limit; end some",
+                       c->user, EXCHANGES_PER_USER_MAX);
+    }
     if (x->stats.count < EXCHANGES_MAX)
         return 0;
     x->stats.refused++;
@@ -247,8 +275,11 @@ int exchanges_open(struct exchanges *x, const struct exchange_call *c,
 
     if (rc < 0)
         return rc;
-    struct party *agent = party_get(x, 'a', to->node->id, c->env->now_ms);
+    struct party *agent = party_get(x, 'a', to->node->id, c);
+    struct party *client = party_get(x, 'c', req->client_id, c);
 
+    if (!is_party_of(client, c))
+        return err_set(e, ERR_PERMISSION, "client_id: belongs to another user");
     if (agent->exchange_count >= EXCHANGES_PER_NODE_MAX) {
         x->stats.refused++;
         return err_set(e, ERR_BUSY, "node %s: %d calls to its engine are open already, its limit",
@@ -261,7 +292,7 @@ int exchanges_open(struct exchanges *x, const struct exchange_call *c,
     ex->request = (Skep__ExchangeRequest *)message_clone(&request.base);
     ex->id = id_from_prng(c->env->prng);
     ex->agent = agent;
-    ex->client = party_get(x, 'c', req->client_id, c->env->now_ms);
+    ex->client = client;
     (void)snprintf(ex->node_name, sizeof(ex->node_name), "%s", object_name(&to->node->base));
     ex->opened_ms = c->env->now_ms;
     ex->ways[TO_AGENT].ended = !request.has_body && !request.upgrade;
@@ -283,7 +314,8 @@ struct exchange *exchange_get(struct exchanges *x, const struct exchange_call *c
     struct exchange *ex;
 
     HASH_FIND_STR(x->all, id, ex);
-    if (ex == NULL || (agent ? strcmp(ex->agent->key + 1, c->node_id) != 0 : !c->operator)) {
+    if (ex == NULL || (agent ? strcmp(ex->agent->key + 1, c->node_id) != 0 : !c->operator) ||
+ !is_party_of(agent ? ex->agent : ex->client, c)) {
         (void)err_set(e, ERR_CANCELED, "this exchange is over");
         return NULL;
     }

@@ -19,6 +19,7 @@
 enum {
     EXCHANGES_MAX = 1024,
     EXCHANGES_PER_NODE_MAX = 512,
+    EXCHANGES_PER_USER_MAX = 256,
     EXCHANGE_BYTES_MAX = 64 << 20,        /* unread bytes in all exchanges together */
     EXCHANGE_WINDOW_BYTES_MAX = 1 << 20,  /* unread bytes per direction of one exchange */
     EXCHANGE_WINDOW_BYTES_MIN = 16 << 10, /* the smallest window, with many exchanges */
@@ -42,6 +43,7 @@ struct exchange_call {
     const char *node_id; /* the caller's, from its certificate; "" for the local socket */
     bool operator;       /* the caller may use the operator's end */
     void *call;          /* returned by exchanges_next_call() */
+    const char *user; /* from a user's certificate; NULL for other callers */
 };
 
 /* The node and container that an exchange addresses; the texts live in the store or the arena. */
@@ -53,6 +55,9 @@ struct exchange_target {
  * old; e names the target. */
 int exchange_find(const struct store *s, const Skep__ExchangeOpenRequest *req, struct arena *a,
                   struct exchange_target *ret, struct err *e) MUST_CHECK;
+/* Finds the task that a container's name or id stands for. It may have no container yet. */
+int exchange_find_task(const struct store *s, const char *ref, struct arena *a,
+                       const Skep__Task **ret, struct err *e) MUST_CHECK;
 
 /* Opens an exchange and returns its id; the call does not wait. */
 int exchanges_open(struct exchanges *x, const struct exchange_call *c,

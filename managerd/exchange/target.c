@@ -138,7 +138,7 @@ static int find_by_container_name(const struct store *s, const char *ref, const 
     return 0;
 }
 
-static int find_task(const struct store *s, const char *ref, struct arena *a,
+int exchange_find_task(const struct store *s, const char *ref, struct arena *a,
                      const Skep__Task **ret, struct err *e)
 {
     const ProtobufCMessage *o = NULL;
@@ -169,7 +169,7 @@ static int find_container(const struct store *s, const char *ref, struct arena *
                           struct exchange_target *ret, struct err *e)
 {
     const Skep__Task *t = NULL;
-    int rc = find_task(s, ref, a, &t, e);
+    int rc = exchange_find_task(s, ref, a, &t, e);
 
     if (rc < 0)
         return rc;

@@ -385,3 +385,24 @@ TEST(a_lost_client_leaves_nothing)
     ck_assert_uint_eq(s.count, 0);
     world_free(w);
 }
+
+TEST(an_exchange_belongs_to_its_user)
+{
+    struct world *w = world_new();
+    struct id id = open_one(w, true);
+    struct exchange_call other = from(w, "", 2);
+    Skep__ExchangeReadRequest read = SKEP__EXCHANGE_READ_REQUEST__INIT;
+    Skep__ExchangeWriteRequest write = SKEP__EXCHANGE_WRITE_REQUEST__INIT;
+    Skep__ExchangeAttendRequest attend = SKEP__EXCHANGE_ATTEND_REQUEST__INIT;
+
+    other.user = "ci";
+    read.exchange_id = write.exchange_id = id.s;
+    attend.client_id = (char *)client;
+    ck_assert_int_eq(exchanges_read(w->x, &other, &read, &w->e), -ERR_CANCELED);
+    ck_assert_int_eq(exchanges_write(w->x, &other, &write, &w->e), -ERR_CANCELED);
+    ck_assert_int_eq(exchanges_attend(w->x, &other, &attend, &w->e), -ERR_PERMISSION);
+    other.node_id = node_a; /* a user may be named like a node */
+    read.agent = true;
+    ck_assert_int_eq(exchanges_read(w->x, &other, &read, &w->e), -ERR_CANCELED);
+    world_free(w);
+}

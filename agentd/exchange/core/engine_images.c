@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "agentd/exchange/core/engine_calls.h"
+#include "common/model/engine_route.h"
 #include "common/model/image_name.h"
 #include "common/mem.h"
 
@@ -16,27 +17,6 @@ static int check(const struct image_policy *p, const char *image, struct err *e)
     int rc = image_policy_check(p, image, e);
 
     return rc < 0 ? err_wrap(e, rc, REFUSED) : 0;
-}
-
-/* Returns the malloc'ed, decoded text, or NULL if an escape is broken or stands for NUL. */
-static char *decode(const char *text, size_t size)
-{
-    char *plain = xcalloc(size + 1, 1);
-
-    for (size_t i = 0, n = 0; i < size; i++, n++) {
-        plain[n] = text[i];
-        if (text[i] != '%')
-            continue;
-        plain[n] = '\0';
-        if (strspn(text + i + 1, "0123456789ABCDEFabcdef") >= 2)
-            plain[n] = (char)strtol((char[]){ text[i + 1], text[i + 2], '\0' }, NULL, 16);
-        if (plain[n] == '\0') {
-            free(plain);
-            return NULL;
-        }
-        i += 2;
-    }
-    return plain;
 }
 
 /* Returns the malloc'ed value of the parameter "NAME=", "" if it is absent, or NULL if the query is
@@ -58,7 +38,7 @@ static char *parameter(const char *path, const char *name)
             return NULL;
         value = at + size + 2;
     }
-    return value != NULL ? decode(value, strcspn(value, "&")) : xstrdup("");
+    return value != NULL ? engine_route_decode(value, strcspn(value, "&")) : xstrdup("");
 }
 
 int engine_images_check_call(const struct image_policy *p, const char *method, const char *path,
