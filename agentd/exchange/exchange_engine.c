@@ -35,7 +35,7 @@ struct exchange_call {
     bool only_attached; /* only attached containers are allowed; others get `refused` */
     char *network; /* the network to connect a container to, or disconnect it from; else NULL */
     bool leaves;
-    char *stack; /* of a deployer's call; else NULL */
+    char *stack;     /* of a deployer's call; else NULL */
     char *exec_in;   /* the container of a new exec, until its pause allows the response */
     bool execs;      /* creates an exec whose body the policy judges */
     bool creating;   /* that, create, connect or disconnect: the body is checked first */

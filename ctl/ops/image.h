@@ -24,7 +24,7 @@ struct cluster_image {
  * NULL themselves. */
 struct image_build {
     const char *name;              /* "shop-web", or the service's `image` */
-    const char *stack; /* that will own the name */
+    const char *stack;             /* that will own the name */
     const char *context;           /* a folder of this host, or a Git URL */
     const char *dockerfile;        /* absolute, or relative to the context */
     const char *dockerfile_inline; /* the text, instead of `dockerfile` */

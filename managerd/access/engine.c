@@ -117,8 +117,8 @@ static bool is_build_tag(const struct call *c, const char *tag)
 static bool is_build_option(const struct call *c, const char *key, const char *value)
 {
     static const char *const any_value[] = { "buildargs", "dockerfile", "extrahosts", "forcerm",
-                                             "labels", "nocache", "platform", "pull", "q",
-                                             "shmsize", "target", "cachefrom" };
+                                             "labels",    "nocache",    "platform",   "pull",
+                                             "q",         "shmsize",    "target",     "cachefrom" };
 
     for (size_t i = 0; i < ARRAY_LEN(any_value); i++) {
         if (strcmp(key, any_value[i]) == 0)
@@ -245,7 +245,9 @@ static int check_service(struct call *c, struct err *e)
     CLEANUP_FREE char *id = xstrndup(c->name, strcspn(c->name, "/"));
     const Skep__Service *service = store_service(c->who->store, id);
 
-    return service != NULL && is_own(c, access_stack_label(service->spec->annotations)) ? 0 : refuse(c, e);
+    return service != NULL && is_own(c, access_stack_label(service->spec->annotations))
+               ? 0
+               : refuse(c, e);
 }
 
 /* `compose up` looks for containers of Docker Compose each time, which is no refusal to record. */
@@ -340,7 +342,7 @@ static int check_deployer(struct call *c, struct err *e)
     /* Without stacks, the agent would take the call for an admin's. */
     if (grants->n_stacks == 0)
         return refuse(c, e);
-    if (c->open->lookup_image[0] != '\0' && !MAY_PULL(grants, c->open->lookup_image))
+    if (c->open->lookup_image[0] != '\0' && !access_has_repository(grants, c->open->lookup_image))
         c->open->lookup_image = arena_strdup(c->who->arena, ""); /* asks without the login */
     c->request->stacks = grants->stacks;
     c->request->n_stacks = grants->n_stacks;
@@ -394,9 +396,10 @@ int access_open_exchange(const struct engine_access *who, Skep__ExchangeOpenRequ
     if (rc < 0)
         return rc;
     if (who->grants != NULL && level_of_node(ret->node) < LEVEL_5)
-        return err_set(e, ERR_PERMISSION,
-                       "node %.80s: its agent is too old to restrict a deployer's calls; upgrade it",
-                       object_name(&ret->node->base));
+        return err_set(
+            e, ERR_PERMISSION,
+            "node %.80s: its agent is too old to restrict a deployer's calls; upgrade it",
+            object_name(&ret->node->base));
     if (c.task != NULL)
         ret->task_id = c.task->id;
     req->request = c.request;

@@ -4,6 +4,7 @@
 #include "common/model/image_name.h"
 #include "common/model/registry_name.h"
 #include "managerd/access/scope.h"
+#include "managerd/access/specs.h"
 #include "managerd/store/image_use.h"
 #include "managerd/store/registry_logins.h"
 
@@ -33,13 +34,13 @@ static bool begins_with(const char *text, const char *prefix)
 }
 
 /* A grant covers its repository and those below it. */
-static bool is_granted(const struct scope *c, const char *image)
+bool access_has_repository(const Skep__Grants *grants, const char *image)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const char *repository = repository_of(&a, image);
 
-    for (size_t i = 0; i < c->grants->n_repositories; i++) {
-        const char *grant = c->grants->repositories[i];
+    for (size_t i = 0; i < grants->n_repositories; i++) {
+        const char *grant = grants->repositories[i];
         const char *folder = repository_of(&a, arena_printf(&a, "%s/", grant));
 
         if (strcmp(repository, repository_of(&a, grant)) == 0 ||
@@ -104,7 +105,12 @@ static int check_owner(const struct scope *c, const char *image, bool renamed, s
         if (!same_digest(image, record->reference) && strcmp(image, record->name) != 0 &&
             strcmp(tagged, record->name) != 0)
             continue;
-        if (scope_has_stack(c, record->stack) || is_granted(c, record->name))
+        /* A record's digest is its client's claim, so it proves nothing about another name. */
+        bool named =
+            !same_digest(image, record->reference) || same_repository(image, record->reference);
+
+        if (named &&
+            (scope_has_stack(c, record->stack) || access_has_repository(c->grants, record->name)))
             return 0;
         foreign = true;
     }
@@ -137,7 +143,7 @@ int scope_check_image(const struct scope *c, const Skep__ServiceSpec *spec, stru
     int rc = history.own ? 0 : check_owner(c, image, history.renamed, e);
 
     if (rc < 0 || image_name_is_cluster(image) || begins_with(repository, OFFICIAL_IMAGES "/") ||
-        is_granted(c, image))
+        access_has_repository(c->grants, image))
         return rc;
     if (inherits_login(c, spec->task->container) ||
         (!history.own && registry_login_of_image(store_cluster(c->store), image) != NULL))

@@ -14,5 +14,7 @@ int access_check_spec(const struct store *s, const Skep__Grants *grants,
  * and a push do. For a task, pass the spec of its own revision. */
 int access_check_enter(const struct store *s, const Skep__Grants *grants,
                        const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
+/* Tells whether an admin has granted the image's repository. */
+bool access_has_repository(const Skep__Grants *grants, const char *image);
 
 #endif

@@ -1,6 +1,8 @@
 /* Lists which roles may call each method. */
 #include "managerd/access/access.h"
+#include "managerd/access/images.h"
 #include "managerd/access/reads.h"
+#include "proto/control.pb-c.h"
 
 enum {
     NO_USER = 0,
@@ -9,6 +11,13 @@ enum {
     DEPLOYER = ACCESS_DEPLOYER,
     ALL = ADMIN | VIEWER | DEPLOYER,
 };
+
+static int check_image_put(const struct access_call *call, struct err *e)
+{
+    const Skep__ImagePutRequest *req = (const Skep__ImagePutRequest *)call->request;
+
+    return access_check_image(call->store, call->who->grants, req->image, e);
+}
 
 /* clang-format off */
 #define M(name) SKEP__METHOD__METHOD_##name
@@ -56,13 +65,13 @@ static const struct access_row rows[] = {
     { M(VOLUME_REMOVE),        ADMIN,            NULL, "volume remove", true },
     { M(PLAN),                 ADMIN,            NULL, "dry run", false },
 
-    /* Engines and images. */
-    { M(EXCHANGE_OPEN),        ADMIN,            NULL, "engine request", false },
-    { M(EXCHANGE_ATTEND),      ADMIN,            NULL, "engine request", false },
-    { M(EXCHANGE_READ),        ADMIN,            NULL, "engine request", false },
-    { M(EXCHANGE_WRITE),       ADMIN,            NULL, "engine request", false },
-    { M(EXCHANGE_CLOSE),       ADMIN,            NULL, "engine request", false },
-    { M(IMAGE_PUT),            ADMIN,            NULL, "image push", true },
+    /* Engines and images. The handler of EXCHANGE_OPEN applies engine.h. */
+    { M(EXCHANGE_OPEN),        ALL,              NULL, "engine request", false },
+    { M(EXCHANGE_ATTEND),      ALL,              NULL, "engine request", false },
+    { M(EXCHANGE_READ),        ALL,              NULL, "engine request", false },
+    { M(EXCHANGE_WRITE),       ALL,              NULL, "engine request", false },
+    { M(EXCHANGE_CLOSE),       ALL,              NULL, "engine request", false },
+    { M(IMAGE_PUT),            ADMIN | DEPLOYER, check_image_put, "image push", true },
     { M(IMAGE_PRUNE),          ADMIN,            NULL, "image prune", true },
 
     /* Administration. */

@@ -3,6 +3,8 @@
  * has the leader invite the node's agent, which then connects here. */
 #include <string.h>
 
+#include "managerd/access/engine.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/registry.h"
 #include "managerd/exchange/exchanges.h"
@@ -24,10 +26,35 @@ void exchange_calls_init(struct calls *calls)
 
 static struct exchange_call call_of(struct incoming *in, const struct core_env *env)
 {
+    const struct caller *c = &in->caller;
+    /* An API server on the local socket attends once for all its users, and shows them no ids. */
+    bool user = !c->local && c->user.name[0] != '\0';
+
     return (struct exchange_call){ .env = env,
-                                   .node_id = in->caller.node_id,
-                                   .operator= in->caller.local || in->caller.manager,
-                                   .call = in };
+                                   .node_id = c->node_id,
+                                   .operator= c->local || c->manager || user,
+                                   .call = in,
+                                   .user = user ? c->user.name : NULL };
+}
+
+/* Finds the target, and reduces the request to what the caller's role allows. */
+static int find_allowed(struct incoming *in, Skep__ExchangeOpenRequest *req,
+                        struct exchange_target *ret, struct err *e)
+{
+    const struct store *s = replica_store(calls_of(in)->replica);
+    struct access who;
+    int rc = calls_rights(calls_of(in), &in->caller, &who, e);
+
+    if (rc < 0)
+        return rc;
+    if (who.role == ACCESS_ADMIN)
+        return exchange_find(s, req, &in->arena, ret, e);
+    rc = access_open_exchange(&(struct engine_access){ s, &in->arena, who.grants }, req, ret, e);
+    /* Another stack's container looks absent to the caller, but the attempt is a refusal. */
+    if (rc == -ERR_NOT_FOUND && req->container[0] != '\0' &&
+        exchange_find(s, req, &in->arena, ret, NULL) == 0)
+        audit_refuse(in, NULL);
+    return rc;
 }
 
 void exchange_open_call(struct incoming *in)
@@ -40,7 +67,7 @@ void exchange_open_call(struct incoming *in)
     struct exchange_target to;
     struct id id;
     struct err e = { 0 };
-    int rc = exchange_find(replica_store(calls->replica), &req, &in->arena, &to, &e);
+    int rc = find_allowed(in, &req, &to, &e);
 
     if (rc == 0 && req.lookup_image[0] != '\0')
         rc = registry_lookup_request(&(struct control_env){ .core = &env, .arena = &in->arena },

@@ -75,7 +75,8 @@ int control_image_put(const struct control_env *env, const ProtobufCMessage *req
                        "the cluster has %d images, its limit; remove some with 'ctl image prune'",
                        IMAGES_MAX);
     if (!req->only_keepers) /* a push names no stack, and leaves the name to its owner */
-        image.stack = req->image->stack[0] == '\0' && current != NULL ? current->stack : req->image->stack;
+        image.stack =
+            req->image->stack[0] == '\0' && current != NULL ? current->stack : req->image->stack;
     image.n_keepers = req->image->n_keepers;
     image.keepers = req->image->keepers;
     if (!req->only_keepers && (old == NULL || old != current))

@@ -81,7 +81,8 @@ static bool is_party_of(const struct party *p, const struct exchange_call *c)
     return strcmp(p->user, user_of(c)) == 0;
 }
 
-static struct party *party_get(struct exchanges *x, char kind, const char *id, const struct exchange_call *c)
+static struct party *party_get(struct exchanges *x, char kind, const char *id,
+                               const struct exchange_call *c)
 {
     char key[1 + ID_CHARS + 1] = { kind };
     struct party *p;
@@ -315,7 +316,7 @@ struct exchange *exchange_get(struct exchanges *x, const struct exchange_call *c
 
     HASH_FIND_STR(x->all, id, ex);
     if (ex == NULL || (agent ? strcmp(ex->agent->key + 1, c->node_id) != 0 : !c->operator) ||
- !is_party_of(agent ? ex->agent : ex->client, c)) {
+        !is_party_of(agent ? ex->agent : ex->client, c)) {
         (void)err_set(e, ERR_CANCELED, "this exchange is over");
         return NULL;
     }

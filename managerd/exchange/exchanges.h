@@ -43,7 +43,7 @@ struct exchange_call {
     const char *node_id; /* the caller's, from its certificate; "" for the local socket */
     bool operator;       /* the caller may use the operator's end */
     void *call;          /* returned by exchanges_next_call() */
-    const char *user; /* from a user's certificate; NULL for other callers */
+    const char *user;    /* from a user's certificate; NULL for other callers */
 };
 
 /* The node and container that an exchange addresses; the texts live in the store or the arena. */

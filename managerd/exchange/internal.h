@@ -43,7 +43,7 @@ struct exchange {
 /* An end: an operator's process, or the agent of a node. */
 struct party {
     char key[1 + ID_CHARS + 1]; /* 'c' (client) or 'a' (agent), and its id */
-    char *user; /* who alone may use this end; "" for hosts and their operators */
+    char *user;                 /* who alone may use this end; "" for hosts and their operators */
     void *parked;               /* the party's waiting ATTEND call */
     uint64_t until_ms;
     uint64_t heard_ms, invited_ms;

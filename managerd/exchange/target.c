@@ -139,7 +139,7 @@ static int find_by_container_name(const struct store *s, const char *ref, const 
 }
 
 int exchange_find_task(const struct store *s, const char *ref, struct arena *a,
-                     const Skep__Task **ret, struct err *e)
+                       const Skep__Task **ret, struct err *e)
 {
     const ProtobufCMessage *o = NULL;
     int rc;

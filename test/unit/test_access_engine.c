@@ -19,16 +19,22 @@ static struct fixture f;
 static Skep__Grants *grants;
 static Skep__ExchangeOpenRequest *req;
 
-static void add_service(const char *name, const char *stack, const char *container, const char *more)
+static void add_service(const char *name, const char *stack, const char *container,
+                        const char *more)
 {
     Skep__Service *s = fixture_service(&f, name, name, 1);
 
-    s->spec = spec_service(&f.arena, name,
-                           arena_printf(&f.arena, "replicated.replicas=1 annotations.labels[0].key=" STACK_LABEL " annotations.labels[0].value=%s %s", stack, more));
+    s->spec =
+        spec_service(&f.arena, name,
+                     arena_printf(&f.arena,
+                                  "replicated.replicas=1 annotations.labels[0].key=" STACK_LABEL
+                                  " annotations.labels[0].value=%s %s",
+                                  stack, more));
     ck_assert_int_eq(fixture_add(&f, s), 0);
     Skep__Task *t = fixture_task(&f, container, name, 1);
 
-    spec_set_all(&t->base, &f.arena, arena_printf(&f.arena, "node_id=new status.container.container_id=%s", container));
+    spec_set_all(&t->base, &f.arena,
+                 arena_printf(&f.arena, "node_id=new status.container.container_id=%s", container));
     ck_assert_int_eq(fixture_add(&f, t), 0);
 }
 
@@ -76,9 +82,12 @@ static int open_as(const Skep__Grants *as, const char *method, const char *path,
 
     if (mark != NULL)
         path = arena_printf(&f.arena, "%.*s%s" HALF "%s", (int)(mark - path), path,
-                            image_name_build_prefix(&f.arena, *mark == '$' ? "shop" : "blog"), mark + 1);
+                            image_name_build_prefix(&f.arena, *mark == '$' ? "shop" : "blog"),
+                            mark + 1);
     req = MESSAGE_NEW(&f.arena, exchange_open_request);
-    spec_set_all(&req->base, &f.arena, arena_printf(&f.arena, "node=new request.method=%s request.path=%s %s", method, path, more));
+    spec_set_all(&req->base, &f.arena,
+                 arena_printf(&f.arena, "node=new request.method=%s request.path=%s %s", method,
+                              path, more));
     return access_open_exchange(&who, req, &to, &f.e);
 }
 
@@ -143,7 +152,8 @@ TEST(each_role_has_its_calls)
     for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
         int deployer = open_as(grants, calls[i].method, calls[i].path, calls[i].more);
 
-        ck_assert_msg(deployer == calls[i].deployer, "deployer, %s: %d %s", calls[i].path, deployer, f.e.message);
+        ck_assert_msg(deployer == calls[i].deployer, "deployer, %s: %d %s", calls[i].path, deployer,
+                      f.e.message);
         int viewer = open_as(NULL, calls[i].method, calls[i].path, calls[i].more);
 
         ck_assert_msg(viewer == calls[i].viewer, "viewer, %s: %d", calls[i].path, viewer);
@@ -154,10 +164,12 @@ TEST(each_role_has_its_calls)
 TEST(the_agent_gets_only_what_was_checked)
 {
     begin();
-    ck_assert_int_eq(open_as(grants, "POST", "/containers/shop_web.1/exec",
-                             "node=old lookup_image=private request.stacks[0]=blog request.upgrade=true "
-                             "request.has_body=true request.headers[0].name=content-type "
-                             "request.headers[0].value=application/x-www-form-urlencoded"), 0);
+    ck_assert_int_eq(
+        open_as(grants, "POST", "/containers/shop_web.1/exec",
+                "node=old lookup_image=private request.stacks[0]=blog request.upgrade=true "
+                "request.has_body=true request.headers[0].name=content-type "
+                "request.headers[0].value=application/x-www-form-urlencoded"),
+        0);
     ck_assert_str_eq(req->node, "new");
     ck_assert_str_eq(req->lookup_image, "");
     ck_assert_str_eq(req->request->path, "/containers/aaaa/exec");
@@ -177,7 +189,7 @@ TEST(a_deployer_records_only_its_own_names)
         const char *name, *stack;
     } images[] = {
         { YES, "shop-web", "shop" }, { YES, "shop-new", "shop" }, { YES, "given", "shop" },
-        { NO, "shop-new", "" }, { NO, "blog-web", "blog" }, { NO, "postgres", "shop" },
+        { NO, "shop-new", "" },      { NO, "blog-web", "blog" },  { NO, "postgres", "shop" },
         { NO, "shop-x-db", "shop" }, { NO, "shop-used", "shop" }, { NO, "shop-a/b", "shop" },
     };
 
@@ -192,7 +204,8 @@ TEST(a_deployer_records_only_its_own_names)
 
 TEST(a_deployer_uses_only_the_execs_of_its_stacks)
 {
-    static const char *const paths[] = { "/exec/11/start", "/exec/22/start", "/exec/1/start", "/exec/111/start" };
+    static const char *const paths[] = { "/exec/11/start", "/exec/22/start", "/exec/1/start",
+                                         "/exec/111/start" };
     struct execs x = { 0 };
 
     begin();
