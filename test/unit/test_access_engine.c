@@ -67,7 +67,7 @@ static void begin(void)
     add_node("old", LEVEL_4);
     add_service("shop_web", "shop", "aaaa", "");
     add_service("shop_x_db", "shop_x", "bbbb", "task.container.image=shop-used:1");
-    add_service("shop_root", "shop", "cccc", "task.container.capability_add[0]=CAP_SYS_ADMIN");
+    add_service("shop_root", "shop", "cccc", "task.container.cap_add[0]=CAP_SYS_ADMIN");
     ck_assert_int_eq(fixture_add(&f, image_of("shop-web", "shop")), 0);
     ck_assert_int_eq(fixture_add(&f, image_of("given", "shop")), 0);
     ck_assert_int_eq(fixture_add(&f, image_of("shop-x-db", "shop-x")), 0);
