@@ -37,6 +37,7 @@ static const struct {
     { &skep__secret_remove_request__descriptor, SKEP__KIND__KIND_SECRET, "ref" },
     { &skep__config_update_request__descriptor, SKEP__KIND__KIND_CONFIG, "id" },
     { &skep__config_remove_request__descriptor, SKEP__KIND__KIND_CONFIG, "ref" },
+    { &skep__volume_release_request__descriptor, SKEP__KIND__KIND_VOLUME, "ref" },
     { &skep__volume_remove_request__descriptor, SKEP__KIND__KIND_VOLUME, "ref" },
 };
 
@@ -80,6 +81,9 @@ int access_check_request(const struct store *s, const Skep__Grants *grants,
             continue;
         const ProtobufCFieldDescriptor *f =
             protobuf_c_message_descriptor_get_field_by_name(type, targets[i].field);
+
+        if (message_field_count(request, f) == 0)
+            return check_target(&c, targets[i].kind, "", e);
         char **ref = message_field_at((ProtobufCMessage *)request, f, 0);
 
         return check_target(&c, targets[i].kind, *ref, e);
@@ -115,7 +119,7 @@ static const Skep__ServiceSpec *find_original(const struct scope *c, const Skep_
         return NULL;
     const Skep__Service *original = (const Skep__Service *)store_find_name(
         c->store, SKEP__KIND__KIND_SERVICE,
-        arena_printf(c->arena, "%s_%s", scope_stack(spec->annotations), name));
+        arena_printf(c->arena, "%s_%s", access_stack_label(spec->annotations), name));
 
     if (original == NULL || access_check_enter(c->store, c->grants, original->spec, &ignored) < 0)
         return NULL;
@@ -199,11 +203,13 @@ static int check_identity(const struct scope *c, const Skep__Annotations *named,
         return refuse_change(e);
     if (old != NULL && message_equal(&object_annotations(old)->base, &named->base))
         return 0;
-    if (old != NULL && strcmp(scope_stack(object_annotations(old)), scope_stack(named)) != 0)
+    if (old != NULL &&
+        strcmp(access_stack_label(object_annotations(old)), access_stack_label(named)) != 0)
         return err_set(e, ERR_PERMISSION, "labels: only an admin may change " STACK_LABEL);
     int rc = scope_check_annotations(c, named, e);
 
-    return rc < 0 || old != NULL ? rc : scope_check_name(c, scope_stack(named), named->name, e);
+    return rc < 0 || old != NULL ? rc
+                                 : scope_check_name(c, access_stack_label(named), named->name, e);
 }
 
 static int check_write(const struct scope *c, const Skep__Object *wrapped, struct err *e)

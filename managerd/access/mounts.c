@@ -169,7 +169,7 @@ static int check_named_volume(const struct scope *c, const Skep__ServiceSpec *sp
         return refuse_volume(m->source, "is mounted outside this stack", e);
     if (by.own || (owned && strchr(pattern, '*') == NULL))
         return 0;
-    int rc = scope_check_name(c, scope_stack(spec->annotations), pattern, e);
+    int rc = scope_check_name(c, access_stack_label(spec->annotations), pattern, e);
 
     return rc < 0 ? err_wrap(e, rc, MOUNTS) : 0;
 }
@@ -180,7 +180,8 @@ static int check_volume(const struct scope *c, const Skep__ServiceSpec *spec, co
     int rc = m->volume_driver != NULL ? check_driver(c, m->volume_driver, e) : 0;
 
     for (size_t i = 0; rc == 0 && i < m->n_volume_labels; i++)
-        rc = scope_check_label(MOUNTS, m->volume_labels[i], scope_stack(spec->annotations), e);
+        rc = scope_check_label(MOUNTS, m->volume_labels[i], access_stack_label(spec->annotations),
+                               e);
     if (rc < 0 || m->source[0] == '\0')
         return rc;
     return check_named_volume(c, spec, m, e);

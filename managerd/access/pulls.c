@@ -80,7 +80,7 @@ static struct image_history find_history(const struct scope *c, const char *imag
         const Skep__ServiceSpec *spec = ((const Skep__Revision *)o)->spec;
         const char *its = image_of_spec(spec);
 
-        if (scope_has_stack(c, scope_stack(spec->annotations)))
+        if (scope_has_stack(c, access_stack_label(spec->annotations)))
             history.own |= strcmp(its, image) == 0;
         else
             history.renamed |= same_digest(image, its) && !same_repository(image, its);

@@ -17,7 +17,8 @@ static int check_owner(const struct scope *c, const char *path, const ProtobufCM
 {
     if (object == NULL)
         return scope_refuse(path, "an object that does not exist", e);
-    if (scope_has(c, object) || (stays && scope_stack(object_annotations(object))[0] == '\0'))
+    if (scope_has(c, object) ||
+        (stays && access_stack_label(object_annotations(object))[0] == '\0'))
         return 0;
     return err_set(e, ERR_PERMISSION,
                    "%s: the %s %.64s does not belong to this stack; remove it, or have an admin "
@@ -106,7 +107,7 @@ static int check_service(const struct scope *c, const Skep__ServiceSpec *spec, c
 
     if (other != NULL)
         return check_owner(c, path, other, false, e);
-    int rc = scope_check_name(c, scope_stack(spec->annotations), name, e);
+    int rc = scope_check_name(c, access_stack_label(spec->annotations), name, e);
 
     return rc < 0 ? err_wrap(e, rc, "%s", path) : 0;
 }

@@ -8,8 +8,9 @@
 #include "common/text_list.h"
 #include "managerd/store/volume_owner.h"
 
-/* ctl shortens a stack's name to no less than this in the names that it makes up. */
-enum { SHORTENED_STACK_CHARS = 20 };
+/* ctl shortens a stack's name in the secret of a bind mount, and in names that would be too long.
+ */
+enum { BIND_STACK_CHARS = 20, LONG_STACK_CHARS = 50 };
 
 int scope_refuse(const char *path, const char *what, struct err *e)
 {
@@ -34,15 +35,6 @@ bool scope_word_is_in(const char *word, const char *list)
 
 /* ---- owners ---- */
 
-const char *scope_stack(const Skep__Annotations *named)
-{
-    for (size_t i = 0; named != NULL && i < named->n_labels; i++) {
-        if (strcmp(named->labels[i]->key, STACK_LABEL) == 0)
-            return named->labels[i]->value;
-    }
-    return "";
-}
-
 bool scope_has_stack(const struct scope *c, const char *stack)
 {
     return stack[0] != '\0' && text_list_has(c->grants->stacks, c->grants->n_stacks, stack);
@@ -54,7 +46,7 @@ bool scope_has(const struct scope *c, const ProtobufCMessage *object)
         return false;
     if (object_kind(object) == SKEP__KIND__KIND_VOLUME)
         return scope_has_stack(c, volume_stack(c->store, (const Skep__Volume *)object));
-    return scope_has_stack(c, scope_stack(object_annotations(object)));
+    return scope_has_stack(c, access_stack_label(object_annotations(object)));
 }
 
 /* ---- names ---- */
@@ -68,9 +60,10 @@ static size_t prefix_size(const char *stack, const char *name)
     while (stack[size] != '\0' && (strncasecmp(stack + size, name + size, 1) == 0 ||
                                    (stack[size] == '.' && name[size] == '-')))
         size++;
-    if (stack[size] != '\0')
-        return size >= SHORTENED_STACK_CHARS ? SHORTENED_STACK_CHARS : 0;
-    return name[size] == '_' || strcmp(name + size, ".pulled") == 0 ? size : 0;
+    if (size >= LONG_STACK_CHARS ||
+        (stack[size] == '\0' && (name[size] == '_' || strcmp(name + size, ".pulled") == 0)))
+        return size;
+    return size >= BIND_STACK_CHARS && name[BIND_STACK_CHARS] == '_' ? BIND_STACK_CHARS : 0;
 }
 
 static bool is_rival(const struct scope *c, const char *stack, const char *name, size_t own_size)
@@ -87,7 +80,7 @@ static bool has_rival(const struct scope *c, const char *name, size_t own_size)
 
     for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE); o != NULL;
          o = store_next(c->store, o)) {
-        if (is_rival(c, scope_stack(object_annotations(o)), name, own_size))
+        if (is_rival(c, access_stack_label(object_annotations(o)), name, own_size))
             return true;
     }
     for (size_t i = 0; cluster != NULL && i < cluster->n_users; i++) {
@@ -145,7 +138,7 @@ int scope_check_label(const char *path, const Skep__KeyValue *label, const char 
 
 int scope_check_annotations(const struct scope *c, const Skep__Annotations *named, struct err *e)
 {
-    const char *stack = scope_stack(named);
+    const char *stack = access_stack_label(named);
     int rc = 0;
 
     if (stack[0] == '\0')

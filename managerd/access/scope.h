@@ -3,8 +3,7 @@
 #ifndef SKEP_MANAGERD_ACCESS_SCOPE_H
 #define SKEP_MANAGERD_ACCESS_SCOPE_H
 
-#include "common/arena.h"
-#include "managerd/store/store.h"
+#include "managerd/access/access.h"
 
 #define SCOPE_NOT_GRANTED "is not granted; an admin can grant it with 'ctl user update'"
 #define SCOPE_ROUTE_LABELS "io.skep.https io.skep.https-redirect"
@@ -17,8 +16,6 @@ struct scope {
     const Skep__ServiceSpec *old; /* the spec whose references may stay, or NULL */
 };
 
-/* Returns the stack label, or "". `named` may be NULL. */
-const char *scope_stack(const Skep__Annotations *named);
 bool scope_has_stack(const struct scope *c, const char *stack);
 /* Tells whether an object, which may be NULL, belongs to one of the deployer's stacks. */
 bool scope_has(const struct scope *c, const ProtobufCMessage *object);

@@ -17,7 +17,7 @@ static int check_labels(const struct scope *c, const Skep__ServiceSpec *spec, st
 
     for (size_t i = 0; rc == 0 && i < container->n_labels; i++)
         rc = scope_check_label("task.container.labels", container->labels[i],
-                               scope_stack(spec->annotations), e);
+                               access_stack_label(spec->annotations), e);
     return rc;
 }
 

@@ -238,6 +238,7 @@ static void record(const struct control_env *env, const Skep__VolumeRestoreReque
 
         v.claims = replaced->claims;
         v.n_claims = replaced->n_claims;
+        v.stack = replaced->stack;
         released.n_claims = 0;
         released.released = true;
         store_tx_update(tx, &released.base, replaced->meta->version, 0);

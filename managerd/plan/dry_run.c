@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "managerd/access/access.h"
+#include "managerd/access/changes.h"
 #include "managerd/plan/loss.h"
 #include "managerd/plan/outcome.h"
 #include "managerd/store/levels.h"
@@ -82,8 +84,12 @@ static Skep__PlanChangeResult *make_change(struct sandbox *b, const struct dry_r
     Skep__PlanChangeResult result = SKEP__PLAN_CHANGE_RESULT__INIT;
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
-    int rc = change->method->change(&env, change->request, tx, &subject, &e);
+    int rc = access_check_request(core.store, run->grants, change->request, &e);
 
+    if (rc == 0)
+        rc = change->method->change(&env, change->request, tx, &subject, &e);
+    if (rc == 0)
+        rc = access_check_transaction(core.store, run->grants, tx, &e);
     if (rc == 0)
         rc = fit_level(core.store, tx, run->level_reason, &e);
     if (rc == 0 && store_tx_action_count(tx) > 0)
@@ -127,8 +133,29 @@ static int make_changes(const struct dry_run *run, struct sandbox *b, struct out
     return ret->n_results == run->change_count ? 0 : -ERR_TIMEOUT;
 }
 
+/* The sandbox also plays what other stacks have under way. No change of a deployer moves volumes. */
+static void hide_other_stacks(const struct store *s, const Skep__Grants *grants, Skep__PlanResponse *answer)
+{
+    const struct access who = { .role = ACCESS_DEPLOYER, .name = "", .grants = grants };
+    size_t kept = 0;
+
+    for (size_t i = 0; i < answer->n_services; i++) {
+        Skep__PlanService *planned = answer->services[i];
+        const Skep__Service *service = store_service(s, planned->id);
+
+        if (service == NULL)
+            service = planned->before;
+        if (service != NULL && service->spec != NULL && access_has_stack(&who, access_stack_label(service->spec->annotations)))
+            answer->services[kept++] = planned;
+    }
+    answer->n_services = kept;
+    answer->n_volume_moves = 0;
+}
+
 int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret, struct err *e)
 {
+    if (run->grants != NULL && run->lost_count > 0)
+        return err_set(e, ERR_PERMISSION, "a deployer may not plan the loss of nodes; ask an admin");
     struct sandbox *b = sandbox_new(&run->sandbox);
     struct outcome *o = outcome_new(b);
     struct loss loss = { .sandbox = b, .arena = a };
@@ -147,6 +174,8 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
         outcome_play(o, &run->sandbox, a, ret);
     if (rc == 0 && run->lost_count > 0)
         loss_describe(&loss, ret);
+    if (rc == 0 && run->grants != NULL)
+        hide_other_stacks(sandbox_store(b), run->grants, ret);
     outcome_free(o);
     sandbox_free(b);
     return rc < 0 ? rc : fit_answer(ret, e);

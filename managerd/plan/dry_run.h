@@ -27,6 +27,7 @@ struct dry_run {
     const char *level_reason; /* level_explain(), for changes that need a higher level; or NULL */
     bool results_only;        /* the changes are only validated */
     bool client_lacks_https;  /* as in control_env */
+    const Skep__Grants *grants; /* of a deployer; NULL for an admin */
 };
 
 /* Returns NULL when the method is no change that can be planned. */

@@ -189,6 +189,7 @@ static void put_missing(struct import *im, const Skep__Volume *former, Skep__Vol
     v.claims = former->claims;
     v.n_claims = former->n_claims;
     v.anonymous = former->anonymous;
+    v.stack = former->stack;
     v.mark = former->mark;
     v.holder = &holder;
     v.seen_on = holder.node_id;
@@ -204,6 +205,7 @@ static void put_claims(struct import *im, const Skep__Volume *former, const Skep
     v.claims = former->claims;
     v.n_claims = former->n_claims;
     v.anonymous = former->anonymous;
+    v.stack = former->stack;
     v.released = false;
     import_put(im, &v);
 }

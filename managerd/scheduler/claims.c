@@ -6,6 +6,7 @@
 #include "common/map.h"
 #include "common/model/service.h"
 #include "managerd/store/volume_identity.h"
+#include "managerd/store/volume_owner.h"
 
 enum {
     TASK_ACTIONS_MAX = 2100, /* two volumes for each mount, and the task itself */
@@ -253,6 +254,7 @@ void claims_take(struct claims *c, const struct volume_use *use, const Skep__Vol
         add_claim(c, cv, claim);
     cv->v.released = false;
     cv->v.anonymous = use->anonymous;
+    cv->v.stack = arena_strdup(&c->arena, volume_stack(c->env->store, &cv->v));
     if (cv->v.missing && !awaited) /* the task makes a new one */
         volume_start_anew(c->env, &c->arena, &cv->v);
 }

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/volume_owner.h"
 
 /* ---- running ---- */
 
@@ -41,6 +43,21 @@ static void note_loss(struct run *r, const Skep__Volume *v)
     memo->lost_since = since;
 }
 
+/* Stores the owner that the claims imply, so that it outlasts the stack's services. */
+static void record_stack(struct run *r, const Skep__Volume *v)
+{
+    if (v->stack[0] != '\0' || level_of_cluster(r->env->store) < LEVEL_5)
+        return;
+    const char *stack = volume_stack(r->env->store, v);
+
+    if (stack[0] == '\0' || !run_may_change(r, &v, 1))
+        return;
+    Skep__Volume *draft = draft_of(&r->arena, v);
+
+    draft->stack = arena_strdup(&r->arena, stack);
+    run_commit(r, draft);
+}
+
 static uint64_t core_run(void *core, const struct core_env *env, struct store_tx *tx)
 {
     struct mover *m = core;
@@ -71,6 +88,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         identity_advance(&r, r.volumes[i]);
     }
     automatic_run(&r);
+    for (size_t i = 0; i < r.volume_count; i++)
+        record_stack(&r, r.volumes[i]);
     arena_deinit(&r.arena);
     m->wake_ms = MIN(m->wake_ms, retry_ms);
     return m->wake_ms;
