@@ -1,5 +1,6 @@
 /* Lists which roles may call each method. */
 #include "managerd/access/access.h"
+#include "managerd/access/changes.h"
 #include "managerd/access/images.h"
 #include "managerd/access/reads.h"
 #include "proto/control.pb-c.h"
@@ -17,6 +18,12 @@ static int check_image_put(const struct access_call *call, struct err *e)
     const Skep__ImagePutRequest *req = (const Skep__ImagePutRequest *)call->request;
 
     return access_check_image(call->store, call->who->grants, req->image, e);
+}
+
+/* The change's transaction is checked too, once it is built. */
+static int check_change(const struct access_call *call, struct err *e)
+{
+    return access_check_request(call->store, call->who->grants, call->request, e);
 }
 
 /* clang-format off */
@@ -44,26 +51,26 @@ static const struct access_row rows[] = {
     { M(NETWORK_CHECK),        ADMIN,            NULL, "network check", false },
 
     /* Changes of stacks. */
-    { M(SERVICE_CREATE),       ADMIN,            NULL, "service create", true },
-    { M(SERVICE_UPDATE),       ADMIN,            NULL, "service update", true },
-    { M(SERVICE_REMOVE),       ADMIN,            NULL, "service remove", true },
-    { M(SERVICE_RUN),          ADMIN,            NULL, "service run", true },
-    { M(SERVICE_TRIGGER),      ADMIN,            NULL, "service trigger", true },
-    { M(SERVICE_PROMOTE),      ADMIN,            NULL, "service promote", true },
-    { M(SERVICE_REBALANCE),    ADMIN,            NULL, "service rebalance", true },
-    { M(STACK_ROLLBACK),       ADMIN,            NULL, "stack rollback", true },
-    { M(NETWORK_CREATE),       ADMIN,            NULL, "network create", true },
-    { M(NETWORK_REMOVE),       ADMIN,            NULL, "network remove", true },
-    { M(SECRET_CREATE),        ADMIN,            NULL, "secret create", true },
-    { M(SECRET_UPDATE),        ADMIN,            NULL, "secret update", true },
-    { M(SECRET_REMOVE),        ADMIN,            NULL, "secret remove", true },
-    { M(CONFIG_CREATE),        ADMIN,            NULL, "config create", true },
-    { M(CONFIG_UPDATE),        ADMIN,            NULL, "config update", true },
-    { M(CONFIG_REMOVE),        ADMIN,            NULL, "config remove", true },
-    { M(FILE_VERSION_PUT),     ADMIN,            NULL, "file update", true },
-    { M(VOLUME_RELEASE),       ADMIN,            NULL, "volume release", true },
-    { M(VOLUME_REMOVE),        ADMIN,            NULL, "volume remove", true },
-    { M(PLAN),                 ADMIN,            NULL, "dry run", false },
+    { M(SERVICE_CREATE),       ADMIN | DEPLOYER, check_change, "service create", true },
+    { M(SERVICE_UPDATE),       ADMIN | DEPLOYER, check_change, "service update", true },
+    { M(SERVICE_REMOVE),       ADMIN | DEPLOYER, check_change, "service remove", true },
+    { M(SERVICE_RUN),          ADMIN | DEPLOYER, check_change, "service run", true },
+    { M(SERVICE_TRIGGER),      ADMIN | DEPLOYER, check_change, "service trigger", true },
+    { M(SERVICE_PROMOTE),      ADMIN | DEPLOYER, check_change, "service promote", true },
+    { M(SERVICE_REBALANCE),    ADMIN | DEPLOYER, check_change, "service rebalance", true },
+    { M(STACK_ROLLBACK),       ADMIN | DEPLOYER, check_change, "stack rollback", true },
+    { M(NETWORK_CREATE),       ADMIN | DEPLOYER, check_change, "network create", true },
+    { M(NETWORK_REMOVE),       ADMIN | DEPLOYER, check_change, "network remove", true },
+    { M(SECRET_CREATE),        ADMIN | DEPLOYER, check_change, "secret create", true },
+    { M(SECRET_UPDATE),        ADMIN | DEPLOYER, check_change, "secret update", true },
+    { M(SECRET_REMOVE),        ADMIN | DEPLOYER, check_change, "secret remove", true },
+    { M(CONFIG_CREATE),        ADMIN | DEPLOYER, check_change, "config create", true },
+    { M(CONFIG_UPDATE),        ADMIN | DEPLOYER, check_change, "config update", true },
+    { M(CONFIG_REMOVE),        ADMIN | DEPLOYER, check_change, "config remove", true },
+    { M(FILE_VERSION_PUT),     ADMIN | DEPLOYER, check_change, "file update", true },
+    { M(VOLUME_RELEASE),       ADMIN | DEPLOYER, check_change, "volume release", true },
+    { M(VOLUME_REMOVE),        ADMIN | DEPLOYER, check_change, "volume remove", true },
+    { M(PLAN),                 ADMIN | DEPLOYER, NULL, "dry run", false },
 
     /* Engines and images. The handler of EXCHANGE_OPEN applies engine.h. */
     { M(EXCHANGE_OPEN),        ALL,              NULL, "engine request", false },

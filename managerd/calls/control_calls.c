@@ -5,6 +5,7 @@
 
 #include "common/model/level.h"
 #include "managerd/access/reads.h"
+#include "managerd/access/changes.h"
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
@@ -228,6 +229,8 @@ static void change_in_turn(struct control_work *w)
     if (rc == 0)
         rc = w->method->change(&env, in->update != NULL ? in->update : in->request, tx, &w->subject,
                                &e);
+    if (rc == 0)
+        rc = access_check_transaction(core.store, who.grants, tx, &e);
     if (rc == 0)
         rc = replica_fit_level(calls->replica, tx, &e);
     if (rc < 0 || store_tx_action_count(tx) == 0)

@@ -32,6 +32,7 @@ struct plan_job {
     struct store_snapshot *snapshot; /* NULL: it has not begun */
     _Atomic uint64_t until_ms;       /* the loop thread sets 0 to stop it */
     uint64_t play_until_ms;
+    const Skep__Grants *grants;
     char level_reason[ERR_MESSAGE_BYTES_MAX / 2];
     struct arena arena;
     Skep__PlanResponse answer;
@@ -83,6 +84,7 @@ static void run_job(void *arg)
         .level_reason = job->level_reason,
         .results_only = job->results_only,
         .client_lacks_https = job->client_lacks_https,
+        .grants = job->grants,
     };
 
     job->rc = dry_run(&run, &job->arena, &job->answer, &job->err);
@@ -112,7 +114,13 @@ static int start(struct plan_job *job, struct err *e)
     struct level_member members[RAFT_MEMBERS_MAX];
     uint64_t now_ms = loop_now_ms(calls->loop), deadline_ms = rpc_call_deadline_ms(job->in->call);
     const struct store *s = replica_store(calls->replica);
+    struct access who;
+    int rc = calls_check_rights(job->in, &who, e);
 
+    if (rc < 0)
+        return rc;
+    if (who.grants != NULL)
+        job->grants = (Skep__Grants *)message_clone_arena(&job->arena, &who.grants->base);
     if (now_ms >= deadline_ms)
         return err_set(e, ERR_BUSY, "the leader is busy with other plans; try again");
     atomic_store(&job->until_ms, clock_now_ms() + (deadline_ms - now_ms));

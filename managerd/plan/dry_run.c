@@ -133,8 +133,10 @@ static int make_changes(const struct dry_run *run, struct sandbox *b, struct out
     return ret->n_results == run->change_count ? 0 : -ERR_TIMEOUT;
 }
 
-/* The sandbox also plays what other stacks have under way. No change of a deployer moves volumes. */
-static void hide_other_stacks(const struct store *s, const Skep__Grants *grants, Skep__PlanResponse *answer)
+/* The sandbox also plays what other stacks have under way. No change of a deployer moves volumes.
+ */
+static void hide_other_stacks(const struct store *s, const Skep__Grants *grants,
+                              Skep__PlanResponse *answer)
 {
     const struct access who = { .role = ACCESS_DEPLOYER, .name = "", .grants = grants };
     size_t kept = 0;
@@ -145,7 +147,8 @@ static void hide_other_stacks(const struct store *s, const Skep__Grants *grants,
 
         if (service == NULL)
             service = planned->before;
-        if (service != NULL && service->spec != NULL && access_has_stack(&who, access_stack_label(service->spec->annotations)))
+        if (service != NULL && service->spec != NULL &&
+            access_has_stack(&who, access_stack_label(service->spec->annotations)))
             answer->services[kept++] = planned;
     }
     answer->n_services = kept;
@@ -155,7 +158,8 @@ static void hide_other_stacks(const struct store *s, const Skep__Grants *grants,
 int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret, struct err *e)
 {
     if (run->grants != NULL && run->lost_count > 0)
-        return err_set(e, ERR_PERMISSION, "a deployer may not plan the loss of nodes; ask an admin");
+        return err_set(e, ERR_PERMISSION,
+                       "a deployer may not plan the loss of nodes; ask an admin");
     struct sandbox *b = sandbox_new(&run->sandbox);
     struct outcome *o = outcome_new(b);
     struct loss loss = { .sandbox = b, .arena = a };

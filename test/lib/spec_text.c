@@ -82,6 +82,9 @@ static void set_value(void *at, const ProtobufCFieldDescriptor *f, struct arena 
 {
     if (f->type == PROTOBUF_C_TYPE_STRING) {
         *(char **)at = arena_strdup(a, value);
+    } else if (f->type == PROTOBUF_C_TYPE_BYTES) {
+        *(ProtobufCBinaryData *)at =
+            (ProtobufCBinaryData){ strlen(value), (uint8_t *)arena_strdup(a, value) };
     } else if (f->type == PROTOBUF_C_TYPE_BOOL) {
         *(protobuf_c_boolean *)at = strcmp(value, "true") == 0;
     } else if (f->type == PROTOBUF_C_TYPE_ENUM) {

@@ -455,10 +455,14 @@ TEST(a_plan_is_checked_and_shows_only_the_stack)
     const struct dry_run_change changes[] = {
         { dry_run_method(METHOD(SERVICE_CREATE)), &creation("shop_web", "")->base, "" },
         { dry_run_method(METHOD(SERVICE_CREATE)), &creation("shop_etc", BIND "/etc")->base, "" },
-        { dry_run_method(METHOD(SERVICE_REMOVE)), request_of(METHOD(SERVICE_REMOVE), "ref=blog_web"), "" },
+        { dry_run_method(METHOD(SERVICE_REMOVE)),
+          request_of(METHOD(SERVICE_REMOVE), "ref=blog_web"), "" },
     };
     struct store_snapshot *snapshot = store_snapshot_take(f.s);
-    struct dry_run run = { .sandbox = { snapshot, f.wall_ns, 1, never_stop, NULL, NULL }, .changes = changes, .change_count = ARRAY_LEN(changes), .grants = deployer };
+    struct dry_run run = { .sandbox = { snapshot, f.wall_ns, 1, never_stop, NULL, NULL },
+                           .changes = changes,
+                           .change_count = ARRAY_LEN(changes),
+                           .grants = deployer };
     char *node = fixture_str(&f, "n1");
     Skep__PlanResponse plan;
 
