@@ -90,6 +90,13 @@ static bool is_user(const struct link *l)
     return l->peer.user.name[0] != '\0';
 }
 
+static bool is_valid_user(const struct link *l)
+{
+    const struct rpc_listen_options *o = &l->server->o;
+
+    return is_user(l) && o->user_valid != NULL && o->user_valid(o->ctx, &l->peer.user);
+}
+
 static const char *kind_of(const struct link *l)
 {
     return is_user(l) ? "user" : "node";
@@ -489,6 +496,7 @@ static int identify(struct link *l, struct err *e)
     if (!rpc_conn_peer(l->conn, &peer) || !peer.handshake_done)
         return err_set(e, ERR_UNAUTHENTICATED, "no TLS handshake");
     l->peer.user = peer.user;
+    l->user_was_valid = is_valid_user(l);
     if (peer.has_identity || is_user(l)) {
         l->peer.identity = peer.identity;
         l->identified = true;
@@ -634,8 +642,7 @@ static void judge_users(struct rpc_server *s, uint64_t now_ms)
         next = l->next;
         if (!is_user(l))
             continue;
-        if (s->o.user_valid != NULL && s->o.user_valid(s->o.ctx, &l->peer.user) &&
-            rpc_conn_check(l->conn, NULL) >= 0)
+        if (is_valid_user(l) && rpc_conn_check(l->conn, NULL) >= 0)
             l->user_was_valid = true;
         else if (l->user_was_valid || now_ms - l->accepted_ms >= s->o.handshake_ms_max)
             link_close(l);

@@ -257,10 +257,11 @@ static int check_rights(struct incoming *in, struct err *e)
     const struct control_method *control = control_method_find(in->method);
     struct access who;
 
-    /* A host that is no active manager knows no users, and tells only of itself. */
-    if (in->method == M(INFO) && in->caller.local &&
+    /* A host that is no active manager knows no users. It tells only of itself, and whoever unlocks
+     * it has the key. */
+    if ((in->method == M(INFO) || in->method == M(SWARM_UNLOCK)) && in->caller.local &&
         host_membership(calls_of(in)->host)->phase != MEMBERSHIP_ACTIVE)
-        in->caller.user = (struct tls_user){ .read_only = rights_apply_to(&in->caller) };
+        in->caller.user.name[0] = '\0';
     if (control == NULL || control->change == NULL)
         return calls_check_rights(in, &who, e);
     /* A change is checked in its turn. A repeated removal would not find its object here. */

@@ -100,9 +100,14 @@ int rights_check_forward(struct incoming *in, struct err *e)
 {
     struct access who;
 
-    if (!rights_apply_to(&in->caller) || leader_knows_roles(in))
+    if (!rights_apply_to(&in->caller))
         return 0;
-    return calls_check_rights(in, &who, e);
+    if (!leader_knows_roles(in))
+        return calls_check_rights(in, &who, e);
+    /* Only this manager has seen the certificate. The leader decides about one that is new. */
+    int rc = calls_rights(calls_of(in), &in->caller, &who, e);
+
+    return rc == -ERR_UNAVAILABLE ? 0 : rc;
 }
 
 void rights_keep_from_older_leader(struct incoming *in)

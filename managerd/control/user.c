@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/control/control.h"
+#include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 
 /* Certificates are taken for that much longer than they say (TLS_CLOCK_SKEW_NS). */
@@ -64,6 +65,8 @@ int control_user_certified(const struct control_env *env, const Skep__User *new,
 
     if (check_level(env, e) < 0)
         return -ERR_PRECONDITION;
+    if (new->deployer != NULL && control_validate_grants(new->deployer, e) < 0)
+        return -ERR_INVALID;
     *user = *new;
     /* A new user's rights must not pass to earlier certificates of the name, such as those that
      * a restored state has no record of. Certificates are dated in whole seconds. */
@@ -134,8 +137,8 @@ int control_user_update(const struct control_env *env, const ProtobufCMessage *r
             e, ERR_PRECONDITION,
             "user %.64s is no deployer; to change its role, remove it and create it again",
             req->name);
-    if (req->grants == NULL)
-        return err_set(e, ERR_INVALID, "grants: missing");
+    if (control_validate_grants(req->grants, e) < 0)
+        return -ERR_INVALID;
     Skep__User *user = arena_dup(env->arena, old, sizeof(*old));
 
     user->deployer = req->grants;

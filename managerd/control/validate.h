@@ -43,4 +43,7 @@ int control_validate_network(const Skep__NetworkSpec *in, struct arena *a,
 /* Validates sizes and characters in the description that a worker reports. */
 int control_validate_description(const Skep__NodeDescription *d, struct err *e) MUST_CHECK;
 
+/* Checks a deployer's grants, which may be NULL. */
+int control_validate_grants(const Skep__Grants *g, struct err *e) MUST_CHECK;
+
 #endif
