@@ -23,7 +23,7 @@ prepare_disks() {
             apt-get install -q -y --no-install-recommends --download-only -o Dir::Cache::archives=/var/cache/arm64 \
                 nftables:arm64 libbz2-1.0:arm64 liblzma5:arm64 libmd0:arm64 libselinux1:arm64 libzstd1:arm64 zlib1g:arm64
             apt-get download dpkg:arm64 iproute2:arm64' &&
-        in_root debian12 deploy/deps.sh "${host[@]}" nftables $(dpkg-deb -f "$root"/build/packages/*debian12_amd64.deb Depends |
+        in_root debian12 deploy/deps.sh "${host[@]}" nftables $(dpkg-deb -f "$root"/build/packages/skep_*debian12_amd64.deb Depends |
             sed 's/ ([^)]*)//g; s/,//g')
 }
 # A whole arm64 system under qemu-user takes many minutes to install. This host has Debian's first steps of a change of

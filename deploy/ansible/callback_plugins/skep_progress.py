@@ -54,9 +54,6 @@ class CallbackModule(CallbackBase):  # type: ignore
         except BrokenPipeError:
             sys.exit(1)  # ctl was killed, and its next run must not meet this one
 
-    def v2_playbook_on_start(self, playbook: Any) -> None:
-        self.say("Connect to the hosts")
-
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
         self.say(step_of(task))
 
