@@ -133,7 +133,7 @@ static void setup(void)
     allocator = allocator_new();
     core_rig_init(&rig, &allocator_ops, allocator);
     a = &rig.f.arena;
-    Skep__Cluster *cluster = fixture_cluster(&rig.f, "cluster");
+    Skep__Cluster *cluster = fixture_cluster(&rig.f, "cluster000000000000000000");
     cluster->spec = control_cluster_defaults(a);
     core_rig_add(&rig, cluster);
     allocator_predefined(rig.f.s, &rig.f.prng, cluster, rig.f.tx);
@@ -485,4 +485,51 @@ TEST(keys_are_kept)
     ck_assert_uint_eq(listed->n_objects, 5);
     for (size_t i = 0; i < listed->n_objects; i++)
         ck_assert_uint_eq(listed->objects[i]->network->n_keys, 0);
+}
+
+/* ---- encrypting all networks ---- */
+
+static int encrypt_networks(bool on)
+{
+    Skep__ClusterUpdateRequest req = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
+
+    req.spec = control_cluster_defaults(&rig.f.arena);
+    req.spec->encrypt_networks = on;
+    return change(SKEP__METHOD__METHOD_CLUSTER_UPDATE, &req);
+}
+
+TEST(the_setting_encrypts_ingress_and_every_new_overlay)
+{
+    ck_assert_int_eq(encrypt_networks(true), 0);
+    ck_assert_uint_gt(net("ingress")->n_keys, 0);
+    const struct id ingress = id_from_str(net("ingress")->id);
+
+    ck_assert_int_eq(encrypt_networks(true), 0);
+    ck_assert_str_eq(net("ingress")->id, ingress.s);
+    ck_assert_int_eq(create("small", MTU "1300"), 0);
+    ck_assert_uint_gt(net("small")->n_keys, 0);
+    ck_assert_uint_eq(net("small")->mtu, 1300);
+    ck_assert_int_eq(
+        create("unwilling", "driver.options[0].key=encrypted driver.options[0].value=false"), 0);
+    ck_assert_uint_gt(net("unwilling")->n_keys, 0);
+    ck_assert_int_eq(create("local", "driver.name=bridge"), 0);
+    ck_assert_uint_eq(net("local")->spec->driver->n_options, 0);
+
+    ck_assert_int_eq(encrypt_networks(false), 0);
+    ck_assert_int_eq(create("later", ""), 0);
+    ck_assert_uint_eq(net("later")->n_keys, 0);
+    ck_assert_uint_gt(net("small")->n_keys, 0);
+}
+
+TEST(the_setting_is_refused_while_a_network_is_plain)
+{
+    ck_assert_int_eq(create("back", ""), 0);
+    ck_assert_int_eq(encrypt_networks(true), -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(err.message, "deploy again: back"));
+    ck_assert_int_eq(rm("back"), 0);
+    ck_assert_int_eq(service("web", "endpoint.ports[0].target_port=80"), 0);
+    ck_assert_int_eq(encrypt_networks(true), -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(err.message, "published ports"));
+    ck_assert_int_eq(service_rm("web"), 0);
+    ck_assert_int_eq(encrypt_networks(true), 0);
 }

@@ -11,6 +11,7 @@
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/recovery/recovery.h"
 #include "managerd/store/restores.h"
+#include "managerd/store/spec.h"
 #include "managerd/store/volume_use.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/spec_text.h"
@@ -606,4 +607,21 @@ TEST_LOOP(a_half_activated_group_is_continued_only_as_a_whole, 0, 2)
     recover_fully(NULL);
     ck_assert_str_eq(fetched(), _i == 0 ? "orders@id-x /srv/wal@id-x " : "/srv/wal@id-x ");
     ck_assert(is_started("db") == (_i == 0));
+}
+
+TEST_LOOP(the_new_cluster_decides_whether_all_networks_are_encrypted, 0, 2)
+{
+    bool encrypts = _i == 1;
+
+    edit(encrypts ? now : &old, KIND(CLUSTER), encrypts ? "present" : "former",
+         "spec.encrypt_networks=true");
+    add(&old, MESSAGE_NEW(&old.arena, network),
+        "id=back spec.annotations.name=back spec.driver.name=overlay");
+    back_up(NULL);
+    ck_assert_msg(recover(ALL) > 0, "%s", error.message);
+    const Skep__Network *back = (const Skep__Network *)store_get(now->s, KIND(NETWORK), "back");
+
+    ck_assert(store_cluster(now->s)->spec->encrypt_networks == encrypts);
+    ck_assert(network_encrypted(back->spec) == encrypts);
+    ck_assert(has_note("encrypted all networks") != encrypts);
 }

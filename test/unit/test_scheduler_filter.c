@@ -285,6 +285,7 @@ static void add_network(const char *id, bool encrypted)
     n.id = (char *)id;
     spec_set(&n.base, &rig.f.arena, arena_printf(&rig.f.arena, "spec.annotations.name=%s", id));
     spec_set(&n.base, &rig.f.arena, "spec.driver.name=overlay");
+    n.spec->ingress = strcmp(id, "ingress") == 0;
     n.keys = &keys;
     n.n_keys = encrypted;
     core_rig_add(&rig, &n);
@@ -342,6 +343,22 @@ TEST_LOOP(networks_of_the_node, 0, ARRAY_LEN(network_cases))
     rig.now_ms += SCHEDULER_RETRY_MS;
     core_rig_run(&rig);
     ck_assert_str_eq(node_of("web-1"), "n1");
+}
+
+TEST_LOOP(an_encrypted_ingress_needs_a_node_that_encrypts, 0, 2)
+{
+    Skep__Service *web = service("web");
+    Skep__Node *n = fixture_node(&rig.f, "n1", "n1");
+
+    add_network("ingress", true);
+    offer_network(n, "", _i == 0 ? "" : "wireguard");
+    spec_set(&n->base, &rig.f.arena, "description.network.data_path_address=fd00::1");
+    core_rig_add(&rig, n);
+    spec_set(&web->base, &rig.f.arena, "spec.endpoint.ports[0].target_port=80");
+    core_rig_add(&rig, web);
+    add_tasks("web", 1, 1);
+    core_rig_run(&rig);
+    ck_assert_ptr_nonnull(strstr(error_of("web-1"), _i == 0 ? "neither WireGuard" : "IPv4"));
 }
 
 TEST(no_nodes_at_all)
