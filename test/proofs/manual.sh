@@ -17,21 +17,35 @@ MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
 # shellcheck disable=SC2034 # page.sh uses it
 printed=$MACHINES/printed
 acme_servers=()
+platform=$(. /etc/os-release && echo "$ID$VERSION_ID")_$(dpkg --print-architecture)
 trap 'kill "${acme_servers[@]}" 2>/dev/null; machines_down' EXIT
 
 on_workstation() {
-    local command=$1
-    [[ $1 != scp* && $1 != ssh* ]] || command=${1/ / -F $MACHINES/ssh_config }
-    ip netns exec "$NETS-switch" env -C "$root" HOME="$MACHINES" ANSIBLE_SSH_ARGS="-F $MACHINES/ssh_config" \
-        ANSIBLE_PIPELINING=1 ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3 no_proxy='*' \
-        bash -c "$command"
+    ip netns exec "$NETS-switch" env -C "$(cat "$MACHINES/workstation.folder")" -u XDG_CONFIG_HOME -u XDG_CACHE_HOME \
+        HOME="$MACHINES" PATH="$MACHINES/usr/bin:$PATH" no_proxy='*' bash -o pipefail -c "$1"
+}
+
+# OpenSSH finds its configuration without $HOME.
+prepare_workstation() {
+    local program context
+    for program in ssh scp sftp; do
+        printf '#!/bin/sh\nexec /usr/bin/%s -F %s "$@"\n' "$program" "$MACHINES/ssh_config" |
+            install -D /dev/stdin "$MACHINES/usr/bin/$program"
+    done
+    for context in cluster recovered; do
+        echo 'skep_agentd_options: {pull: missing}' |
+            install -D -m 644 /dev/stdin "$MACHINES/.config/skep/contexts/$context/group_vars/all.yml"
+    done
 }
 
 # run HOST COMMAND: a host keeps its current folder from one command to the next.
 run() {
     local command=${2//10.0.0.1/10.78.0.} folder=$MACHINES/$1.folder
+    command=${command//debian12_amd64/$platform}
     case $1:$command in
     workstation:make*) env -C "$root" bash -c "$command" ;; # it may install packages, so it needs this machine's network
+    workstation:"apt install "*) on_workstation "dpkg-deb -x ${command##* } ~" ;; # this machine stays as it is
+    workstation:"cd "*) on_workstation "$command && pwd >$folder" ;;
     workstation:*) on_workstation "$command" ;;
     *:"cd "*) on "$1" "$command && pwd" >"$folder" ;;
     *:reboot) on "$1" reboot || [ $? -eq 255 ] ;; # the host may close the connection first
@@ -50,8 +64,8 @@ step_registry_images() {
 
 step_offline_images() {
     step_registry_images || return
-    printf '%s\n' "${SHOP_IMAGES[@]}" | on m1 'cat >shop/.env'
-    on m1 "sed -i -E 's/^( +)image: .*/&\n\1pull_policy: never/' shop/compose.yaml"
+    printf '%s\n' "${SHOP_IMAGES[@]}" >"$MACHINES/shop/.env"
+    sed -i -E 's/^( +)image: .*/&\n\1pull_policy: never/' "$MACHINES/shop/compose.yaml"
 }
 
 # Pebble takes the place of Let's Encrypt, and its name server that of the reader's domain.
@@ -138,13 +152,13 @@ step_new_host() {
 }
 
 step_authorize_key() {
-    on m1 cat backup/key.pub | on vault "useradd -m -p '*' vault && install -D -m 644 /dev/stdin ~vault/.ssh/authorized_keys"
+    on vault "useradd -m -p '*' vault && install -D -m 644 /dev/stdin ~vault/.ssh/authorized_keys" <"$MACHINES/backup/key.pub"
 }
 
 step_replace_hosts() {
     local host
     for host in m1 m2 m3 w1; do [ ! -d "$MACHINES/$host" ] || machine_discard "$host" || return; done
-    rm -f "$MACHINES"/*.folder
+    rm -f "$MACHINES"/[mw][0-9].folder
     for host in m1 m2 m3; do machine_boot "$host" "$NET.${host#m}" && machine_ready "$host" || return; done
 }
 
@@ -154,11 +168,11 @@ machines_up m1 m2 m3 && printf 'Host vault\n  HostName %s\n' "$NET.9" >>"$MACHIN
     machine_boot vault "$NET.9" && machine_ready vault
 report $? "three empty hosts, and a machine for backups"
 [ "$failed" -eq 0 ] || finish
-mkdir "$MACHINES/group_vars"
-echo 'skep_agentd_options: {pull: missing}' >"$MACHINES/group_vars/all.yml"
+prepare_workstation
 pages=(tutorial how-to/{database,back-up,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,remote-access}
     how-to/{upgrade,install,recover-the-cluster})
 for page in ${PAGES:-${pages[*]}}; do
+    echo "$root" >"$MACHINES/workstation.folder"
     follow "$page.md" || break
 done
 finish
