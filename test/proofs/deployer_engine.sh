@@ -47,7 +47,7 @@ refuses "another stack's image name" 'not one of stack shop' as ci compose build
 refuses "a push" 'deployer' as ci image push busybox
 project ''
 check "an admin adds a capability" lab ctl service update --cap-add NET_ADMIN shop_web
-refuses "that closes the task" 'capabilit' as ci exec shop_web.1 true
+refuses "that closes the task" 'only an admin may change or enter' as ci exec shop_web.1 true
 check "down removes the volume" as ci compose down -v
 says_not "which is gone" shop_data lab ctl volume ls
 finish

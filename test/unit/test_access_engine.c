@@ -7,6 +7,7 @@
 #include "common/model/image_name.h"
 #include "managerd/access/engine.h"
 #include "managerd/access/images.h"
+#include "managerd/access/specs.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
@@ -216,5 +217,17 @@ TEST(a_deployer_uses_only_the_execs_of_its_stacks)
         ck_assert_int_eq(execs_check(&x, req->request, &f.e), i == 0 ? YES : HIDDEN);
     }
     execs_deinit(&x);
+    fixture_deinit(&f);
+}
+
+TEST(a_claimed_digest_opens_no_other_image)
+{
+    begin();
+    Skep__Service *s = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, "shop_web");
+
+    s->spec->task->container->image = image_of("shop-web", "")->reference;
+    ck_assert_int_eq(access_check_spec(f.s, grants, s->spec, NULL, &f.e), YES);
+    s->spec->task->container->image = image_of("shop-x-db", "")->reference;
+    ck_assert_int_eq(access_check_spec(f.s, grants, s->spec, NULL, &f.e), NO);
     fixture_deinit(&f);
 }
