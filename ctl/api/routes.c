@@ -181,12 +181,14 @@ static const struct route *allowed(struct api_request *r, struct api_answer *a)
     const struct route *route = find(r);
 
     if (r->read_only && reads(r, route) == ENGINE_READ_NO) {
+        r->refused = true;
         (void)api_answer_message(
             a, 403, "%s /%s is not allowed here: this socket of Skep is for reading only",
             r->method, r->path.count > 0 ? r->path.items[0] : "");
         return NULL;
     }
     if (r->read_only && reads(r, route) == ENGINE_READ_PS && !restrict_ps(r)) {
+        r->refused = true;
         (void)api_answer_message(a, 403,
                                  "these options of ps could show secrets, and this socket of Skep "
                                  "is for reading only; use none, -ef or aux");

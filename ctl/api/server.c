@@ -12,6 +12,7 @@
 #include "ctl/api/http/limits.h"
 #include "ctl/api/http/splice.h"
 #include "ctl/api/routes.h"
+#include "ctl/client/objects.h"
 
 struct call {
     struct http_call http;
@@ -174,6 +175,33 @@ static void on_gone_early(void *ctx)
     exchange_cancel(ctx);
 }
 
+/* Tells the audit log of a viewer's request that was refused before any manager saw it. */
+static void report_refusal(struct http_call *w)
+{
+    const struct api_request *r = &w->request;
+    struct remote_user *user = &call_of(w)->user;
+    Skep__AuditRecord *record = MESSAGE_NEW(&w->arena, audit_record);
+    Skep__AuditReport body = SKEP__AUDIT_REPORT__INIT;
+    struct err e = { 0 };
+
+    if (w->c.client == NULL && take_client(w, &e) < 0)
+        return;
+    record->user = user->certificate.name;
+    record->source = arena_strdup(&w->arena, user->address);
+    char *port = strrchr(record->source, ':');
+
+    if (port != NULL)
+        *port = '\0';
+    record->action = (char *)"api request";
+    record->object =
+        arena_printf(&w->arena, "%s %.*s", r->method, (int)strcspn(r->tail, "?"), r->tail);
+    record->result = SKEP__AUDIT_RECORD__RESULT__REFUSED;
+    body.n_records = 1;
+    body.records = &record;
+    client_act_for(w->c.client, NULL); /* users may not report */
+    call_of(w)->failed |= context_send(&w->c, METHOD(AUDIT_REPORT), &body.base, NULL, &e) < 0;
+}
+
 /* Builds the answer once the body has arrived, or as much of it as will be read. */
 static void make_answer(struct http_call *w)
 {
@@ -196,6 +224,8 @@ static void make_answer(struct http_call *w)
         hangup_end(h);
     }
     call_of(w)->failed = w->answer.status >= 500;
+    if (w->request.refused && call_of(w)->has_caller)
+        report_refusal(w);
 }
 
 static bool answer(struct http_call *w)

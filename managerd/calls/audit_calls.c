@@ -146,10 +146,12 @@ static char *source_of(struct incoming *in)
     const char *port = strrchr(in->caller.address, ':');
     char *host = strrchr(in->caller.account, '@');
 
+    if (host != NULL && in->caller.user.name[0] == '\0')
+        return host + 1;
     if (port != NULL)
         return arena_printf(&in->arena, "%.*s", (int)(port - in->caller.address),
                             in->caller.address);
-    return host != NULL ? host + 1 : in->caller.address;
+    return in->caller.address;
 }
 
 /* Turns METHOD_LOGS_OPEN into "logs open". */
@@ -190,7 +192,7 @@ static Skep__AuditRecord *describe(struct calls *calls, struct incoming *in, con
     const struct store *s = replica_store(calls->replica);
     Skep__AuditRecord r = SKEP__AUDIT_RECORD__INIT;
 
-    r.user = in->author;
+    r.user = (char *)caller_name(&in->caller);
     r.source = source_of(in);
     r.action = action != NULL ? (char *)action : method_words(in);
     if (in->request == NULL)
@@ -202,6 +204,9 @@ static Skep__AuditRecord *describe(struct calls *calls, struct incoming *in, con
         audit_record_request(&r, s, in->request);
     else if (!describe_exchange(in, s, refused, &r))
         return NULL;
+    if (strcmp(in->author, r.user) != 0)
+        r.detail = arena_printf(&in->arena, "%s%sfor %s", r.detail, r.detail[0] != '\0' ? " " : "",
+                                in->author);
     return audit_record_copy(&in->arena, &r);
 }
 

@@ -7,8 +7,8 @@
 #include "managerd/calls/calls.h"
 #include "managerd/incoming.h"
 
-/* Begins the record of a decoded call that this manager answers. in->author must be the
- * authenticated name. With a NULL action, only an answer with -ERR_PERMISSION is recorded. */
+/* Begins the record of a decoded call that this manager answers. With a NULL action, only
+ * an answer with -ERR_PERMISSION is recorded. */
 void audit_begin(struct incoming *in, const char *action);
 /* Records that the call is refused, whichever error its caller gets. action may be NULL. */
 void audit_refuse(struct incoming *in, const char *action);

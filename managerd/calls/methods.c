@@ -452,6 +452,10 @@ static void take_origin(struct incoming *in, const Skep__Origin *origin)
         in->batch = origin->batch;
     if (origin != NULL && name[0] == '\0') /* an older follower does not name its local caller */
         name = origin->author;
+    /* The API server runs as root, and names the account that uses its socket. */
+    if (origin != NULL && origin->author[0] != '\0' && !rights_apply_to(&in->caller) &&
+        strncmp(in->caller.account, "root@", strlen("root@")) == 0)
+        name = origin->author;
     for (size_t i = 0; i + 1 < sizeof(in->author) && name[i] != '\0'; i++) {
         in->author[i] = name[i];
         if (in->author[i] < ' ' || in->author[i] > '~')

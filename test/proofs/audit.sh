@@ -30,6 +30,13 @@ check "equal refusals are counted" has 1 'bob,.*,service remove,web,shop,refused
 refuses "a follower refuses a backup" viewer as bob cluster backup "$dir/refused"
 eventually 20 "and tells the leader" has 1 'bob,.*backup,,,refused,1'
 refuses "a viewer does not read the log" viewer as bob audit
+check "Docker's API" start_api m2
+refuses "it refuses the viewer itself" "reading only" lab exec m2 env DOCKER_HOST=tcp://10.77.0.12:2376 \
+    DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH="$dir/bob" docker service rm web
+check "and reports that" has 1 'bob,10.77.0.12,api request,DELETE /services/web,,refused,1'
+check "root names another author" lab exec m2 env SUDO_UID=65534 ctl service update -d --label-add a=b web
+says "the history has that one" nobody@m2 m2 service history web
+same "and the record has both" "root@m2 for nobody@m2" "$(m2 audit -n 1 --format '{{.User}} {{.Detail}}')"
 refuses "a name with a line break" "no such user" m2 user rm $'x\ninfo forged'
 same "stays one line" 'root@m2,m2,user remove,x?info forged,,failed,1' "$(records -n 1)"
 says_not "the log holds no value" hidden m2 audit --format json

@@ -47,6 +47,7 @@ struct api_request {
     const void *body;
     size_t body_size;
     bool read_only; /* arrived on a read-only socket */
+    bool refused;   /* for that reason */
     bool deployer;  /* the managers would refuse, and record, a look at a whole engine */
     bool host_only; /* arrived on a socket that shows only this host's containers */
     struct json_cache *json_cache;    /* cache of serialized services, or NULL */
