@@ -53,7 +53,9 @@ static void setup(void)
     cluster = pki_new(1);
     other = pki_new(2);
     CLEANUP_FREE char *pem = guest_pem(&cluster, X509_GUEST_SERVER, 60 * MINUTE_NS);
-    const struct tls_context_options o = { TLS_CHECK_USERS, cluster.root_pem, pem, NULL };
+    const struct tls_context_options o = { .check = TLS_CHECK_USERS,
+                                           .root_ca_pem = cluster.root_pem,
+                                           .node_pem = pem };
 
     server_tls = tls_context_new(&o, &e);
     ck_assert_msg(server_tls != NULL, "%s", e.message);
