@@ -3,12 +3,12 @@
 #   make deb          # and `make deb DEBIAN=13 ARCH=arm64` or the like for hosts that differ from this machine
 #   ansible-playbook -i hosts.ini deploy/ansible/skep.yml
 #
-# The inventory needs the groups `managers` and `workers`; see hosts.example.ini. The playbook is idempotent.
+# The inventory needs the group `skep`, or `managers` and `workers`; see hosts.example.ini. The playbook is idempotent.
 # Its variables are described in roles/skep/defaults/main.yml.
 - name: Skep
-  hosts: managers:workers
+  hosts: "{{ ['managers', 'workers', 'skep'] | select('in', groups) | list or 'skep' }}"
   become: true
-  gather_subset: ["!all", network]
+  gather_facts: false # the role gathers them, and explains a failure
   any_errors_fatal: true # do not continue with only some of the managers
   roles:
     - skep

@@ -28,7 +28,9 @@ skep_metrics: false
 # Whether to serve the cluster's Docker API at /run/skep/docker.sock.
 skep_docker_api: true
 # The IP address at which other hosts reach this host. It must not be a DNS name.
-skep_address: "{{ ansible_host if ansible_host | default('') is match('[0-9.]+$|.*:') else ansible_default_ipv4.address }}"
+# The default is the address by which the inventory names the host, or else that of its default route.
+skep_address: "{{ ansible_host if ansible_host | default('') is match('[0-9.]+$|.*:')
+  else ansible_default_ipv4.address | default(ansible_default_ipv6.address) | default('') }}"
 # Daemon options, as listed by `managerd --help` and `agentd --help`. A list repeats its option. Lines that you add to
 # the files in /etc/skep by hand are kept. Example: {log-level: debug, allow: [host-pid, host-ipc]}
 skep_managerd_options: {}

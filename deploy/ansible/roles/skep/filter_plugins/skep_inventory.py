@@ -25,8 +25,29 @@ def provider(hosts: Hosts) -> str:
     return min(managers, key=lambda name: not hosts[name]["leader"], default="")
 
 
-def obstacles(hosts: Hosts) -> list[str]:
-    """Returns the reasons why no cluster may be created, joined or changed."""
+def choose_managers(hosts: Hosts, groups: dict[str, list[str]]) -> list[str]:
+    """Returns the hosts that are to be managers. Those of the group "skep" fill the number up to three, or to one."""
+    listed = groups.get("managers", [])
+    free = [name for name in groups.get("skep", []) if name in hosts and name not in listed + groups.get("workers", [])]
+    chosen = listed + [name for name in free if hosts[name].get("manager")]
+    # The cluster may have managers that this run does not see.
+    present = len(hosts[provider(hosts)]["addresses"]) if provider(hosts) else 0
+    coming = [name for name in listed if name in hosts and not hosts[name].get("manager")]
+    count = max(len(chosen), present + len(coming))
+    new = [name for name in free if not hosts[name].get("id") and name not in chosen]
+    candidates = new + [name for name in free if name not in chosen + new]
+    # A single manager of a complete cluster is the operator's choice. Two are left by an interruption or a loss.
+    if count == 1 and not new:
+        return chosen
+    wanted = 3 if count + len(candidates) >= 3 else 1
+    return chosen + candidates[:max(wanted - count, 0)]
+
+
+def obstacles(hosts: Hosts, started: bool = True) -> list[str]:
+    """Returns the reasons why no cluster may be created, joined or changed.
+
+    Until the daemons are `started`, it is too early to say that there is no manager.
+    """
     found = []
     for node, names in names_by(hosts, "id").items():
         # The ID becomes part of commands on a manager.
@@ -42,7 +63,7 @@ def obstacles(hosts: Hosts) -> list[str]:
                      "or run ctl swarm leave --force on the hosts that are in the wrong one.")
     states = names_by(hosts, "state")
     found += [f"{name} is locked. Run ctl swarm unlock there." for name in states.get("locked", [])]
-    if found or provider(hosts):
+    if found or provider(hosts) or not started:
         return found
     if "unknown" in states:
         return [f"No cluster is created, because {name} may belong to one: {hosts[name].get('error', 'no answer')}. "
@@ -110,4 +131,4 @@ def compare(lines: list[str], hosts: Hosts, managers: list[str], agents: list[st
 class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {"skep_provider": provider, "skep_obstacles": obstacles, "skep_agents": hosts_with_agent,
-                "skep_turns": turns, "skep_compare": compare}
+                "skep_turns": turns, "skep_compare": compare, "skep_choose_managers": choose_managers}

@@ -6,6 +6,7 @@ The argument `step` is one of:
   start    Applies it if the daemon serves no cluster yet. Otherwise it reports whether a restart is `due`.
   restart  Applies it to a daemon that serves a cluster.
   revert   Puts the configuration back that the last restart replaced.
+  enable   Enables or disables `units`, and starts or stops the sockets among them.
   survey   Reports the host's place in the cluster as `node`.
 """
 import json
@@ -81,15 +82,35 @@ def survey() -> Result:
             swarm = json.loads(info.stdout)
         else:
             swarm = {"LocalNodeState": "unknown", "Error": info.stderr.strip()}
+    cluster, managers = swarm.get("Cluster") or {}, swarm.get("RemoteManagers") or []
     return {
         "state": swarm["LocalNodeState"],
         "error": swarm.get("Error", ""),
         "id": swarm.get("NodeID", ""),
-        "cluster": (swarm.get("Cluster") or {}).get("ID", ""),
+        "cluster": cluster.get("ID", ""),
+        "level": cluster.get("FeatureLevel", 0),
+        "data_port": cluster.get("DataPathPort", 0),
+        "encrypted": cluster.get("EncryptNetworks", False),
         "manager": swarm.get("ControlAvailable", False),
         "leader": swarm.get("LeaderID", ""),
-        "addresses": [manager["Addr"] for manager in swarm.get("RemoteManagers") or []],
+        "addresses": [manager["Addr"] for manager in managers],
+        "advertised": next((manager["Addr"] for manager in managers if manager["NodeID"] == swarm["NodeID"]), ""),
     }
+
+
+def enable(units: dict[str, bool], dry: bool) -> Result:
+    changes: dict[str, list[str]] = {}
+    for name, wanted in units.items():
+        unit = f"skep-{name}"
+        if (run("systemctl", "is-enabled", unit).returncode == 0) != wanted:
+            changes.setdefault("enable" if wanted else "disable", []).append(unit)
+        if unit.endswith(".socket") and (run("systemctl", "is-active", unit).returncode == 0) != wanted:
+            changes.setdefault("start" if wanted else "stop", []).append(unit)
+    for verb in [] if dry else changes:
+        result = run("systemctl", verb, *changes[verb])
+        if result.returncode != 0:
+            raise Failure(result.stderr)
+    return {"changed": bool(changes)}
 
 
 def managers_are_reachable() -> bool:
@@ -201,10 +222,11 @@ class Daemon:
 
 def main() -> None:
     module = AnsibleModule(supports_check_mode=True, argument_spec={
-        "step": {"required": True, "choices": ["check", "start", "restart", "revert", "survey"]},
+        "step": {"required": True, "choices": ["check", "start", "restart", "revert", "enable", "survey"]},
         "name": {"choices": ["managerd", "agentd"]},
         # The options may contain a token. They are one JSON text, or Ansible would hide each value in messages.
         "options": {"default": "{}", "no_log": True},
+        "units": {"type": "dict"},
         "programs": {"default": "/usr/bin"},
         "seconds": {"default": 60, "type": "int"},
     })
@@ -213,6 +235,8 @@ def main() -> None:
     try:
         if step == "survey":
             result = {"node": survey()}
+        elif step == "enable":
+            result = enable(module.params["units"], module.check_mode)
         elif step == "check":
             result = Daemon(module.params).check()
         elif step == "start":

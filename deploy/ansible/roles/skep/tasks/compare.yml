@@ -4,7 +4,7 @@
     # A dry run has neither joined nor promoted any host.
     skep_joined: "{{ skep_hosts | dict2items | selectattr('value.id') | items2dict if ansible_check_mode else skep_hosts }}"
     skep_promoted: "{{ skep_hosts | dict2items | selectattr('value.manager') | map(attribute='key') | list }}"
-    skep_managers: "{{ groups.managers | intersect(skep_promoted) if ansible_check_mode else groups.managers }}"
+    skep_managers: "{{ skep_chosen | intersect(skep_promoted) if ansible_check_mode else skep_chosen }}"
     skep_differences: "{{ skep_nodes.stdout.splitlines()
       | skep_compare(skep_joined, skep_managers, skep_starts | skep_agents, skep_excluded | length == 0) }}"
   block:

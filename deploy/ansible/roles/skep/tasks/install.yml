@@ -1,31 +1,9 @@
-- name: Update the package lists
-  ansible.builtin.apt:
-    cache_valid_time: 86400
-    update_cache_retries: 1
-  changed_when: false
-  failed_when: false # an offline host may already have all required packages
-
-- name: Check whether a Docker Engine is installed
-  ansible.builtin.shell: command -v dockerd
-  register: skep_engine
-  changed_when: false
-  failed_when: false
-  check_mode: false
-
-# An existing engine is kept, because Debian's package would replace Docker's own and stop its containers.
-- name: Install the Docker Engine
-  ansible.builtin.apt:
-    name: "{{ skep_engine_package }}"
-    fail_on_autoremove: true
-  when: skep_agent | bool and skep_engine_package != "" and skep_engine.rc != 0
-
-# An offline host works without these. Skep names a missing program when it needs one.
-- name: Install the programs for HTTPS and backups
-  ansible.builtin.apt:
-    name: "{{ ['uacme', 'ca-certificates', 'restic', 'openssh-client'] + (['haproxy'] if skep_agent | bool else []) }}"
-    install_recommends: false
-    fail_on_autoremove: true
-  ignore_errors: true
+# An offline host works without the optional programs. Skep names a missing program when it needs one.
+- name: Install Docker and the programs for HTTPS and backups
+  skep_packages:
+    step: prepare
+    engine: "{{ skep_engine_package if skep_agent | bool and skep_engine_package else [] }}"
+    optional: "{{ ['uacme', 'ca-certificates', 'restic', 'openssh-client'] + (['haproxy'] if skep_agent | bool else []) }}"
 
 - name: Copy the package to the host
   ansible.builtin.copy:
@@ -33,13 +11,13 @@
     dest: /var/cache/skep.deb
     mode: "0644"
   register: skep_copy
+  when: skep_installs and skep_package_files | length > 0 # a dry run builds none
 
 - name: Install the package
-  ansible.builtin.apt:
-    deb: /var/cache/skep.deb
-  environment:
-    SKEP_NO_RESTART: "1"
-  when: not (ansible_check_mode and skep_copy is changed)
+  skep_packages:
+    step: install
+    file: /var/cache/skep.deb
+  when: skep_copy is not skipped and not (ansible_check_mode and skep_copy is changed)
 
 - name: Check the daemons' options
   skep_daemon:
@@ -47,21 +25,15 @@
     name: "{{ item }}"
     options: "{{ skep_options[item] | to_json }}"
   loop: "{{ skep_daemons }}"
-  when: not (ansible_check_mode and skep_copy is changed)
+  when: not ansible_check_mode or skep_profile.installed and skep_copy is not changed
 
 - name: Check them with a package that a dry run does not install
   ansible.builtin.include_tasks: dry_run.yml
   when: ansible_check_mode and skep_copy is changed
 
-- name: Check whether Skep is installed
-  ansible.builtin.stat:
-    path: /usr/bin/ctl
-  register: skep_there
-  when: ansible_check_mode
-
 - name: End a dry run on a host without Skep
   ansible.builtin.meta: end_host
-  when: ansible_check_mode and not skep_there.stat.exists
+  when: ansible_check_mode and not skep_profile.installed
 
 - name: Configure and start the daemons that serve no cluster yet
   skep_daemon:
@@ -71,20 +43,15 @@
   loop: "{{ skep_daemons }}"
   register: skep_started
 
-- name: Start the daemons at boot
-  ansible.builtin.systemd:
-    name: skep-{{ item }}
-    enabled: true
-  loop: "{{ skep_daemons }}"
+- name: Enable the daemons and their sockets
+  skep_daemon:
+    step: enable
+    units: "{{ dict(skep_daemons | product([true]))
+      | combine({'metrics.socket': skep_metrics | bool, 'api.socket': skep_docker_api | bool}) }}"
 
-- name: Start or stop the metrics socket
-  ansible.builtin.systemd:
-    name: skep-metrics.socket
-    enabled: "{{ skep_metrics | bool }}"
-    state: "{{ 'started' if skep_metrics | bool else 'stopped' }}"
-
-- name: Start or stop the Docker API socket
-  ansible.builtin.systemd:
-    name: skep-api.socket
-    enabled: "{{ skep_docker_api | bool }}"
-    state: "{{ 'started' if skep_docker_api | bool else 'stopped' }}"
+- name: Let the SSH user control the cluster
+  ansible.builtin.user:
+    name: "{{ skep_user }}"
+    groups: skep
+    append: true
+  when: skep_ssh_access | bool and skep_user != 'root'

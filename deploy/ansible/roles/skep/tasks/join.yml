@@ -1,24 +1,26 @@
-- name: Read the join tokens
-  ansible.builtin.command: ctl swarm join-token -q {{ item }}
-  loop: [manager, worker]
-  register: skep_tokens
+# A cluster below feature level 4 has only its two lasting tokens.
+- name: Create a single-use token for each new host
+  vars:
+    role: "{{ 'manager' if inventory_hostname in skep_chosen else 'worker' }}"
+  ansible.builtin.command:
+    argv: "{{ ['ctl', 'swarm', 'join-token', '-q', role] if skep_known[skep_member].level < 4
+      else ['ctl', 'token', 'create', '-q', '--role', role, '--uses', '1', '--expires', '1h', '--description', inventory_hostname] }}"
+  register: skep_token
   delegate_to: "{{ skep_member }}"
-  run_once: true
-  changed_when: false
+  when: skep_node.state == 'inactive'
   failed_when: false
+  throttle: 5 # sshd allows ten sessions on a connection
   no_log: true
 
-- name: Report why the join tokens cannot be read
+- name: Report why there is no token
   ansible.builtin.fail:
-    msg: "{{ skep_member }}: {{ skep_tokens.results | map(attribute='stderr') | unique | join(' ') }}"
-  when: skep_tokens.results | map(attribute='rc') | select | list | length > 0
-  run_once: true
+    msg: "{{ skep_member }}: {{ skep_token.stderr }}"
+  when: skep_token.rc | default(0) != 0
 
 - name: Join the cluster
   ansible.builtin.command:
-    argv: "{{ ['ctl', 'swarm', 'join', '--advertise-addr', skep_address, '--token-file', '-']
-      + skep_known[skep_member].addresses }}"
-    stdin: "{{ skep_tokens.results[0 if inventory_hostname in groups.managers else 1].stdout }}"
+    argv: "{{ ['ctl', 'swarm', 'join', '--token-file', '-'] + skep_address_options + skep_known[skep_member].addresses }}"
+    stdin: "{{ skep_token.stdout }}"
   register: skep_join
   when: skep_node.state == 'inactive'
   failed_when: false
@@ -32,3 +34,5 @@
 
 - name: Find the new nodes
   ansible.builtin.import_tasks: survey.yml
+  vars:
+    skep_joining: true

@@ -1,3 +1,12 @@
+- name: Check the login
+  ansible.builtin.import_tasks: login.yml
+
+- name: Look for an existing cluster
+  ansible.builtin.import_tasks: survey.yml
+
+- name: Check the hosts before any is changed
+  ansible.builtin.import_tasks: check.yml
+
 - name: Choose each host's package
   ansible.builtin.import_tasks: package.yml
 
@@ -35,10 +44,10 @@
   register: skep_api
   changed_when: skep_api.stdout != ''
 
-- name: Promote workers that are listed as managers
+- name: Promote workers that are to be managers
   ansible.builtin.command: ctl node promote {{ skep_node.id }}
   delegate_to: "{{ skep_member or inventory_hostname }}"
-  when: inventory_hostname in groups.managers and skep_node.id != '' and not skep_node.manager
+  when: inventory_hostname in skep_chosen and skep_node.id != '' and not skep_node.manager
   throttle: 1
 
 - name: Label the node
@@ -48,3 +57,7 @@
 - name: Compare the cluster with the inventory
   ansible.builtin.include_tasks: compare.yml
   when: skep_member != ''
+
+- name: Check the network and report the managers
+  ansible.builtin.include_tasks: finish.yml
+  when: not ansible_check_mode

@@ -12,17 +12,19 @@
   run_once: true
   ignore_unreachable: true
 
-- name: Choose the manager that takes commands
+- name: Choose the managers
   vars:
     found: "{{ skep_elsewhere.results | default([]) | map(attribute='node', default={'state': 'unknown'}) | list }}"
     known: "{{ skep_hosts | combine(dict(skep_excluded | zip(found))) }}"
   ansible.builtin.set_fact:
     skep_known: "{{ known }}"
     skep_member: "{{ known | skep_provider }}"
+    # The choice stands once hosts begin to join.
+    skep_chosen: "{{ skep_chosen if skep_joining | default(false) else known | skep_choose_managers(groups) }}"
   run_once: true
 
 - name: Check that the hosts can form one cluster
   ansible.builtin.fail:
-    msg: "{{ skep_known | skep_obstacles }}"
-  when: skep_known | skep_obstacles | length > 0
+    msg: "{{ skep_known | skep_obstacles(skep_started is defined) }}"
+  when: skep_known | skep_obstacles(skep_started is defined) | length > 0
   run_once: true

@@ -1,0 +1,145 @@
+"""Ansible filters that decide whether hosts are fit to join a cluster. They do no I/O.
+
+`hosts` maps each inventory name to its `skep_profile` from tasks/check.yml. Only new hosts and the paths to and from
+them are judged, so that no check stands in the way of repairing a cluster.
+"""
+import ipaddress
+import re
+from typing import Any
+
+Host = dict[str, Any]
+Hosts = dict[str, Host]
+Plan = dict[str, Any]
+
+# Certificates tolerate 300 seconds. The measurement includes the time that Ansible takes to reach a host.
+CLOCK_SECONDS_MAX = 120
+RPC_PORT = 2377
+DATA_PORT = 4789
+TRANSFER_PORT = 4782
+# The range is enough for 60 encrypted networks. The first network's ports and the last port stand for it.
+WIREGUARD_RULE = "51820-51999/udp"
+WIREGUARD_PORTS = ["51820/udp", "51821/udp", "51999/udp"]
+PRIVATE_NETWORKS = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8",
+                    "fc00::/7", "fe80::/10"]
+
+
+def ip_of(address: str) -> str:
+    """Returns the IP address in a value of --advertise-addr, or ""."""
+    for text in address, address.rpartition(":")[0]:
+        try:
+            return str(ipaddress.ip_address(text.strip("[]")))
+        except ValueError:
+            continue
+    return ""
+
+
+def is_public(ip: str) -> bool:
+    return ip != "" and not any(ipaddress.ip_address(ip) in ipaddress.ip_network(net) for net in PRIVATE_NETWORKS)
+
+
+def number_in(pattern: str, text: str, default: int) -> int:
+    match = re.search(pattern, text)
+    return int(match[1]) if match else default
+
+
+def ports_of(host: Host, rpc_port: int, data_port: int, encrypted: bool) -> dict[str, list[str]]:
+    """Returns the ports at which all hosts, and those at which the hosts with tasks, must reach this host."""
+    control = [f"{rpc_port}/tcp", f"{rpc_port + 1}/tcp"]
+    data = [f"{host['transfer_port'] or TRANSFER_PORT}/tcp", f"{data_port}/udp"]
+    if encrypted:
+        data += WIREGUARD_PORTS
+    return {"control": control if host["manager"] else [], "data": data if host["agent"] else []}
+
+
+def plan(hosts: Hosts, cluster: Host, encrypt: Any) -> Plan:
+    """Returns whether the networks are encrypted, and each host's ports. `cluster` is a manager's survey, or empty."""
+    creator = "" if cluster else next((name for name, host in hosts.items() if host["manager"]), "")
+    options = hosts[creator]["init_options"] if creator else ""
+    public = [name for name, host in hosts.items() if host["new"] and is_public(host["ip"])]
+    wanted = bool(public) if encrypt == "auto" else bool(encrypt)
+    given = re.search(r"--encrypt-networks(=false)?", options)
+    encrypted = cluster.get("encrypted", not given[1] if given else wanted)
+    data_port = cluster.get("data_port") or number_in(r"--data-path-port[ =]+(\d+)", options, DATA_PORT)
+    ports = {}
+    for name, host in hosts.items():
+        rpc_port = number_in(r":(\d+)$", host["listen"], RPC_PORT)
+        if name == creator:
+            rpc_port = number_in(r"--listen-addr[ =]+\S*:(\d+)(?!\S)", options, rpc_port)
+        ports[name] = ports_of(host, rpc_port, data_port, encrypted)
+    return {"encrypted": encrypted, "exposed": public if wanted and not encrypted else [], "ports": ports}
+
+
+def address_problem(name: str, hosts: Hosts) -> str:
+    ip = hosts[name]["ip"]
+    if not ip:
+        return f"{name} has no IP address in {hosts[name]['address']!r}."
+    parsed = ipaddress.ip_address(ip)
+    if len(hosts) > 1 and (parsed.is_loopback or parsed.is_unspecified):
+        return f"Other hosts cannot reach {name} at {ip}."
+    for other, host in hosts.items():
+        if other != name and host["ip"] == ip:
+            return f"{' and '.join(sorted([name, other]))} have the same address, {ip}."
+    return ""
+
+
+def host_problems(name: str, hosts: Hosts, ports: list[str]) -> dict[str, str]:
+    host, found = hosts[name], {}
+    if not host["systemd"] or host["arch"] not in ("amd64", "arm64"):
+        found["system"] = f"{name} needs Debian 12 or 13 with systemd, on amd64 or arm64."
+    elif number_in(r"^debian(\d+)$", host["system"], 12) < 12:
+        found["system"] = f"{name} runs {host['system']}. Upgrade it to Debian 12 or 13."
+    # The cluster's time counts if there is one. Otherwise the machine that runs Ansible says which host is right.
+    reference = min(hosts, key=lambda other: (hosts[other]["new"], abs(hosts[other]["clock_offset"])))
+    difference = abs(host["clock_offset"] - hosts[reference]["clock_offset"])
+    if difference > CLOCK_SECONDS_MAX:
+        found["clock"] = (f"The clock of {name} differs from that of {reference} by {difference} seconds. "
+                          "Synchronize them, for example with: apt install systemd-timesyncd")
+    busy = [port for port in ports if port in host["busy"]]
+    if host["swarm"] and (busy or f"{DATA_PORT}/udp" in ports):
+        found["swarm"] = (f"{name} belongs to a Docker swarm, which uses the same ports. Run docker swarm leave there, "
+                          'or give Skep other ports as in "Move over from Docker Swarm" in the manual.')
+    elif busy and not host["installed"]:
+        found["ports"] = f"Another program on {name} uses {', '.join(busy)}. Find it with ss -tulpn, and stop it."
+    if problem := address_problem(name, hosts):
+        found["addresses"] = f"{problem} List each host once, by the IP address for the cluster, or set skep_address."
+    return found
+
+
+def problems(hosts: Hosts, planned: Plan, skipped: list[str]) -> list[str]:
+    found = []
+    for name, host in hosts.items():
+        ports = planned["ports"][name]
+        # These become part of a file name on the machine that runs Ansible.
+        if not re.fullmatch("[a-z][a-z0-9.-]* [a-z0-9]+", f"{host['system']} {host['arch']}"):
+            found.append(f"{name} runs {host['system']!r}, which takes no Debian packages. Use Debian 12 or 13.")
+        elif host["new"]:
+            by_check = host_problems(name, hosts, ports["control"] + ports["data"])
+            found += [text for check, text in by_check.items() if check not in skipped and text not in found]
+    return found
+
+
+def paths(hosts: Hosts, planned: Plan, source: str) -> list[dict[str, str]]:
+    """Returns what `source` must probe."""
+    found = []
+    for name, host in hosts.items():
+        if name != source and host["ip"] and (host["new"] or hosts[source]["new"]):
+            ports = planned["ports"][name]
+            for port in ports["control"] + (ports["data"] if hosts[source]["agent"] else []):
+                found.append({"source": source, "target": name, "address": host["ip"], "port": port})
+    return found
+
+
+def missing_rules(hosts: Hosts, sent: list[dict[str, str]], marks: dict[str, list[str]]) -> list[str]:
+    sources: dict[tuple[str, str], set[str]] = {}
+    for path in sent:
+        if path["mark"] not in marks[path["target"]]:
+            rule = WIREGUARD_RULE if path["port"] in WIREGUARD_PORTS else path["port"]
+            sources.setdefault((path["target"], rule), set()).add(hosts[path["source"]]["ip"])
+    return [f"Allow {rule} to {hosts[name]['ip']} ({name}) from {', '.join(sorted(addresses))}."
+            for (name, rule), addresses in sorted(sources.items())]
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Any]:
+        return {"skep_ip": ip_of, "skep_plan": plan, "skep_problems": problems, "skep_paths": paths,
+                "skep_missing_rules": missing_rules}

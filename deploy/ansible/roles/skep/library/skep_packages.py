@@ -1,0 +1,145 @@
+#!/usr/bin/python
+"""An Ansible module that installs and builds Debian packages. Each step completes what an interruption left behind.
+
+The argument `step` is one of:
+  prepare  Installs `engine` unless the host has a Docker Engine, and those of `optional` that it can.
+  install  Installs Skep's package from `file`.
+  build    Builds Skep's package from the source archive `file`, and reports its path as `package`.
+"""
+import fcntl
+import os
+import re
+import shutil
+import subprocess
+import time
+from pathlib import Path
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule  # type: ignore
+
+LOCK_SECONDS = 600
+ENVIRONMENT = {"LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive", "NEEDRESTART_SUSPEND": "1",
+               "SKEP_NO_RESTART": "1"}
+
+
+class Failure(Exception):
+    """Ends the step with a message for the operator."""
+
+
+def run(*command: str) -> str:
+    """Waits for other package managers, such as the automatic upgrade of a host that has just booted."""
+    deadline = time.monotonic() + LOCK_SECONDS
+    while True:
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",
+                                env={**os.environ, **ENVIRONMENT})
+        if result.returncode == 0:
+            return result.stdout
+        if not re.search("Could not get lock|locked by another process", result.stderr) or time.monotonic() > deadline:
+            ending = result.stdout.splitlines()[-10:] + result.stderr.splitlines()[-10:]
+            raise Failure("\n".join([f"{' '.join(command)} failed:", *ending]))
+        time.sleep(2)
+
+
+def installed_versions() -> dict[str, str]:
+    listing = run("dpkg-query", "-W", "-f", "${Package}\t${Version}\t${Status}\n")
+    rows = [line.split("\t") for line in listing.splitlines()]
+    return {name: version for name, version, status in rows if status.endswith(" ok installed")}
+
+
+class Packages:
+    def __init__(self, module: Any) -> None:
+        self.module = module
+        self.changed = False
+        self.updated = False
+
+    def attempt(self, *command: str) -> None:
+        try:
+            run(*command)
+        except Failure as failure:
+            self.module.warn(str(failure))
+
+    def apt_install(self, *arguments: str) -> None:
+        self.changed = True
+        if self.module.check_mode:
+            return
+        apt = ["apt-get", "-q", "-y", "--no-remove", "-o", "Dpkg::Options::=--force-confold"]
+        if not self.updated:
+            self.updated = True
+            # An offline host may already have all required packages.
+            self.attempt("apt-get", "-q", "update", "-o", "Acquire::Retries=0")
+        if os.listdir("/var/lib/dpkg/updates") or run("dpkg", "--audit"):
+            self.attempt("dpkg", "--force-confold", "--configure", "--pending")
+            # apt has no source from which to repair a half-unpacked package of Skep.
+            if "reinstreq" in run("sh", "-c", "dpkg-query -W -f '${Status}' skep || :"):
+                self.attempt("dpkg", "--unpack", "/var/cache/skep.deb")
+            self.attempt(*apt, "--fix-broken", "install")
+        run(*apt, "install", *arguments)
+
+    def add_missing(self, names: list[str]) -> None:
+        missing = sorted(set(names) - set(installed_versions()))
+        if missing:
+            self.apt_install("--no-install-recommends", *missing)
+
+    def prepare(self, engine: list[str], optional: list[str]) -> None:
+        # An existing engine is kept, because Debian's package would replace Docker's own and stop its containers.
+        if engine and not shutil.which("dockerd"):
+            self.apt_install(*engine)
+        try:
+            self.add_missing(optional)
+        except Failure as failure:
+            self.module.warn(f"The host lacks programs for HTTPS or backups. {failure}")
+
+    def install(self, file: str) -> None:
+        version = run("dpkg-deb", "--field", file, "Version").strip()
+        present = installed_versions().get("skep", "")
+        if subprocess.run(["dpkg", "--compare-versions", present, "gt", version]).returncode == 0:
+            raise Failure(f"A later version of Skep is already installed: {present}. The package has {version}.")
+        if present != version:
+            self.apt_install("--no-install-recommends", file)
+
+    def build(self, archive: Path) -> str:
+        """Keeps the tree until the build ends, so that make continues after an interruption."""
+        tree = archive.parent / "tree"
+        make = ["make", "-s", "-C", str(tree)]
+        with archive.open() as lock:
+            # The build of an interrupted run may still be going on.
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not any(archive.parent.glob("*.deb")):
+                self.changed = True
+                tree.mkdir(exist_ok=True)
+                try:
+                    run("tar", "-xf", str(archive), "-C", str(tree), "--strip-components=1", "--no-same-owner")
+                    self.add_missing(["make", "dpkg-dev"])
+                    self.add_missing(run(*make, "--eval", "needs: ; @echo $(DEB_BUILD)", "needs").split())
+                    run(*make, f"-j{len(os.sched_getaffinity(0))}", "deb")
+                    run("sync", "--file-system", str(tree))
+                    for package in tree.glob("build/packages/skep_*.deb"):
+                        package.rename(archive.parent / package.name)
+                finally:
+                    shutil.rmtree(tree)
+        return str(next(archive.parent.glob("*.deb")))
+
+
+def main() -> None:
+    module = AnsibleModule(supports_check_mode=True, argument_spec={
+        "step": {"required": True, "choices": ["prepare", "install", "build"]},
+        "engine": {"type": "list", "elements": "str", "default": []},
+        "optional": {"type": "list", "elements": "str", "default": []},
+        "file": {},
+    })
+    params, packages, result = module.params, Packages(module), {}
+    os.umask(0o022)
+    try:
+        if params["step"] == "prepare":
+            packages.prepare(params["engine"], params["optional"])
+        elif params["step"] == "install":
+            packages.install(params["file"])
+        elif not module.check_mode:
+            result["package"] = packages.build(Path(params["file"]))
+    except (Failure, OSError) as failure:
+        module.fail_json(msg=str(failure))
+    module.exit_json(changed=packages.changed, **result)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,40 @@
+# The first manager of a system builds, so that no worker supplies a manager's programs. It keeps the package, so that
+# hosts that are added later get the same one.
+- name: Choose the hosts that build
+  vars:
+    candidates: "{{ skep_chosen | select('in', ansible_play_hosts) | list + ansible_play_hosts }}"
+  ansible.builtin.set_fact:
+    skep_source_id: "{{ lookup('pipe', 'sha256sum <' + skep_source | quote)[:16] }}"
+    skep_builder: "{{ candidates | map('extract', hostvars) | selectattr('skep_platform', 'eq', skep_platform)
+      | map(attribute='inventory_hostname') | first }}"
+
+- name: Build one package for each system
+  vars:
+    kept: "{{ skep_cache }}/{{ skep_source_id }}/{{ skep_builder }}/skep_{{ skep_platform }}.deb"
+    builds: "{{ inventory_hostname == skep_builder and not ansible_check_mode }}"
+  block:
+    - name: Copy the source to the host
+      ansible.builtin.copy:
+        src: "{{ skep_source }}"
+        dest: /var/cache/skep-build/{{ skep_source_id }}/
+        mode: "0644"
+      when: builds
+
+    - name: Build the package, which takes several minutes
+      skep_packages:
+        step: build
+        file: /var/cache/skep-build/{{ skep_source_id }}/{{ skep_source | basename }}
+      register: skep_built
+      when: builds
+
+    - name: Fetch the package
+      ansible.builtin.fetch:
+        src: "{{ skep_built.package }}"
+        dest: "{{ kept }}"
+        flat: true
+      when: builds
+
+    - name: Choose the package that was built
+      ansible.builtin.set_fact:
+        skep_package_files: "{{ [kept] if kept is file else [] }}"
+      when: skep_build_for != ''

@@ -1,0 +1,36 @@
+- name: Check the network
+  ansible.builtin.command: ctl network check
+  delegate_to: "{{ skep_member }}"
+  register: skep_network
+  # A host that has just joined or restarted needs a moment to learn about the others.
+  until: skep_network.rc == 0
+  retries: 5
+  delay: 3
+  changed_when: false
+  ignore_errors: true # the next task says what to do
+  when: "'network' not in skep_skip_checks"
+  run_once: true
+
+- name: Report the network's faults
+  ansible.builtin.fail:
+    msg: "{{ skep_network.stdout_lines + skep_network.stderr_lines
+      + ['The hosts form a cluster, but ctl network check fails. Correct these faults, and run the command again.'] }}"
+  when: skep_network is failed
+  # Scripts with an inventory of managers and workers expect success once all nodes are Ready.
+  ignore_errors: "{{ groups.skep | default([]) | difference(groups.managers | default([]) + groups.workers | default([])) == [] }}"
+  run_once: true
+
+- name: Report the managers
+  ansible.builtin.copy:
+    content: |
+      {% for name in skep_chosen %}
+      {{ name }}
+      {% endfor %}
+    dest: "{{ skep_report }}"
+    mode: "0600"
+  vars:
+    ansible_become: false
+  delegate_to: localhost
+  changed_when: false
+  when: skep_report != ''
+  run_once: true

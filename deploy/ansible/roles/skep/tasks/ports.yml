@@ -1,0 +1,31 @@
+- name: Watch the cluster's ports
+  skep_probe:
+    step: watch
+    address: "{{ skep_profile.ip }}"
+    ports: "{{ skep_plan.ports[inventory_hostname].values() | flatten }}"
+  register: skep_watch
+
+- name: Probe the ports between the hosts
+  skep_probe:
+    step: send
+    paths: "{{ skep_profiles | skep_paths(skep_plan, inventory_hostname) }}"
+  register: skep_sent
+
+- name: Collect the probes
+  skep_probe:
+    step: collect
+    watcher: "{{ skep_watch.watcher }}"
+  register: skep_arrived
+
+- name: Check the firewalls
+  vars:
+    sent: "{{ ansible_play_hosts | map('extract', hostvars, ['skep_sent', 'paths']) | flatten }}"
+    marks: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, ['skep_arrived', 'marks']))) }}"
+    rules: "{{ skep_profiles | skep_missing_rules(sent, marks) }}"
+    advice: >-
+      No host was changed. Add these rules to the firewalls of the hosts or of their provider. If an address is wrong,
+      list the host by the right one, or set skep_address.
+  ansible.builtin.fail:
+    msg: "{{ rules + [advice] }}"
+  when: rules | length > 0
+  run_once: true
