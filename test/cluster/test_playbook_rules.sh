@@ -13,11 +13,21 @@ check_options() { module w1 "$(jq -n '{step: "check"} + $ARGS.named' --arg name 
 rule() {
     PYTHONPATH=$role/library:$role/filter_plugins /usr/bin/python3 -B -c "
 import sys
+from skep_checks import *
 from skep_inventory import *
 if 'merge' in sys.argv[1]:
     from skep_daemon import merge
 m1, w1, w2 = map(json.loads, sys.argv[2].splitlines())
 nodes, empty = sys.argv[3].splitlines(), {'state': 'inactive'}
+def host(ip, **changes):
+    return dict(ip=ip, address=ip, new=True, manager=True, agent=True, system='debian12', arch='amd64', systemd=True, busy=[],
+                clock_offset=0, swarm=False, installed=False, listen='', transfer_port='', init_options='') | changes
+def faults(**changes):
+    hosts = dict(a=host('10.0.0.1') | changes, b=host('10.0.0.2'))
+    return problems(hosts, plan(hosts, {}, 'auto'), [])
+def chosen(*surveys, **groups):
+    hosts = dict(zip('abcd', surveys))
+    return ''.join(sorted(choose_managers(hosts, dict(groups, skep=list(hosts)))))
 print(eval(sys.argv[1]))" "$1" "$surveys" "$listing"
 }
 surveys=$(for host in m1 w1 w2; do module $host '{"step": "survey"}' | jq -c .node; done)
@@ -45,4 +55,20 @@ same "an equal cluster has no differences" False \
     "$(rule 'any(compare(nodes, dict(m1=m1, w1=w1, w2=w2), ["m1"], ["w1", "w2"], True).values())')"
 says "an unlisted node is reported" 'node w2 .* not in the inventory' rule 'compare(nodes, dict(m1=m1, w1=w1), ["m1"], [], True)["unlisted"]'
 says "so are wrong roles" 'w1 is not a reachable manager.*ctl node demote' rule 'compare(nodes, dict(m1=m1, w1=w1), ["w1"], [], False)'
+
+same "one to four empty hosts get one or three managers" "a a abc abc" "$(rule '" ".join(chosen(*[empty] * n) for n in (1, 2, 3, 4))')"
+same "a third host makes three managers" abc "$(rule 'chosen(m1, w1, empty)')"
+same "a complete cluster keeps its only manager" b "$(rule 'chosen(w1, m1, w2)')"
+same "managers outside the run count" a "$(rule 'chosen(dict(m1, addresses=[1, 2, 3]), empty, empty)')"
+same "listed roles stand" bcd "$(rule 'chosen(*[empty] * 4, workers=["a"], managers=["d"])')"
+
+same "sound hosts pass the checks" "[]" "$(rule 'faults()')"
+says "each fault is named" 'runs debian11.*clock of a .* 400 seconds.*Docker swarm.*same address' \
+    rule 'faults(system="debian11", clock_offset=-400, swarm=True, ip="10.0.0.2")'
+same "a swarm may stay on its own ports" "[]" \
+    "$(rule 'faults(swarm=True, busy=["2377/tcp"], init_options="--listen-addr 0.0.0.0:2387 --data-path-port 4790")')"
+same "a node is not judged" "[]" "$(rule 'faults(new=False, swarm=True)')"
+same "public addresses turn encryption on" "[False, False, False, True, True]" \
+    "$(rule '[plan(dict(a=host(ip)), {}, "auto")["encrypted"] for ip in "10.0.0.1 100.64.0.1 fd00::1 203.0.113.1 2001:db8::1".split()]')"
+same "an existing cluster gets a warning instead" "['a']" "$(rule 'plan(dict(a=host("203.0.113.1")), m1, "auto")["exposed"]')"
 finish
