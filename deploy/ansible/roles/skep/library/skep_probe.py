@@ -142,7 +142,7 @@ def watch(address: str, ports: list[str]) -> str:
 
 
 def send(path: Result) -> Result:
-    """Marks a probe by its ports, because NAT changes its addresses. A probe that is known to have failed has no mark."""
+    """Marks a probe by its ports, because NAT changes its addresses. A probe that has failed has no mark."""
     number, protocol = path["port"].split("/")
     target = (path["address"], int(number))
     with socket.socket(family_of(target[0]), socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM) as probe:
