@@ -3,19 +3,20 @@
   delegate_to: "{{ skep_member }}"
   register: skep_network
   # A host that has just joined or restarted needs a moment to learn about the others.
-  until: skep_network.rc == 0
+  until: skep_network_faults | length == 0
   retries: 5
   delay: 3
   changed_when: false
+  failed_when: skep_network_faults | length > 0
   ignore_errors: true # the next task says what to do
   when: "'network' not in skep_skip_checks"
   run_once: true
 
 - name: Report the network's faults
   ansible.builtin.fail:
-    msg: "{{ skep_network.stdout_lines + skep_network.stderr_lines
+    msg: "{{ skep_network_faults
       + ['The hosts form a cluster, but ctl network check fails. Correct these faults, and run the command again.'] }}"
-  when: skep_network is failed
+  when: skep_network_faults | length > 0
   # Scripts with an inventory of managers and workers expect success once all nodes are Ready.
   ignore_errors: "{{ groups.skep | default([]) | difference(groups.managers | default([]) + groups.workers | default([])) == [] }}"
   run_once: true
