@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/model/level.h"
 #include "common/random.h"
@@ -132,12 +133,37 @@ static void init_request(struct http_call *w)
         set_origin(w);
 }
 
+/* Names the account at a Unix socket, so that its actions are not recorded as this server's. */
+static void act_for_account(struct http_call *w)
+{
+    struct call *call = call_of(w);
+    Skep__InfoResponse *info = NULL;
+    struct ucred peer;
+    socklen_t size = sizeof(peer);
+
+    if (w->request.read_only ||
+        getsockopt(w->request.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0 ||
+        peer.uid == geteuid() || peer.uid == (uid_t)-1)
+        return;
+    /* Reads of the store are not recorded, and older managers refuse the name. */
+    if ((strcmp(w->request.method, "GET") == 0 && !api_asks_first(&w->request)) ||
+        manager_info(&w->c, &info, NULL) < 0 || info->feature_level < LEVEL_5)
+        return;
+    call->has_caller = true;
+    skep__caller__init(&call->caller);
+    call->caller.account = arena_strdup(&w->arena, context_author(&w->arena, peer.uid));
+}
+
 static int take_client(struct http_call *w, struct err *e)
 {
     w->c.client = clients_take(listener_of(w)->server->clients, e);
-    if (w->c.client != NULL && call_of(w)->has_caller)
+    if (w->c.client == NULL)
+        return -e->code;
+    if (!w->daemon->handed_over)
+        act_for_account(w);
+    if (call_of(w)->has_caller)
         client_act_for(w->c.client, &call_of(w)->caller);
-    return w->c.client != NULL ? 0 : -e->code;
+    return 0;
 }
 
 /* Starts a request once its headers have arrived. A request that a manager answers borrows no

@@ -298,6 +298,8 @@ static int swarm_join_token(struct ctl *c)
     if (flags_bool(c->flags, "rotate"))
         warn_of_limited_tokens(c, cluster);
     token = manager ? cluster->join_token_manager : cluster->join_token_worker;
+    if (token[0] == '\0')
+        return ctl_fail(c, "only admins see the join tokens");
     if (quiet) {
         (void)fprintf(c->out, "%s\n", token);
         return 0;

@@ -189,12 +189,20 @@ static int caller_forwarded(struct caller *c, const Skep__Caller *on_behalf_of, 
     return rights_take_user(c, on_behalf_of, e);
 }
 
+/* Tells whether an API server names the account at its own Unix socket. A follower always names a
+ * local caller, a node or a user besides. */
+static bool names_only_account(const Skep__Caller *named)
+{
+    return named->account[0] != '\0' && !named->local && named->node_id[0] == '\0' &&
+           named->user[0] == '\0' && !named->read_only;
+}
+
 /* Tells a call that a follower has forwarded from one in which an API server names its user. */
 static bool was_forwarded(const Skep__Request *req)
 {
     const Skep__Caller *named = req->on_behalf_of;
 
-    return named != NULL &&
+    return named != NULL && !names_only_account(named) &&
            (named->account[0] != '\0' || (named->user[0] == '\0' && !named->read_only));
 }
 
@@ -208,6 +216,12 @@ struct forwarder {
 static int check_forwarded(const struct method *method, struct caller *c, const struct forwarder *f,
                            struct err *e)
 {
+    /* Only root is believed, who could become that account anyway. */
+    if (names_only_account(f->req->on_behalf_of)) {
+        if (c->local && strncmp(c->account, "root@", strlen("root@")) == 0)
+            (void)snprintf(c->account, sizeof(c->account), "%s", f->req->on_behalf_of->account);
+        return 0;
+    }
     if (!was_forwarded(f->req) && (c->local || c->manager))
         return rights_take_user(c, f->req->on_behalf_of, e);
     if (f->enrol_port || method->where != LEADER_FORWARD)

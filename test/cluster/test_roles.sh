@@ -92,6 +92,9 @@ for record in "service create blog_web done" "service update blog_web refused" "
     "network create blog_more done" "node update m1 refused"; do
     eventually 5 "has: $record" recorded "$record"
 done
+chmod o+x "$dir" && chmod o+rw "$dir/api.sock"
+check "an account uses the API's socket" lab exec m1 setpriv --reuid nobody docker -H "unix://$dir/api.sock" network rm blog_more
+says "and is named instead of the server's" "nobody@m1 .* network remove" ctl audit --stack blog
 
 echo "removal"
 { ci exec blog_web.1 sh -c 'echo open; sleep 600' || echo ended; } >"$dir/by-ctl" 2>&1 &

@@ -26,8 +26,9 @@ int api_swarm(struct api_request *r, struct api_answer *a, struct err *e)
     o = json_cluster(c);
     (void)json_object_set_new(
         o, "JoinTokens",
-        json_pack("{ssss}", "Worker", r->read_only ? HIDDEN_TOKEN : c->join_token_worker, "Manager",
-                  r->read_only ? HIDDEN_TOKEN : c->join_token_manager));
+        json_pack("{ssss}", "Worker",
+                  r->read_only || r->deployer ? HIDDEN_TOKEN : c->join_token_worker, "Manager",
+                  r->read_only || r->deployer ? HIDDEN_TOKEN : c->join_token_manager));
     return api_answer_json(a, 200, o);
 }
 
