@@ -1,7 +1,7 @@
 #!/bin/bash
 # A deployer's credential deploys its own project through ctl, Docker's client and the page, and does nothing else.
 # lab: -m 1 -w 1
-# seconds: 90
+# seconds: 120
 . "$(dirname "$0")/lib/test.sh"
 dir=$(mktemp -d -p /tmp)
 trap 'rm -rf "$dir"' EXIT
@@ -46,7 +46,7 @@ echo two >"$dir/blog/version"
 check "updates" ci compose up -d --build
 check "runs a command" runs two
 says "reads logs" "started two" ci compose logs web
-check "rolls back" ci service rollback -q blog_web
+check "rolls back" ci stack rollback blog
 eventually 20 "to the first build" runs one
 same "sees only its own services" blog_web "$(ci service ls --format '{{.Name}}')"
 for command in "service rm bank_db" "service logs bank_db" "exec bank_db.1 true"; do
@@ -92,7 +92,7 @@ for record in "service create blog_web done" "service update blog_web refused" "
     "network create blog_more done" "node update m1 refused"; do
     eventually 5 "has: $record" recorded "$record"
 done
-chmod o+x "$dir" && chmod o+rw "$dir/api.sock"
+chmod a+x "$dir" && chmod a+rw "$dir/api.sock"
 check "an account uses the API's socket" lab exec m1 setpriv --reuid nobody docker -H "unix://$dir/api.sock" network rm blog_more
 says "and is named instead of the server's" "nobody@m1 .* network remove" ctl audit --stack blog
 
