@@ -1,4 +1,3 @@
-#include "ctl/client/credential.h"
 #include "ctl/cli/cli.h"
 
 #include <errno.h>
@@ -15,6 +14,7 @@
 #include "ctl/client/client.h"
 #include "ctl/client/tunnel.h"
 #include "ctl/watch/watch.h"
+#include "ctl/client/credential.h"
 
 enum { WORDS_MAX = 2 }; /* of a command's name */
 
