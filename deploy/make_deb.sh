@@ -28,6 +28,7 @@ libraries_of() {
 pack() {
     tree=$work/$1 doc=$work/$1/usr/share/doc/$1
     mkdir -p "$tree/DEBIAN" "$doc" "$output"
+    install -D -m 0644 "deploy/lintian/$1" "$tree/usr/share/lintian/overrides/$1"
     gzip -9n <CHANGELOG.md >"$doc/NEWS.gz"
     printf '%s (%s) unstable; urgency=medium\n\n  * NEWS.gz lists the changes.\n\n -- %s  %s\n' \
         "$1" "$full_version" "$maintainer" "$(date -u -R -d "@$built")" | gzip -9n >"$doc/changelog.gz"
@@ -71,7 +72,6 @@ needs=$(libraries_of skep)
 # After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
 [ "${version##*+}" = debian12 ] || needs="$needs, tzdata-legacy"
 for script in preinst postinst prerm postrm; do install -D -m 0755 "deploy/deb_$script.sh" "$work/skep/DEBIAN/$script"; done
-install -D -m 0644 deploy/lintian/skep "$usr/share/lintian/overrides/skep"
 pack skep <<CONTROL
 Depends: $needs, nftables, iproute2, rsync, tzdata
 Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client
