@@ -117,7 +117,7 @@ static int list_hosts(struct api_request *r, struct host_replies *ret, struct er
 static void note_result(struct api_request *r, struct host_reply *h, int rc, const struct err *e)
 {
     h->rc = rc;
-    h->error = rc < 0 ? arena_strdup(r->c->arena, err_message(e, rc)) : "";
+    h->error = rc < 0 ? arena_strdup(r->c->arena, err_bare_message(e, rc)) : "";
 }
 
 int subrequest_send_all(struct api_request *r, const struct subrequest *q, struct host_replies *ret,
