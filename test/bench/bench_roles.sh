@@ -6,7 +6,7 @@ set -u
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 BIN=$(cd "$root" && realpath "${SKEP_BUILD:-build/release}")
 . "$root/test/torture/lib.sh"
-go_inside
+go_inside "$@"
 plain_disk=1
 seconds=${SKEP_BENCH_SECONDS:-3}
 
