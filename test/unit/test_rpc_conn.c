@@ -178,7 +178,9 @@ TEST(calls_do_not_wait_behind_handshakes)
 {
     enum { NEWCOMERS = 32, CALLS = 200 }; /* nng has at most 16 threads */
     CLEANUP_FREE char *pem = pki_node(&cluster, pki_id(100), TLS_ROLE_MANAGER);
-    struct tls_context_options slow = { TLS_CHECK_CLUSTER, cluster.root_pem, pem, stalling_clock };
+    struct tls_context_options slow = { .root_ca_pem = cluster.root_pem,
+                                        .node_pem = pem,
+                                        .wall_now = stalling_clock };
     struct tls_context *own = tls_context_new(&slow, &e);
     struct tls_context *tls[] = { pki_context(&cluster, pki_id(1), TLS_ROLE_MANAGER),
                                   pki_context(&cluster, pki_id(2), TLS_ROLE_WORKER) };

@@ -23,7 +23,8 @@ static int64_t now_ns(void)
 
 static struct tls_context_options options(const char *roots, const char *pem)
 {
-    return (struct tls_context_options){ TLS_CHECK_CLUSTER, roots, pem, now_ns };
+    return (
+        struct tls_context_options){ .root_ca_pem = roots, .node_pem = pem, .wall_now = now_ns };
 }
 
 static struct tls_context *context(const char *pem)
