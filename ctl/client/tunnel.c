@@ -7,11 +7,9 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/fd.h"
-#include "common/spawn.h"
 #include "ctl/client/client.h"
 #include "ctl/client/hosts.h"
 #include "ctl/client/relay.h"
@@ -181,7 +179,7 @@ static void serve(const struct strings *hosts, size_t chosen, struct child *ssh,
 
 /* Makes the keeper and ssh outlast Ctrl-C, because the parent may need them to clean up. They stay
  * in its process group, where ssh can read from the terminal. */
-static void detach(int lifeline)
+static void ignore_signals(void)
 {
     sigset_t blocked;
 
@@ -192,8 +190,6 @@ static void detach(int lifeline)
     (void)sigaddset(&blocked, SIGTERM);
     (void)sigaddset(&blocked, SIGHUP);
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
-    spawn_require(dup2(lifeline, LIFELINE) == LIFELINE, "pass a descriptor");
-    closefrom(LIFELINE + 1);
 }
 
 static int listen_in(char *folder, int fd, struct sockaddr_un *address, struct err *e)
@@ -229,6 +225,13 @@ static void keep(const struct strings *hosts)
     (void)rmdir(folder);
 }
 
+static void run_keeper(const void *hosts)
+{
+    ignore_signals();
+    keep(hosts);
+    _exit(0);
+}
+
 /* ---- the parent ---- */
 
 int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **ret, struct err *e)
@@ -239,17 +242,19 @@ int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **re
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
         return err_errno(e, errno, "start ssh");
+    const struct spawn s = { .argv = (const char *const[]){ "ssh", NULL },
+                             .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME },
+                             .extra_fd = &ends[1],
+                             .prepare = run_keeper,
+                             .ctx = hosts };
+
     t->lifeline = ends[0];
-    t->keeper = fork();
-    if (t->keeper == 0) {
-        (void)close(ends[0]);
-        detach(ends[1]);
-        keep(hosts);
-        _exit(0);
-    }
+    outcome.rc = spawn_start(&s, &t->keeper, &outcome.e);
     (void)close(ends[1]);
-    if (fd_read(t->lifeline, &outcome, sizeof(outcome)) != (ssize_t)sizeof(outcome))
-        outcome.rc = err_set(&outcome.e, ERR_IO, "cannot start a process for ssh");
+    if (outcome.rc == 0 &&
+        fd_read(t->lifeline, &outcome, sizeof(outcome)) != (ssize_t)sizeof(outcome))
+        outcome.rc =
+            err_set(&outcome.e, ERR_IO, "the process that runs ssh has ended unexpectedly");
     if (outcome.rc < 0) {
         tunnel_close(t);
         *e = outcome.e;
@@ -271,6 +276,5 @@ void tunnel_close(struct tunnel *t)
     if (t == NULL)
         return;
     (void)close(t->lifeline);
-    while (t->keeper > 0 && waitpid(t->keeper, NULL, 0) < 0 && errno == EINTR)
-        continue;
+    (void)spawn_wait(&t->keeper);
 }

@@ -7,8 +7,7 @@
 #ifndef SKEP_CTL_CLIENT_TUNNEL_H
 #define SKEP_CTL_CLIENT_TUNNEL_H
 
-#include <sys/types.h>
-
+#include "common/spawn.h"
 #include "ctl/parse/parse.h"
 
 /* `ctl dial-stdio` begins with this text and one digit, its manager's enum client_fitness. Whatever
@@ -18,12 +17,13 @@
 struct tunnel {
     const char *socket; /* unix:///PATH */
     const char *host;   /* the one that was chosen at first */
-    pid_t keeper;
+    struct child keeper;
     int lifeline; /* the keeper ends when this is closed */
 };
 
 /* Connects to the fittest of hosts, which are SSH addresses. ssh asks its questions on the
- * terminal, and prints its errors itself. *ret is in the arena. */
+ * terminal, and prints its errors itself. *ret is in the arena. The keeper is a copy of this
+ * process, so call this before any thread starts. */
 int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **ret,
                 struct err *e) MUST_CHECK;
 /* Keeps the tunnel open for the program that replaces this process. */

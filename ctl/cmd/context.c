@@ -50,7 +50,7 @@ static int context_create(struct ctl *c)
             host = arena_printf(&c->arena, "ssh://%s", host);
         strings_add(&c->arena, &s.hosts, host);
     }
-    if (identity != NULL && hosts_is_ssh(s.hosts.items[0]))
+    if (identity != NULL && hosts_is_ssh(flags_arg(c->flags, 1)))
         return ctl_fail(c,
                         "SSH uses no --identity; leave it out, or write the hosts as HOST[:PORT]");
     int rc = contexts_save(&c->arena, &s, &e);
