@@ -29,7 +29,7 @@ int credential_parse(struct arena *a, const char *line, struct credential *ret, 
     c.roots = strsep(&rest, ";");
     c.chain_and_key = strsep(&rest, ";");
     /* An address with a slash would be a socket or ssh://, where no certificate is used. */
-    if (rest == NULL || rest[0] != '\0' || strchr(c.managers, '/') != NULL)
+    if (c.managers == NULL || rest == NULL || rest[0] != '\0' || strchr(c.managers, '/') != NULL)
         return err_set(e, ERR_INVALID,
                        CREDENTIAL_VARIABLE " is %s: set it to the whole line in the file "
                                            "\"credential\" that 'ctl user create' wrote",
