@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "common/model/compose_rules.h"
 #include "managerd/access/fields.h"
+#include "managerd/access/images.h"
 #include "managerd/access/scope.h"
 #include "managerd/access/specs.h"
 #include "managerd/store/file_versions.h"
@@ -100,9 +101,11 @@ int access_check_request(const struct store *s, const Skep__Grants *grants,
         return scope_has_stack(&c, stack) ? 0
                                           : err_set(e, ERR_NOT_FOUND, "stack %s not found", stack);
     }
+    if (type == &skep__image_put_request__descriptor)
+        return access_check_image(s, grants, ((const Skep__ImagePutRequest *)request)->image, e);
     if (scope_word_is_in(type->short_name,
                          "ServiceCreateRequest NetworkCreateRequest SecretCreateRequest "
-                         "ConfigCreateRequest ImagePutRequest ImagePruneRequest"))
+                         "ConfigCreateRequest"))
         return 0;
     return refuse_change(e);
 }

@@ -9,8 +9,7 @@
 
 /* Checks a request before its control_change_fn runs. Another stack's object is -ERR_NOT_FOUND.
  * A deployer may send the changes of services, networks, secrets and configs, FILE_VERSION_PUT,
- * STACK_ROLLBACK, VOLUME_RELEASE, VOLUME_REMOVE and IMAGE_*. Images have further checks of their
- * own. */
+ * STACK_ROLLBACK, VOLUME_RELEASE, VOLUME_REMOVE and IMAGE_PUT. */
 int access_check_request(const struct store *s, const Skep__Grants *grants,
                          const ProtobufCMessage *request, struct err *e) MUST_CHECK;
 /* Checks the transaction that the control_change_fn has built from the same store. */

@@ -100,8 +100,14 @@ const Skep__Cluster *access_cluster_view(const struct access *who, struct arena 
     view->generation = cluster->generation;
     view->feature_level = cluster->feature_level;
     /* Clients look here to learn whether the cluster can pull an image. */
-    view->registry_logins = cluster->registry_logins;
+    view->registry_logins =
+        arena_array(a, cluster->n_registry_logins + 1, sizeof(Skep__RegistryLogin *));
     view->n_registry_logins = cluster->n_registry_logins;
+    for (size_t i = 0; i < cluster->n_registry_logins; i++) {
+        view->registry_logins[i] = MESSAGE_NEW(a, registry_login);
+        view->registry_logins[i]->registry = cluster->registry_logins[i]->registry;
+        view->registry_logins[i]->updated_at = cluster->registry_logins[i]->updated_at;
+    }
     for (size_t i = 0; i < cluster->n_users; i++) {
         if (strcmp(cluster->users[i]->name, who->name) == 0) {
             view->users = &cluster->users[i];

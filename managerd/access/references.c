@@ -41,6 +41,30 @@ static bool attachment_stays(const struct scope *c, const Skep__NetworkAttachmen
     return false;
 }
 
+/* A task's hostname is one more name in each of its networks. */
+static bool hostname_stays(const Skep__ServiceSpec *old, const Skep__ServiceSpec *spec)
+{
+    const char *hostname = spec->task->container->hostname;
+
+    if (hostname[0] == '\0')
+        return true;
+    if (old == NULL || strcmp(old->task->container->hostname, hostname) != 0)
+        return false;
+    return strstr(hostname, ".Labels") == NULL ||
+           message_equal(&old->annotations->base, &spec->annotations->base);
+}
+
+static int check_overlay(const struct scope *c, const Skep__ServiceSpec *spec,
+                         const Skep__NetworkAttachmentConfig *to, const ProtobufCMessage *network,
+                         struct err *e)
+{
+    int rc = check_owner(c, "task.networks", network, attachment_stays(c, to), e);
+
+    if (rc < 0 || scope_has(c, network) || hostname_stays(c->old, spec))
+        return rc;
+    return scope_refuse("task.container.hostname", "a new hostname in a shared network", e);
+}
+
 int scope_check_networks(const struct scope *c, const Skep__ServiceSpec *spec, struct err *e)
 {
     int rc = 0;
@@ -51,7 +75,7 @@ int scope_check_networks(const struct scope *c, const Skep__ServiceSpec *spec, s
         const Skep__Network *network = (const Skep__Network *)o;
 
         if (network == NULL || network_is_overlay(network->spec))
-            rc = check_owner(c, "task.networks", o, attachment_stays(c, to), e);
+            rc = check_overlay(c, spec, to, o, e);
         else if (strcmp(network->spec->driver->name, "null") != 0)
             rc = scope_refuse("task.networks", "a network that is not an overlay", e);
     }

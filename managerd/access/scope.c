@@ -73,15 +73,21 @@ static bool is_rival(const struct scope *c, const char *stack, const char *name,
     return size >= own_size && size == strlen(stack) && !scope_has_stack(c, stack);
 }
 
-/* Tells whether a stack that is deployed, or granted to anyone, fits the name at least as well. */
+/* Tells whether a stack that has objects, or is granted to anyone, fits the name at least as well.
+ */
 static bool has_rival(const struct scope *c, const char *name, size_t own_size)
 {
+    static const Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_VOLUME,
+                                        SKEP__KIND__KIND_NETWORK, SKEP__KIND__KIND_SECRET,
+                                        SKEP__KIND__KIND_CONFIG };
     const Skep__Cluster *cluster = store_cluster(c->store);
 
-    for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(c->store, o)) {
-        if (is_rival(c, access_stack_label(object_annotations(o)), name, own_size))
-            return true;
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        for (const ProtobufCMessage *o = store_first(c->store, kinds[i]); o != NULL;
+             o = store_next(c->store, o)) {
+            if (is_rival(c, access_stack_of(c->store, o), name, own_size))
+                return true;
+        }
     }
     for (size_t i = 0; cluster != NULL && i < cluster->n_users; i++) {
         const Skep__Grants *grants = cluster->users[i]->deployer;

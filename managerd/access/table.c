@@ -1,9 +1,7 @@
 /* Lists which roles may call each method. */
 #include "managerd/access/access.h"
 #include "managerd/access/changes.h"
-#include "managerd/access/images.h"
 #include "managerd/access/reads.h"
-#include "proto/control.pb-c.h"
 
 enum {
     NO_USER = 0,
@@ -12,13 +10,6 @@ enum {
     DEPLOYER = ACCESS_DEPLOYER,
     ALL = ADMIN | VIEWER | DEPLOYER,
 };
-
-static int check_image_put(const struct access_call *call, struct err *e)
-{
-    const Skep__ImagePutRequest *req = (const Skep__ImagePutRequest *)call->request;
-
-    return access_check_image(call->store, call->who->grants, req->image, e);
-}
 
 /* The change's transaction is checked too, once it is built. */
 static int check_change(const struct access_call *call, struct err *e)
@@ -78,7 +69,7 @@ static const struct access_row rows[] = {
     { M(EXCHANGE_READ),        ALL,              NULL, "engine request", false },
     { M(EXCHANGE_WRITE),       ALL,              NULL, "engine request", false },
     { M(EXCHANGE_CLOSE),       ALL,              NULL, "engine request", false },
-    { M(IMAGE_PUT),            ADMIN | DEPLOYER, check_image_put, "image push", true },
+    { M(IMAGE_PUT),            ADMIN | DEPLOYER, check_change, "image push", true },
     { M(IMAGE_PRUNE),          ADMIN,            NULL, "image prune", true },
 
     /* Administration. */

@@ -348,6 +348,20 @@ TEST(lists_watches_and_events_show_what_the_role_may_see)
     }
 }
 
+TEST(only_an_admin_sees_more_of_a_login_than_its_registry)
+{
+    Skep__Cluster *cluster = NEW(cluster);
+    Skep__RegistryLogin *login = NEW(registry_login);
+
+    login->registry = TEXT("example.com");
+    login->username = login->error = TEXT("private");
+    APPEND(cluster, registry_logins, login);
+    ck_assert(mentions(access_cluster_view(&deployer, &f.arena, cluster), "example.com"));
+    ck_assert(!mentions(access_cluster_view(&deployer, &f.arena, cluster), "private"));
+    ck_assert(!mentions(access_cluster_view(&viewer, &f.arena, cluster), "private"));
+    ck_assert(mentions(access_cluster_view(&admin, &f.arena, cluster), "private"));
+}
+
 static int check(Skep__Method method, const void *request)
 {
     return access_check(&(struct access_call){ f.s, env.who, method, request, &f.arena }, &e);

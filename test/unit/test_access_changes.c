@@ -381,6 +381,37 @@ TEST(what_an_admin_has_deployed_may_stay)
                        LABEL(2, PROJECT_LABEL_SERVICE, "web")));
 }
 
+TEST(a_hostname_takes_no_name_in_a_shared_network)
+{
+    ALLOWED(create(admin, "shop_web", NETWORK "shared" C "hostname=web"));
+    REFUSED(update(deployer, NETWORK "shared" C "hostname=blog_web"), "hostname");
+    ALLOWED(update(deployer, NETWORK "shared" C "hostname=web" C "env[0]=A=1"));
+    ALLOWED(update(admin,
+                   NETWORK "shared" C "hostname={{.Service.Labels.host}}" LABEL(1, "host", "web")));
+    ALLOWED(enter("shop_web"));
+    REFUSED(update(deployer, NETWORK
+                   "shared" C "hostname={{.Service.Labels.host}}" LABEL(1, "host", "blog_web")),
+            "hostname");
+    ALLOWED(update(deployer, NETWORK "shop_one" C "hostname=blog_web"));
+}
+
+TEST(a_stack_without_services_keeps_its_names)
+{
+    add_volume("shop_test_data", "stack=shop_test");
+    REFUSED(add(deployer, METHOD(SECRET_CREATE), "shop_a",
+                "spec.data=x spec.annotations.name=shop_test_password"),
+            "reserved");
+}
+
+/* A plan has no other check than this one. */
+TEST(the_check_of_a_request_covers_images)
+{
+    REFUSED(call(deployer, METHOD(IMAGE_PRUNE), ""), "ask an admin");
+    REFUSED(call(deployer, METHOD(IMAGE_PUT),
+                 "image.name=blog-app:latest image.stack=shop image.reference=" BLOG_IMAGE),
+            "not one of stack shop");
+}
+
 TEST(the_login_of_a_service_stays_with_its_repository)
 {
     ALLOWED(create(admin, "shop_web", C "image=example.net/a:1" C "registry_auth=e30="));
