@@ -21,7 +21,7 @@ m1, w1, w2 = map(json.loads, sys.argv[2].splitlines())
 nodes, empty = sys.argv[3].splitlines(), {'state': 'inactive'}
 def host(ip, **changes):
     return dict(ip=ip, address=ip, new=True, manager=True, agent=True, system='debian12', arch='amd64', systemd=True, busy=[],
-                clock_offset=0, swarm=False, installed=False, listen='', transfer_port='', init_options='') | changes
+                promoted=False, clock_offset=0, swarm=False, installed=False, listen='', transfer_port='', init_options='') | changes
 def faults(**changes):
     hosts = dict(a=host('10.0.0.1') | changes, b=host('10.0.0.2'))
     return problems(hosts, plan(hosts, {}, 'auto'), [])
@@ -71,4 +71,8 @@ same "a node is not judged" "[]" "$(rule 'faults(new=False, swarm=True)')"
 same "public addresses turn encryption on" "[False, False, False, True, True]" \
     "$(rule '[plan(dict(a=host(ip)), {}, "auto")["encrypted"] for ip in "10.0.0.1 100.64.0.1 fd00::1 203.0.113.1 2001:db8::1".split()]')"
 same "an existing cluster gets a warning instead" "['a']" "$(rule 'plan(dict(a=host("203.0.113.1")), m1, "auto")["exposed"]')"
+says "it is refused if encryption was asked for" 'does not encrypt' rule 'problems({}, plan({}, m1, True), [])'
+says "encryption is refused over IPv6" 'need IPv4' rule 'faults(ip="2001:db8::1")'
+says "the path to a worker is probed before its promotion" 2377/tcp \
+    rule 'paths(both := dict(a=host("10.0.0.1", new=False), b=host("10.0.0.2", new=False, promoted=True)), plan(both, m1, "auto"), "a")'
 finish

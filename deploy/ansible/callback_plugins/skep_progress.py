@@ -2,6 +2,7 @@
 
 A step is a named import or include of tasks. A task outside of any is shown when it changes a host.
 """
+import re
 import sys
 from typing import Any
 
@@ -21,7 +22,9 @@ def step_of(task: Any) -> str:
 
 def lines_of(text: Any) -> list[str]:
     parts = text if isinstance(text, list) else [text or ""]
-    return [line for part in parts for line in str(part).splitlines() if line.strip()]
+    lines = [line for part in parts for line in str(part).splitlines() if line.strip()]
+    # A host's output must not control the user's terminal.
+    return [re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", "?", line) for line in lines]
 
 
 def error_of(result: dict[str, Any]) -> list[str]:
@@ -58,6 +61,9 @@ class CallbackModule(CallbackBase):  # type: ignore
         self.say(step_of(task))
 
     def v2_runner_on_ok(self, result: Any) -> None:
+        if result._task.action.startswith("skep_"):
+            for line in lines_of(list(result._result.get("warnings", []))):
+                self.say(f"  {result._host.name}: {line}")
         if result._task.action == "ansible.builtin.debug":
             for item in result._result.get("results", [result._result]):
                 for line in lines_of(item.get("msg")):

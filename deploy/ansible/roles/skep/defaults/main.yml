@@ -16,7 +16,8 @@ skep_report: ""
 # Whether a new cluster encrypts every network. With "auto", it does if a host's address is public.
 skep_encrypt_networks: auto
 # Whether the SSH user joins the group skep, so that `ctl -H ssh://USER@HOST` works. This is equivalent to root access.
-skep_ssh_access: "{{ 'skep' in group_names }}"
+# By default it does, except on the hosts of the groups "managers" and "workers".
+skep_ssh_access: "{{ skep_role_is_open }}"
 # The checks to leave out, of "system", "clock", "swarm", "addresses", "ports" and "network".
 skep_skip_checks: []
 # The package that provides the Docker Engine on hosts without one.

@@ -66,7 +66,10 @@ def plan(hosts: Hosts, cluster: Host, encrypt: Any) -> Plan:
         if name == creator:
             rpc_port = number_in(r"--listen-addr[ =]+\S*:(\d+)(?!\S)", options, rpc_port)
         ports[name] = ports_of(host, rpc_port, data_port, encrypted)
-    return {"encrypted": encrypted, "exposed": public if wanted and not encrypted else [], "ports": ports}
+    # Without a leader, the survey may lack the cluster's settings.
+    unmet = encrypt is True and not encrypted and bool(cluster.get("leader"))
+    return {"encrypted": encrypted, "unmet": unmet, "exposed": public if wanted and not encrypted else [],
+            "ports": ports}
 
 
 def address_problem(name: str, hosts: Hosts) -> str:
@@ -102,11 +105,18 @@ def host_problems(name: str, hosts: Hosts, ports: list[str]) -> dict[str, str]:
         found["ports"] = f"Another program on {name} uses {', '.join(busy)}. Find it with ss -tulpn, and stop it."
     if problem := address_problem(name, hosts):
         found["addresses"] = f"{problem} List each host once, by the IP address for the cluster, or set skep_address."
+    elif ":" in host["ip"] and WIREGUARD_PORTS[0] in ports:
+        found["addresses"] = (f"{name} has the IPv6 address {host['ip']}, but encrypted networks need IPv4. List it by "
+                              "an IPv4 address, or set skep_address. To create a cluster without encryption, "
+                              "use --encrypt-networks=false, or set skep_encrypt_networks to false.")
     return found
 
 
 def problems(hosts: Hosts, planned: Plan, skipped: list[str]) -> list[str]:
     found = []
+    if planned["unmet"]:
+        found.append("The hosts already form a cluster that does not encrypt its networks. Run ctl swarm update "
+                     "--encrypt-networks on a manager, or leave out --encrypt-networks and skep_encrypt_networks.")
     for name, host in hosts.items():
         ports = planned["ports"][name]
         # These become part of a file name on the machine that runs Ansible.
@@ -122,7 +132,7 @@ def paths(hosts: Hosts, planned: Plan, source: str) -> list[dict[str, str]]:
     """Returns what `source` must probe."""
     found = []
     for name, host in hosts.items():
-        if name != source and host["ip"] and (host["new"] or hosts[source]["new"]):
+        if name != source and host["ip"] and (host["new"] or host["promoted"] or hosts[source]["new"]):
             ports = planned["ports"][name]
             for port in ports["control"] + (ports["data"] if hosts[source]["agent"] else []):
                 found.append({"source": source, "target": name, "address": host["ip"], "port": port})

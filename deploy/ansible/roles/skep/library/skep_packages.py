@@ -95,7 +95,9 @@ class Packages:
         if subprocess.run(["dpkg", "--compare-versions", present, "gt", version]).returncode == 0:
             raise Failure(f"A later version of Skep is already installed: {present}. The package has {version}.")
         if present != version:
-            self.apt_install("--no-install-recommends", file)
+            # The package takes the place of skep-client, which apt must therefore remove.
+            removal = ["-o", "APT::Get::Remove=true"] if "skep-client" in installed_versions() else []
+            self.apt_install("--no-install-recommends", "--allow-change-held-packages", *removal, file)
 
     def build(self, archive: Path) -> str:
         """Keeps the tree until the build ends, so that make continues after an interruption."""

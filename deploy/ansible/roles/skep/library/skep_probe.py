@@ -85,7 +85,7 @@ def describe(address: str, now: float) -> Result:
         "systemd": os.path.isdir("/run/systemd/system"),
         "clock_offset": round(offset),
         "swarm": swarm not in ("", "inactive"),
-        "installed": bool(shutil.which("ctl")),
+        "installed": bool(shutil.which("managerd")),
         "identity": os.path.exists("/var/lib/skep/identity/node.pem"),
         "nat": not is_local(address),
         "busy": ports_in_use(),

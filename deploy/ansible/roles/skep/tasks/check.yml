@@ -11,6 +11,7 @@
     settings:
       new: "{{ skep_node.state == 'inactive' or skep_node.state == 'unknown' and not skep_described.host.identity }}"
       manager: "{{ inventory_hostname in skep_chosen }}"
+      promoted: "{{ inventory_hostname in skep_chosen and skep_node.id != '' and not skep_node.manager }}"
       agent: "{{ skep_agent | bool }}"
       address: "{{ skep_address }}"
       ip: "{{ skep_node.advertised | skep_ip or skep_ip }}"

@@ -31,6 +31,7 @@
     mode: "0600"
   vars:
     ansible_become: false
+    ansible_connection: local # the inventory may have an SSH host named localhost
   delegate_to: localhost
   changed_when: false
   when: skep_report != ''

@@ -11,13 +11,15 @@ skep_excluded: "{{ ['managers', 'workers', 'skep'] | select('in', groups) | map(
   | difference(ansible_play_hosts) | sort }}"
 # What the step `start` reported about each host's daemons.
 skep_starts: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, ['skep_started', 'results']))) }}"
+# Whether the inventory leaves this host's role open. It may also use "skep" as the parent of the other two groups.
+skep_role_is_open: "{{ 'managers' not in group_names and 'workers' not in group_names }}"
 # The account that ssh logs in to.
 skep_user: "{{ skep_login.stdout | regex_findall('user=([^ ]+) python=') | last }}"
 # skep_address may also have a port, or name an interface.
 skep_ip: "{{ skep_address | skep_ip or ansible_facts[skep_address.split(':')[0] | replace('-', '_')].ipv4.address | default('') }}"
 # Behind one-to-one NAT, the other hosts must send the containers' traffic to the outer address too.
 skep_address_options: "{{ ['--advertise-addr', skep_address]
-  + (['--data-path-addr', skep_ip] if skep_profile.nat and 'skep' in group_names else []) }}"
+  + (['--data-path-addr', skep_ip] if skep_profile.nat and skep_role_is_open else []) }}"
 # The results of check.yml.
 skep_profiles: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, 'skep_profile'))) }}"
 skep_grows: "{{ skep_profiles.values() | selectattr('new') | list | length > 0 }}"
