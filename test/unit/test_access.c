@@ -3,6 +3,7 @@
 
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "ctl/api/http/revocations.h"
 #include "managerd/access/reads.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
@@ -177,6 +178,18 @@ TEST(a_certificate_never_gets_more_than_its_role)
     /* After a restore, and on a follower that lags, certificates exist that the store lacks. */
     ck_assert_int_eq(role_of(999, ACCESS_ADMIN), -ERR_UNAUTHENTICATED);
     ck_assert_int_eq(role_of(1002, ACCESS_ADMIN), -ERR_NOT_FOUND);
+}
+
+/* The certificate of second 1001 was issued after the backup that this state comes from. */
+TEST(the_api_server_refuses_a_deployer_under_the_name_of_an_admin)
+{
+    ck_assert_int_eq(certify(NULL, false), 0);
+    core.wall_ns += 2 * S;
+    ck_assert_int_eq(certify(NULL, false), 0);
+    ck_assert_int_ge(users_deployers_refused_until(access_user_find(f.s, "ci")), 1001 * S);
+    core.wall_ns = 2000 * S;
+    ck_assert_int_eq(certify(grants_of("shop"), false), 0);
+    ck_assert_int_lt(users_deployers_refused_until(access_user_find(f.s, "ci")), 2000 * S);
 }
 
 TEST(a_recreated_name_does_not_revive_its_certificates)

@@ -12,6 +12,7 @@
 struct refused {
     char *name;
     int64_t until_ns; /* certificates issued after this time are valid */
+    int64_t deployers_until_ns;
 };
 
 struct users {
@@ -23,15 +24,24 @@ struct users {
     struct refused *list;
 };
 
+/* The managers are not told that a certificate is a deployer's. A restored state may have an admin
+ * of the same name, whose rights that certificate must not get. */
+int64_t users_deployers_refused_until(const Skep__User *user)
+{
+    return user->deployer != NULL ? user->refused_until
+                                  : MAX(user->refused_until, user->created_at);
+}
+
 static void take(struct users *u, const Skep__Cluster *cluster)
 {
     struct refused *list = xcalloc(cluster->n_users + 1, sizeof(*list)), *old;
     size_t count = 0, old_count;
 
     for (size_t i = 0; i < cluster->n_users; i++) {
-        if (cluster->users[i]->refused_until != 0)
-            list[count++] = (struct refused){ xstrdup(cluster->users[i]->name),
-                                              cluster->users[i]->refused_until };
+        const Skep__User *user = cluster->users[i];
+
+        list[count++] = (struct refused){ xstrdup(user->name), user->refused_until,
+                                          users_deployers_refused_until(user) };
     }
     (void)pthread_mutex_lock(&u->lock);
     old = u->list;
@@ -44,13 +54,17 @@ static void take(struct users *u, const Skep__Cluster *cluster)
     free(old);
 }
 
-bool users_allowed(struct users *u, const char *name, int64_t issued_ns)
+bool users_allowed(struct users *u, const struct tls_user *user)
 {
     bool allowed = true;
 
     (void)pthread_mutex_lock(&u->lock);
-    for (size_t i = 0; i < u->count; i++)
-        allowed &= strcmp(u->list[i].name, name) != 0 || issued_ns > u->list[i].until_ns;
+    for (size_t i = 0; i < u->count; i++) {
+        const struct refused *r = &u->list[i];
+
+        if (strcmp(r->name, user->name) == 0)
+            allowed &= user->issued_ns > (user->deployer ? r->deployers_until_ns : r->until_ns);
+    }
     (void)pthread_mutex_unlock(&u->lock);
     return allowed;
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/tls/tls.h"
 #include "ctl/client/client.h"
 #include "ctl/client/context.h"
 
@@ -25,7 +26,9 @@ typedef int users_changed_fn(void *ctx, struct context *c, const Skep__Cluster *
  * the process ends. That thread calls changed(). Returns NULL with e set on failure. */
 struct users *users_new(struct context *c, const struct client_options *o,
                         users_changed_fn *changed, void *ctx, struct err *e);
-/* Tells whether the certificate with this name and issue time is not revoked. Thread safe. */
-bool users_allowed(struct users *u, const char *name, int64_t issued_ns);
+/* Tells whether the certificate is not revoked. Thread safe. */
+bool users_allowed(struct users *u, const struct tls_user *user);
+/* Returns the time of issue up to which deployers' certificates of this user's name are refused. */
+int64_t users_deployers_refused_until(const Skep__User *user);
 
 #endif

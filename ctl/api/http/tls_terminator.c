@@ -166,8 +166,7 @@ struct tls_connection {
 static bool is_allowed(const struct tls_connection *l)
 {
     return strcmp(l->root, l->terminator->newest_root) == 0 &&
-           clock_wall_ns() <= l->peer.not_after_ns &&
-           users_allowed(l->terminator->users, l->peer.name, l->peer.issued_ns);
+           clock_wall_ns() <= l->peer.not_after_ns && users_allowed(l->terminator->users, &l->peer);
 }
 
 /* Shuts down the connections whose certificates were revoked, have expired or are of a former root;
