@@ -222,6 +222,9 @@ static void change_in_turn(struct control_work *w)
     struct err e = { 0 };
     int rc = calls_check_rights(in, &who, &e);
 
+    /* Another stack's object is "not found" to the caller, but the attempt is a refusal. */
+    if (rc < 0 && rc != -ERR_UNAVAILABLE && w->confirmed)
+        audit_refuse(in, access_row_find(in->method)->action);
     if (rc == 0 && in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE)
         rc = make_root(in, &env, &e);
     if (in->author[0] != '\0' || in->batch != 0)

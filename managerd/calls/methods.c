@@ -492,7 +492,6 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
     in->reached_at = req->address;
     in->version = req->version[0] != '\0' ? req->version : LEVEL_1_VERSION;
     in->level = MAX(req->feature_level, (uint32_t)LEVEL_1);
-    in->method = req->method;
     take_origin(in, req->origin);
     if (!was_forwarded(req))
         rights_scope_request_id(in);
@@ -532,17 +531,21 @@ static void on_request(struct calls *calls, struct rpc_call *call, const struct 
         rc = check_allowed(method, &caller, enrol_port, &e);
     if (rc == 0)
         rc = check_envelope(calls, req, &e);
-    if (rc < 0) {
-        if (refusal_may_log(&calls->call_logged_ms, loop_now_ms(calls->loop)))
-            log_warn("call.refused", "method=%d from=%s node=%s error=\"%s\"", (int)req->method,
-                     caller.address, caller.node_id, e.message);
-        call_fail(call, rc, &e);
-        return;
-    }
     in = xcalloc(1, sizeof(*in));
     in->owner = calls;
     in->call = call;
     in->caller = caller;
+    in->method = req->method;
+    if (rc < 0) {
+        if (refusal_may_log(&calls->call_logged_ms, loop_now_ms(calls->loop)))
+            log_warn("call.refused", "method=%d from=%s node=%s error=\"%s\"", (int)req->method,
+                     caller.address, caller.node_id, e.message);
+        if (rights_apply_to(&caller))
+            refuse(in, rc, &e);
+        else
+            incoming_fail(in, rc, &e);
+        return;
+    }
     in->has_request_id = req->request_id.len == sizeof(in->request_id);
     if (in->has_request_id)
         memcpy(in->request_id, req->request_id.data, sizeof(in->request_id));

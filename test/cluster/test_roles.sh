@@ -59,6 +59,7 @@ for command in "compose -p bank up -d" "node update --label-add a=b w1" "token c
     read -ra words <<<"$command"
     refuses "not: $command" "$DENIED" ci "${words[@]}"
 done
+refuses "makes no host leave" "only on that host" ci swarm leave
 refuses "gets no join token" "admin" ci swarm join-token worker
 check "an admin grants the port" ctl user update --port 8099 ci
 says "and the stack stays" "^ci deployer blog 8099$" ctl user ls --format '{{.Name}} {{.Role}} {{.Stacks}} {{.Ports}}'
@@ -89,7 +90,7 @@ check "and ends" lab exec client kill "$(cat "$dir/page.pid")"
 
 echo "the audit log"
 for record in "service create blog_web done" "service update blog_web refused" ".*build .*done" "exec blog_web.* done" \
-    "network create blog_more done" "node update m1 refused"; do
+    "network create blog_more done" "node update m1 refused" "service remove bank_db refused" "swarm leave +refused"; do
     eventually 5 "has: $record" recorded "$record"
 done
 chmod a+x "$dir" && chmod a+rw "$dir/api.sock"
