@@ -2,7 +2,7 @@
 # Runs before a package is removed. A removal stops no container, so it names those that go on without an agent.
 set -e
 [ "$1" = remove ] || exit 0
-node=$(ctl --timeout 5s info --format '{{.Swarm.NodeID}}' 2>/dev/null) || node=
+node=$(SKEP_CONTEXT=default ctl --timeout 5s info --format '{{.Swarm.NodeID}}' 2>/dev/null) || node=
 filter=label=com.docker.swarm.node.id${node:+=$node}
 tasks=$(timeout 10 docker ps --filter "$filter" --format 'skep:   {{.Names}}' 2>/dev/null) || tasks=
 [ -z "$node" ] || echo "skep: This host is still the node $node. To remove it, use ctl node rm on a manager."

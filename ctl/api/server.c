@@ -117,7 +117,7 @@ static void init_request(struct http_call *w)
 
     r->registry_auth = http_call_header(w, "X-Registry-Auth");
     r->read_only = listener_of(w)->read_only;
-    r->host_only = listener_of(w)->host_only;
+    r->host_only = listener_of(w)->host_only && s->agent_socket != NULL;
     r->agent_socket = s->agent_socket;
     r->json_cache = s->json_cache;
     r->responses = s->responses;

@@ -82,6 +82,7 @@ int ctl_target_find(struct ctl *c, struct client_options *ret, struct err *e)
 
 int ctl_target_open(struct ctl *c, struct client_options *ret, struct err *e)
 {
+    const char *name = ctl_context_name(c); /* another command may change it during the login */
     struct strings hosts = { 0 };
     int rc = ctl_target_find(c, ret, e);
 
@@ -91,13 +92,17 @@ int ctl_target_open(struct ctl *c, struct client_options *ret, struct err *e)
                               "another host, add --host ssh://USER@HOST.\n");
     if (rc < 0 || !hosts_is_ssh(ret->host))
         return rc;
+    const struct id cluster = contexts_cluster(&c->arena, name);
+
     rc = hosts_parse(&c->arena, ret->host, &hosts, e);
     if (rc == 0 && c->tunnel == NULL)
-        rc = tunnel_open(&c->arena, &hosts, &c->tunnel, e);
+        rc = tunnel_open(&c->arena, &hosts, cluster, &c->tunnel, e);
     if (rc < 0)
         return rc;
+    if (!id_equal(&cluster, &c->tunnel->cluster))
+        contexts_bind(&c->arena, name, c->tunnel->cluster);
     if (strcmp(c->tunnel->host, hosts.items[0]) != 0)
-        contexts_prefer(&c->arena, ctl_context_name(c), c->tunnel->host);
+        contexts_prefer(&c->arena, name, c->tunnel->host);
     ret->name = c->tunnel->host;
     ret->host = c->tunnel->socket;
     return 0;

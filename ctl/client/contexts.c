@@ -14,6 +14,7 @@
 
 #define CONTEXT_FILE "context.json"
 #define PREFERRED_FILE "preferred-host"
+#define CLUSTER_FILE "cluster-id"
 #define CURRENT_FILE "current-context"
 
 enum { NAME_BYTES_MAX = 64, FILE_BYTES_MAX = 64 << 10, OPEN_FOLDERS_MAX = 8 };
@@ -91,6 +92,7 @@ int contexts_save(struct arena *a, const struct saved_context *s, struct err *e)
     json_decref(root);
     if (text == NULL)
         return err_set(e, ERR_INVALID, "the path of the identity is not valid UTF-8");
+    (void)unlink(arena_printf(a, "%s/" CLUSTER_FILE, folder));
     return buf_replace_file(folder, CONTEXT_FILE, arena_printf(a, "%s\n", text), e);
 }
 
@@ -178,6 +180,25 @@ const char *contexts_current(struct arena *a)
         buf_read_file(&text, arena_printf(a, "%s/" CURRENT_FILE, config), NULL) < 0)
         return CONTEXTS_DEFAULT;
     return parse_trimmed(a, buf_str(&text), text.size);
+}
+
+void contexts_bind(struct arena *a, const char *name, struct id cluster)
+{
+    const char *folder = folder_of(a, name, NULL);
+    int rc = folder != NULL ? buf_replace_file(folder, CLUSTER_FILE, cluster.s, NULL) : 0;
+
+    (void)rc; /* a context in a read-only folder works too */
+}
+
+struct id contexts_cluster(struct arena *a, const char *name)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(FILE_BYTES_MAX);
+    const char *folder = folder_of(a, name, NULL);
+    bool known = folder != NULL &&
+                 buf_read_file(&text, arena_printf(a, "%s/" CLUSTER_FILE, folder), NULL) == 0 &&
+                 id_valid(buf_str(&text));
+
+    return id_from_str(known ? buf_str(&text) : "");
 }
 
 void contexts_prefer(struct arena *a, const char *name, const char *host)

@@ -4,6 +4,7 @@
 #ifndef SKEP_CTL_CLIENT_CONTEXTS_H
 #define SKEP_CTL_CLIENT_CONTEXTS_H
 
+#include "common/id.h"
 #include "ctl/parse/parse.h"
 
 /* This name stands for the managerd of this host, and has no folder. */
@@ -32,6 +33,11 @@ struct strings contexts_list(struct arena *a);
 int contexts_use(struct arena *a, const char *name, struct err *e) MUST_CHECK;
 /* Commands call ctl_context_name() of ctl/cli/target.h, which also follows their options. */
 const char *contexts_current(struct arena *a);
+
+/* Binds an SSH context to the cluster that it has reached, until it is saved again. */
+void contexts_bind(struct arena *a, const char *name, struct id cluster);
+/* Returns that cluster, or "". */
+struct id contexts_cluster(struct arena *a, const char *name);
 
 /* Remembers the manager that has answered, so that only one command waits for a dead one. */
 void contexts_prefer(struct arena *a, const char *name, const char *host);

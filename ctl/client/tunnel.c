@@ -24,11 +24,18 @@ enum {
     EXIT_OF_SSH = 255,
 };
 
+/* Where a tunnel may lead. */
+struct destination {
+    const struct strings *hosts;
+    struct id cluster;
+};
+
 /* What the keeper tells its parent after the first attempt. */
 struct outcome {
     int rc;
     struct err e;
     size_t chosen;
+    struct id cluster;
     struct sockaddr_un address;
 };
 
@@ -128,9 +135,34 @@ static int read_greeting(const char *host, struct child *ssh, struct err *e)
                    host);
 }
 
-/* Tries the hosts from *chosen on, and keeps the session with the fittest in *best. */
-static int choose(const struct strings *hosts, size_t *chosen, struct child *best, struct err *e)
+/* Reads the rest of the greeting. A host keeps its SSH key when it moves to another cluster. */
+static int check_cluster(const char *host, int fd, struct id *cluster, struct err *e)
 {
+    struct id its = { 0 };
+    char byte;
+
+    for (size_t i = 0;; i++) {
+        if (i > ID_CHARS || !wait_readable(fd, -1) || fd_read(fd, &byte, 1) != 1)
+            return err_set(e, ERR_PROTO, "Cannot connect to %.80s: it names no cluster", host);
+        if (byte == '\n')
+            break;
+        its.s[i] = byte;
+    }
+    if (cluster->s[0] == '\0')
+        *cluster = its;
+    if (its.s[0] == '\0' || id_equal(cluster, &its))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "%.80s is a manager of another cluster; name the right hosts with 'ctl context "
+                   "create --force'",
+                   host);
+}
+
+/* Tries the hosts from *chosen on, and keeps the session with the fittest in *best. */
+static int choose(struct destination *to, size_t *chosen, struct child *best, struct err *e)
+{
+    const struct strings *hosts = to->hosts;
+    struct err why = { 0 };
     size_t first = *chosen;
     int best_fitness = -1, rc = 0;
 
@@ -141,6 +173,9 @@ static int choose(const struct strings *hosts, size_t *chosen, struct child *bes
         rc = start_ssh(hosts->items[index], hosts->count > 1, &ssh, e);
         if (rc == 0)
             rc = read_greeting(hosts->items[index], &ssh, e);
+        if (rc >= 0 &&
+            check_cluster(hosts->items[index], ssh.pipes[STDOUT_FILENO], &to->cluster, &why) < 0)
+            rc = -why.code;
         if (rc <= best_fitness) {
             end_ssh(&ssh);
             continue;
@@ -150,12 +185,16 @@ static int choose(const struct strings *hosts, size_t *chosen, struct child *bes
         *chosen = index;
         best_fitness = rc;
     }
+    if (why.code != 0 && best_fitness < CLIENT_NO_QUORUM) {
+        end_ssh(best);
+        return err_set(e, why.code, "%s", why.message);
+    }
     return best_fitness >= 0 ? 0 : rc;
 }
 
 /* ---- the keeper ---- */
 
-static void serve(const struct strings *hosts, size_t chosen, struct child *ssh, int listener)
+static void serve(struct destination *to, size_t chosen, struct child *ssh, int listener)
 {
     for (;;) {
         const struct relay_options o = { .from_link = ssh->pipes[STDOUT_FILENO],
@@ -165,12 +204,12 @@ static void serve(const struct strings *hosts, size_t chosen, struct child *ssh,
 
         relay_run(&o);
         end_ssh(ssh);
-        chosen = (chosen + 1) % hosts->count;
+        chosen = (chosen + 1) % to->hosts->count;
         /* The pauses grow, because a host may ban a client whose logins fail quickly. */
         for (int pause_ms = RETRY_MS_MIN;; pause_ms = MIN(2 * pause_ms, RETRY_MS_MAX)) {
             if (!wait_readable(listener, -1))
                 return;
-            if (choose(hosts, &chosen, ssh, NULL) == 0)
+            if (choose(to, &chosen, ssh, NULL) == 0)
                 break;
             (void)wait_readable(-1, pause_ms);
         }
@@ -204,7 +243,7 @@ static int listen_in(char *folder, int fd, struct sockaddr_un *address, struct e
     return 0;
 }
 
-static void keep(const struct strings *hosts)
+static void keep(struct destination to)
 {
     const char *parent = getenv("TMPDIR");
     struct outcome outcome = { 0 };
@@ -217,24 +256,26 @@ static void keep(const struct strings *hosts)
 
     outcome.rc = listen_in(folder, listener, &outcome.address, &outcome.e);
     if (outcome.rc == 0)
-        outcome.rc = choose(hosts, &outcome.chosen, &ssh, &outcome.e);
+        outcome.rc = choose(&to, &outcome.chosen, &ssh, &outcome.e);
+    outcome.cluster = to.cluster;
     if (fd_send_all(LIFELINE, &outcome, sizeof(outcome)) && outcome.rc == 0)
-        serve(hosts, outcome.chosen, &ssh, listener);
+        serve(&to, outcome.chosen, &ssh, listener);
     end_ssh(&ssh);
     (void)unlink(outcome.address.sun_path);
     (void)rmdir(folder);
 }
 
-static void run_keeper(const void *hosts)
+static void run_keeper(const void *to)
 {
     ignore_signals();
-    keep(hosts);
+    keep(*(const struct destination *)to);
     _exit(0);
 }
 
 /* ---- the parent ---- */
 
-int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **ret, struct err *e)
+int tunnel_open(struct arena *a, const struct strings *hosts, struct id cluster,
+                struct tunnel **ret, struct err *e)
 {
     struct tunnel *t = ARENA_NEW(a, struct tunnel);
     struct outcome outcome = { 0 };
@@ -246,7 +287,7 @@ int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **re
                              .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME },
                              .extra_fd = &ends[1],
                              .prepare = run_keeper,
-                             .ctx = hosts };
+                             .ctx = &(struct destination){ hosts, cluster } };
 
     t->lifeline = ends[0];
     outcome.rc = spawn_start(&s, &t->keeper, &outcome.e);
@@ -262,6 +303,7 @@ int tunnel_open(struct arena *a, const struct strings *hosts, struct tunnel **re
     }
     t->socket = arena_printf(a, "unix://%s", outcome.address.sun_path);
     t->host = hosts->items[outcome.chosen];
+    t->cluster = outcome.cluster;
     *ret = t;
     return 0;
 }

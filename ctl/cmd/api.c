@@ -39,8 +39,8 @@ static int execute(struct ctl *c, struct strings *args)
         strings_add(&c->arena, args, "--any-manager");
     if (c->tunnel != NULL)
         tunnel_keep_on_exec(c->tunnel);
-    else if (flags_exists(c->flags,
-                          "agent")) /* an agent of this machine is not the remote host's */
+    /* An agent of this machine may belong to another cluster. */
+    if (c->tunnel == NULL && !o.any_manager && flags_exists(c->flags, "agent"))
         add_option(c, args, "agent", flags_string(c->flags, "agent"));
     add_option(c, args, "timeout",
                arena_printf(&c->arena, "%" PRId64 "ns", flags_duration(c->globals, "timeout")));

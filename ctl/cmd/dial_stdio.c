@@ -8,6 +8,7 @@
 
 #include "common/fd.h"
 #include "ctl/client/client.h"
+#include "ctl/client/objects.h"
 #include "ctl/client/relay.h"
 #include "ctl/client/tunnel.h"
 
@@ -43,7 +44,12 @@ static int dial_stdio(struct ctl *c)
     if (c->client == NULL)
         return ctl_error(c, -e.code, &e);
     enum client_fitness fitness = client_fitness(c->client);
-    const char *greeting = arena_printf(&c->arena, TUNNEL_GREETING "%d", (int)fitness);
+    Skep__InfoResponse *info = NULL;
+
+    if (fitness >= CLIENT_NO_QUORUM && manager_info(ctl_context(c), &info, &e) < 0)
+        return ctl_error(c, -e.code, &e);
+    const char *greeting = arena_printf(&c->arena, TUNNEL_GREETING "%d%s\n", (int)fitness,
+                                        info != NULL ? info->cluster_id : "");
     const struct relay_options relay = {
         .from_link = STDIN_FILENO,
         .to_link = STDOUT_FILENO,

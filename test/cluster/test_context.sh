@@ -21,6 +21,11 @@ says_not "the next command begins with the manager that answered" refused laptop
 says "the context is listed as current" '^prod +true +ssh://m1:1,' laptop ctl context ls
 refuses "ssh checks host keys" 'Host key verification failed' laptop sh -c \
     'mv /run/known_hosts /run/aside; ctl node ls; set -- $?; mv /run/aside /run/known_hosts; exit "$@"'
+check "the context has recorded its cluster" laptop grep -q . /run/config/skep/contexts/prod/cluster-id
+laptop sed -i 's/./0/g' /run/config/skep/contexts/prod/cluster-id
+refuses "it uses no manager of another cluster" 'another cluster' laptop ctl node ls
+laptop ctl context create --force prod m1:1 w1 root@m1
+says "until it is written again" Leader laptop ctl node ls
 
 refuses "swarm leave ignores the current context" 'not running on this host' laptop ctl swarm leave --force
 refuses "it refuses a named context" 'changes one host' laptop ctl --context prod swarm leave --force
