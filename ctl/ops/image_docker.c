@@ -285,7 +285,10 @@ static char **arguments(const struct build *w)
     }
     add_all(a, &argv, "--build-arg=", b->args);
     add_all(a, &argv, "--label=", b->labels);
-    add_all(a, &argv, "", b->options);
+    for (const char *const *option = b->options; option != NULL && *option != NULL; option++) {
+        if (!w->restricted || strncmp(*option, "--cache-from=", strlen("--cache-from=")) != 0)
+            strings_add(a, &argv, *option);
+    }
     strings_add(a, &argv, "--");
     strings_add(a, &argv, is_set(b->context) ? b->context : ".");
     return terminated(a, &argv);

@@ -55,14 +55,16 @@ static int check_container(struct call *c, struct err *e)
 
     if (exchange_find_task(s, ref, a, &c->task, &hidden) == 0)
         revision = store_task_revision(s, c->task);
-    if (revision == NULL || !is_own(c, access_stack_label(revision->spec->annotations)))
+    /* A task keeps its revision when an admin moves its service to another stack. */
+    const char *stack = revision != NULL ? access_stack_of(s, &c->task->base) : "";
+
+    if (revision == NULL || !is_own(c, stack))
         return err_set(e, ERR_NOT_FOUND, "No such container: %.80s", ref);
     if (c->task->node_id[0] == '\0')
         return err_set(e, ERR_PRECONDITION, "task %.80s is on no node yet", ref);
     const Skep__TaskStatus *status = c->task->status;
     const char *id =
         status != NULL && status->container != NULL ? status->container->container_id : "";
-    const char *stack = access_stack_label(revision->spec->annotations);
 
     /* `compose run` attaches before the agent has reported the container's id. */
     task_name(c->task, revision->spec->annotations->name, name);
@@ -118,7 +120,7 @@ static bool is_build_option(const struct call *c, const char *key, const char *v
 {
     static const char *const any_value[] = { "buildargs", "dockerfile", "extrahosts", "forcerm",
                                              "labels",    "nocache",    "platform",   "pull",
-                                             "q",         "shmsize",    "target",     "cachefrom" };
+                                             "q",         "shmsize",    "target" };
 
     for (size_t i = 0; i < ARRAY_LEN(any_value); i++) {
         if (strcmp(key, any_value[i]) == 0)
@@ -130,12 +132,13 @@ static bool is_build_option(const struct call *c, const char *key, const char *v
         return value[0] == '\0' || strcmp(value, "default") == 0 || strcmp(value, "none") == 0;
     if (strcmp(key, "version") == 0 || strcmp(key, "rm") == 0)
         return strcmp(value, "1") == 0;
-    /* Clients also send the options that are not set. */
+    /* Clients also send the options that are not set. An image in "cachefrom" would enter the
+     * cache of other stacks' builds, with whatever history it claims. */
     bool is_limit = strncmp(key, "cpu", 3) == 0 || strncmp(key, "mem", 3) == 0;
-    bool no_ulimits =
-        strcmp(key, "ulimits") == 0 && (strcmp(value, "null") == 0 || strcmp(value, "[]") == 0);
+    bool is_list = strcmp(key, "ulimits") == 0 || strcmp(key, "cachefrom") == 0;
+    bool no_items = is_list && (strcmp(value, "null") == 0 || strcmp(value, "[]") == 0);
 
-    return value[0] == '\0' || no_ulimits || (is_limit && strcmp(value, "0") == 0);
+    return value[0] == '\0' || no_items || (is_limit && strcmp(value, "0") == 0);
 }
 
 /* Allows only the legacy builder, whose options all stand in the query. BuildKit gets its tags and
@@ -379,6 +382,7 @@ int access_open_exchange(const struct engine_access *who, Skep__ExchangeOpenRequ
 {
     struct call c = { .who = who, .open = req };
 
+    *ret = (struct exchange_target){ .container_id = "", .task_id = "" };
     if (req->request == NULL || strlen(req->request->path) > EXCHANGE_HEAD_BYTES_MAX)
         return err_set(e, ERR_INVALID, "request: needs a path of at most %d bytes",
                        EXCHANGE_HEAD_BYTES_MAX);
@@ -393,6 +397,8 @@ int access_open_exchange(const struct engine_access *who, Skep__ExchangeOpenRequ
 
     if (rc == 0)
         rc = exchange_find(who->store, req, who->arena, ret, e);
+    if (c.task != NULL)
+        ret->task_id = c.task->id;
     if (rc < 0)
         return rc;
     if (who->grants != NULL && level_of_node(ret->node) < LEVEL_5)
@@ -400,8 +406,6 @@ int access_open_exchange(const struct engine_access *who, Skep__ExchangeOpenRequ
             e, ERR_PERMISSION,
             "node %.80s: its agent is too old to restrict a deployer's calls; upgrade it",
             object_name(&ret->node->base));
-    if (c.task != NULL)
-        ret->task_id = c.task->id;
     req->request = c.request;
     return 0;
 }

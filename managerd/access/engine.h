@@ -14,7 +14,8 @@ struct engine_access {
 };
 
 /* Finds the target as exchange_find() does, and replaces req->request by what the agent may get.
- * Another stack's container is -ERR_NOT_FOUND, and other refusals are -ERR_PERMISSION. */
+ * Another stack's container is -ERR_NOT_FOUND with ret->task_id set, and other refusals are
+ * -ERR_PERMISSION. */
 int access_open_exchange(const struct engine_access *who, Skep__ExchangeOpenRequest *req,
                          struct exchange_target *ret, struct err *e) MUST_CHECK;
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/engine_route.h"
 #include "common/model/compose_rules.h"
 #include "managerd/store/volume_use.h"
 #include "proto/ca.pb-c.h"
@@ -194,8 +195,10 @@ bool audit_record_exchange(Skep__AuditRecord *r, struct arena *a,
     const char *path = bare_path(a, request->path);
     char *named = container_in(a, path);
     char *call = arena_printf(a, "%s %s", request->method, path);
+    CLEANUP_FREE char *decoded = engine_route_decode(named, strlen(named));
+    char *plain = decoded != NULL ? arena_strdup(a, decoded) : named;
 
-    *ret_container = strcmp(named, "{container}") == 0 ? open->container : named;
+    *ret_container = strcmp(plain, "{container}") == 0 ? open->container : plain;
     if (request->archive != NULL) {
         r->action = (char *)(request->archive->restore ? "volume write" : "volume read");
         r->object = request->archive->volume;

@@ -7,6 +7,7 @@
 #include "common/hash.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "managerd/access/access.h"
 #include "managerd/audit/attempts.h"
 #include "managerd/audit/record.h"
 #include "managerd/calls/internal.h"
@@ -166,6 +167,14 @@ static char *method_words(struct incoming *in)
     return words;
 }
 
+/* A deployer's call goes to the task that it names, whichever node it names besides. */
+static bool ignores_node(struct incoming *in, const struct store *s, const char *container)
+{
+    const Skep__User *user = access_user_find(s, in->caller.user.name);
+
+    return user != NULL && user->deployer != NULL && container[0] != '\0';
+}
+
 static bool describe_exchange(struct incoming *in, const struct store *s, bool refused,
                               Skep__AuditRecord *r)
 {
@@ -175,6 +184,10 @@ static bool describe_exchange(struct incoming *in, const struct store *s, bool r
 
     if (!audit_record_exchange(r, &in->arena, &open, &container) && !refused)
         return false;
+    if (ignores_node(in, s, container)) {
+        open.node = (char *)"";
+        open.container = container;
+    }
     if (exchange_find(s, &open, &in->arena, &to, NULL) < 0)
         return true;
     r->detail = arena_printf(&in->arena, "on %s%s%s", object_name(&to.node->base),

@@ -27,14 +27,15 @@ void exchange_calls_init(struct calls *calls)
 static struct exchange_call call_of(struct incoming *in, const struct core_env *env)
 {
     const struct caller *c = &in->caller;
-    /* An API server on the local socket attends once for all its users, and shows them no ids. */
-    bool user = !c->local && c->user.name[0] != '\0';
+    bool user = c->user.name[0] != '\0';
+    /* An API server only names its users. It attends once for all, and shows them no ids. */
+    bool has_certificate = c->user.not_after_ns != 0;
 
     return (struct exchange_call){ .env = env,
                                    .node_id = c->node_id,
                                    .operator= c->local || c->manager || user,
                                    .call = in,
-                                   .user = user ? c->user.name : NULL };
+                                   .user = has_certificate ? c->user.name : NULL };
 }
 
 /* Finds the target, and reduces the request to what the caller's role allows. */
@@ -51,8 +52,7 @@ static int find_allowed(struct incoming *in, Skep__ExchangeOpenRequest *req,
         return exchange_find(s, req, &in->arena, ret, e);
     rc = access_open_exchange(&(struct engine_access){ s, &in->arena, who.grants }, req, ret, e);
     /* Another stack's container looks absent to the caller, but the attempt is a refusal. */
-    if (rc == -ERR_NOT_FOUND && req->container[0] != '\0' &&
-        exchange_find(s, req, &in->arena, ret, NULL) == 0)
+    if (rc == -ERR_NOT_FOUND && ret->task_id[0] != '\0')
         audit_refuse(in, NULL);
     return rc;
 }

@@ -13,6 +13,7 @@ docker_as() { lab exec client env DOCKER_CERT_PATH="$dir/$1" timeout 120 docker 
 docker_as_root() { lab exec m1 docker -H "unix://$dir/api.sock" "$@"; }
 audit() { ctl audit --user ci --format '{{.Source}} {{.Action}} {{.Object}} {{.Result}}'; }
 recorded() { audit | tee /dev/stderr | grep -cE "^${laptop}[:0-9]* $1"; }
+grep_audit() { ctl audit --stack "$1" | grep "$2"; }
 runs() { ci compose exec -T web cat /version | grep -x "$1"; }
 # shellcheck disable=SC2016 # the inner shell expands it
 WITH_PID='echo $$ >"$0"; exec "$@"'
@@ -76,6 +77,13 @@ refuses "but enters no other task" "no such" docker_as ci exec bank_db.1 true
 refuses "starts no container" "$DENIED" docker_as ci run --rm busybox true
 refuses "and changes no node" "$DENIED" docker_as ci node update --label-add a=b m1
 says_not "it gets no join token" SWMTKN docker_as ci swarm join-token -q worker
+refuses "the path of a node hides other tasks too" "No such container" lab exec client curl -sS --noproxy '*' --fail-with-body \
+    --cacert "$dir/ci/ca.pem" --cert "$dir/ci/cert.pem" --key "$dir/ci/key.pem" "https://$manager:2376/node/m1/containers/bank_db.1/archive"
+eventually 5 "and that is recorded for their stack" grep_audit bank "cp from .*refused"
+lab exec m1 sh -c "$WITH_PID" "$dir/far.pid" ctl --host "$manager" api --listen tcp://0.0.0.0:2380 &>"$dir/far.log" &
+eventually 10 "a server that reaches its manager by TLS carries an exec" lab exec client env DOCKER_CERT_PATH="$dir/ada" \
+    timeout 20 docker --tlsverify -H "tcp://$manager:2380" exec bank_db.1 true
+check "and ends" lab exec m1 kill "$(cat "$dir/far.pid")"
 
 echo "the page"
 in_ci sh -c "$WITH_PID" "$dir/page.pid" ctl ui --write --listen 127.0.0.1:8399 >"$dir/address" 2>/dev/null &

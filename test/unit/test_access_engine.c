@@ -19,6 +19,7 @@
 static struct fixture f;
 static Skep__Grants *grants;
 static Skep__ExchangeOpenRequest *req;
+static struct exchange_target to;
 
 static void add_service(const char *name, const char *stack, const char *container,
                         const char *more)
@@ -79,7 +80,6 @@ static int open_as(const Skep__Grants *as, const char *method, const char *path,
 {
     const struct engine_access who = { f.s, &f.arena, as };
     const char *mark = strpbrk(path, "$!");
-    struct exchange_target to;
 
     if (mark != NULL)
         path = arena_printf(&f.arena, "%.*s%s" HALF "%s", (int)(mark - path), path,
@@ -128,6 +128,8 @@ static const struct {
     { NO, NO, "POST", "/build?t=$&t=nginx", "" },
     { NO, NO, "POST", "/build?t=!", "" },
     { NO, NO, "POST", "/build?version=2", "" },
+    { YES, NO, "POST", "/build?cachefrom=%5B%5D", "" },
+    { NO, NO, "POST", "/build?cachefrom=%5B%22x%22%5D", "" },
     { NO, NO, "POST", "/build?remote=x", "" },
     { NO, NO, "POST", "/grpc", "" },
     { NO, NO, "POST", "/session", "" },
@@ -180,6 +182,27 @@ TEST(the_agent_gets_only_what_was_checked)
     ck_assert_str_eq(req->request->headers[0]->value, "application/json");
     grants->n_stacks = 0;
     ck_assert_int_eq(open_as(grants, "POST", "/exec/1/start", ""), NO);
+    fixture_deinit(&f);
+}
+
+TEST(a_hidden_task_is_told_from_an_absent_one)
+{
+    begin();
+    ck_assert_int_eq(open_as(grants, "POST", "/containers/bbbb/exec", ""), HIDDEN);
+    ck_assert_pstr_eq(to.task_id, "bbbb");
+    ck_assert_int_eq(open_as(grants, "POST", "/containers/dddd/exec", ""), HIDDEN);
+    ck_assert_pstr_eq(to.task_id, "");
+    fixture_deinit(&f);
+}
+
+TEST(running_tasks_follow_their_service_to_another_stack)
+{
+    begin();
+    Skep__Service *s = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, "shop_web");
+
+    spec_set(&s->spec->base, &f.arena, "annotations.labels[0].value=blog");
+    ck_assert_int_eq(fixture_update(&f, s), 0);
+    ck_assert_int_eq(open_as(grants, "POST", "/containers/aaaa/exec", ""), HIDDEN);
     fixture_deinit(&f);
 }
 

@@ -254,6 +254,8 @@ static const struct {
     { "POST", "/containers/{container}/exec", "exec|web.1|" },
     { "POST", "/v1.41/containers/abc/exec", "exec|abc|" },
     { "GET", "/containers/abc/archive?path=/hidden/json", "cp from|abc|" },
+    { "POST", "/containers/%7Bcontainer%7D/exec", "exec|web.1|" },
+    { "POST", "/containers/%61bc/kill", "engine call|abc|POST /containers/ID/kill" },
     { "PUT", "/containers/abc/archive", "cp to|abc|" },
     { "GET", "/containers/abc/%61rchive", "engine call|abc|GET /containers/ID/%61rchive" },
     { "POST", "/build?buildargs=hidden", "build||" },
