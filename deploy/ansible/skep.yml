@@ -10,7 +10,5 @@
   become: true
   gather_facts: false # the role gathers them, and explains a failure
   any_errors_fatal: true # do not continue with only some of the managers
-  environment:
-    SKEP_CONTEXT: default # root's current context on a host may name another cluster
   roles:
     - skep
