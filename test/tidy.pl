@@ -126,6 +126,7 @@ sub check_layers {
             if $folder ne $own && $to !~ /^(common|agentd)$/ && $folder !~ m{^managerd/(store|cron)$}
             && "$own <- $inc" !~ m{^managerd/(backups|control|problems) <- managerd/volumes/plan\.h$}
             && "$own <- $folder" !~ m{^managerd/(control|exchange|logs|plan) <- managerd/access$}
+            && "$own <- $inc" ne 'managerd/access <- managerd/exchange/exchanges.h' # it finds a call's target
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
             && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings)\.h$}
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
