@@ -157,7 +157,7 @@ part_deployer() {
     local command
     check "create a deployer" ctl user create ci --role deployer --stack shop --port 8080 --expires 1h -o ../ci
     laptop 'echo "# second release" >>app/api.py'
-    check "its script updates the shop" as_deployer 'ctl compose up -d'
+    check "its script updates the shop" as_deployer 'ctl compose up -d --build'
     says "the new code runs" 'second release' as_deployer 'ctl exec shop_api.1 tail -n 1 api.py'
     check "the shop takes orders" order 10.78.0.2
     for command in 'node update --availability drain h1' 'token create' 'user create boss -o ../boss' 'cluster backup ../backup' \
