@@ -17,12 +17,13 @@
 static const char *const files[] = { "SSH_PRIVATE_KEY", "SSH_KNOWN_HOSTS", "CA_CERTIFICATE",
                                      "GOOGLE_CREDENTIALS" };
 
-/* ssh closes the descriptors that it inherits, so it opens those of restic. */
+/* ssh closes the descriptors that it inherits, so it opens those of restic. Its messages bypass
+ * restic, which may exit before it has passed them on. */
 #define SSH_COMMAND                                                                                \
     "sh -c 'exec ssh -F none -i /proc/$PPID/fd/3 -o UserKnownHostsFile=/proc/$PPID/fd/4 "          \
     "-o GlobalKnownHostsFile=/dev/null -o StrictHostKeyChecking=yes -o UpdateHostKeys=no "         \
     "-o BatchMode=yes -o IdentitiesOnly=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 "       \
-    "-s %s sftp'"
+    "-s %s sftp 2>>/proc/$PPID/fd/2'"
 
 struct launch {
     const struct restic_command *command;
