@@ -225,7 +225,7 @@ static const struct newer {
 #define PACKED(text) text, sizeof(text) - 1
     { "a field of the transaction", PACKED("\x78\x01") },
     { "another action", PACKED("\x0a\x02\x4a\x00") },
-    { "another kind of object", PACKED("\x0a\x04\x1a\x02\x7a\x00") },
+    { "another kind of object", PACKED("\x0a\x05\x1a\x03\xd2\x02\x00") },
     { "such an object removed", PACKED("\x0a\x04\x32\x02\x08\x2a") },
     { "a field of a task's change", PACKED("\x0a\x04\x2a\x02\x48\x01") },
     { "another desired state", PACKED("\x0a\x05\x2a\x03\x10\xab\x04") },
