@@ -7,6 +7,7 @@
 #include "ctl/cli/target.h"
 #include "ctl/client/contexts.h"
 #include "ctl/client/hosts.h"
+#include "ctl/cmd/provision.h"
 #include "ctl/show/output.h"
 
 static const struct column columns[] = {
@@ -55,6 +56,8 @@ static int context_create(struct ctl *c)
                         "SSH uses no --identity; leave it out, or write the hosts as HOST[:PORT]");
     int rc = contexts_save(&c->arena, &s, &e);
 
+    if (rc == 0)
+        rc = provision_forget_hosts(c, s.name, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s\n", s.name);

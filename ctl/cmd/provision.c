@@ -176,6 +176,26 @@ static int open_saved_context(struct provision *p, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "%s", path_of(p, FILE_HOSTS)) : add_arguments(p, e);
 }
 
+int provision_forget_hosts(struct ctl *c, const char *context, struct err *e)
+{
+    const char *folder = NULL;
+    int rc = contexts_make_folder(&c->arena, context, &folder, e);
+
+    if (rc < 0)
+        return rc;
+    const char *list = arena_printf(&c->arena, "%s/" FILE_HOSTS, folder);
+    const char *aside = arena_printf(&c->arena, "%s.former", list);
+
+    (void)unlink(arena_printf(&c->arena, "%s/" FILE_INVENTORY, folder));
+    if (rename(list, aside) < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "rename %.150s", list);
+    (void)fprintf(c->err,
+                  "The list of hosts for 'ctl cluster add' and 'upgrade' was moved to %s. If the "
+                  "cluster is the same, rename it to \"" FILE_HOSTS "\".\n",
+                  aside);
+    return 0;
+}
+
 /* ---- the playbook ---- */
 
 static int write_lines(const struct provision *p, const char *file, struct strings *lines,

@@ -1,4 +1,4 @@
-/* Declares what `cluster upgrade` shares with `cluster create` and `cluster add`. */
+/* Declares what other commands share with `cluster create` and `cluster add`. */
 #ifndef SKEP_CTL_CMD_PROVISION_H
 #define SKEP_CTL_CMD_PROVISION_H
 
@@ -11,5 +11,7 @@
 
 /* Upgrades the hosts of the current context. Returns the exit status. */
 int provision_upgrade(struct ctl *c);
+/* Sets a context's list of hosts aside, because its new managers may be of another cluster. */
+int provision_forget_hosts(struct ctl *c, const char *context, struct err *e) MUST_CHECK;
 
 #endif
