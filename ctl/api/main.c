@@ -17,6 +17,7 @@
 #include "ctl/api/http/limits.h"
 #include "ctl/api/http/tls_terminator.h"
 #include "ctl/api/ui_server.h"
+#include "ctl/client/credential.h"
 
 enum { CHECK_S = 10, CHECKS_PER_RENEWAL = 6, HEAP_STEP_BYTES = 4 << 20 };
 
@@ -180,6 +181,7 @@ int main(int argc, char **argv)
 
     /* Disables core dumps: the server handles keys, tokens and secrets. */
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    (void)credential_take_variable();
     (void)setvbuf(stderr, NULL, _IOLBF, 0); /* a line of the log is one write */
     if (flags_parse(f, argc - 1, argv + 1, FLAGS_MIXED, &e) == 0 &&
         log_level_parse(flags_string(f, "log-level"), &level) == 0) {

@@ -413,7 +413,7 @@ static char *environment(const char *name)
  * secret is missing must not continue with the rights of its host. */
 static int apply_credential(struct ctl *c, struct err *e)
 {
-    const char *line = getenv(CREDENTIAL_VARIABLE);
+    const char *line = credential_take_variable();
     struct credential credential;
 
     if (line == NULL || flags_given(c->globals, "identity"))

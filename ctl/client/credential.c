@@ -9,6 +9,8 @@
 
 #define PREFIX "SKEPUSER-1-"
 
+static char *taken_line;
+
 /* Each part ends with a semicolon, so a line that was cut short is recognized. */
 char *credential_format(struct arena *a, const struct credential *c)
 {
@@ -38,12 +40,33 @@ int credential_parse(struct arena *a, const char *line, struct credential *ret, 
     return 0;
 }
 
+const char *credential_take_variable(void)
+{
+    const char *line = getenv(CREDENTIAL_VARIABLE);
+
+    free(taken_line);
+    taken_line = line != NULL ? xstrdup(line) : NULL;
+    (void)unsetenv(CREDENTIAL_VARIABLE);
+    return taken_line;
+}
+
+const char *const *credential_environment(struct arena *a, const char *identity)
+{
+    struct strings env = { 0 };
+
+    for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
+        strings_add(a, &env, *entry);
+    if (taken_line != NULL && identity != NULL && strcmp(identity, CREDENTIAL_IN_VARIABLE) == 0)
+        strings_add(a, &env, arena_printf(a, CREDENTIAL_VARIABLE "=%s", taken_line));
+    LIST_ADD(a, env.count, env.items, NULL);
+    return (const char *const *)env.items;
+}
+
 static int read_variable(struct buf *roots, struct buf *chain_and_key, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const char *line = getenv(CREDENTIAL_VARIABLE);
     struct credential c = { "", "", "" };
-    int rc = credential_parse(&a, line != NULL ? line : "", &c, e);
+    int rc = credential_parse(&a, taken_line != NULL ? taken_line : "", &c, e);
 
     if (rc < 0)
         return rc;

@@ -21,6 +21,11 @@ char *credential_format(struct arena *a, const struct credential *c);
 /* Ignores white space around the line. The error never quotes it. */
 int credential_parse(struct arena *a, const char *line, struct credential *ret,
                      struct err *e) MUST_CHECK;
+/* Takes the variable out of the environment, so that no child program inherits the key. Returns its
+ * value, or NULL. Call it before any thread starts. */
+const char *credential_take_variable(void);
+/* Returns the environment for a skep-api that gets this value of --identity, which may be NULL. */
+const char *const *credential_environment(struct arena *a, const char *identity);
 /* Fills the two buffers from a value of --identity. */
 int credential_read(const char *identity, struct buf *roots, struct buf *chain_and_key,
                     struct err *e) MUST_CHECK;

@@ -9,6 +9,7 @@
 
 #include "common/spawn.h"
 #include "ctl/cli/target.h"
+#include "ctl/client/credential.h"
 #include "ctl/client/tunnel.h"
 
 static void add_option(struct ctl *c, struct strings *args, const char *name, const char *value)
@@ -48,7 +49,7 @@ static int execute(struct ctl *c, struct strings *args)
 
     memcpy(argv, args->items, args->count * sizeof(*argv));
     argv[args->count] = NULL;
-    (void)execv(server, argv);
+    (void)execve(server, argv, (char *const *)credential_environment(&c->arena, o.identity_dir));
     return ctl_fail(c, "cannot run %s: %s", server, strerror(errno));
 }
 

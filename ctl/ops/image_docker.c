@@ -15,6 +15,7 @@
 #include "common/buf.h"
 #include "common/fd.h"
 #include "common/spawn.h"
+#include "ctl/client/credential.h"
 #include "ctl/ops/program.h"
 
 enum {
@@ -224,7 +225,9 @@ static int start_server(const struct build *w, struct child *ret, struct err *e)
         arena_printf(a, "--timeout=%" PRId64 "ns", o.timeout_ns),
         NULL,
     };
-    const struct spawn s = { .argv = args, .streams = { SPAWN_NULL, SPAWN_SAME, SPAWN_SAME } };
+    const struct spawn s = { .argv = args,
+                             .env = credential_environment(a, o.identity_dir),
+                             .streams = { SPAWN_NULL, SPAWN_SAME, SPAWN_SAME } };
 
     return program != NULL ? spawn_start(&s, ret, e) : -e->code;
 }

@@ -47,6 +47,8 @@ echo two >"$dir/blog/version"
 check "updates" ci compose up -d --build
 check "runs a command" runs two
 says "reads logs" "started two" ci compose logs web
+printf '#!/bin/sh\necho "ssh got ${SKEP_CREDENTIAL-nothing}" | cut -c -15 >&2\n' >"$dir/ssh" && chmod +x "$dir/ssh"
+refuses "passes the variable to no other program" "ssh got nothing" in_ci sh -c "PATH=$dir:\$PATH ctl -H ssh://m1 node ls"
 check "rolls back" ci stack rollback blog
 eventually 20 "to the first build" runs one
 same "sees only its own services" blog_web "$(ci service ls --format '{{.Name}}')"
