@@ -211,6 +211,7 @@ tests=()
 for f; do
     [ -e "$f" ] || f=$here/$f
     [ -e "$f" ] || { echo "no such test: $f" >&2; exit 2; }
+    [[ $(header seconds "$f") =~ ^[1-9][0-9]*$ ]] || { echo "$f needs a line '# seconds: N' with its expected duration" >&2; exit 2; }
     tests+=("$f")
 done
 for f in "${tests[@]}"; do
