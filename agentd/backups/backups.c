@@ -80,11 +80,6 @@ int backup_fetch_image(struct backup_job *job, struct err *e)
     return ask(job->thread, NULL, e);
 }
 
-const struct engine_paths *backup_engine_paths(const struct backup_job *job)
-{
-    return &job->thread->engine_paths;
-}
-
 int backup_cancel_fd(const struct backup_job *job)
 {
     return job->thread->cancel_fd;
@@ -100,6 +95,8 @@ static void *thread_main(void *arg)
     struct backup_thread *t = arg;
     struct err e = { 0 };
 
+    for (struct backup_job *job = t->first; job != NULL; job = job->next)
+        job->engine_paths = &t->engine_paths;
     if (is_upload(t->first))
         backup_upload(t->first);
     else

@@ -23,6 +23,7 @@ struct backup_job {
     Skep__BackupJobStatus status; /* backup_end() sets the state, the error and retry */
     struct backup_job *next;      /* of the uploads that are copied under one pause */
     struct backup_thread *thread;
+    const struct engine_paths *engine_paths; /* of its thread */
     atomic_bool canceled;
     uint64_t until_ms; /* not 0: when restic is given up */
 };
@@ -48,7 +49,6 @@ int backup_volumes(struct backup_job *job, struct volumes_request q, struct volu
                    struct err *e);
 /* Gets the job's image from another node, unless the engine has it. */
 int backup_fetch_image(struct backup_job *job, struct err *e) MUST_CHECK;
-const struct engine_paths *backup_engine_paths(const struct backup_job *job);
 /* Returns a descriptor that becomes readable when a job of this thread is canceled. */
 int backup_cancel_fd(const struct backup_job *job);
 

@@ -66,7 +66,7 @@ int backup_check_path(const struct backup_job *job, const char *path, struct err
                        "%.100s contains the repository; move the repository, or leave the folder "
                        "out with --backup-volume PATH=off",
                        job->item->name);
-    if (!executor_guards(&host, backup_engine_paths(job), path))
+    if (!executor_guards(&host, job->engine_paths, path))
         return 0;
     return err_set(e, ERR_PERMISSION,
                    "%.100s gives access to the engine or the agent, which needs "

@@ -4,7 +4,7 @@
  * 1. Data that has been quiet for a while is read in place, and counts if it stays unchanged.
  * 2. The data is copied, the copy is corrected during a pause, and then it is read.
  * 3. Without room for a copy, the data is read in place, and its changes again during a pause. */
-#include "agentd/volumes/copy/internal.h"
+#include "agentd/volumes/copy/capture.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,70 +21,6 @@
 #include "common/text.h"
 
 enum { QUIET_MS_DEFAULT = 60 * 1000, IN_PLACE_PAUSE_MS = 60 * 1000 };
-
-struct capture {
-    struct volumes_job job;
-    const struct volumes_capture *q;
-    struct volumes_source **sources; /* those that can be read */
-    size_t count;
-    struct mirror *mirror;
-    json_t *local_volumes; /* NULL if all sources are volumes */
-};
-
-/* ---- the containers to pause ---- */
-
-/* Tells whether one of two paths lies within the other. */
-static bool overlap(const char *a, const char *b)
-{
-    return bind_path_below(a, b) != NULL || bind_path_below(b, a) != NULL;
-}
-
-/* A volume may bind a folder of the host, which only the volume's options show. */
-static const char *host_path(const struct capture *c, const json_t *mount)
-{
-    const json_t *volumes = docker_json_get(c->local_volumes, "Volumes");
-
-    for (size_t i = 0; i < json_array_size(volumes); i++) {
-        const json_t *volume = json_array_get(volumes, i);
-        const json_t *options = docker_json_get(volume, "Options");
-
-        if (strcmp(docker_json_str(volume, "Name"), docker_json_str(mount, "Name")) == 0 &&
-            strstr(docker_json_str(options, "o"), "bind") != NULL)
-            return docker_json_str(options, "device");
-    }
-    return docker_json_str(mount, "Source");
-}
-
-static bool reaches(const struct capture *c, const json_t *mount, const struct volumes_source *s)
-{
-    if (s->is_volume)
-        return strcmp(docker_json_str(mount, "Name"), s->name) == 0;
-    CLEANUP_ARENA struct arena arena = { 0 };
-    const char *from = host_path(c, mount);
-
-    if (from[0] != '/')
-        return false;
-    from = bind_path_normalize(&arena, from);
-    /* The path of the mount is not resolved, because it may lead to a dead file system. */
-    CLEANUP_FREE char *real_name = realpath(s->name, NULL);
-
-    return overlap(from, s->name) || (real_name != NULL && overlap(from, real_name));
-}
-
-bool capture_is_written_by(const struct capture *c, const json_t *container)
-{
-    const json_t *mounts = docker_json_get(container, "Mounts");
-
-    for (size_t i = 0; i < json_array_size(mounts); i++) {
-        const json_t *mount = json_array_get(mounts, i);
-
-        for (size_t k = 0; k < c->count; k++) {
-            if (docker_json_bool(mount, "RW") && reaches(c, mount, c->sources[k]))
-                return true;
-        }
-    }
-    return false;
-}
 
 /* ---- the sources ---- */
 
@@ -361,7 +297,7 @@ static int check_inner_mounts(struct capture *c, const struct volumes_source *s,
             const json_t *mount = json_array_get(mounts, k);
 
             if (docker_json_bool(mount, "RW"))
-                rc = check_inner_mount(s, host_path(c, mount), e);
+                rc = check_inner_mount(s, capture_host_path(c, mount), e);
         }
     }
     return rc;

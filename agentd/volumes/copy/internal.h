@@ -286,7 +286,7 @@ int identity_write(const struct volumes_job *job, const char *data, const char *
 int identity_mark(struct volumes_job *job, struct err *e);
 int identity_survey(struct volumes_job *job, struct err *e);
 
-/* ---- capture.c and mirror.c ---- */
+/* ---- capture_writers.c and mirror.c ---- */
 
 /* Takes an entry of the engine's list of containers. */
 bool capture_is_written_by(const struct capture *c, const json_t *container);
