@@ -499,6 +499,24 @@ static void start_services(struct pass *p)
     }
 }
 
+/* Leaves the copies that this run could not discard to managerd/volumes, which removes them when
+ * their nodes are back. Returns false if the transaction had no room for all of them. */
+static bool record_leftovers(struct pass *p)
+{
+    const Skep__BackupStep *step;
+
+    for (size_t at = 0; (step = next_step(p, ACTION(DISCARD), &at)) != NULL;) {
+        const Skep__BackupStep *activation = data_step(p, ACTION(ACTIVATE), step->copy_id);
+
+        if (step->state == STATE(DONE) || (activation != NULL && activation->state == STATE(DONE)))
+            continue;
+        if (store_tx_full(p->tx))
+            return false;
+        restore_record_leftover(p->env, p->arena, step, p->tx);
+    }
+    return true;
+}
+
 static void end_run(struct pass *p)
 {
     Skep__BackupRun *run = p->run;
@@ -539,6 +557,6 @@ void restore_advance(const struct core_env *env, struct arena *a, Skep__BackupRu
         return;
     settle_data(&p);
     start_services(&p);
-    if (!has_open(&p, ACTION(DISCARD)) && !has_open(&p, ACTION(START)))
+    if (!has_open(&p, ACTION(DISCARD)) && !has_open(&p, ACTION(START)) && record_leftovers(&p))
         end_run(&p);
 }

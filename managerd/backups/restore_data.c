@@ -122,3 +122,30 @@ const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct
         store_tx_create(tx, &v.base);
     return former;
 }
+
+void restore_record_leftover(const struct core_env *env, struct arena *a,
+                             const Skep__BackupStep *step, struct store_tx *tx)
+{
+    const Skep__Volume *old = restore_volume_of(env->store, step);
+    const Skep__Node *node = store_node(env->store, step->node_id);
+
+    if (old == NULL || node == NULL)
+        return;
+    for (size_t i = 0; i < old->n_copies; i++) {
+        if (strcmp(old->copies[i]->id, step->copy_id) == 0)
+            return;
+    }
+    Skep__Volume v = *old;
+    Skep__VolumeHost host = volume_host_of(node);
+    Skep__VolumeCopy *copy = volume_add_copy(env, a, &v, &host);
+
+    copy->id = step->copy_id;
+    /* An incoming copy would be kept for a failover if the volume were lost. */
+    copy->role = SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
+    copy->identity = step->copy_id;
+    copy->generation = 1;
+    copy->size_bytes = step->snapshot->size_bytes;
+    copy->taken_at = step->snapshot->taken_at;
+    copy->removing = true;
+    store_tx_update(tx, &v.base, old->meta->version, 0);
+}

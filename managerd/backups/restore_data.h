@@ -12,6 +12,9 @@ const Skep__Volume *restore_volume_of(const struct store *s, const Skep__BackupS
  * the copy with that data, or NULL. */
 const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct arena *a,
                                               const Skep__BackupStep *step, struct store_tx *tx);
+/* Records the step's fetched copy as one that its node is to remove, if the data has a Volume. */
+void restore_record_leftover(const struct core_env *env, struct arena *a,
+                             const Skep__BackupStep *step, struct store_tx *tx);
 /* Adds a text to a list in the arena, unless it is there. */
 void restore_list_add(struct arena *a, char ***list, size_t *count, const char *text);
 

@@ -369,3 +369,22 @@ TEST(a_mixed_group_is_not_continued_from_a_backup_that_lacks_a_part)
     ck_assert_int_eq(plan("volume=data run_id=run3"), -ERR_PRECONDITION);
     ck_assert_int_eq(plan("volume=data run_id=run1"), 0);
 }
+
+TEST_LOOP(a_fetched_copy_that_was_not_discarded_is_recorded_for_removal, 0, 2)
+{
+    begin();
+    succeed(FETCHED);
+    if (_i == 0)
+        change(SKEP__KIND__KIND_NODE, "n0", "status.state=NODE_DOWN");
+    else
+        run->cancelled = true;
+    advance();
+    ck_assert(_i == 0 || end_job(ACTION(DISCARD), STATE(FAILED)));
+    succeed(ALL);
+    const Skep__Volume *v = volume_first_named(f.s, "data");
+
+    ck_assert_uint_eq(v->n_copies, 1);
+    ck_assert_str_eq(v->copies[0]->id, run->steps[0]->copy_id);
+    ck_assert(v->copies[0]->removing && !v->copies[0]->in_engine);
+    ck_assert_uint_eq(volume_first_named(f.s, "wal")->n_copies, _i == 0 ? 1 : 0);
+}
