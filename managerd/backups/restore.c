@@ -508,11 +508,11 @@ static bool record_leftovers(struct pass *p)
     for (size_t at = 0; (step = next_step(p, ACTION(DISCARD), &at)) != NULL;) {
         const Skep__BackupStep *activation = data_step(p, ACTION(ACTIVATE), step->copy_id);
 
-        if (step->state == STATE(DONE) || (activation != NULL && activation->state == STATE(DONE)))
+        if (step->state == STATE(DONE) || activation == NULL || activation->state == STATE(DONE))
             continue;
         if (store_tx_full(p->tx))
             return false;
-        restore_record_leftover(p->env, p->arena, step, p->tx);
+        restore_record_leftover(p->env, p->arena, activation, p->tx);
     }
     return true;
 }

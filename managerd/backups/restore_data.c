@@ -147,5 +147,12 @@ void restore_record_leftover(const struct core_env *env, struct arena *a,
     copy->size_bytes = step->snapshot->size_bytes;
     copy->taken_at = step->snapshot->taken_at;
     copy->removing = true;
+    if (id_valid(step->aside) && strcmp(old->holder->node_id, node->id) == 0) {
+        Skep__VolumeCopy *former = volume_supersede(env, a, &v, old);
+
+        former->id = step->aside;
+        former->in_engine = false;
+        former->absent = true; /* until the node lists it */
+    }
     store_tx_update(tx, &v.base, old->meta->version, 0);
 }

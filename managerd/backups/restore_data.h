@@ -12,7 +12,8 @@ const Skep__Volume *restore_volume_of(const struct store *s, const Skep__BackupS
  * the copy with that data, or NULL. */
 const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct arena *a,
                                               const Skep__BackupStep *step, struct store_tx *tx);
-/* Records the step's fetched copy as one that its node is to remove, if the data has a Volume. */
+/* Records what an ACTIVATE step that has not succeeded leaves on its node, if the data has a
+ * Volume: the fetched copy is to be removed, and data that was set aside is kept. */
 void restore_record_leftover(const struct core_env *env, struct arena *a,
                              const Skep__BackupStep *step, struct store_tx *tx);
 /* Adds a text to a list in the arena, unless it is there. */

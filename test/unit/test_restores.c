@@ -388,3 +388,16 @@ TEST_LOOP(a_fetched_copy_that_was_not_discarded_is_recorded_for_removal, 0, 2)
     ck_assert(v->copies[0]->removing && !v->copies[0]->in_engine);
     ck_assert_uint_eq(volume_first_named(f.s, "wal")->n_copies, _i == 0 ? 1 : 0);
 }
+
+TEST(what_a_lost_node_may_have_set_aside_is_recorded_and_kept)
+{
+    begin();
+    succeed(STOPPED);
+    change(SKEP__KIND__KIND_NODE, "n0", "status.state=NODE_DOWN");
+    ck_assert(end_job(ACTION(ACTIVATE), STATE(FAILED)));
+    const Skep__Volume *v = volume_first_named(f.s, "data");
+
+    ck_assert_uint_eq(v->n_copies, 2);
+    ck_assert_str_eq(v->copies[1]->identity, "old");
+    ck_assert(v->copies[1]->absent && !v->copies[1]->removing && !v->copies[1]->in_engine);
+}
