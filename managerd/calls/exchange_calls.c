@@ -50,11 +50,16 @@ static int find_allowed(struct incoming *in, Skep__ExchangeOpenRequest *req,
         return rc;
     if (who.role == ACCESS_ADMIN)
         return exchange_find(s, req, &in->arena, ret, e);
-    rc = access_open_exchange(&(struct engine_access){ s, &in->arena, who.grants }, req, ret, e);
-    /* Another stack's container looks absent to the caller, but the attempt is a refusal. */
-    if (rc == -ERR_NOT_FOUND && ret->task_id[0] != '\0')
-        audit_refuse(in, NULL);
-    return rc;
+    return access_open_exchange(&(struct engine_access){ s, &in->arena, who.grants }, req, ret, e);
+}
+
+bool exchange_would_refuse(struct incoming *in)
+{
+    Skep__ExchangeOpenRequest req = *(const Skep__ExchangeOpenRequest *)in->request;
+    struct exchange_target to;
+    struct err e = { 0 };
+
+    return find_allowed(in, &req, &to, &e) < 0;
 }
 
 void exchange_open_call(struct incoming *in)
@@ -64,11 +69,14 @@ void exchange_open_call(struct incoming *in)
     struct core_env env = replica_env(calls->replica);
     struct exchange_call c = call_of(in, &env);
     Skep__ExchangeOpenResponse answer = SKEP__EXCHANGE_OPEN_RESPONSE__INIT;
-    struct exchange_target to;
+    struct exchange_target to = { .task_id = "" };
     struct id id;
     struct err e = { 0 };
     int rc = find_allowed(in, &req, &to, &e);
 
+    /* Another stack's container looks absent to the caller, but the attempt is a refusal. */
+    if (rc == -ERR_NOT_FOUND && to.task_id[0] != '\0' && to.container_id[0] == '\0')
+        audit_refuse(in, NULL);
     if (rc == 0 && req.lookup_image[0] != '\0')
         rc = registry_lookup_request(&(struct control_env){ .core = &env, .arena = &in->arena },
                                      to.node, req.lookup_image, &req.request, &e);

@@ -124,6 +124,8 @@ void agent_calls_redirect_all(struct calls *calls);
 void log_calls_run(struct calls *calls);
 void log_calls_drop(struct calls *calls);
 void exchange_calls_init(struct calls *calls);
+/* Checks a METHOD_EXCHANGE_OPEN without answering or recording it. */
+bool exchange_would_refuse(struct incoming *in);
 void exchange_calls_run(struct calls *calls);
 void exchange_calls_drop(struct calls *calls);
 

@@ -458,6 +458,68 @@ static bool sent_to_leader(struct incoming *in, const struct method *method,
     return true;
 }
 
+/* ---- followers that lag ---- */
+
+/* Tells whether this follower's store would refuse the call. The store may still lack a user, a
+ * grant, an image or a task that the leader has just confirmed to the caller. */
+static bool follower_would_refuse(struct incoming *in, const struct method *method)
+{
+    struct calls *calls = calls_of(in);
+    struct access who;
+    struct err e = { 0 };
+
+    if (host_membership(calls->host)->phase != MEMBERSHIP_ACTIVE || replica_leading(calls->replica))
+        return false;
+    if (in->method == M(EXCHANGE_OPEN))
+        return exchange_would_refuse(in);
+    if (!rights_apply_to(&in->caller))
+        return false;
+    if (method->where == HERE || control_answers_now(in))
+        return calls_check_rights(in, &who, &e) < 0;
+    return calls_rights(calls, &in->caller, &who, &e) < 0;
+}
+
+static void route(struct incoming *in, const struct method *method, const Skep__Request *req)
+{
+    rights_keep_from_older_leader(in);
+    if (!sent_to_leader(in, method, req))
+        answer_here(in, method);
+}
+
+struct postponed {
+    struct incoming *in;
+    struct method method;
+    const Skep__Request *req; /* valid until the answer */
+};
+
+/* Without a leader the read fails, and the store decides as it is. */
+static void on_caught_up(void *ctx, int rc, uint64_t index)
+{
+    const struct postponed p = *(const struct postponed *)ctx;
+    struct err e = { 0 };
+
+    (void)index;
+    if (rc == -ERR_CANCELED)
+        rc = err_set(&e, ERR_UNAVAILABLE, "managers are changing; try again");
+    else
+        rc = check_active(calls_of(p.in), &p.method, &e);
+    if (rc < 0)
+        incoming_fail(p.in, rc, &e);
+    else
+        route(p.in, &p.method, p.req);
+}
+
+static void route_after_catching_up(struct incoming *in, const struct method *method,
+                                    const Skep__Request *req)
+{
+    const struct postponed p = { in, *method, req };
+
+    raft_node_read(replica_raft(calls_of(in)->replica), on_caught_up,
+                   arena_dup(&in->arena, &p, sizeof(p)));
+}
+
+/* ---- dispatch ---- */
+
 static void take_origin(struct incoming *in, const Skep__Origin *origin)
 {
     const char *name = caller_name(&in->caller);
@@ -495,12 +557,13 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
     take_origin(in, req->origin);
     if (!was_forwarded(req))
         rights_scope_request_id(in);
-    rights_keep_from_older_leader(in);
     rc = (method->who & OPERATORS) == 0 ? clone_calls_check(in, &e) : 0;
     if (rc < 0)
         incoming_fail(in, rc, &e);
-    else if (!sent_to_leader(in, method, req))
-        answer_here(in, method);
+    else if (follower_would_refuse(in, method))
+        route_after_catching_up(in, method, req);
+    else
+        route(in, method, req);
 }
 
 static void on_request(struct calls *calls, struct rpc_call *call, const struct rpc_peer *peer,

@@ -1,12 +1,19 @@
 #!/bin/bash
 # A deployer's credential deploys its own project through ctl, Docker's client and the page, and does nothing else.
-# lab: -m 1 -w 1
+# lab: -m 3 -w 1
 # seconds: 120
 . "$(dirname "$0")/lib/test.sh"
 dir=$(mktemp -d -p /tmp)
 trap 'rm -rf "$dir"' EXIT
 manager=$(host_address m1) laptop=$(host_address client)
-in_ci() { lab exec client env -C "$dir/blog" SKEP_CREDENTIAL="$(cat "$dir/ci/credential")" "$@"; }
+follower=$(followers | tail -n 1)
+follower_address=$(host_address "$follower")
+# The credential names all managers. This one leads only to the follower.
+credential() {
+    printf SKEPUSER-1-
+    cut -d- -f3- "$dir/ci/credential" | basenc -d --base64url | sed "1s/^[^;]*/$follower_address:2377/" | basenc -w0 --base64url
+}
+in_ci() { lab exec client env -C "$dir/blog" SKEP_CREDENTIAL="$(credential)" "$@"; }
 ci() { in_ci timeout 120 ctl "$@"; }
 ctl_as() { lab exec client ctl --identity "$dir/$1" --host "$manager" "${@:2}"; }
 docker_as() { lab exec client env DOCKER_CERT_PATH="$dir/$1" timeout 120 docker --tlsverify -H "tcp://$manager:2376" "${@:2}"; }
@@ -42,10 +49,15 @@ refuses "who changes nothing" "role viewer" ctl_as vic service rm bank_db
 
 echo "a script with one variable"
 echo one >"$dir/blog/version"
+# The leader must send its log entries again, while its answers to forwarded calls arrive at once.
+check "the follower lags" lab exec "$follower" nft "add table ip lag;
+    add chain ip lag input { type filter hook input priority 0; };
+    add rule ip lag input ip saddr $(host_address "$(leader)") tcp dport 2377 meta length > 400 numgen inc mod 3 != 2 drop"
 check "builds and deploys" ci compose up -d --build
 echo two >"$dir/blog/version"
 check "updates" ci compose up -d --build
 check "runs a command" runs two
+check "the follower stops lagging" lab exec "$follower" nft delete table ip lag
 says "reads logs" "started two" ci compose logs web
 printf '#!/bin/sh\necho "ssh got ${SKEP_CREDENTIAL-nothing}" | cut -c -15 >&2\n' >"$dir/ssh" && chmod +x "$dir/ssh"
 refuses "passes the variable to no other program" "ssh got nothing" in_ci sh -c "PATH=$dir:\$PATH ctl -H ssh://m1 node ls"
