@@ -95,6 +95,7 @@ static void *thread_main(void *arg)
     struct backup_thread *t = arg;
     struct err e = { 0 };
 
+    ASSERT(t->first != NULL);
     for (struct backup_job *job = t->first; job != NULL; job = job->next)
         job->engine_paths = &t->engine_paths;
     if (is_upload(t->first))

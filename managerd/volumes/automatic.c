@@ -197,7 +197,7 @@ static void leave_node(struct round *o, const Skep__Volume *v)
     } else if (retry_is_due(r, v, VOLUME_TYPE(MOVE)) && source_has_room(o, v, VOLUME_TYPE(MOVE))) {
         begin(o, &p, VOLUME_TYPE(MOVE));
     } else if (!retry_is_due(r, v, VOLUME_TYPE(MOVE)) && waits_in_vain(r, v)) {
-        set_errors(r, v, v->standby_error, last->error);
+        set_errors(r, v, v->standby_error, v->last_move->error);
     }
 }
 
