@@ -94,11 +94,11 @@ static void *thread_main(void *arg)
 {
     struct backup_thread *t = arg;
     struct err e = { 0 };
+    bool uploads = is_upload(t->first);
 
-    ASSERT(t->first != NULL);
     for (struct backup_job *job = t->first; job != NULL; job = job->next)
         job->engine_paths = &t->engine_paths;
-    if (is_upload(t->first))
+    if (uploads)
         backup_upload(t->first);
     else
         backup_end(t->first, backup_restore(t->first, &e), &e);
