@@ -8,7 +8,7 @@
 
 #define KIND(NAME) SKEP__KIND__KIND_##NAME
 #define EACH_OBJECT(Type, o, s, kind)                                                              \
-    for (const Type *o = (const Type *)store_first((s), (kind)); (o) != NULL;                      \
+    for (const Type *(o) = (const Type *)store_first((s), (kind)); (o) != NULL;                    \
          (o) = (const Type *)store_next((s), (const ProtobufCMessage *)(o)))
 
 struct import_host {
