@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "common/assert.h"
+#include "common/clock.h"
 #include "common/inbox.h"
 #include "common/ip.h"
 #include "common/rpc/rpc_conn.h"
@@ -33,6 +35,7 @@ struct rpc_dial {
     nng_stream_dialer *dialer;
     nng_aio *aio;
     bool dialing;              /* until the result is taken from the inbox */
+    bool timed_out;            /* one of the dialer's attempts has */
     struct question *question; /* the last lookup */
     size_t at;                 /* how many of its addresses were tried */
 };
@@ -112,12 +115,55 @@ static void look_up(struct rpc_dial *d)
         (void)ask(q); /* no thread is available: resolves here, blocking the loop */
 }
 
+/* ---- freeing dialers ---- */
+
+/* nng 1.10 frees a dialer without waiting for a thread that is just completing its attempt, and
+ * that thread then uses freed memory. No call tells when it is done, so a dialer whose attempt was
+ * interrupted is kept for this long. The list belongs to the process, as nng's threads do. */
+enum { RETIRED_MS = 30000 };
+
+struct retired {
+    nng_stream_dialer *dialer;
+    uint64_t since_ms;
+    struct retired *prev, *next;
+};
+
+static pthread_mutex_t retired_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct retired *retired; /* the oldest first */
+
+static void retire(nng_stream_dialer *dialer)
+{
+    struct retired *last = xmalloc(sizeof(*last));
+
+    *last = (struct retired){ .dialer = dialer, .since_ms = clock_now_ms() };
+    nng_stream_dialer_close(dialer);
+    (void)pthread_mutex_lock(&retired_lock);
+    while (retired != NULL && retired->since_ms + RETIRED_MS < last->since_ms) {
+        struct retired *first = retired;
+
+        DL_DELETE(retired, first);
+        nng_stream_dialer_free(first->dialer);
+        free(first);
+    }
+    DL_APPEND(retired, last);
+    (void)pthread_mutex_unlock(&retired_lock);
+}
+
+static void drop_dialer(struct rpc_dial *d)
+{
+    if (d->dialing || d->timed_out)
+        retire(d->dialer);
+    else if (d->dialer != NULL)
+        nng_stream_dialer_free(d->dialer);
+    d->dialer = NULL;
+    d->timed_out = false;
+}
+
 /* ---- dialing ---- */
 
 static int aim(struct rpc_dial *d, const char *url)
 {
-    if (d->dialer != NULL)
-        nng_stream_dialer_free(TAKE_PTR(d->dialer));
+    drop_dialer(d);
     int rv = nng_stream_dialer_alloc(&d->dialer, url);
     if (rv == 0 && strncmp(url, "tcp", 3) == 0) /* a handshake waits for each small write */
         rv = nng_stream_dialer_set_bool(d->dialer, NNG_OPT_TCP_NODELAY, true);
@@ -166,6 +212,7 @@ static void on_dialed(void *ctx, void *arg)
 
     (void)arg;
     d->dialing = false;
+    d->timed_out |= rv == NNG_ETIMEDOUT;
     nng_aio_wait(d->aio); /* its callback has posted, but may not have returned */
     if (rv == 0) {
         d->done(d->ctx, nng_aio_get_output(d->aio, 0), &why);
@@ -249,8 +296,7 @@ void rpc_dial_free(struct rpc_dial *d)
             nng_stream_free(nng_aio_get_output(d->aio, 0));
         nng_aio_free(d->aio);
     }
-    if (d->dialer != NULL)
-        nng_stream_dialer_free(d->dialer);
+    drop_dialer(d);
     free(d->url);
     rpc_bury(d->rpc, d);
 }
