@@ -139,20 +139,23 @@ static void send_datagrams(const struct sockaddr_in *to, uint32_t interval_ms,
 {
     char mem[MESSAGE_BYTES];
     int fd = open_socket(to, false, false);
-    uint64_t next = clock_now_ms(), last = 0;
+    uint64_t next = clock_now_ms();
+    unsigned waited_ms = 0; /* counts polls, because the clock also runs while the machine stalls */
 
     if (fd < 0)
         _exit(2);
-    while (!stopping || (c->answered < c->sent && clock_now_ms() < last + LAST_WAIT_MS)) {
+    while (!stopping || (c->answered < c->sent && waited_ms < LAST_WAIT_MS)) {
         uint64_t now = clock_now_ms();
 
         if (!stopping && now >= next) {
             message(mem, c->sent);
             c->sent += send(fd, mem, sizeof(mem), 0) == sizeof(mem);
             next = now + interval_ms;
-            last = now;
         }
-        if (readable(fd, 1) && recv(fd, mem, sizeof(mem), MSG_DONTWAIT) > 0)
+        waited_ms = readable(fd, 1) ? 0 : waited_ms + 1;
+        /* A slow machine sends in every round, so answers would pile up if a round read only one.
+         */
+        while (recv(fd, mem, sizeof(mem), MSG_DONTWAIT) > 0)
             c->answered++;
     }
     _exit(0);

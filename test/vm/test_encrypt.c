@@ -384,8 +384,9 @@ static void rotation_loses_nothing(void)
     for (size_t i = 0; i < ARRAY_LEN(s); i++)
         n[i] = stream_stop(&s[i]);
     for (size_t i = 0; i < ARRAY_LEN(s); i++)
-        EXPECT(n[i].sent > 20 && n[i].answered == n[i].sent, "stream %zu: %u of %u, %u again", i,
-               n[i].answered, n[i].sent, n[i].resent);
+        EXPECT(n[i].sent > 20 && n[i].answered == n[i].sent,
+               "stream %zu: %u sent, %u arrived, %u answered, %u sent again", i, n[i].sent,
+               n[i].taken, n[i].answered, n[i].resent);
     struct capture_counts seen = captured(&c);
     (void)printf("# %s: rotated three times: 0 of %u datagrams and %u TCP messages lost, 0 of %u "
                  "frames in clear\n",
