@@ -18,6 +18,7 @@
 
 #define CORE_NEVER UINT64_MAX
 
+struct lag;
 struct matcher;
 struct move_query;
 
@@ -26,6 +27,10 @@ struct core_env {
     uint64_t now_ms;   /* monotonic */
     int64_t wall_ns;   /* for stored timestamps and schedules only */
     struct prng *prng; /* ids, jitter */
+    /* Input that reached this host within the last unread_ms may not have been handled yet. */
+    uint64_t unread_ms;
+    uint64_t handshake_wait_ms; /* how long new connections currently wait for this manager */
+    const struct lag *lag;      /* how late agents' reports were stored; NULL: never late */
     /* Unpredictable bytes, for keys. NULL in tests: prng's, which anybody could compute from the
      * ids that it made. */
     void (*random)(void *mem, size_t size);
