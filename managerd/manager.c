@@ -11,6 +11,7 @@
 #include "common/lock.h"
 #include "common/log.h"
 #include "common/random.h"
+#include "common/rpc/rpc_unread.h"
 #include "common/worker.h"
 #include "managerd/acme/acme.h"
 #include "managerd/calls/calls.h"
@@ -89,6 +90,13 @@ static void on_step_down(void *ctx)
     acme_on_step_down(m->acme);
 }
 
+static uint64_t unread_ms(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    return m->rpc != NULL ? rpc_unread_ms(m->rpc) : 0;
+}
+
 static void on_peer_refusal(void *ctx, int rc, const char *address)
 {
     const struct manager *m = ctx;
@@ -144,6 +152,7 @@ static const struct replica_events replica_events = {
     .on_leading = on_leading,
     .on_leader_event = on_leader_event,
     .on_step_down = on_step_down,
+    .unread_ms = unread_ms,
 };
 
 static const struct host_events host_events = {
@@ -275,7 +284,7 @@ static int start(struct manager *m, struct err *e)
     if (m->external_worker == NULL)
         return -ERR_IO;
     m->rpc = rpc_new(m->loop, e);
-    if (m->rpc == NULL)
+    if (m->rpc == NULL || rpc_unread_start(m->rpc, e) < 0)
         return -ERR_IO;
     make_parts(m);
     rc = listen_local(m, e);
@@ -322,7 +331,7 @@ void manager_free(struct manager *m)
     worker_free(m->worker);
     worker_free(m->plan_worker);
     worker_free(m->external_worker);
-    rpc_free(m->rpc);
+    rpc_free(TAKE_PTR(m->rpc));
     inbox_free(m->inbox);
     calls_free(m->calls);
     host_free(m->host);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/rpc/rpc_conn.h"
+#include "common/rpc/rpc_unread.h"
 
 /* nng's threads start with the first use and stay: nng_fini() may pull the ground from under a
  * connection that is still being freed, and a process that ends needs no such thing. There are
@@ -61,6 +62,7 @@ void rpc_free(struct rpc *rpc)
         return;
     loop_timer_cancel(rpc->loop, &rpc->graves_timer);
     dig_up(rpc, 0);
+    rpc_unread_stop(rpc);
     rpc_handshakes_free(rpc->handshakes);
     inbox_free(rpc->inbox);
     inbox_free(rpc->managers);

@@ -57,7 +57,8 @@ struct rpc {
     struct inbox
         *managers; /* for managers and this host, so that they do not wait behind `inbox` */
     struct rpc_handshakes *handshakes;
-    struct buf scratch; /* a body while its envelope is packed */
+    struct rpc_unread *unread; /* NULL: not measured */
+    struct buf scratch;        /* a body while its envelope is packed */
     struct rpc_grave *graves;
     struct loop_timer graves_timer;
 };

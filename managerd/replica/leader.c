@@ -94,6 +94,7 @@ struct core_env replica_env(struct replica *replica)
     return (struct core_env){ .store = replica->store,
                               .now_ms = loop_now_ms(replica->loop),
                               .wall_ns = clock_wall_ns(),
+                              .unread_ms = replica_unread_ms(replica),
                               .prng = &replica->prng,
                               .random = random_bytes,
                               .load_zone = zone_file_load,

@@ -3,6 +3,8 @@
 #include "managerd/ca/ca.h"
 #include "managerd/replica/internal.h"
 
+enum { OVERLOADED_UNREAD_MS = 1000 };
+
 struct replica *replica_new(const struct replica_options *o)
 {
     struct replica *replica = xcalloc(1, sizeof(*replica));
@@ -78,6 +80,16 @@ struct raft_node *replica_raft(const struct replica *replica)
 const char *replica_address(const struct replica *replica)
 {
     return replica->advertise;
+}
+
+uint64_t replica_unread_ms(const struct replica *replica)
+{
+    return replica->events->unread_ms != NULL ? replica->events->unread_ms(replica->ctx) : 0;
+}
+
+bool replica_overloaded(const struct replica *replica)
+{
+    return replica_unread_ms(replica) >= OVERLOADED_UNREAD_MS;
 }
 
 bool replica_leading(const struct replica *replica)

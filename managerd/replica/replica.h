@@ -22,6 +22,8 @@ struct replica_events {
     void (*on_leading)(void *ctx);   /* replica_leading() has become true */
     store_event_fn *on_leader_event; /* an object has changed while this manager leads */
     void (*on_step_down)(void *ctx); /* leadership is over; the cores stop after this */
+    /* Returns core_env.unread_ms. NULL: input never waits. */
+    uint64_t (*unread_ms)(void *ctx);
 };
 
 struct replica_options { /* everything is borrowed */
@@ -69,6 +71,10 @@ replica_call_fn replica_message_call, replica_snapshot_call, replica_join_call, 
 const struct store *replica_store(const struct replica *replica);
 /* Describes this manager's time, randomness and store to a core. */
 struct core_env replica_env(struct replica *replica);
+/* Returns core_env.unread_ms. */
+uint64_t replica_unread_ms(const struct replica *replica);
+/* Tells whether input waits so long that other work must yield to it. */
+bool replica_overloaded(const struct replica *replica);
 
 /* ---- leading ---- */
 

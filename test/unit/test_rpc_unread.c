@@ -1,0 +1,96 @@
+/* rpc_unread_ms() covers each queue in which input can wait. */
+#include "common/rpc/rpc_unread.h"
+
+#include <stdatomic.h>
+#include <unistd.h>
+
+#include "common/rpc/rpc_conn.h"
+#include "test/lib/unit.h"
+
+static struct loop *l;
+static struct rpc *rpc;
+static struct err e;
+
+static void iterate(void)
+{
+    ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
+}
+
+static uint64_t handled_ms(void)
+{
+    return loop_now_ms(l) - rpc_unread_ms(rpc);
+}
+
+static void catch_up(void)
+{
+    for (uint64_t now_ms = loop_now_ms(l); handled_ms() <= now_ms;)
+        iterate();
+}
+
+static void setup(void)
+{
+    l = loop_new(&e);
+    rpc = rpc_new(l, &e);
+    ck_assert_msg(rpc_unread_start(rpc, &e) == 0, "%s", e.message);
+    catch_up();
+}
+
+static void teardown(void)
+{
+    rpc_free(rpc);
+    loop_free(l);
+}
+
+FIXTURE(setup, teardown);
+
+static void on_slow_input(void *ctx, void *arg)
+{
+    uint32_t *waiting = ctx;
+
+    (void)arg;
+    (void)usleep(100);
+    --*waiting;
+}
+
+TEST(input_in_the_inbox_is_unread)
+{
+    uint32_t waiting = 10 * INBOX_BATCH_MAX;
+    uint64_t posted_ms = loop_now_ms(l);
+
+    for (uint32_t i = 0; i < waiting; i++)
+        inbox_post(rpc->inbox, on_slow_input, &waiting, NULL);
+    while (waiting > 0) {
+        ck_assert_uint_le(handled_ms(), posted_ms);
+        iterate();
+    }
+    catch_up();
+}
+
+static atomic_bool starving;
+
+static void occupy_thread(void *arg)
+{
+    (void)arg;
+    while (starving)
+        (void)usleep(1000);
+}
+
+TEST(input_is_unread_while_the_reading_threads_are_starved)
+{
+    nng_aio *jobs[256]; /* more than nng has threads */
+    uint64_t began_ms = loop_now_ms(l);
+
+    starving = true;
+    for (size_t i = 0; i < ARRAY_LEN(jobs); i++) {
+        ck_assert_int_eq(nng_aio_alloc(&jobs[i], occupy_thread, NULL), 0);
+        ck_assert(nng_aio_begin(jobs[i]));
+        nng_aio_finish(jobs[i], 0);
+    }
+    while (loop_now_ms(l) < began_ms + 3 * (uint64_t)RPC_PROBE_MS)
+        iterate();
+    starving = false;
+    ck_assert_uint_le(handled_ms(), began_ms);
+    catch_up();
+    for (size_t i = 0; i < ARRAY_LEN(jobs); i++)
+        nng_aio_free(jobs[i]);
+}
