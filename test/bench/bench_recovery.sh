@@ -1,15 +1,15 @@
 #!/bin/bash
 # Power of a host cut → all replicas run again on the others, over ROUNDS cuts: every second one hits the leader's
-# host. Docker's own swarm runs on the same hosts and loses the same ones. Prints median and maximum of both, as the
-# engines see it. Goal: median <= 8000 ms (Docker's swarm waits 15 s before anything happens).
+# host. Docker's own swarm runs on the same hosts and loses the same ones. Then 0.2.0 does the same in a new lab.
+# Prints median and maximum of all three, as the engines see it.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 PATH=$PWD/test/cluster:$PATH
 . test/cluster/lib/ask.sh
-rounds=${ROUNDS:-20}
+. test/bench/released.sh
+rounds=${ROUNDS:-10}
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench}
 trap 'lab down' EXIT
-lab up -m 3 -w 2 || exit 1
 
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 fail() { echo "recovery: $*" >&2 && exit 1; }
@@ -37,13 +37,16 @@ join() { # HOST ROLE
     lab docker "$1" swarm join --token "$(swarm swarm join-token -q "$2")" --listen-addr "$(address "$1"):2387" \
         --advertise-addr "$(address "$1"):2387" 10.77.0.11:2387 >/dev/null || fail "$1 does not join Docker's swarm"
 }
-lab docker m1 swarm init --listen-addr 10.77.0.11:2387 --advertise-addr 10.77.0.11:2387 --data-path-port 4790 \
-    >/dev/null || fail "no Docker swarm"
-join m2 manager && join m3 manager && join w1 worker && join w2 worker
+swarm_start() {
+    lab docker m1 swarm init --listen-addr 10.77.0.11:2387 --advertise-addr 10.77.0.11:2387 --data-path-port 4790 \
+        >/dev/null || fail "no Docker swarm"
+    join m2 manager && join m3 manager && join w1 worker && join w2 worker
+}
 swarm_ready() { [ "$(swarm node ls --format '{{.Status}}' | grep -c Ready)" = 5 ]; }
 
-skep=() docker=()
-for ((i = 0; i < rounds; i++)); do
+# cut_power ROUND: appends the times to `skep` and `docker`.
+cut_power() {
+    local i=$1 victim begin running a b
     victim=${hosts[i / 2 % 5]}
     [ $((i % 2)) = 0 ] || victim=$(leader)
     ctl service create -q --detach --no-resolve-image --name skep --replicas 10 --stop-grace-period 1s \
@@ -64,19 +67,34 @@ for ((i = 0; i < rounds; i++)); do
     done
     skep+=("$a") docker+=("$b")
     [ -z "${VERBOSE:-}" ] || echo "$victim: Skep $a ms, Docker's swarm $b ms"
+    [ $((i + 1)) -lt "$rounds" ] || return 0
     ctl service rm skep >/dev/null
     swarm service rm docker >/dev/null
     lab start "$victim" >/dev/null || fail "$victim does not start"
     wait_for 60 "5 nodes" all_ready 5
     wait_for 60 "5 nodes of Docker's swarm" swarm_ready
-done
+}
+measure() {
+    local round
+    skep=()
+    lab up -m 3 -w 2 || exit 1
+    swarm_start
+    for ((round = 0; round < rounds; round++)); do cut_power $round; done
+    lab down
+}
+docker=()
+measure
+current=("${skep[@]}")
+SKEP_BUILD=$released measure
 
+median() { printf '%s\n' "$@" | sort -n | sed -n "$((($# + 1) / 2))p"; }
 show() { # NAME TIMES...
     local name=$1
     shift
-    printf '%s\n' "$@" | sort -n | awk -v name="$name" '{ v[NR] = $1 } END {
-        printf "%s: power cut to all replicas running: %d cuts, median %d ms, max %d ms\n", name, NR,
-            v[int((NR + 1) / 2)], v[NR] }'
+    echo "$name: power cut to all replicas running: $# cuts, median $(median "$@") ms, max $(printf '%s\n' "$@" | sort -n | tail -n 1) ms"
 }
-show "Skep" "${skep[@]}"
+show "Skep" "${current[@]}"
+show "Skep 0.2.0" "${skep[@]}"
 show "Docker's swarm" "${docker[@]}"
+awk -v now="$(median "${current[@]}")" -v released="$(median "${skep[@]}")" -v docker="$(median "${docker[@]}")" \
+    'BEGIN { printf "ratio to 0.2.0: %.2f (goal: 1.1); to the swarm: %.2f\n", now / released, now / docker }'

@@ -12,5 +12,5 @@ raise_session_priority
 # The managers listen on fixed loopback addresses, so each run needs a network namespace of its own.
 apart() { unshare --net sh -c 'ip link set lo up && exec "$@"' sh "$@"; }
 check "200 agents outlive a removal, restarts and their leader" \
-    apart env PARTS="join remove churn leader" AGENTS=200 TASKS=4000 PATIENCE=120 test/bench/agents/run.sh
+    apart env PARTS="join connect remove churn leader" AGENTS=200 TASKS=4000 PATIENCE=120 test/bench/agents/run.sh
 finish

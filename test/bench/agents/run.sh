@@ -3,29 +3,33 @@
 # task table and task machines with real TLS, on an engine of a few lines (agents.h). Prints figures.
 # Agents and managers share the processors, so real managers are faster.
 #
-# PARTS, in this order (default: join connect tasks leader):
+# PARTS, in this order (default: join connect idle tasks leader):
 #   join     all agents join
-#   connect  they connect at once; idle cost
-#   scale    TASKS tasks start in SERVICES services; the script ends then, or after LIMIT seconds (scale.sh)
+#   starve   meanwhile all managers share THROTTLE_PERCENT (default 10) of a core for THROTTLE_S (default 60) seconds;
+#            without `join`, while the agents of a kept cluster connect
+#   connect  the agents start again, and connect at once
+#   idle     the cost of the idle leader
 #   ui       `ctl ui` with TASKS tasks in SERVICES services; the script ends then (ui.sh)
-#   many     100 000 tasks come and go
+#   many     100 000 tasks come and go, three times
 #   remove   TASKS tasks (default two for each agent) come and go
 #   rounds   the same ROUNDS times (default 15), measured without looking on
+#   throttle TASKS tasks start while the leader alone has that limit; the script ends then (overload.sh)
 #   tasks    TASKS tasks start, as they do for all that follows
 #   list     node ls, service ls and metrics
 #   churn    a tenth of the agents restart, then a tenth of the hosts
 #   update   a tenth of the hosts vanish during a rolling update
 #   leader   the leader dies; with SIGNAL=STOP it closes no connection; BURNERS=N busy processes run meanwhile
-# Fails when a node is declared dead while tasks are removed or the leader dies, when a task is replaced because the leader
-# died or an agent restarted, when over a quarter of the agents cannot resume their TLS sessions with the next leader,
+# Fails when a healthy node is declared dead, when a task is replaced because of load, the leader's death or an agent's
+# restart, when over a quarter of the agents cannot resume their TLS sessions with the next leader,
 # or when `churn` or `update` does not end with every task once.
-# KEEP=DIR keeps the cluster, so that the next run begins without `join`.
+# KEEP=DIR keeps the cluster, so that the next run begins without `join`. MANAGERD=FILE runs another version of the managers.
+# SHARES=1 gives the agents their own half of the processors (shares.sh). It needs root; `starve` and `throttle` imply it.
 # shellcheck disable=SC2317 # wait_for calls them
 set -u
 cd "$(dirname "$0")/../../.." || exit 1
 build=${SKEP_BUILD:-build/release}
 agents=${AGENTS:-2000} tasks=${TASKS:-$((2 * ${AGENTS:-2000}))} patience=${PATIENCE:-300}
-parts=${PARTS:-join connect tasks leader}
+parts=${PARTS:-join connect idle tasks leader}
 managers=${MANAGERS:-3}
 per_process=2500
 # A process handles one agent after the other: few agents have several, or most of them would wait for the others.
@@ -36,12 +40,15 @@ nice=$(sed -n 's/^Nice=//p' deploy/systemd/skep-managerd.service.in)
 # Hosts write to disks of their own; here all of them would wait for one.
 hosts=/dev/shm/$(basename "$dir")
 pids=() fleet_pids=() burners=() rc=0
+. test/bench/agents/shares.sh
+. test/bench/agents/overload.sh
 
 finish() {
     local pid
     [ ${#burners[@]} = 0 ] || kill "${burners[@]}" 2>/dev/null
     for pid in "${pids[@]}"; do kill -9 "$pid" 2>/dev/null; done
     for pid in "${pids[@]}"; do while [ -d "/proc/$pid" ]; do sleep 0.05; done; done # the next run wants their places
+    shares_remove
     [ -n "${KEEP:-}" ] || rm -rf "$dir" "$hosts"
 }
 trap finish EXIT
@@ -76,10 +83,11 @@ manager() { # NUMBER OPTION...
     local n=$1
     shift
     mkdir -p "$dir/m$n"
-    nice -n "$nice" "$build/managerd" --config /dev/null --state-dir "$dir/m$n/state" --run-dir "$dir/m$n" \
+    nice -n "$nice" "${MANAGERD:-$build/managerd}" --config /dev/null --state-dir "$dir/m$n/state" --run-dir "$dir/m$n" \
         --listen "127.0.0.1$n:3377" --advertise "127.0.0.1$n:3377" "$@" >>"$dir/m$n/log" 2>&1 &
     pids+=($!)
     echo $! >"$dir/m$n/pid"
+    shares_enter "managers/$n" $!
     disown $! # the shell says nothing when it is killed
 }
 answers() { ctl_on 1 info >/dev/null; }
@@ -98,6 +106,9 @@ cpu_ms() { awk -v hz="$(getconf CLK_TCK)" '{ print int(($14 + $15) * 1000 / hz) 
 rss_mb() { echo $(($(awk '/VmRSS/ { print $2 }' "/proc/$(cat "$dir/m$1/pid")/status") / 1024)); }
 all_manage() { [ "$(ctl_on "$lead" node ls --filter role=manager --format '{{.ManagerStatus}}' | grep -cE 'Leader|Reachable')" = "$managers" ]; }
 
+if [ -n "${SHARES:-}" ] || has_part starve || has_part throttle; then
+    shares_create "$managers" || fail "no cgroups: run as root, with the controller cpu enabled in /sys/fs/cgroup"
+fi
 lead=1
 if [ -d "$dir/m$managers" ]; then
     for ((n = 1; n <= managers; n++)); do manager $n; done
@@ -127,6 +138,7 @@ fleet() { # starts them all; process I takes commands from descriptor 10 + I
             --count $count --net $net >"$dir/agents.$net" 2>&1 <"$dir/agents.in" &
         pids+=($!)
         fleet_pids+=($!)
+        shares_enter agents $!
         disown $!
         fd=$((10 + net))
         eval "exec $fd>'$dir/agents.in'"
@@ -147,28 +159,28 @@ tell() {
 total() { tail -qn 1 "$dir"/agents.* | awk -v name="$1" '{ for (i = 3; i <= NF; i++) { split($i, f, "="); if (f[1] == name) s += f[2] } } END { print s + 0 }'; }
 all_live() { [ "$(total live)" = "$agents" ]; }
 
-# Counts the nodes that leaders have declared dead so far, also for a moment only.
-declared_dead() { cat "$dir"/m?/log | grep -c ' node\.down '; }
-
-if has_part scale; then
-    # shellcheck source=test/bench/agents/scale.sh
-    . test/bench/agents/scale.sh
-    scale
-    exit
-fi
 if has_part join; then
     begin=$(now_ms)
     fleet
+    harm_begin
+    ! has_part starve || starve
     wait_for "$agents agents" all_live
     row "$agents agents join and connect" "$(since "$begin") s"
-    fleet_ends
+    harm_report
+    ! has_part connect || fleet_ends
 fi
-has_leader
-before=$(cpu_ms "$lead") begin=$(now_ms)
-fleet
-wait_for "$agents agents" all_live
-row "$agents agents connect at once" "$(since "$begin") s, $(($(cpu_ms "$lead") - before)) ms of the leader's processor time"
-if has_part connect; then
+wait_for "a leader" has_leader
+if [ ${#fleet_pids[@]} = 0 ]; then
+    before=$(cpu_ms "$lead") begin=$(now_ms) term=$(last_term)
+    fleet
+    if has_part starve && ! has_part join; then starve; fi
+    wait_for "$agents agents" all_live
+    row "$agents agents connect at once" "$(since "$begin") s, $(($(cpu_ms "$lead") - before)) ms of the leader's processor time"
+    # Nodes are rightly Down here while their agents have not started.
+    row "  sessions lost; elections" "$(total lost); $(($(last_term) - term))"
+    wait_for "a leader" has_leader
+fi
+if has_part idle; then
     sleep 10 # what they told is stored
     before=$(cpu_ms "$lead")
     sleep 20
@@ -180,26 +192,37 @@ fi
 # Whether all run, for the leader too. It is asked only once the agents say so: asking it all the time takes a quarter of a
 # processor.
 running() { [ "$(total running)" -ge "$1" ] && [ "$(metric 'skep_tasks{state="running"}')" = "$1" ]; }
-no_tasks() { [ "$(metric 'skep_objects{kind="task"}')" = 0 ]; }
-# start_tasks NUMBER: of a service with that name.
-start_tasks() {
-    local begin bytes
-    bytes=$(metric skep_log_written_bytes_total) begin=$(now_ms)
-    ctl_on "$lead" service create -q --detach --no-resolve-image --name "s$1" --replicas "$1" box >/dev/null || fail "no service"
-    wait_for "$1 tasks" running "$1"
-    row "$1 tasks created and running" "$(since "$begin") s, $((($(metric skep_log_written_bytes_total) - bytes) / $1)) bytes of log each"
+no_tasks() { [ "$(total running)" = 0 ] && [ "$(metric 'skep_objects{kind="task"}')" = 0 ]; }
+# create_service NAME REPLICAS
+create_service() {
+    ctl_on "$lead" service create -q --detach --no-resolve-image --name "$1" --replicas "$2" box >/dev/null || fail "no service"
 }
-end_tasks() {
-    local begin bytes term
-    down=$(declared_dead) term=$(metric skep_raft_term)
-    bytes=$(metric skep_log_written_bytes_total) begin=$(now_ms)
+# measure_tasks NUMBER OUTCOME COMMAND...: prints what the command costs the leader, and the harm that it does.
+measure_tasks() {
+    local begin bytes used stalls took
+    harm_begin
+    bytes=$(metric skep_log_written_bytes_total) stalls=$(metric skep_loop_stalls_total) used=$(cpu_ms "$lead") begin=$(now_ms)
+    "${@:3}"
+    took=$(since "$begin") used=$(($(cpu_ms "$lead") - used))
+    row "$1 tasks $2" "$took s, $((($(metric skep_log_written_bytes_total) - bytes) / $1)) bytes of log each"
+    row "  the leader: processor time; memory; stalls" "$used ms; $(rss_mb "$lead") MB; $(($(metric skep_loop_stalls_total) - stalls))"
+    harm_report
+    wait_for "a leader" has_leader
+}
+create_and_wait() {
+    create_service "s$1" "$1"
+    wait_for "$1 tasks" running "$1"
+}
+remove_and_wait() {
     ctl_on "$lead" service rm "s$1" >/dev/null
     wait_for "no tasks" no_tasks
-    down=$(($(declared_dead) - down))
-    row "$1 tasks gone" "$(since "$begin") s, $((($(metric skep_log_written_bytes_total) - bytes) / $1)) bytes of log each"
-    row "  elections; nodes declared dead" "$(($(metric skep_raft_term) - term)); $down"
-    [ "$down" = 0 ] || rc=1
 }
+# start_tasks NUMBER: of a service with that name.
+start_tasks() {
+    measure_tasks "$1" "created and running" create_and_wait "$1"
+    replaced_report "$1"
+}
+end_tasks() { measure_tasks "$1" gone remove_and_wait "$1"; }
 # shellcheck disable=SC2046 # a list
 [ -z "$(ctl_on "$lead" service ls -q)" ] || ctl_on "$lead" service rm $(ctl_on "$lead" service ls -q) >/dev/null
 wait_for "no tasks" no_tasks
@@ -210,9 +233,10 @@ if has_part ui; then
     exit
 fi
 if has_part many; then
-    start_tasks 100000
-    row "the leader with them" "$(rss_mb "$lead") MB"
-    end_tasks 100000
+    for _ in 1 2 3; do
+        start_tasks 100000
+        end_tasks 100000
+    done
 fi
 if has_part remove; then
     start_tasks "$tasks"
@@ -228,7 +252,7 @@ busy_us() {
 time_round() {
     local created busy
     busy=$(busy_us)
-    ctl_on "$lead" service create -q --detach --no-resolve-image --name "s$1" --replicas "$1" box >/dev/null || fail "no service"
+    create_service "s$1" "$1"
     sleep 1
     busy=$((($(busy_us) - busy) / 1000))
     wait_for "$1 tasks" running "$1"
@@ -244,6 +268,10 @@ if has_part rounds; then
     for ((n = 0; n < ${ROUNDS:-15}; n++)); do time_round "$tasks"; done >"$dir/rounds"
     row "$tasks tasks created and running, in turns" "$(ranked 1)"
     row "  processor time of all managers and agents" "$(ranked 2)"
+fi
+if has_part throttle; then
+    throttle
+    exit $rc
 fi
 for part in tasks list churn update leader; do
     has_part $part && start_tasks "$tasks" && break
@@ -301,7 +329,7 @@ fi
 if has_part leader; then
     full_on() { ctl_on "$1" metrics | awk '$1 == "skep_tls_handshakes_total{kind=\"full\"}" { print $2 }'; }
     for ((n = 1; n <= managers; n++)); do cpu[n]=$(cpu_ms $n) full[n]=$(full_on $n); done
-    starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=$(declared_dead)
+    starts=$(total starts) bytes=$(total network_bytes) opened=$(total opened) old=$lead down=$(logged node.down)
     begin=$(now_ms)
     for ((n = 0; n < ${BURNERS:-0}; n++)); do
         timeout "$patience" sh -c 'while :; do :; done' &
@@ -315,7 +343,7 @@ if has_part leader; then
     wait_for "$agents agents" back
     took=$(since "$begin") used=$(($(cpu_ms "$lead") - cpu[lead]))
     sleep 3
-    moved=$(($(total starts) - starts)) down=$(($(declared_dead) - down))
+    moved=$(($(total starts) - starts)) down=$(($(logged node.down) - down))
     row "the leader dies: the next one; all $agents agents back" "$elected s; $took s"
     row "  nodes declared dead; tasks replaced" "$down; $moved of $tasks"
     row "  the new leader's processor time; network tables" "$used ms; $((($(total network_bytes) - bytes) / 1000)) kB"

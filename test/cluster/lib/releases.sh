@@ -25,7 +25,7 @@ needs_release() {
     exit
 }
 
-# release_build COMMIT: prints the folder with its binaries, built once per clone. Fails, and says why, where the
+# release_build COMMIT [optimized]: prints the folder with its binaries, built once per clone. Fails, and says why, where the
 # history is too short. The releases up to 0.2.0 compile on Debian 12 only, so other systems build them in a Debian 12
 # of their own and run them with its libraries.
 release_build() {
@@ -33,18 +33,20 @@ release_build() {
     root=$(cd "$here/../.." && pwd)
     mkdir -p "$root/build"
     # Several tests may ask for one release at the same time.
-    { flock 9 && release_build_locked "$1" 9>&-; } 9>"$root/build/release-$1.lock"
+    { flock 9 && release_build_locked "$@" 9>&-; } 9>"$root/build/release-$1.lock"
 }
 release_build_locked() {
-    local dir said targets=(programs)
+    local dir said targets=(programs) name=$1${2:+-$2} flags=(CFLAGS="$RELEASE_CFLAGS")
+    [ -z "${2:-}" ] || flags=()
     case $1 in "$RELEASE_0_1" | "$RELEASE_0_2") targets=(build/release/{managerd,agentd,ctl,skep-gate}) ;; esac
-    dir=$root/build/released/$1
+    dir=$root/build/released/$name
     if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-        dir=$root/build/debian12/released/$1/bundle
+        dir=$root/build/debian12/released/$name/bundle
         # shellcheck disable=SC2016
         [ -d "$dir" ] || said=$("$root/deploy/debian_root.sh" debian12 bash -c 'here=$PWD/test/cluster
-            . "$here/lib/releases.sh" && deploy/deps.sh git libc6-dev && built=$(release_build "$1") &&
-            test/platforms/bundle.sh "$built" "build/released/$1/bundle"' - "$1" 2>&1) || { echo "$said" >&2 && return 1; }
+            . "$here/lib/releases.sh" && deploy/deps.sh git libc6-dev && built=$(release_build "$1" "$2") &&
+            test/platforms/bundle.sh "$built" "build/released/$3/bundle"' - "$1" "${2:-}" "$name" 2>&1) ||
+            { echo "$said" >&2 && return 1; }
         echo "$dir"
         return
     fi
@@ -52,7 +54,7 @@ release_build_locked() {
         git -C "$root" cat-file -e "$1^{commit}" 2>/dev/null || { echo "the history does not reach back to $1" >&2 && return 1; }
         rm -rf "$dir" && mkdir -p "$dir" && git -C "$root" archive "$1" | tar x -C "$dir" &&
             make -s -C "$dir" deps DEB_TEST= >/dev/null &&
-            make -s -C "$dir" -j"$(nproc)" CFLAGS="$RELEASE_CFLAGS" "${targets[@]}" >/dev/null ||
+            make -s -C "$dir" -j"$(nproc)" "${flags[@]}" "${targets[@]}" >/dev/null ||
             return 1
     fi
     echo "$dir/build/release"
