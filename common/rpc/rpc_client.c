@@ -1,4 +1,6 @@
 /* Implements the RPC client: one connection, kept up while it is wanted, and the calls on it. */
+#include "common/rpc/rpc_client.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +10,6 @@
 #include "common/model/level.h"
 #include "common/message.h"
 #include "common/random.h"
-#include "common/rpc/rpc.h"
 #include "common/rpc/rpc_conn.h"
 #include "common/rpc/rpc_dial.h"
 
@@ -53,7 +54,7 @@ struct rpc_client {
     struct rpc_conn *former;
     uint32_t former_count; /* of these calls */
     enum client_state state;
-    bool dead;
+    bool dead, reached;
     struct call **slots;
     uint32_t slot_capacity, call_count, next_slot, generation;
     struct call *failing;    /* taken out of slots, waiting for their callbacks */
@@ -62,6 +63,7 @@ struct rpc_client {
     bool proved;             /* the connection brought at least one answer */
     uint64_t retry_at_ms;    /* no attempt to connect before */
     uint32_t backoff_ms;
+    uint32_t handshake_ms, pong_ms; /* how long each may take */
     struct err last_failure;
 };
 
@@ -214,12 +216,12 @@ static void handshake_failed(struct rpc_client *c, const struct err *why)
 
 static void on_handshake_late(void *ctx, uint64_t now_ms)
 {
+    struct rpc_client *c = ctx;
     struct err e = { 0 };
 
     (void)now_ms;
-    (void)err_set(&e, ERR_UNAVAILABLE, "TLS handshake not finished within %d ms",
-                  TLS_HANDSHAKE_MS_MAX);
-    handshake_failed(ctx, &e);
+    (void)err_set(&e, ERR_UNAVAILABLE, "TLS handshake not finished within %u ms", c->handshake_ms);
+    handshake_failed(c, &e);
 }
 
 static void on_response(struct call *call, const uint8_t *body, size_t size, struct err *e)
@@ -267,7 +269,7 @@ static int client_on_frame(void *ctx, enum rpc_frame_kind kind, uint32_t number,
 static void connect_now(struct rpc_client *c)
 {
     c->state = CLIENT_DIALING;
-    c->proved = false;
+    c->proved = c->reached = false;
     rpc_dial_start(c->dial);
 }
 
@@ -354,7 +356,7 @@ static void on_ping_timer(void *ctx, uint64_t now_ms)
 
     if (received_ms >= c->ping_at_ms)
         c->ping_at_ms = 0;
-    if (c->ping_at_ms != 0 && now_ms - c->ping_at_ms >= RPC_SILENCE_MS_MAX - RPC_PING_MS) {
+    if (c->ping_at_ms != 0 && now_ms - c->ping_at_ms >= c->pong_ms) {
         (void)err_set(&e, ERR_UNAVAILABLE, "no sign of life for %u ms", (unsigned)silent_ms);
         connection_failed(c, &e);
         return;
@@ -452,7 +454,8 @@ static void on_dialed(void *ctx, nng_stream *stream, const struct err *why)
     }
     c->conn = rpc_conn_new(c->rpc, stream, &o);
     c->state = CLIENT_HANDSHAKE;
-    loop_timer_set(c->rpc->loop, &c->timer, loop_now_ms(c->rpc->loop) + TLS_HANDSHAKE_MS_MAX,
+    c->reached = true;
+    loop_timer_set(c->rpc->loop, &c->timer, loop_now_ms(c->rpc->loop) + c->handshake_ms,
                    on_handshake_late, c);
 }
 
@@ -478,6 +481,8 @@ struct rpc_client *rpc_client_new(struct rpc *rpc, const struct rpc_client_optio
     if (c->tls != NULL)
         tls_context_ref(c->tls);
     c->server_role = o->server_role;
+    c->handshake_ms = TLS_HANDSHAKE_MS_MAX;
+    c->pong_ms = RPC_SILENCE_MS_MAX - RPC_PING_MS;
     c->closed = o->closed;
     c->ctx = o->ctx;
     if (o->server_node_id != NULL)
@@ -513,6 +518,16 @@ void rpc_client_free(struct rpc_client *c)
     c->slots = NULL;
     c->slot_capacity = 0;
     rpc_bury(c->rpc, c);
+}
+
+void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms)
+{
+    c->handshake_ms = c->pong_ms = patience_ms;
+}
+
+bool rpc_client_reached(const struct rpc_client *c)
+{
+    return c->reached;
 }
 
 bool rpc_client_connected(const struct rpc_client *c)

@@ -71,7 +71,7 @@ void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct t
     bool was_leaving = task_entry_is_leaving(en);
 
     ev.now_ms = now_ms(a);
-    task_table_before_step(&a->table, en, a->session.phase != SESSION_LIVE);
+    task_table_before_step(&a->table, en, !session_has_leader(&a->session, now_ms(a)));
     skep_lease_track(a, en);
     task_step(&en->task, &ev, &fx);
     skep_lease_track(a, en);

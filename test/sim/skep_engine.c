@@ -92,7 +92,8 @@ void skep_engine_allow_restart(struct skep_agent *a, const struct task_entry *en
     uint64_t attempts = en->assignment->task->restarts + en->task.restart.local_count;
 
     SIM_TRACE(a->s, "agent %u restarts task %.25s itself", a->index, en->id);
-    if (a->session.phase == SESSION_LIVE || c == NULL || c->phase == CONTAINER_RUNNING ||
+    if (session_has_leader(&a->session, skep_agent_now_ms(a)) || c == NULL ||
+        c->phase == CONTAINER_RUNNING ||
         policy->condition == SKEP__RESTART_CONDITION__RESTART_NONE ||
         (policy->max_attempts > 0 && policy->window == 0 && attempts > policy->max_attempts))
         sim_fail(a->s, "G8: agent %u may not restart task %s", a->index, en->id);

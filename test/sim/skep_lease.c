@@ -28,6 +28,9 @@ void skep_lease_track(struct skep_agent *a, struct task_entry *en)
     settle(a);
 }
 
+/* A lost message stands for a broken connection, which ends the call after this time. */
+enum { BROKEN_MS = 2000 };
+
 static void ask(struct skep_agent *a)
 {
     struct skep *w = skep_of(a->s);
@@ -41,7 +44,7 @@ static void ask(struct skep_agent *a)
         (void)leases_answered(&a->leases, NULL, skep_agent_now_ms(a));
         return;
     }
-    skep_post(a->s, (uint64_t)LEASE_CALL_MS * SIM_MS, -1, skep_parcel_new(&like, NULL, 0));
+    skep_post(a->s, (uint64_t)BROKEN_MS * SIM_MS, -1, skep_parcel_new(&like, NULL, 0));
     like.what = SKEP_LEASE_REQUEST;
     if (!a->cut && !skep_loses(w))
         skep_post(a->s, skep_delay(w), a->manager, skep_parcel_new(&like, NULL, 0));

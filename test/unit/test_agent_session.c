@@ -101,7 +101,7 @@ TEST(live_session_makes_its_calls)
     ck_assert(fx.start[SESSION_CALL_REPORT]); /* and the next is overdue */
     timer(5000);
     ck_assert(fx.start[SESSION_CALL_BEAT]);
-    timer(5000);
+    timer(4999);
     ck_assert(!fx.start[SESSION_CALL_BEAT]);
     done(SESSION_CALL_ASSIGNMENTS, 0);
     ck_assert(fx.start[SESSION_CALL_ASSIGNMENTS]);
@@ -280,6 +280,7 @@ static const struct end_case {
     { "a refused beat", SESSION_CALL_BEAT, -ERR_INTERNAL, SESSION_WAIT },
     { "a beat over the former certificate's connection", SESSION_CALL_BEAT, -ERR_CANCELED,
       SESSION_LIVE },
+    { "a beat at a busy leader", SESSION_CALL_BEAT, -ERR_BUSY, SESSION_LIVE },
     { "session unknown", SESSION_CALL_ASSIGNMENTS, -ERR_STALE, SESSION_WAIT },
     { "connection lost", SESSION_CALL_ASSIGNMENTS, -ERR_UNAVAILABLE, SESSION_WAIT },
     { "manager busy", SESSION_CALL_ASSIGNMENTS, -ERR_BUSY, SESSION_LIVE },
@@ -464,7 +465,7 @@ static void all_name(const char *leader, const char *silent)
 TEST(a_broken_connection_is_made_again)
 {
     (void)begin_beat();
-    while (now_ms < s.beat_ms + 2 * SESSION_LATE_MS) {
+    while (now_ms < s.quiet_ms + 2 * SESSION_LATE_MS) {
         ck_assert(!is_asked(s.address));
         all_name(s.address, s.address);
         timer(50);
@@ -472,6 +473,106 @@ TEST(a_broken_connection_is_made_again)
     all_name(s.address, s.address);
     ck_assert(is_asked(s.address));
     ck_assert(s.phase == SESSION_LIVE && !fx.drop);
+}
+
+struct traffic {
+    unsigned beats, follower_connections, leader_connections;
+};
+
+/* Lets time pass in which the leader answers nothing and its followers name it. */
+static void leader_stalls(const char *leader, uint64_t for_ms, struct traffic *t)
+{
+    for (uint64_t end_ms = now_ms + for_ms; now_ms < end_ms;) {
+        timer(fx.timer_at_ms - now_ms);
+        ck_assert(!fx.drop);
+        t->beats += fx.start[SESSION_CALL_BEAT];
+        for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
+            bool leads = strcmp(s.tries[i].address, leader) == 0;
+
+            t->leader_connections += fx.tries[i] == SESSION_CONNECT && leads;
+            t->follower_connections += fx.tries[i] == SESSION_CONNECT && !leads;
+        }
+        all_name(leader, leader);
+    }
+}
+
+TEST_LOOP(a_slow_leader_gets_heartbeats_and_costs_one_witness, 0, 10)
+{
+    struct traffic t = { 0 };
+
+    if (_i == 0)
+        go_live();
+    else
+        go_live_among_thousands((uint64_t)_i);
+    for (int round = 0; round < 3; round++) {
+        leader_stalls(s.address, 40000, &t);
+        ck_assert(!session_has_leader(&s, now_ms));
+        done(SESSION_CALL_BEAT, 0);
+        ck_assert(session_has_leader(&s, now_ms));
+    }
+    ck_assert_str_eq(s.id, "s1");
+    ck_assert_uint_ge(t.beats, 3 * 40000 / 5000 - 1);
+    ck_assert_uint_eq(t.follower_connections, 1);
+    ck_assert_uint_le(t.leader_connections, 3);
+    for (int i = 0; i <= SESSION_PATIENCE_MS / 5000 + 1; i++) {
+        now_ms += 5000;
+        done(SESSION_CALL_ASSIGNMENTS, 0);
+    }
+    ck_assert_uint_eq(tries(), 0);
+}
+
+TEST(a_first_session_waits_for_a_slow_leader_ever_longer)
+{
+    char leader[sizeof(s.address)];
+    struct traffic t = { 0 };
+
+    managers(3);
+    memcpy(leader, s.address, sizeof(leader));
+    leader_stalls(leader, SESSION_CALL_MS, &t);
+    ck_assert_uint_eq(t.follower_connections, 1);
+    tried(0, -ERR_TIMEOUT, "");
+    ck_assert_uint_gt(s.backoff_ms, 0);
+    ck_assert_uint_gt(session_deadline_ms(&s, SESSION_CALL_OPEN), SESSION_CALL_MS);
+}
+
+TEST(a_silent_witness_is_not_relied_on)
+{
+    struct traffic t = { 0 };
+
+    go_live();
+    leader_stalls(s.address, 20000, &t);
+    ck_assert_uint_eq(tries(), 2);
+    for (int i = 0; i < 3; i++)
+        timer(SESSION_LATE_MS);
+    ck_assert_uint_eq(tries(), 3);
+}
+
+TEST(a_starved_agent_beats_and_excuses_its_leader_once)
+{
+    go_live();
+    timer(5000);
+    timer(30000);
+    ck_assert(fx.start[SESSION_CALL_BEAT] && session_has_leader(&s, now_ms));
+    ck_assert_uint_eq(tries(), 0);
+    timer(30000);
+    ck_assert_uint_eq(tries(), 1);
+    now_ms += 30000;
+    done(SESSION_CALL_BEAT, 0);
+    ck_assert(fx.start[SESSION_CALL_BEAT]);
+}
+
+TEST(refused_reports_back_off_despite_new_ones)
+{
+    go_live();
+    timer(SESSION_COALESCE_MS);
+    for (uint64_t wait_ms = SESSION_RETRY_MS; wait_ms <= 4000; wait_ms *= 2) {
+        done(SESSION_CALL_REPORT, -ERR_BUSY);
+        step((struct session_event){ .type = SESSION_EV_REPORTS });
+        timer(wait_ms / 2);
+        ck_assert(!fx.start[SESSION_CALL_REPORT]);
+        timer(wait_ms / 2);
+        ck_assert(fx.start[SESSION_CALL_REPORT]);
+    }
 }
 
 /* The call ends at its deadline: whoever is asked by then goes on being asked. */

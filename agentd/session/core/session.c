@@ -10,6 +10,17 @@
 #define NEVER UINT64_MAX
 
 enum { HEARTBEAT_MS_MIN = 100, HEARTBEAT_MS_MAX = 600 * 1000, AGAIN_MS_MAX = 1000 };
+enum {
+    WITNESS_MS_MAX = 500, /* between the questions to a witness, in a small cluster */
+    PROMPT_MS = 250,      /* a timer or an answer that takes longer was delayed by load */
+    TIMEOUT_DOUBLINGS_MAX = 3,
+    REFUSAL_DOUBLINGS_MAX = 2,
+};
+
+static uint64_t after_jitter(const struct session_event *ev, uint32_t wait_ms_max)
+{
+    return ev->now_ms + prng_range(ev->prng, wait_ms_max - wait_ms_max / 4, wait_ms_max);
+}
 
 static size_t try_count(const struct session *s)
 {
@@ -49,7 +60,7 @@ static bool is_tried(const struct session *s, const char *address)
  * because their leader is busy, their handshakes would overload every manager. */
 static uint64_t late_at_ms(const struct session *s)
 {
-    return s->beat_ms +
+    return s->quiet_ms +
            MAX((uint32_t)SESSION_LATE_MS, MIN(s->heartbeat_ms, (uint32_t)SESSION_CALL_MS));
 }
 
@@ -133,7 +144,31 @@ static const char *choose(const struct session *s, const struct session_event *e
     return address != NULL ? address : remotes_pick(&s->remotes, ev->prng, skip_tried, &c);
 }
 
-/* Asks the managers that knew no leader again, and from time to time tries another manager. */
+/* Returns whether a witness makes it needless to ask other followers. */
+static bool has_witness(const struct session *s, uint64_t now_ms)
+{
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
+        const struct session_try *t = &s->tries[i];
+
+        if (t->witness && now_ms < t->again_ms + MAX((uint32_t)SESSION_LATE_MS, s->return_ms / 2))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the manager to try next, or NULL. */
+static const char *next_address(const struct session *s, const struct session_event *ev)
+{
+    const struct choice c = { s, ev->now_ms };
+
+    if (s->redirect[0] != '\0')
+        return s->redirect;
+    if (!has_witness(s, ev->now_ms))
+        return choose(s, ev);
+    return s->phase == SESSION_LIVE && !skip_tried(&c, s->address) ? s->address : NULL;
+}
+
+/* Asks the managers that gave no session again, and from time to time tries another manager. */
 static void ask_around(struct session *s, const struct session_event *ev,
                        struct session_effects *fx)
 {
@@ -146,12 +181,13 @@ static void ask_around(struct session *s, const struct session_event *ev,
             place = MIN(place, i);
         } else if (!t->asking && ev->now_ms >= t->again_ms) {
             t->asking = true;
+            t->again_ms = ev->now_ms;
             fx->tries[i] = SESSION_ASK;
         }
     }
     if (place == SESSION_TRIES_MAX || ev->now_ms < s->next_try_ms)
         return;
-    const char *address = s->redirect[0] != '\0' ? s->redirect : choose(s, ev);
+    const char *address = next_address(s, ev);
 
     s->next_try_ms = ev->now_ms + (s->return_ms > 0 ? SESSION_CALL_MS : SESSION_LATE_MS);
     if (address != NULL)
@@ -166,8 +202,9 @@ static void clear_calls(struct session *s)
     for (size_t i = 0; i < SESSION_CALL_COUNT; i++) {
         s->in_flight[i] = false;
         s->due_ms[i] = NEVER;
+        s->refusals[i] = 0;
     }
-    s->beat_ms = 0;
+    s->quiet_ms = 0;
 }
 
 /* Drops the live session: forgets its id, its tokens and its calls. */
@@ -204,6 +241,15 @@ static void await_turn(struct session *s, const struct session_event *ev, uint32
     wait_for(s, ev->now_ms + prng_range(ev->prng, MIN(from_ms, s->return_ms), s->return_ms));
 }
 
+static bool only_witnesses(const struct session *s)
+{
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
+        if (s->tries[i].address[0] != '\0' && !s->tries[i].witness)
+            return false;
+    }
+    return true;
+}
+
 static void end_try(struct session *s, size_t i, const struct session_event *ev,
                     struct session_effects *fx)
 {
@@ -212,6 +258,9 @@ static void end_try(struct session *s, size_t i, const struct session_event *ev,
     s->lost_tried = true;
     remotes_observe(&s->remotes, s->tries[i].address, -REMOTES_WEIGHT_STEP);
     close_try(s, i, fx);
+    /* Witnesses alone would send the agent straight back to the leader that has just failed. */
+    if (s->phase == SESSION_OPENING && only_witnesses(s))
+        close_tries(s, fx);
     if (s->phase != SESSION_OPENING || try_count(s) > 0)
         return;
     if (leader_gone)
@@ -241,9 +290,38 @@ static void ask_again_later(struct session *s, size_t i, const struct session_ev
         end_try(s, i, ev, fx);
         return;
     }
-    t->again_ms = ev->now_ms +
-                  MIN((uint32_t)SESSION_AGAIN_MS_FIRST << t->again_count, (uint32_t)AGAIN_MS_MAX);
+    t->again_ms = after_jitter(
+        ev, MIN((uint32_t)SESSION_AGAIN_MS_FIRST << t->again_count, (uint32_t)AGAIN_MS_MAX));
     t->again_count++;
+}
+
+/* Returns whether try i was redirected to a manager whose answer is awaited already. */
+static bool names_awaited(const struct session *s, size_t i, const char *to)
+{
+    if (to == NULL || to[0] == '\0' || strcmp(s->tries[i].address, to) == 0)
+        return false;
+    for (size_t k = 0; k < SESSION_TRIES_MAX; k++) {
+        if (strcmp(s->tries[k].address, to) == 0 && !s->tries[k].witness)
+            return true;
+    }
+    return s->phase == SESSION_LIVE && strcmp(s->address, to) == 0;
+}
+
+/* Makes try i the only witness, and plans its next question. */
+static void keep_witness(struct session *s, size_t i, const struct session_event *ev,
+                         struct session_effects *fx)
+{
+    struct session_try *t = &s->tries[i];
+    uint32_t wait_ms = MAX((uint32_t)SESSION_AGAIN_MS_FIRST, s->return_ms / 16) << t->again_count;
+
+    for (size_t k = 0; k < SESSION_TRIES_MAX; k++) {
+        if (k != i && s->tries[k].witness)
+            close_try(s, k, fx);
+    }
+    t->witness = true;
+    t->again_ms = after_jitter(
+        ev, MIN(wait_ms, MAX((uint32_t)WITNESS_MS_MAX << s->timeouts, s->return_ms / 4)));
+    t->again_count = MIN(t->again_count + 1, (uint32_t)SESSION_AGAIN_MAX);
 }
 
 static void try_redirected(struct session *s, size_t i, const struct session_event *ev,
@@ -251,6 +329,14 @@ static void try_redirected(struct session *s, size_t i, const struct session_eve
 {
     const char *to = named_leader(s, ev);
 
+    if (names_awaited(s, i, ev->leader_address)) {
+        keep_witness(s, i, ev, fx);
+        return;
+    }
+    if (s->tries[i].witness) { /* an election has begun, and its result is wanted soon */
+        s->tries[i].witness = false;
+        s->tries[i].again_count = 0;
+    }
     if (to[0] == '\0')
         ask_again_later(s, i, ev, fx);
     else if (is_tried(s, to) && strcmp(s->tries[i].address, to) != 0)
@@ -294,8 +380,10 @@ static void fail_session(struct session *s, const struct session_event *ev,
 {
     /* Skips try_lost() for a manager that left a heartbeat unanswered: a silent host refuses no
      * connection, so asking it again would cost a whole deadline. */
-    bool silent = s->beat_ms != 0 && ev->now_ms >= s->beat_ms + SESSION_LATE_MS;
+    bool silent = s->quiet_ms != 0 && ev->now_ms >= s->quiet_ms + SESSION_LATE_MS;
 
+    if (!silent) /* a witness of an earlier delay must not spare the agent its turn */
+        close_tries(s, fx);
     lose(s, fx);
     if (ev->rc == -ERR_STALE) { /* the manager is alive and wants a new registration */
         plain_format(s->redirect, sizeof(s->redirect), "%s", s->address);
@@ -314,14 +402,14 @@ static void fail_session(struct session *s, const struct session_event *ev,
 
 /* ---- ends of calls ---- */
 
-static void set_heartbeat(struct session *s, const struct session_event *ev)
+static void set_heartbeat(struct session *s, const struct session_event *ev, uint64_t from_ms)
 {
     s->return_ms = MIN(ev->return_ms, (uint32_t)SESSION_RETURN_MS_MAX);
     if (ev->heartbeat_ms != 0)
         s->heartbeat_ms =
             MAX((uint32_t)HEARTBEAT_MS_MIN, MIN(ev->heartbeat_ms, (uint32_t)HEARTBEAT_MS_MAX));
     /* sooner if the description changed while the last beat was under way */
-    s->due_ms[SESSION_CALL_BEAT] = MIN(s->due_ms[SESSION_CALL_BEAT], ev->now_ms + s->heartbeat_ms);
+    s->due_ms[SESSION_CALL_BEAT] = MIN(s->due_ms[SESSION_CALL_BEAT], from_ms + s->heartbeat_ms);
 }
 
 /* Makes the successful try's connection the session's, and schedules the first calls. */
@@ -338,11 +426,12 @@ static void opened(struct session *s, const struct session_event *ev, struct ses
     s->phase = SESSION_LIVE;
     s->removed = false;
     s->backoff_ms = 0;
+    s->timeouts = 0;
     s->redirects = 0;
     s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
     s->heartbeat_ms = 5000;
     remotes_observe(&s->remotes, s->address, REMOTES_WEIGHT_STEP);
-    set_heartbeat(s, ev);
+    set_heartbeat(s, ev, ev->now_ms);
     s->due_ms[SESSION_CALL_ASSIGNMENTS] = ev->now_ms;
     s->due_ms[SESSION_CALL_LOGS] = ev->now_ms;
     if (s->networks)
@@ -350,14 +439,42 @@ static void opened(struct session *s, const struct session_event *ev, struct ses
     s->due_ms[SESSION_CALL_REPORT] = ev->now_ms + SESSION_COALESCE_MS;
 }
 
+/* Takes an answer as proof that the leader was only slow. The witness stays connected for a while,
+ * because the next answer is likely to be late too. */
+static void note_answer(struct session *s, const struct session_event *ev,
+                        struct session_effects *fx)
+{
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
+        if (!s->tries[i].witness || ev->now_ms >= s->tries[i].again_ms + SESSION_PATIENCE_MS)
+            close_try(s, i, fx);
+    }
+    s->quiet_ms = s->in_flight[SESSION_CALL_BEAT] ? ev->now_ms : 0;
+    s->excused = false;
+    s->next_try_ms = 0;
+    s->timeouts = s->redirects = 0;
+}
+
+static void retry_call(struct session *s, const struct session_event *ev)
+{
+    uint32_t doublings = MIN(s->refusals[ev->call], (uint32_t)REFUSAL_DOUBLINGS_MAX);
+    uint32_t wait_ms = (uint32_t)SESSION_RETRY_MS << doublings;
+
+    if (ev->call == SESSION_CALL_BEAT)
+        wait_ms = MIN(wait_ms, s->heartbeat_ms);
+    s->refusals[ev->call] = doublings + 1;
+    s->due_ms[ev->call] = after_jitter(ev, wait_ms);
+}
+
 static void call_succeeded(struct session *s, const struct session_event *ev,
                            struct session_effects *fx)
 {
+    s->refusals[ev->call] = 0;
+    if (ev->call != SESSION_CALL_REPORT) /* an empty report succeeds without a call */
+        note_answer(s, ev, fx);
     switch (ev->call) {
     case SESSION_CALL_BEAT:
-        close_tries(s, fx); /* the manager was only slow */
-        s->beat_ms = 0;
-        set_heartbeat(s, ev);
+        /* The leader may have counted the period from long before a delayed answer was read. */
+        set_heartbeat(s, ev, ev->now_ms > s->beat_ms + PROMPT_MS ? s->beat_ms : ev->now_ms);
         break;
     case SESSION_CALL_ASSIGNMENTS:
         s->assignments_token = ev->token;
@@ -399,8 +516,12 @@ static bool ends_session(enum session_call call, int rc)
     case ERR_TIMEOUT:
         /* a beat that got through says more than a log query that did not */
         return call != SESSION_CALL_LOGS;
+    case ERR_BUSY:
+    case ERR_RATE:
+    case ERR_CANCELED: /* the connection was replaced */
+        return false;
     default:
-        return call == SESSION_CALL_BEAT && rc != -ERR_CANCELED; /* the connection was replaced */
+        return call == SESSION_CALL_BEAT;
     }
 }
 
@@ -450,6 +571,8 @@ static void open_done(struct session *s, const struct session_event *ev, struct 
         try_redirected(s, ev->try, ev, fx);
         return;
     }
+    if (ev->rc == -ERR_TIMEOUT && s->timeouts < TIMEOUT_DOUBLINGS_MAX)
+        s->timeouts++;
     note_silent(s, t->address, ev->now_ms);
     end_try(s, ev->try, ev, fx);
 }
@@ -469,7 +592,7 @@ static void call_done(struct session *s, const struct session_event *ev, struct 
     else if (ends_session(ev->call, ev->rc))
         fail_session(s, ev, fx);
     else
-        s->due_ms[ev->call] = ev->now_ms + SESSION_RETRY_MS;
+        retry_call(s, ev);
 }
 
 static void on_managers(struct session *s, const struct session_event *ev)
@@ -482,7 +605,9 @@ static void on_managers(struct session *s, const struct session_event *ev)
 
 static void want(struct session *s, enum session_call call, uint64_t at_ms)
 {
-    if (s->phase == SESSION_LIVE)
+    bool backs_off = s->refusals[call] > 0 && !s->in_flight[call];
+
+    if (s->phase == SESSION_LIVE && !backs_off)
         s->due_ms[call] = MIN(s->due_ms[call], at_ms);
 }
 
@@ -498,7 +623,7 @@ static void on_event(struct session *s, const struct session_event *ev, struct s
         s->phase = SESSION_IDLE;
         s->remotes.count = 0;
         s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
-        s->backoff_ms = s->redirects = s->return_ms = 0;
+        s->backoff_ms = s->timeouts = s->redirects = s->return_ms = 0;
         s->generation = 0;
         s->removed = false;
         break;
@@ -532,7 +657,7 @@ static void start_call(struct session *s, enum session_call call, uint64_t now_m
     if (call == SESSION_CALL_REPORT)
         s->report_ms = now_ms;
     if (call == SESSION_CALL_BEAT) {
-        s->beat_ms = now_ms;
+        s->beat_ms = s->quiet_ms = now_ms;
         s->next_try_ms = 0;
     }
 }
@@ -549,6 +674,30 @@ static uint64_t next_try(const struct session *s)
             at_ms = MIN(at_ms, t->address[0] != '\0' ? t->again_ms : s->next_try_ms);
     }
     return at_ms;
+}
+
+/* Sends another heartbeat when a period has passed without an answer: the leader may have read the
+ * last one long ago. Returns when the next one is due. */
+static uint64_t keep_beating(struct session *s, uint64_t now_ms, struct session_effects *fx)
+{
+    uint32_t period_ms = MAX(s->heartbeat_ms, (uint32_t)SESSION_LATE_MS);
+
+    if (now_ms >= s->beat_ms + period_ms) {
+        fx->start[SESSION_CALL_BEAT] = true;
+        s->beat_ms = now_ms;
+    }
+    return s->beat_ms + period_ms;
+}
+
+/* Restarts the wait for an answer if this agent has not run in time: the answer may be unread, or
+ * the heartbeat unsent. Does so only once, so that a starved agent still leaves a dead leader. */
+static void excuse_leader(struct session *s, uint64_t now_ms)
+{
+    if (s->quiet_ms == 0 || s->excused || now_ms <= s->wake_ms + PROMPT_MS ||
+        s->wake_ms > late_at_ms(s))
+        return;
+    s->excused = true;
+    s->quiet_ms = now_ms;
 }
 
 /* Starts what is due and says when to be woken. */
@@ -570,13 +719,18 @@ static void run_due(struct session *s, const struct session_event *ev, struct se
         else
             at_ms = MIN(at_ms, s->due_ms[i]);
     }
+    if (s->in_flight[SESSION_CALL_BEAT]) {
+        uint64_t beat_at_ms = keep_beating(s, ev->now_ms, fx);
+
+        at_ms = MIN(at_ms, beat_at_ms);
+    }
     if (s->phase == SESSION_OPENING || overdue_ms(s, ev->now_ms) > 0) {
         ask_around(s, ev, fx);
         at_ms = MIN(at_ms, next_try(s));
     } else if (s->phase == SESSION_LIVE && s->in_flight[SESSION_CALL_BEAT]) {
         at_ms = MIN(at_ms, late_at_ms(s));
     }
-    fx->timer_at_ms = at_ms == NEVER ? 0 : at_ms;
+    fx->timer_at_ms = s->wake_ms = at_ms == NEVER ? 0 : at_ms;
 }
 
 void session_step(struct session *s, const struct session_event *ev, struct session_effects *ret_fx)
@@ -584,8 +738,24 @@ void session_step(struct session *s, const struct session_event *ev, struct sess
     struct session_effects fx = { .drop = false };
 
     ASSERT(session_invariants(s));
+    excuse_leader(s, ev->now_ms);
     on_event(s, ev, &fx);
     run_due(s, ev, &fx);
     ASSERT(session_invariants(s));
     *ret_fx = fx;
+}
+
+uint32_t session_deadline_ms(const struct session *s, enum session_call call)
+{
+    if (call == SESSION_CALL_OPEN)
+        return (uint32_t)SESSION_CALL_MS << s->timeouts;
+    if (call == SESSION_CALL_BEAT || call == SESSION_CALL_REPORT)
+        return SESSION_PATIENCE_MS;
+    return SESSION_WAIT_MS + SESSION_PATIENCE_MS;
+}
+
+bool session_has_leader(const struct session *s, uint64_t now_ms)
+{
+    return s->phase == SESSION_LIVE &&
+           (s->quiet_ms == 0 || now_ms < s->quiet_ms + SESSION_ALONE_MS);
 }

@@ -12,10 +12,16 @@
  * first session to open wins. A session whose heartbeat is overdue stays as it is until then: only
  * the leader opens sessions, so a new one proves that the old leader no longer leads.
  *
+ * A leader that is only slow keeps its session for SESSION_PATIENCE_MS, and gets further heartbeats
+ * meanwhile. A manager that names it as the leader becomes the witness: it is asked again over the
+ * same connection, and no other follower is. The leader itself gets one more connection, in case
+ * the session's is broken. A slow leader answers the heartbeat before it finishes that handshake.
+ *
  * Thousands of agents come to a new leader one after another, over the return_ms that the last one
  * named. At once, their handshakes would all be late, and so would those of every further attempt.
  *
- * While LIVE at most one call of each kind is in flight. Losing every manager stops nothing.
+ * While LIVE at most one call of each kind is in flight, except for overdue heartbeats. Losing
+ * every manager stops nothing.
  *
  * Removal: when a manager answers that this node was removed, the session ends and the shell stops
  * all tasks. The agent then asks only every SESSION_REMOVED_MS, because a cluster that is restored
@@ -36,10 +42,12 @@
 
 enum {
     SESSION_ID_BYTES_MAX = 64,
-    SESSION_TRIES_MAX = 3,    /* managers that are asked for a session at a time */
-    SESSION_LATE_MS = 1500,   /* until an answer is overdue */
-    SESSION_CALL_MS = 5000,   /* deadline of SESSION; doubled for HEARTBEAT and reports */
-    SESSION_WAIT_MS = 300000, /* what blocking queries ask the manager to wait */
+    SESSION_TRIES_MAX = 3,        /* managers that are asked for a session at a time */
+    SESSION_LATE_MS = 1500,       /* until an answer is overdue */
+    SESSION_CALL_MS = 5000,       /* first deadline of SESSION; doubles with each timeout */
+    SESSION_ALONE_MS = 10000,     /* of silence, until the agent acts as if it had no leader */
+    SESSION_PATIENCE_MS = 120000, /* how late an answer within a session may be */
+    SESSION_WAIT_MS = 300000,     /* what blocking queries ask the manager to wait */
     SESSION_BACKOFF_MS_FIRST = 100,
     SESSION_BACKOFF_MS_MAX = 4000, /* or twice return_ms */
     SESSION_RETURN_MS_MAX = 60000,
@@ -48,7 +56,7 @@ enum {
     SESSION_REDIRECTS_MAX = 4,    /* in a row, then back off */
     SESSION_REPORT_MS = 2,        /* the first report waits this long for simultaneous ones */
     SESSION_COALESCE_MS = 50,     /* reports gather this long */
-    SESSION_RETRY_MS = 1000,      /* a call that was refused without losing the session */
+    SESSION_RETRY_MS = 1000,      /* until a refused call is repeated, at most; doubles */
     SESSION_APPLY_MS = 1500,      /* the longest wait for SESSION_EV_APPLIED */
     SESSION_REMOVED_MS = 30000,   /* between the attempts of a node that was removed */
 };
@@ -121,6 +129,7 @@ struct session_try {
     bool asking;                             /* the try's call is in flight */
     uint64_t again_ms;                       /* when to ask again, unless `asking` */
     uint32_t again_count;
+    bool witness; /* it last named a leader whose answer is awaited */
 };
 
 struct session {
@@ -133,6 +142,7 @@ struct session {
     uint64_t silent_ms;                     /* when that was noticed */
     struct session_try tries[SESSION_TRIES_MAX];
     uint64_t next_try_ms;
+    uint32_t timeouts; /* of tries, since a leader last answered */
     char id[SESSION_ID_BYTES_MAX];
     uint32_t backoff_ms;
     uint32_t return_ms;                   /* 0: the cluster is small */
@@ -141,8 +151,12 @@ struct session {
     uint64_t wait_until_ms;
     bool in_flight[SESSION_CALL_COUNT];
     uint64_t due_ms[SESSION_CALL_COUNT]; /* while LIVE: when to start; UINT64_MAX = not wanted */
-    uint64_t beat_ms;                    /* when the unanswered heartbeat was sent; 0: none */
-    uint64_t report_ms;                  /* when the last report was sent */
+    uint64_t beat_ms;                    /* when the last heartbeat was sent */
+    uint64_t quiet_ms; /* since when a heartbeat is out and nothing has arrived; 0: none is */
+    bool excused;      /* quiet_ms was moved because this agent ran late */
+    uint64_t wake_ms;  /* the timer that was last asked for */
+    uint32_t refusals[SESSION_CALL_COUNT]; /* in a row */
+    uint64_t report_ms;                    /* when the last report was sent */
     uint32_t heartbeat_ms;
     uint64_t assignments_token, logs_token, networks_token;
     bool networks;       /* this node asks for NETWORKS; set by the owner while not LIVE */
@@ -152,5 +166,9 @@ struct session {
 
 void session_step(struct session *s, const struct session_event *ev,
                   struct session_effects *ret_fx);
+/* Returns the deadline for a call that starts now. */
+uint32_t session_deadline_ms(const struct session *s, enum session_call call);
+/* Returns whether there is a session whose leader has not been silent for SESSION_ALONE_MS. */
+bool session_has_leader(const struct session *s, uint64_t now_ms);
 
 #endif

@@ -20,6 +20,7 @@
 #include "common/message.h"
 #include "common/model/legacy_text.h"
 #include "common/random.h"
+#include "common/rpc/rpc_client.h"
 
 struct link_call {
     struct link *l;
@@ -137,11 +138,13 @@ static void call_done(void *ctx, int rc, const Skep__Response *response, const s
 /* ---- requests ---- */
 
 static int call_like(const struct link_call *like, Skep__Method method,
-                     const ProtobufCMessage *body, uint32_t deadline_ms)
+                     const ProtobufCMessage *body)
 {
     struct link_call *call = xmemdup(like, sizeof(*like));
     const struct connection *c = connection_of(like->l, like);
-    struct rpc_request r = { .method = method, .body = body, .deadline_ms = deadline_ms };
+    struct rpc_request r = { .method = method,
+                             .body = body,
+                             .deadline_ms = session_deadline_ms(&like->l->session, like->kind) };
     int rc;
 
     call->epoch = c->epoch;
@@ -153,11 +156,11 @@ static int call_like(const struct link_call *like, Skep__Method method,
 }
 
 static int call_start(struct link *l, enum session_call kind, Skep__Method method,
-                      const ProtobufCMessage *body, uint32_t deadline_ms)
+                      const ProtobufCMessage *body)
 {
     const struct link_call like = { .l = l, .kind = kind };
 
-    return call_like(&like, method, body, deadline_ms);
+    return call_like(&like, method, body);
 }
 
 static int send_open(struct link *l, size_t try)
@@ -173,7 +176,7 @@ static int send_open(struct link *l, size_t try)
     m.fingerprint = l->fingerprint;
     m.booted = l->booted && !l->had_session;
     m.generation = l->session.generation;
-    return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base, SESSION_CALL_MS);
+    return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base);
 }
 
 static int send_beat(struct link *l)
@@ -198,7 +201,7 @@ static int send_beat(struct link *l)
         m.description = (Skep__NodeDescription *)description_get(l->o.description);
         like.described_seq = description_seq(l->o.description);
     }
-    return call_like(&like, SKEP__METHOD__METHOD_HEARTBEAT, &m.base, 2 * SESSION_CALL_MS);
+    return call_like(&like, SKEP__METHOD__METHOD_HEARTBEAT, &m.base);
 }
 
 static int send_assignments(struct link *l)
@@ -211,8 +214,7 @@ static int send_assignments(struct link *l)
     m.knows_as_before = true;
     if (m.since == 0)
         task_table_expect_complete(l->o.table);
-    return call_start(l, SESSION_CALL_ASSIGNMENTS, SKEP__METHOD__METHOD_ASSIGNMENTS, &m.base,
-                      SESSION_WAIT_MS + SESSION_CALL_MS);
+    return call_start(l, SESSION_CALL_ASSIGNMENTS, SKEP__METHOD__METHOD_ASSIGNMENTS, &m.base);
 }
 
 static int send_report(struct link *l)
@@ -223,8 +225,7 @@ static int send_report(struct link *l)
 
     m.session_id = l->session.id;
     if (task_table_report(l->o.table, &a, &m) > 0)
-        rc = call_start(l, SESSION_CALL_REPORT, SKEP__METHOD__METHOD_TASK_STATUS, &m.base,
-                        2 * SESSION_CALL_MS);
+        rc = call_start(l, SESSION_CALL_REPORT, SKEP__METHOD__METHOD_TASK_STATUS, &m.base);
     else
         rc = -ERR_CANCELED; /* nothing to say: ends without a call */
     arena_deinit(&a);
@@ -240,8 +241,7 @@ static int send_logs(struct link *l)
     m.session_id = l->session.id;
     m.since = l->session.logs_token;
     m.wait_ms = SESSION_WAIT_MS;
-    return call_start(l, SESSION_CALL_LOGS, SKEP__METHOD__METHOD_LOG_SUBSCRIPTIONS, &m.base,
-                      SESSION_WAIT_MS + SESSION_CALL_MS);
+    return call_start(l, SESSION_CALL_LOGS, SKEP__METHOD__METHOD_LOG_SUBSCRIPTIONS, &m.base);
 }
 
 static int send_networks(struct link *l)
@@ -253,8 +253,7 @@ static int send_networks(struct link *l)
     m.wait_ms = SESSION_WAIT_MS;
     if (m.since == 0)
         m.digest = l->o.on_networks_reset(l->o.ctx);
-    return call_start(l, SESSION_CALL_NETWORKS, SKEP__METHOD__METHOD_NETWORKS, &m.base,
-                      SESSION_WAIT_MS + SESSION_CALL_MS);
+    return call_start(l, SESSION_CALL_NETWORKS, SKEP__METHOD__METHOD_NETWORKS, &m.base);
 }
 
 static int send_call(struct link *l, enum session_call kind)
@@ -297,6 +296,8 @@ static void connect_to(struct link *l, struct connection *c, const char *address
     c->client = membership_connect(l->o.membership, address, &e);
     if (c->client == NULL)
         log_warn("session.connect", "manager=%s error=\"%s\" next=retry", address, e.message);
+    else
+        rpc_client_set_patience(c->client, SESSION_PATIENCE_MS);
 }
 
 /* ---- driving the machine ---- */
@@ -468,7 +469,7 @@ void link_certificate_changed(struct link *l)
 
 bool link_is_live(const struct link *l)
 {
-    return l->session.phase == SESSION_LIVE;
+    return session_has_leader(&l->session, loop_now_ms(l->o.loop));
 }
 
 bool link_is_described(const struct link *l)

@@ -148,7 +148,7 @@ bool leases_answered(struct leases *ls, const Skep__TaskLeasesResponse *answer, 
             pause_ms = MIN(pause_ms, l->renewed_ms >= ls->asked_ms ? l->stop_ms / RENEWALS_PER_LEASE
                                                                    : (uint64_t)LEASE_RETRY_MS);
     }
-    ls->next_ask_ms = now_ms + MAX(pause_ms, (uint64_t)LEASE_RETRY_MS);
+    ls->next_ask_ms = MAX(ls->asked_ms + pause_ms, now_ms + LEASE_RETRY_MS);
     ls->asked_ms = 0;
     return first;
 }

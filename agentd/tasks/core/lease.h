@@ -9,7 +9,9 @@
 
 #include "agentd/tasks/core/task_table.h"
 
-enum { LEASE_RETRY_MS = 250, LEASE_CALL_MS = 2000 };
+/* A lease counts from its request, so a slow leader's answer is safe to take however late it is.
+ * A request to a dead leader ends with the session. */
+enum { LEASE_RETRY_MS = 250, LEASE_CALL_MS = 120000 };
 
 enum lease_stage { LEASE_HELD, LEASE_STOPPING, LEASE_KILLED };
 

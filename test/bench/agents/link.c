@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/message.h"
+#include "common/rpc/rpc_client.h"
 #include "test/bench/agents/agents.h"
 
 struct call {
@@ -128,15 +129,11 @@ static int call(struct agent *a, const struct call *like, Skep__Method method,
 {
     const struct connection *c =
         like->kind == SESSION_CALL_OPEN ? &a->tries[like->try] : &a->connection;
-    bool waits = like->kind == SESSION_CALL_ASSIGNMENTS || like->kind == SESSION_CALL_LOGS ||
-                 like->kind == SESSION_CALL_NETWORKS;
-    struct rpc_request r = { .method = method, .body = body, .deadline_ms = SESSION_CALL_MS };
+    struct rpc_request r = { .method = method,
+                             .body = body,
+                             .deadline_ms = session_deadline_ms(&a->session, like->kind) };
     struct call *made = xmemdup(like, sizeof(*like));
 
-    if (waits)
-        r.deadline_ms += SESSION_WAIT_MS;
-    else if (like->kind != SESSION_CALL_OPEN)
-        r.deadline_ms *= 2;
     made->epoch = c->epoch;
     int rc =
         c->client == NULL ? -ERR_UNAVAILABLE : rpc_call_start(c->client, &r, on_done, made, NULL);
@@ -231,6 +228,8 @@ static void connect_to(struct agent *a, struct connection *c, const char *addres
     (void)snprintf(url, sizeof(url), "tls+tcp://%s", address);
     source_set(a->source);
     c->client = rpc_client_new(a->fleet->rpc, &o, NULL);
+    if (c->client != NULL)
+        rpc_client_set_patience(c->client, SESSION_PATIENCE_MS);
 }
 
 static void act_on_try(struct agent *a, size_t i, enum session_act act)

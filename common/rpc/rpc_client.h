@@ -1,0 +1,13 @@
+/* Declares what a client needs to wait for an overloaded server. The rest is in rpc.h. */
+#ifndef SKEP_COMMON_RPC_RPC_CLIENT_H
+#define SKEP_COMMON_RPC_RPC_CLIENT_H
+
+#include "common/rpc/rpc.h"
+
+/* Lets the server be this late with a handshake or a sign of life, for a caller that would rather
+ * wait than connect again. The deadlines of calls still apply. */
+void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms);
+/* Returns whether the last attempt found a listener, even if no handshake followed. */
+bool rpc_client_reached(const struct rpc_client *c);
+
+#endif
