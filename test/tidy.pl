@@ -128,6 +128,7 @@ sub check_layers {
             && "$own <- $folder" !~ m{^managerd/(control|exchange|logs|plan) <- managerd/access$}
             && "$own <- $inc" ne 'managerd/access <- managerd/exchange/exchanges.h' # it finds a call's target
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
+            && "$own <- $inc" ne 'managerd/problems <- managerd/dispatcher/load.h'
             && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings)\.h$}
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
             && "$own <- $inc" ne 'managerd/certificates <- managerd/backups/settings.h'

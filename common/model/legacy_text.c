@@ -70,6 +70,7 @@ static const struct sign of_nodes[] = {
     { "no Docker engine runs on this node", REASON(ENGINE_DOWN) },
     { "the agent has not connected yet", REASON(AWAITS_AGENT) },
     { "the Docker engine has not answered yet", REASON(AWAITS_ENGINE) },
+    { "fell silent together with many other nodes", REASON(AWAITS_NODES) },
     { "waiting for the nodes that fell silent with it", REASON(AWAITS_NODES) },
     { "*", REASON(OTHER) },
 };

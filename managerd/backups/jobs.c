@@ -7,6 +7,7 @@
 #include "common/text_list.h"
 #include "common/utf8.h"
 #include "managerd/backups/internal.h"
+#include "managerd/store/lag.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
@@ -90,7 +91,8 @@ static void watch_node(struct listed_job *job, const struct core_env *env,
 
     if (obstacle == NULL) {
         job->running_ms = env->now_ms;
-    } else if (node == NULL || env->now_ms >= job->running_ms + patience_ms) {
+    } else if (node == NULL || env->now_ms >= lag_due_ms(env->lag, (int64_t)job->running_ms,
+                                                         patience_ms, env->now_ms)) {
         lost.state = STATE(FAILED);
         lost.error = (char *)obstacle;
         job->status = (Skep__BackupJobStatus *)message_clone(&lost.base);

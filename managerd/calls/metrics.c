@@ -11,6 +11,7 @@
 #include "managerd/calls/internal.h"
 #include "managerd/calls/object_metrics.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/dispatcher/load.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/local/state.h"
 #include "managerd/logs/broker.h"
@@ -57,6 +58,10 @@ static void put_manager(struct exposition *x, const struct calls *calls)
                      log_dropped_count());
     exposition_value(x, "skep_store_differs", "1 if this manager's data differs from the leader's.",
                      store_differs(replica_store(calls->replica)) != 0);
+    exposition_value(
+        x, "skep_leader_lag_seconds",
+        "How long agents' calls and reports wait for the leader. It is 0 on a follower.",
+        (double)dispatcher_load(replica_dispatcher(calls->replica)).lag_ms / 1000);
     exposition_value(x, "skep_agent_sessions", "Open agent sessions. Only the leader has any.",
                      dispatcher_session_count(replica_dispatcher(calls->replica)));
 }

@@ -59,6 +59,7 @@ static void check(struct calls *calls, struct problems *problems)
     facts.manager_count = gather_managers(calls, managers);
     if (replica_leading(calls->replica)) {
         health_gather(calls, &arena, &health);
+        facts.load = dispatcher_load(replica_dispatcher(calls->replica));
     } else {
         calls_explain_no_leader(calls, &why);
         facts.no_leader = why.message;

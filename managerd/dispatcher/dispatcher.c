@@ -1,7 +1,8 @@
 /* Manages the dispatcher's life cycle and orders its work; the parts are in session.c (registration
  * and heartbeats), assign.c (what a node is told to run), report.c (what it reports), nodes.c (node
- * status); index.c, events.c (overlay networks and who is in them), networks.c, records.c (what a
- * node is told of them), drain.c (stopping without losing a request), check.c. */
+ * status), liveness.c, outage.c (failure detection); index.c, events.c (overlay networks and who is
+ * in them), networks.c, records.c (what a node is told of them), drain.c (stopping without losing a
+ * request), check.c. */
 #include "managerd/dispatcher/dispatcher.h"
 
 #include <string.h>
@@ -66,7 +67,11 @@ static void dispatcher_start(void *core, const struct core_env *env)
     d->started_ms = env->now_ms;
     d->absent_judged = d->managers_told = d->gathering = d->survivor_seen = false;
     d->gather_ms = d->reunion_ms = 0;
-    d->next_scan_ms = d->awake_ms = env->now_ms;
+    d->next_scan_ms = env->now_ms;
+    d->outage = (struct outage){ 0 };
+    lag_init(&d->input_lag, env->now_ms);
+    lag_init(&d->connect_lag, env->now_ms);
+    lag_init(&d->report_lag, env->now_ms);
     d->next_orphan_ms = env->now_ms + ORPHAN_INTERVAL_MS;
     /* Greater than any that agents have heard of from leaders before. */
     d->check_number = MAX(d->check_number, (uint64_t)env->wall_ns / 1000000);
@@ -148,6 +153,7 @@ static uint64_t dispatcher_run(void *core, const struct core_env *env, struct st
 {
     struct dispatcher *d = core;
 
+    (void)dispatcher_note_lag(d, env);
     if (env->now_ms >= d->next_scan_ms) {
         node_scan(d, env);
         uint64_t interval_ms =
@@ -236,7 +242,7 @@ bool dispatcher_next_call(struct dispatcher *d, const struct core_env *env, stru
 {
     memset(ret, 0, sizeof(*ret));
     /* Also while a transaction is in flight: */
-    node_forgive_pause(d, env->now_ms);
+    (void)dispatcher_note_lag(d, env);
     (void)drain_run(d, env->now_ms);
     if (next_report(d, a, ret))
         return true;

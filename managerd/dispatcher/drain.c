@@ -15,7 +15,7 @@
 struct hold {
     struct endpoint *endpoint; /* NULL: over; some sessions have yet to forget it */
     uint64_t version;          /* of the index, with the endpoint DRAINING */
-    uint64_t deadline_ms;      /* 0 until the next look at the time */
+    uint64_t since_ms;         /* 0 until the next look at the time */
     size_t owed;
     size_t cost; /* owed at first */
     struct hold *prev, *next;
@@ -178,9 +178,15 @@ uint64_t drain_run(struct dispatcher *d, uint64_t now_ms)
 {
     struct hold *h = d->holds != NULL ? d->holds->prev : NULL; /* the newest */
 
-    for (; h != NULL && h->deadline_ms == 0; h = h != d->holds ? h->prev : NULL)
-        h->deadline_ms = now_ms + DISPATCHER_DRAIN_MS;
-    while (d->holds != NULL && now_ms >= d->holds->deadline_ms)
+    for (; h != NULL && h->since_ms == 0; h = h != d->holds ? h->prev : NULL)
+        h->since_ms = now_ms;
+    while (d->holds != NULL) {
+        uint64_t due_ms =
+            lag_due_ms(&d->input_lag, (int64_t)d->holds->since_ms, DISPATCHER_DRAIN_MS, now_ms);
+
+        if (due_ms > now_ms)
+            return due_ms;
         hold_release(d, d->holds);
-    return d->holds != NULL ? d->holds->deadline_ms : CORE_NEVER;
+    }
+    return CORE_NEVER;
 }

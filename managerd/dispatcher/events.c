@@ -303,7 +303,7 @@ static void on_node(struct dispatcher *d, const Skep__Node *before, const Skep__
             (after->status == NULL || after->status->state != SKEP__NODE_STATE__NODE_DOWN);
     p->missed = after != NULL && after->status != NULL &&
                 after->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED &&
-                !node_is_shutting_down(after);
+                !node_is_shutting_down(after) && !outage_holds(after);
     if (changed || p->up != was_up)
         peer_sync(d, p, changed);
     if (p->up != was_up || p->missed != was_missed) {

@@ -8,6 +8,8 @@
 #include "common/map.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/index.h"
+#include "managerd/dispatcher/load.h"
+#include "managerd/store/lag.h"
 
 #define RECORD_KIND(name) SKEP__NETWORK_RECORD_KIND__RECORD_##name
 
@@ -46,9 +48,10 @@ struct session {
     bool late;          /* a heartbeat is overdue and was asked for */
     bool missed;        /* the node is DISCONNECTED, unless it was heard since */
     bool closed;        /* lost to a newer one or timed out; kept for its register counter */
+    bool reprieved;     /* a DOWN mark was withdrawn since the session closed */
     /* A second boot id that claimed this node; the session's holder was asked for a heartbeat. */
     char rival[64];
-    uint64_t rival_ms; /* not heard by then: it is gone; 0 = there is no rival */
+    uint64_t rival_ms; /* when the holder was asked; 0 = there is no rival */
     bool heard;        /* since it was asked */
     enum {
         REUNION_NONE,
@@ -116,6 +119,7 @@ struct report_batch {
     Skep__TaskStatusRequest *request; /* owned copy */
     size_t next;                      /* first report not yet in a transaction */
     char node_id[ID_CHARS + 1];
+    uint64_t taken_ms;
     char **unknown;
     size_t unknown_count;
     struct report_batch *link;
@@ -130,6 +134,7 @@ struct node_change {
     char node_id[ID_CHARS + 1];
     Skep__NodeState state;
     bool left;                          /* the node left the swarm on purpose */
+    bool in_outage;                     /* it is DISCONNECTED together with many others */
     int64_t since_ns;                   /* when the state was entered; 0 = now */
     Skep__NodeDescription *description; /* owned; NULL = unchanged */
     char address[64];                   /* "" = unchanged */
@@ -145,6 +150,17 @@ struct route_table {
     ProtobufCBinaryData *pems;     /* one for each of its certificates */
 };
 
+/* What the last scan found out about nodes that are silent together. */
+struct outage {
+    size_t silent_count;
+    size_t held_count; /* those of them for which outage_holds() */
+    bool suspected;
+    size_t down_count; /* so many nodes may become DOWN in each down_ms */
+    uint64_t down_ms;
+    uint64_t step_ms;     /* since when nodes wait for their turn; 0: none does */
+    size_t allowed_count; /* the turns that are left in this scan */
+};
+
 struct dispatcher {
     bool leading;
     struct session *sessions; /* in order of first registration */
@@ -155,12 +171,16 @@ struct dispatcher {
     struct report_queue waiting, flying, done;
     size_t report_count;
     uint64_t next_scan_ms, next_orphan_ms;
-    uint64_t awake_ms;             /* when it last had its turn */
+    struct lag input_lag;   /* of calls on established connections */
+    struct lag connect_lag; /* of calls that need a handshake first */
+    struct lag report_lag;  /* of reports, until they are stored */
+    struct outage outage;
     size_t open_count, late_count; /* open and late sessions at the last scan */
     uint64_t started_ms;
     bool survivor_seen;   /* an agent has shown that the cluster did not boot as a whole */
     uint64_t returned_ms; /* the last time that a node made its first contact with this leader */
-    uint64_t reunion_ms;  /* until when nodes that are back wait for others; 0: none waits */
+    uint64_t reunion_ms;  /* since when nodes that are back wait for others; 0: none waits */
+    uint64_t reunion_wait_ms;
     uint64_t managers_version;
     bool managers_told;    /* all connected agents know managers_version */
     bool absent_judged;    /* no node without a session awaits a decision */
@@ -349,27 +369,42 @@ void report_fill(struct dispatcher *d, const struct core_env *env, struct store_
 void reunion_join(struct dispatcher *d, struct session *s, uint64_t now_ms);
 /* Ends the wait when all are back or the time is over. The caller then admits the nodes that
  * waited. */
-bool reunion_ends(struct dispatcher *d, uint64_t now_ms);
+bool reunion_ends(struct dispatcher *d);
 
-/* nodes.c */
-void node_change_add(struct dispatcher *d, struct node_change *c);
-void node_changes_clear(struct node_change **set);
-void node_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);
+/* liveness.c */
 void node_scan(struct dispatcher *d, const struct core_env *env);
-/* Asks for heartbeats from a batch of the agents that do not know the current managers. */
-void news_spread(struct dispatcher *d);
-/* Updates the set of nodes that have left the swarm. */
-void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after);
 /* Takes note of a node's first request for a session with this leader. */
 void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
                         bool booted);
 /* Records that the node is connected. */
 void node_connected(struct dispatcher *d, const char *node_id);
+/* Gives the agent of a session that timed out the time to register again, once, if the node's DOWN
+ * mark still waits for a transaction. */
+void node_withdraw_down(struct dispatcher *d, struct session *s, uint64_t now_ms);
+
+/* outage.c */
+/* Tells whether the node is DISCONNECTED together with others, and probably still serves. */
+bool outage_holds(const Skep__Node *node);
+void outage_count_silent(struct outage *o, const Skep__Node *node);
+/* Follows the counting in each scan. node_count includes the nodes that are not silent. */
+void outage_decide(struct dispatcher *d, const struct core_env *env, size_t node_count);
+/* Tells whether enough nodes are silent for an outage, although their share is still too small. */
+bool outage_may_begin(const struct outage *o);
+/* Tells whether the limit applies to this silent node. */
+bool outage_covers(const struct outage *o, const Skep__Node *node);
+/* Takes a turn for a node whose time is over. Returns false if the node has to wait. */
+bool outage_allows_down(struct outage *o, const Skep__Node *node, uint64_t now_ms);
+
+/* nodes.c */
+void node_change_add(struct dispatcher *d, struct node_change *c);
+void node_changes_clear(struct node_change **set);
+void node_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);
+/* Asks for heartbeats from a batch of the agents that do not know the current managers. */
+void news_spread(struct dispatcher *d);
+/* Updates the set of nodes that have left the swarm. */
+void node_note_left(struct dispatcher *d, const Skep__Node *before, const Skep__Node *after);
 /* Tells whether the node has left (dispatcher_left()), even if that is not committed yet. */
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node);
-/* Allows for a pause of this manager (a paused machine, a swapped out process): it has heartbeats
- * to read before it may consider nodes silent. Called whenever the dispatcher has its turn. */
-void node_forgive_pause(struct dispatcher *d, uint64_t now_ms);
 void orphan_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);
 
 #endif

@@ -1,5 +1,5 @@
-/* Maintains node status: READY at registration, DISCONNECTED and then DOWN when the node falls
- * silent. Marks tasks ORPHANED when their node stays DOWN for a day. */
+/* Stores the changes of nodes' status. Marks tasks ORPHANED when their node stays DOWN for a day.
+ */
 #include "managerd/dispatcher/internal.h"
 
 #include <string.h>
@@ -11,7 +11,6 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 
-enum { PAUSE_MS_MIN = 2000 };
 #define ORPHAN_AFTER_NS ((int64_t)24 * 3600 * 1000000000)
 
 void node_change_add(struct dispatcher *d, struct node_change *c)
@@ -145,6 +144,8 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         set_reason(&status, REASON(NODE_LEFT), "left the swarm");
     else if (shutdown)
         set_reason(&status, REASON(NODE_SHUT_DOWN), shutdown_text);
+    else if (c->in_outage && !engine_down)
+        set_reason(&status, REASON(AWAITS_NODES), "fell silent together with many other nodes");
     else if (!ready)
         set_reason(&status, REASON(NODE_DOWN), "heartbeat failure");
     else if (engine_down)
@@ -238,225 +239,6 @@ void node_fill(struct dispatcher *d, const struct core_env *env, struct store_tx
             remove_former(d, c->description->hostname, env, tx);
         HASH_ADD_STR(d->changes_flying, node_id, c);
     }
-}
-
-static struct node_change *mark(struct dispatcher *d, const char *node_id, Skep__NodeState state)
-{
-    struct node_change *c = xcalloc(1, sizeof(*c));
-
-    memcpy(c->node_id, node_id, strlen(node_id) + 1);
-    c->state = state;
-    node_change_add(d, c);
-    return c;
-}
-
-static void close_session(struct dispatcher *d, struct session *s)
-{
-    s->closed = true;
-    d->absent_judged = false;
-    session_return_calls(d, s);
-    networks_forget(d, s);
-    check_session_gone(d, s->node_id);
-    (void)mark(d, s->node_id, SKEP__NODE_STATE__NODE_DOWN);
-}
-
-void dispatcher_left(struct dispatcher *d, const char *node_id)
-{
-    struct session *s = session_find(d, node_id);
-
-    if (s != NULL && !s->closed)
-        close_session(d, s);
-    mark(d, node_id, SKEP__NODE_STATE__NODE_DOWN)->left = true;
-}
-
-void node_connected(struct dispatcher *d, const char *node_id)
-{
-    (void)mark(d, node_id, SKEP__NODE_STATE__NODE_READY);
-}
-
-static bool change_waits(const struct dispatcher *d, const char *node_id)
-{
-    struct node_change *waiting, *flying;
-
-    HASH_FIND_STR(d->changes, node_id, waiting);
-    HASH_FIND_STR(d->changes_flying, node_id, flying);
-    return waiting != NULL || flying != NULL;
-}
-
-/* Returns how long the kernel of the node's host has been silent, not only its agent; 0 when the
- * operator has switched fast failover off. */
-static uint64_t host_silent_ms(const struct core_env *env, const Skep__Node *node)
-{
-    const Skep__Cluster *cluster = store_cluster(env->store);
-
-    if (cluster != NULL && cluster->spec != NULL && cluster->spec->no_fast_failover)
-        return 0;
-    if (env->host_silent_ms == NULL || node == NULL || node->status == NULL)
-        return 0;
-    return env->host_silent_ms(env->host_ctx, node->status->address, env->now_ms);
-}
-
-/* Returns the state for a node that has not connected to this leader. Thousands of agents take time
- * to reconnect: while they keep coming, only nodes whose hosts are silent are given up, such as a
- * former leader that lost power. DEVIATION: SwarmKit gives all nodes twice the time. */
-static Skep__NodeState absent_state(const struct dispatcher *d, const struct core_env *env,
-                                    const Skep__Node *node)
-{
-    uint64_t period_ms = heartbeat_period_ms(env);
-    uint64_t return_ms = dispatcher_return_ms(env->store);
-    /* Counts from the last return in a large cluster: its leader was too busy to answer until then,
-     * and an agent that was turned away has yet to back off and try the other managers. */
-    uint64_t since_ms =
-        return_ms > 0 ? MAX(d->returned_ms, d->started_ms) + 2 * return_ms : d->started_ms;
-
-    if (host_silent_ms(env, node) >= period_ms)
-        return SKEP__NODE_STATE__NODE_DOWN;
-    if (env->now_ms < d->started_ms + DISPATCHER_MISS_BEATS * period_ms ||
-        env->now_ms < d->returned_ms + period_ms)
-        return node->status->state;
-    return env->now_ms >= since_ms + DISPATCHER_TTL_BEATS * period_ms
-               ? SKEP__NODE_STATE__NODE_DOWN
-               : SKEP__NODE_STATE__NODE_DISCONNECTED;
-}
-
-void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
-                        bool booted)
-{
-    bool returns = node->status != NULL && node->status->state != SKEP__NODE_STATE__NODE_UNKNOWN;
-
-    if (returns)
-        d->returned_ms = env->now_ms;
-    /* A new node ends the wait too: it may be the replacement for hosts that are gone. */
-    d->survivor_seen |= !booted || !returns;
-}
-
-/* Tells whether missing hosts may still be booting. One agent that was running before this leader
- * took over refutes that. While no agent has connected, waiting delays nothing, because no node
- * could take a task. */
-static bool cluster_may_be_booting(const struct dispatcher *d, const struct core_env *env)
-{
-    return !d->survivor_seen &&
-           env->now_ms < d->started_ms + DISPATCHER_BOOT_BEATS * heartbeat_period_ms(env);
-}
-
-static void judge_absent(struct dispatcher *d, const struct core_env *env, const Skep__Node *node)
-{
-    const struct session *s = session_find(d, node->id);
-
-    if (node->status == NULL || node->status->state == SKEP__NODE_STATE__NODE_DOWN ||
-        (s != NULL && !s->closed))
-        return;
-    if (node->description == NULL || node->description->resources == NULL)
-        return; /* enrolled, has never run an agent: stays UNKNOWN */
-    d->absent_judged = false;
-    Skep__NodeState state = absent_state(d, env, node);
-
-    if (state == SKEP__NODE_STATE__NODE_DOWN && cluster_may_be_booting(d, env))
-        state = SKEP__NODE_STATE__NODE_DISCONNECTED;
-    if (node->status->state != state && !change_waits(d, node->id))
-        (void)mark(d, node->id, state);
-}
-
-static void scan_absent(struct dispatcher *d, const struct core_env *env)
-{
-    const ProtobufCMessage *o;
-
-    if (d->absent_judged)
-        return;
-    d->absent_judged = true;
-    for (o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(env->store, o))
-        judge_absent(d, env, (const Skep__Node *)o);
-}
-
-void node_forgive_pause(struct dispatcher *d, uint64_t now_ms)
-{
-    uint64_t late_ms = now_ms - d->awake_ms;
-    struct session *s, *next;
-
-    d->awake_ms = now_ms;
-    if (late_ms < PAUSE_MS_MIN)
-        return;
-    d->started_ms += late_ms;
-    if (d->reunion_ms != 0)
-        d->reunion_ms += late_ms;
-    DL_FOREACH_SAFE(d->sessions, s, next)
-    {
-        s->heard_ms += late_ms;
-        s->rival_ms += s->rival_ms != 0 ? late_ms : 0;
-    }
-}
-
-static void admit_reunited(struct dispatcher *d)
-{
-    for (struct session *s = d->sessions; s != NULL; s = s->next) {
-        if (s->reunion != REUNION_WAITS)
-            continue;
-        s->reunion = REUNION_ENDS;
-        if (!s->closed && !s->missed)
-            node_connected(d, s->node_id);
-    }
-}
-
-/* Returns how long both the agent and its host's kernel have been silent. The kernel had to
- * acknowledge at least the request for a heartbeat. */
-static uint64_t lost_ms(const struct dispatcher *d, const struct core_env *env,
-                        const struct session *s, uint64_t silent_ms)
-{
-    if (!s->late || 2 * d->late_count > d->open_count)
-        return 0;
-    return MIN(silent_ms, host_silent_ms(env, store_node(env->store, s->node_id)));
-}
-
-static void judge_silent(struct dispatcher *d, const struct core_env *env, struct session *s)
-{
-    uint64_t silent_ms = env->now_ms > s->heard_ms ? env->now_ms - s->heard_ms : 0;
-
-    if (!s->late && silent_ms >= s->beat_ms + DISPATCHER_LATE_MS) {
-        s->late = true;
-        assign_want_beat(d, s);
-    }
-    uint64_t lost = lost_ms(d, env, s, silent_ms);
-
-    if (silent_ms >= DISPATCHER_TTL_BEATS * s->period_ms || lost >= s->period_ms) {
-        close_session(d, s);
-    } else if (!s->missed &&
-               (silent_ms >= DISPATCHER_MISS_BEATS * s->period_ms || lost >= s->period_ms / 2)) {
-        s->missed = true;
-        drain_forgive(d, s);
-        mark(d, s->node_id, SKEP__NODE_STATE__NODE_DISCONNECTED)->since_ns =
-            env->wall_ns - (int64_t)silent_ms * 1000000;
-    }
-}
-
-void node_scan(struct dispatcher *d, const struct core_env *env)
-{
-    struct session *s, *next;
-    size_t open_count = 0, late_count = 0;
-
-    node_forgive_pause(d, env->now_ms);
-    DL_FOREACH_SAFE(d->sessions, s, next)
-    {
-        if (s->parked != NULL && env->now_ms >= s->parked_until_ms)
-            session_queue(d, s);
-        if (s->net_parked != NULL && env->now_ms >= s->net_until_ms)
-            networks_wake_session(d, s);
-        if (s->reunion == REUNION_ENDS && !change_waits(d, s->node_id)) {
-            s->reunion = REUNION_NONE;
-            networks_wake_session(d, s);
-        }
-        if (!s->closed)
-            judge_silent(d, env, s);
-        open_count += !s->closed;
-        late_count += !s->closed && s->late;
-        describe_again(d, s, env->now_ms);
-    }
-    d->open_count = open_count;
-    d->late_count = late_count;
-    if (reunion_ends(d, env->now_ms))
-        admit_reunited(d);
-    news_spread(d);
-    scan_absent(d, env);
 }
 
 static void orphan_tasks(const Skep__Node *node, const struct core_env *env, struct store_tx *tx)

@@ -141,6 +141,7 @@ static struct report_batch *batch_new(const struct dispatcher_call *c,
 
     b->request = (Skep__TaskStatusRequest *)message_clone(&req->base);
     b->call = c->call;
+    b->taken_ms = c->env->now_ms;
     memcpy(b->node_id, c->node_id, strlen(c->node_id) + 1);
     return b;
 }

@@ -18,7 +18,8 @@ static void await_others(struct dispatcher *d, const struct session *first, uint
             first->heard_ms + first->period_ms < s->heard_ms)
             continue;
         s->reunion = REUNION_AWAITED;
-        d->reunion_ms = now_ms + MIN(REUNION_BEATS * first->period_ms, (uint64_t)REUNION_MS_MAX);
+        d->reunion_ms = now_ms;
+        d->reunion_wait_ms = MIN(REUNION_BEATS * first->period_ms, (uint64_t)REUNION_MS_MAX);
     }
 }
 
@@ -42,9 +43,11 @@ static bool awaits_any(const struct dispatcher *d)
     return false;
 }
 
-bool reunion_ends(struct dispatcher *d, uint64_t now_ms)
+bool reunion_ends(struct dispatcher *d)
 {
-    if (d->reunion_ms == 0 || (now_ms < d->reunion_ms && awaits_any(d)))
+    if (d->reunion_ms == 0 ||
+        (lag_counted_ms(&d->connect_lag, (int64_t)d->reunion_ms) < d->reunion_wait_ms &&
+         awaits_any(d)))
         return false;
     d->reunion_ms = 0;
     for (struct session *s = d->sessions; s != NULL; s = s->next) {

@@ -181,12 +181,12 @@ static uint64_t generation_of(const struct store *s)
 static int take_over(struct dispatcher *d, struct session *s, const struct core_env *env,
                      const char *boot_id, struct err *e)
 {
-    node_forgive_pause(d, env->now_ms); /* what it answered meanwhile may still have to be read */
+    (void)dispatcher_note_lag(d, env);
     if (s->closed || strncmp(s->boot_id, boot_id, sizeof(s->boot_id) - 1) == 0)
         return 0;
     if (s->rival_ms == 0 || strncmp(s->rival, boot_id, sizeof(s->rival) - 1) != 0) {
         (void)snprintf(s->rival, sizeof(s->rival), "%s", boot_id);
-        s->rival_ms = env->now_ms + DISPATCHER_RIVAL_MS;
+        s->rival_ms = env->now_ms;
         s->heard = false;
         assign_want_beat(d, s);
     }
@@ -195,7 +195,7 @@ static int take_over(struct dispatcher *d, struct session *s, const struct core_
                        "another machine is connected as node %s; is this host a clone? "
                        "leave and join again here, or wait until the other one is gone",
                        s->node_id);
-    if (env->now_ms < s->rival_ms)
+    if (lag_counted_ms(&d->input_lag, (int64_t)s->rival_ms) < DISPATCHER_RIVAL_MS)
         return err_set(e, ERR_BUSY,
                        "node %s was connected a moment ago, before its host started again or from "
                        "another machine: asking whether that is still there",
@@ -250,7 +250,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
     s->fingerprint = req->fingerprint;
-    s->closed = s->missed = false;
+    s->closed = s->missed = s->reprieved = false;
     note_heard(d, s, c->env);
     s->rival_ms = 0;
     s->beat_due = false;
@@ -277,6 +277,8 @@ struct session *session_check(struct dispatcher *d, const struct dispatcher_call
     struct session *s = session_find(d, c->node_id);
     const Skep__Node *node = store_node(c->env->store, c->node_id);
 
+    if (s != NULL && s->closed && strcmp(s->id.s, session_id) == 0)
+        node_withdraw_down(d, s, c->env->now_ms);
     /* An operator may have chosen another machine since the session began. */
     if (s == NULL || s->closed || strcmp(s->id.s, session_id) != 0 ||
         (node != NULL && machines_refuse_boot(node, s->boot_id))) {

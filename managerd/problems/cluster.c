@@ -116,6 +116,25 @@ void find_in_managers(struct scan *s, const void *object)
         &silent);
 }
 
+void find_in_load(struct scan *s, const void *object)
+{
+    const struct dispatcher_load *load = &s->facts->load;
+
+    (void)object;
+    if (load->silent_nodes > 0)
+        scan_report(s, PROBLEM_MANY_NODES_SILENT, "has lost contact with many nodes at once",
+                    "The leader suspects itself or the network, so it replaces the tasks of only "
+                    "%zu node%s every %g s (%zu waiting). Check the leader's network. If a host is "
+                    "really gone, 'ctl node update --availability drain NODE' ends its wait",
+                    load->down_count, load->down_count == 1 ? "" : "s",
+                    (double)load->down_ms / 1000, load->silent_nodes);
+    if (load->overloaded && !lacks_room(s->facts))
+        scan_report(
+            s, PROBLEM_LEADER_OVERLOADED, "has an overloaded leader",
+            "Changes take longer, and failed hosts are noticed later. Check the processors, "
+            "memory and disk of the leader, which 'ctl node ls' names");
+}
+
 void find_in_network(struct scan *s, const void *object)
 {
     const Skep__Network *network = object;

@@ -10,6 +10,8 @@
     X(MANAGER_UNREACHABLE, "manager-unreachable", "node", CRITICAL)                                \
     X(MANAGER_IMPAIRED, "manager-impaired", "node", CRITICAL)                                      \
     X(ROOT_CA_EXPIRING, "root-ca-expiring", "cluster", CRITICAL)                                   \
+    X(MANY_NODES_SILENT, "many-nodes-silent", "cluster", CRITICAL)                                 \
+    X(LEADER_OVERLOADED, "leader-overloaded", "cluster", WARNING)                                  \
     X(NODE_DOWN, "node-down", "node", CRITICAL)                                                    \
     X(NODE_DISCONNECTED, "node-disconnected", "node", WARNING)                                     \
     X(NODE_DISK_FULL, "node-disk-full", "node", WARNING)                                           \

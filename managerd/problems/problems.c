@@ -13,6 +13,7 @@ static const struct source {
     { SKEP__KIND__KIND_CLUSTER, find_in_cluster },
     { SKEP__KIND__KIND_CLUSTER, find_in_credentials },
     { SKEP__KIND__KIND_CLUSTER, find_in_managers },
+    { SKEP__KIND__KIND_CLUSTER, find_in_load },
     { SKEP__KIND__KIND_CLUSTER, find_in_heartbeats },
     { SKEP__KIND__KIND_NODE, find_in_node },
     { SKEP__KIND__KIND_NETWORK, find_in_network },

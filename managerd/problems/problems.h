@@ -5,6 +5,7 @@
 
 #include "common/map.h"
 #include "managerd/cron/zone.h"
+#include "managerd/dispatcher/load.h"
 #include "managerd/store/store.h"
 #include "proto/health.pb-c.h"
 #include "proto/problems.pb-c.h"
@@ -25,6 +26,7 @@ struct problem_facts {
     const Skep__ClusterHealthResponse *health;
     const struct problem_manager *managers;
     size_t manager_count;
+    struct dispatcher_load load;
     const char *no_leader; /* why there is none; NULL on the leader */
     int64_t no_leader_since_ns;
     zone_load_fn *load_zone; /* as in core_env */

@@ -10,6 +10,7 @@
 #include "managerd/backups/backups.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/dispatcher/load.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/replica/internal.h"
 #include "managerd/replica/silence.h"
@@ -91,19 +92,24 @@ static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *n
 
 struct core_env replica_env(struct replica *replica)
 {
-    return (struct core_env){ .store = replica->store,
-                              .now_ms = loop_now_ms(replica->loop),
-                              .wall_ns = clock_wall_ns(),
-                              .unread_ms = replica_unread_ms(replica),
-                              .prng = &replica->prng,
-                              .random = random_bytes,
-                              .load_zone = zone_file_load,
-                              .host_silent_ms = host_silent_ms,
-                              .host_ctx = replica->silence,
-                              .matcher = scheduler_matcher(replica->scheduler),
-                              .misfit = misfit,
-                              .suggest = scheduler_suggest,
-                              .misfit_ctx = replica->scheduler };
+    struct core_env env = { .store = replica->store,
+                            .now_ms = loop_now_ms(replica->loop),
+                            .wall_ns = clock_wall_ns(),
+                            .unread_ms = replica_unread_ms(replica),
+                            .prng = &replica->prng,
+                            .random = random_bytes,
+                            .load_zone = zone_file_load,
+                            .host_silent_ms = host_silent_ms,
+                            .host_ctx = replica->silence,
+                            .matcher = scheduler_matcher(replica->scheduler),
+                            .misfit = misfit,
+                            .suggest = scheduler_suggest,
+                            .misfit_ctx = replica->scheduler };
+
+    /* No agent is served while the cores load, so that time must look like a pause. */
+    if (replica->leading)
+        env.lag = dispatcher_note_lag(replica->dispatcher, &env);
+    return env;
 }
 
 /* ---- beginning and ending a leadership ---- */

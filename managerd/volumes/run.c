@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/task_lease.h"
+#include "managerd/store/lag.h"
 #include "managerd/volumes/internal.h"
 
 /* Keeps a transaction far below the store's limits, although plans add several volumes at once. */
@@ -98,5 +99,6 @@ bool run_fenced(struct run *r, const struct plan *p, uint64_t wait_ms)
             wait_ms = MAX(wait_ms, task_lease_terms(revision->spec).replace_ms);
         }
     }
-    return memo->lost && run_reached(r, memo->lost_ms + wait_ms);
+    return memo->lost &&
+           run_reached(r, lag_due_ms(r->env->lag, (int64_t)memo->lost_ms, wait_ms, r->env->now_ms));
 }

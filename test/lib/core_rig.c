@@ -9,6 +9,8 @@ static struct core_env env(struct core_rig *r)
                               .wall_ns = r->f.wall_ns,
                               .prng = &r->f.prng,
                               .batch_ms = r->batch_ms,
+                              .unread_ms = r->unread_ms,
+                              .handshake_wait_ms = r->handshake_wait_ms,
                               .host_silent_ms = r->host_silent_ms };
 }
 

@@ -11,8 +11,8 @@ struct core_rig {
     const struct core_ops *ops;
     void *core; /* borrowed */
     uint64_t now_ms;
-    uint64_t batch_ms; /* of the core_env */
-    int transactions;  /* not empty, of the last core_rig_run() */
+    uint64_t batch_ms, unread_ms, handshake_wait_ms; /* of the core_env */
+    int transactions;                                /* not empty, of the last core_rig_run() */
     uint64_t (*host_silent_ms)(void *ctx, const char *address, uint64_t now_ms); /* optional */
 };
 

@@ -188,6 +188,8 @@ static struct core_env env(struct dispatcher_rig *r)
 {
     return (struct core_env){ .store = r->core.f.s,
                               .now_ms = r->core.now_ms,
+                              .unread_ms = r->core.unread_ms,
+                              .handshake_wait_ms = r->core.handshake_wait_ms,
                               .wall_ns = r->core.f.wall_ns,
                               .prng = &r->core.f.prng };
 }

@@ -197,7 +197,7 @@ absent_manager() {
     check "it is disconnected from the workers" on m1 nft -f - <<<'table ip cut {
         chain in { type filter hook input priority 0; ip saddr 10.78.0.2-10.78.0.4 drop; }
     }'
-    eventually 30 "all workers are Down" are_down 3
+    eventually 90 "all workers are Down, one after the other" are_down 3
     check "it is connected again" on m1 nft delete table ip cut
     check "the playbook finds a sound cluster" play
     same "every task is kept" "$before" "$(shop_tasks)"

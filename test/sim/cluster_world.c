@@ -21,6 +21,7 @@ struct core_env world_env(struct world *w)
     return (struct core_env){ .store = w->store,
                               .now_ms = w->now_ms,
                               .wall_ns = w->wall_ns,
+                              .lag = w->lag,
                               .prng = &w->prng,
                               .load_zone = w->lacks_zones ? NULL : zone_file_load,
                               .matcher = scheduler_matcher(w->scheduler),

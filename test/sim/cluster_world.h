@@ -60,6 +60,7 @@ struct world {
     struct store *store;
     uint64_t index;
     uint64_t now_ms;
+    const struct lag *lag; /* of the core_env */
     int64_t wall_ns;
     bool ages_lie;    /* leaders' wall clocks jump: what has waited for long is not to be told */
     bool lacks_zones; /* the leader has no tzdata */

@@ -4,11 +4,12 @@
  * BW1 while only booted hosts have connected, no node is Down before the wait is over;
  * BW2 the tasks of a node that was never Down are not moved to another one;
  * BW3 a missing node is Down when the wait is over, or at the usual time once a host that kept
- *     running, or a new one, has connected;
+ *     running, or a new one, has connected. If three or more were missing, it may await its turn;
  * BW4 in the end every replica has a task on a host that is there. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/node.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
@@ -40,6 +41,7 @@ static struct host hosts[HOSTS_MAX];
 static size_t host_count;
 static uint64_t elected_ms, arrived_ms;
 static bool survivor_seen;
+static size_t missed_max; /* the most nodes that were Disconnected at once */
 static int seed;
 
 /* ---- three cores as one ---- */
@@ -105,7 +107,13 @@ static void check(struct host *h)
 {
     bool down = store_node(r.core.f.s, h->id)->status->state == SKEP__NODE_STATE__NODE_DOWN;
     uint64_t due_ms = MAX(elected_ms + (survivor_seen ? USUAL_MS : WAIT_MS), arrived_ms);
+    size_t missed = 0;
 
+    for (size_t i = 0; i < host_count; i++)
+        missed += node_is_disconnected(store_node(r.core.f.s, hosts[i].id));
+    missed_max = MAX(missed_max, missed);
+    if (missed_max >= 3)
+        due_ms += missed_max * 2 * PERIOD_MS;
     require(!down || h->was_down || survivor_seen || r.core.now_ms >= elected_ms + WAIT_MS,
             "BW1: it is Down during the wait", h);
     h->was_down |= down;
@@ -149,6 +157,7 @@ static void elect(void)
     dispatcher_rig_new_leader(&r);
     elected_ms = r.core.now_ms;
     survivor_seen = false;
+    missed_max = 0;
 }
 
 static uint64_t silent_since_election(void *ctx, const char *address, uint64_t now_ms)

@@ -52,6 +52,15 @@ static struct world *setup(void)
     return w;
 }
 
+/* As for a manager that works all the while. */
+static void run_for(struct world *w, uint64_t ms)
+{
+    for (uint64_t end_ms = w->r.core.now_ms + ms; w->r.core.now_ms < end_ms;) {
+        w->r.core.now_ms = MIN(end_ms, w->r.core.now_ms + 1000);
+        dispatcher_rig_step(&w->r);
+    }
+}
+
 static void teardown(struct world *w)
 {
     dispatcher_rig_deinit(&w->r);
@@ -212,8 +221,7 @@ TEST(too_many_wait_their_time)
     ck_assert(!dispatcher_rig_ask(&w->r, w->n1));
     dispatcher_rig_step(&w->r);
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), RUNNING);
-    w->r.core.now_ms += DISPATCHER_DRAIN_MS;
-    dispatcher_rig_step(&w->r);
+    run_for(w, DISPATCHER_DRAIN_MS);
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
     dispatcher_rig_task_desired(&w->r, "web2", STATE(SHUTDOWN));
     dispatcher_rig_step(&w->r);
@@ -290,15 +298,6 @@ TEST(ended_meanwhile)
     dispatcher_rig_step(&w->r);
     ck_assert_int_eq(dispatcher_rig_told(w->n2, "web2"), SHUTDOWN);
     teardown(w);
-}
-
-/* As for a manager that works all the while. */
-static void run_for(struct world *w, uint64_t ms)
-{
-    for (uint64_t end_ms = w->r.core.now_ms + ms; w->r.core.now_ms < end_ms;) {
-        w->r.core.now_ms = MIN(end_ms, w->r.core.now_ms + 1000);
-        dispatcher_rig_step(&w->r);
-    }
 }
 
 /* Whoever is missed does not count: web1's node hears of it when n2 is DISCONNECTED. */
@@ -382,8 +381,7 @@ TEST(shutdown_then_removal)
     core_rig_remove(&w->r.core, SKEP__KIND__KIND_TASK, "web1");
     dispatcher_rig_step(&w->r);
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), RUNNING);
-    w->r.core.now_ms += DISPATCHER_DRAIN_MS;
-    dispatcher_rig_step(&w->r);
+    run_for(w, DISPATCHER_DRAIN_MS);
     ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), -1);
     dispatcher_rig_settle(&w->r);
     ck_assert_int_eq(dispatcher_rig_endpoint(w->n2, "web1"), -1);
@@ -577,8 +575,10 @@ TEST_LOOP(nobody_is_told_too_early, 0, 30)
         r->core.now_ms += below(&l, 100);
     }
     ck_assert_uint_gt(l.held, 0);
-    r->core.now_ms += DISPATCHER_DRAIN_MS;
-    dispatcher_rig_settle(r);
+    for (int half = 0; half < 2; half++) {
+        r->core.now_ms += DISPATCHER_DRAIN_MS / 2;
+        dispatcher_rig_settle(r);
+    }
     for (size_t i = 0; i < LIFE_NODES; i++) {
         struct err e = { 0 };
 

@@ -9,6 +9,8 @@
 #define DISCONNECTED SKEP__NODE_STATE__NODE_DISCONNECTED
 #define DOWN SKEP__NODE_STATE__NODE_DOWN
 
+enum { TURN_MS = 10000 }; /* between two nodes that become DOWN when many are silent */
+
 static struct dispatcher_rig r;
 
 static void setup(void)
@@ -63,6 +65,7 @@ FIXTURE(setup, teardown);
 /* Between READY and DOWN: since it was last heard, and back with the next sign of life. */
 TEST(silent_nodes_are_missed_first)
 {
+    (void)dispatcher_rig_agent(&r, "n2");
     struct net_agent *a = dispatcher_rig_agent(&r, "n1");
     int64_t heard_ns = r.core.f.wall_ns;
 
@@ -220,6 +223,7 @@ TEST_LOOP(nodes_that_fell_silent_together_return_together, 0, 2)
     struct net_agent *a = dispatcher_rig_agent(&r, "n1"), *b = dispatcher_rig_agent(&r, "n2");
     bool both_return = _i == 1;
 
+    (void)dispatcher_rig_agent(&r, "n3");
     a->silent = b->silent = true;
     run_for(20000);
     dispatcher_rig_agent(&r, "n1")->silent = false;
@@ -266,7 +270,7 @@ TEST(after_a_cluster_boot_hosts_are_awaited_for_a_limited_time)
     run_for(19000);
     ck_assert_int_eq(state_of("n2"), READY);
     ck_assert_int_eq(state_of("n3"), DISCONNECTED);
-    run_for(1500);
+    run_for(1500 + TURN_MS);
     ck_assert_int_eq(state_of("n3"), DOWN);
 }
 
@@ -406,7 +410,7 @@ TEST(nobody_is_given_up_while_nodes_return)
     ck_assert_int_eq(state_of("n3"), READY);
     run_for(1000);
     ck_assert_int_eq(state_of("n3"), DISCONNECTED);
-    run_for(5000);
+    run_for(5000 + 11 * TURN_MS);
     ck_assert_int_eq(state_of("n3"), DOWN);
 }
 
@@ -418,6 +422,10 @@ TEST(the_last_of_thousands_has_the_whole_time)
     ck_assert_uint_eq(dispatcher_return_ms(r.core.f.s), 0);
     connect_many(2 * DISPATCHER_RETURNS_PER_S - 3);
     ck_assert_uint_eq(dispatcher_return_ms(r.core.f.s), 2000);
+    Skep__Node *drained = fixture_node(&r.core.f, "n1", "n1"); /* it need not wait for its turn */
+
+    drained->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    core_rig_update(&r.core, drained);
     run_for(2 * 2000 + 13000);
     ck_assert_int_eq(state_of("n1"), DISCONNECTED);
     run_for(3500);

@@ -50,6 +50,7 @@ static const struct row {
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
     unsigned full, unreachable, silent; /* a bit per manager */
+    struct dispatcher_load load;
     bool frozen;
 } rows[] = {
     { .open = "" },
@@ -59,6 +60,8 @@ static const struct row {
     { "manager-disk-full:m2!", .full = 2 },
     { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4,
       .frozen = true },
+    { "many-nodes-silent:default!", .load = { .silent_nodes = 3 } },
+    { "leader-overloaded:default", .load = { .overloaded = true } },
     { "manager-impaired:m2!", .manager_error = "other data" },
     { "", .silent = 6, .unchecked = "m2 and m3." },
     { "", .health = "nodes[1].tasks_checked=false", .unchecked = "0.4.0: m2." },
@@ -248,6 +251,7 @@ static void build(const struct row *r)
     }
     managers[1].error = r->manager_error;
     facts.manager_count = ARRAY_LEN(managers);
+    facts.load = r->load;
     facts.no_leader = r->no_leader;
     with(&health, r->health);
     add(with(&network, "id=net spec.annotations.name=back"), r->network);

@@ -51,7 +51,9 @@ void taskinit_load(void *core, const struct store *s, const Skep__Task *t);
 bool pass_room(struct pass *p);
 /* True once wait_ns have passed since a stored time; else the service is looked at again then. */
 bool pass_elapsed(struct pass *p, int64_t since_ns, int64_t wait_ns);
-/* Works like pass_elapsed() for work that other components do meanwhile: finding a node, stopping a
+/* Works like pass_elapsed() for a deadline of a task. The leader's own lateness does not count. */
+bool pass_overdue(struct pass *p, int64_t since_ns, int64_t wait_ns);
+/* Works like pass_overdue() for work that other components do meanwhile: finding a node, stopping a
  * task. That work needs a leader, so only the time of this leadership counts. */
 bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns);
 /* True once this leadership has lasted wait_ns, or if at_ns lies before it. */

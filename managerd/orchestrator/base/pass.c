@@ -3,6 +3,7 @@
 
 #include "common/hash.h"
 #include "managerd/orchestrator/base/base.h"
+#include "managerd/store/lag.h"
 #include "managerd/store/spec.h"
 
 #define NS_PER_MS INT64_C(1000000)
@@ -33,32 +34,37 @@ static int64_t local_ms(const struct pass *p, int64_t wall_ns)
     return s->local_ms;
 }
 
-static bool elapsed(struct pass *p, int64_t since_ms, int64_t wait_ns)
+static bool elapsed(struct pass *p, const struct lag *lag, int64_t since_ms, int64_t wait_ns)
 {
     int64_t wait_ms = wait_ns / NS_PER_MS + (wait_ns % NS_PER_MS > 0);
-    int64_t due_ms = since_ms + wait_ms;
+    uint64_t due_ms = lag_due_ms(lag, since_ms, (uint64_t)MAX(wait_ms, (int64_t)0), p->env->now_ms);
 
-    if ((int64_t)p->env->now_ms >= due_ms)
+    if (p->env->now_ms >= due_ms)
         return true;
-    p->wake_ms = MIN(p->wake_ms, (uint64_t)due_ms);
+    p->wake_ms = MIN(p->wake_ms, due_ms);
     return false;
 }
 
 bool pass_elapsed(struct pass *p, int64_t since_ns, int64_t wait_ns)
 {
-    return elapsed(p, local_ms(p, since_ns), wait_ns);
+    return elapsed(p, NULL, local_ms(p, since_ns), wait_ns);
+}
+
+bool pass_overdue(struct pass *p, int64_t since_ns, int64_t wait_ns)
+{
+    return elapsed(p, p->env->lag, local_ms(p, since_ns), wait_ns);
 }
 
 bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns)
 {
-    return elapsed(p, MAX(local_ms(p, since_ns), (int64_t)p->o->start_ms), wait_ns);
+    return elapsed(p, p->env->lag, MAX(local_ms(p, since_ns), (int64_t)p->o->start_ms), wait_ns);
 }
 
 bool pass_led_for(struct pass *p, int64_t at_ns, int64_t wait_ns)
 {
     int64_t start_ms = (int64_t)p->o->start_ms;
 
-    return local_ms(p, at_ns) < start_ms || elapsed(p, start_ms, wait_ns);
+    return local_ms(p, at_ns) < start_ms || elapsed(p, NULL, start_ms, wait_ns);
 }
 
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired)

@@ -280,7 +280,7 @@ static void conclude(struct work *w)
     if (w->status.since_version < p->o->start_version &&
         p->env->now_ms < p->o->start_ms + NEW_LEADER_MS) {
         wait_for(w, POLL_MS, "waiting for the nodes to connect to a new leader");
-    } else if (w->unsettled > 0 && !pass_elapsed(p, w->status.started_at, STARTING_S * NS_PER_S)) {
+    } else if (w->unsettled > 0 && !pass_overdue(p, w->status.started_at, STARTING_S * NS_PER_S)) {
         wait_for(w, POLL_MS, "waiting for its tasks to become ready");
     } else if (w->status.by_load && !w->status.replicas_done) {
         w->status.replicas_done = true;

@@ -132,7 +132,7 @@ static void tend_run(struct pass *p, Skep__ScheduleRun *run, struct slot *s, int
         end_run(p, run, SKEP__SCHEDULE_RUN__STATE__STOPPED, slot_newest(s));
     else if (s->wanted_count == 0 || is_lost(p, s))
         end_run(p, run, SKEP__SCHEDULE_RUN__STATE__FAILED, slot_newest(s));
-    else if (deadline > 0 && pass_elapsed(p, run->started_at, deadline))
+    else if (deadline > 0 && pass_overdue(p, run->started_at, deadline))
         end_run(p, run, SKEP__SCHEDULE_RUN__STATE__TIMED_OUT, slot_newest(s));
     else if (awaits_correction(p, slot_newest(s)))
         correct_run(p, s);

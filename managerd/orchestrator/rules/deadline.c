@@ -52,6 +52,6 @@ bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Ske
     if (t->running_at == 0)
         limit = MIN(limit, ADDEND_MAX_NS) + MIN(restart_delay_of(p, t), ADDEND_MAX_NS);
     /* No agent can report while there is no leader, so a new leader first lets them do that. */
-    return pass_elapsed(p, since, limit) && pass_elapsed(p, status->started_at, limit) &&
+    return pass_overdue(p, since, limit) && pass_overdue(p, status->started_at, limit) &&
            pass_waited(p, since, MIN(limit, NEW_LEADER_NS));
 }

@@ -66,7 +66,7 @@ static bool may_return_together(struct pass *p, const Skep__Task *t, const Skep_
     if (first == NULL || first->status == NULL || first->status->since <= lost_ns ||
         first->meta->created_at >= lost_ns)
         return false;
-    return !pass_elapsed(p, first->status->since,
+    return !pass_overdue(p, first->status->since,
                          TOGETHER_BEATS * MIN(cluster->spec->heartbeat_period, INT64_MAX / 16));
 }
 
