@@ -97,6 +97,13 @@ static uint64_t unread_ms(void *ctx)
     return m->rpc != NULL ? rpc_unread_ms(m->rpc) : 0;
 }
 
+static uint64_t handshake_wait_ms(void *ctx)
+{
+    const struct manager *m = ctx;
+
+    return m->rpc != NULL ? rpc_handshake_wait_ms(m->rpc) : 0;
+}
+
 static void on_peer_refusal(void *ctx, int rc, const char *address)
 {
     const struct manager *m = ctx;
@@ -153,6 +160,7 @@ static const struct replica_events replica_events = {
     .on_leader_event = on_leader_event,
     .on_step_down = on_step_down,
     .unread_ms = unread_ms,
+    .handshake_wait_ms = handshake_wait_ms,
 };
 
 static const struct host_events host_events = {

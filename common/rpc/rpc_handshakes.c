@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "common/assert.h"
+#include "common/clock.h"
 #include "common/mem.h"
 #include "common/thread.h"
 
@@ -86,6 +87,7 @@ void rpc_handshakes_submit(struct rpc_handshakes *all, struct rpc_handshake *h)
     (void)pthread_mutex_lock(&all->lock);
     ASSERT(h->queue == NULL);
     h->queue = h->begun ? &all->begun : &all->new;
+    h->submitted_ms = clock_now_ms();
     DL_APPEND(*h->queue, h);
     all->unfinished++;
     /* If no thread can be created, the handshake times out, and the next one tries again. */
@@ -106,4 +108,17 @@ void rpc_handshakes_cancel(struct rpc_handshakes *all, struct rpc_handshake *h)
     while (h->running > 0)
         (void)pthread_cond_wait(&all->step_done, &all->lock);
     (void)pthread_mutex_unlock(&all->lock);
+}
+
+uint64_t rpc_handshakes_wait_ms(struct rpc_handshakes *all, uint64_t now_ms)
+{
+    uint64_t oldest_ms = now_ms;
+
+    (void)pthread_mutex_lock(&all->lock);
+    if (all->begun != NULL)
+        oldest_ms = MIN(oldest_ms, all->begun->submitted_ms);
+    if (all->new != NULL)
+        oldest_ms = MIN(oldest_ms, all->new->submitted_ms);
+    (void)pthread_mutex_unlock(&all->lock);
+    return now_ms - oldest_ms;
 }

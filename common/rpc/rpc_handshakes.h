@@ -5,6 +5,7 @@
 #define SKEP_COMMON_RPC_RPC_HANDSHAKES_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* One connection's handshake. Zero-initialise it, and set run and ctx. */
 struct rpc_handshake {
@@ -15,6 +16,7 @@ struct rpc_handshake {
     struct rpc_handshake *prev, *next, **queue; /* queue is NULL while it does not wait */
     unsigned running; /* a step may be submitted and start before the previous one has returned */
     bool begun;
+    uint64_t submitted_ms;
 };
 
 struct rpc_handshakes;
@@ -27,5 +29,7 @@ void rpc_handshakes_free(struct rpc_handshakes *all);
 void rpc_handshakes_submit(struct rpc_handshakes *all, struct rpc_handshake *h);
 /* Drops a waiting step, and waits for a running one. Nothing may submit h any more. */
 void rpc_handshakes_cancel(struct rpc_handshakes *all, struct rpc_handshake *h);
+/* Returns for how long the oldest waiting step has waited for a thread; 0 if none waits. */
+uint64_t rpc_handshakes_wait_ms(struct rpc_handshakes *all, uint64_t now_ms);
 
 #endif

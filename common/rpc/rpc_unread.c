@@ -163,3 +163,8 @@ uint64_t rpc_unread_ms(struct rpc *rpc)
 {
     return rpc->unread != NULL ? loop_now_ms(rpc->loop) - rpc->unread->handled_ms : 0;
 }
+
+uint64_t rpc_handshake_wait_ms(struct rpc *rpc)
+{
+    return rpc_handshakes_wait_ms(rpc->handshakes, loop_now_ms(rpc->loop));
+}

@@ -106,6 +106,8 @@ struct core_env replica_env(struct replica *replica)
                             .suggest = scheduler_suggest,
                             .misfit_ctx = replica->scheduler };
 
+    if (replica->events->handshake_wait_ms != NULL)
+        env.handshake_wait_ms = replica->events->handshake_wait_ms(replica->ctx);
     /* No agent is served while the cores load, so that time must look like a pause. */
     if (replica->leading)
         env.lag = dispatcher_note_lag(replica->dispatcher, &env);

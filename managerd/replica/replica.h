@@ -24,6 +24,7 @@ struct replica_events {
     void (*on_step_down)(void *ctx); /* leadership is over; the cores stop after this */
     /* Returns core_env.unread_ms. NULL: input never waits. */
     uint64_t (*unread_ms)(void *ctx);
+    uint64_t (*handshake_wait_ms)(void *ctx); /* likewise */
 };
 
 struct replica_options { /* everything is borrowed */
