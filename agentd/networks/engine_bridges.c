@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "common/backoff.h"
 #include "common/log.h"
 
 /* The device of a network appears before the engine lists it, so the request is repeated, at
@@ -16,15 +17,16 @@ struct engine_bridges {
     uint64_t unclear; /* net_unclear_bridges() that the requests are about */
     struct engine_call *call;
     struct loop_timer timer;
-    uint32_t pause_ms;
+    uint32_t retries;
 };
 
 static void ask(void *ctx, uint64_t now_ms);
 
 static void ask_later(struct engine_bridges *b)
 {
-    loop_timer_set(b->loop, &b->timer, loop_now_ms(b->loop) + b->pause_ms, ask, b);
-    b->pause_ms = MIN(2 * b->pause_ms, (uint32_t)PAUSE_MS_MAX);
+    uint32_t pause_ms = backoff_ms(b->retries++, PAUSE_MS_MIN, PAUSE_MS_MAX);
+
+    loop_timer_set(b->loop, &b->timer, loop_now_ms(b->loop) + pause_ms, ask, b);
 }
 
 static void listed(void *ctx, const struct engine_response *r)
@@ -85,7 +87,7 @@ void engine_bridges_follow(struct engine_bridges *b)
         return;
     stop(b);
     b->unclear = unclear;
-    b->pause_ms = PAUSE_MS_MIN;
+    b->retries = 0;
     if (unclear != 0)
         ask(b, 0);
 }

@@ -5,6 +5,7 @@
 #include "agentd/networks/core/plan.h"
 #include "agentd/proxy/proxy.h"
 #include "agentd/routes/core/backends.h"
+#include "common/backoff.h"
 #include "common/log.h"
 #include "common/message.h"
 
@@ -20,7 +21,7 @@ struct routes {
     bool confirmation_waits;
     struct loop_timer fetch_timer;
     bool fetching;
-    uint32_t backoff_ms;
+    uint32_t attempts;
     ProtobufCMessage *health; /* as of the proxy's last change */
 };
 
@@ -75,8 +76,11 @@ static void plan_fetch(struct routes *r)
 {
     if (r->fetching || !is_outdated(r))
         return;
-    loop_timer_set(r->o.loop, &r->fetch_timer, loop_now_ms(r->o.loop) + r->backoff_ms, fetch, r);
-    r->backoff_ms = MIN(BACKOFF_MS_FIRST + 2 * r->backoff_ms, (uint32_t)BACKOFF_MS_MAX);
+    uint32_t pause_ms =
+        r->attempts == 0 ? 0 : backoff_ms(r->attempts - 1, BACKOFF_MS_FIRST, BACKOFF_MS_MAX);
+
+    loop_timer_set(r->o.loop, &r->fetch_timer, loop_now_ms(r->o.loop) + pause_ms, fetch, r);
+    r->attempts++;
 }
 
 static void take_routes(struct routes *r, const Skep__RoutesResponse *routes)
@@ -84,7 +88,7 @@ static void take_routes(struct routes *r, const Skep__RoutesResponse *routes)
     if (r->announced == 0 || routes->digest == 0)
         return; /* only routes_clear() ends the proxy, and a late answer must not revive it */
     if (!proxy_set_routes(r->proxy, routes) && routes->more)
-        r->backoff_ms = 0;
+        r->attempts = 0;
 }
 
 static void on_fetched(void *ctx, int rc, const Skep__Response *response, const struct err *e)
@@ -160,7 +164,7 @@ bool routes_apply(struct routes *r, const Skep__NetworksResponse *resp)
     } else if (resp->routes_digest != r->announced) {
         r->announced = resp->routes_digest;
         r->cleared = false;
-        r->backoff_ms = 0;
+        r->attempts = 0;
         plan_fetch(r);
     }
     routes_follow_tables(r);

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
 #include "common/fd.h"
 #include "ctl/client/client.h"
 #include "ctl/client/hosts.h"
@@ -206,12 +207,12 @@ static void serve(struct destination *to, size_t chosen, struct child *ssh, int 
         end_ssh(ssh);
         chosen = (chosen + 1) % to->hosts->count;
         /* The pauses grow, because a host may ban a client whose logins fail quickly. */
-        for (int pause_ms = RETRY_MS_MIN;; pause_ms = MIN(2 * pause_ms, RETRY_MS_MAX)) {
+        for (uint32_t retries = 0;; retries++) {
             if (!wait_readable(listener, -1))
                 return;
             if (choose(to, &chosen, ssh, NULL) == 0)
                 break;
-            (void)wait_readable(-1, pause_ms);
+            (void)wait_readable(-1, (int)backoff_ms(retries, RETRY_MS_MIN, RETRY_MS_MAX));
         }
     }
 }

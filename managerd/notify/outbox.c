@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/backoff.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "common/utf8.h"
@@ -279,12 +280,10 @@ void outbox_on_result(struct outbox *o, uint64_t now_ms, const char *error)
     if (o->is_heartbeat)
         return;
     if (error[0] != '\0') {
-        o->pause_ms =
-            o->pause_ms == 0 ? RETRY_MS_MIN : MIN(o->pause_ms * 2, (uint64_t)RETRY_MS_MAX);
-        o->retry_ms = now_ms + o->pause_ms;
+        o->retry_ms = now_ms + backoff_ms(o->retries++, RETRY_MS_MIN, RETRY_MS_MAX);
         return;
     }
-    o->pause_ms = 0;
+    o->retries = 0;
     o->dropped = 0;
     for (struct outbox_entry *e = o->entries; e < o->entries + o->count; e++) {
         if (is_owed(e))

@@ -17,7 +17,8 @@ struct outbox {
     uint64_t after_ms;
     uint64_t observed_ms; /* 0: the next observation is the first */
     uint64_t waited_ms;   /* for which a due change has waited for related ones */
-    uint64_t retry_ms, pause_ms;
+    uint64_t retry_ms;
+    uint32_t retries;
     uint32_t dropped;
     bool is_heartbeat, frozen, sending;
     char error[ERR_MESSAGE_BYTES_MAX];

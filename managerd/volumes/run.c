@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/backoff.h"
 #include "common/model/task_lease.h"
 #include "managerd/store/lag.h"
 #include "managerd/volumes/internal.h"
@@ -77,8 +78,7 @@ bool run_in_use(struct run *r, const Skep__Volume *v, const char *node_id)
 
 uint64_t run_retry_ms(uint32_t failures)
 {
-    return MIN((uint64_t)MOVER_RETRY_MS << MIN(MAX(failures, 1U) - 1, 16U),
-               (uint64_t)MOVER_RETRY_MS_MAX);
+    return backoff_ms(MAX(failures, 1U) - 1, MOVER_RETRY_MS, MOVER_RETRY_MS_MAX);
 }
 
 bool run_fenced(struct run *r, const struct plan *p, uint64_t wait_ms)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/backoff.h"
 #include "common/message.h"
 #include "common/utf8.h"
 
@@ -115,8 +116,8 @@ static uint64_t next_attempt_ms(const struct steps *s, const struct step *step)
 
     if (step->result.done)
         return pull ? s->now_ms + STEP_PULL_AGAIN_MS : 0;
-    return s->now_ms + MIN((uint64_t)STEP_RETRY_MS << MIN(step->attempt - 1, 16U),
-                           (uint64_t)(pull ? STEP_PULL_RETRY_MS_MAX : STEP_RETRY_MS_MAX));
+    return s->now_ms + backoff_ms(step->attempt - 1, STEP_RETRY_MS,
+                                  pull ? STEP_PULL_RETRY_MS_MAX : STEP_RETRY_MS_MAX);
 }
 
 void steps_want(struct steps *s, const char *node_id, const Skep__VolumeStep *like)

@@ -7,6 +7,7 @@
 #include "agentd/tasks/core/container.h"
 #include "agentd/session/core/plain.h"
 #include "common/assert.h"
+#include "common/backoff.h"
 
 struct events {
     struct events_options o;
@@ -14,7 +15,7 @@ struct events {
     struct engine_call *call;
     struct buf line;
     struct loop_timer retry;
-    uint32_t retry_ms;
+    uint32_t retries;
     uint64_t window_ms;
     uint32_t window_count;
 };
@@ -42,7 +43,7 @@ static void events_head(void *ctx)
 {
     struct events *ev = ctx;
 
-    ev->retry_ms = EVENTS_RETRY_MS_MIN;
+    ev->retries = 0;
     ev->o.up(ev->o.ctx);
 }
 
@@ -91,8 +92,9 @@ static void retry_fired(void *ctx, uint64_t now_ms)
 
 static void events_later(struct events *ev)
 {
-    loop_timer_set(ev->o.loop, &ev->retry, loop_now_ms(ev->o.loop) + ev->retry_ms, retry_fired, ev);
-    ev->retry_ms = MIN(ev->retry_ms * 2, (uint32_t)EVENTS_RETRY_MS_MAX);
+    uint32_t pause_ms = backoff_ms(ev->retries++, EVENTS_RETRY_MS_MIN, EVENTS_RETRY_MS_MAX);
+
+    loop_timer_set(ev->o.loop, &ev->retry, loop_now_ms(ev->o.loop) + pause_ms, retry_fired, ev);
 }
 
 static void events_done(void *ctx, const struct engine_response *r)
@@ -140,7 +142,6 @@ struct events *events_new(const struct events_options *o)
         UNREACHABLE(); /* ids are short */
     ev->o = *o;
     ev->path = xstrdup(buf_str(&path));
-    ev->retry_ms = EVENTS_RETRY_MS_MIN;
     buf_init(&ev->line, EVENTS_LINE_BYTES_MAX);
     events_start(ev);
     return ev;

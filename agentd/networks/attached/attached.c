@@ -21,6 +21,7 @@
 #include "agentd/networks/core/attached.h"
 #include "agentd/tasks/core/gate.h"
 #include "agentd/session/core/plain.h"
+#include "common/backoff.h"
 #include "common/folder.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -211,8 +212,9 @@ static void retry_fired(void *ctx, uint64_t now_ms)
 
 static void retry(struct attached_container *c)
 {
-    c->wait_ms = MIN(MAX(2 * c->wait_ms, (uint32_t)WAIT_MS_FIRST), (uint32_t)WAIT_MS_MAX);
-    loop_timer_set(c->a->o.loop, &c->timer, loop_now_ms(c->a->o.loop) + c->wait_ms, retry_fired, c);
+    uint32_t wait_ms = backoff_ms(c->retries++, WAIT_MS_FIRST, WAIT_MS_MAX);
+
+    loop_timer_set(c->a->o.loop, &c->timer, loop_now_ms(c->a->o.loop) + wait_ms, retry_fired, c);
 }
 
 /* Tells the program that waits at the gate to exit with the reason why. */
@@ -425,7 +427,7 @@ static void take_process(struct attached_container *c, const struct engine_respo
             return;
         c->pid = facts->pid;
         c->run = run;
-        c->wait_ms = 0;
+        c->retries = 0;
     }
     json_decref(c->inspected);
     c->inspected = docker_json_parse(r->body, r->size, NULL);
@@ -549,8 +551,9 @@ static void tell_fired(void *ctx, uint64_t now_ms)
 
 static void tell_later(struct attached *a)
 {
-    a->wait_ms = MIN(MAX(2 * a->wait_ms, (uint32_t)WAIT_MS_FIRST), (uint32_t)WAIT_MS_MAX);
-    loop_timer_set(a->o.loop, &a->timer, loop_now_ms(a->o.loop) + a->wait_ms, tell_fired, a);
+    uint32_t wait_ms = backoff_ms(a->retries++, WAIT_MS_FIRST, WAIT_MS_MAX);
+
+    loop_timer_set(a->o.loop, &a->timer, loop_now_ms(a->o.loop) + wait_ms, tell_fired, a);
 }
 
 /* Tells whether a status answers a request from before the last connect or disconnect. */
@@ -613,7 +616,7 @@ static void told(void *ctx, int rc, const Skep__Response *response, const struct
     else if (wait)
         tell_later(a);
     else
-        a->wait_ms = 0;
+        a->retries = 0;
 }
 
 static Skep__AttachedContainer *describe(struct attached_container *c, struct arena *arena)

@@ -34,7 +34,7 @@ struct attached_container {
     bool done;                   /* the container has its networks, or never will */
     struct err failure;          /* why it never will; code 0: it has them */
     struct loop_timer timer;
-    uint32_t wait_ms;
+    uint32_t retries;
 };
 
 struct attached {
@@ -46,7 +46,7 @@ struct attached {
     struct attached_fresh *fresh; /* containers that are being created */
     struct events *events;        /* of all containers; NULL while none is adopted */
     struct loop_timer timer;
-    uint32_t wait_ms;    /* back-off before the managers are asked again; 0 = none */
+    uint32_t retries;    /* of the call to the managers */
     bool telling, again; /* a call to the managers is in flight; another must follow */
     bool owing;          /* the managers may still list containers that are gone */
     uint64_t epoch;      /* the connection over which the list was last sent */

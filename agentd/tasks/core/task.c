@@ -6,6 +6,7 @@
 
 #include "agentd/session/core/plain.h"
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/mem.h"
 #include "common/model/reason.h"
 
@@ -541,12 +542,7 @@ static void take_facts(struct task *t, const struct container_facts *facts)
 
 static void retry_later(struct task *t, const struct task_event *ev, enum task_op op)
 {
-    uint64_t wait_ms = TASK_RETRY_MS_MIN;
-
-    for (uint32_t i = 0; i < t->retries && wait_ms < TASK_RETRY_MS_MAX; i++)
-        wait_ms *= 2;
-    t->retries++;
-    t->retry_at_ms = ev->now_ms + MIN(wait_ms, (uint64_t)TASK_RETRY_MS_MAX);
+    t->retry_at_ms = ev->now_ms + backoff_ms(t->retries++, TASK_RETRY_MS_MIN, TASK_RETRY_MS_MAX);
     t->for_networks = ev->for_networks;
     if (op != TASK_OP_PULL && op != TASK_OP_ATTACH)
         t->container.phase = CONTAINER_UNKNOWN; /* the operation may have taken effect */

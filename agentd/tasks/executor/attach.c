@@ -14,6 +14,7 @@
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/core/gate.h"
 #include "agentd/session/core/plain.h"
+#include "common/backoff.h"
 #include "common/log.h"
 
 enum {
@@ -26,7 +27,7 @@ struct attach {
     int gate_fd, result_fd;
     struct loop_timer timer;
     uint64_t give_up_ms;
-    uint32_t wait_ms;
+    uint32_t retries;
     struct container_place place;
     char text[GATE_TEXT_BYTES_MAX + 1]; /* from the gate */
     size_t text_size;
@@ -153,8 +154,8 @@ static void nobody_there(struct job *j)
         job_end(j, TASK_RESULT_RETRY, "container does not reach its gate");
         return;
     }
-    loop_timer_set(j->ex->o.loop, &at->timer, now_ms + at->wait_ms, try_fired, j);
-    at->wait_ms = MIN(2 * at->wait_ms, (uint32_t)WAIT_MS_MAX);
+    loop_timer_set(j->ex->o.loop, &at->timer,
+                   now_ms + backoff_ms(at->retries++, WAIT_MS_FIRST, WAIT_MS_MAX), try_fired, j);
 }
 
 /* Connects the container and opens its gate, if the program waits there. A waiting program also
@@ -213,7 +214,7 @@ static void inspected(void *ctx, const struct engine_response *r)
         return;
     }
     at->give_up_ms = loop_now_ms(j->ex->o.loop) + GATE_MS_MAX;
-    at->wait_ms = WAIT_MS_FIRST;
+    at->retries = 0;
     try_gate(j);
 }
 
