@@ -5,8 +5,10 @@
 
 #include "agentd/engine/docker/logs.h"
 #include "agentd/session/core/plain.h"
+#include "common/backoff.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/text_list.h"
 #include "common/utf8.h"
 
 enum {
@@ -17,6 +19,7 @@ enum {
     RELAY_BATCH_ENTRIES_MAX = 1000,
     RELAY_GATHER_MS = 20,  /* lines gather this long before a call */
     RELAY_RETRY_MS = 1000, /* after a call that failed, or a stream that broke */
+    RELAY_RETRY_MS_MAX = 8000,
     RELAY_CALL_MS = 10000,
     RELAY_LINE_OVERHEAD = 64, /* of a line in the buffer and in the message */
 };
@@ -30,7 +33,7 @@ struct relay {
 
 struct line {
     struct line *next;
-    const char *task_id; /* of the stream; outlives its lines */
+    struct id task_id;
     int64_t timestamp_ns;
     size_t size, details_size;
     bool is_stderr;
@@ -45,6 +48,7 @@ struct stream {
     struct log_stream *log; /* NULL: not open */
     int64_t last_ns;        /* of the newest line */
     bool ended;             /* for good */
+    uint32_t retries;
     struct loop_timer reopen;
 };
 
@@ -63,6 +67,7 @@ struct subscription {
     bool dropped;   /* not wanted any more; freed when its call has ended */
     char error[TASK_ERROR_BYTES_MAX];
     bool error_sending;
+    uint32_t retries;
     struct loop_timer flush;
 };
 
@@ -97,7 +102,7 @@ static void on_line(void *ctx, const struct log_line *l)
     size_t details_size = strlen(l->details);
     struct line *copy = xmalloc(sizeof(*copy) + l->size + details_size + 1);
 
-    *copy = (struct line){ .task_id = st->task_id,
+    *copy = (struct line){ .task_id = id_from_str(st->task_id),
                            .timestamp_ns = l->timestamp_ns,
                            .size = l->size,
                            .details_size = details_size,
@@ -107,6 +112,7 @@ static void on_line(void *ctx, const struct log_line *l)
     *s->last = copy;
     s->last = &copy->next;
     s->bytes += line_bytes(copy);
+    st->retries = 0;
     if (l->timestamp_ns > st->last_ns)
         st->last_ns = l->timestamp_ns;
     if (s->bytes > RELAY_BUFFER_BYTES_MAX)
@@ -138,6 +144,14 @@ static void reopen_fired(void *ctx, uint64_t now_ms)
     stream_open(ctx);
 }
 
+static void reopen_later(struct stream *st)
+{
+    uint32_t pause_ms = backoff_ms(st->retries++, RELAY_RETRY_MS, RELAY_RETRY_MS_MAX);
+
+    loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + pause_ms,
+                   reopen_fired, st);
+}
+
 static void stream_end(struct stream *st)
 {
     st->ended = true;
@@ -155,9 +169,10 @@ static void on_end(void *ctx, int rc, const struct err *why)
     log_stream_free(st->log);
     st->log = NULL;
     st->rl->stream_count--;
+    if (rc == 0)
+        st->retries = 0;
     if (again) {
-        loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + RELAY_RETRY_MS,
-                       reopen_fired, st);
+        reopen_later(st);
         return;
     }
     if (rc < 0 && rc != -ERR_NOT_FOUND && st->sub->error[0] == '\0') {
@@ -208,8 +223,7 @@ static void stream_open(struct stream *st)
     }
     st->log = log_stream_start(st->rl->o.engine, &o, on_line, on_end, st);
     if (st->log == NULL) {
-        loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + RELAY_RETRY_MS,
-                       reopen_fired, st);
+        reopen_later(st);
         return;
     }
     st->rl->stream_count++;
@@ -268,9 +282,10 @@ static void published(void *ctx, int rc, const Skep__Response *response, const s
         rc = rpc_decode(&response->body, &skep__log_publish_response__descriptor,
                         (ProtobufCMessage **)&m, NULL);
     if (rc < 0) {
-        subscription_plan(s, RELAY_RETRY_MS);
+        subscription_plan(s, backoff_ms(s->retries++, RELAY_RETRY_MS, RELAY_RETRY_MS_MAX));
         return;
     }
+    s->retries = 0;
     lines_drop(s, sent);
     if (s->error_sending)
         s->error[0] = '\0';
@@ -300,7 +315,7 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
         if (bytes > RELAY_BATCH_BYTES_MAX && req->n_entries > 0)
             break;
         en = MESSAGE_NEW(a, log_publish_entry);
-        en->task_id = (char *)l->task_id;
+        en->task_id = (char *)l->task_id.s;
         en->timestamp = l->timestamp_ns;
         en->is_stderr = l->is_stderr;
         en->data = (ProtobufCBinaryData){ l->size, (uint8_t *)l->data };
@@ -334,7 +349,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
         subscription_pause(s, false);
     } else if (link_call(s->rl->o.link, &r, published, s, NULL) < 0) {
         s->sending = SIZE_MAX;
-        subscription_plan(s, RELAY_RETRY_MS);
+        subscription_plan(s, backoff_ms(s->retries++, RELAY_RETRY_MS, RELAY_RETRY_MS_MAX));
     }
     arena_deinit(&a);
 }
@@ -355,6 +370,22 @@ static struct stream *stream_find(const struct subscription *s, const char *task
     return st;
 }
 
+/* Frees the closed streams of removed tasks. A service may get new tasks for as long as it is
+ * followed. */
+static void subscription_prune(struct subscription *s)
+{
+    for (struct stream **at = &s->streams; *at != NULL;) {
+        struct stream *st = *at;
+
+        if (st->log != NULL || text_list_has(s->m->task_ids, s->m->n_task_ids, st->task_id)) {
+            at = &st->next;
+        } else {
+            *at = st->next;
+            stream_free(st);
+        }
+    }
+}
+
 /* Streams for tasks that are new in it. Ids are checked: they go into a path. */
 static void subscription_extend(struct subscription *s)
 {
@@ -372,7 +403,8 @@ static void subscription_extend(struct subscription *s)
         s->streams = st;
         stream_open(st);
     }
-    subscription_plan(s, 0); /* one without streams is done at once */
+    if (s->retries == 0)
+        subscription_plan(s, 0); /* one without streams is done at once */
 }
 
 static void subscription_free(struct subscription *s)
@@ -434,6 +466,7 @@ static void subscription_add(struct relay *rl, const Skep__LogSubscription *m)
     }
     free(s->m);
     s->m = (Skep__LogSubscription *)message_clone(&m->base);
+    subscription_prune(s);
     subscription_extend(s);
 }
 

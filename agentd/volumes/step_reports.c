@@ -1,8 +1,9 @@
 #include "agentd/volumes/step_reports.h"
 
+#include "common/backoff.h"
 #include "proto/volume_moves.pb-c.h"
 
-enum { REPORT_CALL_MS = 10 * 1000, REPORT_RETRY_MS = 500 };
+enum { REPORT_CALL_MS = 10 * 1000, REPORT_RETRY_MS = 500, REPORT_RETRY_MS_MAX = 8000 };
 
 struct step_reports {
     struct loop *loop;
@@ -11,6 +12,8 @@ struct step_reports {
     step_reports_fn *build;
     const void *source;
     struct loop_timer timer;
+    uint64_t epoch; /* of the session that got the last report */
+    uint32_t retries;
     bool due, in_flight;
 };
 
@@ -29,8 +32,12 @@ static void on_answer(void *ctx, int rc, const Skep__Response *response, const s
 
     (void)response, (void)e; /* the link logs what is wrong with the session */
     r->in_flight = false;
-    if (rc < 0 || r->due)
-        send_after(r, rc < 0 ? REPORT_RETRY_MS : 0);
+    if (rc == 0 || r->epoch != link_epoch(r->link))
+        r->retries = 0;
+    if (rc < 0)
+        send_after(r, backoff_ms(r->retries++, REPORT_RETRY_MS, REPORT_RETRY_MS_MAX));
+    else if (r->due)
+        send_after(r, 0);
 }
 
 static void send_report(void *ctx, uint64_t now_ms)
@@ -47,13 +54,18 @@ static void send_report(void *ctx, uint64_t now_ms)
     if (request.body == NULL)
         return;
     r->in_flight = link_call(r->link, &request, on_answer, r, &e) == 0;
-    if (!r->in_flight)
-        send_after(r, REPORT_RETRY_MS);
+    if (r->in_flight)
+        r->epoch = link_epoch(r->link);
+    else
+        send_after(r, REPORT_RETRY_MS); /* nothing was sent */
 }
 
 void step_reports_due(struct step_reports *r)
 {
-    send_after(r, 0);
+    if (r->epoch != link_epoch(r->link))
+        r->retries = 0;
+    if (r->retries == 0 || !loop_timer_armed(&r->timer)) /* a planned retry will carry the news */
+        send_after(r, 0);
 }
 
 struct step_reports *step_reports_new(struct loop *loop, struct link *link, Skep__Method method,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/message.h"
 #include "common/random.h"
 #include "common/text.h"
@@ -413,13 +414,20 @@ static int decode(const struct client_request *r, const struct client_flight *f,
     return 0;
 }
 
+static uint32_t retry_pause_ms(struct client *c, uint64_t start_ms)
+{
+    enum { RETRY_MS_MAX = 1000 };
+
+    return backoff_elapsed_ms(client_now_ms(c) - start_ms, CLIENT_RETRY_MS, RETRY_MS_MAX);
+}
+
 /* Without a leader it is worth asking again for as long as patience lasts, and beyond that while
  * the managers can still elect one. */
 static bool worth_retrying(struct client *c, const struct client_request *r,
                            const struct client_flight *f, uint64_t start_ms,
                            uint64_t *patience_until_ms)
 {
-    uint64_t next_ms = client_now_ms(c) + CLIENT_RETRY_MS;
+    uint64_t next_ms = client_now_ms(c) + retry_pause_ms(c, start_ms);
     const Skep__InfoResponse *info;
 
     if (!is_leaderless(f) || r->wait_ms > 0)
@@ -493,7 +501,7 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
         if (rc == 0 && f->rc < 0) {
             if (worth_retrying(c, r, f, start_ms, &patience_until_ms)) {
                 flight_drop(f);
-                rc = client_sleep(c, CLIENT_RETRY_MS, e);
+                rc = client_sleep(c, retry_pause_ms(c, start_ms), e);
                 if (rc < 0)
                     return rc;
                 continue;

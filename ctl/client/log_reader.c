@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "common/hash.h"
 #include "common/map.h"
@@ -13,6 +14,7 @@
 enum {
     LOST_RETRIES = 3,
     RETRY_MS = 500,
+    RETRY_MS_MAX = 2000,
     RENEW_MS = 5000, /* the leader closes a subscription after 30 s without a call */
 };
 /* How far the lines of different nodes may be apart when they get here. */
@@ -107,7 +109,8 @@ static int subscribe_again(struct log_reader *r, struct err *e)
     Skep__LogsOpenRequest body = *r->o.request;
     struct position *p;
     size_t at = 0;
-    int rc = client_sleep(r->o.client, RETRY_MS, e);
+    uint64_t failing_ms = client_now_ms(r->o.client) - r->failed_ms;
+    int rc = client_sleep(r->o.client, backoff_elapsed_ms(failing_ms, RETRY_MS, RETRY_MS_MAX), e);
 
     while ((p = map_each(&r->positions, &at)) != NULL)
         p->resumed_ns = p->shown_ns;

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "ctl/ui/mirror.h"
 
@@ -11,6 +12,7 @@ enum {
     CHECK_MS = 2000,  /* interval of the checks for a leader */
     PUBLISH_MS = 200, /* changes within this time make one event */
     RETRY_MS = 1000,
+    RETRY_MS_MAX = 8000,
     BACKLOG_EVENTS = 64, /* an answer with this many events may have left some out */
 };
 
@@ -188,17 +190,22 @@ static void *run(void *ctx)
 {
     static const struct ui_status well = { .connected = true, .leader = true, .message = "" };
     struct watcher *w = ctx;
+    uint64_t followed_ms = clock_now_ms();
 
     for (;;) {
         struct err e = { 0 };
         int rc = step(w, &e);
 
+        if (rc == 0 && w->following) /* a load may succeed while every watch is refused */
+            followed_ms = clock_now_ms();
         w->following = rc == 0;
         if (rc == 0) {
             ui_feed_status(w->feed, &well, clock_wall_ns());
         } else {
             report(w, err_message(&e, rc));
-            (void)poll(NULL, 0, RETRY_MS);
+            (void)poll(
+                NULL, 0,
+                (int)backoff_elapsed_ms(clock_now_ms() - followed_ms, RETRY_MS, RETRY_MS_MAX));
         }
         arena_reset(&w->arena);
     }

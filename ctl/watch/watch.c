@@ -1,9 +1,11 @@
 #include "ctl/watch/watch.h"
 
+#include "common/backoff.h"
 #include "common/text.h"
 
 enum {
     RETRY_MS = 500, /* between looks during an outage */
+    RETRY_MS_MAX = 2000,
     GATHER_MS = 20, /* changes come in bursts, and a look may list all tasks */
     CHANGE_WAIT_MS = 250,
 };
@@ -75,13 +77,19 @@ int watch_run(const struct context *c, struct watch *w, struct err *e)
         if (w->outage == 0)
             outage_since_ms = client_now_ms(c->client);
         w->outage = rc;
-        if (rc < 0 && client_now_ms(c->client) - outage_since_ms >= CLIENT_OUTAGE_MS)
+        uint64_t outage_ms = client_now_ms(c->client) - outage_since_ms;
+        uint32_t pause_ms = w->pause_ms;
+
+        if (rc < 0 && outage_ms >= CLIENT_OUTAGE_MS)
             return rc;
         if (w->overdue)
             return WATCH_TIMED_OUT;
-        if (rc < 0)
+        if (rc < 0) {
             w->version = 0;
-        rc = client_sleep(c->client, watch_limit_ms(w, c, rc < 0 ? RETRY_MS : w->pause_ms), e);
+            pause_ms = MIN(backoff_elapsed_ms(outage_ms, RETRY_MS, RETRY_MS_MAX),
+                           (uint32_t)(CLIENT_OUTAGE_MS - outage_ms));
+        }
+        rc = client_sleep(c->client, watch_limit_ms(w, c, pause_ms), e);
         if (rc < 0)
             return rc;
     }

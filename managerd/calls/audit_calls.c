@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "common/hash.h"
 #include "common/log.h"
@@ -17,13 +18,14 @@
 
 #define RESULT(name) SKEP__AUDIT_RECORD__RESULT__##name
 
-enum { WAITING_MAX = 1024, REPORT_CALL_MS = 2000, RETRY_MS = 500 };
+enum { WAITING_MAX = 1024, REPORT_CALL_MS = 2000, RETRY_MS = 500, RETRY_MS_MAX = 4000 };
 
 struct audit {
     struct attempts attempts;
     Skep__AuditRecord *waiting[WAITING_MAX]; /* a ring of records for the store or the leader */
     size_t first, count;
-    bool sending; /* the first one is on its way */
+    bool sending;       /* the first one is on its way */
+    uint64_t failed_ms; /* when it first failed; 0: it has not */
     uint64_t retry_ms, flood_logged_ms, full_logged_ms;
 };
 
@@ -34,6 +36,7 @@ static void drop_first(struct audit *audit)
     free(audit->waiting[audit->first]);
     audit->first = (audit->first + 1) % WAITING_MAX;
     audit->count--;
+    audit->failed_ms = 0;
 }
 
 static void enqueue(struct calls *calls, const Skep__AuditRecord *r)
@@ -54,13 +57,19 @@ static void enqueue(struct calls *calls, const Skep__AuditRecord *r)
 static void on_sent(void *ctx, int rc, const struct err *e)
 {
     struct calls *calls = ctx;
+    struct audit *audit = calls->audit;
+    uint64_t now_ms = loop_now_ms(calls->loop);
 
     (void)e; /* every failure is retried */
-    calls->audit->sending = false;
-    if (rc == 0)
-        drop_first(calls->audit);
-    else
-        calls->audit->retry_ms = loop_now_ms(calls->loop) + RETRY_MS;
+    audit->sending = false;
+    if (rc == 0) {
+        drop_first(audit);
+        return;
+    }
+    if (audit->failed_ms == 0)
+        audit->failed_ms = now_ms;
+    audit->retry_ms =
+        now_ms + backoff_elapsed_ms(now_ms - audit->failed_ms, RETRY_MS, RETRY_MS_MAX);
 }
 
 static void on_reported(void *ctx, int rc, const Skep__Response *response, const struct err *e)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "common/failpoint.h"
 #include "common/identity/local_manager.h"
@@ -16,6 +17,7 @@
 
 enum {
     JOIN_INTERVAL_MS = 500,
+    JOIN_INTERVAL_MS_MAX = 4000,
     JOIN_CALL_MS = 10000,
 };
 
@@ -370,7 +372,10 @@ static void on_join_timer(void *ctx, uint64_t now_ms)
     if (host->membership.phase != MEMBERSHIP_JOINING)
         return;
     host_ask_to_join(host);
-    loop_timer_set(host->loop, &host->join_timer, now_ms + JOIN_INTERVAL_MS, on_join_timer, host);
+    uint32_t pause_ms =
+        backoff_elapsed_ms(now_ms - host->join_began_ms, JOIN_INTERVAL_MS, JOIN_INTERVAL_MS_MAX);
+
+    loop_timer_set(host->loop, &host->join_timer, now_ms + pause_ms, on_join_timer, host);
 }
 
 /* ---- becoming ---- */
@@ -400,6 +405,7 @@ int host_activate(struct host *host, enum raft_node_start start, struct err *e)
     publish_address(host);
     started.member = in_config(host);
     host_note(host, &started);
+    host->join_began_ms = loop_now_ms(host->loop);
     if (!started.member)
         on_join_timer(host, loop_now_ms(host->loop));
     else

@@ -1,10 +1,11 @@
 /* Runs `swarm init` or `swarm join` because of managerd's own options, for hosts without an
  * operator. --init and --join are tried until this host belongs to a cluster, and never again. */
+#include "common/backoff.h"
 #include "common/message.h"
 #include "managerd/host/internal.h"
 #include "proto/control.pb-c.h"
 
-enum { RETRY_MS = 2000 };
+enum { RETRY_MS = 2000, RETRY_MS_MAX = 30 * 1000 };
 
 /* Calls a handler as an operator would. incoming_fail() logs a failure. */
 static void call(struct host *host, host_call_fn *handler, const ProtobufCMessage *req)
@@ -36,10 +37,12 @@ static void call_join(struct host *host)
 static void on_timer(void *ctx, uint64_t now_ms)
 {
     struct host *host = ctx;
+    uint32_t pause_ms =
+        backoff_elapsed_ms(now_ms - host->unattended_began_ms, RETRY_MS, RETRY_MS_MAX);
 
     if (host->identity != NULL)
         return;
-    loop_timer_set(host->loop, &host->unattended_timer, now_ms + RETRY_MS, on_timer, host);
+    loop_timer_set(host->loop, &host->unattended_timer, now_ms + pause_ms, on_timer, host);
     if (host->swarm != NULL)
         return;
     if (host->options.init)
@@ -50,6 +53,7 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
 void host_start_unattended(struct host *host)
 {
+    host->unattended_began_ms = loop_now_ms(host->loop);
     if (host->options.force_new_cluster)
         call_init(host);
     else if (host->options.init || host->options.join.count > 0)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/err.h"
 
 /* ---- phases ---- */
@@ -156,8 +157,12 @@ static bool is_expelled(struct membership *s, const struct membership_view *v)
 
 static uint64_t renew_interval(const struct membership *s)
 {
-    return s->certificate.role == MEMBERSHIP_MANAGER ? MEMBERSHIP_RENEW_RETRY_MS
-                                                     : MEMBERSHIP_ROLE_INTERVAL_MS;
+    enum { RETRY_MS_MAX = 4000, TRIES_PER_DOUBLING = 10 }; /* each try asks another manager */
+
+    if (s->certificate.role != MEMBERSHIP_MANAGER)
+        return MEMBERSHIP_ROLE_INTERVAL_MS;
+    return backoff_ms(s->renew_failures / TRIES_PER_DOUBLING, MEMBERSHIP_RENEW_RETRY_MS,
+                      RETRY_MS_MAX);
 }
 
 /* Decides whether to ask for a certificate now. A worker without agentd learns of its promotion
@@ -182,10 +187,8 @@ static void on_renewed(struct membership *s, const struct membership_event *ev)
     }
     /* Asks the new cluster first. After a forced new cluster, former managers still issue managers'
      * certificates to each other. */
-    if (++s->renew_failures >= MEMBERSHIP_DEMOTER_TRIES) {
-        s->renew_failures = 0;
+    if (++s->renew_failures % MEMBERSHIP_DEMOTER_TRIES == 0)
         s->demoted_by[0] = '\0';
-    }
     s->renew_retry_ms = ev->view.now_ms + renew_interval(s);
 }
 

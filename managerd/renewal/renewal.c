@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/backoff.h"
 #include "common/log.h"
 #include "common/model/registry_name.h"
 #include "common/text.h"
@@ -11,7 +12,8 @@
 
 enum {
     POLL_MS = 50,
-    PAUSE_MS = 2000,          /* after a result could not be stored */
+    PAUSE_MS = 2000, /* after a result could not be stored */
+    PAUSE_MS_MAX = 60 * 1000,
     SLEEP_MS_MAX = 60 * 1000, /* the wall clock may jump */
 };
 
@@ -21,6 +23,7 @@ struct renewal {
     const char *helper_dir;
     struct loop_timer timer;
     uint64_t not_before_ms;
+    uint32_t retries;
     bool proposing;
     struct registry_refusals refusals;
 
@@ -70,9 +73,11 @@ static void on_stored(void *ctx, int rc, const struct err *e)
     struct renewal *r = ctx;
 
     r->proposing = false;
-    if (rc == 0)
+    if (rc == 0) {
+        r->retries = 0;
         return;
-    r->not_before_ms = loop_now_ms(r->loop) + PAUSE_MS;
+    }
+    r->not_before_ms = loop_now_ms(r->loop) + backoff_ms(r->retries++, PAUSE_MS, PAUSE_MS_MAX);
     log_warn("registry.not_renewed", "registry=%s error=\"the result was not stored: %s\"",
              r->registry, err_message(e, rc));
 }

@@ -103,6 +103,37 @@ TEST(a_break_brings_no_old_lines)
     turns(5);
 }
 
+/* A task that is listed again is read again, which shows that its stream was freed. */
+TEST(a_followed_log_forgets_removed_tasks)
+{
+    struct fake_rule rule = { .match = LOGS_OF_1, .status = 404, .body = "{}" };
+    struct fake_rule other = {
+        .match =
+            "GET /containers/0000000000000000000000000000000000000000000000000000000000000002/logs",
+        .how = FAKE_OPEN
+    };
+    Skep__LogSubscription s = subscription(true);
+
+    fake_engine_rule(fake, &rule);
+    fake_engine_rule(fake, &other);
+    assign_task(1);
+    UNTIL(state(1) == RUNNING);
+    assign_task(2);
+    UNTIL(state(2) == RUNNING);
+    fake_manager_subscribe(manager, &s);
+    UNTIL(fake_engine_count(fake, LOGS_OF_1) == 1);
+    turns(20);
+    (void)snprintf(s.task_ids[0], ID_CHARS + 1, "%s", fake_manager_task_id(2));
+    fake_manager_subscribe(manager, &s);
+    UNTIL(fake_engine_count(fake, other.match) == 1);
+    s = subscription(true);
+    fake_manager_subscribe(manager, &s);
+    UNTIL(fake_engine_count(fake, LOGS_OF_1) == 2);
+    ck_assert_uint_eq(fake_manager_stats(manager).sessions, 1); /* another would begin anew */
+    fake_manager_subscribe(manager, NULL);
+    turns(5);
+}
+
 /* A path in a task's id reads nothing. */
 TEST(log_request_with_a_path_reads_nothing)
 {

@@ -538,6 +538,20 @@ TEST(endless_conflicts_are_reported)
 
 /* ---- leaders ---- */
 
+TEST(calls_get_rarer_without_a_leader)
+{
+    struct fake k = { .leaderless = 1000 };
+
+    fake_fill(&k);
+    struct result r = RUN(&k, "service", "rm", "api9");
+
+    ck_assert_int_ne(r.status, 0);
+    ck_assert_int_gt(k.mutations, 16);
+    ck_assert_uint_lt(k.mutations, k.now_ms / CLIENT_RETRY_MS * 2 / 3);
+    result_free(&r);
+    fake_deinit(&k);
+}
+
 /* While a leader is elected a mutation is repeated with the same request id. */
 TEST(an_election_is_waited_for)
 {

@@ -142,6 +142,18 @@ TEST(an_outage_that_lasts_is_an_error)
     ck_assert_uint_eq(s.now_ms, 5000 + CLIENT_OUTAGE_MS);
 }
 
+TEST(looks_get_rarer_during_an_outage)
+{
+    struct scene brief = { .failure = ERR_BUSY, .fails_until_ms = START_MS + 3000, .done_ms = 1 };
+    struct scene lasting = { .failure = ERR_BUSY, .fails_until_ms = UINT64_MAX };
+    struct err e;
+
+    ck_assert_int_eq(play(&brief, &(struct watch){ 0 }, &e), 0);
+    ck_assert_int_eq(brief.looks, 7);
+    ck_assert_int_eq(play(&lasting, &(struct watch){ 0 }, &e), -ERR_BUSY);
+    ck_assert_int_lt(lasting.looks, 60);
+}
+
 TEST(the_deadline_holds_during_an_outage)
 {
     struct scene s = { .failure = ERR_UNAVAILABLE, .fails_until_ms = UINT64_MAX };

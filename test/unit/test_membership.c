@@ -221,6 +221,22 @@ TEST(a_led_manager_does_not_believe_it_was_demoted)
     ck_assert_str_eq(fx.renew_from, ""); /* others can tell, too */
 }
 
+TEST(failed_renewals_get_rarer_and_never_end)
+{
+    int tries = 0;
+
+    active();
+    world.wall_ns = 60 * DAY_NS;
+    for (int second = 0; second < 400; second++) {
+        tick(1000);
+        tries += fx.renew;
+        if (fx.renew)
+            step((struct membership_event){ .type = MEMBERSHIP_EV_RENEWED, .rc = -ERR_BUSY });
+    }
+    ck_assert_int_gt(tries, 100);
+    ck_assert_int_lt(tries, 120);
+}
+
 TEST(a_young_one_believes)
 {
     fresh();

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/thread.h"
@@ -109,8 +111,10 @@ static void follow(struct users *u, struct context *c)
 static void *run(void *ctx)
 {
     struct users *u = ctx;
+    uint32_t retries = 0;
 
     for (;;) {
+        uint64_t began_ms = clock_now_ms();
         struct arena arena = { 0 };
         struct context c = { .arena = &arena, .client = client_open(&u->options, NULL) };
 
@@ -118,7 +122,9 @@ static void *run(void *ctx)
             follow(u, &c);
         client_close(c.client);
         arena_deinit(c.arena);
-        (void)usleep(USERS_RETRY_MS * 1000);
+        if (clock_now_ms() - began_ms > USERS_RETRY_MS_MAX)
+            retries = 0;
+        (void)usleep(backoff_ms(retries++, USERS_RETRY_MS, USERS_RETRY_MS_MAX) * 1000);
     }
     return NULL;
 }

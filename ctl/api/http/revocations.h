@@ -12,7 +12,8 @@
 
 enum {
     USERS_WAIT_MS = 30000, /* longest wait for a change in one call */
-    USERS_RETRY_MS = 500,  /* retry delay without a manager; the last list stays in force */
+    USERS_RETRY_MS_MAX = 2000,
+    USERS_RETRY_MS = 500, /* retry delay without a manager; the last list stays in force */
 };
 
 struct users;

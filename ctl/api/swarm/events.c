@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "common/backoff.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -134,10 +135,17 @@ static void *long_poll(void *ctx)
 {
     struct events *v = ctx;
     struct err e = { 0 };
+    uint32_t retries = 0;
 
     while (drained(v)) {
+        uint32_t pause_ms = v->none ? RETRY_MS : 0;
+
         /* Retries after errors, so that the stream resumes when a manager restarts. */
-        if ((v->none || ask(v, &e) < 0) && client_sleep(v->c->client, RETRY_MS, &e) < 0)
+        if (!v->none && ask(v, &e) < 0)
+            pause_ms = backoff_ms(retries++, RETRY_MS, EVENTS_WAIT_MS);
+        else
+            retries = 0;
+        if (client_sleep(v->c->client, pause_ms, &e) < 0)
             break;
         host_events_follow(v->hosts);
     }
