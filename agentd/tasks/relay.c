@@ -12,8 +12,8 @@
 #include "common/utf8.h"
 
 enum {
-    RELAY_SUBSCRIPTIONS_MAX = 64,
-    RELAY_STREAMS_MAX = 128,
+    RELAY_SUBSCRIPTIONS_MAX = 256,      /* as many as the leader has */
+    RELAY_STREAMS_MAX = 256,            /* twice the share of one user */
     RELAY_BUFFER_BYTES_MAX = 256 << 10, /* per subscription; then its streams pause */
     RELAY_BATCH_BYTES_MAX = 128 << 10,
     RELAY_BATCH_ENTRIES_MAX = 1000,

@@ -1,8 +1,10 @@
 #include "ctl/api/clients.h"
 
 #include <pthread.h>
+#include <string.h>
 
 #include "common/clock.h"
+#include "common/model/share.h"
 #include "ctl/api/http/limits.h"
 
 struct clients {
@@ -10,6 +12,7 @@ struct clients {
     pthread_mutex_t lock;
     pthread_cond_t given;
     size_t lent;
+    const char *users[CLIENTS_MAX]; /* of the lent connections */
     size_t idle_count;
     struct client *idle[CLIENTS_IDLE_MAX];
 };
@@ -24,55 +27,77 @@ struct clients *clients_new(const struct client_options *o)
     return p;
 }
 
+static bool has_room(const struct clients *p, const char *user)
+{
+    size_t own = 0;
+
+    for (size_t i = 0; user != NULL && i < p->lent; i++)
+        own += p->users[i] != NULL && strcmp(p->users[i], user) == 0;
+    return share_has_room(own, p->lent, CLIENTS_MAX);
+}
+
+static void end_loan(struct clients *p, const char *user)
+{
+    for (size_t i = 0; i < p->lent; i++) {
+        if (p->users[i] == user) {
+            p->users[i] = p->users[--p->lent];
+            return;
+        }
+    }
+}
+
 /* Waits for a free connection, with the lock held. Returns false on timeout. */
-static bool wait_for_one(struct clients *p)
+static bool wait_for_one(struct clients *p, const char *user)
 {
     struct timespec until = clock_after(CLIENTS_WAIT_MS);
 
-    while (p->lent >= CLIENTS_MAX) {
+    while (!has_room(p, user)) {
         if (pthread_cond_clockwait(&p->given, &p->lock, CLOCK_MONOTONIC, &until) != 0)
-            return p->lent < CLIENTS_MAX;
+            return has_room(p, user);
     }
     return true;
 }
 
-struct client *clients_take(struct clients *p, struct err *e)
+struct client *clients_take(struct clients *p, const char *user, struct err *e)
 {
     struct client *c = NULL;
     bool free;
 
     (void)pthread_mutex_lock(&p->lock);
-    free = wait_for_one(p);
-    p->lent += free;
+    free = wait_for_one(p, user);
+    size_t lent = p->lent;
+
+    if (free)
+        p->users[p->lent++] = user;
     if (free && p->idle_count > 0)
         c = p->idle[--p->idle_count];
     (void)pthread_mutex_unlock(&p->lock);
     if (!free) {
         limit_reached(LIMIT_REQUESTS);
         (void)err_set(e, ERR_BUSY,
-                      "%d requests are being answered already: end some logs, events or exec "
+                      "%zu requests are being answered already: end some logs, events or exec "
                       "sessions, or ask another manager",
-                      CLIENTS_MAX);
+                      lent);
         return NULL;
     }
     if (c == NULL)
         c = client_open(&p->options, e);
     if (c == NULL)
-        clients_give(p, NULL, true);
+        clients_give(p, user, NULL, true);
     return c;
 }
 
-void clients_give(struct clients *p, struct client *c, bool broken)
+void clients_give(struct clients *p, const char *user, struct client *c, bool broken)
 {
     if (c != NULL)
         client_act_for(c, NULL);
     (void)pthread_mutex_lock(&p->lock);
-    p->lent--;
+    end_loan(p, user);
     if (c != NULL && !broken && p->idle_count < CLIENTS_IDLE_MAX) {
         p->idle[p->idle_count++] = c;
         c = NULL;
     }
-    (void)pthread_cond_signal(&p->given);
+    (void)pthread_cond_broadcast(&p->given); /* the first waiter may have used up its share */
     (void)pthread_mutex_unlock(&p->lock);
     client_close(c);
 }

@@ -16,9 +16,10 @@ struct clients;
 /* Creates a pool. Copies o, whose strings must outlive the pool. */
 struct clients *clients_new(const struct client_options *o);
 /* Borrows a connection. Returns NULL with e set: -ERR_BUSY when all are lent, or the error of
- * client_open(). */
-struct client *clients_take(struct clients *p, struct err *e);
+ * client_open(). user names a viewer or deployer, who gets only a share, or is NULL. It is borrowed
+ * until clients_give() gets the same pointer. */
+struct client *clients_take(struct clients *p, const char *user, struct err *e);
 /* Returns c (may be NULL) to the pool. broken: a call on c was abandoned, so c is not reused. */
-void clients_give(struct clients *p, struct client *c, bool broken);
+void clients_give(struct clients *p, const char *user, struct client *c, bool broken);
 
 #endif

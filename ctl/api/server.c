@@ -36,12 +36,21 @@ static const struct http_server *listener_of(const struct http_call *w)
     return CONTAINER_OF(w->daemon, struct http_server, daemon);
 }
 
+/* Returns the name of a viewer or deployer, or NULL for other clients. */
+static const char *sharing_user(struct http_call *w)
+{
+    const struct tls_user *user = &call_of(w)->user.certificate;
+
+    return user->read_only || user->deployer ? user->name : NULL;
+}
+
 /* Releases the manager connection and the request's memory once the answer is known: sending it to
  * a slow client may take long. */
 static void call_release(struct http_call *w)
 {
     if (w->c.client != NULL)
-        clients_give(listener_of(w)->server->clients, w->c.client, call_of(w)->failed);
+        clients_give(listener_of(w)->server->clients, sharing_user(w), w->c.client,
+                     call_of(w)->failed);
     w->c.client = NULL;
     buf_deinit(&w->body);
     arena_deinit(&w->arena);
@@ -156,7 +165,7 @@ static void act_for_account(struct http_call *w)
 
 static int take_client(struct http_call *w, struct err *e)
 {
-    w->c.client = clients_take(listener_of(w)->server->clients, e);
+    w->c.client = clients_take(listener_of(w)->server->clients, sharing_user(w), e);
     if (w->c.client == NULL)
         return -e->code;
     if (!w->daemon->handed_over)
@@ -193,7 +202,8 @@ static void begin_request(struct http_call *w, const char *path)
         http_call_stop_timer(w);
     /* Returns the manager connection to the pool early: an engine may take for ever. */
     if (w->request.needs_no_manager && w->c.client != NULL)
-        clients_give(listener_of(w)->server->clients, TAKE_PTR(w->c.client), false);
+        clients_give(listener_of(w)->server->clients, sharing_user(w), TAKE_PTR(w->c.client),
+                     false);
 }
 
 static void on_gone_early(void *ctx)

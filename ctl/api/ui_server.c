@@ -26,14 +26,14 @@ static struct client *take_client(void *ctx, struct err *e)
 {
     const struct ui_server *s = ctx;
 
-    return clients_take(s->clients, e);
+    return clients_take(s->clients, NULL, e);
 }
 
 static void give_client(void *ctx, struct client *c, bool broken)
 {
     const struct ui_server *s = ctx;
 
-    clients_give(s->clients, c, broken);
+    clients_give(s->clients, NULL, c, broken);
 }
 
 static struct api_stream *open_state(void *ctx)

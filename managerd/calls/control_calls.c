@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "common/model/level.h"
+#include "common/model/share.h"
 #include "managerd/access/reads.h"
 #include "managerd/access/changes.h"
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/next_root.h"
+#include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 
 /* A read or change that waits for Raft. */
@@ -462,6 +464,25 @@ static bool watch_try(struct incoming *in, bool last_chance)
     return false;
 }
 
+static int check_room_to_wait(struct incoming *in, struct err *e)
+{
+    const struct calls *calls = calls_of(in);
+    const char *user = in->caller.user.name;
+    size_t own = 0;
+
+    if (calls->watch_count >= WATCHES_MAX)
+        return err_set(e, ERR_BUSY, "more than %d watches; try again later", WATCHES_MAX);
+    if (!rights_has_share(in))
+        return 0;
+    for (const struct pending_watch *w = calls->watches; w != NULL; w = w->next)
+        own += strcmp(w->in->caller.user.name, user) == 0;
+    if (share_has_room(own, calls->watch_count, WATCHES_MAX))
+        return 0;
+    return err_set(e, ERR_BUSY,
+                   "user %.64s has %zu watches open, and the rest is kept for others; end some",
+                   user, own);
+}
+
 void control_watch_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -470,13 +491,13 @@ void control_watch_call(struct incoming *in)
     uint64_t now = loop_now_ms(calls->loop);
     struct err e = { 0 };
 
-    if (calls->watch_count >= WATCHES_MAX) {
-        (void)err_set(&e, ERR_BUSY, "more than %d watches; try again later", WATCHES_MAX);
+    if (watch_try(in, wait_ms == 0))
+        return;
+    if (check_room_to_wait(in, &e) < 0) {
+        calls->watches_refused++;
         incoming_fail(in, -ERR_BUSY, &e);
         return;
     }
-    if (watch_try(in, wait_ms == 0))
-        return;
     struct pending_watch *w = xcalloc(1, sizeof(*w));
     uint64_t deadline = rpc_call_deadline_ms(in->call);
 

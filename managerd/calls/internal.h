@@ -44,6 +44,7 @@ struct calls {
     struct control_turns turns;    /* operators' changes, one after another */
     struct pending_watch *watches; /* watches that wait for news */
     size_t watch_count;
+    uint64_t watches_refused;
     uint64_t watched_version, watch_due_ms; /* when they were checked last, and will be next */
     struct issue_job *signing;              /* certificates at the worker thread */
     struct external_job *external_jobs;     /* requests that wait for an external CA */

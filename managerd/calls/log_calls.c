@@ -24,14 +24,17 @@ void logs_open_call(struct incoming *in)
     Skep__LogsOpenResponse answer = SKEP__LOGS_OPEN_RESPONSE__INIT;
     struct id id;
     struct err e = { 0 };
-    int rc =
-        log_broker_open(calls->logs, &env, (const Skep__LogsOpenRequest *)in->request, &id, &e);
+    bool has_share = rights_has_share(in);
+    int rc = has_share ? log_broker_check_share(calls->logs, in->caller.user.name, &e) : 0;
 
+    if (rc == 0)
+        rc =
+            log_broker_open(calls->logs, &env, (const Skep__LogsOpenRequest *)in->request, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    log_broker_set_reader(calls->logs, id.s, in->caller.user.name);
+    log_broker_set_reader(calls->logs, id.s, in->caller.user.name, has_share);
     answer.subscription_id = id.s;
     calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);

@@ -136,6 +136,8 @@ static void put_limits(struct exposition *x, const struct calls *calls)
                       "Number of times that each limit was reached.");
     exposition_sample(x, logs.lines, "limit", "log_lines", NULL);
     exposition_sample(x, logs.reasons, "limit", "log_reason", NULL);
+    exposition_sample(x, logs.readers, "limit", "log_readers", NULL);
+    exposition_sample(x, calls->watches_refused, "limit", "watches", NULL);
     exposition_sample(x, ca.replaced, "limit", "silent_nodes", NULL);
     exposition_sample(x, rpc.over_share, "limit", "memory_per_node", NULL);
     exposition_sample(x, agents.descriptions, "limit", "node_descriptions", NULL);

@@ -149,6 +149,13 @@ void rights_scope_request_id(struct incoming *in)
     memcpy(in->request_id, digest, sizeof(in->request_id));
 }
 
+bool rights_has_share(struct incoming *in)
+{
+    struct access who;
+
+    return calls_rights(calls_of(in), &in->caller, &who, NULL) < 0 || who.role != ACCESS_ADMIN;
+}
+
 void rights_reply(struct incoming *in, const ProtobufCMessage *answer)
 {
     struct access who;

@@ -20,6 +20,8 @@ void rights_keep_from_older_leader(struct incoming *in);
 /* Replaces the request id by one that only the same request with the same credential has. A user
  * can then neither fetch another's stored result nor make another's request look answered. */
 void rights_scope_request_id(struct incoming *in);
+/* Tells whether the caller is a viewer or deployer, who gets only a share of each limit. */
+bool rights_has_share(struct incoming *in);
 /* Replies with the part of the answer that the caller may see now, and frees in. */
 void rights_reply(struct incoming *in, const ProtobufCMessage *answer);
 

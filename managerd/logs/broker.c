@@ -5,6 +5,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/share.h"
 #include "common/text_list.h"
 #include "common/utf8.h"
 
@@ -27,6 +28,8 @@ struct subscription {
     struct id id;
     Skep__LogsOpenRequest *request; /* owned copy */
     char *reader;                   /* a user's name, or NULL */
+    bool has_share;
+    size_t node_streams; /* that it keeps open on the node whose answer is being built */
     struct awaited *awaited;
     struct message *first, **last;
     size_t bytes;
@@ -274,9 +277,11 @@ int log_broker_open(struct log_broker *b, const struct core_env *env,
         return err_set(e, ERR_INVALID, "name a service, a task or a node");
     if (selectors > LOGS_SELECTORS_MAX)
         return err_set(e, ERR_TOO_BIG, "%zu selectors, at most %d", selectors, LOGS_SELECTORS_MAX);
-    if (HASH_COUNT(b->subscriptions) >= LOGS_SUBSCRIPTIONS_MAX)
+    if (HASH_COUNT(b->subscriptions) >= LOGS_SUBSCRIPTIONS_MAX) {
+        b->limits.readers++;
         return err_set(e, ERR_BUSY, "%d logs are being read already; try again later",
                        LOGS_SUBSCRIPTIONS_MAX);
+    }
     struct subscription *s = xcalloc(1, sizeof(*s));
 
     s->request = (Skep__LogsOpenRequest *)message_clone(&req->base);
@@ -290,19 +295,40 @@ int log_broker_open(struct log_broker *b, const struct core_env *env,
     return 0;
 }
 
-void log_broker_set_reader(struct log_broker *b, const char *id, const char *user)
+static bool is_read_by(const struct subscription *s, const char *user)
+{
+    return s->reader != NULL && strcmp(s->reader, user) == 0;
+}
+
+int log_broker_check_share(struct log_broker *b, const char *user, struct err *e)
+{
+    size_t own = 0;
+
+    for (const struct subscription *s = b->subscriptions; s != NULL; s = s->hh.next)
+        own += is_read_by(s, user);
+    if (own == 0 || share_has_room(own, HASH_COUNT(b->subscriptions), LOGS_SUBSCRIPTIONS_MAX))
+        return 0;
+    b->limits.readers++;
+    return err_set(e, ERR_BUSY,
+                   "user %.64s reads %zu logs, and the rest is kept for others; end some, and try "
+                   "again in a minute",
+                   user, own);
+}
+
+void log_broker_set_reader(struct log_broker *b, const char *id, const char *user, bool has_share)
 {
     struct subscription *s = find(b, id);
 
     ASSERT(s != NULL && s->reader == NULL);
     s->reader = xstrdup(user);
+    s->has_share = has_share;
 }
 
 bool log_broker_has_reader(const struct log_broker *b, const char *id, const char *user)
 {
     const struct subscription *s = find(b, id);
 
-    return s != NULL && s->reader != NULL && strcmp(s->reader, user) == 0;
+    return s != NULL && is_read_by(s, user);
 }
 
 static bool finished(const struct subscription *s)
@@ -404,14 +430,15 @@ int log_broker_read(struct log_broker *b, const struct log_call *c, const char *
 
 /* ---- agents ---- */
 
-static size_t tasks_on_node(const struct subscription *s, const struct core_env *env,
-                            const char *node_id, struct arena *a, char ***ret)
+static size_t tasks_on_node(struct subscription *s, const struct core_env *env, const char *node_id,
+                            struct arena *a, char ***ret)
 {
     struct store_iter it;
     const Skep__Task *t;
     size_t count = 0, capacity = 0;
 
     *ret = NULL;
+    s->node_streams = 0;
     for (t = store_node_tasks(env->store, node_id, &it); t != NULL; t = store_iter_next(&it)) {
         if (!selected(s->request, t))
             continue;
@@ -423,8 +450,25 @@ static size_t tasks_on_node(const struct subscription *s, const struct core_env 
             *ret = grown;
         }
         (*ret)[count++] = t->id;
+        /* The log of an ended task closes by itself, unless its reader stalls. */
+        s->node_streams +=
+            t->status->state <= SKEP__TASK_STATE__TASK_RUNNING || s->bytes > LOGS_QUEUE_BYTES_MAX;
     }
     return count;
+}
+
+/* Tells whether the reader's older subscriptions take its whole share of the node's streams. */
+static bool exceeds_node_share(const struct log_broker *b, const struct subscription *s)
+{
+    size_t streams = 0;
+
+    if (!s->has_share)
+        return false;
+    for (const struct subscription *old = b->subscriptions; old != s; old = old->hh.next) {
+        if (is_read_by(old, s->reader))
+            streams += old->node_streams;
+    }
+    return streams >= LOGS_NODE_SHARE_MAX;
 }
 
 static void listen_answer(struct log_broker *b, const struct core_env *env, struct listener *l,
@@ -456,6 +500,11 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
         out->n_task_ids = tasks_on_node(s, env, node_id, a, &out->task_ids);
         if (out->n_task_ids == 0) {
             (void)node_is_done(s, node_id); /* its tasks were removed: it will say nothing */
+            continue;
+        }
+        if (exceeds_node_share(b, s)) {
+            warn(s, "node", node_id, "sends this user too many logs already; end some");
+            (void)node_is_done(s, node_id);
             continue;
         }
         out->id = s->id.s;

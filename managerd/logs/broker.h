@@ -14,7 +14,8 @@
 
 enum {
     LOGS_SUBSCRIPTIONS_MAX = 256,
-    LOGS_QUEUE_BYTES_MAX = 1 << 20,      /* above: agents pause */
+    LOGS_NODE_SHARE_MAX = 128,      /* tasks of one node that a viewer or deployer reads at once */
+    LOGS_QUEUE_BYTES_MAX = 1 << 20, /* above: agents pause */
     LOGS_QUEUE_BYTES_HARD_MAX = 4 << 20, /* above: batches are refused */
     LOGS_ANSWER_BYTES_MAX = 1 << 20,
     LOGS_ENTRY_BYTES_MAX =
@@ -39,8 +40,11 @@ void log_broker_free(struct log_broker *b);
 
 int log_broker_open(struct log_broker *b, const struct core_env *env,
                     const Skep__LogsOpenRequest *req, struct id *ret_id, struct err *e) MUST_CHECK;
-/* Names the user who has just opened a subscription. */
-void log_broker_set_reader(struct log_broker *b, const char *id, const char *user);
+/* Refuses a viewer or deployer who has no room for another subscription. */
+int log_broker_check_share(struct log_broker *b, const char *user, struct err *e) MUST_CHECK;
+/* Names the user who has just opened a subscription. With has_share, LOGS_NODE_SHARE_MAX applies.
+ */
+void log_broker_set_reader(struct log_broker *b, const char *id, const char *user, bool has_share);
 bool log_broker_has_reader(const struct log_broker *b, const char *id, const char *user);
 /* A call of a reader or an agent. */
 struct log_call {
@@ -87,6 +91,7 @@ void log_broker_on_event(struct log_broker *b, const struct store_event *ev);
 struct log_broker_limits {
     uint64_t lines; /* dropped: too long */
     uint64_t reasons;
+    uint64_t readers; /* refused subscriptions */
 };
 void log_broker_limits(const struct log_broker *b, struct log_broker_limits *ret);
 struct log_due {

@@ -425,3 +425,51 @@ TEST(slow_reader_is_bounded)
     ck_assert(publish(w, node_a, id, "t1", 1).stop); /* nobody reads: it has ended */
     world_free(w);
 }
+
+static size_t open_share(struct world *w, const char *user)
+{
+    size_t count = 0;
+
+    for (; log_broker_check_share(w->b, user, &w->e) == 0; count++)
+        log_broker_set_reader(w->b, open_service(w, true).s, user, true);
+    return count;
+}
+
+TEST(a_user_leaves_subscriptions_for_others)
+{
+    struct world *w = world_new();
+    struct log_due due;
+
+    ck_assert_uint_eq(open_share(w, "ci"), LOGS_SUBSCRIPTIONS_MAX / 2);
+    ck_assert_int_eq(w->e.code, ERR_BUSY);
+    ck_assert_uint_eq(open_share(w, "viewer"), LOGS_SUBSCRIPTIONS_MAX / 4);
+    w->env.now_ms += LOGS_IDLE_MS_MAX + 1;
+    ck_assert(!log_broker_next_call(w->b, &w->env, &w->f.arena, &due));
+    ck_assert_uint_eq(open_share(w, "ci"), LOGS_SUBSCRIPTIONS_MAX / 2);
+    world_free(w);
+}
+
+TEST(a_user_leaves_streams_of_a_node_for_others)
+{
+    struct world *w = world_new();
+    const struct log_call c = { .env = &w->env, .node_id = node_a, .arena = &w->f.arena };
+    const size_t fitting = LOGS_NODE_SHARE_MAX / 2;
+    Skep__LogSubscriptionsResponse wanted;
+    Skep__LogsReadResponse lines;
+    struct id last;
+
+    add_task(w, "t3", 3, node_a);
+    for (size_t i = 0; i <= fitting; i++) {
+        last = open_service(w, true);
+        log_broker_set_reader(w->b, last.s, "ci", true);
+    }
+    struct id other = open_service(w, true);
+
+    log_broker_set_reader(w->b, other.s, "viewer", true);
+    ck_assert_int_eq(log_broker_listen(w->b, &c, 0, &wanted, &w->e), 0);
+    ck_assert_uint_eq(wanted.n_subscriptions, fitting + 1);
+    ck_assert_str_eq(wanted.subscriptions[fitting]->id, other.s);
+    ck_assert_int_eq(log_broker_read(w->b, &c, last.s, &lines, &w->e), 0);
+    ck_assert_uint_eq(lines.n_warnings, 1);
+    world_free(w);
+}
