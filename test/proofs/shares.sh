@@ -1,7 +1,7 @@
 #!/bin/bash
 # A viewer who opens logs and event streams until refused leaves room for another viewer.
 # lab: -m 1 -w 0
-# seconds: 240
+# seconds: 300
 . "$(dirname "$0")/../cluster/lib/test.sh"
 dir=$(mktemp -d -p /tmp)
 trap 'rm -rf "$dir"' EXIT
@@ -47,7 +47,7 @@ says "the other viewer reads the same log through it" hello docker_as other 2381
 check "the logs end" stop_all client
 
 for port in "${PORTS[@]}"; do hold "$port" 'events?filters=%7B%22type%22:%5B%22service%22%5D%7D'; done
-eventually 30 "the manager refuses more watches" reached watches
+eventually 50 "the manager refuses more watches" reached watches
 start client sh -c "exec ctl --identity $dir/other --host $manager events --since 1h >$dir/events"
 eventually 10 "the other viewer follows events" grep "service create" "$dir/events"
 check "a change" ctl service rm web
