@@ -9,6 +9,7 @@
 #include "managerd/backups/internal.h"
 #include "managerd/store/restores.h"
 #include "managerd/store/volume_use.h"
+#include "managerd/store/lag.h"
 
 #define PATIENCE_NS (BACKUP_PATIENCE_MS * TEXT_NS_PER_MS)
 
@@ -103,6 +104,14 @@ static void repeat_displaced(struct backup_pass *p, Skep__BackupStep *step)
         backup_repeat_group(p, step->group);
 }
 
+static bool has_waited(const struct core_env *env, int64_t since_ns, int64_t wait_ns)
+{
+    int64_t since_ms = (int64_t)env->now_ms - llabs(env->wall_ns - since_ns) / TEXT_NS_PER_MS;
+    uint64_t wait_ms = (uint64_t)(wait_ns / TEXT_NS_PER_MS);
+
+    return lag_due_ms(env->lag, since_ms, wait_ms, env->now_ms) <= env->now_ms;
+}
+
 /* Points a waiting upload at where its item is now. While something keeps it from starting, it has
  * that as its error, and started_at tells since when. */
 static void locate(struct backup_pass *p, Skep__BackupStep *step)
@@ -123,7 +132,7 @@ static void locate(struct backup_pass *p, Skep__BackupStep *step)
     if (obstacle.text != NULL && step->error[0] == '\0')
         step->started_at = p->env->wall_ns;
     step->error = (char *)(obstacle.text != NULL ? obstacle.text : "");
-    if (obstacle.text != NULL && llabs(p->env->wall_ns - step->started_at) >= obstacle.patience_ns)
+    if (obstacle.text != NULL && has_waited(p->env, step->started_at, obstacle.patience_ns))
         step->state = STATE(FAILED);
 }
 

@@ -49,8 +49,8 @@ static const struct row {
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
-    unsigned full, unreachable, silent; /* a bit per manager */
     struct dispatcher_load load;
+    unsigned full, unreachable, silent; /* a bit per manager */
     bool frozen;
 } rows[] = {
     { .open = "" },
