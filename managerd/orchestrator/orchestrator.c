@@ -135,7 +135,7 @@ static void on_task(struct orchestrator *o, const struct store_event *ev)
         note_orphan(w, ev);
         if (o->ran_ms >= w->next_ms)
             queue_set_due(o, w);
-        else if (!w->due && (w->timer.heap_index == 0 || w->timer.at_ms > w->next_ms))
+        else if (w->timer.heap_index == 0 || w->timer.at_ms > w->next_ms)
             timer_set(&o->timers, &w->timer, w->next_ms);
     }
 }
@@ -328,11 +328,9 @@ static void run_active(struct pass *p)
     }
 }
 
-/* Marks the service as done and delays its next pass, so that task changes are handled in
- * batches. */
-static void delay_next_pass(struct orchestrator *o, const struct core_env *env, struct watched *w)
+/* Delays the service's next pass, so that task changes are handled in batches. */
+static void delay_next_pass(const struct core_env *env, struct watched *w)
 {
-    queue_set_done(o, w);
     uint64_t pause_ms = store_service_task_count(env->store, w->id) / SERVICE_TASKS_PER_MS;
 
     w->next_ms = env->now_ms + MAX(pause_ms, env->batch_ms);
@@ -352,8 +350,10 @@ static bool run_gone(struct orchestrator *o, struct pass *p, struct watched *w)
     }
     if (w->sweeping)
         w->sweeping = reaper_orphans(p, &w->slot);
-    if (!w->sweeping)
-        delay_next_pass(o, p->env, w);
+    if (!w->sweeping) {
+        queue_set_done(o, w);
+        delay_next_pass(p->env, w);
+    }
     timer_cancel(&o->timers, &w->timer);
     if (!w->sweeping && w->sweep)
         timer_set(&o->timers, &w->timer, w->next_ms);
@@ -393,6 +393,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
                       .tx = tx,
                       .service_id = w->id,
                       .service = store_service(env->store, w->id),
+                      .resumed = w->growth,
                       .wake_ms = CORE_NEVER };
     size_t before = store_tx_action_count(tx);
 
@@ -405,16 +406,26 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     copy_id(o->turn, w->id);
     if (p.service == NULL)
         return run_gone(o, &p, w);
+    if (p.resumed.count > 0) { /* what the last whole pass waits for still holds */
+        p.watches_others = w->watching;
+        p.wake_ms = w->timer.heap_index != 0 ? w->timer.at_ms : CORE_NEVER;
+    }
     if (!inherit_record(&p))
         run_in_state(&p);
     o->watching_count = o->watching_count - w->watching + p.watches_others;
     w->watching = p.watches_others;
+    /* Any other change than new replicas needs a whole pass after it. */
+    bool only_grew = p.started_count == store_tx_action_count(tx) - before;
+    w->growth = only_grew ? p.postponed : (struct growth){ 0 };
+    w->paced = p.paced;
     /* Revisits a small changed service right after the result, and a big one later: its new tasks
      * are still on their way to their nodes. */
     bool later =
         env->batch_ms > 0 || store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
     if (!p.full && (later || !p.changed))
-        delay_next_pass(o, env, w);
+        queue_set_done(o, w);
+    if (p.resumed.count == 0 && (!w->due || w->growth.count > 0))
+        delay_next_pass(env, w);
     if (!p.full && later && p.changed)
         p.wake_ms = MIN(p.wake_ms, revisit_ms(&p, w, store_tx_action_count(tx) - before));
     timer_cancel(&o->timers, &w->timer);
@@ -435,6 +446,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         o->returning_ms = MAX(o->returning_ms, env->now_ms + RETURN_MS);
     o->node_returned = false;
     matcher_run(env->matcher);
+    pace_begin(o, env);
     mark_rebalancing(o, env);
     if (file_rollouts_run(o, env, tx))
         return env->now_ms;
@@ -450,7 +462,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     for (size_t left = o->due.count; left > 0 && room && seen < ORCHESTRATOR_RUN_TASKS; left--) {
         struct watched *w = queue_next_due(o);
 
-        seen += 1 + store_service_task_count(env->store, w->id);
+        seen += 1 + (w->growth.count > 0 ? 0 : store_service_task_count(env->store, w->id));
         room = run_service(o, env, tx, w);
     }
     if (changed)
@@ -459,6 +471,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         return env->now_ms;
     t = timer_first(&o->timers);
     uint64_t wake_ms = MIN(t != NULL ? t->at_ms : CORE_NEVER, o->file_rollouts.wake_ms);
+    wake_ms = MIN(wake_ms, pace_wake_ms(o));
     if (env->suggest != NULL)
         wake_ms = MIN(wake_ms, arrivals_wake_ms(o->arrivals));
     wake_ms = MIN(wake_ms, MAX(env->now_ms, rebalancings_wake_ms(o->rebalancings)));
@@ -485,6 +498,7 @@ static void core_stop(void *core)
     o->arrival_version = 0;
     o->all_due = o->globals_due = false;
     o->nodes_next_ms = 0;
+    o->pace = (struct pace){ 0 };
     o->file_rollouts = (struct file_rollouts){ 0 };
     o->turn[0] = '\0';
 }
@@ -507,8 +521,9 @@ static void core_start(void *core, const struct core_env *env)
     taskinit_watch_all(o, env->store);
 }
 
-/* Makes services due after a failed transaction: removed ones for another sweep, and all that wait
- * for a timer, which may be a late revisit. Other changed services are still due anyway. */
+/* Makes services due after a failed transaction: removed ones for another sweep, growing ones for a
+ * whole pass, and all that wait for a timer, which may be a late revisit. Other changed services
+ * are still due anyway. */
 static void core_on_result(void *core, int rc)
 {
     struct orchestrator *o = core;
@@ -518,7 +533,7 @@ static void core_on_result(void *core, int rc)
         struct watched *w = CONTAINER_OF(n, struct watched, by_id);
 
         w->sweep |= w->gone;
-        if (w->gone || w->timer.heap_index != 0)
+        if (w->gone || w->growth.count > 0 || w->timer.heap_index != 0)
             queue_set_due(o, w);
     }
 }
@@ -536,6 +551,11 @@ const struct core_ops orchestrator_ops = {
 struct orchestrator *orchestrator_new(void)
 {
     return xcalloc(1, sizeof(struct orchestrator));
+}
+
+void orchestrator_set_pace(struct orchestrator *o, size_t unreported_max)
+{
+    o->unreported_max = unreported_max;
 }
 
 void orchestrator_free(struct orchestrator *o)

@@ -32,6 +32,9 @@ struct orchestrator;
 extern const struct core_ops orchestrator_ops;
 
 struct orchestrator *orchestrator_new(void);
+/* Slows new work down while more assigned tasks than this have no report (base/pace.c). The default
+ * is 0, which means never. */
+void orchestrator_set_pace(struct orchestrator *o, size_t unreported_max);
 void orchestrator_free(struct orchestrator *o);
 
 #endif

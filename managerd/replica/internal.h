@@ -17,7 +17,6 @@ struct core_slot {
     bool batch;              /* a series of big transactions is not fully committed yet */
     struct core_slot *holds; /* a core that contributed to tx and waits for the result */
     uint64_t wake_ms;
-    uint64_t paced_until_ms; /* applies only while agents are behind with their reports */
     struct replica *replica;
 };
 
@@ -48,10 +47,9 @@ struct replica {
     struct loop_timer load_timer;
 
     bool loading, leading;
-    bool cores_due;        /* a call gave a core something to do */
-    uint64_t term;         /* of this leadership */
-    uint64_t leadership;   /* a random id of this leadership */
-    size_t unreported_max; /* assigned tasks without a report, above which the cores are paced */
+    bool cores_due;      /* a call gave a core something to do */
+    uint64_t term;       /* of this leadership */
+    uint64_t leadership; /* a random id of this leadership */
     struct scheduler *scheduler;
     struct dispatcher *dispatcher;
     struct ca_policy *ca;

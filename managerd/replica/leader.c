@@ -21,11 +21,7 @@ enum {
     CORE_RETRY_MS = 500,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
     LOAD_TASKS = 16384, /* given to the cores of a new leader in one iteration of the event loop */
-    /* While more tasks than this wait for their agent's first report, the cores that assign tasks
-     * pause for PACE_MS_PER_ACTION after each transaction. Otherwise reports and heartbeats would
-     * queue up until their deadlines pass. */
     UNREPORTED_TASKS_MAX = 16384,
-    PACE_MS_PER_ACTION = 1,
 };
 
 static void add_core(struct replica *replica, const struct core_ops *ops, void *core)
@@ -40,7 +36,6 @@ void leader_init(struct replica *replica)
 {
     replica->refusals_last = &replica->refusals;
     replica->load_tasks = LOAD_TASKS;
-    replica->unreported_max = UNREPORTED_TASKS_MAX;
     replica->silence = silence_new();
     replica->orchestrator = orchestrator_new();
     replica->allocator = allocator_new();
@@ -49,6 +44,7 @@ void leader_init(struct replica *replica)
     replica->rotation = ca_rotation_new();
     replica->mover = mover_new();
     replica->backups = backups_core_new();
+    orchestrator_set_pace(replica->orchestrator, UNREPORTED_TASKS_MAX);
     scheduler_listen(replica->scheduler);
     /* Cores see a commit in this order: orchestrator (tasks), allocator (addresses), scheduler
      * (nodes), dispatcher (agents). */
@@ -149,7 +145,6 @@ static void begin_leading(struct replica *replica)
         slot->in_flight = slot->batch = false;
         slot->holds = NULL;
         slot->wake_ms = loop_now_ms(replica->loop);
-        slot->paced_until_ms = 0;
     }
     replica->events->on_leading(replica->ctx);
 }
@@ -298,8 +293,6 @@ static void run_core(struct replica *replica, struct core_slot *slot)
         slot->batch = false;
         return;
     }
-    if (slot->core == replica->orchestrator || slot->core == replica->scheduler)
-        slot->paced_until_ms = env.now_ms + store_tx_action_count(slot->tx) * PACE_MS_PER_ACTION;
     place_early(replica, slot, &env);
     struct core_result *r = xcalloc(1, sizeof(*r));
 
@@ -339,14 +332,6 @@ bool replica_in_batch(const struct replica *replica)
     return false;
 }
 
-/* The manager's tick ends the pause: it runs the cores at least every 50 ms. */
-static bool is_paced(const struct replica *replica, const struct core_slot *slot)
-{
-    return loop_now_ms(replica->loop) < slot->paced_until_ms &&
-           store_task_count(replica->store, SKEP__TASK_STATE__TASK_ASSIGNED) >
-               replica->unreported_max;
-}
-
 void replica_run(struct replica *replica)
 {
     uint64_t now = loop_now_ms(replica->loop);
@@ -359,7 +344,7 @@ void replica_run(struct replica *replica)
     for (size_t i = 0; replica->leading && i < replica->core_count; i++) {
         struct core_slot *slot = &replica->cores[i];
 
-        if (!slot->in_flight && slot->wake_ms <= now && !is_paced(replica, slot))
+        if (!slot->in_flight && slot->wake_ms <= now)
             run_core(replica, slot);
     }
     if (replica->leading)

@@ -4,6 +4,7 @@
 
 #include "common/inbox.h"
 #include "managerd/allocator/allocator.h"
+#include "managerd/orchestrator/orchestrator.h"
 #include "managerd/replica/internal.h"
 #include "managerd/scheduler/scheduler.h"
 #include "test/lib/fixture.h"
@@ -182,52 +183,9 @@ TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
     ck_assert_int_eq(leaderships, 2);
 }
 
-/* Reports for as many assigned tasks as fit into a transaction that they run. */
-static void report_running(void)
-{
-    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
-    Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
-    struct store_iter it;
-
-    status.state = SKEP__TASK_STATE__TASK_RUNNING;
-    delta.status = &status;
-    for (const Skep__Task *t = store_service_tasks(replica->store, "web", &it);
-         t != NULL && !store_tx_full(f.tx); t = store_iter_next(&it)) {
-        delta.task_id = t->id;
-        if (t->status->state == SKEP__TASK_STATE__TASK_ASSIGNED)
-            store_tx_task(f.tx, &delta);
-    }
-    if (store_tx_action_count(f.tx) > 0)
-        commit();
-    else
-        iterate();
-}
-
-TEST(new_tasks_wait_for_the_reports_of_earlier_ones)
-{
-    enum { REPLICAS = 2 * STORE_TX_ACTIONS_MAX };
-    const struct core_slot *orchestrator = &replica->cores[0];
-
-    replica->unreported_max = 100;
-    create_service(REPLICAS);
-    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) == 0)
-        iterate();
-    size_t first = store_count(replica->store, SKEP__KIND__KIND_TASK);
-
-    ck_assert_uint_gt(first, replica->unreported_max);
-    /* On a slow machine the pause may be over already, and more tasks are then correct. */
-    uint64_t until_ms = orchestrator->paced_until_ms;
-    for (int i = 0; i < 100 && loop_now_ms(loop) < until_ms; i++) {
-        ck_assert(!orchestrator->in_flight);
-        iterate();
-    }
-    while (tasks_in(SKEP__TASK_STATE__TASK_RUNNING) < REPLICAS)
-        report_running();
-}
-
 TEST(agents_that_never_report_only_slow_new_tasks_down)
 {
-    replica->unreported_max = 10;
+    orchestrator_set_pace(replica->orchestrator, 10);
     create_service(100);
     while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 100)
         iterate();

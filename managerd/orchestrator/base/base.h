@@ -13,6 +13,8 @@
 /* ---- queue.c ---- */
 
 void queue_set_due(struct orchestrator *o, struct watched *w);
+/* Makes w due although nothing has changed, so that its next pass may continue the last one. */
+void queue_resume(struct orchestrator *o, struct watched *w);
 void queue_set_done(struct orchestrator *o, struct watched *w);
 struct watched *queue_find(const struct orchestrator *o, const char *service_id);
 struct watched *queue_watch(struct orchestrator *o, const char *service_id);
@@ -61,6 +63,14 @@ bool pass_led_for(struct pass *p, int64_t at_ns, int64_t wait_ns);
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired);
 /* Finds a service by name, and has p's service looked at again when that one changes or appears. */
 const Skep__Service *pass_watch(struct pass *p, const char *name);
+
+/* ---- pace.c ---- */
+
+/* Decides whether this run starts new work. If so, the services that have waited become due. */
+void pace_begin(struct orchestrator *o, const struct core_env *env);
+/* Counts one task of new work. False: it has to wait, and the pass is repeated later. */
+bool pace_admit(struct pass *p);
+uint64_t pace_wake_ms(const struct orchestrator *o);
 
 /* ---- slot.c ---- */
 

@@ -38,6 +38,12 @@ static int touched_key(const void *key, const struct tree_node *n)
 
 void queue_set_due(struct orchestrator *o, struct watched *w)
 {
+    w->growth.count = 0;
+    queue_resume(o, w);
+}
+
+void queue_resume(struct orchestrator *o, struct watched *w)
+{
     if (w->due)
         return;
     w->due = true;

@@ -27,12 +27,28 @@ enum {
     STAMP_CACHE_SIZE = 4096,
 };
 
+/* The empty slots at the end of a replicated service that a pass could not fill any more. */
+struct growth {
+    uint64_t first;
+    size_t count;
+};
+
+/* The state of pace.c. */
+struct pace {
+    bool behind;  /* too many tasks wait for their first report */
+    bool paused;  /* this run starts no new work */
+    bool awaited; /* a service waits for the end of the pause */
+    uint64_t until_ms;
+};
+
 /* A service that exists or still has tasks. */
 struct watched {
     struct tree_node by_id;
     struct tree_node by_due; /* in orchestrator.due while due */
     struct timer timer;
-    uint64_t next_ms; /* earliest time to look at changes of its tasks */
+    uint64_t next_ms;     /* earliest time to look at changes of its tasks */
+    struct growth growth; /* if any, the next pass only continues it */
+    bool paced;           /* its last pass held new work back */
     bool due;
     bool global;
     bool updating; /* an update waits for its tasks to run */
@@ -80,6 +96,8 @@ struct orchestrator {
     struct tree due;      /* struct watched, by id */
     struct tree nodes;    /* struct touched */
     struct timer_heap timers;
+    struct pace pace;
+    size_t unreported_max; /* orchestrator_set_pace() */
     struct file_rollouts file_rollouts;
     struct arrivals *arrivals;         /* NULL while not leading */
     struct rebalancings *rebalancings; /* likewise */
@@ -151,7 +169,9 @@ struct pass {
     struct spec_diff *diffs; /* cache, by version */
     size_t diff_count;
     uint64_t wake_ms;
+    struct growth resumed, postponed; /* from the last pass; for the next one */
     bool changed, full;
+    bool paced;                  /* pace_admit() has refused a task */
     bool single_writer;          /* writer_is_single() */
     bool stops_first;            /* writer_stops_first() */
     bool older_runs_alone;       /* a revision that slots keep allows no second task */

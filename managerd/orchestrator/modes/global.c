@@ -43,7 +43,7 @@ static void add_task(struct pass *p, struct slot *s)
 
     if (restart_stopping(p, s))
         plan.desired = SKEP__TASK_STATE__TASK_READY; /* until the node's former task is gone */
-    if (pass_room(p))
+    if (pass_room(p) && pace_admit(p))
         new_task(p, s, &plan);
 }
 

@@ -105,7 +105,7 @@ void replicated_job_pass(struct pass *p)
         bool known = at < p->slot_count && p->slots[at].number == number;
         if (known && p->slots[at].task_count > 0)
             continue; /* at work, completed, or given up */
-        if (!pass_room(p))
+        if (!pass_room(p) || !pace_admit(p))
             return;
         new_task(p, known ? &p->slots[at] : &fresh, &first_try);
         active++;
@@ -143,7 +143,7 @@ static void tend_node(struct pass *p, struct slot *s, const Skep__Node *node)
         give_up(p, s);
     else if (s->task_count > 0)
         replace_ended(p, s);
-    else if (node_ready(p, node) && pass_room(p))
+    else if (node_ready(p, node) && pass_room(p) && pace_admit(p))
         new_task(p, s, &first_try);
 }
 

@@ -149,11 +149,12 @@ static size_t resume_slots(struct pass *p, size_t missing)
 /* Adds tasks in the lowest numbers that no live slot has. After `scale db=0` and `scale db=1` the
  * new task waits until the former is gone: they may share a volume. DEVIATION: SwarmKit runs both.
  */
-static void scale_up(struct pass *p, size_t missing)
+static void scale_up(struct pass *p, uint64_t first, size_t missing)
 {
+    bool tended = !p->full; /* the existing slots have all that they need */
     size_t at = 0;
 
-    for (uint64_t number = 1; missing > 0; number++) {
+    for (uint64_t number = first; missing > 0; number++) {
         struct slot fresh = { .number = number };
 
         while (at < p->slot_count && p->slots[at].number < number)
@@ -161,8 +162,11 @@ static void scale_up(struct pass *p, size_t missing)
         bool known = at < p->slot_count && p->slots[at].number == number;
         if (known && (slot_live(&p->slots[at]) || p->slots[at].touched))
             continue;
-        if (!pass_room(p))
+        if (!pass_room(p) || !pace_admit(p)) {
+            if (tended && at == p->slot_count)
+                p->postponed = (struct growth){ .first = number, .count = missing };
             return;
+        }
         fill_slot(p, known ? &p->slots[at] : &fresh);
         missing--;
     }
@@ -181,6 +185,11 @@ void replicated_pass(struct pass *p)
 {
     size_t replicas = p->service->spec->replicated->replicas, count = 0;
 
+    /* Judging all slots again for each transaction would make scaling up quadratic. */
+    if (p->resumed.count > 0) {
+        scale_up(p, p->resumed.first, p->resumed.count);
+        return;
+    }
     slots_gather(p, false);
     struct slot **live = arena_array(&p->o->scratch, p->slot_count + 1, sizeof(struct slot *));
     for (size_t i = 0; i < p->slot_count; i++) {
@@ -201,7 +210,9 @@ void replicated_pass(struct pass *p)
     drain_slots(p, live, count);
     if (compose_rules_apply(p->service->spec))
         missing = resume_slots(p, missing);
-    scale_up(p, missing);
+    scale_up(p, 1, missing);
+    if (p->paced)
+        return;
     discard_dead(p);
     update_end(p);
     reaper_slots(p);

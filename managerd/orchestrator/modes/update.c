@@ -249,7 +249,7 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
 
             if (!u->progress[i].stale || turn_of(p, slots[i]) != turn || !canary_claim(p, slots[i]))
                 continue;
-            if (!pass_room(p))
+            if (!pass_room(p) || (slot_alive(slots[i]) && !pace_admit(p)))
                 return;
             replace_slot(p, slots[i]);
             used++;
@@ -354,7 +354,7 @@ void update_end(struct pass *p)
     const struct update *u = p->update;
 
     if (u == NULL || !u->rollout.active || (u->stale_count > 0 && !canary_limits(p)) ||
-        u->watched_count > 0 || p->changed || !pass_room(p))
+        u->watched_count > 0 || p->changed || p->paced || !pass_room(p))
         return;
     /* Treats the update as failed if no task of the new spec ever got a node: nothing shows that
      * the spec works. */
