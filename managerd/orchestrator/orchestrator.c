@@ -65,8 +65,9 @@ static void check_drain(struct orchestrator *o, const struct store_event *ev)
 static void on_service(struct orchestrator *o, const struct store_event *ev)
 {
     const Skep__Service *before = (const Skep__Service *)ev->before;
+    struct watched *w = queue_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
 
-    (void)queue_watch(o, ev->after != NULL ? object_id(ev->after) : before->id);
+    w->bookmark = (struct bookmark){ 0 };
     o->watching_due = true;
     rebalancings_on_service(o->rebalancings, ev);
 }
@@ -343,6 +344,7 @@ static bool run_gone(struct orchestrator *o, struct pass *p, struct watched *w)
         queue_forget(o, w);
         return true;
     }
+    w->paced = false;
     if (!w->gone || (w->sweep && !w->sweeping)) {
         w->gone = w->sweeping = true;
         w->sweep = false;
@@ -384,6 +386,33 @@ static void run_in_state(struct pass *p)
     }
 }
 
+static void plan_next_pass(struct pass *p, struct watched *w, size_t action_count)
+{
+    const struct core_env *env = p->env;
+    bool bookmarked = p->postponed.slot != 0;
+    bool sweeping = bookmarked && p->postponed.missing == 0;
+    /* Revisits a small changed service right after the result, and a big one later: its new tasks
+     * are still on their way to their nodes. */
+    bool later =
+        env->batch_ms > 0 || store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
+    bool only_grows = bookmarked && p->started_count == action_count;
+
+    w->bookmark = p->postponed;
+    w->paced = p->paced;
+    if (!p->full && !sweeping && (later || !p->changed))
+        queue_set_done(p->o, w);
+    if (p->resumed.missing == 0 && (!w->due || bookmarked))
+        delay_next_pass(env, w);
+    if (p->changed && !only_grows && (!w->due || bookmarked))
+        p->wake_ms = MIN(p->wake_ms, revisit_ms(p, w, action_count));
+    if (w->sweep && p->resumed.slot != 0) /* slots behind the bookmark may have changed */
+        p->wake_ms = MIN(p->wake_ms, w->next_ms);
+    w->sweep = false;
+    timer_cancel(&p->o->timers, &w->timer);
+    if (p->wake_ms != CORE_NEVER)
+        timer_set(&p->o->timers, &w->timer, p->wake_ms);
+}
+
 /* False when tx is full. w may be gone afterwards. */
 static bool run_service(struct orchestrator *o, const struct core_env *env, struct store_tx *tx,
                         struct watched *w)
@@ -393,7 +422,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
                       .tx = tx,
                       .service_id = w->id,
                       .service = store_service(env->store, w->id),
-                      .resumed = w->growth,
+                      .resumed = w->bookmark,
                       .wake_ms = CORE_NEVER };
     size_t before = store_tx_action_count(tx);
 
@@ -404,9 +433,10 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
     if (!pass_room(&p))
         return false;
     copy_id(o->turn, w->id);
+    w->bookmark = (struct bookmark){ 0 };
     if (p.service == NULL)
         return run_gone(o, &p, w);
-    if (p.resumed.count > 0) { /* what the last whole pass waits for still holds */
+    if (p.resumed.slot != 0) { /* what the earlier slots wait for still holds */
         p.watches_others = w->watching;
         p.wake_ms = w->timer.heap_index != 0 ? w->timer.at_ms : CORE_NEVER;
     }
@@ -414,23 +444,7 @@ static bool run_service(struct orchestrator *o, const struct core_env *env, stru
         run_in_state(&p);
     o->watching_count = o->watching_count - w->watching + p.watches_others;
     w->watching = p.watches_others;
-    /* Any other change than new replicas needs a whole pass after it. */
-    bool only_grew = p.started_count == store_tx_action_count(tx) - before;
-    w->growth = only_grew ? p.postponed : (struct growth){ 0 };
-    w->paced = p.paced;
-    /* Revisits a small changed service right after the result, and a big one later: its new tasks
-     * are still on their way to their nodes. */
-    bool later =
-        env->batch_ms > 0 || store_service_task_count(env->store, w->id) >= SERVICE_TASKS_PER_MS;
-    if (!p.full && (later || !p.changed))
-        queue_set_done(o, w);
-    if (p.resumed.count == 0 && (!w->due || w->growth.count > 0))
-        delay_next_pass(env, w);
-    if (!p.full && later && p.changed)
-        p.wake_ms = MIN(p.wake_ms, revisit_ms(&p, w, store_tx_action_count(tx) - before));
-    timer_cancel(&o->timers, &w->timer);
-    if (p.wake_ms != CORE_NEVER)
-        timer_set(&o->timers, &w->timer, p.wake_ms);
+    plan_next_pass(&p, w, store_tx_action_count(tx) - before);
     return !p.full;
 }
 
@@ -462,7 +476,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     for (size_t left = o->due.count; left > 0 && room && seen < ORCHESTRATOR_RUN_TASKS; left--) {
         struct watched *w = queue_next_due(o);
 
-        seen += 1 + (w->growth.count > 0 ? 0 : store_service_task_count(env->store, w->id));
+        seen += 1 + (w->bookmark.missing > 0 ? 0 : store_service_task_count(env->store, w->id));
         room = run_service(o, env, tx, w);
     }
     if (changed)
@@ -533,7 +547,7 @@ static void core_on_result(void *core, int rc)
         struct watched *w = CONTAINER_OF(n, struct watched, by_id);
 
         w->sweep |= w->gone;
-        if (w->gone || w->growth.count > 0 || w->timer.heap_index != 0)
+        if (w->gone || w->bookmark.slot != 0 || w->timer.heap_index != 0)
             queue_set_due(o, w);
     }
 }

@@ -20,7 +20,7 @@
 enum {
     CORE_RETRY_MS = 500,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
-    LOAD_TASKS = 16384, /* given to the cores of a new leader in one iteration of the event loop */
+    LOAD_TASKS = 4096, /* given to the cores of a new leader in one iteration of the event loop */
     UNREPORTED_TASKS_MAX = 16384,
 };
 

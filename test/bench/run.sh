@@ -13,7 +13,6 @@ for b in test/bench/bench_*.c test/bench/bench_*.sh; do
     name=$(basename "$b")
     name=${name#bench_}
     [ $# -eq 0 ] || [[ " $* " == *" ${name%.*} "* ]] || continue
-    [ $# -gt 0 ] || ! grep -q '^# Runs only when named' "$b" || continue
     echo "== ${name%.*}"
     case $b in
     *.sh) SKEP_BUILD=$build "$b" ;;

@@ -4,7 +4,7 @@
 #include "test/lib/core_rig.h"
 #include "test/lib/unit.h"
 
-enum { UNREPORTED = 10, REPLICAS = 2 * STORE_TX_ACTIONS_MAX };
+enum { UNREPORTED = 10, REPLICAS = 2 * STORE_TX_ACTIONS_MAX, BIG = ORCHESTRATOR_SWEEP_TASKS + 10 };
 
 static struct orchestrator *o;
 static struct core_rig r;
@@ -107,7 +107,7 @@ TEST(scaling_up_judges_the_earlier_slots_only_at_its_end)
     struct store_iter it;
     struct id id = id_from_str(store_service_tasks(r.f.s, "web", &it)->id);
 
-    ck_assert_int_eq(fixture_task_delta(&r.f, id.s, 0, SKEP__TASK_STATE__TASK_FAILED), 0);
+    ck_assert_int_eq(fixture_task_delta(&r.f, id.s, 0, NULL, SKEP__TASK_STATE__TASK_FAILED), 0);
     r.now_ms = core_rig_run(&r);
     assert_each_slot_once(REPLICAS);
     (void)core_rig_run(&r);
@@ -123,12 +123,69 @@ TEST(scaling_up_repeats_a_refused_transaction)
     assert_each_slot_once(REPLICAS);
 }
 
-TEST(scaling_up_follows_a_new_scale)
+static void settle(void)
+{
+    for (uint64_t wake_ms = r.now_ms; wake_ms != CORE_NEVER; wake_ms = core_rig_run(&r))
+        r.now_ms = wake_ms;
+    r.now_ms += 1000;
+}
+
+static void scale(uint64_t replicas)
 {
     Skep__Service *web = fixture_edit(&r.f, SKEP__KIND__KIND_SERVICE, "web");
 
-    web->spec->replicated->replicas = first_count + 1;
+    web->spec->replicated->replicas = replicas;
     core_rig_update(&r, web);
+    settle();
+}
+
+static void fail_slot(uint64_t slot)
+{
+    struct store_iter it;
+    struct id id = id_from_str(store_slot_tasks(r.f.s, "web", slot, &it)->id);
+
+    core_rig_delta(&r, id.s, 0, SKEP__TASK_STATE__TASK_FAILED);
+}
+
+TEST(a_big_service_is_swept_in_pieces)
+{
+    scale(BIG);
+    fail_slot(BIG);
+    ck_assert_uint_eq(core_rig_decide(&r), r.now_ms);
+    ck_assert_uint_eq(store_tx_action_count(r.f.tx), 0);
     (void)core_rig_run(&r);
+    ck_assert_uint_eq(task_count("web"), BIG + 1);
+}
+
+TEST(a_change_behind_a_sweep_causes_another)
+{
+    scale(BIG);
+    (void)queue_watch(o, "web");
+    (void)core_rig_decide(&r);
+    fail_slot(1);
+    r.now_ms += 1000;
+    settle();
+    ck_assert_uint_eq(task_count("web"), BIG + 1);
+}
+
+TEST(a_big_service_scales_both_ways_and_fills_gaps)
+{
+    struct store_iter it;
+
+    scale(BIG);
+    scale(BIG + 5);
+    assert_each_slot_once(BIG + 5);
+    scale(BIG);
+    assert_each_slot_once(BIG);
+    struct id id = id_from_str(store_service_tasks(r.f.s, "web", &it)->id);
+
+    core_rig_remove(&r, SKEP__KIND__KIND_TASK, id.s);
+    settle();
+    assert_each_slot_once(BIG);
+}
+
+TEST(scaling_up_follows_a_new_scale)
+{
+    scale(first_count + 1);
     assert_each_slot_once(first_count + 1);
 }

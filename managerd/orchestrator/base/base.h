@@ -88,6 +88,9 @@ static inline bool task_lacks_address(const Skep__Task *t)
 
 /* Fills p->slots with the service's tasks, by slot number or by node. */
 void slots_gather(struct pass *p, bool nodes);
+/* Fills p->slots with about ORCHESTRATOR_SWEEP_TASKS tasks, from slot `first` on. Returns the
+ * number of the next slot, or 0 after the last. */
+uint64_t slots_gather_some(struct pass *p, uint64_t first);
 const Skep__Task *slot_newest(const struct slot *s);
 /* Has something wanted or finished in it. */
 bool slot_live(const struct slot *s);

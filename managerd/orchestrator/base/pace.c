@@ -7,7 +7,7 @@ enum {
     UNREPORTED_PER_NODE = 8,
     /* New work never stops entirely, because the tasks of dead nodes get no report either. */
     PAUSE_MS_PER_TASK = 1,
-    UNREAD_MAX_MS = 500, /* a leader that reads its input later than this is overloaded */
+    UNREAD_MAX_MS = 1000, /* a leader that reads its input later than this is overloaded */
 };
 
 static void release_services(struct orchestrator *o)

@@ -38,7 +38,10 @@ static int touched_key(const void *key, const struct tree_node *n)
 
 void queue_set_due(struct orchestrator *o, struct watched *w)
 {
-    w->growth.count = 0;
+    /* A sweep goes on, or frequent changes would keep it from ever reaching the last slots. */
+    if (w->bookmark.missing > 0)
+        w->bookmark = (struct bookmark){ 0 };
+    w->sweep |= w->bookmark.slot != 0;
     queue_resume(o, w);
 }
 

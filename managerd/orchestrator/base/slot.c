@@ -37,15 +37,8 @@ static bool same_slot(const Skep__Task *a, const Skep__Task *b, bool nodes)
     return nodes ? strcmp(a->node_id, b->node_id) == 0 : a->slot == b->slot;
 }
 
-void slots_gather(struct pass *p, bool nodes)
+static void group(struct pass *p, const Skep__Task **tasks, size_t filled, bool nodes)
 {
-    struct store_iter it;
-    size_t count = store_service_task_count(p->env->store, p->service_id), filled = 0;
-    const Skep__Task **tasks = arena_array(&p->o->scratch, count + 1, sizeof(*tasks));
-
-    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it);
-         t != NULL && filled < count; t = store_iter_next(&it))
-        tasks[filled++] = t;
     if (nodes && filled > 1)
         qsort(tasks, filled, sizeof(*tasks), by_node);
     p->slots = arena_array(&p->o->scratch, filled + 1, sizeof(*p->slots));
@@ -62,6 +55,31 @@ void slots_gather(struct pass *p, bool nodes)
     }
     for (size_t i = 0; i < p->slot_count && !nodes; i++)
         sort_slot(&p->slots[i]);
+}
+
+static uint64_t gather(struct pass *p, uint64_t first, size_t enough, bool nodes)
+{
+    struct store_iter it;
+    size_t count = store_service_task_count(p->env->store, p->service_id), filled = 0;
+    const Skep__Task **tasks = arena_array(&p->o->scratch, count + 1, sizeof(*tasks));
+    const Skep__Task *t = store_slot_tasks(p->env->store, p->service_id, first, &it);
+
+    while (t != NULL && (filled < enough || t->slot == tasks[filled - 1]->slot)) {
+        tasks[filled++] = t;
+        t = store_iter_next(&it);
+    }
+    group(p, tasks, filled, nodes);
+    return t != NULL ? t->slot : 0;
+}
+
+void slots_gather(struct pass *p, bool nodes)
+{
+    (void)gather(p, 0, SIZE_MAX, nodes);
+}
+
+uint64_t slots_gather_some(struct pass *p, uint64_t first)
+{
+    return gather(p, first, ORCHESTRATOR_SWEEP_TASKS, false);
 }
 
 const Skep__Task *slot_newest(const struct slot *s)

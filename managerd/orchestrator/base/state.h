@@ -12,8 +12,8 @@
 #include "managerd/store/core.h"
 
 enum {
-    ORCHESTRATOR_RUN_TASKS = 50000,        /* looked at in one run; the rest in the next */
-    ORCHESTRATOR_SWEEP_TASKS = 10000,      /* the same for a removed service */
+    ORCHESTRATOR_RUN_TASKS = 10000,        /* looked at in one run; the rest in the next */
+    ORCHESTRATOR_SWEEP_TASKS = 10000,      /* the same for one big or removed service */
     ORCHESTRATOR_STOP_WAIT_MS = 60 * 1000, /* how long a start waits for the old task to stop */
     ORCHESTRATOR_UNPLACED_MS = 60 * 1000,  /* an updated task without a node: a failure, at least */
     ORCHESTRATOR_DEADLINE_MS = 600 * 1000, /* the default progress deadline, at least */
@@ -27,10 +27,11 @@ enum {
     STAMP_CACHE_SIZE = 4096,
 };
 
-/* The empty slots at the end of a replicated service that a pass could not fill any more. */
-struct growth {
-    uint64_t first;
-    size_t count;
+/* Where a big replicated service goes on after a pass that did only a part of its work. */
+struct bookmark {
+    uint64_t slot;  /* 0: there is no bookmark */
+    size_t missing; /* if any, only this many empty slots from there on are left to fill */
+    size_t live;    /* otherwise a sweep is under way, and has counted this many live slots */
 };
 
 /* The state of pace.c. */
@@ -46,9 +47,9 @@ struct watched {
     struct tree_node by_id;
     struct tree_node by_due; /* in orchestrator.due while due */
     struct timer timer;
-    uint64_t next_ms;     /* earliest time to look at changes of its tasks */
-    struct growth growth; /* if any, the next pass only continues it */
-    bool paced;           /* its last pass held new work back */
+    uint64_t next_ms; /* earliest time to look at changes of its tasks */
+    struct bookmark bookmark;
+    bool paced; /* its last pass held new work back */
     bool due;
     bool global;
     bool updating; /* an update waits for its tasks to run */
@@ -169,7 +170,7 @@ struct pass {
     struct spec_diff *diffs; /* cache, by version */
     size_t diff_count;
     uint64_t wake_ms;
-    struct growth resumed, postponed; /* from the last pass; for the next one */
+    struct bookmark resumed, postponed; /* from the last pass; for the next one */
     bool changed, full;
     bool paced;                  /* pace_admit() has refused a task */
     bool single_writer;          /* writer_is_single() */

@@ -5,6 +5,7 @@
 
 #include "common/model/compose_rules.h"
 #include "managerd/orchestrator/modes/modes.h"
+#include "managerd/store/rebalance.h"
 
 /* Scaling down: how much a slot is wanted less than others. */
 struct rank {
@@ -164,7 +165,7 @@ static void scale_up(struct pass *p, uint64_t first, size_t missing)
             continue;
         if (!pass_room(p) || !pace_admit(p)) {
             if (tended && at == p->slot_count)
-                p->postponed = (struct growth){ .first = number, .count = missing };
+                p->postponed = (struct bookmark){ .slot = number, .missing = missing };
             return;
         }
         fill_slot(p, known ? &p->slots[at] : &fresh);
@@ -181,15 +182,79 @@ static void discard_dead(struct pass *p)
     }
 }
 
+/* Tells whether the service is big, and has no work under way that concerns all its slots. */
+static bool can_sweep(const struct pass *p)
+{
+    return store_service_task_count(p->env->store, p->service_id) > ORCHESTRATOR_SWEEP_TASKS &&
+           !service_is_updating(p->service) && !p->frozen && p->awaited == NULL &&
+           !rebalance_is_running(p->service) &&
+           p->service->spec->rebalance != SKEP__REBALANCE_MODE__REBALANCE_AUTO;
+}
+
+/* Tells whether the slot needs nothing of scaling, an update or a drain, which compare slots. */
+static bool stands_alone(struct pass *p, const struct slot *s)
+{
+    for (size_t i = 0; i < s->task_count; i++) {
+        const Skep__Task *t = s->tasks[i];
+
+        if ((task_is_wanted(t) || s->finished) && (service_task_stale(p, t) || drain_keeps(p, t)))
+            return false;
+    }
+    return slot_live(s);
+}
+
+static void tend(struct pass *p, struct slot **live, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        move_tend(p, live[i]);
+    update_slots(p, live, count);
+    for (size_t i = 0; i < count && pass_room(p); i++)
+        replace_ended(p, live[i]);
+}
+
+/* Tends the next slots of a big service, because all at once would stall the leader. Returns false,
+ * and changes nothing, if the service needs a whole pass. */
+static bool sweep(struct pass *p)
+{
+    uint64_t next = slots_gather_some(p, p->resumed.slot);
+    size_t replicas = p->service->spec->replicated->replicas;
+    size_t count = p->resumed.live + p->slot_count;
+    bool grows = next == 0 && count < replicas;
+
+    if (p->slot_count == 0 || count > replicas)
+        return false;
+    if (grows && p->slots[p->slot_count - 1].number != count)
+        return false; /* gaps in the numbers are filled first */
+    struct slot **live = arena_array(&p->o->scratch, p->slot_count, sizeof(struct slot *));
+
+    for (size_t i = 0; i < p->slot_count; i++) {
+        live[i] = &p->slots[i];
+        slot_judge(p, live[i]);
+        if (!stands_alone(p, live[i]))
+            return false;
+    }
+    tend(p, live, p->slot_count);
+    reaper_slots(p);
+    if (p->full)
+        p->postponed = p->resumed;
+    else if (next != 0)
+        p->postponed = (struct bookmark){ .slot = next, .live = count };
+    else if (grows)
+        scale_up(p, count + 1, replicas - count);
+    return true;
+}
+
 void replicated_pass(struct pass *p)
 {
     size_t replicas = p->service->spec->replicated->replicas, count = 0;
 
     /* Judging all slots again for each transaction would make scaling up quadratic. */
-    if (p->resumed.count > 0) {
-        scale_up(p, p->resumed.first, p->resumed.count);
+    if (p->resumed.missing > 0) {
+        scale_up(p, p->resumed.slot, p->resumed.missing);
         return;
     }
+    if (can_sweep(p) && sweep(p))
+        return;
     slots_gather(p, false);
     struct slot **live = arena_array(&p->o->scratch, p->slot_count + 1, sizeof(struct slot *));
     for (size_t i = 0; i < p->slot_count; i++) {
@@ -202,11 +267,7 @@ void replicated_pass(struct pass *p)
         count = scale_down(p, live, count, replicas);
     if (update_judge(p, live, count))
         return;
-    for (size_t i = 0; i < count; i++)
-        move_tend(p, live[i]);
-    update_slots(p, live, count);
-    for (size_t i = 0; i < count && pass_room(p); i++)
-        replace_ended(p, live[i]);
+    tend(p, live, count);
     drain_slots(p, live, count);
     if (compose_rules_apply(p->service->spec))
         missing = resume_slots(p, missing);

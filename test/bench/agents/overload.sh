@@ -46,7 +46,7 @@ starve() {
 # 2 s of the command. Older work may still be waiting.
 is_normal() {
     local begin
-    all_live && has_leader && [ "$(metric 'skep_nodes{role="worker",availability="active",state="ready"}')" = "$agents" ] || return
+    all_live && [ "$(ctl_on "$lead" node ls --format '{{.Status}}' | grep -cx Ready)" = "$agents" ] || return
     begin=$(now_ms) probes=$((probes + 1))
     ctl_on "$lead" service scale --detach "probe=$probes" >/dev/null || return
     wait_for "the probe" service_runs probe $probes
@@ -63,7 +63,7 @@ throttle() {
     shares_limit "$throttled"
     lifted=$(now_ms)
     row "$tasks tasks, the leader at $throttle_percent % of a core for $throttle_s s" "$(total running) run by then"
-    all_run() { [ "$(total running)" -ge "$tasks" ] && service_runs "s$tasks" "$tasks"; }
+    all_run() { reports_ended "$tasks" && service_runs "s$tasks" "$tasks"; }
     {
         wait_for "$tasks tasks" all_run
         row "  from then until all run" "$(since "$lifted") s"
@@ -73,6 +73,7 @@ throttle() {
     row "  from then until the cluster is normal" "$(since "$lifted") s (goal: 60 s)"
     wait "$watcher" || rc=1
     unset 'pids[-1]'
+    wait_for "a leader" has_leader
     harm_report
     replaced_report $((tasks + probes))
 }

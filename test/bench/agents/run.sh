@@ -59,8 +59,8 @@ fail() {
     exit 1
 }
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
-# since MS: seconds, with two digits.
-since() { awk -v ms=$(($(now_ms) - $1)) 'BEGIN { printf "%.2f", ms / 1000 }'; }
+# since MS [UNTIL_MS]: seconds, with two digits.
+since() { awk -v ms=$((${2:-$(now_ms)} - $1)) 'BEGIN { printf "%.2f", ms / 1000 }'; }
 row() { printf '%-52s %s\n' "$1" "$2"; }
 has_part() { [[ " $parts " == *" $1 "* ]]; }
 # wait_for WHAT COMMAND...
@@ -189,21 +189,24 @@ fi
 
 # ---- tasks ------------------------------------------------------------------------------------------
 
-# Whether all run, for the leader too. It is asked only once the agents say so: asking it all the time takes a quarter of a
-# processor.
-running() { [ "$(total running)" -ge "$1" ] && [ "$(metric 'skep_tasks{state="running"}')" = "$1" ]; }
+# Prints when the last report of any agent was confirmed as committed.
+reported_ms() { tail -qn 1 "$dir"/agents.* | sed 's/.*reported_ms=\([0-9]*\).*/\1/' | sort -n | tail -n 1; }
+reports_ended() { [ "$(total running)" -ge "$1" ] && [ $(($(now_ms) - $(reported_ms))) -gt 300 ]; }
+# Whether all run, for the leader too. It is asked only after the last report, because each answer visits every task.
+running() { reports_ended "$1" && [ "$(metric 'skep_tasks{state="running"}')" = "$1" ]; }
 no_tasks() { [ "$(total running)" = 0 ] && [ "$(metric 'skep_objects{kind="task"}')" = 0 ]; }
 # create_service NAME REPLICAS
 create_service() {
     ctl_on "$lead" service create -q --detach --no-resolve-image --name "$1" --replicas "$2" box >/dev/null || fail "no service"
 }
-# measure_tasks NUMBER OUTCOME COMMAND...: prints what the command costs the leader, and the harm that it does.
+# measure_tasks NUMBER OUTCOME COMMAND...: prints what the command costs the leader, and the harm that it does. The command sets
+# `ended_ms`.
 measure_tasks() {
-    local begin bytes used stalls took
+    local begin bytes used stalls took ended_ms
     harm_begin
     bytes=$(metric skep_log_written_bytes_total) stalls=$(metric skep_loop_stalls_total) used=$(cpu_ms "$lead") begin=$(now_ms)
     "${@:3}"
-    took=$(since "$begin") used=$(($(cpu_ms "$lead") - used))
+    took=$(since "$begin" "$ended_ms") used=$(($(cpu_ms "$lead") - used))
     row "$1 tasks $2" "$took s, $((($(metric skep_log_written_bytes_total) - bytes) / $1)) bytes of log each"
     row "  the leader: processor time; memory; stalls" "$used ms; $(rss_mb "$lead") MB; $(($(metric skep_loop_stalls_total) - stalls))"
     harm_report
@@ -212,10 +215,12 @@ measure_tasks() {
 create_and_wait() {
     create_service "s$1" "$1"
     wait_for "$1 tasks" running "$1"
+    ended_ms=$(reported_ms)
 }
 remove_and_wait() {
     ctl_on "$lead" service rm "s$1" >/dev/null
     wait_for "no tasks" no_tasks
+    ended_ms=$(now_ms)
 }
 # start_tasks NUMBER: of a service with that name.
 start_tasks() {
@@ -257,7 +262,7 @@ time_round() {
     busy=$((($(busy_us) - busy) / 1000))
     wait_for "$1 tasks" running "$1"
     created=$(ctl_on "$lead" service inspect --format "{{.CreatedAt}}" "s$1")
-    echo $(($(tail -qn 1 "$dir"/agents.* | sed 's/.*reported_ms=//' | sort -n | tail -n 1) - $(date -d "${created% UTC}" +%s%3N))) $busy
+    echo $(($(reported_ms) - $(date -d "${created% UTC}" +%s%3N))) $busy
     ctl_on "$lead" service rm "s$1" >/dev/null
     sleep 0.5
     wait_for "no tasks" no_tasks
