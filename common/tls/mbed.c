@@ -69,17 +69,35 @@ int mbed_sign(mbedtls_pk_context *key, const uint8_t digest[SHA256_BYTES],
 #endif
 }
 
+/* Version 2.28 computes GCM slowly even with the processor's AES instructions, and does not use
+ * those of arm64 at all. ChaCha20 takes little more than half of the time there. */
+static const int ciphersuites[] = {
+#if !MBED_3
+    MBEDTLS_TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+#elif MBED_TLS13
+    MBEDTLS_TLS1_3_AES_128_GCM_SHA256,
+#endif
+    MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+    MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, 0
+};
+
+void mbed_limit_to_aes(mbedtls_ssl_config *conf)
+{
+    mbedtls_ssl_conf_ciphersuites(conf, MBED_3 ? ciphersuites : ciphersuites + 1);
+}
+
+bool mbed_uses_chacha(const mbedtls_ssl_session *session)
+{
+#if MBED_3
+    (void)session;
+    return false;
+#else
+    return session->ciphersuite == MBEDTLS_TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256;
+#endif
+}
+
 void mbed_limit_algorithms(mbedtls_ssl_config *conf)
 {
-    static const int ciphersuites[] = {
-#if MBED_TLS13
-        MBEDTLS_TLS1_3_AES_128_GCM_SHA256,
-#endif
-        MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
-        MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
-        0
-    };
-
     mbedtls_ssl_conf_ciphersuites(conf, ciphersuites);
 #if MBED_3
     /* X25519 is faster here, and most TLS 1.3 clients send a key share for no other curve. */

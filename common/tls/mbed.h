@@ -42,7 +42,10 @@ mbedtls_ecp_group_id mbed_curve_of(const mbedtls_pk_context *key);
 int mbed_sign(mbedtls_pk_context *key, const uint8_t digest[SHA256_BYTES],
               uint8_t ret[MBEDTLS_PK_SIGNATURE_MAX_SIZE], size_t *ret_size) MUST_CHECK;
 
-/* Limits a configuration to TLS 1.2 and 1.3 with ECDHE, ECDSA and AES-GCM. */
+/* Limits a configuration to TLS 1.2 and 1.3 with ECDHE, ECDSA, and AES-GCM or ChaCha20-Poly1305. */
 void mbed_limit_algorithms(mbedtls_ssl_config *conf);
+/* Removes ChaCha20 from such a configuration. */
+void mbed_limit_to_aes(mbedtls_ssl_config *conf);
+bool mbed_uses_chacha(const mbedtls_ssl_session *session);
 
 #endif

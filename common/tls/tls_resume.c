@@ -19,7 +19,10 @@
 #include "common/assert.h"
 #include "common/random.h"
 
-enum { KIND_SESSION = 12, KIND_PSK = 13, PSK_BYTES = 32 };
+/* A session of TLS 1.2 must keep its cipher, but the library's server chooses one anew, and the
+ * handshake fails if they differ. Sessions with ChaCha20 therefore have their own kind of ticket,
+ * which servers without that cipher cannot open. A client with a session of AES offers only AES. */
+enum { KIND_AES_SESSION = 12, KIND_PSK = 13, KIND_CHACHA_SESSION = 14, PSK_BYTES = 32 };
 enum { SESSION_BYTES_MAX = 2 * TLS_TICKET_BYTES_MAX };
 
 struct span {
@@ -72,6 +75,11 @@ static bool put_session(struct buf *b, const mbedtls_ssl_session *session)
     return true;
 }
 
+static uint8_t kind_of(const mbedtls_ssl_session *session)
+{
+    return mbed_uses_chacha(session) ? KIND_CHACHA_SESSION : KIND_AES_SESSION;
+}
+
 static bool is_tls13(const struct tls_state *s)
 {
     return strcmp(tls_conn_version(&s->conn), "TLSv1.3") == 0;
@@ -118,7 +126,7 @@ static int on_ticket_write(void *ctx, const mbedtls_ssl_session *session, unsign
     *lifetime_s = (uint32_t)(TLS_SESSION_LIFE_NS / 1000000000);
     /* The library also gets here with a client that the verdict is going to refuse. */
     if (s->verified == NULL || s->faults != 0 || !put_leaf(&content, s->verified) ||
-        !put_session(&content, session) || !seal_ticket(s, KIND_SESSION, &content, &ticket))
+        !put_session(&content, session) || !seal_ticket(s, kind_of(session), &content, &ticket))
         return MBEDTLS_ERR_SSL_BAD_INPUT_DATA; /* the library then sends an empty ticket */
     memcpy(start, ticket.data, ticket.size);
     *size = ticket.size;
@@ -129,9 +137,11 @@ static int on_ticket_parse(void *ctx, mbedtls_ssl_session *session, unsigned cha
 {
     CLEANUP_BUF struct buf content = BUF_INIT(TLS_TICKET_BYTES_MAX);
     struct span saved;
-    mbedtls_x509_crt *leaf =
-        open_ticket(ctx, KIND_SESSION, (struct span){ in, size }, &content, &saved);
+    const struct span ticket = { in, size };
+    mbedtls_x509_crt *leaf = open_ticket(ctx, KIND_AES_SESSION, ticket, &content, &saved);
 
+    if (leaf == NULL && !MBED_3)
+        leaf = open_ticket(ctx, KIND_CHACHA_SESSION, ticket, &content, &saved);
     if (leaf == NULL)
         return MBEDTLS_ERR_SSL_INVALID_MAC; /* with TLS 1.3, only this code lets on_psk() try */
     leaf_free(leaf);                        /* the session has its own copy */
@@ -218,6 +228,8 @@ static void configure_client(struct tls_state *s, struct tls_session *session)
     s->session_expires_ns = session->expires_ns;
     if (session->kind == KIND_PSK)
         offer_psk(s, &session->data);
+    else if (session->kind == KIND_AES_SESSION)
+        mbed_limit_to_aes(&s->config);
 }
 
 void tls_resume_configure(struct tls_state *s, struct tls_session *session)
@@ -232,7 +244,7 @@ void tls_resume_offer(struct tls_state *s, const struct tls_session *session)
 {
     mbedtls_ssl_session loaded;
 
-    if (session->kind != KIND_SESSION)
+    if (session->kind != KIND_AES_SESSION && session->kind != KIND_CHACHA_SESSION)
         return;
     mbedtls_ssl_session_init(&loaded);
     if (mbedtls_ssl_session_load(&loaded, session->data.data, session->data.size) == 0)
@@ -241,12 +253,13 @@ void tls_resume_offer(struct tls_state *s, const struct tls_session *session)
     mbedtls_ssl_session_free(&loaded);
 }
 
-static bool put_own_session(struct buf *b, const struct tls_state *s)
+static bool put_own_session(struct tls_session *to, const struct tls_state *s)
 {
     mbedtls_ssl_session session;
 
     mbedtls_ssl_session_init(&session);
-    bool done = mbedtls_ssl_get_session(&s->ssl, &session) == 0 && put_session(b, &session);
+    bool done = mbedtls_ssl_get_session(&s->ssl, &session) == 0 && put_session(&to->data, &session);
+    to->kind = kind_of(&session);
     mbedtls_ssl_session_free(&session);
     return done;
 }
@@ -260,12 +273,11 @@ void tls_resume_keep(struct tls_state *s, const uint8_t *grant, size_t size)
     int64_t life_ns = TLS_SESSION_LIFE_NS - (int64_t)(random_u64() % (TLS_SESSION_LIFE_NS / 3));
     struct tls_session session = { .credentials_version = s->credentials->version,
                                    .expires_ns = tls_context_now_ns(t) + life_ns,
-                                   .kind = is_tls13(s) ? KIND_PSK : KIND_SESSION,
+                                   .kind = KIND_PSK,
                                    .data = BUF_INIT(SESSION_BYTES_MAX) };
-    bool complete = session.kind == KIND_SESSION
-                        ? put_own_session(&session.data, s)
-                        : size > PSK_BYTES && put_leaf(&session.data, s->verified) &&
-                              buf_append(&session.data, grant, size) == 0;
+    bool complete = !is_tls13(s) ? put_own_session(&session, s)
+                                 : size > PSK_BYTES && put_leaf(&session.data, s->verified) &&
+                                       buf_append(&session.data, grant, size) == 0;
 
     memcpy(session.address, s->address, sizeof(session.address));
     s->session_expires_ns = complete ? session.expires_ns : 0;

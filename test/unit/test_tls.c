@@ -12,7 +12,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/rpc/rpc.h"
+#include "common/tls/tls_conn.h"
 #include "common/tls/x509.h"
 #include "test/lib/openssl_pki.h"
 #include "test/lib/pki.h"
@@ -382,7 +384,6 @@ static const struct protocol_case {
     { "TLS 1.0", TLS1_VERSION, NULL, false, false },
     { "CBC", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-SHA256", false, false },
     { "RSA key exchange", TLS1_2_VERSION, "AES128-GCM-SHA256", false, false },
-    { "ChaCha20", TLS1_2_VERSION, "ECDHE-ECDSA-CHACHA20-POLY1305", false, false },
     { "renegotiation", TLS1_2_VERSION, NULL, true, false },
 };
 
@@ -403,6 +404,77 @@ TEST(prefers_the_newest_version)
 
     ck_assert(is_served(&client));
     ck_assert_int_eq(client.negotiated, tls_has_version_1_3() ? TLS1_3_VERSION : TLS1_2_VERSION);
+}
+
+/* Version 0.3.0 lacks ChaCha20, and would fail a handshake in which it resumed such a session. */
+TEST_LOOP(older_managers_open_only_the_tickets_of_aes, 0, 2)
+{
+    enum { KIND_OF_0_3_0 = 12 };
+    struct client client = { .craft = &proper,
+                             .version = TLS1_2_VERSION,
+                             .ciphers = _i == 0 ? "AESGCM" : "AESGCM:CHACHA20" };
+    CLEANUP_BUF struct buf content = BUF_INIT(TLS_TICKET_BYTES_MAX);
+    struct tls_tickets *tickets = tls_context_tickets(server_tls);
+    struct tls_ticket_secrets secrets;
+    const unsigned char *ticket;
+    size_t size;
+
+    run_client(&client);
+    ck_assert(client.spoke);
+    SSL_SESSION_get0_ticket(client.session, &ticket, &size);
+    tls_tickets_export(tickets, clock_wall_ns(), &secrets);
+    const struct tls_ticket_scope scope = { secrets.root_digest, KIND_OF_0_3_0, clock_wall_ns() };
+
+    ck_assert_int_eq(tls_tickets_open(tickets, &scope, ticket, size, &content),
+                     _i == 0 || tls_has_version_1_3());
+    SSL_SESSION_free(client.session);
+}
+
+/* Returns the cipher on which a worker agrees with a manager that has these ciphers. */
+static int cipher_with(struct tls_context *worker, const char *ciphers)
+{
+    CLEANUP_FREE char *pem = pki_node(&cluster, manager, TLS_ROLE_MANAGER);
+    X509 *certificate = openssl_certificate_read(pem);
+    EVP_PKEY *key = openssl_key_read(pem);
+    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
+    SSL *ssl = SSL_new(context);
+    BIO *in = BIO_new(BIO_s_mem()), *out = BIO_new(BIO_s_mem());
+    struct tls_conn *conn = tls_conn_new(worker, false, "manager");
+    char data[4096];
+
+    ck_assert(SSL_use_cert_and_key(ssl, certificate, key, NULL, 1));
+    ck_assert(SSL_set_max_proto_version(ssl, TLS1_2_VERSION) && SSL_set_cipher_list(ssl, ciphers));
+    SSL_set_bio(ssl, in, out);
+    while (tls_conn_handshake(conn) == 0) {
+        ck_assert_int_gt(BIO_write(in, conn->out.data, (int)conn->out.size), 0);
+        buf_clear(&conn->out);
+        (void)SSL_accept(ssl);
+        int size = BIO_read(out, data, sizeof(data));
+
+        ck_assert(size > 0 && buf_append(&conn->in, data, (size_t)size) == 0);
+    }
+    ck_assert_msg(conn->peer.handshake_done, "%s", conn->peer.why.message);
+    int cipher = SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(ssl));
+
+    tls_conn_free(conn);
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+    EVP_PKEY_free(key);
+    X509_free(certificate);
+    return cipher;
+}
+
+TEST(a_client_with_a_session_of_aes_offers_only_aes)
+{
+    CLEANUP_FREE char *pem = pki_node(&cluster, node, TLS_ROLE_WORKER);
+    const struct tls_context_options o = { .root_ca_pem = cluster.root_pem, .node_pem = pem };
+    struct tls_context *worker = tls_context_new(&o, &e);
+
+    ck_assert_int_eq(cipher_with(worker, "AESGCM:CHACHA20"),
+                     tls_has_version_1_3() ? NID_aes_128_gcm : NID_chacha20_poly1305);
+    ck_assert_int_eq(cipher_with(worker, "AESGCM"), NID_aes_128_gcm);
+    ck_assert_int_eq(cipher_with(worker, "AESGCM:CHACHA20"), NID_aes_128_gcm);
+    tls_context_free(worker);
 }
 
 /* RFC 5246 7.2: a warning ends nothing. However many there are, what follows them is read. */
