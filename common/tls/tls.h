@@ -1,6 +1,6 @@
 /* Manages TLS credentials (mbedTLS) and the identity that they prove. Connections: tls_conn.h.
  *
- * TLS 1.3 where the library has it and 1.2 otherwise, ECDHE, ECDSA on P-256, AES-GCM, session
+ * TLS 1.3 where the library has it and 1.2 otherwise, ECDHE, ECDSA on P-256, AEAD, session
  * resumption (tls_resume.c), certificates verified always: chain to the cluster's root, validity
  * with an hour of clock skew, exactly one role. A peer is who its certificate says: CN = node id,
  * OU = skep-manager or skep-worker, O = cluster id. Resumed sessions carry and re-check identity

@@ -2,12 +2,14 @@
 # Docker's clients at `ctl api`, on the leader of three managers: what 20 progress loops cost it, `docker service ls`
 # with 1 000 services beside Docker's own swarm on the same host, and `docker cp` of 100 MB from another host beside
 # its engine alone. The last two take turns, ROUNDS (20) times; medians.
+# The arguments name the parts to run: progress, cp and ls. The default is all of them.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 rounds=${ROUNDS:-20} seconds=${SECONDS_EACH:-15}
 PATH=$PWD/test/cluster:$PATH
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench}
 . test/cluster/lib/ask.sh
+. test/bench/medians.sh
 trap 'lab down' EXIT
 lab up -m 3 -w 1 || exit 1
 
@@ -16,55 +18,60 @@ skep=unix:///run/skep/docker.sock engine=unix:///run/docker.sock
 on() { lab exec "$1" docker -H "${@:2}"; } # HOST SOCKET ARGS...
 at=$(leader)
 start_api "$at" || die "no endpoint"
-
-# ---- progress loops ----
 on "$at" $skep service create -q --no-resolve-image --name web --constraint node.hostname==w1 busybox sleep 100000 \
     >/dev/null || die "no service"
+
 # Processor time of the leader's managerd in ms.
 used() {
     # shellcheck disable=SC2016
     lab exec "$at" sh -c 'awk -v hz="$(getconf CLK_TCK)" "{ print (\$14 + \$15) * 1000 / hz }" "/proc/$(pidof managerd)/stat"'
 }
-before=$(used)
-sleep "$seconds"
-idle=$(used)
-rate=$(lab exec "$at" python3 "$PWD/test/bench/progress.py" /run/skep/docker.sock web 20 "$seconds")
-after=$(used)
-awk -v a="$before" -v b="$idle" -v c="$after" -v s="$seconds" -v r="$rate" 'BEGIN {
-    printf "20 progress loops, %.0f requests/s: the leader has %.1f %% of a core (goal < 5), idle %.1f %%\n",
-        r, (c - b) / s / 10, (b - a) / s / 10 }'
+part_progress() {
+    before=$(used)
+    sleep "$seconds"
+    idle=$(used)
+    rate=$(lab exec "$at" python3 "$PWD/test/bench/progress.py" /run/skep/docker.sock web 20 "$seconds")
+    after=$(used)
+    awk -v a="$before" -v b="$idle" -v c="$after" -v s="$seconds" -v r="$rate" 'BEGIN {
+        printf "20 progress loops, %.0f requests/s: the leader has %.1f %% of a core (goal < 5), idle %.1f %%\n",
+            r, (c - b) / s / 10, (b - a) / s / 10 }'
+}
 
-# ---- service ls and cp ----
-now() { echo $((${EPOCHREALTIME/./} / 1000)); }
 # in_turns NAME COMMAND_A COMMAND_B: medians in ms, and their ratio.
 in_turns() {
     local i a b c first=() second=()
     for ((i = 0; i < rounds; i++)); do
-        a=$(now) && $2 >/dev/null && b=$(now) && $3 >/dev/null && c=$(now) || die "$1"
+        { a=$(now_ms) && $2 >/dev/null && b=$(now_ms) && $3 >/dev/null && c=$(now_ms); } || die "$1"
         first+=($((b - a))) second+=($((c - b)))
     done
-    a=$(printf '%s\n' "${first[@]}" | sort -n | sed -n "$(((rounds + 1) / 2))p")
-    b=$(printf '%s\n' "${second[@]}" | sort -n | sed -n "$(((rounds + 1) / 2))p")
-    awk -v n="$1" -v a="$a" -v b="$b" 'BEGIN { printf "%s: %d ms, %d ms, ratio %.2f\n", n, a, b, a / b }'
+    show_medians "$1" "${first[*]}" "${second[*]}"
 }
-container=$(lab docker w1 ps -q --no-trunc --filter label=com.docker.swarm.service.name=web)
-lab docker w1 exec "$container" sh -c 'head -c 100000000 /dev/urandom >/big' || die "no file"
+
 copy_skep() { on "$at" $skep cp "$container:/big" -; }
 copy_engine() { on w1 $engine cp "$container:/big" -; }
 stalls() { lab exec "$at" ctl metrics | sed -n 's/^skep_loop_stalls_total //p'; }
-before=$(stalls)
-in_turns "docker cp of 100 MB through Skep from another host (goal: 1000 ms), its engine alone" copy_skep copy_engine
-echo "meanwhile the leader's loop was late by more than 50 ms $(($(stalls) - before)) times (goal: 0)"
+part_cp() {
+    container=$(lab docker w1 ps -q --no-trunc --filter label=com.docker.swarm.service.name=web)
+    lab docker w1 exec "$container" sh -c 'head -c 100000000 /dev/urandom >/big' || die "no file"
+    before=$(stalls)
+    in_turns "docker cp of 100 MB through Skep from another host, its engine alone (goal: ratio <= 2)" copy_skep copy_engine
+    echo "meanwhile the leader's loop was late by more than 50 ms $(($(stalls) - before)) times (goal: 0)"
+}
 
-on "$at" $engine swarm init --listen-addr 127.0.0.1:2399 --advertise-addr 127.0.0.1:2399 --data-path-port 4790 >/dev/null ||
-    die "no swarm of Docker's"
 fill() { # SOCKET: by 8 at a time
     lab exec "$at" sh -c "seq 1000 | xargs -P 8 -I % curl -sf -o /dev/null --unix-socket ${1#unix://} \
         -H 'Content-Type: application/json' http://docker/v1.41/services/create -d '{\"Name\":\"service-%\",
         \"Labels\":{\"a\":\"b\"},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"busybox:latest\",\"Env\":[\"A=B\"]},
         \"Placement\":{\"Constraints\":[\"node.labels.none==here\"]}},\"Mode\":{\"Replicated\":{\"Replicas\":1}}}'"
 }
-fill $skep && fill $engine || die "no 1 000 services"
 ls_skep() { on "$at" $skep service ls; }
 ls_engine() { on "$at" $engine service ls; }
-in_turns "docker service ls with 1 000 services: Skep, Docker's own (goal: ratio <= 1)" ls_skep ls_engine
+part_ls() {
+    on "$at" $engine swarm init --listen-addr 127.0.0.1:2399 --advertise-addr 127.0.0.1:2399 --data-path-port 4790 >/dev/null ||
+        die "no swarm of Docker's"
+    { fill $skep && fill $engine; } || die "no 1 000 services"
+    in_turns "docker service ls with 1 000 services: Skep, Docker's own (goal: ratio <= 1)" ls_skep ls_engine
+}
+
+[ $# -gt 0 ] || set -- progress cp ls
+for part; do "part_$part" || exit 1; done
