@@ -250,6 +250,7 @@ static void make_parts(struct manager *m)
                                                         .events = &replica_events,
                                                         .ctx = m });
     m->peers = peers_create(m->loop, m->rpc, m->replica, on_peer_refusal, m);
+    peers_set_heartbeat(m->peers, o->heartbeat_ms);
     m->host = host_new(&(struct host_setup){ .options = o,
                                              .loop = m->loop,
                                              .inbox = m->inbox,

@@ -35,6 +35,11 @@ struct rpc *rpc_new(struct loop *l, struct err *e)
     return rpc;
 }
 
+struct inbox *rpc_first_inbox(const struct rpc *rpc, const struct tls_context *tls)
+{
+    return tls == NULL ? rpc->managers : rpc->inbox;
+}
+
 static void dig_up(void *ctx, uint64_t now_ms)
 {
     struct rpc *rpc = ctx;

@@ -12,6 +12,7 @@
 #include "common/random.h"
 #include "common/rpc/rpc_conn.h"
 #include "common/rpc/rpc_dial.h"
+#include "common/rpc/rpc_keepalive.h"
 
 /* A call's number on the wire: its slot, and above it a count that makes late answers to a former
  * call of the slot recognisable. */
@@ -641,4 +642,17 @@ int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_f
     if (c->state == CLIENT_IDLE)
         connect_now(c);
     return 0;
+}
+
+void rpc_client_keep_alive(struct rpc_client *c, const struct rpc_request *r, uint32_t period_ms)
+{
+    Skep__Request req = SKEP__REQUEST__INIT;
+
+    if (c->state != CLIENT_READY || fill_body(&req, r, NULL) < 0)
+        return;
+    fill_rest(&req, r);
+    req.deadline_ms = r->deadline_ms;
+    /* No call has this number, so the answers are dropped like late ones. */
+    rpc_conn_keep_alive(c->conn, ++c->generation << SLOT_BITS, &req.base, period_ms);
+    request_free(&req);
 }

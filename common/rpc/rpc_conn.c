@@ -4,11 +4,13 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/rpc/rpc_keepalive.h"
 #include "common/rpc/rpc_stream.h"
 
 struct rpc_conn {
     struct rpc *rpc;
     struct rpc_stream *stream;
+    struct rpc_keepalive *keepalive; /* NULL: none */
     struct rpc_conn_options o;
     bool dead;    /* freed; memory still there for the callers on the stack */
     bool closing; /* on_closed was called */
@@ -24,6 +26,9 @@ struct rpc_conn {
 };
 
 enum { AWAITED_BYTES_MAX = 128 << 10 }; /* limited, so that a slow peer shows progress */
+
+/* A full output buffer still has room for a heartbeat or a refusal for each open call. */
+enum { SMALL_FRAME_BYTES = 256, RESERVED_BYTES = SMALL_FRAME_BYTES * RPC_CLIENT_CALLS_MAX };
 
 static const uint8_t preface[RPC_PREFACE_BYTES] = { 'S', 'K', 'E', 'P', 0, 0, 0, 1 };
 
@@ -61,6 +66,7 @@ void rpc_conn_free(struct rpc_conn *c)
         return;
     ASSERT(!c->dead);
     c->dead = true;
+    rpc_keepalive_free(c->keepalive);
     rpc_stream_free(c->stream);
     loop_defer_cancel(c->rpc->loop, &c->flush);
     loop_timer_cancel(c->rpc->loop, &c->delayed);
@@ -91,25 +97,49 @@ static void on_room(void *ctx)
     flush(ctx, 0);
 }
 
-static int add_frame(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call,
-                     const ProtobufCMessage *body, struct err *e)
+/* Appends a frame whose body packs to size bytes. Returns false if out has no room. */
+static bool pack_frame(struct buf *out, enum rpc_frame_kind kind, uint32_t call,
+                       const ProtobufCMessage *body, size_t size)
 {
-    size_t size = body != NULL ? protobuf_c_message_get_packed_size(body) : 0;
+    uint8_t *at = buf_reserve(out, RPC_HEADER_BYTES + size);
 
-    if (size > c->o.message_bytes_max)
-        return err_set(e, ERR_TOO_BIG, "message of %zu bytes, at most %zu fit", size,
-                       c->o.message_bytes_max);
-    uint8_t *at = buf_reserve(&c->out, RPC_HEADER_BYTES + size);
     if (at == NULL)
-        return err_set(e, ERR_BUSY, "the other side does not read its messages");
+        return false;
     memset(at, 0, RPC_HEADER_BYTES);
     put_u32(at, (uint32_t)size);
     put_u32(at + 4, call);
     at[8] = (uint8_t)kind;
     if (body != NULL)
         (void)protobuf_c_message_pack(body, at + RPC_HEADER_BYTES); /* returns size */
-    buf_commit(&c->out, RPC_HEADER_BYTES + size);
+    buf_commit(out, RPC_HEADER_BYTES + size);
+    return true;
+}
+
+static int add_frame(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call,
+                     const ProtobufCMessage *body, struct err *e)
+{
+    size_t size = body != NULL ? protobuf_c_message_get_packed_size(body) : 0;
+    size_t reserved = RPC_HEADER_BYTES + size > SMALL_FRAME_BYTES ? RESERVED_BYTES : 0;
+
+    if (size > c->o.message_bytes_max)
+        return err_set(e, ERR_TOO_BIG, "message of %zu bytes, at most %zu fit", size,
+                       c->o.message_bytes_max);
+    if (c->out.size + RPC_HEADER_BYTES + size + reserved > c->out.size_max ||
+        !pack_frame(&c->out, kind, call, body, size))
+        return err_set(e, ERR_BUSY, "the other side does not read its messages");
     return 0;
+}
+
+void rpc_conn_keep_alive(struct rpc_conn *c, uint32_t call, const ProtobufCMessage *request,
+                         uint32_t period_ms)
+{
+    struct buf frame = BUF_INIT(frame_bytes_max(c));
+    size_t size = protobuf_c_message_get_packed_size(request);
+
+    if (c->keepalive == NULL)
+        c->keepalive = rpc_keepalive_new(c->rpc->loop, c->stream);
+    if (c->keepalive != NULL && pack_frame(&frame, RPC_FRAME_REQUEST, call, request, size))
+        rpc_keepalive_set(c->keepalive, frame, period_ms);
 }
 
 int rpc_conn_send(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call,
@@ -298,7 +328,7 @@ struct rpc_conn *rpc_conn_new(struct rpc *rpc, nng_stream *stream, const struct 
     c->o = *o;
     c->received_ms = loop_now_ms(rpc->loop);
     buf_init(&c->in, frame_bytes_max(c)); /* whole ones are taken out before more is read */
-    buf_init(&c->out, RPC_UNSENT_MESSAGES_MAX * frame_bytes_max(c));
+    buf_init(&c->out, RPC_UNSENT_MESSAGES_MAX * frame_bytes_max(c) + RESERVED_BYTES);
     c->stream = rpc_stream_new(rpc, stream, &so);
     ASSERT(buf_append(&c->out, preface, sizeof(preface)) == 0);
     flush(c, 0);

@@ -63,6 +63,8 @@ struct rpc {
     struct loop_timer graves_timer;
 };
 
+/* Returns the inbox of a new connection. Only a local one is known to have priority at once. */
+struct inbox *rpc_first_inbox(const struct rpc *rpc, const struct tls_context *tls);
 /* Frees mem when no callback is on the stack any more. */
 void rpc_bury(struct rpc *rpc, void *mem);
 /* A code and sentence for an nng error, without an address. */
@@ -115,6 +117,9 @@ int rpc_conn_send_delayed(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t
                           const ProtobufCMessage *body, struct err *e) MUST_CHECK;
 /* Queues a frame without a body whose loss does no harm. */
 void rpc_conn_notify(struct rpc_conn *c, enum rpc_frame_kind kind, uint32_t call);
+/* Sets the request that rpc_keepalive.h repeats. */
+void rpc_conn_keep_alive(struct rpc_conn *c, uint32_t call, const ProtobufCMessage *request,
+                         uint32_t period_ms);
 /* Returns the loop time at which bytes last arrived from the peer. */
 uint64_t rpc_conn_received_ms(const struct rpc_conn *c);
 bool rpc_conn_ready(const struct rpc_conn *c);

@@ -2,12 +2,14 @@
 #include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
 #include "common/rpc/rpc.h"
 #include "common/rpc/rpc_conn.h"
+#include "common/rpc/rpc_unread.h"
 
 enum {
     SWEEPS_PER_HANDSHAKE = 10,
@@ -15,6 +17,7 @@ enum {
     TRIM_AFTER_CLOSED = 128,
     ACCEPT_RETRY_MS = 100,
     PINGS_PER_LOOK_MAX = 32,
+    VITAL_SLOTS = 1024, /* beyond slot_count: a refused heartbeat makes a healthy peer look dead */
     OWNER_BUCKETS = 4096,
     VERIFIED_PER_SWEEP_MAX = 16, /* signatures: a millisecond each, and maybe a new handshake */
 };
@@ -22,14 +25,15 @@ enum {
 /* One accepted connection. */
 struct link {
     struct link *next, **at;
+    struct link *owner_prev, *owner_next;
     struct rpc_server *server;
     struct rpc_conn *conn;
     struct rpc_peer peer;
     struct rpc_call *calls;
-    uint32_t call_count, ping_count;
+    uint32_t call_count, ping_count, bucket;
     size_t held_bytes; /* of the requests in calls */
     bool stranger;     /* connected by TLS, but showed no certificate */
-    bool identified;   /* counted in the server's links_of */
+    bool identified;   /* listed in the server's links_of */
     bool removed;      /* its node was removed: it stays only to be told so */
     bool user_was_valid;
     uint64_t accepted_ms;
@@ -37,10 +41,10 @@ struct link {
 };
 
 struct rpc_call {
-    struct rpc_call *next, **at; /* of the link; unlinked when that is gone */
+    struct rpc_call *next, *prev; /* of the link; unlinked when that is gone */
     struct rpc_server *server;
     struct link *link; /* NULL when nobody waits any more */
-    struct rpc_call *all_next, **all_at;
+    struct rpc_call *all_next, *all_prev;
     uint32_t number;
     size_t bytes;
     uint64_t deadline_ms;
@@ -55,10 +59,9 @@ struct rpc_server {
     struct tls_context *tls;
     nng_aio *accept_aio;
     struct loop_timer accept_timer, sweep_timer;
-    struct link *links;      /* established */
-    struct link *handshakes; /* newest first */
-    /* Link counts by hash of the node: an upper bound that mostly saves searching all links. */
-    uint32_t links_of[OWNER_BUCKETS];
+    struct link *links;                   /* established */
+    struct link *handshakes;              /* newest first */
+    struct link *links_of[OWNER_BUCKETS]; /* the identified ones, by hash of the owner */
     struct rpc_call *calls;
     struct rpc_server_stats stats;
     uint32_t closed_count; /* since memory was last given back */
@@ -141,7 +144,8 @@ static int check_share(const struct link *l, size_t more, struct err *e)
 
     if (more <= RPC_LARGE_BYTES || (l->peer.identity.role != TLS_ROLE_WORKER && !is_user(l)))
         return 0;
-    for (const struct link *other = s->links; other != NULL; other = other->next) {
+    for (const struct link *other = s->links_of[l->bucket]; other != NULL;
+         other = other->owner_next) {
         if (same_owner(other, l))
             held += other->held_bytes + rpc_conn_held(other->conn);
     }
@@ -163,9 +167,7 @@ static void call_detach(struct rpc_call *call)
 
     if (l == NULL)
         return;
-    *call->at = call->next;
-    if (call->next != NULL)
-        call->next->at = call->at;
+    DL_DELETE(l->calls, call);
     l->call_count--;
     l->held_bytes -= call->bytes;
     call->link = NULL;
@@ -174,9 +176,7 @@ static void call_detach(struct rpc_call *call)
 static void call_free(struct rpc_call *call)
 {
     call_detach(call);
-    *call->all_at = call->all_next;
-    if (call->all_next != NULL)
-        call->all_next->all_at = call->all_at;
+    DL_DELETE2(call->server->calls, call, all_prev, all_next);
     call->server->stats.call_count--;
     message_free(&call->req->base);
     free(call);
@@ -196,18 +196,10 @@ static struct rpc_call *call_new(struct link *l, uint32_t number, Skep__Request 
                                .deadline_ms = loop_now_ms(s->rpc->loop) + req->deadline_ms,
                                .peer = l->peer,
                                .req = req };
-    call->next = l->calls;
-    call->at = &l->calls;
-    if (call->next != NULL)
-        call->next->at = &call->next;
-    l->calls = call;
+    DL_PREPEND(l->calls, call);
     l->call_count++;
     l->held_bytes += size;
-    call->all_next = s->calls;
-    call->all_at = &s->calls;
-    if (call->all_next != NULL)
-        call->all_next->all_at = &call->all_next;
-    s->calls = call;
+    DL_PREPEND2(s->calls, call, all_prev, all_next);
     s->stats.call_count++;
     return call;
 }
@@ -217,7 +209,7 @@ static void link_close(struct link *l)
     struct rpc_server *s = l->server;
 
     if (l->identified)
-        s->links_of[owner_bucket(l)]--;
+        DL_DELETE2(s->links_of[l->bucket], l, owner_prev, owner_next);
     for (struct rpc_call *c; (c = l->calls) != NULL;)
         call_detach(c);
     if (rpc_conn_ready(l->conn))
@@ -238,7 +230,7 @@ static void link_respond(struct link *l, uint32_t number, const Skep__Response *
 
     if (rc == 0)
         rc = rpc_conn_send(l->conn, RPC_FRAME_RESPONSE, number, &response->base, &e);
-    if (rc == -ERR_TOO_BIG || (rc == -ERR_BUSY && response->body.len > RPC_LARGE_BYTES)) {
+    if (rc == -ERR_TOO_BIG || rc == -ERR_BUSY) {
         Skep__Response r = SKEP__RESPONSE__INIT;
 
         r.code = (uint32_t)-rc;
@@ -356,10 +348,13 @@ static int on_request(struct link *l, uint32_t number, const uint8_t *body, size
         return rc;
     }
     Skep__Request *req = (Skep__Request *)message;
+    bool vital =
+        req->method == SKEP__METHOD__METHOD_RAFT || req->method == SKEP__METHOD__METHOD_HEARTBEAT;
+
     rc = check_still_welcome(l, e);
     if (rc == 0)
         rc = rpc_check_request(req, &l->peer.identity.cluster, e);
-    if (rc == 0 && s->stats.call_count >= s->o.slot_count)
+    if (rc == 0 && s->stats.call_count >= s->o.slot_count + (vital ? VITAL_SLOTS : 0))
         rc = err_set(e, ERR_BUSY, "too many calls wait for their answer");
     if (rc == 0)
         rc = check_share(l, size, e);
@@ -500,8 +495,13 @@ static int identify(struct link *l, struct err *e)
     if (peer.has_identity || is_user(l)) {
         l->peer.identity = peer.identity;
         l->identified = true;
-        bool many = ++l->server->links_of[owner_bucket(l)] > RPC_LINKS_PER_NODE &&
-                    count_of(l->server->links, l) > RPC_LINKS_PER_NODE;
+        l->bucket = owner_bucket(l);
+        DL_PREPEND2(l->server->links_of[l->bucket], l, owner_prev, owner_next);
+        uint32_t count = 0;
+
+        for (const struct link *other = l; other != NULL; other = other->owner_next)
+            count += same_owner(other, l);
+        bool many = count > RPC_LINKS_PER_NODE;
         int rc = rpc_conn_check(l->conn, e); /* it began before the last change of trust */
 
         l->removed = rc == -ERR_PERMISSION && !many;
@@ -607,7 +607,7 @@ static void on_accept_aio(void *arg)
 {
     struct rpc_server *s = arg;
 
-    inbox_post(s->rpc->inbox, on_accepted, s, NULL);
+    inbox_post(rpc_first_inbox(s->rpc, s->tls), on_accepted, s, NULL);
 }
 
 /* Whom we trust has changed: peers that would not be accepted any more have to go, with the calls
@@ -649,14 +649,14 @@ static void judge_users(struct rpc_server *s, uint64_t now_ms)
     }
 }
 
-static void look_at_links(struct rpc_server *s, uint64_t now_ms)
+static void look_at_links(struct rpc_server *s, uint64_t read_ms)
 {
     for (struct link *l = s->links, *next; l != NULL; l = next) {
         next = l->next;
         l->ping_count = 0;
-        if (now_ms - rpc_conn_received_ms(l->conn) >= RPC_IDLE_MS_MAX ||
-            (l->removed && now_ms - l->accepted_ms >= s->o.handshake_ms_max) ||
-            (l->stranger && now_ms - l->accepted_ms >= RPC_STRANGER_MS_MAX))
+        if (read_ms >= rpc_conn_received_ms(l->conn) + RPC_IDLE_MS_MAX ||
+            (l->removed && read_ms >= l->accepted_ms + s->o.handshake_ms_max) ||
+            (l->stranger && read_ms >= l->accepted_ms + RPC_STRANGER_MS_MAX))
             link_close(l);
     }
 }
@@ -665,24 +665,24 @@ static void sweep(void *ctx, uint64_t now_ms)
 {
     struct rpc_server *s = ctx;
     uint64_t sweep_ms = s->o.handshake_ms_max / SWEEPS_PER_HANDSHAKE;
+    uint64_t read_ms = now_ms - rpc_unread_ms(s->rpc); /* timeouts exclude our own lateness */
     struct err late = { 0 };
 
     (void)err_set(&late, ERR_TIMEOUT, "handshake not finished within %u ms", s->o.handshake_ms_max);
 
     for (struct link *l = s->handshakes, *next; l != NULL; l = next) {
         next = l->next;
-        if (now_ms + sweep_ms - l->accepted_ms >= s->o.handshake_ms_max) {
+        if (read_ms + sweep_ms >= l->accepted_ms + s->o.handshake_ms_max) {
             report(l, &late);
             link_close(l);
         }
     }
     if (++s->sweep_count % SWEEPS_PER_LOOK == 0)
-        look_at_links(s, now_ms);
+        look_at_links(s, read_ms);
     judge_peers(s);
     judge_users(s, now_ms);
     if (s->closed_count >= TRIM_AFTER_CLOSED && s->stats.handshake_count == 0) {
-        (void)malloc_trim(
-            0); /* a wave of connections is over: their buffers go back to the kernel */
+        (void)malloc_trim(0); /* a wave of connections is over: its buffers go to the kernel */
         s->closed_count = 0;
     }
     loop_timer_set(s->rpc->loop, &s->sweep_timer, now_ms + sweep_ms, sweep, s);
@@ -767,7 +767,8 @@ void rpc_server_free(struct rpc_server *s)
     if (s->accept_aio != NULL) {
         nng_aio_wait(s->accept_aio); /* not stop: nng's cancelling may touch what closing frees */
         /* Accepted, but not yet handed over. */
-        if (inbox_cancel(s->rpc->inbox, s) > 0 && nng_aio_result(s->accept_aio) == 0)
+        if (inbox_cancel(rpc_first_inbox(s->rpc, s->tls), s) > 0 &&
+            nng_aio_result(s->accept_aio) == 0)
             nng_stream_free(nng_aio_get_output(s->accept_aio, 0));
         nng_aio_free(s->accept_aio);
     }

@@ -2,17 +2,20 @@
 
 #include <arpa/inet.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/assert.h"
 #include "common/inbox.h"
 #include "common/rpc/rpc_conn.h"
+#include "common/rpc/rpc_unread.h"
 
 enum {
     READ_BYTES_IDLE = 1024, /* a manager holds thousands of connections, most of them idle */
     READ_BYTES_MAX = 128 << 10,
     RECORD_BYTES_MAX = RPC_STREAM_ROOM_BYTES, /* said in one record of TLS */
+    HURRY_UNREAD_MS = 3 * RPC_PROBE_MS,
 };
 
 struct rpc_stream {
@@ -22,6 +25,7 @@ struct rpc_stream {
     nng_aio *now_aio; /* for a write that needs no waiting; has no callback */
     struct rpc_stream_options o;
     struct inbox *inbox; /* one of rpc's; changes only while no receive is under way */
+    atomic_uint posted;  /* records in the inboxes */
 
     /* Owned by the thread whose turn it is to receive: the loop thread, or another one from
      * rpc_stream_receive() until on_received() is posted. */
@@ -41,8 +45,15 @@ struct rpc_stream {
     struct buf wire; /* with nng while it is not empty, written up to wire_at */
     size_t wire_at;
     bool room_awaited;
+    bool hurry;   /* the pieces of a long message must not queue up behind agents' input */
     bool freeing; /* no further step of the handshake may be submitted */
 };
+
+static void post(struct rpc_stream *s, inbox_fn *fn)
+{
+    s->posted++;
+    inbox_post(s->inbox, fn, s, NULL);
+}
 
 /* ---- sending ---- */
 
@@ -98,6 +109,7 @@ static void on_room(void *ctx, void *arg)
     struct rpc_stream *s = ctx;
 
     (void)arg;
+    s->posted--;
     s->o.ops->on_room(s->o.ctx);
 }
 
@@ -108,6 +120,8 @@ static void write_more(struct rpc_stream *s)
     if (s->wire.size > 0)
         return;
     fill_wire(s);
+    while (s->hurry && s->plain.size > 0 && s->wire.size > 0 && write_now(s))
+        fill_wire(s);
     if (s->wire.size > 0) {
         if (s->plain.size == 0 && write_now(s))
             buf_deinit(&s->wire);
@@ -116,7 +130,7 @@ static void write_more(struct rpc_stream *s)
     }
     if (s->room_awaited && s->plain.size == 0) {
         s->room_awaited = false;
-        inbox_post(s->inbox, on_room, s, NULL);
+        post(s, on_room);
     }
 }
 
@@ -145,6 +159,7 @@ bool rpc_stream_send(struct rpc_stream *s, struct buf *out)
     (void)pthread_mutex_lock(&s->lock);
     bool room = s->plain.size == 0 && !s->room_awaited;
 
+    s->hurry = s->inbox == s->rpc->managers && rpc_unread_ms(s->rpc) >= HURRY_UNREAD_MS;
     if (room) {
         s->plain = taken(out);
         write_more(s);
@@ -153,6 +168,14 @@ bool rpc_stream_send(struct rpc_stream *s, struct buf *out)
     }
     (void)pthread_mutex_unlock(&s->lock);
     return room;
+}
+
+void rpc_stream_offer(struct rpc_stream *s, const struct buf *frame)
+{
+    (void)pthread_mutex_lock(&s->lock);
+    if (s->plain.size == 0 && buf_append(&s->plain, frame->data, frame->size) == 0)
+        write_more(s);
+    (void)pthread_mutex_unlock(&s->lock);
 }
 
 size_t rpc_stream_unsent(struct rpc_stream *s)
@@ -170,6 +193,7 @@ static void on_received(void *ctx, void *arg)
     struct rpc_stream *s = ctx;
 
     (void)arg;
+    s->posted--;
     s->in = NULL;
     s->o.ops->on_received(s->o.ctx, s->received_rc, &s->received_why);
 }
@@ -281,7 +305,7 @@ static void finish_read(void *arg)
         read_wire(s);
     (void)pthread_mutex_unlock(&s->lock);
     if (got != 0)
-        inbox_post(s->inbox, on_received, s, NULL);
+        post(s, on_received);
 }
 
 /* nng's thread. */
@@ -320,7 +344,7 @@ void rpc_stream_receive(struct rpc_stream *s, struct buf *in, size_t at_least)
         read_wire(s);
     (void)pthread_mutex_unlock(&s->lock);
     if (got != 0)
-        inbox_post(s->inbox, on_received, s, NULL);
+        post(s, on_received);
 }
 
 void rpc_stream_go_first(struct rpc_stream *s)
@@ -338,7 +362,7 @@ struct rpc_stream *rpc_stream_new(struct rpc *rpc, nng_stream *nng,
     struct rpc_stream *s = xcalloc(1, sizeof(*s));
 
     s->rpc = rpc;
-    s->inbox = rpc->inbox;
+    s->inbox = rpc_first_inbox(rpc, o->tls);
     s->nng = nng;
     s->o = *o;
     s->step = READ_BYTES_IDLE;
@@ -363,8 +387,11 @@ void rpc_stream_free(struct rpc_stream *s)
     nng_stream_close(s->nng);
     nng_aio_stop(s->recv_aio); /* waits for callbacks, which never wait for this thread */
     nng_aio_stop(s->send_aio);
-    (void)inbox_cancel(s->rpc->inbox, s); /* at most the two that were just completed */
-    (void)inbox_cancel(s->rpc->managers, s);
+    /* When thousands of peers close at once, a search for each would take quadratic time. */
+    if (s->posted > 0) {
+        (void)inbox_cancel(s->rpc->inbox, s);
+        (void)inbox_cancel(s->rpc->managers, s);
+    }
     nng_aio_free(s->recv_aio);
     nng_aio_free(s->send_aio);
     nng_aio_free(s->now_aio);

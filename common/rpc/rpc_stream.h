@@ -48,6 +48,8 @@ void rpc_stream_receive(struct rpc_stream *s, struct buf *in, size_t at_least);
 /* Takes the content of `out`; false while it still has much of what it took before: then on_room()
  * follows. Errors end the connection through on_received(). */
 bool rpc_stream_send(struct rpc_stream *s, struct buf *out);
+/* Sends a copy of frame, unless earlier bytes are still waiting. Any thread may call this. */
+void rpc_stream_offer(struct rpc_stream *s, const struct buf *frame);
 /* Returns how many bytes the peer has yet to read. */
 size_t rpc_stream_unsent(struct rpc_stream *s);
 /* Gives this stream's input priority over ordinary streams, so that Raft messages do not wait

@@ -18,7 +18,8 @@
 #include "managerd/store/spec.h"
 
 enum { AGENT_WAIT_MS_MAX = 300 * 1000, CHECK_MARGIN_MS = 500, CALLS_PER_AGENT = 4 };
-enum { ANSWERS_PER_TURN = 256 };
+/* Each answer causes further calls, so an overloaded leader sends far fewer than it reads. */
+enum { ANSWERS_PER_TURN = 256, OVERLOADED_ANSWERS_PER_TURN = 32 };
 static_assert((int)DISPATCHER_SESSIONS_MAX < (int)RPC_CONNECTIONS_MAX &&
                   CALLS_PER_AGENT * (int)DISPATCHER_SESSIONS_MAX < (int)RPC_SERVER_SLOTS,
               "the listener has room for every agent that may have a session");
@@ -332,6 +333,8 @@ static void on_answers_left(void *ctx, uint64_t now_ms)
 void agent_calls_run(struct calls *calls)
 {
     struct core_env env = replica_env(calls->replica);
+    int answers_max =
+        replica_overloaded(calls->replica) ? OVERLOADED_ANSWERS_PER_TURN : ANSWERS_PER_TURN;
     struct dispatcher_due due;
 
     volume_steps_announce(calls);
@@ -340,7 +343,7 @@ void agent_calls_run(struct calls *calls)
     for (int i = 0;; i++) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
-        if (i == ANSWERS_PER_TURN) { /* yield: other managers wait for Raft messages */
+        if (i == answers_max) { /* yield: other managers wait for Raft messages */
             loop_timer_set(calls->loop, &calls->answers_timer, env.now_ms, on_answers_left, calls);
             return;
         }

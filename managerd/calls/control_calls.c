@@ -2,6 +2,7 @@
  * Reads wait until the store is as new as the leader's (a Raft read index), unless older state will
  * do. Changes wait until they are committed, watches until there is news. */
 #include <string.h>
+#include <utlist.h>
 
 #include "common/model/level.h"
 #include "common/model/share.h"
@@ -25,6 +26,7 @@ struct control_work {
     bool settled;                     /* all managers' disks have the current unlock key */
     char **warnings;
     size_t warning_count;
+    struct control_work *prev, *next; /* in calls.lists */
 };
 
 static void work_answer(struct control_work *w);
@@ -126,6 +128,36 @@ static void work_fail(struct control_work *w, int rc, const struct err *e)
     free(w);
 }
 
+static bool caller_has_gone(const struct incoming *in)
+{
+    return in->call != NULL && !rpc_call_awaited(in->call);
+}
+
+/* Answers the lists that wait. They can be long, so an overloaded leader makes one in each turn. */
+static void answer_lists(struct calls *calls)
+{
+    for (struct control_work *w; (w = calls->lists) != NULL;) {
+        DL_DELETE(calls->lists, w);
+        if (caller_has_gone(w->in)) {
+            work_fail(w, -ERR_CANCELED, NULL);
+            continue;
+        }
+        work_answer(w);
+        if (replica_overloaded(calls->replica))
+            return;
+    }
+}
+
+static void answer_read(struct control_work *w)
+{
+    struct calls *calls = calls_of(w->in);
+
+    if (w->in->method == SKEP__METHOD__METHOD_OBJECT_LIST && replica_overloaded(calls->replica))
+        DL_APPEND(calls->lists, w);
+    else
+        work_answer(w);
+}
+
 static void on_read_ready(void *ctx, int rc, uint64_t index)
 {
     struct control_work *w = ctx;
@@ -137,7 +169,7 @@ static void on_read_ready(void *ctx, int rc, uint64_t index)
         work_fail(w, rc, &e);
         return;
     }
-    work_answer(w);
+    answer_read(w);
 }
 
 static void on_applied(void *ctx, int rc, const struct err *e)
@@ -320,6 +352,7 @@ void control_changes_run(struct calls *calls)
 {
     struct control_turn *turn;
 
+    answer_lists(calls);
     drop_late(calls);
     while ((turn = control_turns_next(&calls->turns)) != NULL) {
         struct control_work *w = CONTAINER_OF(turn, struct control_work, turn);
@@ -345,6 +378,10 @@ void control_changes_drop(struct calls *calls)
     (void)err_set(&e, ERR_UNAVAILABLE, "this manager leaves the cluster; nothing was changed");
     while ((turn = control_turns_drop(&calls->turns)) != NULL)
         work_fail(CONTAINER_OF(turn, struct control_work, turn), -ERR_UNAVAILABLE, &e);
+    for (struct control_work *w; (w = calls->lists) != NULL;) {
+        DL_DELETE(calls->lists, w);
+        work_fail(w, -ERR_UNAVAILABLE, &e);
+    }
 }
 
 /* Tells whether this store is new enough to answer a read. The caller knows from a confirmed read
@@ -382,7 +419,7 @@ static void begin_work(struct incoming *in)
     if (w->method->change != NULL)
         change(w);
     else if (control_answers_now(in))
-        work_answer(w);
+        answer_read(w);
     else
         raft_node_read(replica_raft(calls_of(in)->replica), on_read_ready, w);
 }
@@ -521,7 +558,7 @@ void control_watches_run(struct calls *calls)
     while (*at != NULL) {
         struct pending_watch *w = *at;
 
-        if (watch_try(w->in, now >= w->until_ms)) {
+        if (watch_try(w->in, now >= w->until_ms || caller_has_gone(w->in))) {
             *at = w->next;
             calls->watch_count--;
             free(w);

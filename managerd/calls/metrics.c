@@ -144,6 +144,7 @@ static void put_limits(struct exposition *x, const struct calls *calls)
     exposition_sample(x, agents.texts, "limit", "status_texts", NULL);
     exposition_sample(x, exchanges.refused, "limit", "exchanges", NULL);
     exposition_sample(x, calls->users_refused, "limit", "users", NULL);
+    exposition_sample(x, calls->forwarded_refused, "limit", "forwarded_calls", NULL);
 }
 
 static void put_exchanges(struct exposition *x, const struct calls *calls)

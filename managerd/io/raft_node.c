@@ -130,6 +130,8 @@ int raft_node_step(struct raft_node *n, struct raft_event *ev)
     if (n->failed)
         return -ERR_UNAVAILABLE;
     ev->now_ms = raft_node_now(n);
+    if (n->o.transport->unread_ms != NULL)
+        ev->unread_ms = n->o.transport->unread_ms(n->o.transport_ctx);
     n->stepping = true;
     int rc = raft_step(n->core, ev, &fx);
     execute(n, &fx);

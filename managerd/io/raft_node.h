@@ -43,6 +43,8 @@ struct raft_transport_ops {
     /* chunk: a packed Skep__RaftSnapshotChunk, borrowed. token goes back with chunk_done. */
     void (*send_chunk)(void *ctx, const struct raft_member *to, const uint8_t *chunk, size_t size,
                        uint64_t token);
+    /* Returns raft_event.unread_ms. NULL: messages never wait. */
+    uint64_t (*unread_ms)(void *ctx);
 };
 
 struct raft_node_events {

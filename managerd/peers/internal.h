@@ -13,6 +13,7 @@ struct peers {
     struct replica *replica;
     peers_refusal_fn *on_refusal;
     void *ctx;
+    uint32_t heartbeat_ms;
     struct tls_context *tls;  /* with this host's certificate, for both directions */
     struct peer *connections; /* by address */
     struct peers_refusal refused;

@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/log.h"
+#include "common/rpc/rpc_keepalive.h"
 #include "common/tls/tls.h"
 #include "managerd/peers/internal.h"
 #include "managerd/raft/codec.h"
@@ -13,7 +14,7 @@
 
 enum {
     PEERS_MAX = 2 * RAFT_MEMBERS_MAX,
-    /* per peer; further messages are dropped, and Raft repeats them */
+    /* per peer; further messages but heartbeats are dropped, and Raft repeats them */
     RAFT_CALLS_IN_FLIGHT_MAX = 128,
     RAFT_CALL_DEADLINE_MS = 2000,
     CHUNK_CALL_DEADLINE_MS = 30000,
@@ -156,7 +157,11 @@ static void send_message(void *ctx, const struct raft_member *to,
     struct peer *p = address[0] != '\0' ? peer_of(peers, address, &e) : NULL;
     CLEANUP_BUF struct buf b = BUF_INIT(RAFT_MESSAGE_BYTES_MAX);
 
-    if (p == NULL || p->raft_calls >= RAFT_CALLS_IN_FLIGHT_MAX)
+    /* Raft tolerates duplicates and any order. A heartbeat of round 0 only announces a commit. */
+    bool beat = (message->type == RAFT_MSG_HEARTBEAT && message->round != 0) ||
+                message->type == RAFT_MSG_HEARTBEAT_REPLY;
+
+    if (p == NULL || p->raft_calls >= (beat ? PEERS_RAFT_CALLS_MAX : RAFT_CALLS_IN_FLIGHT_MAX))
         return; /* Raft repeats lost messages */
     if (raft_message_pack(message, &b) < 0)
         return;
@@ -175,6 +180,8 @@ static void send_message(void *ctx, const struct raft_member *to,
         p->raft_calls--;
         free(s);
     }
+    if (beat)
+        rpc_client_keep_alive(p->client, &r, peers->heartbeat_ms);
 }
 
 struct chunk_send {
@@ -221,7 +228,15 @@ static void send_chunk(void *ctx, const struct raft_member *to, const uint8_t *c
     }
 }
 
+static uint64_t unread_ms(void *ctx)
+{
+    const struct peers *peers = ctx;
+
+    return replica_unread_ms(peers->replica);
+}
+
 const struct raft_transport_ops peers_transport = {
+    .unread_ms = unread_ms,
     .send = send_message,
     .send_chunk = send_chunk,
 };
@@ -242,6 +257,11 @@ struct peers *peers_create(struct loop *l, struct rpc *rpc, struct replica *repl
 void peers_destroy(struct peers *peers)
 {
     free(peers);
+}
+
+void peers_set_heartbeat(struct peers *peers, uint32_t heartbeat_ms)
+{
+    peers->heartbeat_ms = heartbeat_ms;
 }
 
 void peers_set_tls(struct peers *peers, struct tls_context *tls)

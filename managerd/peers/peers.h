@@ -15,6 +15,12 @@ struct peers *peers_create(struct loop *l, struct rpc *rpc, struct replica *repl
                            peers_refusal_fn *on_refusal, void *ctx);
 /* The connections must be closed, and the TLS context unset. */
 void peers_destroy(struct peers *peers);
+/* Sets the period of Raft's heartbeats, which are repeated while the loop is busy. */
+void peers_set_heartbeat(struct peers *peers, uint32_t heartbeat_ms);
+
+/* Raft and forwarded calls share a connection, so each has its own share of RPC_CLIENT_CALLS_MAX.
+ */
+enum { PEERS_RAFT_CALLS_MAX = 192, PEERS_FORWARDED_CALLS_MAX = 768 };
 
 extern const struct raft_transport_ops peers_transport; /* its context is the struct peers */
 

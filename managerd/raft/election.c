@@ -241,10 +241,19 @@ static bool wait_after_pause(struct raft *r)
     return true;
 }
 
+/* Postpones the election timeout while the leader's heartbeats may be among the unread messages. */
+static bool wait_for_unread(struct raft *r)
+{
+    if (r->late_ms == 0 || r->leader_closed || !raft_leader_alive(r))
+        return false;
+    r->election_at_ms = r->now_ms + r->options.heartbeat_ms;
+    return true;
+}
+
 void raft_election_timeout(struct raft *r)
 {
     ASSERT(r->state != RAFT_LEADER);
-    if (wait_after_pause(r))
+    if (wait_for_unread(r) || wait_after_pause(r))
         return;
     /* No voter refused, so votes are lost or in flight: a new term would start from nothing. */
     if (r->state == RAFT_CANDIDATE && r->self_voted && r->votes_refused == 0) {
@@ -267,9 +276,10 @@ bool raft_leader_alive(const struct raft *r)
     if (r->leader == RAFT_NONE)
         return false;
     if (r->state == RAFT_LEADER)
-        return r->now_ms < raft_quorum_contact_ms(r) + r->options.election_ms;
-    return r->now_ms < r->leader_contact_ms +
-                           (r->leader_closed ? closed_patience_ms(r) : r->options.election_ms);
+        return r->now_ms < raft_quorum_contact_ms(r) + r->options.election_ms + r->late_ms;
+    return r->now_ms <
+           r->leader_contact_ms +
+               (r->leader_closed ? closed_patience_ms(r) : r->options.election_ms + r->late_ms);
 }
 
 /* All followers learn it at once: taking turns, they do not split the vote. */

@@ -73,7 +73,7 @@ bool raft_has_quorum(const struct raft *r, uint64_t now_ms)
     if (r->leader == RAFT_NONE)
         return false;
     contact_ms = r->state == RAFT_LEADER ? raft_quorum_contact_ms(r) : r->leader_contact_ms;
-    return now_ms < contact_ms + r->options.election_ms;
+    return now_ms < contact_ms + r->options.election_ms + r->late_ms;
 }
 
 /* ---- invariants ---- */

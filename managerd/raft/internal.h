@@ -145,6 +145,7 @@ struct raft {
     struct raft_options options;
     struct prng prng;
     uint64_t now_ms;
+    uint64_t late_ms; /* this member's own lateness, by which its timeouts are extended */
     bool started;
 
     struct raft_hard_state hard; /* Figure 2: persistent state, without the log */

@@ -282,6 +282,9 @@ struct raft_ev_peer {
 struct raft_event {
     enum raft_event_type type;
     uint64_t now_ms; /* monotonic; must not go backwards (asserted) */
+    /* Messages that reached this host within the last unread_ms may not have been delivered yet.
+     * That time does not count as the silence of peers. */
+    uint64_t unread_ms;
     union {
         struct raft_ev_start start;
         const struct raft_message *message;

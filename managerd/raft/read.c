@@ -194,12 +194,12 @@ void raft_reads_timeout(struct raft *r)
 {
     size_t count = 0;
 
-    while (count < r->read_count && r->reads[count].deadline_ms <= r->now_ms)
+    while (count < r->read_count && r->reads[count].deadline_ms + r->late_ms <= r->now_ms)
         done(r, &r->reads[count++], true);
     pop(r, count);
 }
 
 uint64_t raft_reads_deadline(const struct raft *r)
 {
-    return r->read_count > 0 ? r->reads[0].deadline_ms : RAFT_NEVER;
+    return r->read_count > 0 ? r->reads[0].deadline_ms + r->late_ms : RAFT_NEVER;
 }

@@ -27,7 +27,7 @@ bool raft_counts(const struct raft *r, uint32_t position)
 
 bool raft_heard_lately(const struct raft *r, const struct raft_progress *p)
 {
-    return p->contacted && r->now_ms < p->last_contact_ms + r->options.election_ms;
+    return p->contacted && r->now_ms < p->last_contact_ms + r->options.election_ms + r->late_ms;
 }
 
 bool raft_active(const struct raft *r, uint32_t position)
@@ -96,14 +96,14 @@ uint64_t raft_quorum_contact_ms(const struct raft *r)
 
 uint64_t raft_quorum_deadline_ms(const struct raft *r)
 {
-    return MAX(raft_quorum_contact_ms(r), r->resumed_ms) + r->options.election_ms;
+    return MAX(raft_quorum_contact_ms(r), r->resumed_ms) + r->options.election_ms + r->late_ms;
 }
 
 bool raft_stuck(const struct raft *r, uint32_t timeouts)
 {
     uint64_t election_ms = r->options.election_ms;
 
-    return r->now_ms >= leader_quorum_value(r, VALUE_TOOK) + timeouts * election_ms &&
+    return r->now_ms >= leader_quorum_value(r, VALUE_TOOK) + timeouts * election_ms + r->late_ms &&
            r->now_ms < raft_quorum_contact_ms(r) + election_ms;
 }
 

@@ -634,6 +634,16 @@ static void step_finish(struct raft *r, struct raft_effects *fx)
     fx->timer_at_ms = next_timer(r);
 }
 
+/* Ignores the delay that an election timeout allows for anyway. The result is bounded, because a
+ * late member may be cut off as well. */
+static uint64_t lateness_ms(const struct raft *r, uint64_t unread_ms)
+{
+    enum { LATE_TIMEOUTS_MAX = 5 };
+    uint64_t election_ms = r->options.election_ms;
+
+    return unread_ms < election_ms / 2 ? 0 : MIN(unread_ms, LATE_TIMEOUTS_MAX * election_ms);
+}
+
 int raft_step(struct raft *r, const struct raft_event *ev, struct raft_effects *fx)
 {
     int rc;
@@ -641,6 +651,7 @@ int raft_step(struct raft *r, const struct raft_event *ev, struct raft_effects *
     ASSERT(r->started || ev->type == RAFT_EV_START);
     ASSERT(ev->now_ms >= r->now_ms);
     r->now_ms = ev->now_ms;
+    r->late_ms = lateness_ms(r, ev->unread_ms);
     step_begin(r);
     rc = step_dispatch(r, ev);
     step_finish(r, fx);

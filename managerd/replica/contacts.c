@@ -17,9 +17,10 @@ const struct manager_contact *replica_last_contact(const struct replica *replica
 bool replica_hears(const struct replica *replica, uint64_t raft_id)
 {
     uint64_t seen = replica_last_contact(replica, raft_id)->ms;
+    uint64_t patience_ms = 2 * (uint64_t)replica->election_ms + replica_unread_ms(replica);
 
     return raft_id == raft_node_id(replica->raft) ||
-           (seen != 0 && loop_now_ms(replica->loop) - seen < 2 * (uint64_t)replica->election_ms);
+           (seen != 0 && loop_now_ms(replica->loop) - seen < patience_ms);
 }
 
 void contacts_note(struct replica *replica, const struct incoming *in,

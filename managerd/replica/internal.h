@@ -46,6 +46,8 @@ struct replica {
     const ProtobufCMessage *load_next;
     struct loop_timer load_timer;
 
+    uint64_t overloaded_ms; /* when replica_overloaded() was last true; 0: never */
+
     bool loading, leading;
     bool cores_due;      /* a call gave a core something to do */
     uint64_t term;       /* of this leadership */

@@ -15,12 +15,13 @@
 #include "managerd/replica/internal.h"
 #include "managerd/replica/silence.h"
 #include "managerd/scheduler/scheduler.h"
+#include "managerd/store/tx_limit.h"
 #include "managerd/volumes/mover.h"
 
 enum {
     CORE_RETRY_MS = 500,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
-    LOAD_TASKS = 4096, /* given to the cores of a new leader in one iteration of the event loop */
+    LOAD_TASKS = 4096,  /* given to the cores of a new leader in one iteration of the event loop */
     UNREPORTED_TASKS_MAX = 16384,
 };
 
@@ -281,14 +282,29 @@ static void place_early(struct replica *replica, struct core_slot *slot, const s
     scheduler->in_flight = true;
 }
 
+/* Keeps transactions small after an overload, and lets them grow again with time. Making, sending
+ * and applying one cannot be interrupted. Reports are cheap, and go first. */
+static size_t actions_max(const struct replica *replica, const struct core_slot *slot)
+{
+    enum { OVERLOADED_ACTIONS = 256, GROWTH_MS_PER_ACTION = 4 };
+
+    if (replica->overloaded_ms == 0 ||
+        (slot->core != replica->orchestrator && slot->core != replica->scheduler))
+        return STORE_TX_ACTIONS_MAX;
+    return OVERLOADED_ACTIONS +
+           (loop_now_ms(replica->loop) - replica->overloaded_ms) / GROWTH_MS_PER_ACTION;
+}
+
 static void run_core(struct replica *replica, struct core_slot *slot)
 {
     struct core_env env = replica_env(replica);
 
     store_tx_clear(slot->tx);
+    store_tx_limit(slot->tx, actions_max(replica, slot));
     slot->wake_ms = slot->ops->run(slot->core, &env, slot->tx);
     slot->full = store_tx_full(slot->tx) || store_tx_action_count(slot->tx) >= BIG_ACTIONS;
     slot->batch = slot->batch || slot->full;
+    store_tx_limit(slot->tx, STORE_TX_ACTIONS_MAX); /* leaves room for place_early() */
     if (store_tx_action_count(slot->tx) == 0) {
         slot->batch = false;
         return;
@@ -336,6 +352,8 @@ void replica_run(struct replica *replica)
 {
     uint64_t now = loop_now_ms(replica->loop);
 
+    if (replica_overloaded(replica))
+        replica->overloaded_ms = now;
     if (replica->cores_due) { /* a call gave the dispatcher work */
         replica->cores_due = false;
         for (size_t i = 0; i < replica->core_count; i++)

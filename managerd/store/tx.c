@@ -5,13 +5,14 @@
 #include "managerd/store/audit_log.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/tx_limit.h"
 
 struct store_tx {
     Skep__Transaction message;
     Skep__StoreCheck check;
     Skep__Origin origin;
     struct arena arena; /* the actions and all they point to */
-    size_t action_capacity;
+    size_t action_capacity, actions_max;
     size_t packed; /* bytes of the packed actions */
 };
 
@@ -20,6 +21,7 @@ struct store_tx *store_tx_new(void)
     struct store_tx *tx = xcalloc(1, sizeof(*tx));
 
     skep__transaction__init(&tx->message);
+    tx->actions_max = STORE_TX_ACTIONS_MAX;
     return tx;
 }
 
@@ -177,11 +179,16 @@ size_t store_tx_action_count(const struct store_tx *tx)
     return tx->message.n_actions;
 }
 
+void store_tx_limit(struct store_tx *tx, size_t actions)
+{
+    tx->actions_max = MIN(actions, (size_t)STORE_TX_ACTIONS_MAX);
+}
+
 bool store_tx_full(const struct store_tx *tx)
 {
     enum { HEAD_BYTES = 64 }; /* wall_ns, request_id */
 
-    return tx->message.n_actions >= STORE_TX_ACTIONS_MAX ||
+    return tx->message.n_actions >= tx->actions_max ||
            tx->packed > STORE_TX_BYTES_MAX - STORE_OBJECT_BYTES_MAX - HEAD_BYTES;
 }
 

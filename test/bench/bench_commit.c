@@ -172,7 +172,8 @@ static void tls_send_chunk(void *ctx, const struct raft_member *to, const uint8_
     UNREACHABLE(); /* no member falls that far behind here */
 }
 
-static const struct raft_transport_ops tls_transport = { tls_send, tls_send_chunk };
+static const struct raft_transport_ops tls_transport = { .send = tls_send,
+                                                         .send_chunk = tls_send_chunk };
 
 static void on_request(void *ctx, struct rpc_call *call, const struct rpc_peer *peer,
                        const Skep__Request *req)

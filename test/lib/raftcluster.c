@@ -286,7 +286,8 @@ static void transport_send_chunk(void *ctx, const struct raft_member *to, const 
     ASSERT(rc == 0);
 }
 
-static const struct raft_transport_ops transport_ops = { transport_send, transport_send_chunk };
+static const struct raft_transport_ops transport_ops = { .send = transport_send,
+                                                         .send_chunk = transport_send_chunk };
 
 /* ---- events ---- */
 

@@ -93,12 +93,21 @@ static void start_raft(void)
     ck_assert_ptr_nonnull(replica_raft(replica));
 }
 
+static uint64_t unread_ms;
+
+static uint64_t get_unread_ms(void *ctx)
+{
+    (void)ctx;
+    return unread_ms;
+}
+
 static void setup(void)
 {
     static const struct replica_events events = { .on_applied = ignore,
                                                   .on_snapshot = ignore,
                                                   .on_leading = on_leading,
                                                   .on_leader_event = ignore_event,
+                                                  .unread_ms = get_unread_ms,
                                                   .on_step_down = ignore };
 
     fixture_init(&f, 1);
@@ -110,6 +119,7 @@ static void setup(void)
         .loop = loop, .state_dir = base, .election_ms = 1000, .seed = 1, .events = &events });
     loop_set_before_sleep(loop, run_cores, NULL);
     leaderships = 0;
+    unread_ms = 0;
     start_raft();
     while (!replica_leading(replica))
         iterate();
@@ -167,6 +177,18 @@ TEST(a_new_leader_reads_its_tasks_in_portions)
     ck_assert_int_eq(iterations, 9);
     ck_assert_int_eq(leaderships, 2);
     ck_assert_msg(allocator_audit(replica->allocator, replica->store, &e) == 0, "%s", e.message);
+}
+
+TEST(an_overloaded_leader_makes_tasks_in_small_transactions)
+{
+    enum { REPLICAS = 600 };
+
+    unread_ms = 5000;
+    create_service(REPLICAS);
+    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < REPLICAS) {
+        ck_assert_uint_lt(store_tx_action_count(replica->cores[0].tx), REPLICAS / 2);
+        iterate();
+    }
 }
 
 TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)

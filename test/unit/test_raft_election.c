@@ -468,6 +468,50 @@ TEST(a_leader_goes_on_after_a_pause)
     raft_free(r);
 }
 
+static enum raft_state state_when_late(struct raft *r, uint64_t now_ms, uint64_t unread_ms)
+{
+    struct raft_event ev = { .type = RAFT_EV_TIMEOUT, .now_ms = now_ms, .unread_ms = unread_ms };
+    struct raft_effects fx;
+
+    ck_assert_int_eq(raft_step(r, &ev, &fx), 0);
+    ck_assert_uint_gt(fx.timer_at_ms, now_ms);
+    return fx.state;
+}
+
+TEST(a_late_follower_waits_unless_the_leader_has_closed)
+{
+    struct raft_message leader = { .type = RAFT_MSG_HEARTBEAT, .from = 3, .term = 5, .round = 1 };
+    struct raft_event closed = { .type = RAFT_EV_CLOSED, .now_ms = 5000, .peer.raft_id = 3 };
+    struct raft *r = make(5, 0, false);
+    struct raft_effects fx;
+
+    receive(r, 1000, leader, &fx);
+    ck_assert_int_eq(state_when_late(r, 4000, 2900), RAFT_FOLLOWER);
+    ck_assert_int_eq(state_when_late(r, 4100, 2000), RAFT_PRE_CANDIDATE);
+    receive(r, 5000, leader, &fx);
+    ck_assert_int_eq(raft_step(r, &closed, &fx), 0);
+    ck_assert_int_eq(state_when_late(r, fx.timer_at_ms, 3000), RAFT_PRE_CANDIDATE);
+    raft_free(r);
+}
+
+TEST(a_late_leader_waits_for_unread_answers_but_not_for_ever)
+{
+    struct raft *r = make(5, 0, false);
+    struct raft_effects fx;
+
+    timeout(r, 3000, &fx);
+    receive(r, 3000, reply(r, RAFT_MSG_PRE_VOTE_REPLY, 2), &fx);
+    persisted(r, &fx);
+    receive(r, 3000, reply(r, RAFT_MSG_VOTE_REPLY, 3), &fx);
+    for (uint64_t at_ms = 3100; at_ms < 9000; at_ms += 100) {
+        ck_assert_int_eq(state_when_late(r, at_ms, at_ms - 3000), RAFT_LEADER);
+        ck_assert(raft_leader_alive(r));
+        ck_assert(raft_has_quorum(r, at_ms));
+    }
+    ck_assert_int_eq(state_when_late(r, 9000, 6000), RAFT_FOLLOWER);
+    raft_free(r);
+}
+
 /* §5.2: timeouts are spread over [1, 2) election timeouts. */
 TEST(timeouts_are_spread)
 {

@@ -33,6 +33,8 @@ static void setup(void)
     rpc = rpc_new(l, &e);
     ck_assert_msg(rpc_unread_start(rpc, &e) == 0, "%s", e.message);
     catch_up();
+    while (rpc_unread_ms(rpc) < RPC_PROBE_MS / 2) /* begins between two probes */
+        iterate();
 }
 
 static void teardown(void)
