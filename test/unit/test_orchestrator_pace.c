@@ -147,6 +147,14 @@ static void fail_slot(uint64_t slot)
     core_rig_delta(&r, id.s, 0, SKEP__TASK_STATE__TASK_FAILED);
 }
 
+static void remove_first_task(void)
+{
+    struct store_iter it;
+    struct id id = id_from_str(store_service_tasks(r.f.s, "web", &it)->id);
+
+    core_rig_remove(&r, SKEP__KIND__KIND_TASK, id.s);
+}
+
 TEST(a_big_service_is_swept_in_pieces)
 {
     scale(BIG);
@@ -162,24 +170,20 @@ TEST(a_change_behind_a_sweep_causes_another)
     scale(BIG);
     (void)queue_watch(o, "web");
     (void)core_rig_decide(&r);
-    fail_slot(1);
+    remove_first_task();
     r.now_ms += 1000;
     settle();
-    ck_assert_uint_eq(task_count("web"), BIG + 1);
+    assert_each_slot_once(BIG);
 }
 
 TEST(a_big_service_scales_both_ways_and_fills_gaps)
 {
-    struct store_iter it;
-
     scale(BIG);
     scale(BIG + 5);
     assert_each_slot_once(BIG + 5);
     scale(BIG);
     assert_each_slot_once(BIG);
-    struct id id = id_from_str(store_service_tasks(r.f.s, "web", &it)->id);
-
-    core_rig_remove(&r, SKEP__KIND__KIND_TASK, id.s);
+    remove_first_task();
     settle();
     assert_each_slot_once(BIG);
 }
