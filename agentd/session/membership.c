@@ -205,12 +205,10 @@ static void enrol(struct membership *m, uint64_t now_ms)
     if (m->o.join_count == 0 || m->o.token[0] == '\0' || now_ms < m->enrol_at_ms)
         return;
     enrol_cancel(m->enrol);
-    m->enrol_at_ms = now_ms + ENROL_TIMEOUT_MS * (m->o.join_count + 1);
+    m->enrol_at_ms = UINT64_MAX; /* until enrolled() plans another attempt */
     m->enrol = enrol_start(m->o.rpc, m->o.loop, &o, enrolled, m, &e);
-    if (m->enrol == NULL) {
+    if (m->enrol == NULL)
         log_error("enrol.failed", "error=\"%s\" next=none", e.message);
-        m->enrol_at_ms = UINT64_MAX;
-    }
 }
 
 /* ---- polling ---- */

@@ -8,15 +8,17 @@
 #include "common/clock.h"
 #include "common/message.h"
 #include "common/random.h"
+#include "common/rpc/rpc_client.h"
 #include "common/tls/x509.h"
 
 enum {
     ROOT_DEADLINE_MS = 5000,
     ENROL_DEADLINE_MS = 15000,
     DEFAULT_PORT = 2377,
-    PUT_OFF_MAX = 10, /* times that a manager may say that it cannot just now … */
-    PUT_OFF_MS = 1000,
-    CROWDED_MAX = 60, /* replaces PUT_OFF_MAX while too many other hosts are joining */
+    PAUSE_MS_FIRST = 500, /* before a manager is asked again; doubles, with jitter */
+    PAUSE_MS_MAX = 4000,
+    PUT_OFF_MS_MAX = 10000, /* how long a manager that cannot answer yet is asked again */
+    CROWDED_MS_MAX = 60000, /* the same while too many other hosts are joining */
 };
 
 struct enrol {
@@ -27,7 +29,9 @@ struct enrol {
     char *urls[IDENTITY_MANAGERS_MAX];
     char *addresses[IDENTITY_MANAGERS_MAX]; /* as given, with port: for messages and the list */
     size_t remote_count, current;
-    unsigned put_off;
+    uint64_t put_off_ms; /* when that first happened; 0: never */
+    uint32_t pause_ms;
+    bool root_verified; /* the current remote has shown the token's root */
     Skep__NodeAvailability availability;
     char manager_address[IDENTITY_ADDRESS_CHARS_MAX + 1];
     bool no_agent;
@@ -48,6 +52,7 @@ struct enrol {
 };
 
 static void begin_remote(struct enrol *en);
+static void send_csr(struct enrol *en);
 
 static void disconnect(struct enrol *en)
 {
@@ -112,6 +117,7 @@ static void finish(struct enrol *en, int rc, const struct identity *id, const st
 static void remote_failed(struct enrol *en)
 {
     disconnect(en);
+    en->root_verified = false;
     if (++en->current < en->remote_count)
         begin_remote(en);
     else
@@ -133,23 +139,38 @@ static bool is_put_off(int rc)
     return rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER || rc == -ERR_BUSY || rc == -ERR_RATE;
 }
 
-static void ask_again(struct enrol *en)
+/* Frees the place at the manager, and waits. A root that is verified already saves a handshake. */
+static void ask_again_later(struct enrol *en)
 {
     disconnect(en);
-    begin_remote(en);
+    en->pause_ms = MIN(MAX(2 * en->pause_ms, (uint32_t)PAUSE_MS_FIRST), (uint32_t)PAUSE_MS_MAX);
+    en->next = en->root_verified ? send_csr : begin_remote;
+    loop_timer_set(en->loop, &en->step,
+                   loop_now_ms(en->loop) + en->pause_ms / 2 + random_u64() % en->pause_ms, on_step,
+                   en);
 }
 
-/* Schedules another attempt if the manager asked to try later. Returns true if it did. */
+/* Returns whether the last manager left to try listens, but has shed the connection or is late. */
+static bool seems_overloaded(const struct enrol *en, int rc)
+{
+    return (rc == -ERR_UNAVAILABLE || rc == -ERR_TIMEOUT) && rpc_client_reached(en->client) &&
+           en->current + 1 == en->remote_count;
+}
+
+/* Schedules another attempt if the manager may answer later. Returns true if it did. */
 static bool put_off(struct enrol *en, int rc, const Skep__Response *response, const struct err *e)
 {
-    unsigned max = rc == -ERR_BUSY || rc == -ERR_RATE ? CROWDED_MAX : PUT_OFF_MAX;
+    uint64_t now_ms = loop_now_ms(en->loop);
+    uint64_t for_ms = rc == -ERR_BUSY || rc == -ERR_RATE ? CROWDED_MS_MAX : PUT_OFF_MS_MAX;
 
-    if (response == NULL || !is_put_off(rc) || en->put_off >= max)
+    if (!(response != NULL && is_put_off(rc)) && !seems_overloaded(en, rc))
         return false;
-    en->put_off++;
+    if (en->put_off_ms == 0)
+        en->put_off_ms = now_ms;
+    if (now_ms >= en->put_off_ms + for_ms)
+        return false;
     en->put_off_for = *e;
-    en->next = ask_again;
-    loop_timer_set(en->loop, &en->step, loop_now_ms(en->loop) + PUT_OFF_MS, on_step, en);
+    next_step(en, ask_again_later);
     return true;
 }
 
@@ -249,7 +270,10 @@ static int connect_verified(struct enrol *en, struct err *e)
     en->tls = tls_context_new(&tls, e);
     o.tls = en->tls;
     en->client = en->tls != NULL ? rpc_client_new(en->rpc, &o, e) : NULL;
-    return en->client != NULL ? 0 : -ERR_UNAVAILABLE;
+    if (en->client == NULL)
+        return -ERR_UNAVAILABLE;
+    rpc_client_set_patience(en->client, ENROL_DEADLINE_MS);
+    return 0;
 }
 
 static void send_csr(struct enrol *en)
@@ -297,6 +321,7 @@ static int check_root(struct enrol *en, struct err *e)
                        "the CA of %s does not match the token: the token is of another cluster, "
                        "or older than a rotation of the root CA, or somebody is in between",
                        en->addresses[en->current]);
+    en->root_verified = true;
     return 0;
 }
 

@@ -1,7 +1,7 @@
 /* Enrols a host in a cluster: fetches the root CA from the enrolment port without trusting it,
  * compares it with the token's digest before anything is sent, connects again verified, sends token
  * and CSR, stores the identity. Asynchronous on the loop; one remote after another until one works;
- * a manager that cannot just now, because leadership moves, is asked again for ten seconds. */
+ * a manager that is overloaded or has no leader is asked again after growing pauses. */
 #ifndef SKEP_COMMON_IDENTITY_ENROL_H
 #define SKEP_COMMON_IDENTITY_ENROL_H
 
@@ -9,7 +9,7 @@
 #include "common/rpc/rpc.h"
 #include "proto/ca.pb-c.h"
 
-enum { ENROL_TIMEOUT_MS = 20000, ENROL_PORT_OFFSET = 1 };
+enum { ENROL_PORT_OFFSET = 1 };
 
 struct enrol_remote {
     char address[IDENTITY_ADDRESS_CHARS_MAX + 1]; /* HOST:PORT of the cluster port */
@@ -18,8 +18,9 @@ struct enrol_remote {
 /* Parses a manager's address as operators write it: HOST or HOST:PORT. */
 int enrol_parse_remote(const char *remote, struct enrol_remote *ret, struct err *e) MUST_CHECK;
 
-/* Identifies one host's attempts to join, so that a limited token counts them as one use even if an
- * answer is lost. The caller zeroes it once; enrolment draws it, and clears it on success. */
+/* Identifies one host's attempts to join, so that they make one node and use a limited token once,
+ * even if an answer is lost. The caller zeroes it once; enrolment draws it, and clears it on
+ * success. */
 struct enrol_join_id {
     bool drawn;
     uint8_t bytes[16];

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/assert.h"
 #include "common/model/token.h"
 #include "common/tls/x509.h"
 #include "managerd/ca/limited.h"
@@ -165,6 +166,38 @@ int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *
 bool ca_is_silent(const Skep__Node *n)
 {
     return n->manager == NULL && (n->description == NULL || n->description->resources == NULL);
+}
+
+static bool may_join_as(const struct store *s, const char *node_id, Skep__NodeRole role)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+    const Skep__Node *n = store_node(s, node_id);
+
+    for (size_t i = 0; i < cluster->n_removed_nodes; i++) {
+        if (strcmp(cluster->removed_nodes[i]->node_id, node_id) == 0)
+            return false;
+    }
+    return n == NULL || (ca_is_silent(n) && n->role == role);
+}
+
+struct id ca_joiner_id(const struct core_env *env, const Skep__EnrolRequest *req,
+                       Skep__NodeRole role)
+{
+    if (req->join_id.len < CA_JOIN_ID_BYTES_MIN)
+        return id_from_prng(env->prng);
+    struct sha256 *h = sha256_new();
+    uint8_t availability = (uint8_t)req->availability, digest[SHA256_BYTES];
+    struct prng derived;
+
+    sha256_add(h, &availability, 1);
+    sha256_add(h, req->token, strlen(req->token));
+    sha256_add(h, req->join_id.data, req->join_id.len);
+    sha256_finish(h, digest);
+    static_assert(sizeof(derived) == sizeof(digest), "the digest is the generator's whole state");
+    memcpy(&derived, digest, sizeof(derived));
+    struct id id = id_from_prng(&derived);
+
+    return may_join_as(env->store, id.s, role) ? id : id_from_prng(env->prng);
 }
 
 /* Tells whether a silent node may be removed: it joined long ago, and no operator has given it a

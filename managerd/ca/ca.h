@@ -13,7 +13,8 @@ enum {
     CA_ENROL_PER_SOURCE_PER_SECOND = 50,
     CA_ENROL_TOTAL = 500, /* the same over all sources */
     CA_ENROL_TOTAL_PER_SECOND = 200,
-    CA_PER_NODE = 20, /* signatures and writes per node: a burst, then one per second */
+    CA_PER_NODE = 20,          /* signatures and writes per node: a burst, then one per second */
+    CA_JOIN_ID_BYTES_MIN = 16, /* other holders of the token must not be able to guess it */
     CA_SOURCES_MAX = 4096,
     /* Limit of nodes that joined from one address and whose agents were never heard. A node that
      * joins normally counts as such for a few seconds. */
@@ -40,6 +41,10 @@ int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *
 /* Tells whether the node got a certificate but neither its agent nor its managerd was heard
  * since. */
 bool ca_is_silent(const Skep__Node *n);
+/* Chooses the ID of a joining node. All attempts of one join get the same, so the store has that
+ * node already if an answer was lost. Never returns a node that is in use or was removed. */
+struct id ca_joiner_id(const struct core_env *env, const Skep__EnrolRequest *req,
+                       Skep__NodeRole role);
 /* Checks that the cluster has room for one more node from host, an address without port. *ret_gone:
  * the node to remove to make room, or NULL. Errors: -ERR_RATE, -ERR_TOO_BIG. */
 int ca_check_places(struct ca_policy *p, const struct core_env *env, const char *host,

@@ -7,8 +7,6 @@
 #include "managerd/ca/ca.h"
 #include "managerd/store/limited_tokens.h"
 
-enum { JOIN_ID_BYTES_MIN = 16 }; /* other holders of the token must not be able to guess it */
-
 static bool same_digest(ProtobufCBinaryData stored, const uint8_t digest[SHA256_BYTES])
 {
     volatile uint8_t difference = 0;
@@ -66,7 +64,7 @@ int ca_limited_check(const struct core_env *env, const Skep__EnrolRequest *req,
     }
     enum limited_state state = limited_token_state(use.token, env->wall_ns);
 
-    if (state != LIMITED_REVOKED && req->join_id.len >= JOIN_ID_BYTES_MIN)
+    if (state != LIMITED_REVOKED && req->join_id.len >= CA_JOIN_ID_BYTES_MIN)
         find_earlier(env->store, req, &use);
     if (state != LIMITED_ACTIVE && use.earlier == NULL) {
         (void)err_set(e, ERR_PERMISSION,

@@ -22,6 +22,8 @@
 #include "managerd/store/spec.h"
 #include "proto/ca.pb-c.h"
 
+enum { SIGNING_BACKLOG_MAX = 64 };
+
 /* A certificate in the making: request → node or user in the store → signature → answer. */
 struct issue_job {
     struct incoming *in;
@@ -171,6 +173,10 @@ static void send_to_worker(struct issue_job *j)
 {
     struct err busy = { 0 };
 
+    if (j->in->call != NULL && !rpc_call_awaited(j->in->call)) {
+        job_fail(j, err_set(&busy, ERR_CANCELED, "the caller has given up"), &busy);
+        return;
+    }
     if (worker_submit(calls_of(j->in)->worker, job_sign, on_signed, NULL, j) < 0) {
         (void)err_set(&busy, ERR_BUSY, "too many certificates are being signed; try again");
         job_fail(j, -ERR_BUSY, &busy);
@@ -187,8 +193,10 @@ static void on_stored(void *ctx, int rc, const struct err *e)
 
     if (j->limited)
         control_end_turn(j->in);
-    /* A conflict can mean that the silent node to be replaced was heard meanwhile. */
-    if (rc == -ERR_CONFLICT && (j->enrol || j->guest.unit != NULL)) {
+    /* A conflict can mean that the silent node to be replaced was heard meanwhile. A node
+     * exists if an earlier attempt of the same join was still being stored. */
+    if ((rc == -ERR_CONFLICT && (j->enrol || j->guest.unit != NULL)) ||
+        (rc == -ERR_EXISTS && j->enrol)) {
         rc = err_set(&busy, ERR_BUSY, "%s are changing; try again", j->enrol ? "nodes" : "users");
         e = &busy;
     }
@@ -341,24 +349,43 @@ static void refuse_enrol(struct incoming *in, int rc, const struct err *e)
     incoming_fail(in, rc, e);
 }
 
-/* Proposes a new node, if the cluster has room. use: NULL for the cluster's own two tokens. */
+/* Returns the request with a join id. Older hosts send none, but repeat their request id. */
+static Skep__EnrolRequest enrol_request(struct incoming *in)
+{
+    Skep__EnrolRequest req = *(const Skep__EnrolRequest *)in->request;
+
+    if (req.join_id.len == 0 && in->has_request_id)
+        req.join_id =
+            (ProtobufCBinaryData){ .len = STORE_REQUEST_ID_BYTES, .data = in->request_id };
+    return req;
+}
+
+/* Proposes a new node, if the cluster has room and no earlier attempt has made it. use: NULL for
+ * the cluster's own two tokens. */
 static int admit(struct incoming *in, Skep__NodeRole role, const struct ca_limited_use *use,
                  struct err *e)
 {
     struct calls *calls = calls_of(in);
     struct core_env env = replica_env(calls->replica);
     const Skep__Node *gone = NULL;
+    const Skep__EnrolRequest req = enrol_request(in);
+    const struct id node_id =
+        in->certificate != NULL ? in->certificate->identity.node : ca_joiner_id(&env, &req, role);
     char host[MANAGER_ADDRESS_MAX];
 
+    if (use == NULL && store_node(env.store, node_id.s) != NULL) {
+        struct issue_job *again = job_new(in, node_id.s, role, req.csr_pem);
+
+        again->enrol = true;
+        certify_again(again);
+        return 0;
+    }
     address_host(in->caller.address, host);
     int rc = ca_check_places(replica_ca(calls->replica), &env, host, &gone, e);
 
     if (rc < 0)
         return rc;
-    struct id node_id =
-        in->certificate != NULL ? in->certificate->identity.node : id_from_prng(&calls->prng);
-    struct issue_job *j =
-        job_new(in, node_id.s, role, ((const Skep__EnrolRequest *)in->request)->csr_pem);
+    struct issue_job *j = job_new(in, node_id.s, role, req.csr_pem);
     struct store_tx *tx = store_tx_new();
 
     j->enrol = true;
@@ -375,17 +402,6 @@ static int admit(struct incoming *in, Skep__NodeRole role, const struct ca_limit
                     on_stored, j);
     store_tx_free(tx);
     return 0;
-}
-
-/* Returns the request with a join id. Older hosts send none, but repeat their request id. */
-static Skep__EnrolRequest enrol_request(struct incoming *in)
-{
-    Skep__EnrolRequest req = *(const Skep__EnrolRequest *)in->request;
-
-    if (req.join_id.len == 0 && in->has_request_id)
-        req.join_id =
-            (ProtobufCBinaryData){ .len = STORE_REQUEST_ID_BYTES, .data = in->request_id };
-    return req;
 }
 
 /* Checks the token again, because the joins that came before may have used it up. */
@@ -416,7 +432,6 @@ static void enrol_signed(struct incoming *in)
     const struct store *s = replica_store(calls_of(in)->replica);
     const Skep__EnrolRequest *req = (const Skep__EnrolRequest *)in->request;
     const Skep__Cluster *cluster = store_cluster(s);
-    const char *node_id = in->certificate->identity.node.s;
     struct err e = { 0 };
     int rc = 0;
 
@@ -425,11 +440,6 @@ static void enrol_signed(struct incoming *in)
     } else if (!token_matches(req->token, cluster->join_token_worker) &&
                !token_matches(req->token, cluster->join_token_manager)) {
         rc = err_set(&e, ERR_PERMISSION, "the join token was rotated or revoked meanwhile");
-    } else if (store_node(s, node_id) != NULL) { /* the answer to an earlier attempt was lost */
-        struct issue_job *j = job_new(in, node_id, certified_role(in), req->csr_pem);
-
-        j->enrol = true;
-        certify_again(j);
     } else {
         rc = admit(in, certified_role(in), NULL, &e);
     }
@@ -444,7 +454,7 @@ static int enrol_externally(struct incoming *in, Skep__NodeRole role, struct err
     struct calls *calls = calls_of(in);
     const Skep__EnrolRequest req = enrol_request(in);
     struct core_env env = replica_env(calls->replica);
-    struct id node_id = id_from_prng(&calls->prng);
+    struct id node_id = ca_joiner_id(&env, &req, role);
     struct store_result result;
 
     if (ca_limited_find(store_cluster(env.store), req.token) != NULL) {
@@ -464,6 +474,19 @@ static int enrol_externally(struct incoming *in, Skep__NodeRole role, struct err
     return 0;
 }
 
+/* Refuses a request before it costs a check of its signature and a write, if it would wait so long
+ * on a starved leader that its caller gives up. */
+static int check_backlog(const struct calls *calls, struct err *e)
+{
+    const struct issue_job *j;
+    unsigned count = 0;
+
+    DL_COUNT(calls->signing, j, count);
+    if (count >= SIGNING_BACKLOG_MAX)
+        return err_set(e, ERR_BUSY, "too many certificates are being signed; try again");
+    return 0;
+}
+
 void enrol_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -471,8 +494,10 @@ void enrol_call(struct incoming *in)
     struct core_env env = replica_env(calls->replica);
     Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
     struct err e = { 0 };
-    int rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, &req, &role, &e);
+    int rc = check_backlog(calls, &e);
 
+    if (rc == 0)
+        rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, &req, &role, &e);
     if (rc == 0 && role == SKEP__NODE_ROLE__ROLE_MANAGER)
         rc = roles_check_address(env.store, raft_node_config(replica_raft(calls->replica)),
                                  req.manager_address, &e);
@@ -507,8 +532,10 @@ void renew_call(struct incoming *in)
     struct core_env env = replica_env(calls->replica);
     Skep__NodeRole role = SKEP__NODE_ROLE__ROLE_WORKER;
     struct err e = { 0 };
-    int rc = ca_check_renew(replica_ca(calls->replica), &env, in->caller.node_id, req, &role, &e);
+    int rc = check_backlog(calls, &e);
 
+    if (rc == 0)
+        rc = ca_check_renew(replica_ca(calls->replica), &env, in->caller.node_id, req, &role, &e);
     if (rc < 0) {
         if (refusal_may_log(&calls->renewal_logged_ms, loop_now_ms(calls->loop)))
             log_warn("ca.renew_refused", "node=%s error=\"%s\"", in->caller.node_id, e.message);

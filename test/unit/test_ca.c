@@ -310,3 +310,41 @@ TEST(renewal_is_spread_over_half_to_four_fifths)
     ck_assert_int_gt(high, life * 79 / 100);
     ck_assert_int_le(ca_renew_at(5, 5, &f.prng), 6); /* no life at all: now */
 }
+
+static bool joins_as(const Skep__EnrolRequest *req, const struct id *id)
+{
+    const struct id chosen = ca_joiner_id(&env, req, SKEP__NODE_ROLE__ROLE_WORKER);
+
+    return id_equal(&chosen, id);
+}
+
+enum { STILL_SILENT, IN_USE, PROMOTED, REMOVED, FATE_COUNT };
+
+TEST_LOOP(a_repeated_join_gets_its_node_while_that_is_unused, 0, FATE_COUNT)
+{
+    uint8_t join_id[CA_JOIN_ID_BYTES_MIN] = { 1 };
+    Skep__EnrolRequest req = SKEP__ENROL_REQUEST__INIT;
+    Skep__RemovedNode removed = SKEP__REMOVED_NODE__INIT, *all_removed[] = { &removed };
+
+    req.token = fixture_str(&f, WORKER);
+    req.join_id = (ProtobufCBinaryData){ .len = sizeof(join_id), .data = join_id };
+    struct id id = ca_joiner_id(&env, &req, SKEP__NODE_ROLE__ROLE_WORKER);
+    Skep__Node *n = fixture_node(&f, id.s, "joiner");
+
+    n->role = _i == PROMOTED ? SKEP__NODE_ROLE__ROLE_MANAGER : SKEP__NODE_ROLE__ROLE_WORKER;
+    if (_i != IN_USE)
+        n->description = NULL;
+    if (_i == REMOVED) {
+        Skep__Cluster cluster = *store_cluster(f.s);
+
+        removed.node_id = id.s;
+        cluster.removed_nodes = all_removed;
+        cluster.n_removed_nodes = 1;
+        ck_assert_int_eq(fixture_update(&f, &cluster), 0);
+    } else {
+        ck_assert_int_eq(fixture_add(&f, n), 0);
+    }
+    ck_assert_int_eq(joins_as(&req, &id), _i == STILL_SILENT);
+    join_id[0]++;
+    ck_assert(!joins_as(&req, &id));
+}

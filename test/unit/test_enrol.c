@@ -1,5 +1,6 @@
 #include "common/identity/enrol.h"
 
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +26,7 @@ static struct tls_context *door_tls, *member_tls;
 static char *dir;
 static char token[TOKEN_CHARS + 1], remote[64];
 static enum wrong wrong;
-static unsigned enrol_count;
+static unsigned enrol_count, root_count;
 static unsigned puts_off, root_busy;     /* the first so many */
 static const struct identity *meanwhile; /* saved again while a renewal is being answered */
 static struct err e;
@@ -97,6 +98,7 @@ static void handler(void *ctx, struct rpc_call *call, const struct rpc_peer *pee
     } else if (req->method == SKEP__METHOD__METHOD_ROOT_CA) {
         Skep__RootCaResponse r = SKEP__ROOT_CA_RESPONSE__INIT;
 
+        root_count++;
         r.certificate_pem = bytes_of(cluster.root_pem);
         rpc_reply(call, &r.base);
     } else if (req->method == SKEP__METHOD__METHOD_ENROL) {
@@ -162,7 +164,7 @@ static void setup(void)
                                      .node_pem = pem };
 
     wrong = RIGHT;
-    enrol_count = puts_off = 0;
+    enrol_count = root_count = puts_off = 0;
     meanwhile = NULL;
     e = (struct err){ 0 };
     dir = tmpdir_new_in_memory();
@@ -282,6 +284,35 @@ TEST(asks_again_when_put_off)
 
     ck_assert_msg(r.rc == 0, "%s", r.e.message);
     ck_assert_uint_eq(enrol_count, 3);
+    ck_assert_uint_eq(root_count, 1);
+}
+
+/* An overloaded manager closes the connections that it has no time for. */
+TEST(asks_again_when_shed)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof(at);
+    CLEANUP_CLOSE int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    char *remotes[] = { remote };
+    const struct enrol_options o = {
+        .state_dir = dir, .remotes = remotes, .remote_count = 1, .token = token
+    };
+    struct result r = { 0 };
+
+    ck_assert(listener >= 0 && bind(listener, (struct sockaddr *)&at, size) == 0);
+    ck_assert(listen(listener, 1) == 0 &&
+              getsockname(listener, (struct sockaddr *)&at, &size) == 0);
+    (void)snprintf(remote, sizeof(remote), "127.0.0.1:%d", ntohs(at.sin_port) - ENROL_PORT_OFFSET);
+    struct enrol *en = enrol_start(rpc, l, &o, on_enrolled, &r, &e);
+
+    for (int shed = 0; shed < 2;) {
+        ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
+        ck_assert_msg(r.count == 0, "%s", r.e.message);
+        CLEANUP_CLOSE int fd = accept(listener, NULL, NULL);
+
+        shed += fd >= 0;
+    }
+    enrol_cancel(en);
 }
 
 /* Nothing is sent to a manager whose CA is not the token's. */
