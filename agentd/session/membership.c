@@ -9,20 +9,15 @@
 #include "common/identity/expiry.h"
 #include "common/identity/local_manager.h"
 #include "common/log.h"
-#include "common/prng.h"
-#include "common/random.h"
 
 enum {
     POLL_MS = 1000,
     LEAVE_MS_MAX = 25 * 1000, /* wait for removals at exit; systemd allows 30 s */
-    ENROL_BACKOFF_MS_FIRST = 1000,
-    ENROL_BACKOFF_MS_MAX = 30 * 1000,
 };
 
 struct membership {
     struct membership_options o;
     struct node_ids ids;
-    struct prng prng;
     struct identity *identity; /* NULL: none */
     struct tls_context *tls;
     uint64_t stamp;
@@ -181,11 +176,7 @@ static void enrolled(void *ctx, int rc, const struct identity *id, const struct 
         m->enrol_at_ms = UINT64_MAX; /* once; what is on disk counts from now on */
     } else {
         log_warn("enrol.failed", "error=\"%s\" next=retry", err_message(e, rc));
-        m->enrol_backoff_ms = m->enrol_backoff_ms == 0
-                                  ? ENROL_BACKOFF_MS_FIRST
-                                  : MIN(2 * m->enrol_backoff_ms, (uint32_t)ENROL_BACKOFF_MS_MAX);
-        m->enrol_at_ms = loop_now_ms(m->o.loop) + m->enrol_backoff_ms / 2 +
-                         prng_below(&m->prng, m->enrol_backoff_ms);
+        m->enrol_at_ms = loop_now_ms(m->o.loop) + enrol_retry_ms(&m->enrol_backoff_ms);
     }
     loop_timer_set(m->o.loop, &m->timer, loop_now_ms(m->o.loop), poll_fired, m);
 }
@@ -298,7 +289,6 @@ struct membership *membership_new(const struct membership_options *o)
     struct membership *m = xcalloc(1, sizeof(*m));
 
     m->o = *o;
-    prng_init(&m->prng, random_u64());
     return m;
 }
 

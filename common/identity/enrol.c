@@ -17,6 +17,8 @@ enum {
     DEFAULT_PORT = 2377,
     PAUSE_MS_FIRST = 500, /* before a manager is asked again; doubles, with jitter */
     PAUSE_MS_MAX = 4000,
+    RETRY_MS_FIRST = 1000, /* the same between whole enrolments */
+    RETRY_MS_MAX = 30000,
     PUT_OFF_MS_MAX = 10000, /* how long a manager that cannot answer yet is asked again */
     CROWDED_MS_MAX = 60000, /* the same while too many other hosts are joining */
 };
@@ -91,6 +93,17 @@ const char *enrol_issuer(const struct enrol *en)
     return en->addresses[en->current];
 }
 
+static uint32_t back_off(uint32_t *backoff_ms, uint32_t first_ms, uint32_t max_ms)
+{
+    *backoff_ms = MIN(MAX(2 * *backoff_ms, first_ms), max_ms);
+    return *backoff_ms / 2 + (uint32_t)(random_u64() % *backoff_ms);
+}
+
+uint32_t enrol_retry_ms(uint32_t *backoff_ms)
+{
+    return back_off(backoff_ms, RETRY_MS_FIRST, RETRY_MS_MAX);
+}
+
 static void on_step(void *ctx, uint64_t now_ms)
 {
     struct enrol *en = ctx;
@@ -143,11 +156,10 @@ static bool is_put_off(int rc)
 static void ask_again_later(struct enrol *en)
 {
     disconnect(en);
-    en->pause_ms = MIN(MAX(2 * en->pause_ms, (uint32_t)PAUSE_MS_FIRST), (uint32_t)PAUSE_MS_MAX);
     en->next = en->root_verified ? send_csr : begin_remote;
     loop_timer_set(en->loop, &en->step,
-                   loop_now_ms(en->loop) + en->pause_ms / 2 + random_u64() % en->pause_ms, on_step,
-                   en);
+                   loop_now_ms(en->loop) + back_off(&en->pause_ms, PAUSE_MS_FIRST, PAUSE_MS_MAX),
+                   on_step, en);
 }
 
 /* Returns whether the last manager left to try listens, but has shed the connection or is late. */

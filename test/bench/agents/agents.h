@@ -54,6 +54,8 @@ struct agent {
     struct identity *identity;
     struct tls_context *tls;
     struct enrol *enrol;
+    struct enrol_join_id join_id;
+    uint32_t enrol_backoff_ms;
     struct session session;
     struct connection connection, tries[SESSION_TRIES_MAX];
     uint64_t epoch;

@@ -26,7 +26,6 @@
 
 enum {
     COUNT_MAX = 5000,
-    ENROL_RETRIES = 10, /* per agent, on average */
     /* Agents that join or connect at a time: with all of them, one process could not finish its
      * handshakes before they are late. */
     BEGIN_AT_ONCE = 32,
@@ -36,7 +35,7 @@ enum {
 
 static struct fleet fleet = { .count = 100, .net = 1 };
 static struct loop_timer tick_timer;
-static size_t next_enrolment, enrolling, retries, next_begin, begun;
+static size_t next_enrolment, enrolling, next_begin, begun;
 
 static void say(const char *what)
 {
@@ -81,15 +80,25 @@ static bool take_up(struct agent *a)
 static void enrol_one(struct agent *a);
 static void enrol_some(void);
 
+static void enrol_again(void *ctx, uint64_t now_ms)
+{
+    struct agent *a = ctx;
+
+    (void)now_ms;
+    enrol_cancel(a->enrol);
+    enrol_one(a);
+}
+
 static void on_enrolled(void *ctx, int rc, const struct identity *id, const struct err *e)
 {
     struct agent *a = ctx;
 
     (void)id;
-    /* Tries again as `agentd --join` does: a busy machine cannot finish all handshakes in time. */
-    if ((rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE) && retries++ < fleet.count * ENROL_RETRIES) {
-        enrol_cancel(a->enrol);
-        enrol_one(a);
+    /* Tries again as `agentd --join` does, unless the benchmark itself is at fault. */
+    if (rc < 0 && rc != -ERR_PERMISSION && rc != -ERR_INVALID) {
+        loop_timer_set(fleet.loop, &a->timer,
+                       loop_now_ms(fleet.loop) + enrol_retry_ms(&a->enrol_backoff_ms), enrol_again,
+                       a);
         return;
     }
     if (rc < 0)
@@ -104,9 +113,11 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
 static void enrol_one(struct agent *a)
 {
     CLEANUP_FREE char *dir = xasprintf("%s/%u", fleet.state_dir, a->number);
-    struct enrol_options o = {
-        .state_dir = dir, .remotes = fleet.join, .remote_count = 1, .token = fleet.token
-    };
+    struct enrol_options o = { .state_dir = dir,
+                               .remotes = fleet.join,
+                               .remote_count = 1,
+                               .token = fleet.token,
+                               .join_id = &a->join_id };
     struct err e = { 0 };
 
     if (fleet.token == NULL)
