@@ -107,6 +107,21 @@ static void expect_due(uint64_t at_ms, enum lease_stage stage)
 
 FIXTURE(setup, teardown);
 
+TEST(a_leader_that_takes_nearly_half_of_the_lease_keeps_it_alive)
+{
+    enum { LATE_MS = 14000 };
+    struct lease due;
+
+    start();
+    for (int i = 0; i < 5; i++) {
+        uint64_t sent_ms = leases_wake_ms(&leases);
+
+        renew(sent_ms, sent_ms + LATE_MS);
+        ck_assert(!leases_next_due(&leases, &table, now_ms, &due));
+    }
+    ck_assert_uint_gt(LEASE_CALL_MS, LATE_MS);
+}
+
 TEST(a_lease_counts_from_its_request)
 {
     start();
