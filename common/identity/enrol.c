@@ -12,7 +12,7 @@
 #include "common/tls/x509.h"
 
 enum {
-    ROOT_DEADLINE_MS = 5000,
+    ROOT_DEADLINE_MS = 5000, /* until the cluster is known to be busy */
     ENROL_DEADLINE_MS = 15000,
     DEFAULT_PORT = 2377,
     PAUSE_MS_FIRST = 500, /* before a manager is asked again; doubles, with jitter */
@@ -45,7 +45,7 @@ struct enrol {
     uint64_t stamp;         /* of the identity that was there at the start */
     struct loop_timer step; /* leaves the client's callback before it frees the client */
     void (*next)(struct enrol *en);
-    struct buf key, root;
+    struct buf key, csr, root;
     struct err last, put_off_for;
     struct identity *result;
     bool finished;
@@ -76,6 +76,7 @@ void enrol_cancel(struct enrol *en)
     if (en->key.data != NULL)
         explicit_bzero(en->key.data, en->key.size);
     buf_deinit(&en->key);
+    buf_deinit(&en->csr);
     buf_deinit(&en->root);
     identity_free(en->result);
     xfree_secret(en->token, strlen(en->token));
@@ -290,7 +291,6 @@ static int connect_verified(struct enrol *en, struct err *e)
 
 static void send_csr(struct enrol *en)
 {
-    CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
     Skep__EnrolRequest req = SKEP__ENROL_REQUEST__INIT;
     char hostname[HOST_NAME_MAX + 1] = "";
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_ENROL,
@@ -300,10 +300,12 @@ static void send_csr(struct enrol *en)
     struct err e = { 0 };
     int rc = connect_verified(en, &e);
 
-    if (rc == 0)
-        rc = x509_create_csr(buf_str(&en->key), &csr, &e);
+    if (rc == 0 && en->key.size == 0)
+        rc = x509_generate_key(&en->key, &e);
+    if (rc == 0 && en->csr.size == 0)
+        rc = x509_create_csr(buf_str(&en->key), &en->csr, &e);
     req.token = en->token;
-    req.csr_pem = (ProtobufCBinaryData){ .len = csr.size, .data = csr.data };
+    req.csr_pem = (ProtobufCBinaryData){ .len = en->csr.size, .data = en->csr.data };
     req.availability = en->availability;
     req.manager_address = en->manager_address;
     req.has_agent = !en->no_agent;
@@ -372,12 +374,15 @@ static void begin_remote(struct enrol *en)
     struct tls_context_options tls = { .check = TLS_CHECK_NONE };
     struct rpc_client_options o = { .url = en->urls[en->current] };
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_ROOT_CA,
-                             .deadline_ms = ROOT_DEADLINE_MS };
+                             .deadline_ms =
+                                 en->put_off_ms == 0 ? ROOT_DEADLINE_MS : ENROL_DEADLINE_MS };
     struct err e = { 0 };
 
     en->tls = tls_context_new(&tls, &e);
     o.tls = en->tls;
     en->client = en->tls != NULL ? rpc_client_new(en->rpc, &o, &e) : NULL;
+    if (en->client != NULL)
+        rpc_client_set_patience(en->client, ENROL_DEADLINE_MS);
     int rc =
         en->client == NULL ? -ERR_UNAVAILABLE : rpc_call_start(en->client, &r, on_root, en, &e);
     if (rc < 0)
@@ -432,6 +437,7 @@ struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_op
     en->done = done;
     en->ctx = ctx;
     buf_init(&en->key, X509_PEM_BYTES_MAX);
+    buf_init(&en->csr, X509_PEM_BYTES_MAX);
     buf_init(&en->root, X509_PEM_BYTES_MAX);
     random_bytes(en->request_id, sizeof(en->request_id));
     en->join_id = o->join_id;
@@ -445,8 +451,6 @@ struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_op
         rc = token_parse(o->token, &en->parsed, e);
     for (size_t i = 0; rc == 0 && i < o->remote_count; i++)
         rc = add_remote(en, o->remotes[i], e);
-    if (rc == 0)
-        rc = x509_generate_key(&en->key, e);
     if (rc < 0) {
         enrol_cancel(en);
         return NULL;

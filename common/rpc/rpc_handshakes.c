@@ -88,10 +88,7 @@ void rpc_handshakes_submit(struct rpc_handshakes *all, struct rpc_handshake *h)
     ASSERT(h->queue == NULL);
     h->queue = h->begun ? &all->begun : &all->new;
     h->submitted_ms = clock_now_ms();
-    if (h->begun)
-        DL_APPEND(all->begun, h);
-    else
-        DL_PREPEND(all->new, h);
+    DL_PREPEND(*h->queue, h);
     all->unfinished++;
     /* If no thread can be created, the handshake times out, and the next one tries again. */
     if (all->thread_count < MIN(all->unfinished, all->thread_count_max) &&
@@ -119,9 +116,9 @@ uint64_t rpc_handshakes_wait_ms(struct rpc_handshakes *all, uint64_t now_ms)
 
     (void)pthread_mutex_lock(&all->lock);
     if (all->begun != NULL)
-        oldest_ms = MIN(oldest_ms, all->begun->submitted_ms);
+        oldest_ms = MIN(oldest_ms, all->begun->prev->submitted_ms); /* the tail */
     if (all->new != NULL)
-        oldest_ms = MIN(oldest_ms, all->new->prev->submitted_ms); /* the tail */
+        oldest_ms = MIN(oldest_ms, all->new->prev->submitted_ms);
     (void)pthread_mutex_unlock(&all->lock);
     return now_ms - oldest_ms;
 }

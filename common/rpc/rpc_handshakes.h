@@ -25,8 +25,8 @@ struct rpc_handshakes *rpc_handshakes_new(void);
 /* All handshakes must have been cancelled. */
 void rpc_handshakes_free(struct rpc_handshakes *all);
 /* Queues the next step. Handshakes that have begun go before new ones, so that under overload some
- * of them finish before their deadline. Of the new ones the latest goes first: in the order of
- * arrival, each would begin just before its deadline, and all the work would be lost. */
+ * of them finish before their deadline. Of each kind the latest step goes first: in the order of
+ * arrival, each would run just before its deadline, and all the work would be lost. */
 void rpc_handshakes_submit(struct rpc_handshakes *all, struct rpc_handshake *h);
 /* Drops a waiting step, and waits for a running one. Nothing may submit h any more. */
 void rpc_handshakes_cancel(struct rpc_handshakes *all, struct rpc_handshake *h);

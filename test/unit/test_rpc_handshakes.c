@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <time.h>
 
+#include "common/clock.h"
 #include "test/lib/unit.h"
 
 enum { COUNT = 200, THREADS_MAX = 16, WAIT_S = 10 };
@@ -34,7 +35,7 @@ TEST(the_latest_handshake_begins_first)
         (void)sem_wait(&begun);
         (void)sem_post(&may_end);
     }
-    const struct timespec until = { .tv_sec = time(NULL) + WAIT_S };
+    const struct timespec until = { .tv_sec = clock_wall_ns() / 1000000000 + WAIT_S };
 
     while (!has_begun[COUNT - 1])
         ck_assert_msg(sem_timedwait(&begun, &until) == 0, "older handshakes went first");
