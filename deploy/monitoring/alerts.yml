@@ -35,6 +35,13 @@ groups:
         annotations:
           summary: Manager {{ $labels.instance }} has no room for its log. Run `df -h /var/lib/skep/raft` on it.
 
+      - alert: SkepManagerReserveUsedUp
+        expr: skep_log_reserve_bytes == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Manager {{ $labels.instance }} cannot even record failures. Run `df -h /var/lib/skep/raft` on it.
+
   - name: nodes
     rules:
       # A drained node may be switched off on purpose.

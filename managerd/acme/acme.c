@@ -206,7 +206,7 @@ static void run_issuer(struct acme *acme)
     issuer_run(acme->issuer, &env, tx);
     acme->proposing = store_tx_action_count(tx) > 0;
     if (acme->proposing)
-        replica_propose(acme->replica, tx, NULL, on_stored, acme);
+        replica_propose_essential(acme->replica, tx, NULL, on_stored, acme);
     store_tx_free(tx);
 }
 

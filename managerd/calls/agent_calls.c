@@ -176,7 +176,7 @@ static void node_leaves(struct incoming *in, bool left)
     node.spec = &spec;
     node.drain_deadline = paced ? LONG_AGO_NS : 0;
     store_tx_update(tx, &node.base, old->meta->version, 0);
-    replica_propose(calls->replica, tx, NULL, on_drained, in);
+    replica_propose_essential(calls->replica, tx, NULL, on_drained, in);
     store_tx_free(tx);
 }
 

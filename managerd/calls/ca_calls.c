@@ -336,7 +336,7 @@ static void certify_again(struct issue_job *j)
     node.certificate_expires_at = MAX(old->certificate_expires_at, j->identity.not_after_ns);
     node.certificate_issued_at = j->now_ns;
     store_tx_update(tx, &node.base, old->meta->version, 0);
-    replica_propose(replica, tx, NULL, on_stored, j);
+    replica_propose_essential(replica, tx, NULL, on_stored, j);
     store_tx_free(tx);
 }
 

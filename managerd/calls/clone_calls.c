@@ -22,7 +22,7 @@ void clone_calls_record(struct incoming *in, const struct dispatcher_call *c, in
         if (rc < 0)
             log_warn("node.clone", "node=%s address=%s remedy=\"see 'ctl node ls'\"", c->node_id,
                      c->address);
-        replica_propose(replica, tx, NULL, on_stored, NULL);
+        replica_propose_essential(replica, tx, NULL, on_stored, NULL);
     }
     store_tx_free(tx);
 }
@@ -37,7 +37,7 @@ static void note_leaving(struct incoming *in, const Skep__Node *old, const char 
     struct store_tx *tx = store_tx_new();
 
     store_tx_update(tx, &node.base, old->meta->version, 0);
-    replica_propose(calls_of(in)->replica, tx, NULL, on_stored, NULL);
+    replica_propose_essential(calls_of(in)->replica, tx, NULL, on_stored, NULL);
     store_tx_free(tx);
 }
 

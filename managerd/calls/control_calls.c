@@ -243,6 +243,38 @@ static int make_root(struct incoming *in, struct control_env *env, struct err *e
     return next_root_make(&next, &in->arena, env->next_root_ca, e);
 }
 
+/* Tells whether a method handles a failure, or removes something by updating an object. */
+static bool is_essential(Skep__Method method)
+{
+    static const Skep__Method methods[] = {
+        SKEP__METHOD__METHOD_NODE_UPDATE,     SKEP__METHOD__METHOD_VOLUME_MOVE,
+        SKEP__METHOD__METHOD_VOLUME_FAILOVER, SKEP__METHOD__METHOD_VOLUME_RELEASE,
+        SKEP__METHOD__METHOD_VOLUME_PRUNE,    SKEP__METHOD__METHOD_VOLUME_REMOVE,
+        SKEP__METHOD__METHOD_IMAGE_PRUNE,     SKEP__METHOD__METHOD_USER_REMOVE,
+        SKEP__METHOD__METHOD_TOKEN_REVOKE,    SKEP__METHOD__METHOD_REGISTRY_LOGOUT,
+        SKEP__METHOD__METHOD_RECEIVER_REMOVE,
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
+        if (methods[i] == method)
+            return true;
+    }
+    return false;
+}
+
+static void propose(struct control_work *w, struct store_tx *tx)
+{
+    struct replica *replica = calls_of(w->in)->replica;
+    const uint8_t *request_id = w->in->has_request_id ? w->in->request_id : NULL;
+
+    if (is_essential(w->method->method) || store_tx_removes(tx)) {
+        replica_hurry(replica);
+        replica_propose_essential(replica, tx, request_id, on_applied, w);
+    } else {
+        replica_propose(replica, tx, request_id, on_applied, w);
+    }
+}
+
 static void change_in_turn(struct control_work *w)
 {
     struct incoming *in = w->in;
@@ -279,8 +311,7 @@ static void change_in_turn(struct control_work *w)
     else if (store_tx_action_count(tx) == 0) /* nothing to write: answer as a read */
         raft_node_read(replica_raft(calls->replica), on_read_ready, w);
     else
-        replica_propose(calls->replica, tx, in->has_request_id ? in->request_id : NULL, on_applied,
-                        w);
+        propose(w, tx);
     store_tx_free(tx);
 }
 

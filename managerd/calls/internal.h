@@ -19,7 +19,7 @@ struct manager_survey {
     unsigned waiting;              /* calls */
     bool backup_known, disk_known; /* the last such call was answered */
     int64_t backup_ns;             /* only the manager that made a backup knows its time */
-    bool disk_full;
+    bool disk_full, has_reserve;
     char error[ERR_MESSAGE_BYTES_MAX];
 };
 

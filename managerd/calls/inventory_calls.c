@@ -35,6 +35,6 @@ void volume_inventory_call(struct incoming *in)
     else if (store_tx_action_count(tx) == 0)
         on_recorded(c, 0, &e);
     else
-        replica_propose(calls_of(in)->replica, tx, NULL, on_recorded, c);
+        replica_propose_essential(calls_of(in)->replica, tx, NULL, on_recorded, c);
     store_tx_free(tx);
 }

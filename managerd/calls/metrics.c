@@ -241,8 +241,11 @@ static void put_log(struct exposition *x, const struct raft_node_stats *stats)
     exposition_value(x, "skep_log_bytes", "Size of the Raft log's files.", s->bytes);
     exposition_value(x, "skep_log_segments", "Number of the Raft log's files.", s->segment_count);
     exposition_value(x, "skep_log_short_of_space",
-                     "1 while a full disk makes this manager refuse changes.",
+                     "1 while a full disk makes this manager refuse new work.",
                      stats->short_of_space);
+    exposition_value(x, "skep_log_reserve_bytes",
+                     "Space left in the Raft log for handling failures on a full disk.",
+                     s->reserve_bytes);
 }
 
 /* ---- the cluster ---- */

@@ -201,7 +201,7 @@ static void store_outbox(struct calls *calls, const Skep__Receiver *r, const str
 
     store_tx_update(tx, &record->base, r->meta->version, 0);
     calls->notify_store_ms = CORE_NEVER;
-    replica_propose(calls->replica, tx, NULL, on_stored, calls);
+    replica_propose_essential(calls->replica, tx, NULL, on_stored, calls);
     store_tx_free(tx);
 }
 

@@ -31,11 +31,13 @@ static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
         if (m->self) {
             m->answered = true;
             m->disk_full = stats.short_of_space;
+            m->has_reserve = stats.log.reserve_bytes > 0;
         } else if (replica_leading(calls->replica)) {
             const struct manager_survey *s = survey_manager(calls, i);
 
             m->answered = s->disk_known && s->backup_known;
             m->disk_full = s->disk_full;
+            m->has_reserve = s->has_reserve;
             m->error = s->error;
         }
     }
@@ -58,6 +60,7 @@ static void check(struct calls *calls, struct problems *problems)
 
     facts.manager_count = gather_managers(calls, managers);
     if (replica_leading(calls->replica)) {
+        raft_node_set_peers_short(replica_raft(calls->replica), problem_peers_are_short(&facts));
         health_gather(calls, &arena, &health);
         facts.load = dispatcher_load(replica_dispatcher(calls->replica));
     } else {

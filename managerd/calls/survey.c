@@ -48,6 +48,8 @@ static void on_metrics(void *ctx, int rc, const Skep__Response *response, const 
     if (metrics == NULL)
         return;
     s->disk_full = strstr(metrics->text, "\nskep_log_short_of_space 1\n") != NULL;
+    s->has_reserve = strstr(metrics->text, "\nskep_log_reserve_bytes ") != NULL &&
+                     strstr(metrics->text, "\nskep_log_reserve_bytes 0\n") == NULL;
     message_free(&metrics->base);
 }
 

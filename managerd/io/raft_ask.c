@@ -73,11 +73,12 @@ static void finish_proposal(struct raft_node *n, struct raft_done_call *c, int r
     finish(c, rc);
 }
 
-static int propose_check(const struct raft_node *n, size_t size, bool removal)
+static int propose_check(const struct raft_node *n, size_t size, bool essential)
 {
     if (n->failed)
         return -ERR_UNAVAILABLE;
-    if (n->space == WAL_SPACE_FULL || (n->space == WAL_SPACE_LOW && !removal) ||
+    if (n->space == WAL_SPACE_FULL ||
+        (!essential && (n->space == WAL_SPACE_LOW || raft_write_peers_short(n))) ||
         !raft_write_fits(n, n->proposals.bytes + size))
         return -ERR_NO_SPACE;
     if (size > RAFT_ENTRY_BYTES_MAX || size > wal_entry_bytes_max(n->disk->wal))
@@ -87,9 +88,9 @@ static int propose_check(const struct raft_node *n, size_t size, bool removal)
                : -ERR_BUSY;
 }
 
-static void propose(struct raft_node *n, struct raft_done_call *c, size_t size, bool removal)
+static void propose(struct raft_node *n, struct raft_done_call *c, size_t size, bool essential)
 {
-    int rc = propose_check(n, size, removal);
+    int rc = propose_check(n, size, essential);
 
     if (rc < 0) {
         refuse(n, c, rc);
@@ -118,8 +119,8 @@ void raft_node_propose(struct raft_node *n, uint64_t term, uint8_t *data, size_t
     propose(n, proposal_new(term, data, size, done, ctx), size, false);
 }
 
-void raft_node_propose_removal(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
-                               raft_done_fn *done, void *ctx)
+void raft_node_propose_essential(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
+                                 raft_done_fn *done, void *ctx)
 {
     propose(n, proposal_new(term, data, size, done, ctx), size, true);
 }

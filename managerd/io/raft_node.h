@@ -151,10 +151,12 @@ typedef void raft_done_fn(void *ctx, int rc, uint64_t index);
 /* Takes over data (malloc). term: the leadership it was computed under. done runs exactly once. */
 void raft_node_propose(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
                        raft_done_fn *done, void *ctx);
-/* Works like raft_node_propose() for removals, which free space: they are accepted even while the
- * disk is nearly full. */
-void raft_node_propose_removal(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
-                               raft_done_fn *done, void *ctx);
+/* Works like raft_node_propose(), but may use the reserve of a full disk. */
+void raft_node_propose_essential(struct raft_node *n, uint64_t term, uint8_t *data, size_t size,
+                                 raft_done_fn *done, void *ctx);
+/* Tells a leader whether every majority includes another member that is short of space. It then
+ * takes only essential proposals, to spare their reserves. This holds for the current term. */
+void raft_node_set_peers_short(struct raft_node *n, bool is_short);
 /* done with rc 0: the local state is at least as new as every write acknowledged before this call.
  * Works on leader and followers. */
 void raft_node_read(struct raft_node *n, raft_done_fn *done, void *ctx);
@@ -194,7 +196,7 @@ struct raft_node_stats {
     uint64_t proposals_failed; /* refused, replaced by another leader's, or of unknown end */
     size_t proposals_waiting;  /* now */
     uint64_t elections;        /* terms whose leader this member came to know */
-    bool short_of_space;       /* now: proposals are refused */
+    bool short_of_space;       /* now: at most essential proposals are accepted */
 };
 void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret);
 uint64_t raft_node_id(const struct raft_node *n);

@@ -228,6 +228,8 @@ struct raft_node {
     uint64_t queued_bytes; /* of the log, that writes since then will take */
     bool space_told;       /* the log says that it is short */
     uint64_t hand_over_ms; /* not before that, for the disk's sake */
+
+    uint64_t peers_short_term; /* raft_node_set_peers_short(); 0: they have room */
     struct loop_timer space_timer;
     struct loop_timer slow_timer; /* armed while writing */
     struct loop_timer idle_timer; /* armed after writing */
@@ -288,6 +290,7 @@ void raft_write_add(struct raft_node *n, const struct raft_effects *fx);
 void raft_write_taken(struct raft_node *n, uint64_t index, uint64_t term);
 void raft_write_member(struct raft_node *n);
 void raft_write_start(struct raft_node *n);
+bool raft_write_peers_short(const struct raft_node *n);
 void raft_write_submit(struct raft_node *n);
 void raft_write_free_all(struct raft_node *n);
 /* Returns an upper bound on the log bytes that these entries take. */

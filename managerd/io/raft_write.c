@@ -50,6 +50,24 @@ bool raft_write_fits(const struct raft_node *n, uint64_t bytes)
     return n->space == WAL_SPACE_OK || n->queued_bytes + bytes <= n->room;
 }
 
+static uint64_t current_term(const struct raft_node *n)
+{
+    struct raft_status status;
+
+    raft_node_status(n, &status);
+    return status.term;
+}
+
+void raft_node_set_peers_short(struct raft_node *n, bool is_short)
+{
+    n->peers_short_term = is_short ? current_term(n) : 0;
+}
+
+bool raft_write_peers_short(const struct raft_node *n)
+{
+    return n->peers_short_term != 0 && n->peers_short_term == current_term(n);
+}
+
 static void queue(struct raft_node *n, struct write *w)
 {
     w->log_bytes = raft_write_bytes(w->entries, w->entry_count);
@@ -244,12 +262,13 @@ static void watch_space(struct raft_node *n, const struct write_job *job)
     }
     if (job->shortage && !n->space_told)
         log_error("raft.space",
-                  "state=%s directory=%s next=\"proposals are refused until space returns\"",
+                  "state=%s directory=%s next=\"new work is refused until space returns\"",
                   job->space == WAL_SPACE_FULL ? "full" : "low", n->directory);
     n->space_told |= job->shortage;
     if (job->shortage || n->space != WAL_SPACE_OK)
         n->space = job->space;
-    if (job->shortage) /* else the whole cluster would refuse to write */
+    /* An election delays the handling of failures, so it must have a chance to help. */
+    if (job->shortage && (job->space == WAL_SPACE_FULL || !raft_write_peers_short(n)))
         hand_over(n, "full");
     if (!loop_timer_armed(&n->space_timer))
         loop_timer_set(n->o.loop, &n->space_timer, raft_node_now(n) + (wait ? SPACE_RETRY_MS : 0),

@@ -15,7 +15,7 @@ enum {
     /* Without a reserve, the last part of a segment belongs to hard states: 2 000 votes. */
     STATE_ROOM_SHARE = 4,
     STATE_ROOM_BYTES_MAX = 256 << 10,
-    FULL_EIGHTHS = 3, /* left of a segment without successor when the log calls itself full */
+    IN_FLIGHT_SHARE = 8,      /* the part before that is for entries that were already accepted */
     SMALL_SEGMENT_SHIFTS = 8, /* how often the first segment is halved to fit a full disk */
 };
 
@@ -446,12 +446,22 @@ static uint32_t entry_size(const struct raft_entry *entry)
     return entry->data != NULL ? entry->data->size : 0;
 }
 
+static uint64_t state_room_of(uint64_t bytes)
+{
+    return MIN(bytes / STATE_ROOM_SHARE, (uint64_t)STATE_ROOM_BYTES_MAX);
+}
+
 /* Bytes that must stay free in the active segment for hard states. */
 static uint64_t state_room(const struct wal *w)
 {
-    uint64_t bytes = w->segments[w->segment_count - 1].bytes;
+    return w->reserve.fd >= 0 ? 0 : state_room_of(w->segments[w->segment_count - 1].bytes);
+}
 
-    return w->reserve.fd >= 0 ? 0 : MIN(bytes / STATE_ROOM_SHARE, (uint64_t)STATE_ROOM_BYTES_MAX);
+uint64_t wal_reserve_left(uint64_t bytes, uint64_t end)
+{
+    uint64_t taken = end + bytes / IN_FLIGHT_SHARE + state_room_of(bytes);
+
+    return bytes > taken ? bytes - taken : 0;
 }
 
 bool wal_writable(const struct wal *w)
@@ -466,7 +476,7 @@ enum wal_space wal_space(const struct wal *w)
     if (w->reserve.fd >= 0)
         return WAL_SPACE_OK;
     uint64_t bytes = w->segments[w->segment_count - 1].bytes;
-    return w->end + bytes * FULL_EIGHTHS / 8 > bytes ? WAL_SPACE_FULL : WAL_SPACE_LOW;
+    return wal_reserve_left(bytes, w->end) == 0 ? WAL_SPACE_FULL : WAL_SPACE_LOW;
 }
 
 uint64_t wal_room(const struct wal *w)
@@ -682,6 +692,13 @@ int wal_begin(struct wal *w, struct err *e)
         rc = find_reserve(w, e);
     if (rc == 0 && w->reserve.fd < 0 && w->segment_count > 0) {
         rc = make_reserve(w, w->o.segment_bytes, e);
+        if (rc == -ERR_NO_SPACE && wal_can_resume(w)) {
+            if (e != NULL)
+                *e = (struct err){ 0 };
+            rc = wal_resume(w, e);
+            if (rc != -ERR_NO_SPACE)
+                return rc;
+        }
         if (rc == -ERR_NO_SPACE)
             rc = trim(w, &w->segments[w->segment_count - 1], WAL_TRIMMED, e);
     }
@@ -738,6 +755,10 @@ void wal_stats(const struct wal *w, struct wal_stats *ret_stats)
         s.bytes += w->o.segment_bytes;
     if (w->growing.fd >= 0)
         s.bytes += w->grown;
+    if (wal_space(w) == WAL_SPACE_OK)
+        s.reserve_bytes = wal_reserve_left(w->o.segment_bytes, FIRST_RECORD_END);
+    else if (wal_writable(w))
+        s.reserve_bytes = wal_reserve_left(w->segments[w->segment_count - 1].bytes, w->end);
     *ret_stats = s;
 }
 

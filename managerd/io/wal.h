@@ -3,7 +3,8 @@
  *
  *  - A segment is created full of zeros, sealed under a key of its own, and written by one process
  *    only: every open starts a new one, whose header says where the one before ends. That makes the
- *    repair of a torn tail one atomic step and keeps nonces unique.
+ *    repair of a torn tail one atomic step and keeps nonces unique. Only on a full disk does an
+ *    open continue the newest segment (wal_resume.c).
  *  - Group commit: wal_append() as often as wanted, then one wal_sync(). After it a durable mark
  *    tells later readers that what precedes it was promised.
  *  - One segment is kept in reserve. Without it (disk full) the rest of the present segment serves
@@ -56,8 +57,9 @@ enum { WAL_SYNC_TIMES = 13 };
 
 struct wal_stats {
     uint32_t segment_count;
-    uint64_t bytes;      /* on disk, reserve included */
-    uint64_t torn_bytes; /* dropped when it was opened */
+    uint64_t bytes;         /* on disk, reserve included */
+    uint64_t reserve_bytes; /* what essential proposals may still use on a full disk */
+    uint64_t torn_bytes;    /* dropped when it was opened */
     uint64_t sync_count;
     uint64_t sync_ns; /* all of them together */
     uint64_t sync_times[WAL_SYNC_TIMES];
@@ -111,7 +113,7 @@ size_t wal_entry_bytes_max(const struct wal *w);
 
 enum wal_space {
     WAL_SPACE_OK,
-    WAL_SPACE_LOW,  /* no reserve: take no new proposals, except those that free something */
+    WAL_SPACE_LOW,  /* the reserve is in use: take only essential proposals */
     WAL_SPACE_FULL, /* take no proposals at all: what is under way still finds room */
 };
 enum wal_space wal_space(const struct wal *w);

@@ -1,4 +1,4 @@
-/* Declares what wal.c (writing) and wal_open.c (verifying, replaying) share. Private to them. */
+/* Declares what wal.c (writing), wal_open.c (verifying, replaying) and wal_resume.c share. */
 #ifndef SKEP_MANAGERD_IO_WAL_INTERNAL_H
 #define SKEP_MANAGERD_IO_WAL_INTERNAL_H
 
@@ -56,6 +56,7 @@ struct wal {
     bool unused;
     uint64_t before_end;
     uint8_t before_tag[SEAL_TAG_BYTES];
+    struct wal_header loaded_header; /* of the newest segment that was found */
 
     struct wal_stats stats; /* without segment_count and bytes */
 };
@@ -76,5 +77,11 @@ const char *wal_check_reset(struct wal_checkpoint *c, uint64_t index, uint64_t t
 int wal_load(struct wal *w, const struct wal_replay *replay, struct err *e) MUST_CHECK;
 /* Removes segments that were left behind by a compaction that was cut short. */
 int wal_remove_leftovers(struct wal *w, struct err *e) MUST_CHECK;
+
+/* Returns what proposals may still use of a segment that has no successor and is written to end. */
+uint64_t wal_reserve_left(uint64_t bytes, uint64_t end);
+bool wal_can_resume(const struct wal *w);
+/* Makes the newest loaded segment the active one. After -ERR_NO_SPACE none is active. */
+int wal_resume(struct wal *w, struct err *e) MUST_CHECK;
 
 #endif

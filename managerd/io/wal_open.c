@@ -211,6 +211,7 @@ static int load_segment(struct load *l, const struct wal_header *h, const struct
         rc = check_size(w, h, bytes.size, &result, e);
     if (rc < 0)
         return rc;
+    w->loaded_header = *h;
     w->previous_end = result.end;
     memcpy(w->previous_tag, result.tag, SEAL_TAG_BYTES);
     w->stats.torn_bytes = result.torn_bytes;

@@ -67,7 +67,19 @@ void find_in_receiver(struct scan *s, const void *object)
                     "%s. Run 'ctl notify test %s'", r->error, r->name);
 }
 
-static bool lacks_room(const struct problem_facts *facts)
+static bool is_short_peer(const struct problem_manager *m)
+{
+    return m->disk_full && !m->self;
+}
+
+static bool is_exhausted(const struct problem_manager *m)
+{
+    return m->disk_full && !m->has_reserve;
+}
+
+/* Tells whether a commit needs one of the managers that is_full() selects. */
+static bool commit_needs(const struct problem_facts *facts,
+                         bool (*is_full)(const struct problem_manager *))
 {
     size_t voters = 0, working = 0;
     bool any_full = false;
@@ -75,13 +87,28 @@ static bool lacks_room(const struct problem_facts *facts)
     for (size_t i = 0; i < facts->manager_count; i++) {
         const struct problem_manager *m = &facts->managers[i];
 
-        if (m->self && m->disk_full)
+        if (m->self && is_full(m))
             return true;
-        any_full |= m->disk_full;
+        any_full |= is_full(m);
         voters += m->voter;
-        working += m->voter && !m->disk_full && !m->unreachable;
+        working += m->voter && !is_full(m) && !m->unreachable;
     }
     return any_full && working <= voters / 2;
+}
+
+bool problem_peers_are_short(const struct problem_facts *facts)
+{
+    return commit_needs(facts, is_short_peer);
+}
+
+static const char *effect_of_full_disk(const struct scan *s, const struct problem_manager *m)
+{
+    if (s->list.frozen || s->facts->no_leader != NULL)
+        return "Changes are refused, and lost tasks are not replaced";
+    if (m->self || problem_peers_are_short(s->facts))
+        return "New work is refused. Failures are still handled while the reserve lasts";
+    return m->has_reserve ? "This manager stores changes only while its reserve lasts"
+                          : "This manager cannot store changes";
 }
 
 void find_in_managers(struct scan *s, const void *object)
@@ -89,7 +116,7 @@ void find_in_managers(struct scan *s, const void *object)
     struct few silent = { 0 };
 
     (void)object;
-    s->list.frozen = lacks_room(s->facts);
+    s->list.frozen = commit_needs(s->facts, is_exhausted);
     for (size_t i = 0; i < s->facts->manager_count; i++) {
         const struct problem_manager *m = &s->facts->managers[i];
 
@@ -98,8 +125,7 @@ void find_in_managers(struct scan *s, const void *object)
         if (m->disk_full)
             scan_report(s, PROBLEM_MANAGER_DISK_FULL, "has no room for the cluster's state",
                         "%s. Free space on the disk of managerd's state directory",
-                        s->list.frozen ? "Changes are refused, and lost tasks are not replaced"
-                                       : "This manager cannot store changes");
+                        effect_of_full_disk(s, m));
         if (s->facts->no_leader != NULL)
             continue;
         if (m->unreachable && !node_is_down(store_node(s->store, m->node_id)))
@@ -128,7 +154,7 @@ void find_in_load(struct scan *s, const void *object)
                     "really gone, 'ctl node update --availability drain NODE' ends its wait",
                     load->down_count, load->down_count == 1 ? "" : "s",
                     (double)load->down_ms / 1000, load->silent_nodes);
-    if (load->overloaded && !lacks_room(s->facts))
+    if (load->overloaded && !commit_needs(s->facts, is_exhausted))
         scan_report(
             s, PROBLEM_LEADER_OVERLOADED, "has an overloaded leader",
             "Changes take longer, and failed hosts are noticed later. Check the processors, "

@@ -17,6 +17,7 @@ struct problem_manager {
     bool self, voter, unreachable;
     bool answered; /* if not, the following is what it said earlier */
     bool disk_full;
+    bool has_reserve;  /* it stores essential changes even on a full disk */
     const char *error; /* NULL or "": none */
 };
 
@@ -46,5 +47,7 @@ void problems_on_event(struct problems *p, const struct store_event *ev);
 void problems_check(struct problems *p, const struct problem_facts *facts);
 /* Tells whether the leader lacks the facts to see this problem, so that its absence is no end. */
 bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem *p);
+/* Tells whether every majority includes another manager whose disk is full. */
+bool problem_peers_are_short(const struct problem_facts *facts);
 
 #endif

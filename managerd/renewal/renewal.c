@@ -102,7 +102,7 @@ static void propose(struct renewal *r, const struct helper_credentials *got, con
     registry_store_renewal(&env, &result, tx);
     r->proposing = store_tx_action_count(tx) > 0;
     if (r->proposing)
-        replica_propose(r->replica, tx, NULL, on_stored, r);
+        replica_propose_essential(r->replica, tx, NULL, on_stored, r);
     store_tx_free(tx);
 }
 

@@ -17,6 +17,7 @@ struct core_slot {
     bool batch;              /* a series of big transactions is not fully committed yet */
     struct core_slot *holds; /* a core that contributed to tx and waits for the result */
     uint64_t wake_ms;
+    uint64_t proposed_ms;
     struct replica *replica;
 };
 
@@ -49,9 +50,10 @@ struct replica {
     uint64_t overloaded_ms; /* when replica_overloaded() was last true; 0: never */
 
     bool loading, leading;
-    bool cores_due;      /* a call gave a core something to do */
-    uint64_t term;       /* of this leadership */
-    uint64_t leadership; /* a random id of this leadership */
+    bool cores_due;          /* a call gave a core something to do */
+    uint64_t term;           /* of this leadership */
+    uint64_t leadership;     /* a random id of this leadership */
+    uint64_t hurry_until_ms; /* replica_hurry() */
     struct scheduler *scheduler;
     struct dispatcher *dispatcher;
     struct ca_policy *ca;
@@ -99,5 +101,10 @@ int raft_check_sender(const struct replica *replica, const char *node_id,
 /* Remembers the address that a manager sent with a Raft message. */
 void raft_learn_address(struct replica *replica, const struct incoming *in,
                         const struct raft_message *message);
+
+/* reserve.c */
+void reserve_on_event(struct replica *replica, const struct store_event *ev);
+/* Tells whether a core that is due has to wait, to save the reserve of a full disk. */
+bool reserve_delays(const struct replica *replica, const struct core_slot *slot);
 
 #endif

@@ -223,6 +223,7 @@ void leader_on_event(struct replica *replica, const struct store_event *ev)
     if (!replica->leading)
         return;
     leader_log_event(ev);
+    reserve_on_event(replica, ev);
     replica->events->on_leader_event(replica->ctx, ev);
     for (size_t i = 0; i < replica->core_count; i++) {
         replica->cores[i].ops->on_event(replica->cores[i].core, ev);
@@ -315,7 +316,8 @@ static void run_core(struct replica *replica, struct core_slot *slot)
     r->slot = slot;
     r->term = replica->term;
     slot->in_flight = true;
-    replica_propose(replica, slot->tx, NULL, on_core_result, r);
+    slot->proposed_ms = env.now_ms;
+    replica_propose_essential(replica, slot->tx, NULL, on_core_result, r);
 }
 
 static void on_checked(void *ctx, int rc, const struct err *e)
@@ -335,7 +337,7 @@ static void propose_check(struct replica *replica)
 
     replica->check_number = check.number;
     store_tx_check(tx, &check);
-    replica_propose(replica, tx, NULL, on_checked, NULL);
+    replica_propose_essential(replica, tx, NULL, on_checked, NULL);
     store_tx_free(tx);
 }
 
@@ -362,7 +364,7 @@ void replica_run(struct replica *replica)
     for (size_t i = 0; replica->leading && i < replica->core_count; i++) {
         struct core_slot *slot = &replica->cores[i];
 
-        if (!slot->in_flight && slot->wake_ms <= now)
+        if (!slot->in_flight && slot->wake_ms <= now && !reserve_delays(replica, slot))
             run_core(replica, slot);
     }
     if (replica->leading)

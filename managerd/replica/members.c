@@ -99,7 +99,7 @@ static void follow_roles(struct replica *replica, const struct roles_view *view)
     roles_fill(view, tx);
     if (store_tx_action_count(tx) > 0) {
         replica->member_tx_in_flight = true;
-        replica_propose(replica, tx, NULL, on_roles_applied, replica);
+        replica_propose_essential(replica, tx, NULL, on_roles_applied, replica);
     } else {
         replica->roles_version = version;
         replica->roles_index = view->config_index;

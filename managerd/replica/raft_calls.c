@@ -292,7 +292,7 @@ void replica_leave_call(struct replica *replica, struct incoming *in)
         spec.desired_role = SKEP__NODE_ROLE__ROLE_WORKER;
         node.spec = &spec;
         store_tx_update(tx, &node.base, old->meta->version, 0);
-        replica_propose(replica, tx, NULL, on_left, in);
+        replica_propose_essential(replica, tx, NULL, on_left, in);
     }
     store_tx_free(tx);
 }

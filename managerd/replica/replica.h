@@ -104,6 +104,12 @@ struct ca_policy *replica_ca(const struct replica *replica);
 typedef void replica_done_fn(void *ctx, int rc, const struct err *e);
 void replica_propose(struct replica *replica, struct store_tx *tx, const uint8_t *request_id,
                      replica_done_fn *done, void *ctx);
+/* Works like replica_propose() for what keeps existing services running. Such a transaction may use
+ * the reserve of a full disk, as any removal may. */
+void replica_propose_essential(struct replica *replica, struct store_tx *tx,
+                               const uint8_t *request_id, replica_done_fn *done, void *ctx);
+/* Lets the orchestrator work at full speed for a while, even if the reserve is low. */
+void replica_hurry(struct replica *replica);
 /* Makes tx fit for the cluster's feature level, or refuses it and names the managers that are too
  * old. */
 int replica_fit_level(const struct replica *replica, struct store_tx *tx, struct err *e) MUST_CHECK;

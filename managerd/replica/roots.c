@@ -22,6 +22,6 @@ void replica_note_roots(struct replica *replica, const char *node_id,
 
     ca_roots_fill(replica->store, node_id, held, tx);
     if (store_tx_action_count(tx) > 0)
-        replica_propose(replica, tx, NULL, on_roots_stored, replica);
+        replica_propose_essential(replica, tx, NULL, on_roots_stored, replica);
     store_tx_free(tx);
 }

@@ -147,10 +147,22 @@ struct proposal {
     struct err unfit; /* why the transaction exceeds the feature level; code 0: it was proposed */
 };
 
+static const char *explain_no_space(const struct replica *replica)
+{
+    struct raft_node_stats stats = { 0 };
+
+    if (replica->raft != NULL) /* NULL: Raft is being stopped */
+        raft_node_stats(replica->raft, &stats);
+    if (!stats.short_of_space)
+        return "the disks of too many other managers are full, or hang: see 'ctl status'";
+    if (stats.log.reserve_bytes == 0)
+        return "the leader's disk is full, and its reserve is used up: only reads still work";
+    return "the leader's disk is full: reads, removals, drains and failovers still work";
+}
+
 static void on_proposed(void *ctx, int rc, uint64_t index)
 {
     struct proposal *p = ctx;
-    struct raft_node_stats stats = { 0 };
     struct err e = { 0 };
 
     if (p->unfit.code != 0) {
@@ -159,16 +171,8 @@ static void on_proposed(void *ctx, int rc, uint64_t index)
     } else if (rc == 0) {
         rc = refusal_take(p->replica, index, &e);
     } else if (rc == -ERR_NO_SPACE) {
-        if (p->replica->raft != NULL) /* NULL: Raft is being stopped */
-            raft_node_stats(p->replica->raft, &stats);
-        (void)err_set(
-            &e, ERR_NO_SPACE,
-            stats.short_of_space
-                ? "the leader's disk is full: reads and removals still work; make space "
-                  "in %s, changes are accepted again by themselves"
-                : "the disks of too many other managers are full, or hang: reads still "
-                  "work; make space in their %s, changes are accepted again by themselves",
-            p->replica->state_dir);
+        (void)err_set(&e, ERR_NO_SPACE, "%s. Free space in %s; changes are then accepted again",
+                      explain_no_space(p->replica), p->replica->state_dir);
     }
     p->done(p->ctx, rc, &e);
     free(p);
@@ -183,23 +187,37 @@ static void refuse_unfit(struct replica *replica, struct proposal *p)
     raft_node_propose(replica->raft, 0, xmalloc(1), 0, on_proposed, p);
 }
 
-void replica_propose(struct replica *replica, struct store_tx *tx, const uint8_t *request_id,
-                     replica_done_fn *done, void *ctx)
+static void propose(const struct proposal *proposal, struct store_tx *tx, const uint8_t *request_id,
+                    bool essential)
 {
-    struct proposal *p = xcalloc(1, sizeof(*p));
+    struct proposal *p = xmemdup(proposal, sizeof(*proposal));
+    struct replica *replica = p->replica;
     uint8_t *data;
     size_t size;
 
-    p->replica = replica;
-    p->done = done;
-    p->ctx = ctx;
     if (store_tx_fit(tx, level_of_cluster(replica->store), &p->unfit) < 0) {
         refuse_unfit(replica, p);
         return;
     }
     store_tx_pack(tx, clock_wall_ns(), request_id, &data, &size);
-    if (store_tx_removes(tx)) /* removals are accepted even when the disk is nearly full */
-        raft_node_propose_removal(replica->raft, replica->term, data, size, on_proposed, p);
+    if (essential)
+        raft_node_propose_essential(replica->raft, replica->term, data, size, on_proposed, p);
     else
         raft_node_propose(replica->raft, replica->term, data, size, on_proposed, p);
+}
+
+void replica_propose(struct replica *replica, struct store_tx *tx, const uint8_t *request_id,
+                     replica_done_fn *done, void *ctx)
+{
+    struct proposal p = { .replica = replica, .done = done, .ctx = ctx };
+
+    propose(&p, tx, request_id, store_tx_removes(tx));
+}
+
+void replica_propose_essential(struct replica *replica, struct store_tx *tx,
+                               const uint8_t *request_id, replica_done_fn *done, void *ctx)
+{
+    struct proposal p = { .replica = replica, .done = done, .ctx = ctx };
+
+    propose(&p, tx, request_id, true);
 }

@@ -58,13 +58,27 @@ lab exec m1 sh -c "mv $raft /var/tmp/raft && mkdir -m 700 $raft && mount -t tmpf
 lab start m1 managerd
 eventually 60 "the manager leads on a small disk" lab exec m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11
 eventually 60 "and is healthy" ctl status
+make_service lasting --restart-delay 1s busybox sleep 600
+eventually 60 "a service works there" gives 0 "^lasting works" service why lasting
 # The log has room of its own, which the configs use up.
 lab exec m1 sh -c "cat /dev/zero >$raft/.fill; for i in \$(seq 120); do
     head -c 450000 /dev/urandom | ctl config create c\$i - || break; done" >/dev/null 2>&1
 eventually 60 "a manager's full disk" listed m1 manager-disk-full
+check "status says that the reserve is in use" gives 2 "Failures are still handled" status
+says_not "so nothing is frozen" frozen ctl info
+refuses "an update" "disk is full: .*drains" ctl service scale -d lasting=2
+check "a container crashes" lab docker m1 kill "$(lab docker m1 ps -q --filter name=lasting)"
+replaced() { ctl service ps lasting --format '{{.CurrentState}}' | xargs | grep 'Running.*Failed'; }
+eventually 60 "and its task is replaced" replaced
+# Updates of nodes may use the reserve, so large ones use it up.
+lab exec m1 sh -c "ctl node update \$(seq -f '--label-add l%g=' 30 | sed \"s/\$/\$(printf %04000d 0)/\") m1 &&
+    for i in \$(seq 300); do ctl node update --label-add l1=\$i m1 || break; done" 2>&1 | tail -n 1
+says "the reserve is used up" "^skep_log_reserve_bytes 0" ctl metrics
+refuses "even a removal" "reserve is used up" ctl config rm c1
 check "status says that the state is frozen" gives 2 "state is frozen" status
 says "so does info" "WARNING: .*frozen" ctl info
 check "and why" gives 3 frozen service why once
 lab exec m1 rm $raft/.fill
 eventually 60 "with room the cluster is healthy again" ctl status
+says "and has a new reserve" "^skep_log_reserve_bytes [1-9]" ctl metrics
 finish

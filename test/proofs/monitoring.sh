@@ -186,6 +186,10 @@ silent SkepManagerDiskFull
 check "m3's disk is too small" small_disk m3
 fires SkepManagerDiskFull m3
 eventually 60 "the leader lists it too" has_data 'skep_problem{code="manager-disk-full",name="m3"}'
+silent SkepManagerReserveUsedUp
+check "changes use up its reserve" lab exec m1 sh -c "for i in \$(seq 34); do
+    head -c 450000 /dev/urandom | ctl config create filler\$i - || exit; done"
+fires SkepManagerReserveUsedUp m3
 silent SkepManagerUnreachable
 check "m3's manager dies" lab kill m3 managerd
 fires SkepManagerUnreachable m3

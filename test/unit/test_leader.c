@@ -1,6 +1,8 @@
 /* A manager's replica on a real Raft node of its own: how it begins to lead a large cluster, and
  * how it limits the work that it gives to agents. */
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/inbox.h"
 #include "managerd/allocator/allocator.h"
@@ -17,6 +19,13 @@ static struct inbox *inbox;
 static struct replica *replica;
 static char *base, *directory;
 static int leaderships;
+static _Atomic bool disk_full;
+
+static int on_disk_call(void *ctx, const struct disk_call *call, uint64_t *write_size)
+{
+    (void)ctx, (void)write_size;
+    return disk_full && call->op == DISK_ALLOCATE ? ENOSPC : 0;
+}
 
 static void ignore(void *ctx)
 {
@@ -61,7 +70,7 @@ static void commit(void)
 {
     bool done = false;
 
-    replica_propose(replica, f.tx, NULL, on_committed, &done);
+    replica_propose_essential(replica, f.tx, NULL, on_committed, &done);
     store_tx_clear(f.tx);
     while (!done)
         iterate();
@@ -84,6 +93,7 @@ static void start_raft(void)
                                          .cluster_id = id_from_prng(&f.prng),
                                          .node_id = id_from_prng(&f.prng),
                                          .address = "127.0.0.1:2377",
+                                         .disk_hook = on_disk_call,
                                          .fsm = &replica_fsm,
                                          .transport = &no_peers,
                                          .events = &events,
@@ -120,6 +130,7 @@ static void setup(void)
     loop_set_before_sleep(loop, run_cores, NULL);
     leaderships = 0;
     unread_ms = 0;
+    disk_full = false;
     start_raft();
     while (!replica_leading(replica))
         iterate();
@@ -216,4 +227,47 @@ TEST(agents_that_never_report_only_slow_new_tasks_down)
     while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 105)
         iterate();
     ck_assert_uint_eq(store_service_task_count(replica->store, "db"), 5);
+}
+
+/* Fills the disk, and then the log until less than left_bytes of the reserve remain. */
+static void use_reserve(uint64_t left_bytes)
+{
+    static char padding[200 * 1000];
+    struct raft_node_stats stats;
+
+    memset(padding, 'x', sizeof(padding) - 1);
+    disk_full = true;
+    do {
+        Skep__Node node = *store_node(replica->store, "n1");
+        Skep__NodeStatus status = *node.status;
+
+        status.message = padding;
+        node.status = &status;
+        store_tx_update(f.tx, &node.base, node.meta->version, 0);
+        commit();
+        raft_node_stats(replica_raft(replica), &stats);
+    } while (!stats.short_of_space || stats.log.reserve_bytes >= left_bytes);
+}
+
+TEST(a_low_reserve_is_saved_for_changes_of_nodes)
+{
+    struct core_slot *orchestrator = &replica->cores[0];
+
+    use_reserve(WAL_SEGMENT_BYTES);
+    replica->hurry_until_ms = 0;
+    create_service(1);
+    while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 1)
+        iterate();
+    ck_assert(!reserve_delays(replica, orchestrator));
+    use_reserve(WAL_SEGMENT_BYTES / 2);
+    store_tx_create(f.tx, &fixture_service(&f, "db", "db", 1)->base);
+    commit();
+    for (int i = 0; i < 20; i++)
+        iterate();
+    ck_assert_uint_eq(store_service_task_count(replica->store, "db"), 0);
+    store_tx_create(f.tx, &fixture_node(&f, "n2", "n2")->base);
+    commit();
+    ck_assert(!reserve_delays(replica, orchestrator));
+    while (store_service_task_count(replica->store, "db") == 0)
+        iterate();
 }

@@ -50,18 +50,20 @@ static const struct row {
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
     struct dispatcher_load load;
-    unsigned full, unreachable, silent; /* a bit per manager */
-    bool frozen;
+    unsigned full, reserve, unreachable, silent; /* a bit per manager */
+    bool frozen, peers_short;
 } rows[] = {
     { .open = "" },
     { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true,
       .unchecked = "without a leader" },
     { "manager-disk-full:m1!", .full = 1, .frozen = true },
     { "manager-disk-full:m2!", .full = 2 },
-    { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4,
-      .frozen = true },
     { "many-nodes-silent:default!", .load = { .silent_nodes = 3 } },
     { "leader-overloaded:default", .load = { .overloaded = true } },
+    { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4, .frozen = true,
+      .peers_short = true },
+    { "manager-disk-full:m1!", .full = 1, .reserve = 1 },
+    { "manager-disk-full:m2! manager-disk-full:m3!", .full = 6, .reserve = 2, .peers_short = true },
     { "manager-impaired:m2!", .manager_error = "other data" },
     { "", .silent = 6, .unchecked = "m2 and m3." },
     { "", .health = "nodes[1].tasks_checked=false", .unchecked = "0.4.0: m2." },
@@ -247,11 +249,13 @@ static void build(const struct row *r)
                                                 .voter = true,
                                                 .unreachable = (r->unreachable >> i & 1) != 0,
                                                 .answered = (r->silent >> i & 1) == 0,
+                                                .has_reserve = (r->reserve >> i & 1) != 0,
                                                 .disk_full = (r->full >> i & 1) != 0 };
     }
     managers[1].error = r->manager_error;
     facts.manager_count = ARRAY_LEN(managers);
     facts.load = r->load;
+    ck_assert_int_eq(problem_peers_are_short(&facts), r->peers_short);
     facts.no_leader = r->no_leader;
     with(&health, r->health);
     add(with(&network, "id=net spec.annotations.name=back"), r->network);

@@ -238,7 +238,7 @@ TEST(full_disk_refuses_and_recovers)
     struct raft_status s;
     raft_node_status(c.nodes[0].node, &s);
     result = CLUSTER_RESULT_OPEN;
-    raft_node_propose_removal(c.nodes[0].node, s.term, xcalloc(1, 50), 50, on_read, &result);
+    raft_node_propose_essential(c.nodes[0].node, s.term, xcalloc(1, 50), 50, on_read, &result);
     ck_assert(cluster_run(&c, result_known, &result, 5000));
     ck_assert_int_eq(result, 0);
 
@@ -349,6 +349,35 @@ TEST(a_leader_whose_disk_is_full_hands_over)
     ck_assert_int_ne(result, 0);
     ck_assert(cluster_run(&c, has_another_leader, &old, 5000));
     ck_assert(cluster_write(&c, 1000, 5));
+    cluster_deinit(&c);
+}
+
+TEST(a_leader_spares_the_reserves_of_its_peers_and_stays)
+{
+    struct raft_status s;
+    int result;
+
+    cluster_init(&c, 3, tmpdir_new());
+    c.options.segment_bytes = 16384;
+    for (size_t i = 0; i < 3; i++)
+        c.nodes[i].crash = crash_disk_new();
+    ck_assert(cluster_form(&c));
+    size_t leader = cluster_leader(&c);
+    struct raft_node *n = c.nodes[leader].node;
+
+    raft_node_status(n, &s);
+    raft_node_set_peers_short(n, true);
+    cluster_propose(&c, leader, 1, &result);
+    ck_assert(cluster_run(&c, result_known, &result, 5000));
+    ck_assert_int_eq(result, -ERR_NO_SPACE);
+    crash_disk_fail_op(c.nodes[leader].crash, DISK_ALLOCATE, 1, ENOSPC, true);
+    while (n->space == WAL_SPACE_OK) {
+        result = CLUSTER_RESULT_OPEN;
+        raft_node_propose_essential(n, s.term, xcalloc(1, 1000), 1000, on_read, &result);
+        ck_assert(cluster_run(&c, result_known, &result, 5000));
+        ck_assert_int_eq(result, 0);
+    }
+    ck_assert_uint_eq(n->hand_over_ms, 0);
     cluster_deinit(&c);
 }
 

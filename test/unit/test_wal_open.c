@@ -174,3 +174,89 @@ TEST(failed_starts_leave_no_gap)
         wal_model_deinit(&m);
     }
 }
+
+/* Restarts on a disk where another process takes every byte that is freed. */
+static void restart_on_full_disk(struct wal_model *m, unsigned n)
+{
+    wal_model_close(m);
+    crash_disk_fail(m->crash, 0, 0, false, 0);
+    crash_disk_limit_allocation(m->crash, 1);
+    expect_recovery(m, "full disk, call", n);
+    ck_assert_int_eq(wal_space(m->wal), WAL_SPACE_LOW);
+}
+
+static int append_and_sync(struct wal_model *m, size_t count)
+{
+    int rc = wal_model_append(m, m->now.sum.last_index + 1, count, 1);
+
+    return rc == 0 ? wal_model_sync(m) : rc;
+}
+
+/* The power goes at each call of a start and its writes, three times in a row. */
+TEST_LOOP(the_reserve_survives_power_cuts, 0, FEW_OR_ALL(4, 16))
+{
+    static struct wal_model m;
+    bool reached = true;
+    struct prng cut;
+
+    prng_init(&cut, (uint64_t)_i);
+    for (unsigned n = 1; reached; n++) {
+        wal_model_init(&m, 16 * SEGMENT, true);
+        expect_recovery(&m, "first start", n);
+        ck_assert_int_eq(append_and_sync(&m, 3), 0);
+        restart_on_full_disk(&m, n);
+        for (unsigned round = 0; round < 3; round++) {
+            wal_model_close(&m);
+            crash_disk_limit_allocation(m.crash, 1);
+            crash_disk_fail(m.crash, round == 1 ? (unsigned)prng_range(&cut, 1, n) : n, EIO, true,
+                            128);
+            if (wal_model_open(&m, NULL) == 0) {
+                ck_assert_pstr_eq(wal_model_check(&m), NULL);
+                (void)append_and_sync(&m, 20);
+            }
+            reached = crash_disk_failed(m.crash);
+            wal_model_close(&m);
+            crash_disk_power_cut(m.crash, m.dir, &cut, _i % 2 == 0);
+        }
+        restart_on_full_disk(&m, n);
+        ck_assert_int_eq(append_and_sync(&m, 1), 0);
+        restart_on_full_disk(&m, n);
+        struct wal_stats stats;
+
+        wal_stats(m.wal, &stats);
+        ck_assert_uint_eq(stats.torn_bytes, 0);
+        crash_disk_limit_allocation(m.crash, 0);
+        ck_assert_int_eq(wal_roll(m.wal, NULL), 0);
+        wal_model_close(&m);
+        expect_recovery(&m, "with space, call", n);
+        wal_model_deinit(&m);
+    }
+}
+
+TEST(a_continued_segment_repeats_no_nonce)
+{
+    static struct wal_model m;
+    uint64_t nonces[64];
+    size_t count = 0;
+    struct disk_bytes file;
+    struct wal_record r;
+
+    wal_model_init(&m, 4 * SEGMENT, true);
+    expect_recovery(&m, "first start", 0);
+    for (unsigned i = 0; i < 4; i++) {
+        ck_assert_int_eq(append_and_sync(&m, 2), 0);
+        restart_on_full_disk(&m, i);
+    }
+    ck_assert_int_eq(disk_read_whole(m.disk, "wal-0000000000000002", m.segment_bytes, &file, NULL),
+                     0);
+    for (size_t at = WAL_HEADER_BYTES; wal_record_intact(file.mem + at, file.size - at, &r);
+         at += wal_record_bytes(r.size)) {
+        for (size_t i = 0; i < count; i++)
+            ck_assert_uint_ne(nonces[i], r.nonce);
+        ck_assert_uint_lt(count, ARRAY_LEN(nonces));
+        nonces[count++] = r.nonce;
+    }
+    ck_assert_uint_gt(count, 10);
+    free(file.mem);
+    wal_model_deinit(&m);
+}
