@@ -2,7 +2,12 @@
 
 #include "managerd/dispatcher/internal.h"
 
-enum { OVERLOAD_WINDOW_MS = 30000 };
+enum {
+    OVERLOAD_WINDOW_MS = 30000,
+    /* Anybody can start handshakes, so their wait must not delay failure detection without limit.
+     */
+    HANDSHAKE_WAIT_MS_MAX = 5000,
+};
 
 static uint64_t waited_ms(const struct report_queue *q, uint64_t now_ms)
 {
@@ -15,9 +20,10 @@ const struct lag *dispatcher_note_lag(struct dispatcher *d, const struct core_en
         return NULL;
     uint64_t unstored_ms =
         MAX(waited_ms(&d->flying, env->now_ms), waited_ms(&d->waiting, env->now_ms));
+    uint64_t handshake_ms = MIN(env->handshake_wait_ms, (uint64_t)HANDSHAKE_WAIT_MS_MAX);
 
     lag_note(&d->input_lag, env->now_ms, env->unread_ms);
-    lag_note(&d->connect_lag, env->now_ms, env->unread_ms + env->handshake_wait_ms);
+    lag_note(&d->connect_lag, env->now_ms, env->unread_ms + handshake_ms);
     lag_note(&d->report_lag, env->now_ms, env->unread_ms + unstored_ms);
     return &d->report_lag;
 }

@@ -109,9 +109,9 @@ TEST_LOOP(waiting_for_the_leader_is_not_silence, 0, 4)
     if (_i >= 2)
         elect();
     *lag_ms = 20000;
-    run_for(90000);
+    run_for(60000);
     ck_assert(dispatcher_load(r.d).overloaded);
-    ck_assert_uint_eq(dispatcher_load(r.d).lag_ms, 20000);
+    ck_assert_uint_eq(dispatcher_load(r.d).lag_ms, _i % 2 == 0 ? 20000 : 5000);
     for (; *lag_ms > 0; *lag_ms -= 500)
         run_for(STEP_MS);
     run_for(3000);
@@ -121,11 +121,22 @@ TEST_LOOP(waiting_for_the_leader_is_not_silence, 0, 4)
     ck_assert(!dispatcher_load(r.d).overloaded);
 }
 
-TEST(a_dead_host_is_down_under_permanent_lag)
+TEST_LOOP(a_dead_host_is_down_under_permanent_lag, 0, 2)
 {
     silence(1);
     r.core.unread_ms = 5000;
-    run_for(165000);
+    r.core.host_silent_ms = _i == 0 ? without_power : NULL;
+    run_for(_i == 0 ? 56000 : 156000);
+    ck_assert_uint_eq(count_of(DOWN), 1);
+}
+
+TEST_LOOP(a_flood_of_handshakes_hides_a_dead_agent_for_a_limited_time, 0, 2)
+{
+    silence(1);
+    if (_i == 1)
+        elect();
+    r.core.handshake_wait_ms = 3600000;
+    run_for(156000);
     ck_assert_uint_eq(count_of(DOWN), 1);
 }
 
