@@ -7,9 +7,9 @@
 #include "common/model/node.h"
 #include "common/model/volume_mark.h"
 #include "managerd/backups/internal.h"
+#include "managerd/store/lag.h"
 #include "managerd/store/restores.h"
 #include "managerd/store/volume_use.h"
-#include "managerd/store/lag.h"
 
 #define PATIENCE_NS (BACKUP_PATIENCE_MS * TEXT_NS_PER_MS)
 

@@ -8,6 +8,7 @@
 
 #include "common/model/level.h"
 #include "common/message.h"
+#include "managerd/store/lag.h"
 #include "managerd/volumes/plan.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_accidents.h"
@@ -57,6 +58,20 @@ static inline void run_ms(uint64_t ms)
 
     if (broken[0] != '\0')
         ck_abort_msg("seed %" PRIu64 " at %" PRIu64 " ms: %s", seed, w->now_ms, broken);
+}
+
+/* Runs under a leader that stores reports behind_ms late. */
+static inline void run_behind(uint64_t seconds, uint64_t behind_ms)
+{
+    static struct lag lag;
+
+    if (w->lag == NULL)
+        lag_init(&lag, w->now_ms);
+    w->lag = &lag;
+    for (uint64_t i = 0; i < seconds; i++) {
+        run_ms(1000);
+        lag_note(&lag, w->now_ms, behind_ms);
+    }
 }
 
 static inline void settle(uint64_t ms)

@@ -377,6 +377,17 @@ TEST_LOOP(an_unusable_node_fails_only_its_own_items, 0, 4)
     ck_assert_uint_eq(snapshots("data"), 0);
 }
 
+TEST_LOOP(a_late_leader_waits_longer_for_a_node, 0, 2)
+{
+    hang_at(_i == 0 ? OF(UPLOAD) : OF(PREPARE));
+    lose("n0");
+    b.hanging = 0;
+    run_behind(150, 10000);
+    ck_assert_ptr_nonnull(sim_backups_open(&b));
+    run_behind(120, 0);
+    contains(finish(), "n0 is down");
+}
+
 TEST(a_group_is_repeated_and_fails_as_a_whole)
 {
     create("web", DATA "files");

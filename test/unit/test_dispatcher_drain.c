@@ -209,6 +209,19 @@ TEST(told_after_the_time_limit)
     teardown(w);
 }
 
+TEST(the_time_limit_leaves_out_the_leaders_lateness)
+{
+    struct world *w = setup();
+
+    w->r.core.unread_ms = 5000;
+    dispatcher_rig_task_desired(&w->r, "web1", STATE(SHUTDOWN));
+    run_for(w, 10000);
+    ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), RUNNING);
+    run_for(w, 20000);
+    ck_assert_int_eq(dispatcher_rig_told(w->n1, "web1"), SHUTDOWN);
+    teardown(w);
+}
+
 /* More stop at once than sessions can be listed for. */
 TEST(too_many_wait_their_time)
 {

@@ -58,6 +58,9 @@ bool pass_overdue(struct pass *p, int64_t since_ns, int64_t wait_ns);
 /* Works like pass_overdue() for work that other components do meanwhile: finding a node, stopping a
  * task. That work needs a leader, so only the time of this leadership counts. */
 bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns);
+/* Tells whether more than limit_ns lie between the times at which two reports were stored. The
+ * leader's own lateness does not count. */
+bool pass_lasted(const struct pass *p, int64_t from_ns, int64_t to_ns, int64_t limit_ns);
 /* True once this leadership has lasted wait_ns, or if at_ns lies before it. */
 bool pass_led_for(struct pass *p, int64_t at_ns, int64_t wait_ns);
 void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired);

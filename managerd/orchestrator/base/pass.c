@@ -60,6 +60,20 @@ bool pass_waited(struct pass *p, int64_t since_ns, int64_t wait_ns)
     return elapsed(p, p->env->lag, MAX(local_ms(p, since_ns), (int64_t)p->o->start_ms), wait_ns);
 }
 
+bool pass_lasted(const struct pass *p, int64_t from_ns, int64_t to_ns, int64_t limit_ns)
+{
+    const struct lag *lag = p->env->lag;
+    int64_t span_ns = to_ns - from_ns;
+
+    if (lag == NULL || span_ns <= limit_ns)
+        return span_ns > limit_ns;
+    int64_t to_ms = local_ms(p, to_ns);
+    uint64_t counted_ms =
+        lag_counted_ms(lag, to_ms - span_ns / NS_PER_MS) - lag_counted_ms(lag, to_ms);
+
+    return (int64_t)counted_ms >= limit_ns / NS_PER_MS;
+}
+
 bool pass_led_for(struct pass *p, int64_t at_ns, int64_t wait_ns)
 {
     int64_t start_ms = (int64_t)p->o->start_ms;

@@ -12,12 +12,14 @@
 
 #define UNPLACED_NS ((int64_t)ORCHESTRATOR_UNPLACED_MS * 1000000)
 
-static bool ended_early(const struct rollout *r, const Skep__Task *t)
+static bool ended_early(const struct pass *p, const struct rollout *r, const Skep__Task *t)
 {
     int64_t ran_ns = t->status->applied_at - t->running_at; /* negative: the clock went back */
 
     return task_ended_itself(t) &&
-           (t->running_at == 0 || (ran_ns >= 0 && ran_ns <= r->config->monitor));
+           (t->running_at == 0 ||
+            (ran_ns >= 0 &&
+             !pass_lasted(p, t->running_at, t->status->applied_at, r->config->monitor)));
 }
 
 /* A task that is only reported as unhealthy fails an update as one that is stopped for it would. A
@@ -25,16 +27,17 @@ static bool ended_early(const struct rollout *r, const Skep__Task *t)
 static bool sickened_early(const struct pass *p, const struct rollout *r, const Skep__Task *t)
 {
     return t->status->unhealthy &&
-           (t->running_at == 0 || t->unready_at - t->running_at <= r->config->monitor) &&
+           (t->running_at == 0 ||
+            !pass_lasted(p, t->running_at, t->unready_at, r->config->monitor)) &&
            !dependency_must_complete(p);
 }
 
 /* Tells whether t ended by itself after the monitor period. Stopped tasks do not count: the time at
  * which they stopped is unknown, e.g. when their node was cut off. */
-static bool ended_late(const struct rollout *r, const Skep__Task *t)
+static bool ended_late(const struct pass *p, const struct rollout *r, const Skep__Task *t)
 {
     return task_ended_itself(t) && t->running_at != 0 &&
-           t->status->applied_at - t->running_at > r->config->monitor;
+           pass_lasted(p, t->running_at, t->status->applied_at, r->config->monitor);
 }
 
 /* Tells whether t has waited too long for a node. Allows time for the old task to release its
@@ -83,7 +86,7 @@ static bool has_version(struct pass *p, const struct slot *s)
 static bool has_stood(struct pass *p, const struct rollout *r, const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
-        if (service_task_in_update(p, s->tasks[i]) && ended_late(r, s->tasks[i]))
+        if (service_task_in_update(p, s->tasks[i]) && ended_late(p, r, s->tasks[i]))
             return true;
     }
     return false;
@@ -99,7 +102,7 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
         bool done = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
                     service_may_exit(p->service->spec);
 
-        if (service_task_in_update(p, t) && !done && ended_early(r, t) &&
+        if (service_task_in_update(p, t) && !done && ended_early(p, r, t) &&
             (r->whole || (updated != NULL && t->attempt >= updated->attempt)))
             failure = t;
     }
@@ -121,7 +124,7 @@ static bool stood_test(struct pass *p, const struct rollout *r, const struct slo
     const Skep__Task *up = s->clean;
 
     if (up != NULL && up->running_at != 0 && !up->status->unready &&
-        pass_elapsed(p, up->running_at, r->config->monitor))
+        pass_overdue(p, up->running_at, r->config->monitor))
         return true;
     if (has_stood(p, r, s))
         return true;

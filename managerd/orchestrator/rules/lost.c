@@ -4,6 +4,7 @@
 #include "common/model/reason.h"
 #include "common/model/task_lease.h"
 #include "managerd/orchestrator/rules/rules.h"
+#include "managerd/store/lag.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
 
@@ -74,12 +75,15 @@ bool lost_lease_runs(struct pass *p, const Skep__Task *t)
     /* The managers gave this state to the task of a removed node; its agent may not know yet. */
     if (t->status->state == SKEP__TASK_STATE__TASK_ORPHANED)
         return node == NULL &&
-               !pass_elapsed(p, t->status->applied_at, (int64_t)wait_ms * NS_PER_MS);
+               !pass_overdue(p, t->status->applied_at, (int64_t)wait_ms * NS_PER_MS);
     if (task_has_ended(t))
         return false;
     if (node == NULL || node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
         return true;
-    uint64_t due_ms = nodes_down_since_ms(p->o, node->id, p->env->now_ms) + wait_ms;
+    /* now_ms stands still during a loop iteration, so a leader that stalled in one may have renewed
+     * the lease long after down_ms. The stall must not count. */
+    uint64_t down_ms = nodes_down_since_ms(p->o, node->id, p->env->now_ms);
+    uint64_t due_ms = lag_due_ms(p->env->lag, (int64_t)down_ms, wait_ms, p->env->now_ms);
 
     if (p->env->now_ms >= due_ms)
         return false;
