@@ -13,6 +13,7 @@
 
 enum {
     LOST_RETRIES = 3,
+    POSITIONS_KEPT_MIN = 256,
     RETRY_MS = 500,
     RETRY_MS_MAX = 2000,
     RENEW_MS = 5000, /* the leader closes a subscription after 30 s without a call */
@@ -31,9 +32,11 @@ struct log_reader {
     char *id;          /* of the subscription; NULL: it has to be opened again */
     uint64_t received; /* lines of this subscription */
     struct arena arena, scratch;
-    struct map positions;
-    int64_t last_ns; /* time of the newest line; 0: none yet */
-    int failures;    /* calls that failed in a row */
+    struct map positions; /* allocated in arena */
+    size_t kept;          /* positions that were left when old ones were last dropped */
+    int64_t since_ns;     /* where this subscription begins */
+    int64_t last_ns;      /* time of the newest line; 0: none yet */
+    int failures;         /* calls that failed in a row */
     uint64_t failed_ms;
     struct err missing;
     Skep__LogsReadResponse nothing;
@@ -100,6 +103,7 @@ static int subscribe(struct log_reader *r, const Skep__LogsOpenRequest *body, st
     if (rc == 0)
         r->id = xstrdup(((const Skep__LogsOpenResponse *)m)->subscription_id);
     r->received = 0;
+    r->since_ns = body->since;
     return rc;
 }
 
@@ -158,6 +162,38 @@ void log_reader_free(struct log_reader *r)
 static bool is_of_task(const void *value, const void *key)
 {
     return strcmp(((const struct position *)value)->task_id, key) == 0;
+}
+
+/* Tells whether this subscription or a later one can bring the task's last line again. */
+static bool may_repeat(const struct log_reader *r, const struct position *p)
+{
+    if (p->resumed_ns != 0 && p->resumed_ns >= r->since_ns)
+        return true;
+    return r->last_ns <= r->o.now_ns || p->shown_ns >= r->last_ns - OVERLAP_NS;
+}
+
+/* A service may get new tasks for as long as it is followed. */
+static void drop_old_positions(struct log_reader *r)
+{
+    struct arena arena = { 0 };
+    struct map positions = { 0 };
+    const struct position *p;
+    size_t at = 0;
+
+    while ((p = map_each(&r->positions, &at)) != NULL) {
+        if (!may_repeat(r, p))
+            continue;
+        struct position *copy = ARENA_NEW(&arena, struct position);
+
+        *copy = *p;
+        copy->task_id = arena_strdup(&arena, p->task_id);
+        map_add(&positions, hash_str(p->task_id, 0), copy);
+    }
+    map_deinit(&r->positions);
+    arena_deinit(&r->arena);
+    r->positions = positions;
+    r->arena = arena;
+    r->kept = positions.count;
 }
 
 /* Returns false for a line that was shown before the subscription was opened again. */
@@ -219,6 +255,8 @@ static int read_lines(struct log_reader *r, const Skep__LogsReadResponse **ret, 
             answer->messages[kept++] = answer->messages[i];
     }
     answer->n_messages = kept;
+    if (r->positions.count > 2 * r->kept + POSITIONS_KEPT_MIN)
+        drop_old_positions(r);
     r->failures = 0;
     *ret = answer;
     return 0;

@@ -95,6 +95,40 @@ TEST(following_survives_the_leader)
     fake_deinit(&k);
 }
 
+/* The fake repeats a line that was not asked for, which shows whether its task is remembered. */
+TEST_LOOP(following_forgets_tasks_whose_lines_cannot_repeat, 0, 2)
+{
+    enum { TASKS = 300 };
+    static char ids[TASKS][16];
+    static Skep__LogMessage lines[TASKS], *all[TASKS];
+    const bool history = _i == 1; /* all of which is asked for again */
+    struct fake k = { 0 };
+    Skep__LogsReadResponse before = SKEP__LOGS_READ_RESPONSE__INIT, after = before;
+    Skep__LogMessage *again[] = { &lines[0], &lines[TASKS - 11] };
+
+    fake_fill(&k);
+    for (int i = 0; i < TASKS; i++) {
+        (void)snprintf(ids[i], sizeof(ids[i]), "%d", i);
+        skep__log_message__init(&lines[i]);
+        lines[i].task_id = ids[i];
+        lines[i].timestamp = FAKE_NOW_NS + (history ? i - TASKS : i) * INT64_C(1000000000);
+        lines[i].data = (ProtobufCBinaryData){ strlen(ids[i]), (uint8_t *)ids[i] };
+        all[i] = &lines[i];
+    }
+    before.messages = all;
+    before.n_messages = TASKS;
+    after.messages = again;
+    after.n_messages = ARRAY_LEN(again);
+    after.done = true;
+    k.first_logs = &before;
+    k.logs = &after;
+    struct result r = RUN(&k, "service", "logs", "--follow", "--raw", "api9");
+
+    ck_assert_pstr_eq(strstr(r.out, "299\n"), history ? "299\n" : "299\n0\n");
+    result_free(&r);
+    fake_deinit(&k);
+}
+
 TEST(details_have_the_drivers_attributes)
 {
     struct fake k = { 0 };
