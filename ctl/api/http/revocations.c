@@ -111,7 +111,7 @@ static void follow(struct users *u, struct context *c)
 static void *run(void *ctx)
 {
     struct users *u = ctx;
-    uint32_t retries = 0;
+    uint64_t failed_ms = clock_now_ms();
 
     for (;;) {
         uint64_t began_ms = clock_now_ms();
@@ -122,9 +122,12 @@ static void *run(void *ctx)
             follow(u, &c);
         client_close(c.client);
         arena_deinit(c.arena);
-        if (clock_now_ms() - began_ms > USERS_RETRY_MS_MAX)
-            retries = 0;
-        (void)usleep(backoff_ms(retries++, USERS_RETRY_MS, USERS_RETRY_MS_MAX) * 1000);
+        uint64_t now_ms = clock_now_ms();
+
+        if (now_ms - began_ms > USERS_RETRY_MS_MAX)
+            failed_ms = now_ms;
+        (void)usleep(backoff_elapsed_ms(now_ms - failed_ms, USERS_RETRY_MS, USERS_RETRY_MS_MAX) *
+                     1000);
     }
     return NULL;
 }

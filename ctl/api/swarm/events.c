@@ -135,16 +135,16 @@ static void *long_poll(void *ctx)
 {
     struct events *v = ctx;
     struct err e = { 0 };
-    uint32_t retries = 0;
+    uint64_t answered_ms = clock_now_ms();
 
     while (drained(v)) {
         uint32_t pause_ms = v->none ? RETRY_MS : 0;
 
         /* Retries after errors, so that the stream resumes when a manager restarts. */
         if (!v->none && ask(v, &e) < 0)
-            pause_ms = backoff_ms(retries++, RETRY_MS, EVENTS_WAIT_MS);
+            pause_ms = backoff_elapsed_ms(clock_now_ms() - answered_ms, RETRY_MS, EVENTS_WAIT_MS);
         else
-            retries = 0;
+            answered_ms = clock_now_ms();
         if (client_sleep(v->c->client, pause_ms, &e) < 0)
             break;
         host_events_follow(v->hosts);
