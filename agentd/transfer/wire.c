@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
 #include "common/clock.h"
 
 enum {
@@ -151,7 +152,9 @@ int wire_dial(struct transfer_stream *s, struct err *e)
 {
     uint64_t until_ms = clock_now_ms() + s->t->o.connect_ms;
 
-    for (uint32_t pause_ms = RETRY_MS_FIRST;; pause_ms = MIN(pause_ms * 3 / 2, RETRY_MS_MAX)) {
+    for (uint32_t retries = 0;; retries++) {
+        /* Each pause is used twice, because a stopped task may be waiting for this transfer. */
+        uint32_t pause_ms = backoff_ms(retries / 2, RETRY_MS_FIRST, RETRY_MS_MAX);
         int rc = dial_once(s, e);
 
         if (rc == 0 || rc == -ERR_CANCELED)

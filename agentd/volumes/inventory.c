@@ -4,6 +4,7 @@
 
 #include "agentd/engine/docker/volume_list.h"
 #include "agentd/volumes/sizes.h"
+#include "common/backoff.h"
 #include "common/model/compose_rules.h"
 #include "common/message.h"
 
@@ -170,7 +171,7 @@ static void finish(struct inventory *in, bool again)
     in->busy = false;
     if (!in->started)
         return;
-    in->again_ms = again ? MIN(2 * in->again_ms, (uint32_t)AGAIN_MS_MAX) : SOON_MS;
+    in->again_ms = again ? backoff_ms(1, in->again_ms, AGAIN_MS_MAX) : SOON_MS;
     /* A list proves nothing about a volume that has changed since the leader's previous answer.
      * With frequent refreshes, that holds for every list that comes after a long wait. */
     in->repeated = again && !in->repeated;

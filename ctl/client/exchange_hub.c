@@ -11,7 +11,6 @@ enum {
     INBOX_RECORDS_MAX = 1 << 16, /* each exchange needs a few records */
     ATTEND_MS = 25 * 1000,
     CALL_MS = 10 * 1000,
-    RETRY_MS = 200,
 };
 
 static pthread_mutex_t hubs_lock = PTHREAD_MUTEX_INITIALIZER;

@@ -1,9 +1,15 @@
 /* Turns the statuses of ended jobs into the states of their steps, or into further attempts. */
 #include <string.h>
 
+#include "common/backoff.h"
 #include "managerd/backups/internal.h"
 
-enum { RETRY_MS = 2000, SNAPSHOT_ID_CHARS_MIN = 8, SNAPSHOT_ID_CHARS_MAX = 64 };
+enum {
+    RETRY_MS = 2000,
+    RETRY_MS_MAX = 8000,
+    SNAPSHOT_ID_CHARS_MIN = 8,
+    SNAPSHOT_ID_CHARS_MAX = 64
+};
 
 /* Notes that a restic of this node may have left a lock. Any manager may have been the node "". */
 static void suspect_lock(struct backup_pass *p, const char *node_id)
@@ -54,7 +60,7 @@ static bool wants_retry(const Skep__BackupStep *step, const struct listed_job *j
 static bool retry_is_due(const struct backup_pass *p, const Skep__BackupStep *step,
                          const struct listed_job *job)
 {
-    return p->env->now_ms >= job->running_ms + ((uint64_t)RETRY_MS << step->attempts);
+    return p->env->now_ms >= job->running_ms + backoff_ms(step->attempts, RETRY_MS, RETRY_MS_MAX);
 }
 
 /* The id becomes an argument of the leader's restic. */

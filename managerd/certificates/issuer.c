@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/message.h"
@@ -18,6 +19,7 @@ enum {
     RECHECK_MS_MIN = 250,
     SLEEP_MS_MAX = 60 * 1000, /* the wall clock may jump */
     REFUSED_PAUSE_MS = 1000,
+    REPORT_PAUSE_MS_MIN = 1000,
     REPORT_PAUSE_MS_MAX = 6 * 3600 * 1000,
 };
 
@@ -36,7 +38,8 @@ struct name {
     struct failed_checks {
         bool any;
         uint64_t since_ms, retry_ms;
-        uint64_t report_ms, report_pause_ms;
+        uint64_t report_ms;
+        uint32_t reports;
     } failed;
 };
 
@@ -354,8 +357,7 @@ static void report_check(struct name *n, const struct core_env *env, Skep__Certi
 
     if (env->now_ms < f->report_ms || strcmp(c.error, v->error) == 0)
         return;
-    f->report_pause_ms = MIN(2 * f->report_pause_ms + 1000, (uint64_t)REPORT_PAUSE_MS_MAX);
-    f->report_ms = env->now_ms + f->report_pause_ms;
+    f->report_ms = env->now_ms + backoff_ms(f->reports++, REPORT_PAUSE_MS_MIN, REPORT_PAUSE_MS_MAX);
     record_set_error(&c, v->reason, v->error, env->wall_ns);
     n->unsaved = (Skep__Certificate *)message_clone(&c.base);
 }
