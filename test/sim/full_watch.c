@@ -44,6 +44,8 @@ static void on_propose(struct sim_full *f, const struct raft_event *ev)
         ev->propose.term == r->hard.term && f->raft->applied_index < r->term_first_index)
         sim_fail(f->s, "R21: node %u proposes before it has applied an entry of its own term",
                  f->node);
+    for (size_t i = 0; f->s->workload->proposing != NULL && i < ev->propose.count; i++)
+        f->s->workload->proposing(f->s, f->node, ev->propose.data[i]);
 }
 
 static void before(struct sim_full *f, const struct raft_event *ev)

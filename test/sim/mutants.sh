@@ -33,6 +33,7 @@ while read -r name text; do
     build || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
     kind=()
     [[ $files != *managerd/membership/* && $files != *managerd/replica/peer_addresses* ]] || kind=(--kind hosts) # no other seeds run that code
+    [[ $name != SLOW_* ]] || kind=(--kind skep) # only those overload a converged cluster
     out=$($copy/build/release/sim --seeds "1..$seeds" "${kind[@]}" --events "$events" --until-failure 2>&1)
     # shellcheck disable=SC2086
     restore $files

@@ -260,6 +260,7 @@ struct sim_workload_ops {
     void (*started)(struct sim *s, uint32_t node);
     void (*heard)(struct sim *s, uint32_t node, const struct raft_message *m);
     void (*leader)(struct sim *s, uint32_t node, const struct raft_status *status);
+    void (*proposing)(struct sim *s, uint32_t node, const struct raft_data *data);
     /* Returns when node has to wake, in its loop's time. */
     uint64_t (*before_sleep)(struct sim *s, uint32_t node);
     /* May be NULL. After the last fault: asked now and then until true, for settle_us at most. */

@@ -10,6 +10,7 @@
 #include "test/sim/hosts.h"
 
 enum { CONVERGE_POLL_US = 5 * SIM_S, CONVERGE_US = 900 * SIM_S };
+enum { SLOW_FAULTS_ONE_IN = 3, OVERLOAD_ONE_IN = 3 }; /* seeds */
 
 /* ---- parcels ---- */
 
@@ -39,7 +40,7 @@ struct skep_parcel *skep_parcel_pack(const struct skep_parcel *like, const Proto
 
 void skep_post(struct sim *s, uint64_t delay_us, int node, struct skep_parcel *p)
 {
-    struct sim_event e = { .type = node < 0 ? SIM_EV_WORKLOAD : SIM_EV_WORKLOAD_AT,
+    struct sim_event e = { .type = SIM_EV_WORKLOAD,
                            .node = node < 0 ? 0 : (uint32_t)node,
                            .a = node < 0 ? 0 : s->nodes[node].life,
                            .mem = p };
@@ -69,6 +70,22 @@ int skep_pick_node(struct skep *w)
     return (int)start;
 }
 
+int skep_leader(const struct skep *w)
+{
+    int leader = -1;
+    uint64_t term = 0;
+
+    for (uint32_t i = 0; i < w->s->node_count; i++) {
+        const struct replica *m = w->s->nodes[i].machine;
+
+        if (w->s->nodes[i].up && m->leading && m->term > term) {
+            leader = (int)i;
+            term = m->term;
+        }
+    }
+    return leader;
+}
+
 /* ---- rules ---- */
 
 static void on_change(void *ctx, const struct store_event *ev)
@@ -86,6 +103,7 @@ static void on_change(void *ctx, const struct store_event *ev)
                              after->status->state == SKEP__TASK_STATE__TASK_COMPLETE));
     if (w->s->trace)
         cluster_trace_event(stdout, &w->view, ev);
+    skep_overload_change(w, ev);
     if (cluster_rules_change(&w->view, ev, &e) < 0 ||
         cluster_volumes_change(&w->volumes, w->view.store, ev, &e) < 0)
         sim_fail(w->s, "%s", e.message);
@@ -161,7 +179,12 @@ static bool skep_settled(struct sim *s, struct err *e)
         (void)err_set(e, ERR_INTERNAL, "O7: operators do not get through");
         return false;
     }
-    return cluster_rules_converged(&w->view, e) == 0 && skep_logins_settled(w, e);
+    if (skep_overload_runs(w)) {
+        (void)err_set(e, ERR_INTERNAL, "SL3: a dead host never becomes Down");
+        return false;
+    }
+    return cluster_rules_converged(&w->view, e) == 0 && skep_logins_settled(w, e) &&
+           skep_overload_settled(w, e);
 }
 
 /* ---- workload ---- */
@@ -195,16 +218,24 @@ static void skep_event(struct sim *s, struct sim_event *e)
 {
     struct skep *w = skep_of(s);
     const struct skep_parcel *p = e->mem;
-    bool here =
-        e->type == SIM_EV_WORKLOAD_AT && s->nodes[e->node].up && s->nodes[e->node].life == e->a;
 
+    if (skep_slow_postpones(w, p))
+        return;
     switch (p->what) {
     case SKEP_AGENT_TIMER:
         skep_agent_timer(&w->agents[p->who], p);
         break;
     case SKEP_AGENT_REQUEST:
-        if (here)
-            skep_manager_agent_call(s, e->node, p);
+    case SKEP_LEASE_REQUEST:
+    case SKEP_OPERATOR_REQUEST:
+        if (s->nodes[e->node].up && s->nodes[e->node].life == e->a)
+            skep_slow_arrive(w, e->node, p);
+        break;
+    case SKEP_MANAGER_READ:
+        skep_slow_read(w, e->node);
+        break;
+    case SKEP_MANAGER_STALL:
+        skep_slow_stall(w, e->node);
         break;
     case SKEP_AGENT_RESPONSE:
         skep_agent_response(&w->agents[p->who], p);
@@ -221,21 +252,14 @@ static void skep_event(struct sim *s, struct sim_event *e)
             break;
         }
         skep_agent_fault(w);
+        skep_slow_fault(w);
         fault_later(w);
-        break;
-    case SKEP_LEASE_REQUEST:
-        if (here)
-            skep_lease_call(s, e->node, p);
         break;
     case SKEP_LEASE_RESPONSE:
         skep_lease_response(&w->agents[p->who], p);
         break;
     case SKEP_OPERATOR_WAKE:
         skep_operator_wake(w, p);
-        break;
-    case SKEP_OPERATOR_REQUEST:
-        if (here)
-            skep_operator_call(s, e->node, p);
         break;
     case SKEP_OPERATOR_RESPONSE:
         skep_operator_response(w, p);
@@ -268,6 +292,10 @@ static void *skep_create(struct sim *s)
     w->s = s;
     prng_init(&w->prng, prng_next(&s->client));
     prng_init(&w->agent_prng, prng_next(&s->client));
+    prng_init(&w->slow_prng, prng_next(&s->client));
+    w->slow_faults = prng_below(&w->slow_prng, SLOW_FAULTS_ONE_IN) == 0;
+    if (prng_below(&w->slow_prng, OVERLOAD_ONE_IN) == 0)
+        w->overload.stage = SKEP_OVERLOAD_DUE;
     w->view.store = store_new();
     w->view.index = 1;
     skep_manager_fill(s, w->view.store);
@@ -297,6 +325,7 @@ static void skep_destroy(void *workload)
     }
     for (uint32_t i = 0; i < SKEP_OPERATORS; i++)
         free(w->operators[i].request);
+    skep_slow_deinit(w);
     store_free(w->view.store);
     arena_deinit(&w->arena);
     free(w);
@@ -337,6 +366,7 @@ const struct sim_workload_ops sim_skep = {
     .started = skep_manager_started,
     .heard = skep_manager_heard,
     .leader = skep_manager_leader,
+    .proposing = skep_overload_proposing,
     .before_sleep = skep_manager_run,
     .settled = skep_settled,
     .settle_us = CONVERGE_US,

@@ -18,6 +18,7 @@
 enum {
     SKEP_AGENTS_MAX = 3,
     SKEP_CONTAINERS_MAX = 256,
+    SKEP_BEATS_MAX = 256, /* unanswered heartbeats of one agent */
     SKEP_OPERATORS = 2,
     SKEP_SERVICES = 4,
     SKEP_REQUEST_BYTES_MAX = 16 << 10,
@@ -37,6 +38,8 @@ enum skep_what {
     SKEP_OPERATOR_WAKE,
     SKEP_OPERATOR_REQUEST, /* at a node */
     SKEP_OPERATOR_RESPONSE,
+    SKEP_MANAGER_READ, /* a call in its queue is due */
+    SKEP_MANAGER_STALL,
 };
 struct skep_parcel { /* mem of the workload's events, followed by size bytes */
     enum skep_what what;
@@ -45,6 +48,7 @@ struct skep_parcel { /* mem of the workload's events, followed by size bytes */
     uint64_t life;   /* of the agent, or of its host: ENGINE_* */
     uint64_t number; /* of the call, attempt or job */
     enum session_call kind;
+    bool handshake; /* of the new connection that an OPEN needs */
     int rc;
     int leader; /* RESPONSE with NOT_LEADER: slot, -1 unknown */
     uint32_t container;
@@ -81,6 +85,8 @@ struct skep_agent {
     struct leases leases;
     char *saved_leases;                   /* the file in the run directory; NULL: none */
     uint64_t numbers[SESSION_CALL_COUNT]; /* of the calls in flight, 0: none */
+    uint64_t beats[SKEP_BEATS_MAX];       /* likewise, as a ring: heartbeats may overlap */
+    uint64_t beat_count;
     uint64_t number_last;
     int manager; /* slot it is connected to, -1 none */
     struct {
@@ -88,6 +94,10 @@ struct skep_agent {
         int manager;
     } tries[SESSION_TRIES_MAX];
     uint64_t timer_us;
+    uint64_t slow_until_us, turn_us;     /* until then it runs once in every turn */
+    uint64_t read_us[SIM_NODES_MAX];     /* when each manager last accepted one of its calls */
+    uint64_t answered_us[SIM_NODES_MAX]; /* when the last answer of each arrives */
+    uint64_t broken_until_us; /* a call may fail until then, because a message was lost */
     struct skep_container containers[SKEP_CONTAINERS_MAX];
     uint64_t job_last, serial_last;
 };
@@ -107,9 +117,27 @@ struct skep_operator {
     uint8_t request_id[STORE_REQUEST_ID_BYTES];
 };
 
+/* ---- overload ---- */
+
+struct skep_slow { /* a manager's slowness */
+    uint64_t until_us;
+    uint64_t lag_us, answer_us, stall_us; /* how long calls, answers and the whole loop wait */
+    bool heartbeats_first;                /* they overtake the queue */
+    bool calm;                            /* it began after the safety phase */
+};
+
+struct skep_overload { /* of a cluster that has converged */
+    enum { SKEP_OVERLOAD_OVER, SKEP_OVERLOAD_DUE, SKEP_OVERLOAD_RUNS } stage;
+    uint32_t leader;
+    uint64_t leader_changes;       /* at the beginning */
+    bool healthy[SKEP_AGENTS_MAX]; /* the agent has no fault of its own */
+    struct skep_agent *dead;       /* NULL: all hosts live */
+    uint64_t down_by_us;
+};
+
 struct skep {
     struct sim *s;
-    struct prng prng, agent_prng;
+    struct prng prng, agent_prng, slow_prng;
     struct skep_agent agents[SKEP_AGENTS_MAX];
     uint32_t agent_count;
     struct skep_operator operators[SKEP_OPERATORS];
@@ -122,6 +150,11 @@ struct skep {
     uint64_t repairs; /* services repaired so far, in the calm */
     uint32_t agent_fault_us, agent_crash_ppm, agent_cut_ppm, task_end_ppm;
     uint64_t requests;
+    bool slow_faults; /* in the safety phase */
+    struct skep_slow slow[SIM_NODES_MAX];
+    struct skep_unread *unread[SIM_NODES_MAX]; /* calls that have arrived, the oldest first */
+    uint64_t elected_us[SIM_NODES_MAX];
+    struct skep_overload overload;
     struct arena arena; /* one event */
 };
 
@@ -135,6 +168,8 @@ void skep_agent_start(struct skep_agent *a);
 void skep_agent_stop(struct skep_agent *a, bool host);
 void skep_agent_timer(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p);
+/* Fails the call of a lost request or answer after a while, as its broken connection does. */
+void skep_agent_lose(struct skep_agent *a, const struct skep_parcel *p);
 void skep_agent_fault(struct skep *w);
 void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct task_event *ev);
 uint64_t skep_agent_now_ms(const struct skep_agent *a);
@@ -174,7 +209,35 @@ const char *skep_agent_id(uint32_t index, char id[ID_CHARS + 1]);
 void skep_operator_wake(struct skep *w, const struct skep_parcel *p);
 void skep_operator_response(struct skep *w, const struct skep_parcel *p);
 void skep_operator_call(struct sim *s, uint32_t node, const struct skep_parcel *p);
+/* skep_slow.c */
+void skep_slow_fault(struct skep *w);
+void skep_slow_manager(struct skep *w, uint32_t node, uint64_t duration_us);
+void skep_slow_agent(struct skep *w, struct skep_agent *a, uint64_t duration_us);
+/* Queues a call that has reached a manager's host. */
+void skep_slow_arrive(struct skep *w, uint32_t node, const struct skep_parcel *p);
+void skep_slow_read(struct skep *w, uint32_t node);
+void skep_slow_stall(struct skep *w, uint32_t node);
+bool skep_is_slow(const struct skep *w, uint32_t node);
+/* Sends a manager's answer to an agent. Takes p over. */
+void skep_slow_answer(struct skep *w, struct skep_parcel *p);
+/* Returns the age of the oldest unread call on the manager's clock, as rpc_unread_ms() does. */
+uint64_t skep_slow_unread_ms(const struct skep *w, uint32_t node);
+/* Returns when the agent's oldest unread call arrived, or the present if there is none. */
+uint64_t skep_slow_unread_since_us(const struct skep *w, uint32_t node, uint32_t agent);
+/* Posts a parcel again if its agent is not running now. */
+bool skep_slow_postpones(struct skep *w, const struct skep_parcel *p);
+void skep_slow_deinit(struct skep *w);
+/* skep_overload.c: the rules SL1 to SL4. */
+void skep_overload_proposing(struct sim *s, uint32_t node, const struct raft_data *data);
+void skep_overload_session_ends(const struct skep_agent *a, int rc);
+void skep_overload_change(struct skep *w, const struct store_event *ev);
+/* Checks the overload that is under way, and ends it when its time is over. */
+bool skep_overload_runs(struct skep *w);
+/* Tells whether a seed whose tasks have converged is over. Begins the overload if one is due. */
+bool skep_overload_settled(struct skep *w, struct err *e);
 /* skep.c */
+/* Returns the leading manager with the highest term, or -1. */
+int skep_leader(const struct skep *w);
 int skep_pick_node(struct skep *w);
 uint64_t skep_delay(struct skep *w);
 bool skep_loses(struct skep *w);

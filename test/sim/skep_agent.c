@@ -7,6 +7,8 @@
 #include "common/model/level.h"
 #include "test/sim/skep.h"
 
+enum { BROKEN_US_MAX = 15 * SIM_S };
+
 static void step(struct skep_agent *a, struct session_event *ev);
 
 static uint64_t now_ms(const struct skep_agent *a)
@@ -161,8 +163,19 @@ static void take_assignments(struct skep_agent *a, const Skep__AssignmentsRespon
 
 /* ---- calls ---- */
 
+void skep_agent_lose(struct skep_agent *a, const struct skep_parcel *p)
+{
+    struct skep_parcel *failure = skep_parcel_new(p, NULL, 0);
+
+    failure->rc = -ERR_TIMEOUT;
+    failure->leader = -1;
+    failure->handshake = false;
+    a->broken_until_us = a->s->now_us + BROKEN_US_MAX;
+    skep_post(a->s, prng_below(&a->prng, BROKEN_US_MAX), -1, failure);
+}
+
 static void call_manager(struct skep_agent *a, int manager, enum session_call kind,
-                         const ProtobufCMessage *m, uint32_t deadline_ms)
+                         const ProtobufCMessage *m, bool connects)
 {
     struct skep *w = skep_of(a->s);
     struct skep_parcel like = { .what = SKEP_AGENT_RESPONSE,
@@ -173,23 +186,30 @@ static void call_manager(struct skep_agent *a, int manager, enum session_call ki
                                 .rc = -ERR_TIMEOUT,
                                 .leader = -1 };
 
-    skep_post(a->s, (uint64_t)deadline_ms * 1000, -1, skep_parcel_new(&like, NULL, 0));
-    if (kind == SESSION_CALL_LOGS || kind == SESSION_CALL_NETWORKS || manager < 0 || a->cut ||
-        skep_loses(w))
+    skep_post(a->s, (uint64_t)session_deadline_ms(&a->session, kind) * 1000, -1,
+              skep_parcel_new(&like, NULL, 0));
+    if (kind == SESSION_CALL_LOGS || kind == SESSION_CALL_NETWORKS || manager < 0)
         return;
+    if (a->cut || skep_loses(w)) {
+        skep_agent_lose(a, &like);
+        return;
+    }
     like.what = SKEP_AGENT_REQUEST;
+    like.handshake = connects;
     like.node = (uint32_t)manager;
     skep_post(a->s, skep_delay(w), manager, skep_parcel_pack(&like, m));
 }
 
-static void call(struct skep_agent *a, enum session_call kind, const ProtobufCMessage *m,
-                 uint32_t deadline_ms)
+static void call(struct skep_agent *a, enum session_call kind, const ProtobufCMessage *m)
 {
-    call_manager(a, a->manager, kind, m, deadline_ms);
-    a->numbers[kind] = a->number_last;
+    call_manager(a, a->manager, kind, m, false);
+    if (kind == SESSION_CALL_BEAT)
+        a->beats[a->beat_count++ % SKEP_BEATS_MAX] = a->number_last;
+    else
+        a->numbers[kind] = a->number_last;
 }
 
-static void send_open(struct skep_agent *a, size_t try)
+static void send_open(struct skep_agent *a, size_t try, bool connects)
 {
     Skep__SessionRequest m = SKEP__SESSION_REQUEST__INIT;
     Skep__NodeDescription description = SKEP__NODE_DESCRIPTION__INIT;
@@ -211,7 +231,7 @@ static void send_open(struct skep_agent *a, size_t try)
     m.description = &description;
     m.boot_id = boot;
     m.generation = a->session.generation;
-    call_manager(a, a->tries[try].manager, SESSION_CALL_OPEN, &m.base, SESSION_CALL_MS);
+    call_manager(a, a->tries[try].manager, SESSION_CALL_OPEN, &m.base, connects);
     a->tries[try].number = a->number_last;
 }
 
@@ -225,7 +245,7 @@ static void send_report(struct skep_agent *a)
 
     m.session_id = a->session.id;
     if (task_table_report(&a->table, &arena, &m) > 0) {
-        call(a, SESSION_CALL_REPORT, &m.base, 2 * SESSION_CALL_MS);
+        call(a, SESSION_CALL_REPORT, &m.base);
         return;
     }
     task_table_report_done(&a->table, false); /* nothing to say: ends without a call */
@@ -240,7 +260,7 @@ static void send(struct skep_agent *a, enum session_call kind)
     switch (kind) {
     case SESSION_CALL_BEAT:
         beat.session_id = a->session.id;
-        call(a, kind, &beat.base, SESSION_CALL_MS);
+        call(a, kind, &beat.base);
         break;
     case SESSION_CALL_ASSIGNMENTS:
         assignments.session_id = a->session.id;
@@ -249,14 +269,14 @@ static void send(struct skep_agent *a, enum session_call kind)
         assignments.knows_as_before = true;
         if (assignments.since == 0)
             task_table_expect_complete(&a->table);
-        call(a, kind, &assignments.base, SESSION_WAIT_MS + SESSION_CALL_MS);
+        call(a, kind, &assignments.base);
         break;
     case SESSION_CALL_REPORT:
         send_report(a);
         break;
     case SESSION_CALL_LOGS:
     case SESSION_CALL_NETWORKS:
-        call(a, kind, &beat.base, SESSION_WAIT_MS + SESSION_CALL_MS);
+        call(a, kind, &beat.base);
         break;
     case SESSION_CALL_OPEN: /* send_open() */
     case SESSION_CALL_COUNT:
@@ -307,6 +327,7 @@ static void take_answer(struct skep_agent *a, enum session_call kind, const Prot
         ev->heartbeat_ms = ((const Skep__HeartbeatResponse *)m)->heartbeat_ms;
     } else if (kind == SESSION_CALL_ASSIGNMENTS) {
         ev->token = ((const Skep__AssignmentsResponse *)m)->token;
+        ev->beat = ((const Skep__AssignmentsResponse *)m)->beat;
         take_assignments(a, (const Skep__AssignmentsResponse *)m);
     } else {
         take_report(a, (const Skep__TaskStatusResponse *)m, ev);
@@ -316,6 +337,10 @@ static void take_answer(struct skep_agent *a, enum session_call kind, const Prot
 /* The number under which this answer is waited for; NULL when it is not. */
 static uint64_t *waits_for(struct skep_agent *a, const struct skep_parcel *p, size_t *ret_try)
 {
+    for (size_t i = 0; p->kind == SESSION_CALL_BEAT && i < SKEP_BEATS_MAX; i++) {
+        if (a->beats[i] == p->number)
+            return &a->beats[i];
+    }
     if (p->kind != SESSION_CALL_OPEN)
         return a->numbers[p->kind] == p->number ? &a->numbers[p->kind] : NULL;
     for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
@@ -327,6 +352,15 @@ static uint64_t *waits_for(struct skep_agent *a, const struct skep_parcel *p, si
     return NULL;
 }
 
+static void send_after_handshake(struct skep_agent *a, const struct skep_parcel *p)
+{
+    struct skep_parcel *request = skep_parcel_new(p, p->bytes, p->size);
+
+    request->what = SKEP_AGENT_REQUEST;
+    request->handshake = false;
+    skep_post(a->s, skep_delay(skep_of(a->s)), (int)p->node, request);
+}
+
 void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p)
 {
     struct session_event ev = {
@@ -335,11 +369,19 @@ void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p)
     char leader[16] = "";
     ProtobufCMessage *m = NULL;
 
-    if (!a->up || p->life != a->life || (a->cut && p->rc != -ERR_TIMEOUT))
+    if (!a->up || p->life != a->life)
         return;
     uint64_t *number = waits_for(a, p, &ev.try);
     if (number == NULL)
         return;
+    if (a->cut && p->rc != -ERR_TIMEOUT) {
+        skep_agent_lose(a, p);
+        return;
+    }
+    if (p->handshake) {
+        send_after_handshake(a, p);
+        return;
+    }
     *number = 0;
     if (p->leader >= 0)
         (void)snprintf(leader, sizeof(leader), "m%d", p->leader); /* fits */
@@ -369,7 +411,7 @@ static void act_on_try(struct skep_agent *a, size_t i, enum session_act act)
     if (act == SESSION_CONNECT)
         a->tries[i].manager = (int)strtol(a->session.tries[i].address + 1, NULL, 10);
     if (act == SESSION_CONNECT || act == SESSION_ASK)
-        send_open(a, i);
+        send_open(a, i, act == SESSION_CONNECT);
 }
 
 static void step(struct skep_agent *a, struct session_event *ev)
@@ -382,7 +424,9 @@ static void step(struct skep_agent *a, struct session_event *ev)
     ev->prng = &a->prng;
     session_step(&a->session, ev, &fx);
     if (fx.drop) {
+        skep_overload_session_ends(a, ev->rc);
         memset(a->numbers, 0, sizeof(a->numbers));
+        memset(a->beats, 0, sizeof(a->beats));
         a->manager = -1;
         task_table_report_done(&a->table, false);
     }

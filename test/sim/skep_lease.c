@@ -44,7 +44,10 @@ static void ask(struct skep_agent *a)
         (void)leases_answered(&a->leases, NULL, skep_agent_now_ms(a));
         return;
     }
-    skep_post(a->s, (uint64_t)BROKEN_MS * SIM_MS, -1, skep_parcel_new(&like, NULL, 0));
+    uint64_t deadline_ms =
+        skep_is_slow(w, (uint32_t)a->manager) ? (uint64_t)LEASE_CALL_MS : (uint64_t)BROKEN_MS;
+
+    skep_post(a->s, deadline_ms * SIM_MS, -1, skep_parcel_new(&like, NULL, 0));
     like.what = SKEP_LEASE_REQUEST;
     if (!a->cut && !skep_loses(w))
         skep_post(a->s, skep_delay(w), a->manager, skep_parcel_new(&like, NULL, 0));
@@ -201,7 +204,8 @@ void skep_lease_check_start(struct skep_agent *a, const struct skep_container *c
 
         /* Nothing stops a container while its agent is not running. The wait after a node's removal
          * counts from a stored wall-clock time, and these clocks jump by years. */
-        if (!b->up || store_node(w->view.store, b->node_id) == NULL)
+        if (!b->up || a->s->now_us < b->slow_until_us ||
+            store_node(w->view.store, b->node_id) == NULL)
             continue;
         for (uint32_t k = 0; k < SKEP_CONTAINERS_MAX; k++) {
             const struct skep_container *other = &b->containers[k];

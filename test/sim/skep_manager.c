@@ -112,6 +112,14 @@ static void ignore_event(void *ctx, const struct store_event *ev)
     (void)ctx, (void)ev; /* nobody reads logs */
 }
 
+static uint64_t unread_ms(void *ctx)
+{
+    const struct sim_full *f = sim_full_current();
+
+    (void)ctx;
+    return f != NULL ? skep_slow_unread_ms(skep_of(f->s), f->node) : 0;
+}
+
 static void on_step_down(void *ctx);
 
 static void *manager_create(const struct sim *s)
@@ -122,6 +130,7 @@ static void *manager_create(const struct sim *s)
         .on_leading = ignore,
         .on_leader_event = ignore_event,
         .on_step_down = on_step_down,
+        .unread_ms = unread_ms,
     };
     /* skep_manager_bind() sets the loop and the seed. */
     struct replica *m = replica_new(&(struct replica_options){
@@ -262,7 +271,11 @@ void skep_manager_heard(struct sim *s, uint32_t node, const struct raft_message 
 /* As managerd/host/activation.c does. */
 void skep_manager_leader(struct sim *s, uint32_t node, const struct raft_status *status)
 {
-    replica_on_raft_state(s->nodes[node].machine, status);
+    struct replica *m = s->nodes[node].machine;
+
+    if (!m->leading && !m->loading)
+        skep_of(s)->elected_us[node] = s->now_us;
+    replica_on_raft_state(m, status);
 }
 
 static void respond(struct sim *s, const struct skep_call *c, int rc, const ProtobufCMessage *m)
@@ -279,9 +292,11 @@ static void respond(struct sim *s, const struct skep_call *c, int rc, const Prot
 
     if (rc == -ERR_NOT_LEADER && s->nodes[c->node].raft != NULL)
         like.leader = sim_slot(s, s->nodes[c->node].raft->leader);
-    if (w->agents[c->agent].cut || skep_loses(w))
+    if (w->agents[c->agent].cut || skep_loses(w)) {
+        skep_agent_lose(&w->agents[c->agent], &like);
         return;
-    skep_post(s, skep_delay(w), -1, skep_parcel_pack(&like, m));
+    }
+    skep_slow_answer(w, skep_parcel_pack(&like, m));
 }
 
 /* The answers of managerd/calls/agent_calls.c. */
@@ -444,6 +459,8 @@ void skep_manager_agent_call(struct sim *s, uint32_t node, const struct skep_par
 
         rc = dispatch(m, &call, p, &answer);
         m->cores_due = true;
+        if (rc >= 0)
+            skep_of(s)->agents[p->who].read_us[node] = s->now_us;
     }
     if (rc != DISPATCHER_PARKED) {
         respond(s, c, rc, rc == 0 ? answer : NULL);
