@@ -1,6 +1,7 @@
 #include "common/rpc/exchange_end.h"
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/buf.h"
 #include "common/rpc/exchange_local.h"
 #include "common/id.h"
@@ -11,6 +12,7 @@ enum {
     CALL_MS = 10 * 1000,
     WRITE_MS = RPC_DEADLINE_MS_MAX, /* the reader at the other end may be slow */
     BUSY_RETRY_MS = 20,
+    BUSY_RETRY_MS_MAX = 500,
 };
 
 struct exchange_end {
@@ -25,6 +27,7 @@ struct exchange_end {
     bool reading, writing;      /* a call is in flight */
     bool read_end;              /* the other end writes no more */
     uint64_t read_bytes;        /* total so far */
+    uint64_t busy_since_ms;     /* the first refusal since the last success; 0: none */
     bool paused, failed;
     bool closed; /* freed when its calls have ended */
     int code;
@@ -147,13 +150,21 @@ static void retry_fired(void *ctx, uint64_t now_ms)
  * lost: what the manager did not take is still here, and what it could not send is still there. */
 static void retry_later(struct exchange_end *x)
 {
-    if (!x->closed)
-        loop_timer_set(x->o.loop, &x->timer, loop_now_ms(x->o.loop) + BUSY_RETRY_MS, retry_fired,
-                       x);
+    if (x->closed || x->failed) /* the timer may be about to report the failure */
+        return;
+    uint64_t now_ms = loop_now_ms(x->o.loop);
+
+    if (x->busy_since_ms == 0)
+        x->busy_since_ms = now_ms;
+    uint32_t pause_ms =
+        backoff_elapsed_ms(now_ms - x->busy_since_ms, BUSY_RETRY_MS, BUSY_RETRY_MS_MAX);
+
+    loop_timer_set(x->o.loop, &x->timer, now_ms + pause_ms, retry_fired, x);
 }
 
 static void take(struct exchange_end *x, const Skep__ExchangeReadResponse *r)
 {
+    x->busy_since_ms = 0;
     x->read_end = r->end;
     x->read_bytes += r->data.len;
     if (r->end || r->data.len > 0 || r->answer != NULL)
@@ -223,6 +234,7 @@ static void sent(struct exchange_end *x)
     if (x->answer_sending)
         free(TAKE_PTR(x->answer));
     x->sending = 0;
+    x->busy_since_ms = 0;
     if (x->closed)
         return;
     start_write(x);

@@ -231,6 +231,27 @@ TEST(what_a_busy_manager_did_not_take_comes_again)
     ck_assert_uint_eq(failed, 0);
 }
 
+TEST(retries_get_rarer_while_the_manager_is_busy)
+{
+    exchange_end_write(x, "one", 3);
+    for (int i = 0; i < 200 && write_in_flight() != NULL; i++) {
+        written(-ERR_BUSY);
+        run_for(25);
+    }
+    ck_assert_ptr_null(write_in_flight());
+    run_for(501);
+    ck_assert_ptr_nonnull(write_in_flight());
+}
+
+TEST(a_retry_does_not_hide_a_failure)
+{
+    refuse = 1;
+    exchange_end_write(x, "one", 3);
+    finish(SKEP__METHOD__METHOD_EXCHANGE_READ, -ERR_BUSY, NULL);
+    run_for(100);
+    ck_assert_uint_eq(failed, 1);
+}
+
 TEST(a_failure_is_told_once)
 {
     exchange_end_write(x, "one", 3);
