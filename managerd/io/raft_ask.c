@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/failpoint.h"
 #include "managerd/io/raft_node_internal.h"
 
@@ -214,6 +215,16 @@ static void settle(struct raft_node *n, size_t count, int rc)
     }
 }
 
+static void pause_proposals(struct raft_node *n)
+{
+    uint64_t now_ms = raft_node_now(n);
+
+    if (n->busy_since_ms == 0)
+        n->busy_since_ms = now_ms;
+    n->busy_until_ms =
+        now_ms + backoff_elapsed_ms(now_ms - n->busy_since_ms, BUSY_RETRY_MS, BUSY_RETRY_MS_MAX);
+}
+
 void raft_ask_flush(struct raft_node *n)
 {
     while (n->proposals.first != NULL && !n->failed) {
@@ -228,10 +239,12 @@ void raft_ask_flush(struct raft_node *n)
         int rc = c->change != NULL ? flush_change(n, c) : flush_batch(n, &count);
         (void)FAILPOINT("propose.after");
 
-        if (rc == -ERR_BUSY && c->change == NULL) /* back-pressure: they wait */
-            n->busy_until_ms = raft_node_now(n) + BUSY_RETRY_MS;
-        else
+        if (rc == -ERR_BUSY && c->change == NULL) { /* back-pressure: they wait */
+            pause_proposals(n);
+        } else {
+            n->busy_since_ms = 0;
             settle(n, count, rc);
+        }
     }
 }
 

@@ -27,6 +27,7 @@ enum {
     IDLE_MS = 1000,                 /* after this time without writes, the log is idle */
     SLOW_MS = 3000,                 /* a write that takes longer: the disk hangs */
     BUSY_RETRY_MS = 10,             /* the core took no proposals */
+    BUSY_RETRY_MS_MAX = 100,        /* when that has lasted */
     TAKE_RETRY_MS = 10 * 1000,      /* a snapshot could not be written */
     SEEN_MAX = RAFT_MEMBERS_MAX     /* senders that the configuration does not name (yet) */
 };
@@ -245,7 +246,7 @@ struct raft_node {
     struct call_list proposals; /* waiting for the core */
     struct call_list pending;   /* in the log, waiting to be applied */
     struct raft_done_call *reads;
-    uint64_t busy_until_ms;
+    uint64_t busy_since_ms, busy_until_ms;
 
     uint64_t applied_index; /* by the state machine */
     uint64_t snapshot_index;

@@ -12,6 +12,7 @@ struct core_slot {
     const struct core_ops *ops;
     void *core;
     struct store_tx *tx;
+    uint32_t refusals; /* in a row, for lack of room in the log */
     bool in_flight;
     bool full;               /* the last transaction was big: more may follow */
     bool batch;              /* a series of big transactions is not fully committed yet */

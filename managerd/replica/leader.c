@@ -1,6 +1,7 @@
 /* Runs the cores (managerd/store/core.h) while this manager leads. They see every committed change,
  * and each core that is due then fills one transaction. */
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "common/failpoint.h"
 #include "common/log.h"
@@ -20,6 +21,7 @@
 
 enum {
     CORE_RETRY_MS = 500,
+    CORE_RETRY_MS_MAX = 2000,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
     LOAD_TASKS = 4096,  /* given to the cores of a new leader in one iteration of the event loop */
     UNREPORTED_TASKS_MAX = 16384,
@@ -238,6 +240,13 @@ struct core_result {
     uint64_t term;
 };
 
+static uint32_t retry_pause_ms(const struct core_slot *slot)
+{
+    enum { TRIES_PER_DOUBLING = 10 }; /* tasks may be waiting for their replacements */
+
+    return backoff_ms(slot->refusals / TRIES_PER_DOUBLING, CORE_RETRY_MS, CORE_RETRY_MS_MAX);
+}
+
 static void on_core_result(void *ctx, int rc, const struct err *e)
 {
     struct core_result *r = ctx;
@@ -254,7 +263,8 @@ static void on_core_result(void *ctx, int rc, const struct err *e)
             slot->holds->in_flight = false;
         slot->holds = NULL;
         slot->batch = slot->batch && slot->full;
-        slot->wake_ms = later ? loop_now_ms(replica->loop) + CORE_RETRY_MS : 0;
+        slot->refusals = later ? slot->refusals + 1 : 0;
+        slot->wake_ms = later ? loop_now_ms(replica->loop) + retry_pause_ms(slot) : 0;
         if (rc < 0)
             log_debug("core.refused", "core=%s error=\"%s\"", slot->ops->name, err_message(e, rc));
         slot->ops->on_result(slot->core, rc);
