@@ -338,7 +338,7 @@ uint64_t skep_manager_run(struct sim *s, uint32_t node)
     answer_due(s, m);
     at_ms = loop_now_ms(m->loop) + TICK_MS;
     for (size_t i = 0; i < m->core_count; i++) {
-        if (!m->cores[i].in_flight)
+        if (!m->cores[i].in_flight && !reserve_delays(m, &m->cores[i]))
             at_ms = MIN(at_ms, m->cores[i].wake_ms);
     }
     return at_ms;
