@@ -293,7 +293,7 @@ static int start_core(struct raft_node *n, const struct raft_loaded *l, struct e
                        "%s: log, snapshot and hard state contradict each other; remedy: %s",
                        n->directory, DISK_REMEDY);
     if (l->moved)
-        raft_write_member(n); /* after the fence, which the step above has put in front */
+        raft_write_member(n, false); /* after the fence, which the step above has put in front */
     return 0;
 }
 
@@ -430,7 +430,7 @@ void raft_node_adopt_generation(struct raft_node *n, uint64_t generation)
     n->core_options.generation = generation;
     int rc = start_core(n, &l, NULL);
     ASSERT(rc == 0 || n->failed); /* an empty log contradicts nothing */
-    raft_write_member(n);
+    raft_write_member(n, false);
 }
 
 int raft_node_wipe(const char *directory, struct err *e)
@@ -502,8 +502,11 @@ uint64_t raft_node_generation(const struct raft_node *n)
 
 void raft_node_set_level(struct raft_node *n, uint32_t level)
 {
-    if (level <= n->level || n->failed) /* a log being replayed may yield a lower level */
+    bool retry = n->level_retry_ms != 0 && raft_node_now(n) >= n->level_retry_ms;
+
+    if ((level <= n->level && !retry) || n->failed)
         return;
-    n->level = level;
-    raft_write_member(n);
+    n->level = MAX(n->level, level); /* a log being replayed may yield a lower level */
+    n->level_retry_ms = 0;
+    raft_write_member(n, true);
 }

@@ -47,7 +47,9 @@ struct write { /* what the core, or a taken snapshot, wants durable */
     uint64_t taken_term;
     uint64_t compact_index;
     struct member *member; /* owned: a new member file */
-    uint64_t log_bytes;    /* that it takes of the log, at most */
+    bool level_only;       /* that file only records a level, so a full disk may skip it */
+    bool skipped;
+    uint64_t log_bytes; /* that it takes of the log, at most */
 };
 struct write_list {
     struct write *first;
@@ -231,6 +233,7 @@ struct raft_node {
     uint64_t hand_over_ms; /* not before that, for the disk's sake */
 
     uint64_t peers_short_term; /* raft_node_set_peers_short(); 0: they have room */
+    uint64_t level_retry_ms;   /* when to record the level again; 0: it was not skipped */
     struct loop_timer space_timer;
     struct loop_timer slow_timer; /* armed while writing */
     struct loop_timer idle_timer; /* armed after writing */
@@ -289,7 +292,7 @@ void raft_node_adopt_generation(struct raft_node *n, uint64_t generation);
 /* raft_write.c */
 void raft_write_add(struct raft_node *n, const struct raft_effects *fx);
 void raft_write_taken(struct raft_node *n, uint64_t index, uint64_t term);
-void raft_write_member(struct raft_node *n);
+void raft_write_member(struct raft_node *n, bool level_only);
 void raft_write_start(struct raft_node *n);
 bool raft_write_peers_short(const struct raft_node *n);
 void raft_write_submit(struct raft_node *n);

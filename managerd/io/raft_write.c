@@ -111,7 +111,7 @@ void raft_write_taken(struct raft_node *n, uint64_t index, uint64_t term)
     raft_node_wake(n);
 }
 
-void raft_write_member(struct raft_node *n)
+void raft_write_member(struct raft_node *n, bool level_only)
 {
     struct write *w = xcalloc(1, sizeof(*w));
     struct member m = { .raft_id = n->raft_id,
@@ -119,6 +119,7 @@ void raft_write_member(struct raft_node *n)
                         .level = n->level };
 
     w->member = xmemdup(&m, sizeof(m));
+    w->level_only = level_only;
     queue(n, w);
     raft_node_wake(n);
 }
@@ -170,7 +171,9 @@ static int run_write(struct raft_disk *d, struct write *w, struct err *e)
         if (rc == 0)
             rc = member_store(&d->store, w->member, e);
     }
-    return rc;
+    /* Entries and snapshots name their own levels, so votes and entries need not wait for this. */
+    w->skipped = w->level_only && rc == -ERR_NO_SPACE;
+    return w->skipped ? 0 : rc;
 }
 
 static int run_all(struct write_job *job)
@@ -316,6 +319,8 @@ static void report(struct raft_node *n, const struct write_list *done)
     for (const struct write *w = done->first; w != NULL; w = w->next) {
         n->queued_bytes -= w->log_bytes;
         seq = MAX(seq, w->seq);
+        if (w->skipped)
+            n->level_retry_ms = raft_node_now(n) + SPACE_RETRY_MS;
         if (w->install != NULL) {
             n->snapshot_index = w->install->index;
             n->snapshot_term = w->install->term;

@@ -260,6 +260,7 @@ TEST(a_low_reserve_is_saved_for_changes_of_nodes)
         iterate();
     ck_assert(!reserve_delays(replica, orchestrator));
     use_reserve(WAL_SEGMENT_BYTES / 2);
+    orchestrator->proposed_ms = loop_now_ms(loop); /* a slow disk may have outlasted the pause */
     store_tx_create(f.tx, &fixture_service(&f, "db", "db", 1)->base);
     commit();
     for (int i = 0; i < 20; i++)

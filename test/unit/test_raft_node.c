@@ -257,6 +257,33 @@ TEST(full_disk_refuses_and_recovers)
     cluster_deinit(&c);
 }
 
+/* Recording a level takes a new file, while the log has room of its own. */
+TEST(a_new_level_on_a_full_disk_does_not_stall_the_log)
+{
+    int result;
+
+    cluster_init(&c, 1, tmpdir_new());
+    c.nodes[0].crash = crash_disk_new();
+    ck_assert(cluster_form(&c));
+    struct raft_node *n = c.nodes[0].node;
+
+    crash_disk_fail_op(c.nodes[0].crash, DISK_CREATE, 1, ENOSPC, true);
+    raft_node_set_level(n, 2);
+    cluster_propose(&c, 0, 1, &result);
+    ck_assert(cluster_run(&c, result_known, &result, 5000));
+    ck_assert_int_eq(result, 0);
+    crash_disk_fail(c.nodes[0].crash, 0, 0, false, 0);
+    for (int i = 0; i < 20; i++) {
+        (void)cluster_run(&c, NULL, NULL, SPACE_RETRY_MS / 10);
+        raft_node_set_level(n, 2);
+    }
+    cluster_propose(&c, 0, 2, &result);
+    ck_assert(cluster_run(&c, result_known, &result, 5000));
+    cluster_restart(&c, 0);
+    ck_assert_uint_eq(c.nodes[0].node->level, 2);
+    cluster_deinit(&c);
+}
+
 /* Segments are so small here that one entry too many may come before that. */
 static bool knows_its_room(struct cluster *cl, void *i)
 {
