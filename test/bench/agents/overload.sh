@@ -46,7 +46,7 @@ starve() {
 # 2 s of the command. Older work may still be waiting.
 is_normal() {
     local begin
-    all_live && [ "$(ctl_on "$lead" node ls --format '{{.Status}}' | grep -cx Ready)" = "$agents" ] || return
+    all_live && [ "$(ctl_on "$lead" node ls --filter role=worker --format '{{.Status}}' | grep -cx Ready)" = "$agents" ] || return
     begin=$(now_ms) probes=$((probes + 1))
     ctl_on "$lead" service scale --detach "probe=$probes" >/dev/null || return
     wait_for "the probe" service_runs probe $probes
