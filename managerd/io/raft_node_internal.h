@@ -252,6 +252,7 @@ struct raft_node {
     uint64_t busy_since_ms, busy_until_ms;
 
     uint64_t applied_index; /* by the state machine */
+    uint64_t todo_bytes;    /* of the entries that wait for it */
     uint64_t snapshot_index;
     uint64_t snapshot_term;
     uint64_t entries_since_snapshot;

@@ -52,12 +52,18 @@ static bool same_generation(struct raft_node *n, uint64_t generation)
     return generation != 0 && n->core_options.generation == generation;
 }
 
+/* Bounds the entries that wait to be applied, in units of snapshot_bytes. A member that has just
+ * started has about one such unit to apply, and must take new entries meanwhile. */
+enum { TODO_SNAPSHOTS_MAX = 4 };
+
 static bool has_room(const struct raft_node *n, const struct raft_message *m)
 {
     /* A no-op entry may use the space reserved for votes: without it a new leader could not even
      * serve reads. */
     if (m->entry_count == 1 && m->entries[0].type == RAFT_ENTRY_NOOP)
         return true;
+    if (n->todo_bytes / TODO_SNAPSHOTS_MAX >= n->o.snapshot_bytes)
+        return false;
     return raft_write_fits(n, raft_write_bytes(m->entries, m->entry_count));
 }
 

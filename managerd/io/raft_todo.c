@@ -32,6 +32,15 @@ static void put_back(struct raft_node *n, struct todo *t)
         n->todo_end = &t->next;
 }
 
+static size_t bytes_of(const struct todo *t)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < t->entry_count; i++)
+        bytes += raft_entry_bytes(&t->entries[i]);
+    return bytes;
+}
+
 void raft_todo_add(struct raft_node *n, const struct raft_effects *fx)
 {
     struct raft_status status;
@@ -43,6 +52,7 @@ void raft_todo_add(struct raft_node *n, const struct raft_effects *fx)
 
         t->entries = raft_entries_clone(fx->apply, fx->apply_count);
         t->entry_count = fx->apply_count;
+        n->todo_bytes += bytes_of(t);
     }
     for (size_t i = 0; i < fx->read_count; i++) {
         struct todo *t = push(n, TODO_READ);
@@ -116,12 +126,10 @@ static bool apply_one(struct raft_node *n, const struct raft_entry *entry)
  * commit index and start the next write: other members and the disk work during the apply. */
 static bool yields(struct todo *t)
 {
-    size_t bytes = 0;
-
-    for (size_t i = 0; !t->yielded && i < t->entry_count; i++)
-        bytes += raft_entry_bytes(&t->entries[i]);
+    if (t->yielded)
+        return false;
     t->yielded = true;
-    return bytes >= LARGE_ENTRY_BYTES;
+    return bytes_of(t) >= LARGE_ENTRY_BYTES;
 }
 
 /* Returns false when entries are left for the next turn. */
@@ -197,8 +205,9 @@ static bool run_one(struct raft_node *n, struct todo *t, size_t *turn_bytes)
     return true;
 }
 
-static void todo_free(struct todo *t)
+static void todo_free(struct raft_node *n, struct todo *t)
 {
+    n->todo_bytes -= bytes_of(t);
     raft_entries_free(t->entries, t->entry_count);
     free(t);
 }
@@ -221,7 +230,7 @@ void raft_todo_run(struct raft_node *n)
             raft_node_wake(n); /* others have a turn */
             break;
         }
-        todo_free(t);
+        todo_free(n, t);
     }
     n->running_todo = false;
     if (n->load == NULL)
@@ -242,7 +251,7 @@ void raft_todo_free_all(struct raft_node *n)
             t->chunk->rc = -ERR_CANCELED;
             raft_receive_reply(t->chunk);
         }
-        todo_free(t);
+        todo_free(n, t);
     }
     n->todo_end = &n->todo_first;
 }

@@ -349,3 +349,46 @@ TEST(strangers_and_garbage_are_refused)
     ck_assert_int_eq(a.rc, -ERR_PROTO);
     cluster_deinit(&c);
 }
+
+/* Offers one committed entry, and returns whether the member took it. */
+static bool takes_entry(struct raft_node *n)
+{
+    enum { TERM = 1000 };
+    struct raft_status s;
+
+    raft_node_status(n, &s);
+    struct raft_entry entry = { .type = RAFT_ENTRY_NORMAL,
+                                .index = s.last_index + 1,
+                                .term = TERM };
+    const struct raft_message m = { .type = RAFT_MSG_APPEND,
+                                    .from = LEADER,
+                                    .to = s.raft_id,
+                                    .term = TERM,
+                                    .generation = raft_node_generation(n),
+                                    .incarnation = 1,
+                                    .index = s.last_index,
+                                    .log_term = raft_term_at(n->core, s.last_index),
+                                    .commit = entry.index,
+                                    .entries = &entry,
+                                    .entry_count = 1 };
+
+    entry.data = raft_data_new(body, PIECE);
+    ck_assert_int_eq(raft_node_receive(n, leader_node_id(), &m, NULL), 0);
+    raft_data_unref(entry.data);
+    raft_node_status(n, &s);
+    return s.last_index == entry.index;
+}
+
+TEST(a_follower_takes_no_entries_while_too_many_wait_to_be_applied)
+{
+    cluster_begin(&c, 1);
+    struct raft_node *n = c.nodes[0].node;
+
+    n->o.snapshot_bytes = PIECE;
+    for (int i = 0; i < 4; i++)
+        ck_assert(takes_entry(n));
+    ck_assert(!takes_entry(n));
+    raft_todo_run(n);
+    ck_assert(takes_entry(n));
+    cluster_deinit(&c);
+}
