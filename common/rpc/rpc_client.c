@@ -526,6 +526,11 @@ void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms)
     c->handshake_ms = c->pong_ms = patience_ms;
 }
 
+uint32_t rpc_client_call_count(const struct rpc_client *c)
+{
+    return c->call_count;
+}
+
 bool rpc_client_reached(const struct rpc_client *c)
 {
     return c->reached;

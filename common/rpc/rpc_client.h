@@ -9,5 +9,7 @@
 void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms);
 /* Returns whether the last attempt found a listener, even if no handshake followed. */
 bool rpc_client_reached(const struct rpc_client *c);
+/* Returns how many of RPC_CLIENT_CALLS_MAX are in flight. */
+uint32_t rpc_client_call_count(const struct rpc_client *c);
 
 #endif

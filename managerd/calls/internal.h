@@ -39,7 +39,6 @@ struct calls {
     uint64_t call_logged_ms, enrol_logged_ms, renewal_logged_ms; /* for refusal_may_log() */
 
     struct forwarded *forwarded; /* calls that wait for the leader's answer */
-    uint32_t forwarded_count;
     uint64_t forwarded_refused;
     struct control_work *lists;  /* reads of lists that wait while this manager is overloaded */
     struct incoming *redirected; /* agents' calls of a leadership that is over */

@@ -321,7 +321,6 @@ static void on_forwarded(void *ctx, int rc, const Skep__Response *response, cons
         return;
     }
     DL_DELETE(calls_of(in)->forwarded, f);
-    calls_of(in)->forwarded_count--;
     free(f);
     if (response == NULL && replica_raft(calls_of(in)->replica) != NULL &&
         replica_leader_address(calls_of(in)->replica)[0] == '\0')
@@ -345,24 +344,10 @@ void calls_on_leader(struct calls *calls)
         if (strcmp(f->leader, leader) == 0)
             continue;
         DL_DELETE(calls->forwarded, f);
-        calls->forwarded_count--;
         (void)err_set(&e, ERR_UNAVAILABLE, "managers are changing; try again");
         incoming_fail(f->in, -ERR_UNAVAILABLE, &e);
         f->in = NULL; /* on_forwarded() frees f */
     }
-}
-
-/* Lets hosts that join or renew take only half of the room, so that operators still get through. */
-static int check_forward_room(const struct incoming *in, struct err *e)
-{
-    struct calls *calls = calls_of(in);
-    bool from_host = in->method == M(ENROL) || in->method == M(CERTIFICATE_RENEW);
-
-    if (calls->forwarded_count < PEERS_FORWARDED_CALLS_MAX / (from_host ? 2u : 1u))
-        return 0;
-    calls->forwarded_refused++;
-    return err_set(e, ERR_BUSY, "%u calls on this manager wait for the leader; try again later",
-                   calls->forwarded_count);
 }
 
 static void forward(struct incoming *in, const Skep__Request *req)
@@ -387,7 +372,8 @@ static void forward(struct incoming *in, const Skep__Request *req)
         refuse(in, -e.code, &e);
         return;
     }
-    if (check_forward_room(in, &e) < 0) {
+    if (peers_check_forward(calls->peers, leader, in->method, &e) < 0) {
+        calls->forwarded_refused++;
         incoming_fail(in, -ERR_BUSY, &e);
         return;
     }
@@ -411,7 +397,6 @@ static void forward(struct incoming *in, const Skep__Request *req)
     f->in = in;
     (void)snprintf(f->leader, sizeof(f->leader), "%s", leader);
     DL_APPEND(calls->forwarded, f);
-    calls->forwarded_count++;
 }
 
 /* ---- entry ---- */

@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/log.h"
+#include "common/rpc/rpc_client.h"
 #include "common/rpc/rpc_keepalive.h"
 #include "common/tls/tls.h"
 #include "managerd/peers/internal.h"
@@ -99,6 +100,24 @@ struct rpc_client *peers_client(struct peers *peers, const char *address, struct
     struct peer *p = peer_of(peers, address, e);
 
     return p != NULL ? p->client : NULL;
+}
+
+/* Counts on the connection, where calls stay in flight after an election has failed them. Hosts
+ * that join or renew get only half of the room, so that operators still get through. */
+int peers_check_forward(const struct peers *peers, const char *leader, Skep__Method method,
+                        struct err *e)
+{
+    bool from_host =
+        method == SKEP__METHOD__METHOD_ENROL || method == SKEP__METHOD__METHOD_CERTIFICATE_RENEW;
+    struct peer *p;
+
+    HASH_FIND_STR(peers->connections, leader, p);
+    uint32_t count = p != NULL ? rpc_client_call_count(p->client) : 0;
+
+    if (count < PEERS_FORWARDED_CALLS_MAX / (from_host ? 2u : 1u))
+        return 0;
+    return err_set(e, ERR_BUSY, "%u calls on this manager wait for the leader; try again later",
+                   count);
 }
 
 void peers_close(struct peers *peers)

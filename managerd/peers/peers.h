@@ -31,6 +31,9 @@ struct tls_context *peers_tls(const struct peers *peers);
 /* Returns the connection to a manager, which is made on first use. NULL with e set when that
  * fails. */
 struct rpc_client *peers_client(struct peers *peers, const char *address, struct err *e);
+/* Returns -ERR_BUSY if the connection to the leader has no room to forward a call. */
+int peers_check_forward(const struct peers *peers, const char *leader, Skep__Method method,
+                        struct err *e) MUST_CHECK;
 /* Closes all connections. */
 void peers_close(struct peers *peers);
 
