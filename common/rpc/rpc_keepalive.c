@@ -57,7 +57,7 @@ static void cancel(void *ctx, uint64_t now_ms)
 
 void rpc_keepalive_set(struct rpc_keepalive *k, struct buf frame, uint32_t period_ms)
 {
-    uint64_t now_ms = loop_now_ms(k->loop);
+    uint64_t now_ms = clock_now_ms(); /* the loop's time is old by the end of a long iteration */
 
     (void)pthread_mutex_lock(&k->lock);
     buf_deinit(&k->frame);

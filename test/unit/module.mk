@@ -22,6 +22,8 @@ $(B)/obj/test/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE
 $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
+# The test sets the time.
+$(B)/unit/test_rpc_overload: LDFLAGS += -Wl,--wrap=clock_now_ms
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 

@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "common/inbox.h"
+#include "common/message.h"
 #include "managerd/allocator/allocator.h"
+#include "managerd/calls/internal.h"
+#include "managerd/control/control.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/replica/internal.h"
 #include "managerd/scheduler/scheduler.h"
@@ -200,6 +203,48 @@ TEST(an_overloaded_leader_makes_tasks_in_small_transactions)
         ck_assert_uint_lt(store_tx_action_count(replica->cores[0].tx), REPLICAS / 2);
         iterate();
     }
+}
+
+static void ask_for_lists(struct calls *calls, int count)
+{
+    Skep__ObjectListRequest request = SKEP__OBJECT_LIST_REQUEST__INIT;
+
+    request.kind = SKEP__KIND__KIND_SERVICE;
+    request.stale = true;
+    for (int i = 0; i < count; i++) {
+        struct incoming *in = xcalloc(1, sizeof(*in));
+
+        in->owner = calls;
+        in->method = SKEP__METHOD__METHOD_OBJECT_LIST;
+        in->request = message_clone(&request.base);
+        control_call(in);
+    }
+}
+
+static int turns_to_answer_lists(struct calls *calls)
+{
+    int turns = 0;
+
+    for (; calls->lists != NULL; turns++)
+        control_changes_run(calls);
+    return turns;
+}
+
+TEST(an_overloaded_leader_answers_one_list_in_each_turn)
+{
+    struct calls calls = { .loop = loop, .replica = replica };
+
+    ask_for_lists(&calls, 3);
+    ck_assert_int_eq(turns_to_answer_lists(&calls), 0);
+    unread_ms = 5000;
+    ask_for_lists(&calls, 3);
+    ck_assert_int_eq(turns_to_answer_lists(&calls), 3);
+    ask_for_lists(&calls, 1);
+    control_changes_drop(&calls);
+    ck_assert_int_eq(turns_to_answer_lists(&calls), 0);
+    ask_for_lists(&calls, 3);
+    unread_ms = 0;
+    ck_assert_int_eq(turns_to_answer_lists(&calls), 1);
 }
 
 TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)

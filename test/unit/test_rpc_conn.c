@@ -152,28 +152,6 @@ TEST(managers_do_not_wait_behind_agents)
     tls_context_free(tls);
 }
 
-TEST(a_new_local_connection_does_not_wait_behind_agents)
-{
-    struct rpc *own = rpc_new(l, &e);
-    struct rpc_request q = { .method = SKEP__METHOD__METHOD_INFO, .deadline_ms = 60000 };
-    uint32_t waiting = 200 * INBOX_BATCH_MAX;
-    int rc = 1;
-
-    stop_server();
-    listen_on(ipc_url, NULL);
-    for (uint32_t i = 0; i < waiting; i++)
-        inbox_post(rpc->inbox, on_agent, &waiting, NULL);
-    struct rpc_client *c = rpc_client_new(own, &(struct rpc_client_options){ .url = ipc_url }, &e);
-
-    ck_assert_int_eq(rpc_call_start(c, &q, on_done, &rc, &e), 0);
-    while (rc == 1)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
-    ck_assert_int_eq(rc, 0);
-    ck_assert_uint_gt(inbox_cancel(rpc->inbox, &waiting), 0);
-    rpc_client_free(c);
-    rpc_free(own);
-}
-
 static atomic_bool stalling;
 static atomic_uint stalled_count;
 

@@ -1,16 +1,26 @@
-/* A client and a server have separate loops here, so that either can be too busy to run. */
+/* A client, a server and the server's inbox for agents have separate loops here, so that each can
+ * be too busy to run. Time passes only when a test says so. */
 #include <unistd.h>
 
-#include "common/clock.h"
+#include "common/rpc/rpc_conn.h"
 #include "common/rpc/rpc_keepalive.h"
+#include "common/rpc/rpc_unread.h"
 #include "test/lib/pki.h"
 #include "test/lib/unit.h"
 
-enum { PERIOD_MS = 40, SLOTS = 600, ANSWER_BYTES = 60 << 10 };
+enum { PERIOD_MS = 2, SLOTS = 16, ANSWER_BYTES = 60 << 10 };
+
+static _Atomic uint64_t time_ms = 1000;
+
+uint64_t test_time_ms(void) __asm__("__wrap_clock_now_ms");
+uint64_t test_time_ms(void)
+{
+    return time_ms;
+}
 
 static struct pki cluster;
 static struct tls_context *tls;
-static struct loop *client_loop, *server_loop;
+static struct loop *client_loop, *server_loop, *agents_loop;
 static struct rpc *client_rpc, *server_rpc;
 static struct rpc_client *client;
 static struct rpc_server *server;
@@ -48,10 +58,17 @@ static void iterate(struct loop *l)
     ck_assert_int_eq(loop_run_once(l, 1, &e), 0);
 }
 
-static void run_for(struct loop *l, uint64_t periods)
+static void pass_periods(uint64_t periods)
 {
-    for (uint64_t end_ms = clock_now_ms() + periods * PERIOD_MS; loop_now_ms(l) <= end_ms;)
-        iterate(l);
+    time_ms += periods * PERIOD_MS;
+}
+
+static struct rpc_server_stats stats(void)
+{
+    struct rpc_server_stats s;
+
+    rpc_server_stats(server, &s);
+    return s;
 }
 
 /* Returns when the call has been answered or is held. */
@@ -62,7 +79,15 @@ static void call(const struct rpc_request *r)
     while (open_count > held_count) {
         iterate(client_loop);
         iterate(server_loop);
+        iterate(agents_loop);
     }
+}
+
+static struct rpc_client *new_client(void)
+{
+    CLEANUP_FREE char *url = xasprintf("tls+tcp://127.0.0.1:%u", rpc_server_port(server));
+
+    return rpc_client_new(client_rpc, &(struct rpc_client_options){ .url = url, .tls = tls }, &e);
 }
 
 static void setup(void)
@@ -74,14 +99,17 @@ static void setup(void)
     server_loop = loop_new(&e);
     client_rpc = rpc_new(client_loop, &e);
     server_rpc = rpc_new(server_loop, &e);
-    const struct rpc_listen_options o = {
-        .url = "tls+tcp://127.0.0.1:0", .tls = tls, .slot_count = SLOTS, .handler = handler
-    };
+    agents_loop = loop_new(&e);
+    inbox_free(server_rpc->inbox);
+    server_rpc->inbox = inbox_new(agents_loop, RPC_INBOX_RECORDS_MAX, &e);
+    const struct rpc_listen_options o = { .url = "tls+tcp://127.0.0.1:0",
+                                          .tls = tls,
+                                          .message_bytes_max = RPC_LARGE_BYTES,
+                                          .slot_count = SLOTS,
+                                          .handler = handler };
 
     server = rpc_listen(server_rpc, &o, &e);
-    CLEANUP_FREE char *url = xasprintf("tls+tcp://127.0.0.1:%u", rpc_server_port(server));
-
-    client = rpc_client_new(client_rpc, &(struct rpc_client_options){ .url = url, .tls = tls }, &e);
+    client = new_client();
     call(&beat);
     beat_count = 0;
 }
@@ -94,29 +122,97 @@ static void teardown(void)
     rpc_free(server_rpc);
     loop_free(client_loop);
     loop_free(server_loop);
+    loop_free(agents_loop);
     tls_context_free(tls);
     pki_free(&cluster);
 }
 
 FIXTURE(setup, teardown);
 
+static void expect_copies(unsigned count)
+{
+    while (beat_count < count) {
+        pass_periods(RPC_KEEPALIVE_REPEAT_PERIODS);
+        for (unsigned before = beat_count; beat_count == before;)
+            iterate(server_loop);
+    }
+}
+
+static void expect_no_copy(void)
+{
+    beat_count = 0;
+    (void)usleep(100 * 1000); /* gives the thread a chance to send one */
+    call(&beat);
+    ck_assert_uint_eq(beat_count, 1);
+}
+
 TEST(heartbeats_continue_for_a_while_when_the_loop_stalls)
 {
     rpc_client_keep_alive(client, &beat, PERIOD_MS);
-    run_for(server_loop, RPC_KEEPALIVE_PERIODS_MAX + 4 * RPC_KEEPALIVE_REPEAT_PERIODS);
-    ck_assert_uint_ge(beat_count, 2);
-    ck_assert_uint_le(beat_count, RPC_KEEPALIVE_PERIODS_MAX / RPC_KEEPALIVE_REPEAT_PERIODS);
-    call(&beat);
+    expect_copies(2);
+    pass_periods(RPC_KEEPALIVE_PERIODS_MAX);
+    expect_no_copy();
+}
+
+TEST(a_heartbeat_at_the_end_of_a_long_iteration_is_repeated)
+{
+    pass_periods(RPC_KEEPALIVE_PERIODS_MAX);
+    rpc_client_keep_alive(client, &beat, PERIOD_MS);
+    expect_copies(1);
 }
 
 TEST(heartbeats_end_when_a_running_loop_sends_no_more)
 {
     rpc_client_keep_alive(client, &beat, PERIOD_MS);
-    run_for(client_loop, RPC_KEEPALIVE_CANCEL_PERIODS);
-    call(&beat); /* any earlier copy has then arrived */
-    beat_count = 0;
-    run_for(server_loop, 2 * (uint64_t)RPC_KEEPALIVE_REPEAT_PERIODS);
-    ck_assert_uint_eq(beat_count, 0);
+    pass_periods(RPC_KEEPALIVE_CANCEL_PERIODS);
+    iterate(client_loop);
+    pass_periods(RPC_KEEPALIVE_REPEAT_PERIODS);
+    expect_no_copy();
+}
+
+TEST(a_late_server_closes_silent_connections_only_when_it_has_caught_up)
+{
+    struct rpc_client *second = new_client();
+
+    ck_assert_int_eq(rpc_unread_start(server_rpc, &e), 0);
+    ck_assert_int_eq(rpc_call_start(second, &beat, on_done, NULL, &e), 0);
+    open_count++;
+    for (uint64_t accepted = stats().accepted; stats().accepted == accepted;) {
+        iterate(client_loop);
+        iterate(agents_loop);
+    }
+    const struct rpc_server_stats before = stats();
+
+    for (int sweep = 0; sweep < 20; sweep++) {
+        time_ms += RPC_IDLE_MS_MAX;
+        iterate(server_loop);
+    }
+    ck_assert_uint_eq(stats().handshake_count, before.handshake_count);
+    ck_assert_uint_eq(stats().connection_count, before.connection_count);
+    while (stats().connection_count + stats().handshake_count > 0) {
+        time_ms += RPC_IDLE_MS_MAX;
+        iterate(server_loop);
+        iterate(agents_loop);
+    }
+    rpc_client_free(second);
+}
+
+TEST(a_new_local_connection_does_not_wait_behind_agents)
+{
+    CLEANUP_FREE char *url = xasprintf("ipc:///tmp/skep-test-overload-%d.sock", (int)getpid());
+    const struct rpc_listen_options o = { .url = url, .handler = handler };
+
+    rpc_client_free(client);
+    rpc_server_free(server);
+    server = rpc_listen(server_rpc, &o, &e);
+    client = rpc_client_new(client_rpc, &(struct rpc_client_options){ .url = url }, &e);
+    ck_assert_int_eq(rpc_call_start(client, &beat, on_done, NULL, &e), 0);
+    open_count++;
+    while (open_count > 0) {
+        iterate(client_loop);
+        iterate(server_loop);
+    }
+    ck_assert_uint_eq(beat_count, 1);
 }
 
 TEST(a_full_server_still_takes_heartbeats)

@@ -8,12 +8,14 @@
 #include "test/lib/unit.h"
 
 static struct loop *l;
+static struct loop *inbox_loop; /* input stays in the inbox while only l runs */
 static struct rpc *rpc;
 static struct err e;
 
 static void iterate(void)
 {
     ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
+    ck_assert_int_eq(loop_run_once(inbox_loop, 0, &e), 0);
 }
 
 static uint64_t handled_ms(void)
@@ -31,6 +33,9 @@ static void setup(void)
 {
     l = loop_new(&e);
     rpc = rpc_new(l, &e);
+    inbox_loop = loop_new(&e);
+    inbox_free(rpc->inbox);
+    rpc->inbox = inbox_new(inbox_loop, RPC_INBOX_RECORDS_MAX, &e);
     ck_assert_msg(rpc_unread_start(rpc, &e) == 0, "%s", e.message);
     catch_up();
     while (rpc_unread_ms(rpc) < RPC_PROBE_MS / 2) /* begins between two probes */
@@ -40,31 +45,19 @@ static void setup(void)
 static void teardown(void)
 {
     rpc_free(rpc);
+    loop_free(inbox_loop);
     loop_free(l);
 }
 
 FIXTURE(setup, teardown);
 
-static void on_slow_input(void *ctx, void *arg)
-{
-    uint32_t *waiting = ctx;
-
-    (void)arg;
-    (void)usleep(100);
-    --*waiting;
-}
-
 TEST(input_in_the_inbox_is_unread)
 {
-    uint32_t waiting = 10 * INBOX_BATCH_MAX;
-    uint64_t posted_ms = loop_now_ms(l);
+    uint64_t began_ms = loop_now_ms(l);
 
-    for (uint32_t i = 0; i < waiting; i++)
-        inbox_post(rpc->inbox, on_slow_input, &waiting, NULL);
-    while (waiting > 0) {
-        ck_assert_uint_le(handled_ms(), posted_ms);
-        iterate();
-    }
+    while (loop_now_ms(l) < began_ms + 3 * (uint64_t)RPC_PROBE_MS)
+        ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
+    ck_assert_uint_le(handled_ms(), began_ms);
     catch_up();
 }
 
