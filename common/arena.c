@@ -91,6 +91,43 @@ void *arena_dup(struct arena *a, const void *mem, size_t size)
     return copy;
 }
 
+/* Precedes the arrays of arena_grow_list(). */
+struct list_head {
+    const void *mark;
+    size_t capacity;
+};
+static const char list_mark;
+
+/* Returns 0 for a list that arena_grow_list() has not made in this arena. */
+static size_t list_capacity(const struct arena *a, const void *list)
+{
+    struct list_head head;
+
+    for (const struct arena_block *b = a->blocks; b != NULL; b = b->next) {
+        uintptr_t offset = (uintptr_t)list - (uintptr_t)b->data;
+
+        if (offset >= sizeof(head) && offset < b->used) {
+            memcpy(&head, b->data + offset - sizeof(head), sizeof(head));
+            return head.mark == &list_mark ? head.capacity : 0;
+        }
+    }
+    return 0;
+}
+
+void *arena_grow_list(struct arena *a, void *list, size_t count)
+{
+    /* An emptied list gets a new array, because its owner may still be reading the old one. */
+    if (count > 0 && count < list_capacity(a, list))
+        return list;
+    size_t capacity = MAX(2 * count, (size_t)2);
+    struct list_head *head = arena_alloc(a, sizeof(*head) + capacity * sizeof(void *));
+
+    *head = (struct list_head){ &list_mark, capacity };
+    if (count > 0)
+        memcpy(head + 1, list, count * sizeof(void *));
+    return head + 1;
+}
+
 char *arena_strdup(struct arena *a, const char *s)
 {
     return arena_dup(a, s, strlen(s) + 1);

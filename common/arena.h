@@ -25,6 +25,10 @@ size_t arena_size(const struct arena *a);
 void *arena_alloc(struct arena *a, size_t size);
 void *arena_array(struct arena *a, size_t count, size_t size);
 void *arena_dup(struct arena *a, const void *mem, size_t size);
+/* Returns the first count pointers of list in an array with room for one more. The list may come
+ * from anywhere, such as a decoded message; it is copied unless this function has left room in it.
+ */
+void *arena_grow_list(struct arena *a, void *list, size_t count);
 char *arena_strdup(struct arena *a, const char *s);
 char *arena_printf(struct arena *a, const char *format, ...) PRINTF(2, 3);
 #define ARENA_NEW(a, type) ((type *)arena_alloc((a), sizeof(type)))

@@ -23,19 +23,6 @@ int parse_check_memory(const struct arena *a, struct err *e)
 
 /* ---- lists ---- */
 
-/* Doubles at powers of two; the old array stays in the arena. */
-void list_grow(struct arena *a, size_t count, void **list)
-{
-    void **grown;
-
-    if (count != 0 && (count & (count - 1)) != 0)
-        return;
-    grown = arena_array(a, count == 0 ? 1 : count * 2, sizeof(*grown));
-    if (count > 0)
-        memcpy(grown, *list, count * sizeof(*grown));
-    *list = grown;
-}
-
 Skep__OptionalInt *optional_int_new(struct arena *a, int64_t value)
 {
     Skep__OptionalInt *number = MESSAGE_NEW(a, optional_int);

@@ -32,12 +32,9 @@ enum {
 int parse_check_memory(const struct arena *a, struct err *e) MUST_CHECK;
 
 /* Appends item to the repeated field list[0..count). */
-void list_grow(struct arena *a, size_t count, void **list);
 #define LIST_ADD(a, count, list, item)                                                             \
     do {                                                                                           \
-        void *list_ = (list);                                                                      \
-        list_grow((a), (count), &list_);                                                           \
-        (list) = list_;                                                                            \
+        (list) = arena_grow_list((a), (list), (count));                                            \
         (list)[(count)++] = (item);                                                                \
     } while (0)
 

@@ -518,3 +518,20 @@ TEST_LOOP(service_names, 0, ARRAY_LEN(names))
     ck_assert_msg((parse_service_name(names[_i].name, NULL) == 0) == names[_i].good, "\"%s\"",
                   names[_i].name);
 }
+
+/* A list from a manager has no room to spare, whatever its length. */
+TEST_LOOP(adding_to_a_received_list_leaves_its_neighbour_alone, 0, 34)
+{
+    size_t count = (size_t)_i;
+    const char **received = arena_array(&arena, count + 1, sizeof(*received)), **list = received;
+
+    for (size_t i = 0; i < count; i++)
+        received[i] = "old";
+    received[count] = "neighbour";
+    while (count < 1000)
+        LIST_ADD(&arena, count, list, "new");
+    ck_assert_str_eq(received[_i], "neighbour");
+    for (size_t i = 0; i < count; i++)
+        ck_assert_str_eq(list[i], i < (size_t)_i ? "old" : "new");
+    ck_assert_uint_lt(arena_size(&arena), 100000); /* the list is not copied for each item */
+}
