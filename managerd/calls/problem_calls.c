@@ -1,14 +1,12 @@
 /* Gathers the facts for the list of problems, keeps the list current while this manager leads, and
  * handles METHOD_PROBLEM_LIST. */
+#include "common/clock.h"
 #include "common/message.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 
-enum {
-    CHECK_INTERVAL_MS = 5000,
-    OBJECTS_PER_PAUSE_MS = 20, /* a check of 100 000 objects is followed by 5 s without one */
-};
+enum { CHECK_INTERVAL_MS = 5000 };
 
 static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
 {
@@ -81,11 +79,13 @@ const Skep__ProblemListResponse *problem_calls_list(struct calls *calls)
     uint64_t now_ms = loop_now_ms(calls->loop);
 
     if (p->list == NULL || now_ms >= calls->problems_pause_ms) {
+        uint64_t began_ms = clock_now_ms();
+
         check(calls, p);
         size_t objects = p->tasks_judged + p->list->nodes + p->list->services +
                          store_count(replica_store(calls->replica), SKEP__KIND__KIND_VOLUME);
 
-        calls->problems_pause_ms = now_ms + objects / OBJECTS_PER_PAUSE_MS;
+        calls->problems_pause_ms = now_ms + problems_pause_ms(objects, clock_now_ms() - began_ms);
     }
     return p->list;
 }

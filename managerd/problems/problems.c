@@ -6,6 +6,12 @@
 #include "common/message.h"
 #include "managerd/problems/scan.h"
 
+enum {
+    OBJECTS_PER_PAUSE_MS = 20, /* a check of 100 000 objects is followed by 5 s without one */
+    PAUSE_PER_CHECK_MS = 20,   /* a slow leader spends about 5 % of its time on checks */
+    PAUSE_STRETCH_MAX = 4,     /* one stall must not leave the list outdated for long */
+};
+
 static const struct source {
     Skep__Kind kind;
     source_fn *find;
@@ -168,4 +174,12 @@ void problems_check(struct problems *p, const struct problem_facts *facts)
     p->list = (Skep__ProblemListResponse *)message_clone(&s.list.base);
     free(before);
     map_deinit(&s.findings);
+}
+
+uint64_t problems_pause_ms(size_t objects, uint64_t took_ms)
+{
+    uint64_t usual_ms = objects / OBJECTS_PER_PAUSE_MS;
+    uint64_t slow_ms = MIN(took_ms * PAUSE_PER_CHECK_MS, usual_ms * PAUSE_STRETCH_MAX);
+
+    return MAX(usual_ms, slow_ms);
 }

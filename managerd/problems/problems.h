@@ -45,6 +45,8 @@ void problems_deinit(struct problems *p);
 void problems_on_event(struct problems *p, const struct store_event *ev);
 /* Replaces p->list. */
 void problems_check(struct problems *p, const struct problem_facts *facts);
+/* Returns how long to wait after a check of this many objects, which took took_ms. */
+uint64_t problems_pause_ms(size_t objects, uint64_t took_ms);
 /* Tells whether the leader lacks the facts to see this problem, so that its absence is no end. */
 bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem *p);
 /* Tells whether every majority includes another manager whose disk is full. */

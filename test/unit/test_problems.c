@@ -507,3 +507,11 @@ TEST_LOOP(the_list_and_the_metrics_agree_with_the_verdict, 0, situation_count)
             notices == (state == VERDICT_WAITING || state == VERDICT_CANARY),
         "%s: %s", s->name, text_of(p.list->open, p.list->n_open));
 }
+
+TEST(a_slow_leader_pauses_longer_between_checks)
+{
+    ck_assert_uint_eq(problems_pause_ms(300000, 300), 15000);
+    ck_assert_uint_eq(problems_pause_ms(300000, 2000), 40000);
+    ck_assert_uint_eq(problems_pause_ms(300000, 600000), 60000);
+    ck_assert_uint_eq(problems_pause_ms(10, 600000), 0);
+}
