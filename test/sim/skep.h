@@ -129,9 +129,10 @@ struct skep_slow { /* a manager's slowness */
 struct skep_overload { /* of a cluster that has converged */
     enum { SKEP_OVERLOAD_OVER, SKEP_OVERLOAD_DUE, SKEP_OVERLOAD_RUNS } stage;
     uint32_t leader;
-    uint64_t leader_changes;       /* at the beginning */
-    bool healthy[SKEP_AGENTS_MAX]; /* the agent has no fault of its own */
-    struct skep_agent *dead;       /* NULL: all hosts live */
+    uint64_t leader_changes;         /* at the beginning */
+    bool healthy[SKEP_AGENTS_MAX];   /* the agent has no fault of its own */
+    bool overtaken[SKEP_AGENTS_MAX]; /* a handshake arrived before an earlier answer */
+    struct skep_agent *dead;         /* NULL: all hosts live */
     uint64_t down_by_us;
 };
 

@@ -195,6 +195,18 @@ void skep_lease_name_place(struct skep_container *c, const struct task_entry *en
                        (unsigned)as->task->slot); /* fits */
 }
 
+/* The managers wait at least this much longer than a lease lasts. */
+enum { MARGIN_US = 2 * SIM_S };
+
+/* Tells whether a slow agent's last turn was longer ago than the managers allow for. */
+static bool is_frozen(const struct skep_agent *a)
+{
+    uint64_t now_us = a->s->now_us;
+
+    return now_us < a->slow_until_us &&
+           a->turn_us - (a->slow_until_us - now_us) % a->turn_us > MARGIN_US;
+}
+
 void skep_lease_check_start(struct skep_agent *a, const struct skep_container *c)
 {
     const struct skep *w = skep_of(a->s);
@@ -204,8 +216,7 @@ void skep_lease_check_start(struct skep_agent *a, const struct skep_container *c
 
         /* Nothing stops a container while its agent is not running. The wait after a node's removal
          * counts from a stored wall-clock time, and these clocks jump by years. */
-        if (!b->up || a->s->now_us < b->slow_until_us ||
-            store_node(w->view.store, b->node_id) == NULL)
+        if (!b->up || is_frozen(b) || store_node(w->view.store, b->node_id) == NULL)
             continue;
         for (uint32_t k = 0; k < SKEP_CONTAINERS_MAX; k++) {
             const struct skep_container *other = &b->containers[k];

@@ -169,9 +169,8 @@ void skep_slow_answer(struct skep *w, struct skep_parcel *p)
 
     if (skep_is_slow(w, p->node))
         at_us += MIN(slow->answer_us, slow->until_us - now_us);
-    /* A real handshake takes several steps, so it does not overtake earlier answers. */
-    if (p->handshake)
-        at_us = MAX(at_us, *last_us);
+    if (p->handshake && at_us < *last_us)
+        w->overload.overtaken[p->who] = true;
     *last_us = MAX(*last_us, at_us);
     skep_post(w->s, at_us - now_us, -1, p);
 }
