@@ -58,7 +58,7 @@ static void fail(const char *what, const struct err *e)
 
 static bool has_room(void)
 {
-    return enrolling + begun < fleet.opened + BEGIN_AT_ONCE;
+    return enrolling + begun < fleet.live + BEGIN_AT_ONCE;
 }
 
 static bool take_up(struct agent *a)
