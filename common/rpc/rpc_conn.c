@@ -20,6 +20,7 @@ struct rpc_conn {
     struct loop_deferred flush;
     struct loop_timer delayed;
     struct loop_timer more; /* armed while whole frames in `in` wait for their turn */
+    uint32_t turn_count;    /* frames handed on in this turn, which may span several reads */
     uint32_t delayed_count; /* frames in out that have time */
     uint32_t large;         /* size of the large message being received; 0: none */
     size_t skip;            /* bytes of a refused message still to be discarded */
@@ -241,7 +242,7 @@ static bool is_open(const struct rpc_conn *c)
 static int parse(struct rpc_conn *c, struct err *e)
 {
     size_t at = 0;
-    int rc = c->ready ? 0 : take_preface(c, &at, e), count = 0;
+    int rc = c->ready ? 0 : take_preface(c, &at, e);
 
     if (c->skip > 0) {
         at = MIN(c->skip, c->in.size);
@@ -258,7 +259,8 @@ static int parse(struct rpc_conn *c, struct err *e)
         }
         if (rc < 0)
             break;
-        if (count++ == RPC_FRAMES_PER_TURN) {
+        if (c->turn_count++ == RPC_FRAMES_PER_TURN) {
+            c->turn_count = 0;
             rc = 1;
             break;
         }
@@ -309,6 +311,8 @@ static void on_received(void *ctx, int rc, const struct err *why)
         close_with(c, why);
         return;
     }
+    if (c->received_ms != loop_now_ms(c->rpc->loop))
+        c->turn_count = 0;
     c->received_ms = loop_now_ms(c->rpc->loop);
     take_turn(c, c->received_ms);
 }
