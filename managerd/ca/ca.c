@@ -168,7 +168,7 @@ bool ca_is_silent(const Skep__Node *n)
     return n->manager == NULL && (n->description == NULL || n->description->resources == NULL);
 }
 
-static bool may_join_as(const struct store *s, const char *node_id, Skep__NodeRole role)
+bool ca_may_join_as(const struct store *s, const char *node_id, Skep__NodeRole role)
 {
     const Skep__Cluster *cluster = store_cluster(s);
     const Skep__Node *n = store_node(s, node_id);
@@ -197,7 +197,7 @@ struct id ca_joiner_id(const struct core_env *env, const Skep__EnrolRequest *req
     memcpy(&derived, digest, sizeof(derived));
     struct id id = id_from_prng(&derived);
 
-    return may_join_as(env->store, id.s, role) ? id : id_from_prng(env->prng);
+    return ca_may_join_as(env->store, id.s, role) ? id : id_from_prng(env->prng);
 }
 
 /* Tells whether a silent node may be removed: it joined long ago, and no operator has given it a

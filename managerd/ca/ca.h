@@ -41,6 +41,8 @@ int ca_check_enrol(struct ca_policy *p, const struct core_env *env, const char *
 /* Tells whether the node got a certificate but neither its agent nor its managerd was heard
  * since. */
 bool ca_is_silent(const Skep__Node *n);
+/* Tells whether a joining host may get this ID: it is new, or a silent node of that role has it. */
+bool ca_may_join_as(const struct store *s, const char *node_id, Skep__NodeRole role);
 /* Chooses the ID of a joining node. All attempts of one join get the same, so the store has that
  * node already if an answer was lost. Never returns a node that is in use or was removed. */
 struct id ca_joiner_id(const struct core_env *env, const Skep__EnrolRequest *req,

@@ -373,6 +373,8 @@ static int admit(struct incoming *in, Skep__NodeRole role, const struct ca_limit
         in->certificate != NULL ? in->certificate->identity.node : ca_joiner_id(&env, &req, role);
     char host[MANAGER_ADDRESS_MAX];
 
+    if (in->certificate != NULL && !ca_may_join_as(env.store, node_id.s, role))
+        return err_set(e, ERR_BUSY, "the node changed during the signing; try again");
     if (use == NULL && store_node(env.store, node_id.s) != NULL) {
         struct issue_job *again = job_new(in, node_id.s, role, req.csr_pem);
 
