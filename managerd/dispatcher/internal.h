@@ -373,21 +373,14 @@ bool reunion_ends(struct dispatcher *d);
 
 /* liveness.c */
 void node_scan(struct dispatcher *d, const struct core_env *env);
-/* Takes note of a node's first request for a session with this leader. */
-void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
-                        bool booted);
-/* Records that the node is connected. */
-void node_connected(struct dispatcher *d, const char *node_id);
-/* Gives the agent of a session that timed out the time to register again, once, if the node's DOWN
- * mark still waits for a transaction. */
-void node_withdraw_down(struct dispatcher *d, struct session *s, uint64_t now_ms);
 
 /* outage.c */
 /* Tells whether the node is DISCONNECTED together with others, and probably still serves. */
 bool outage_holds(const Skep__Node *node);
 void outage_count_silent(struct outage *o, const Skep__Node *node);
 /* Follows the counting in each scan. node_count includes the nodes that are not silent. */
-void outage_decide(struct dispatcher *d, const struct core_env *env, size_t node_count);
+void outage_decide(struct dispatcher *d, const struct core_env *env, uint64_t period_ms,
+                   size_t node_count);
 /* Tells whether enough nodes are silent for an outage, although their share is still too small. */
 bool outage_may_begin(const struct outage *o);
 /* Tells whether the limit applies to this silent node. */
@@ -396,6 +389,16 @@ bool outage_covers(const struct outage *o, const Skep__Node *node);
 bool outage_allows_down(struct outage *o, const Skep__Node *node, uint64_t now_ms);
 
 /* nodes.c */
+/* Queues a change of the node's state, and returns it. */
+struct node_change *node_mark(struct dispatcher *d, const char *node_id, Skep__NodeState state);
+/* Takes note of a node's first request for a session with this leader. */
+void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
+                        bool booted);
+/* Records that the node is connected. */
+void node_connected(struct dispatcher *d, const char *node_id);
+/* Gives the agent of a session that timed out the time to register again, once, if the node's DOWN
+ * mark still waits for a transaction. */
+void node_withdraw_down(struct dispatcher *d, struct session *s, uint64_t now_ms);
 void node_change_add(struct dispatcher *d, struct node_change *c);
 void node_changes_clear(struct node_change **set);
 void node_fill(struct dispatcher *d, const struct core_env *env, struct store_tx *tx);

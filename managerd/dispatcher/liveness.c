@@ -5,16 +5,6 @@
 #include "common/model/node.h"
 #include "managerd/dispatcher/internal.h"
 
-static struct node_change *mark(struct dispatcher *d, const char *node_id, Skep__NodeState state)
-{
-    struct node_change *c = xcalloc(1, sizeof(*c));
-
-    memcpy(c->node_id, node_id, strlen(node_id) + 1);
-    c->state = state;
-    node_change_add(d, c);
-    return c;
-}
-
 static void close_session(struct dispatcher *d, struct session *s)
 {
     s->closed = true;
@@ -22,7 +12,7 @@ static void close_session(struct dispatcher *d, struct session *s)
     session_return_calls(d, s);
     networks_forget(d, s);
     check_session_gone(d, s->node_id);
-    (void)mark(d, s->node_id, SKEP__NODE_STATE__NODE_DOWN);
+    (void)node_mark(d, s->node_id, SKEP__NODE_STATE__NODE_DOWN);
 }
 
 void dispatcher_left(struct dispatcher *d, const char *node_id)
@@ -31,24 +21,7 @@ void dispatcher_left(struct dispatcher *d, const char *node_id)
 
     if (s != NULL && !s->closed)
         close_session(d, s);
-    mark(d, node_id, SKEP__NODE_STATE__NODE_DOWN)->left = true;
-}
-
-void node_connected(struct dispatcher *d, const char *node_id)
-{
-    (void)mark(d, node_id, SKEP__NODE_STATE__NODE_READY);
-}
-
-void node_withdraw_down(struct dispatcher *d, struct session *s, uint64_t now_ms)
-{
-    struct node_change *c = NULL;
-
-    HASH_FIND_STR(d->changes, s->node_id, c);
-    if (c == NULL || c->state != SKEP__NODE_STATE__NODE_DOWN || c->left || s->reprieved)
-        return;
-    c->state = SKEP__NODE_STATE__NODE_DISCONNECTED;
-    s->heard_ms = now_ms;
-    s->reprieved = true;
+    node_mark(d, node_id, SKEP__NODE_STATE__NODE_DOWN)->left = true;
 }
 
 static bool change_waits(const struct dispatcher *d, const char *node_id)
@@ -107,17 +80,6 @@ static Skep__NodeState absent_state(const struct dispatcher *d, const struct cor
                : SKEP__NODE_STATE__NODE_DISCONNECTED;
 }
 
-void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
-                        bool booted)
-{
-    bool returns = node->status != NULL && node->status->state != SKEP__NODE_STATE__NODE_UNKNOWN;
-
-    if (returns)
-        d->returned_ms = env->now_ms;
-    /* A new node ends the wait too: it may be the replacement for hosts that are gone. */
-    d->survivor_seen |= !booted || !returns;
-}
-
 /* Tells whether missing hosts may still be booting. One agent that was running before this leader
  * took over refutes that. While no agent has connected, waiting delays nothing, because no node
  * could take a task. */
@@ -150,7 +112,7 @@ static void judge_absent(struct dispatcher *d, const struct core_env *env, const
         (cluster_may_be_booting(d, env) || !outage_allows_down(&d->outage, node, env->now_ms)))
         state = SKEP__NODE_STATE__NODE_DISCONNECTED;
     if (node->status->state != state)
-        mark(d, node->id, state)->in_outage =
+        node_mark(d, node->id, state)->in_outage =
             state == SKEP__NODE_STATE__NODE_DISCONNECTED && outage_covers(&d->outage, node);
 }
 
@@ -215,7 +177,7 @@ static void judge_late(struct dispatcher *d, const struct core_env *env, struct 
         close_session(d, s);
     } else if (!s->missed &&
                (silent_ms >= DISPATCHER_MISS_BEATS * s->period_ms || lost >= s->period_ms / 2)) {
-        struct node_change *c = mark(d, s->node_id, SKEP__NODE_STATE__NODE_DISCONNECTED);
+        struct node_change *c = node_mark(d, s->node_id, SKEP__NODE_STATE__NODE_DISCONNECTED);
 
         s->missed = true;
         drain_forgive(d, s);
@@ -260,7 +222,7 @@ static void find_silent(struct dispatcher *d, const struct core_env *env)
         if (absent_state(d, env, node) != SKEP__NODE_STATE__NODE_READY)
             outage_count_silent(&d->outage, node);
     }
-    outage_decide(d, env, d->open_count + absent_count);
+    outage_decide(d, env, heartbeat_period_ms(env), d->open_count + absent_count);
 }
 
 void node_scan(struct dispatcher *d, const struct core_env *env)

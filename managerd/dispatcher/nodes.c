@@ -30,6 +30,44 @@ void node_change_add(struct dispatcher *d, struct node_change *c)
     HASH_ADD_STR(d->changes, node_id, c);
 }
 
+struct node_change *node_mark(struct dispatcher *d, const char *node_id, Skep__NodeState state)
+{
+    struct node_change *c = xcalloc(1, sizeof(*c));
+
+    memcpy(c->node_id, node_id, strlen(node_id) + 1);
+    c->state = state;
+    node_change_add(d, c);
+    return c;
+}
+
+void node_connected(struct dispatcher *d, const char *node_id)
+{
+    (void)node_mark(d, node_id, SKEP__NODE_STATE__NODE_READY);
+}
+
+void node_withdraw_down(struct dispatcher *d, struct session *s, uint64_t now_ms)
+{
+    struct node_change *c = NULL;
+
+    HASH_FIND_STR(d->changes, s->node_id, c);
+    if (c == NULL || c->state != SKEP__NODE_STATE__NODE_DOWN || c->left || s->reprieved)
+        return;
+    c->state = SKEP__NODE_STATE__NODE_DISCONNECTED;
+    s->heard_ms = now_ms;
+    s->reprieved = true;
+}
+
+void node_first_contact(struct dispatcher *d, const struct core_env *env, const Skep__Node *node,
+                        bool booted)
+{
+    bool returns = node->status != NULL && node->status->state != SKEP__NODE_STATE__NODE_UNKNOWN;
+
+    if (returns)
+        d->returned_ms = env->now_ms;
+    /* A new node ends the wait too: it may be the replacement for hosts that are gone. */
+    d->survivor_seen |= !booted || !returns;
+}
+
 void node_changes_clear(struct node_change **set)
 {
     struct node_change *c, *next;

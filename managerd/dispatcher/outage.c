@@ -30,7 +30,8 @@ void outage_count_silent(struct outage *o, const Skep__Node *node)
     o->held_count += outage_holds(node);
 }
 
-void outage_decide(struct dispatcher *d, const struct core_env *env, size_t node_count)
+void outage_decide(struct dispatcher *d, const struct core_env *env, uint64_t period_ms,
+                   size_t node_count)
 {
     struct outage *o = &d->outage;
 
@@ -38,7 +39,7 @@ void outage_decide(struct dispatcher *d, const struct core_env *env, size_t node
     o->suspected = o->held_count > 0 || (o->silent_count >= OUTAGE_NODES_MIN &&
                                          o->silent_count * OUTAGE_SHARE > node_count);
     o->down_count = (store_count(env->store, SKEP__KIND__KIND_NODE) + STEPS_MAX - 1) / STEPS_MAX;
-    o->down_ms = STEP_BEATS * heartbeat_period_ms(env);
+    o->down_ms = STEP_BEATS * period_ms;
     o->allowed_count = 0;
     if (!o->suspected)
         o->step_ms = 0;
