@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/rpc/rpc_client.h"
 #include "test/lib/unit.h"
 
 /* ---- managers, in place of common/rpc/rpc_client.c ---- */
@@ -43,6 +44,17 @@ void rpc_client_free(struct rpc_client *c)
         at = &(*at)->next;
     *at = c->next;
     free(c);
+}
+
+/* Only enrolment calls these two; it is linked, but does not run here. */
+bool rpc_client_reached(const struct rpc_client *c)
+{
+    return c != NULL;
+}
+
+void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms)
+{
+    (void)c, (void)patience_ms;
 }
 
 int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
