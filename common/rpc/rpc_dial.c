@@ -36,6 +36,7 @@ struct rpc_dial {
     nng_aio *aio;
     bool dialing;              /* until the result is taken from the inbox */
     bool timed_out;            /* one of the dialer's attempts has */
+    uint32_t repeats;          /* of the present attempt */
     struct question *question; /* the last lookup */
     size_t at;                 /* how many of its addresses were tried */
 };
@@ -173,6 +174,7 @@ static int aim(struct rpc_dial *d, const char *url)
 static void dial(struct rpc_dial *d, uint32_t timeout_ms)
 {
     d->dialing = true;
+    d->repeats = 0;
     nng_aio_set_timeout(d->aio, (nng_duration)timeout_ms);
     nng_stream_dialer_dial(d->dialer, d->aio);
 }
@@ -204,6 +206,23 @@ static void on_answer(void *ctx, void *arg)
     d->done(d->ctx, NULL, &why);
 }
 
+/* nng may poll a socket before it calls connect(), and then reports success while the connection
+ * is still pending. A dead host would count as reached, so such an attempt is repeated. */
+static bool repeat_if_pending(struct rpc_dial *d, nng_stream *stream)
+{
+    enum { REPEATS_MAX = 32 }; /* a connection that the peer resets at once looks the same */
+    nng_sockaddr peer;
+
+    if (strncmp(d->url, "tcp", 3) != 0 || d->repeats == REPEATS_MAX ||
+        nng_stream_get_addr(stream, NNG_OPT_REMADDR, &peer) == 0)
+        return false;
+    nng_stream_free(stream);
+    d->repeats++;
+    d->dialing = true;
+    nng_stream_dialer_dial(d->dialer, d->aio);
+    return true;
+}
+
 static void on_dialed(void *ctx, void *arg)
 {
     struct rpc_dial *d = ctx;
@@ -215,7 +234,10 @@ static void on_dialed(void *ctx, void *arg)
     d->timed_out |= rv == NNG_ETIMEDOUT;
     nng_aio_wait(d->aio); /* its callback has posted, but may not have returned */
     if (rv == 0) {
-        d->done(d->ctx, nng_aio_get_output(d->aio, 0), &why);
+        nng_stream *stream = nng_aio_get_output(d->aio, 0);
+
+        if (!repeat_if_pending(d, stream))
+            d->done(d->ctx, stream, &why);
         return;
     }
     if (rpc_dial_next(d))

@@ -46,7 +46,7 @@ for port in 3521 3520; do
     lab exec client nft "table inet fw { chain i { type filter hook input priority 0; tcp dport $port tcp flags == syn drop; }; }"
     said=$(join 10 "$token" 2>&1) || true
     lab exec client nft delete table inet fw
-    same "join names the closed port $port" 1 "$(grep -c ":$port.*firewall" <<<"$said")"
+    says "join names the closed port $port" ":$port.*firewall" echo "$said"
 done
 stop 10
 

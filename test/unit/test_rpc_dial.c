@@ -4,11 +4,16 @@
 
 #include <arpa/inet.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdio.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "common/clock.h"
+#include "common/rpc/rpc_client.h"
 #include "test/lib/pki.h"
 #include "test/lib/unit.h"
 
@@ -60,6 +65,17 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 void freeaddrinfo(struct addrinfo *list)
 {
     free(list);
+}
+
+/* ---- a connect() that can lose the processor first, instead of libc's ---- */
+
+static atomic_bool next_connect_is_late;
+
+int connect(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
+{
+    if (atomic_exchange(&next_connect_is_late, false))
+        (void)poll(NULL, 0, 5);
+    return (int)syscall(SYS_connect, fd, address.__sockaddr__, size);
 }
 
 /* ---- two ends on one loop ---- */
@@ -198,4 +214,34 @@ TEST(may_be_given_up_at_any_time)
         rpc_client_free(c);
         ck_assert_int_eq(r.count, 1);
     }
+}
+
+/* A listener whose backlog is full drops connection attempts, as a firewall does. */
+TEST(a_port_that_drops_packets_is_not_reached)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    struct rpc_request q = { .method = SKEP__METHOD__METHOD_INFO, .deadline_ms = 20 };
+    struct pollfd listener = { .fd = socket(AF_INET, SOCK_STREAM, 0), .events = POLLIN };
+    int filler = socket(AF_INET, SOCK_STREAM, 0);
+    socklen_t size = sizeof(at);
+
+    ck_assert(listener.fd >= 0 && filler >= 0);
+    ck_assert_int_eq(bind(listener.fd, (struct sockaddr *)&at, size), 0);
+    ck_assert_int_eq(getsockname(listener.fd, (struct sockaddr *)&at, &size), 0);
+    ck_assert_int_eq(listen(listener.fd, 0), 0);
+    ck_assert_int_eq(connect(filler, (struct sockaddr *)&at, size), 0);
+    ck_assert_int_eq(poll(&listener, 1, WAIT_MS), 1);
+    for (int i = 0; i < 50; i++) {
+        struct rpc_client *c = client_of("127.0.0.1", ntohs(at.sin_port));
+        struct result r = { 0 };
+
+        next_connect_is_late = true;
+        ck_assert_int_eq(rpc_call_start(c, &q, on_done, &r, &e), 0);
+        while (r.count == 0)
+            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_msg(!rpc_client_reached(c), "attempt %d counts as connected", i);
+        rpc_client_free(c);
+    }
+    (void)close(filler);
+    (void)close(listener.fd);
 }
