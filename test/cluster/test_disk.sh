@@ -30,7 +30,7 @@ check "somebody pulls one" lab docker w1 pull $registry/theirs:1
 check "a service uses it" run theirs theirs
 check "Skep pulls one by tag" run shared shared --no-resolve-image
 check "one that will not be needed" run unused unused
-check "and one that will be replaced" run app previous --update-monitor 1s
+check "and one that will be replaced" run app previous --no-resolve-image --update-monitor 1s
 eventually 40 "all run" on_w1 4
 check "an update" ctl service update -d --image $registry/current:1 app
 eventually 40 "is through" updated
@@ -50,15 +50,17 @@ check "a new service for that host" ctl service create -d --name new --constrain
 eventually 10 "waits, and says why" waits
 eventually 60 "only the image that nobody wants is removed" has_images "current previous shared theirs"
 
+check "somebody pulls another of Skep's images" lab docker w1 pull $registry/previous:1
+sleep 1 # The agent has the engine's event by now, but has not judged it.
 check "the agent stops" lab stop w1 agentd
 check "the last service goes" ctl service rm app
 check "bytes run out instead" lab exec w1 sh -c "mount -o remount,nr_inodes=100 $folder && head -c 1M /dev/zero >$folder/big"
 check "the agent starts" lab start w1 agentd
 eventually 20 "node inspect says so" disk_is "little space"
-eventually 60 "the agent still knows which images are its own" has_images "shared theirs"
+eventually 60 "the agent still knows which images are its own" has_images "previous shared theirs"
 check "the agent's restart let no task in" waits
 check "make room" lab exec w1 umount $folder
 eventually 30 "the task that waited runs" engines_run new 1
 says_not "and the node is well" "disk full" ctl node ls
-same "people's images are still there" "shared theirs" "$(images)"
+same "people's images are still there" "previous shared theirs" "$(images)"
 finish

@@ -183,6 +183,7 @@ void tracking_stop(struct images *im)
         free(l);
     }
     engine_call_cancel(im->events);
+    owned_judge_events(&im->owned, UINT64_MAX); /* the file does not keep events */
     save(im);
     owned_deinit(&im->owned);
     buf_deinit(&im->event);
