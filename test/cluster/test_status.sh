@@ -32,7 +32,8 @@ says_not "but not for scripts" Note ctl service ls --format json
 eventually 60 "the cluster is healthy" gives 0 "healthy: 1 node, 3 services" status
 
 make_service closed -p 8484:80 busybox httpd -f -p 8080
-make_service hungry --limit-memory 8m --restart-delay 10m busybox tail /dev/zero
+# The engine can miss a kill at the very start or end of a container, so this one has several in between.
+make_service hungry --limit-memory 16m --restart-delay 10m busybox sh -c 'for i in 1 2 3 4 5; do tail /dev/zero; sleep 2; done; exit 137'
 make_service later --depends-on hungry:completed busybox sleep 600 2>/dev/null
 make_service nightly --schedule @yearly busybox false
 make_service hung --schedule '*/3 * * * * *' busybox sleep 600

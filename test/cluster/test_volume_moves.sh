@@ -84,18 +84,19 @@ eventually 60 "the second node has it" has_standby "$second"
 eventually 60 "and gets the image" has_image "$second"
 check "remove the second service" ctl service rm reader
 says "its age is a metric" '^skep_volume_standby_timestamp_seconds\{.*volume="ledger".*\} [1-9]' ctl metrics
-in_task ledger "$first" touch /data/refreshed
+# The engine refuses an exec during the pause of a refresh.
+eventually 30 "write a file" in_task ledger "$first" touch /data/refreshed
 eventually 60 "it is refreshed" standby_has "$(date +%s)"
 check "the holder's agent stops" lab kill "$first" agentd
 eventually 60 "its node is down" node_is "$first" Down
 says "the failover tells the copy's age" "standby copy on $second was taken .* ago" ctl volume failover ledger
 eventually 60 "the task runs on the copy" only_on ledger "$second" 1
-check "which has the refreshed data" in_task ledger "$second" test -e /data/refreshed
-in_task ledger "$second" touch /data/new
+eventually 30 "which has the refreshed data" in_task ledger "$second" test -e /data/refreshed
+eventually 30 "write another file" in_task ledger "$second" touch /data/new
 check "the agent returns" lab start "$first" agentd
 eventually 60 "it sets its data aside" engine_lacks "$first"
 says "as a superseded copy" "superseded $first" volume '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
-check "the new data stays" in_task ledger "$second" test -e /data/new
+eventually 30 "the new data stays" in_task ledger "$second" test -e /data/new
 
 check "remove the service" ctl service rm ledger
 eventually 30 "its task is gone" engines_run ledger 0

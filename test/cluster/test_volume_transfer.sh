@@ -38,7 +38,7 @@ eventually 60 "all nodes are ready" all_ready 3
 eventually 60 "move the volume" ctl volume move paused w2
 eventually 60 "the task follows" only_on paused w2 1
 same "the volume has its label" shop "$(lab docker w2 volume inspect --format '{{.Labels.owner}}' paused)"
-same "a file has its mode" 4755 "$(in_task paused w2 stat -c %a /data/file)"
+same "a file has its mode" 4755 "$(lab exec w2 stat -c %a /var/lib/docker/volumes/paused/_data/file)"
 
 check "remove the service" ctl service rm paused
 eventually 30 "its task is gone" engines_run paused 0
