@@ -60,8 +60,8 @@ lab_is_whole() {
     local i
     "$here/lab" ps >/dev/null 2>&1 && ! "$here/lab" ps | grep -qE '^cut|down|dead|paused' &&
         [ -z "$("$here/lab" ctl service ls -q 2>&1)" ] || return 1
-    # A host that left and joined again is listed twice, and its old node never becomes ready.
-    [ -z "$(nodes | cut -d ' ' -f 1 | sort | uniq -d)" ] || return 1
+    # Each host is listed once. One that left may be missing, or have an old node that never becomes ready.
+    [ "$(nodes | cut -d ' ' -f 1 | sort)" = "$("$here/lab" ps | awk '$2 ~ /manager|worker/ { print $1 }' | sort)" ] || return 1
     for ((i = 0; i < 120; i++)); do
         no_containers >/dev/null && all_is_well && return 0
         sleep 0.5
