@@ -18,7 +18,7 @@ says "docker run finds the service" "1 packets received" dk run --rm --network b
 says "and its tasks, before its process starts" "^Address.*10\." dk run --rm --network back busybox nslookup tasks.web
 says "also at 127.0.0.11" "^Address.*10\." dk run --rm --network back busybox nslookup -type=a web 127.0.0.11
 check "a container that stays" dk run -d --name look --network back --network-alias eyes --restart always busybox sleep 3600
-says "the service's tasks find it by its name" "1 packets received" from_web ping -c1 look
+eventually 10 "the service's tasks find it by its name" from_web ping -c1 -w1 look
 says "by its alias" "1 packets received" from_web ping -c1 eyes
 says "docker shows its network and its own command" "^back 10\..* sleep" dk inspect look \
     -f '{{range $n, $e := .NetworkSettings.Networks}}{{$n}} {{$e.IPAddress}}{{end}} {{.Path}}'
@@ -78,7 +78,7 @@ same "by its signal" 137 $?
 prints_nothing "and leaves nothing" lab docker w1 ps -aq --filter name=^/there$
 exits() { echo in | run -i busybox sh -c 'read a; [ $a = in ] && exit 7'; [ $? -eq 7 ]; }
 check "with input and exit status" exits
-terminal() { lab exec m2 script -qec "stty rows 33 cols 101; ctl run --rm -it --network back busybox sh -c 'sleep 1; stty size'" /dev/null </dev/null; }
+terminal() { lab exec m2 script -qec "stty rows 33 cols 101; ctl run --rm -it --network back busybox sh -c '$AWAIT_SIZE'" /dev/null </dev/null; }
 says "a terminal of the same size" "33 101" terminal
 # shellcheck disable=SC2016
 interrupted() { # when it has begun

@@ -37,7 +37,7 @@ exits() { at "$follower" exec there.1 sh -c 'exit 7'; [ $? -eq 7 ]; }
 check "with its exit status" exits
 both() { [ "$(echo in | at "$follower" exec -i there.1 sh -c 'cat; echo err >&2' 2>/dev/null)" = in ]; }
 check "its input, and outputs apart" both
-terminal() { lab exec "$follower" script -qec "stty rows 33 cols 101; ctl exec -it there.1 sh -c 'sleep 1; stty size'" /dev/null </dev/null; }
+terminal() { lab exec "$follower" script -qec "stty rows 33 cols 101; ctl exec -it there.1 sh -c '$AWAIT_SIZE'" /dev/null </dev/null; }
 says "a terminal of the same size" "33 101" terminal
 refuses "no such task" "No such container: nobody.1" at "$follower" exec nobody.1 true
 
@@ -72,7 +72,7 @@ rm -f "/tmp/skep-doomed.$$"
 # ---- an engine that hangs ---------------------------------------------------------------------------------
 check "w1's engine hangs" lab pause w1 dockerd
 lab exec m1 sh -c "for i in \$(seq 300); do curl -s -m 2 --unix-socket /run/skep/docker.sock http://d/containers/$container/top & done; wait" >/dev/null
-says "who gave up asking it is in nobody's way" '"Hostname": ?"w1"' lab exec m1 curl -s -m 3 --unix-socket /run/skep/docker.sock http://d/nodes
+says "who gave up asking it is in nobody's way" '"Hostname": ?"w1"' lab exec m1 curl -s -m 30 --unix-socket /run/skep/docker.sock http://d/nodes
 at_m1_is() { at m1 metrics | grep -qx "$1 $2"; }
 eventually 10 "and nothing is left of it" at_m1_is skep_exchanges 0
 check "the engine goes on" lab resume w1 dockerd

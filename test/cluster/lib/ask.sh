@@ -41,6 +41,10 @@ files_with() {
 # shellcheck disable=SC2016
 TALK='trap exit TERM; while :; do echo $GREETING from $HOSTNAME; sleep 1 & wait $!; done'
 
+# A command line that waits for a terminal of 33 rows, and prints its size. The size arrives after the process has started.
+# shellcheck disable=SC2016,SC2034
+AWAIT_SIZE='for i in $(seq 60); do stty size | grep -qw 33 && break; sleep 1; done; stty size'
+
 # create NAME REPLICAS [FLAGS...]: a service of such containers, not waiting for its tasks.
 create() {
     local name=$1 replicas=$2
