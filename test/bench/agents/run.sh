@@ -194,7 +194,9 @@ reported_ms() { tail -qn 1 "$dir"/agents.* | sed 's/.*reported_ms=\([0-9]*\).*/\
 reports_ended() { [ "$(total running)" -ge "$1" ] && [ $(($(now_ms) - $(reported_ms))) -gt 300 ]; }
 # Whether all run, for the leader too. It is asked only after the last report, because each answer visits every task.
 running() { reports_ended "$1" && [ "$(metric 'skep_tasks{state="running"}')" = "$1" ]; }
-no_tasks() { [ "$(total running)" = 0 ] && [ "$(metric 'skep_objects{kind="task"}')" = 0 ]; }
+stores_no_tasks() { [ "$(lead=$1 metric 'skep_objects{kind="task"}')" = 0 ]; }
+# A follower is asked first, because the leader's metrics visit every node and task.
+no_tasks() { [ "$(total running)" = 0 ] && stores_no_tasks $((lead % managers + 1)) && stores_no_tasks "$lead"; }
 # create_service NAME REPLICAS
 create_service() {
     ctl_on "$lead" service create -q --detach --no-resolve-image --name "$1" --replicas "$2" box >/dev/null || fail "no service"
