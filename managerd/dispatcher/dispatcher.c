@@ -206,26 +206,38 @@ void dispatcher_gather(struct dispatcher *d, bool more_to_come)
     d->gathering = more_to_come;
 }
 
-static bool answers_wait(struct dispatcher *d, const struct core_env *env)
+/* A wave costs a few messages for each agent, so a larger cluster gets fewer waves. */
+static uint64_t wave_pause_ms(const struct dispatcher *d)
 {
-    if (d->gathering && d->queue != NULL && d->gather_ms == 0)
-        d->gather_ms = env->now_ms;
-    if (d->gathering && env->now_ms < d->gather_ms + DISPATCHER_WAVE_MS)
-        return true;
-    if (d->queue == NULL)
-        d->gather_ms = 0;
-    return false;
+    enum { PAUSE_MS_PER_SESSION = 1, PAUSE_MS_MAX = 1500 };
+    uint64_t pause_ms = MIN(d->by_node.count * PAUSE_MS_PER_SESSION, (size_t)PAUSE_MS_MAX);
+
+    return MAX(pause_ms, (uint64_t)DISPATCHER_WAVE_MS);
+}
+
+/* Tells whether a wave of answers is under way, and begins the next one when it is due. Sessions
+ * that are queued meanwhile do not join it: it would never end while transactions keep coming, and
+ * each answer would carry a single task. */
+static bool wave_runs(struct dispatcher *d, uint64_t now_ms)
+{
+    if (d->wave != NULL || d->queue == NULL)
+        return d->wave != NULL;
+    if (d->gather_ms == 0)
+        d->gather_ms = now_ms;
+    if (d->gathering && now_ms < d->gather_ms + wave_pause_ms(d))
+        return false;
+    d->gather_ms = 0;
+    d->wave = TAKE_PTR(d->queue);
+    return true;
 }
 
 static bool next_assignments(struct dispatcher *d, const struct core_env *env, struct arena *a,
                              struct dispatcher_due *ret)
 {
-    if (answers_wait(d, env))
-        return false;
-    while (d->queue != NULL) {
-        struct session *s = d->queue;
+    while (wave_runs(d, env->now_ms)) {
+        struct session *s = d->wave;
 
-        d->queue = s->queue_next;
+        d->wave = s->queue_next;
         s->queued = false;
         if (s->parked == NULL)
             continue;

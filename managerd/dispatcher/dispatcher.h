@@ -50,7 +50,7 @@ enum {
     /* Per-node allowance for task status updates that do not change the state. */
     DISPATCHER_TEXTS_BYTES = 1 << 20,
     DISPATCHER_TEXTS_BYTES_PER_S = 4 << 10,
-    DISPATCHER_WAVE_MS = 500,       /* longest that dispatcher_gather() holds answers back */
+    DISPATCHER_WAVE_MS = 500,       /* limit of dispatcher_gather() in a small cluster */
     DISPATCHER_GATHER_NODES = 500,  /* with more nodes than this, agents batch their messages … */
     DISPATCHER_GATHER_MS = 50,      /* … and wait this long for a batch, as reports do */
     DISPATCHER_DRAIN_MS = 2000,     /* a node is told to stop a task so late at the latest */

@@ -185,6 +185,7 @@ struct dispatcher {
     bool managers_told;    /* all connected agents know managers_version */
     bool absent_judged;    /* no node without a session awaits a decision */
     struct session *queue; /* sessions whose parked call may be answered */
+    struct session *wave;  /* those taken from the queue to be answered now */
     bool gathering;        /* more tasks are to come: dispatcher_gather() */
     uint64_t gather_ms;    /* since when answers are held back; 0: they are not */
     struct session *taken; /* where dispatcher_take_call() resumes; NULL: at the start */

@@ -32,10 +32,8 @@ void session_queue(struct dispatcher *d, struct session *s)
     d->queue = s;
 }
 
-void session_drop(struct dispatcher *d, struct session *s)
+static void unqueue(struct session **at, const struct session *s)
 {
-    struct session **at = &d->queue;
-
     while (s->queued && *at != NULL) {
         if (*at == s) {
             *at = s->queue_next;
@@ -43,6 +41,12 @@ void session_drop(struct dispatcher *d, struct session *s)
         }
         at = &(*at)->queue_next;
     }
+}
+
+void session_drop(struct dispatcher *d, struct session *s)
+{
+    unqueue(&d->queue, s);
+    unqueue(&d->wave, s);
     DL_DELETE(d->sessions, s);
     map_remove(&d->by_node, hash_str(s->node_id, 0), s);
     if (d->taken == s)
