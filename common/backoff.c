@@ -17,3 +17,8 @@ uint32_t backoff_elapsed_ms(uint64_t failing_ms, uint32_t first_ms, uint32_t max
 
     return (uint32_t)MIN(pause_ms, (uint64_t)max_ms);
 }
+
+uint32_t backoff_jitter_ms(uint32_t pause_ms, uint64_t random_bits)
+{
+    return pause_ms / 2 + (uint32_t)(random_bits % pause_ms);
+}

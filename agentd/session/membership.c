@@ -26,7 +26,7 @@ struct membership {
     struct expiry *expiry;
     struct enrol *enrol;
     struct enrol_join_id join_id;
-    uint32_t enrol_backoff_ms;
+    uint32_t enrol_retries;
     uint64_t enrol_at_ms;
     bool leaving; /* the identity is gone: containers are being removed */
     bool stops;   /* the agent exits when they are removed */
@@ -176,7 +176,7 @@ static void enrolled(void *ctx, int rc, const struct identity *id, const struct 
         m->enrol_at_ms = UINT64_MAX; /* once; what is on disk counts from now on */
     } else {
         log_warn("enrol.failed", "error=\"%s\" next=retry", err_message(e, rc));
-        m->enrol_at_ms = loop_now_ms(m->o.loop) + enrol_retry_ms(&m->enrol_backoff_ms);
+        m->enrol_at_ms = loop_now_ms(m->o.loop) + enrol_retry_ms(m->enrol_retries++);
     }
     loop_timer_set(m->o.loop, &m->timer, loop_now_ms(m->o.loop), poll_fired, m);
 }

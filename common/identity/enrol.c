@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "common/message.h"
 #include "common/random.h"
@@ -32,7 +33,7 @@ struct enrol {
     char *addresses[IDENTITY_MANAGERS_MAX]; /* as given, with port: for messages and the list */
     size_t remote_count, current;
     uint64_t put_off_ms; /* when that first happened; 0: never */
-    uint32_t pause_ms;
+    uint32_t retries;
     bool root_verified; /* the current remote has shown the token's root */
     Skep__NodeAvailability availability;
     char manager_address[IDENTITY_ADDRESS_CHARS_MAX + 1];
@@ -94,15 +95,9 @@ const char *enrol_issuer(const struct enrol *en)
     return en->addresses[en->current];
 }
 
-static uint32_t back_off(uint32_t *backoff_ms, uint32_t first_ms, uint32_t max_ms)
+uint32_t enrol_retry_ms(uint32_t retries)
 {
-    *backoff_ms = MIN(MAX(2 * *backoff_ms, first_ms), max_ms);
-    return *backoff_ms / 2 + (uint32_t)(random_u64() % *backoff_ms);
-}
-
-uint32_t enrol_retry_ms(uint32_t *backoff_ms)
-{
-    return back_off(backoff_ms, RETRY_MS_FIRST, RETRY_MS_MAX);
+    return backoff_jitter_ms(backoff_ms(retries, RETRY_MS_FIRST, RETRY_MS_MAX), random_u64());
 }
 
 static void on_step(void *ctx, uint64_t now_ms)
@@ -156,11 +151,12 @@ static bool is_put_off(int rc)
 /* Frees the place at the manager, and waits. A root that is verified already saves a handshake. */
 static void ask_again_later(struct enrol *en)
 {
+    uint32_t pause_ms = backoff_ms(en->retries++, PAUSE_MS_FIRST, PAUSE_MS_MAX);
+
     disconnect(en);
     en->next = en->root_verified ? send_csr : begin_remote;
     loop_timer_set(en->loop, &en->step,
-                   loop_now_ms(en->loop) + back_off(&en->pause_ms, PAUSE_MS_FIRST, PAUSE_MS_MAX),
-                   on_step, en);
+                   loop_now_ms(en->loop) + backoff_jitter_ms(pause_ms, random_u64()), on_step, en);
 }
 
 /* Returns whether the last manager left to try listens, but has shed the connection or is late. */

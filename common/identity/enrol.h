@@ -51,8 +51,7 @@ void enrol_cancel(struct enrol *en);
 const char *enrol_issuer(const struct enrol *en);
 /* Returns the reason that a manager last gave for putting the join off, or "". */
 const char *enrol_waits_for(const struct enrol *en);
-/* Returns the wait between a failed enrolment and the next, and doubles *backoff_ms, which starts
- * at 0. */
-uint32_t enrol_retry_ms(uint32_t *backoff_ms);
+/* Returns the wait between a failed enrolment and the next, after so many earlier retries. */
+uint32_t enrol_retry_ms(uint32_t retries);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/backoff.h"
 #include "common/model/legacy_text.h"
 #include "common/model/level.h"
 #include "common/message.h"
@@ -199,7 +200,7 @@ static void connection_failed(struct rpc_client *c, const struct err *why)
     } else {
         c->backoff_ms =
             MIN(MAX(2 * c->backoff_ms, (uint32_t)RPC_BACKOFF_MS_MIN), (uint32_t)RPC_BACKOFF_MS_MAX);
-        c->retry_at_ms = now_ms + c->backoff_ms / 2 + random_u64() % c->backoff_ms;
+        c->retry_at_ms = now_ms + backoff_jitter_ms(c->backoff_ms, random_u64());
     }
     c->last_failure = e;
     fail_calls(c, false, &e);

@@ -20,3 +20,10 @@ TEST(pauses_grow_with_the_outage)
     ck_assert_uint_eq(backoff_elapsed_ms(8000, 100, 1000), 500);
     ck_assert_uint_eq(backoff_elapsed_ms(UINT64_C(1) << 40, 100, 1000), 1000);
 }
+
+TEST(jitter_spreads_around_the_pause)
+{
+    ck_assert_uint_eq(backoff_jitter_ms(1000, 0), 500);
+    ck_assert_uint_eq(backoff_jitter_ms(1000, 999), 1499);
+    ck_assert_uint_eq(backoff_jitter_ms(1000, 1000), 500);
+}

@@ -55,7 +55,7 @@ struct agent {
     struct tls_context *tls;
     struct enrol *enrol;
     struct enrol_join_id join_id;
-    uint32_t enrol_backoff_ms;
+    uint32_t enrol_retries;
     struct session session;
     struct connection connection, tries[SESSION_TRIES_MAX];
     uint64_t epoch;

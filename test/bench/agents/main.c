@@ -97,7 +97,7 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
     /* Tries again as `agentd --join` does, unless the benchmark itself is at fault. */
     if (rc < 0 && rc != -ERR_PERMISSION && rc != -ERR_INVALID) {
         loop_timer_set(fleet.loop, &a->timer,
-                       loop_now_ms(fleet.loop) + enrol_retry_ms(&a->enrol_backoff_ms), enrol_again,
+                       loop_now_ms(fleet.loop) + enrol_retry_ms(a->enrol_retries++), enrol_again,
                        a);
         return;
     }
