@@ -94,10 +94,9 @@ struct skep_agent {
         int manager;
     } tries[SESSION_TRIES_MAX];
     uint64_t timer_us;
-    uint64_t slow_until_us, turn_us;     /* until then it runs once in every turn */
-    uint64_t read_us[SIM_NODES_MAX];     /* when each manager last accepted one of its calls */
-    uint64_t answered_us[SIM_NODES_MAX]; /* when the last answer of each arrives */
-    uint64_t broken_until_us; /* a call may fail until then, because a message was lost */
+    uint64_t slow_until_us, turn_us; /* until then it runs once in every turn */
+    uint64_t read_us[SIM_NODES_MAX]; /* when each manager last accepted one of its calls */
+    uint64_t broken_until_us;        /* a call may fail until then, because a message was lost */
     struct skep_container containers[SKEP_CONTAINERS_MAX];
     uint64_t job_last, serial_last;
 };
@@ -129,10 +128,9 @@ struct skep_slow { /* a manager's slowness */
 struct skep_overload { /* of a cluster that has converged */
     enum { SKEP_OVERLOAD_OVER, SKEP_OVERLOAD_DUE, SKEP_OVERLOAD_RUNS } stage;
     uint32_t leader;
-    uint64_t leader_changes;         /* at the beginning */
-    bool healthy[SKEP_AGENTS_MAX];   /* the agent has no fault of its own */
-    bool overtaken[SKEP_AGENTS_MAX]; /* a handshake arrived before an earlier answer */
-    struct skep_agent *dead;         /* NULL: all hosts live */
+    uint64_t leader_changes;       /* at the beginning */
+    bool healthy[SKEP_AGENTS_MAX]; /* the agent has no fault of its own */
+    struct skep_agent *dead;       /* NULL: all hosts live */
     uint64_t down_by_us;
 };
 

@@ -195,6 +195,8 @@ static void call_manager(struct skep_agent *a, int manager, enum session_call ki
         return;
     }
     like.what = SKEP_AGENT_REQUEST;
+    if (m->descriptor == &skep__heartbeat_request__descriptor)
+        like.kind = SESSION_CALL_BEAT; /* a manager cannot tell a probe from other heartbeats */
     like.handshake = connects;
     like.node = (uint32_t)manager;
     skep_post(a->s, skep_delay(w), manager, skep_parcel_pack(&like, m));
@@ -214,6 +216,7 @@ static void send_open(struct skep_agent *a, size_t try, bool connects)
     Skep__SessionRequest m = SKEP__SESSION_REQUEST__INIT;
     Skep__NodeDescription description = SKEP__NODE_DESCRIPTION__INIT;
     Skep__Resources resources = SKEP__RESOURCES__INIT;
+    Skep__HeartbeatRequest probe = SKEP__HEARTBEAT_REQUEST__INIT;
     char boot[32];
 
     (void)snprintf(boot, sizeof(boot), "boot-%u", a->index); /* fits */
@@ -231,7 +234,9 @@ static void send_open(struct skep_agent *a, size_t try, bool connects)
     m.description = &description;
     m.boot_id = boot;
     m.generation = a->session.generation;
-    call_manager(a, a->tries[try].manager, SESSION_CALL_OPEN, &m.base, connects);
+    probe.session_id = a->session.id;
+    call_manager(a, a->tries[try].manager, SESSION_CALL_OPEN,
+                 a->session.tries[try].probing ? &probe.base : &m.base, connects);
     a->tries[try].number = a->number_last;
 }
 
@@ -335,21 +340,21 @@ static void take_answer(struct skep_agent *a, enum session_call kind, const Prot
 }
 
 /* The number under which this answer is waited for; NULL when it is not. */
-static uint64_t *waits_for(struct skep_agent *a, const struct skep_parcel *p, size_t *ret_try)
+static uint64_t *waits_for(struct skep_agent *a, const struct skep_parcel *p,
+                           struct session_event *ev)
 {
     for (size_t i = 0; p->kind == SESSION_CALL_BEAT && i < SKEP_BEATS_MAX; i++) {
         if (a->beats[i] == p->number)
             return &a->beats[i];
     }
-    if (p->kind != SESSION_CALL_OPEN)
-        return a->numbers[p->kind] == p->number ? &a->numbers[p->kind] : NULL;
     for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
         if (a->tries[i].number == p->number) {
-            *ret_try = i;
+            ev->call = SESSION_CALL_OPEN;
+            ev->try = i;
             return &a->tries[i].number;
         }
     }
-    return NULL;
+    return a->numbers[p->kind] == p->number ? &a->numbers[p->kind] : NULL;
 }
 
 static void send_after_handshake(struct skep_agent *a, const struct skep_parcel *p)
@@ -371,7 +376,7 @@ void skep_agent_response(struct skep_agent *a, const struct skep_parcel *p)
 
     if (!a->up || p->life != a->life)
         return;
-    uint64_t *number = waits_for(a, p, &ev.try);
+    uint64_t *number = waits_for(a, p, &ev);
     if (number == NULL)
         return;
     if (a->cut && p->rc != -ERR_TIMEOUT) {

@@ -86,13 +86,7 @@ static bool is_protected(const struct skep *w, const struct skep_agent *a)
 
 void skep_overload_session_ends(const struct skep_agent *a, int rc)
 {
-    const struct skep *w = skep_of(a->s);
-
-    /* When a new connection answers first, the old one looks broken. The agent then registers
-     * again, which replaces its session. */
-    if (w->overload.overtaken[a->index] && (rc == 0 || rc == -ERR_STALE))
-        return;
-    if (is_protected(w, a))
+    if (is_protected(skep_of(a->s), a))
         sim_fail(a->s, "SL2: the session of agent %u ends under a slow leader: %s", a->index,
                  rc == 0 ? "it opened another" : err_str(rc));
 }

@@ -163,15 +163,11 @@ void skep_slow_deinit(struct skep *w)
 void skep_slow_answer(struct skep *w, struct skep_parcel *p)
 {
     const struct skep_slow *slow = &w->slow[p->node];
-    uint64_t *last_us = &w->agents[p->who].answered_us[p->node];
     uint64_t now_us = w->s->now_us;
     uint64_t at_us = now_us + skep_delay(w);
 
     if (skep_is_slow(w, p->node))
         at_us += MIN(slow->answer_us, slow->until_us - now_us);
-    if (p->handshake && at_us < *last_us)
-        w->overload.overtaken[p->who] = true;
-    *last_us = MAX(*last_us, at_us);
     skep_post(w->s, at_us - now_us, -1, p);
 }
 

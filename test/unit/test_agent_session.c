@@ -422,6 +422,8 @@ TEST(a_late_beat_finds_the_new_leader)
     tried(i, -ERR_NOT_LEADER, "new:2377");
     ck_assert_int_eq(fx.tries[i], SESSION_CONNECT);
     ck_assert(s.phase == SESSION_LIVE && !fx.drop);
+    tried(i, -ERR_STALE, "");
+    ck_assert(fx.tries[i] == SESSION_ASK && !s.tries[i].probing && !fx.drop);
     tried(i, 0, "");
     ck_assert(fx.drop && fx.tries[i] == SESSION_ADOPT && fx.start[SESSION_CALL_ASSIGNMENTS]);
     ck_assert_str_eq(s.address, "new:2377");
@@ -462,8 +464,10 @@ static void all_name(const char *leader, const char *silent)
 }
 
 /* The others say that it still leads: then the connection to it may be what is dead. */
-TEST(a_broken_connection_is_made_again)
+TEST_LOOP(only_a_broken_connection_is_replaced, 0, 2)
 {
+    bool broken = _i == 0;
+
     (void)begin_beat();
     while (now_ms < s.quiet_ms + 2 * SESSION_LATE_MS) {
         ck_assert(!is_asked(s.address));
@@ -471,8 +475,17 @@ TEST(a_broken_connection_is_made_again)
         timer(50);
     }
     all_name(s.address, s.address);
-    ck_assert(is_asked(s.address));
-    ck_assert(s.phase == SESSION_LIVE && !fx.drop);
+    ck_assert(is_asked(s.address) && s.tries[1].probing);
+    tried(1, 0, "");
+    timer(SESSION_OVERTAKEN_MS - 1);
+    ck_assert(s.phase == SESSION_LIVE && !is_asked(s.address));
+    if (!broken)
+        done(SESSION_CALL_BEAT, 0);
+    timer(1);
+    ck_assert(fx.drop == broken && is_asked(s.address) == broken);
+    done(SESSION_CALL_BEAT, 0); /* cannot cancel a registration that was sent */
+    tried(1, 0, "");
+    ck_assert_str_eq(s.id, broken ? "s2" : "s1");
 }
 
 struct traffic {
@@ -582,6 +595,7 @@ TEST(a_lost_session_goes_on_with_its_tries)
     done(SESSION_CALL_BEAT, -ERR_TIMEOUT);
     ck_assert(s.phase == SESSION_OPENING && fx.drop);
     ck_assert_int_eq(fx.tries[0], SESSION_KEEP);
+    tried(0, 0, ""); /* answers the probe */
     tried(0, 0, "");
     ck_assert_int_eq(s.phase, SESSION_LIVE);
 }

@@ -92,7 +92,7 @@ static void begin_try(struct session *s, size_t i, const char *address, struct s
 {
     struct session_try *t = &s->tries[i];
 
-    *t = (struct session_try){ .asking = true };
+    *t = (struct session_try){ .asking = true, .probing = s->phase == SESSION_LIVE };
     plain_format(t->address, sizeof(t->address), "%s", address);
     if (s->phase != SESSION_LIVE)
         plain_format(s->address, sizeof(s->address), "%s", address);
@@ -181,6 +181,8 @@ static void ask_around(struct session *s, const struct session_event *ev,
             place = MIN(place, i);
         } else if (!t->asking && ev->now_ms >= t->again_ms) {
             t->asking = true;
+            t->probing = s->phase == SESSION_LIVE && t->probe_result == SESSION_PROBE_NONE;
+            t->probe_result = SESSION_PROBE_NONE;
             t->again_ms = ev->now_ms;
             fx->tries[i] = SESSION_ASK;
         }
@@ -551,6 +553,17 @@ static void note_removed(struct session *s, const struct session_event *ev,
     back_off(s, ev);
 }
 
+/* Plans the registration with a leader that has answered a probe. */
+static void probe_answered(struct session *s, const struct session_event *ev)
+{
+    struct session_try *t = &s->tries[ev->try];
+    bool accepted = ev->rc == 0 && s->phase == SESSION_LIVE;
+
+    t->witness = false;
+    t->probe_result = accepted ? SESSION_PROBE_ACCEPTED : SESSION_PROBE_STALE;
+    t->again_ms = ev->now_ms + (accepted ? SESSION_OVERTAKEN_MS : 0);
+}
+
 static void open_done(struct session *s, const struct session_event *ev, struct session_effects *fx)
 {
     struct session_try *t = &s->tries[ev->try];
@@ -559,6 +572,10 @@ static void open_done(struct session *s, const struct session_event *ev, struct 
     if (!t->asking)
         return; /* the answer to a try that was given up */
     t->asking = false;
+    if (t->probing && (ev->rc == 0 || ev->rc == -ERR_STALE)) {
+        probe_answered(s, ev);
+        return;
+    }
     if (ev->rc == 0 && acceptable(s, ev)) {
         opened(s, ev, fx);
         return;
@@ -700,11 +717,25 @@ static void excuse_leader(struct session *s, uint64_t now_ms)
     s->quiet_ms = now_ms;
 }
 
+/* Returns whether the leader answers over a try's connection, but not over the session's. */
+static bool is_connection_broken(const struct session *s, uint64_t now_ms)
+{
+    for (size_t i = 0; i < SESSION_TRIES_MAX; i++) {
+        if (s->tries[i].probe_result == SESSION_PROBE_ACCEPTED && now_ms >= s->tries[i].again_ms)
+            return overdue_ms(s, now_ms) > 0;
+    }
+    return false;
+}
+
 /* Starts what is due and says when to be woken. */
 static void run_due(struct session *s, const struct session_event *ev, struct session_effects *fx)
 {
     uint64_t at_ms = NEVER;
 
+    if (is_connection_broken(s, ev->now_ms)) {
+        lose(s, fx);
+        s->phase = SESSION_OPENING;
+    }
     if (s->phase == SESSION_WAIT && ev->now_ms >= s->wait_until_ms) {
         s->phase = SESSION_OPENING;
         s->next_try_ms = ev->now_ms;

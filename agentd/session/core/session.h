@@ -15,7 +15,12 @@
  * A leader that is only slow keeps its session for SESSION_PATIENCE_MS, and gets further heartbeats
  * meanwhile. A manager that names it as the leader becomes the witness: it is asked again over the
  * same connection, and no other follower is. The leader itself gets one more connection, in case
- * the session's is broken. A slow leader answers the heartbeat before it finishes that handshake.
+ * the session's is broken.
+ *
+ * A registration replaces the session at its leader and cannot be taken back. So while there is a
+ * session, a try first sends its heartbeat (a probe). A leader that does not know the session gets
+ * the registration at once. If it does, and the session's connection stays silent for another
+ * SESSION_OVERTAKEN_MS, that connection is broken: the agent drops the session and then registers.
  *
  * Thousands of agents come to a new leader one after another, over the return_ms that the last one
  * named. At once, their handshakes would all be late, and so would those of every further attempt.
@@ -44,6 +49,7 @@ enum {
     SESSION_ID_BYTES_MAX = 64,
     SESSION_TRIES_MAX = 3,        /* managers that are asked for a session at a time */
     SESSION_LATE_MS = 1500,       /* until an answer is overdue */
+    SESSION_OVERTAKEN_MS = 500,   /* lets TCP repeat a lost packet */
     SESSION_CALL_MS = 5000,       /* first deadline of SESSION; doubles with each timeout */
     SESSION_ALONE_MS = 10000,     /* of silence, until the agent acts as if it had no leader */
     SESSION_PATIENCE_MS = 120000, /* how late an answer within a session may be */
@@ -130,6 +136,8 @@ struct session_try {
     uint64_t again_ms;                       /* when to ask again, unless `asking` */
     uint32_t again_count;
     bool witness; /* it last named a leader whose answer is awaited */
+    bool probing; /* the shell sends a heartbeat, and reports only its rc as that of OPEN */
+    enum { SESSION_PROBE_NONE, SESSION_PROBE_ACCEPTED, SESSION_PROBE_STALE } probe_result;
 };
 
 struct session {

@@ -27,6 +27,7 @@ struct link_call {
     uint64_t epoch; /* number of the call's connection */
     enum session_call kind;
     size_t try;             /* OPEN: index into link.tries */
+    bool probe;             /* OPEN: a heartbeat was sent instead */
     uint64_t described_seq; /* sequence number of the description sent; 0 = none */
 };
 
@@ -82,6 +83,7 @@ static void tell_failure(struct link *l, const struct link_call *call,
     }
     bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED || ev->removed || s->removed ||
                     (kind == SESSION_CALL_NETWORKS && rc == -ERR_UNSUPPORTED) ||
+                    (call->probe && rc == -ERR_STALE) ||
                     (rc == -ERR_NOT_LEADER && s->backoff_ms == 0); /* a normal redirect */
 
     if (expected)
@@ -118,15 +120,15 @@ static void call_done(void *ctx, int rc, const Skep__Response *response, const s
     /* Only the connection of our former certificate ended: the session goes on over the new one. */
     if (rc == -ERR_UNAVAILABLE && response == NULL && rpc_client_connected(c->client))
         rc = -ERR_CANCELED;
-    if (rc == 0)
+    if (rc == 0 && !call.probe)
         rc = rpc_decode(&response->body, answer_type(call.kind), &m, &why);
     ev.rc = rc;
     ev.removed = says_removed(l, rc, response);
     ev.leader_address = response == NULL ? "" : response->leader_address;
-    if (rc == 0)
-        answers_take(l, m, &ev);
-    else
+    if (rc < 0)
         tell_failure(l, &call, &ev, &why);
+    else if (!call.probe)
+        answers_take(l, m, &ev);
     if (call.epoch == c->epoch) {
         if (rc == 0 && call.described_seq != 0)
             c->described_seq = call.described_seq;
@@ -163,25 +165,9 @@ static int call_start(struct link *l, enum session_call kind, Skep__Method metho
     return call_like(&like, method, body);
 }
 
-static int send_open(struct link *l, size_t try)
+static int send_beat_like(struct link_call like)
 {
-    const struct link_call like = { .l = l,
-                                    .kind = SESSION_CALL_OPEN,
-                                    .try = try,
-                                    .described_seq = description_seq(l->o.description) };
-    Skep__SessionRequest m = SKEP__SESSION_REQUEST__INIT;
-
-    m.description = (Skep__NodeDescription *)description_get(l->o.description);
-    m.boot_id = l->boot_id;
-    m.fingerprint = l->fingerprint;
-    m.booted = l->booted && !l->had_session;
-    m.generation = l->session.generation;
-    return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base);
-}
-
-static int send_beat(struct link *l)
-{
-    struct link_call like = { .l = l, .kind = SESSION_CALL_BEAT };
+    struct link *l = like.l;
     Skep__HeartbeatRequest m = SKEP__HEARTBEAT_REQUEST__INIT;
     Skep__CertificateRoots roots = SKEP__CERTIFICATE_ROOTS__INIT;
     Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
@@ -197,11 +183,34 @@ static int send_beat(struct link *l)
         roots.trusted = (char *)id->roots.trusted;
         m.certificate_roots = &roots;
     }
-    if (!link_is_described(l)) {
+    if (!like.probe && !link_is_described(l)) {
         m.description = (Skep__NodeDescription *)description_get(l->o.description);
         like.described_seq = description_seq(l->o.description);
     }
     return call_like(&like, SKEP__METHOD__METHOD_HEARTBEAT, &m.base);
+}
+
+static int send_beat(struct link *l)
+{
+    return send_beat_like((struct link_call){ .l = l, .kind = SESSION_CALL_BEAT });
+}
+
+static int send_open(struct link *l, size_t try)
+{
+    struct link_call like = {
+        .l = l, .kind = SESSION_CALL_OPEN, .try = try, .probe = l->session.tries[try].probing
+    };
+    Skep__SessionRequest m = SKEP__SESSION_REQUEST__INIT;
+
+    if (like.probe)
+        return send_beat_like(like);
+    like.described_seq = description_seq(l->o.description);
+    m.description = (Skep__NodeDescription *)description_get(l->o.description);
+    m.boot_id = l->boot_id;
+    m.fingerprint = l->fingerprint;
+    m.booted = l->booted && !l->had_session;
+    m.generation = l->session.generation;
+    return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base);
 }
 
 static int send_assignments(struct link *l)

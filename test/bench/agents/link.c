@@ -106,17 +106,19 @@ static void on_done(void *ctx, int rc, const Skep__Response *response, const str
     free(ctx);
     if (!a->up || c->epoch != call.epoch)
         return;
-    if (rc == 0)
+    bool probe = call.kind == SESSION_CALL_OPEN && a->session.tries[call.try].probing;
+
+    if (rc == 0 && !probe)
         rc = rpc_decode(&response->body, answer_types[call.kind], &m, NULL);
     ev.rc = rc;
     ev.leader_address = response == NULL ? "" : response->leader_address;
-    if (rc == 0)
+    if (m != NULL)
         take(a, m, response->body.len, &ev);
     else if (call.kind == SESSION_CALL_REPORT)
         task_table_report_done(&a->table, false);
     if (c->epoch == call.epoch)
         step(a, &ev);
-    if (rc == 0 && call.kind == SESSION_CALL_OPEN)
+    if (m != NULL && call.kind == SESSION_CALL_OPEN)
         take_managers(a, ((const Skep__SessionResponse *)m)->managers,
                       ((const Skep__SessionResponse *)m)->n_managers);
     message_free(m);
@@ -151,6 +153,12 @@ static int send_open(struct agent *a, size_t try)
     Skep__NodeNetwork network = SKEP__NODE_NETWORK__INIT;
     char hostname[16], boot[16];
 
+    if (a->session.tries[try].probing) {
+        Skep__HeartbeatRequest probe = SKEP__HEARTBEAT_REQUEST__INIT;
+
+        probe.session_id = a->session.id;
+        return call(a, &like, SKEP__METHOD__METHOD_HEARTBEAT, &probe.base);
+    }
     (void)snprintf(hostname, sizeof(hostname), "a%u", a->number); /* fit */
     (void)snprintf(boot, sizeof(boot), "%u-%u", a->number, a->life);
     resources.nano_cpus = INT64_C(64000000000);
