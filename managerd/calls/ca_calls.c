@@ -26,6 +26,7 @@ enum { SIGNING_BACKLOG_MAX = 64 };
 
 /* A certificate in the making: request → node or user in the store → signature → answer. */
 struct issue_job {
+    struct calls *calls;
     struct incoming *in;
     struct id node_id;
     Skep__NodeRole role;
@@ -45,6 +46,7 @@ struct issue_job {
 
 static void job_free(struct issue_job *j)
 {
+    j->calls->issue_count--;
     ca_issuer_deinit(&j->ca);
     buf_deinit(&j->pem);
     free(j);
@@ -229,6 +231,8 @@ static struct issue_job *job_new(struct incoming *in, const char *node_id, Skep_
     const Skep__Cluster *cluster = store_cluster(replica_store(calls->replica));
     struct issue_job *j = xcalloc(1, sizeof(*j));
 
+    calls->issue_count++;
+    j->calls = calls;
     j->in = in;
     j->node_id = id_from_str(node_id);
     j->role = role;
@@ -480,11 +484,7 @@ static int enrol_externally(struct incoming *in, Skep__NodeRole role, struct err
  * on a starved leader that its caller gives up. */
 static int check_backlog(const struct calls *calls, struct err *e)
 {
-    const struct issue_job *j;
-    unsigned count = 0;
-
-    DL_COUNT(calls->signing, j, count);
-    if (count >= SIGNING_BACKLOG_MAX)
+    if (calls->issue_count >= SIGNING_BACKLOG_MAX)
         return err_set(e, ERR_BUSY, "too many certificates are being signed; try again");
     return 0;
 }

@@ -49,6 +49,7 @@ struct calls {
     uint64_t watches_refused;
     uint64_t watched_version, watch_due_ms; /* when they were checked last, and will be next */
     struct issue_job *signing;              /* certificates at the worker thread */
+    unsigned issue_count;                   /* those, and the ones that are being stored */
     struct external_job *external_jobs;     /* requests that wait for an external CA */
     size_t external_first;                  /* the external CA that signed last */
     uint64_t external_logged_ms;

@@ -20,6 +20,7 @@ $(B)/obj/test/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE
 
 # Answers of calls arrive at the test instead of a client.
 $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail
+$(B)/unit/test_leader: LDFLAGS += -Wl,--wrap=incoming_fail
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
 # The test sets the time.

@@ -1,18 +1,22 @@
 /* A manager's replica on a real Raft node of its own: how it begins to lead a large cluster, and
- * how it limits the work that it gives to agents. */
+ * how it limits the work that it gives to agents and takes from joining hosts. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/inbox.h"
 #include "common/message.h"
+#include "common/model/token.h"
+#include "common/worker.h"
 #include "managerd/allocator/allocator.h"
 #include "managerd/calls/internal.h"
 #include "managerd/control/control.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/replica/internal.h"
 #include "managerd/scheduler/scheduler.h"
+#include "proto/ca.pb-c.h"
 #include "test/lib/fixture.h"
+#include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 
@@ -137,7 +141,7 @@ static void setup(void)
     start_raft();
     while (!replica_leading(replica))
         iterate();
-    store_tx_create(f.tx, &fixture_cluster(&f, "cluster")->base);
+    store_tx_create(f.tx, &fixture_cluster(&f, pki_id(1).s)->base);
     store_tx_create(f.tx, &fixture_node(&f, "n1", "n1")->base);
     commit();
     scheduler_hear(replica->scheduler, "n1");
@@ -316,4 +320,89 @@ TEST(a_low_reserve_is_saved_for_changes_of_nodes)
     ck_assert(!reserve_delays(replica, orchestrator));
     while (store_service_task_count(replica->store, "db") == 0)
         iterate();
+}
+
+/* ---- certificates ---- */
+
+enum { SIGNING_BACKLOG = 64 };
+
+static unsigned busy_count;
+
+void __real_incoming_fail(struct incoming *in, int rc, const struct err *e);
+void __wrap_incoming_fail(struct incoming *in, int rc, const struct err *e);
+
+void __wrap_incoming_fail(struct incoming *in, int rc, const struct err *e)
+{
+    busy_count += rc == -ERR_BUSY;
+    __real_incoming_fail(in, rc, e);
+}
+
+static void call(struct calls *calls, handler_fn *handler, const ProtobufCMessage *request)
+{
+    struct incoming *in = xmalloc(sizeof(*in));
+
+    *in = (struct incoming){ .owner = calls,
+                             .caller = { .node_id = "n1", .address = "127.0.0.1:1" },
+                             .request = message_clone(request) };
+    handler(in);
+}
+
+/* Gives the cluster a root CA and a join token, and returns a valid request to join. */
+static Skep__EnrolRequest prepare_join(void)
+{
+    static char token[TOKEN_CHARS + 1];
+    struct pki pki = pki_new(1);
+    Skep__Cluster cluster = *store_cluster(replica->store);
+    Skep__RootCa root = SKEP__ROOT_CA__INIT;
+    Skep__EnrolRequest join = SKEP__ENROL_REQUEST__INIT;
+    CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
+
+    memset(token, 'x', TOKEN_CHARS);
+    root.certificate_pem = (ProtobufCBinaryData){ strlen(pki.root_pem), (uint8_t *)pki.root_pem };
+    root.key_pem = (ProtobufCBinaryData){ strlen(pki.root_key_pem), (uint8_t *)pki.root_key_pem };
+    cluster.root_ca = &root;
+    cluster.join_token_worker = join.token = token;
+    store_tx_update(f.tx, &cluster.base, cluster.meta->version, 0);
+    commit();
+    ck_assert_int_eq(x509_create_csr(pki.root_key_pem, &csr, NULL), 0);
+    join.csr_pem = (ProtobufCBinaryData){ csr.size, arena_dup(&f.arena, csr.data, csr.size) };
+    pki_free(&pki);
+    return join;
+}
+
+static void await_nodes(size_t count)
+{
+    while (store_count(replica->store, SKEP__KIND__KIND_NODE) < count)
+        iterate();
+}
+
+TEST(requests_for_certificates_are_bounded_until_they_are_signed)
+{
+    const Skep__EnrolRequest join = prepare_join();
+    const Skep__CertificateRenewRequest renewal = SKEP__CERTIFICATE_RENEW_REQUEST__INIT;
+    struct loop *signatures = loop_new(NULL); /* lets the test decide when they arrive */
+    struct inbox *results = inbox_new(signatures, 2 * SIGNING_BACKLOG, NULL);
+    struct calls calls = { .loop = loop,
+                           .replica = replica,
+                           .worker = worker_new("sign", results, 2 * SIGNING_BACKLOG, NULL) };
+
+    busy_count = 0;
+    for (int i = 0; i <= SIGNING_BACKLOG; i++)
+        call(&calls, enrol_call, &join.base);
+    ck_assert_uint_eq(busy_count, 1);
+    await_nodes(1 + SIGNING_BACKLOG);
+    call(&calls, enrol_call, &join.base);
+    call(&calls, renew_call, &renewal.base);
+    ck_assert_uint_eq(busy_count, 3);
+
+    worker_drain(calls.worker);
+    ck_assert_int_eq(loop_run_once(signatures, 0, NULL), 0);
+    call(&calls, enrol_call, &join.base);
+    ck_assert_uint_eq(busy_count, 3);
+    await_nodes(2 + SIGNING_BACKLOG);
+    while (calls.signing != NULL)
+        ck_assert_int_eq(loop_run_once(signatures, 5, NULL), 0);
+    worker_free(calls.worker);
+    inbox_free(results);
+    loop_free(signatures);
 }
