@@ -33,6 +33,7 @@ struct fake_manager {
     Skep__Config *configs[OBJECTS_MAX];
     size_t secret_count, config_count, secrets_sent, configs_sent;
     char session[16];
+    struct rpc_peer latest, muted;
     uint64_t token, logs_token;
     struct rpc_call *parked, *logs_parked;
     Skep__NodeDescription *description;
@@ -346,6 +347,9 @@ static void on_call(void *ctx, struct rpc_call *call, const struct rpc_peer *pee
     ProtobufCMessage *q;
 
     ASSERT(id_equal(&peer->identity.node, &node));
+    if (strcmp(peer->address, m->muted.address) == 0)
+        return;
+    m->latest = *peer;
     for (size_t i = 0; i < ARRAY_LEN(handlers); i++) {
         if (handlers[i].method != req->method)
             continue;
@@ -376,6 +380,11 @@ void fake_manager_down(struct fake_manager *m)
     rpc_server_free(m->server);
     m->server = NULL;
     m->parked = m->logs_parked = m->networks_parked = NULL;
+}
+
+void fake_manager_mute(struct fake_manager *m)
+{
+    m->muted = m->latest;
 }
 
 void fake_manager_remove_node(struct fake_manager *m)

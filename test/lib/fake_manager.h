@@ -25,6 +25,8 @@ const char *fake_manager_cluster_id(const struct fake_manager *m);
 /* Closes the port and every connection; opens it again. */
 void fake_manager_down(struct fake_manager *m);
 void fake_manager_up(struct fake_manager *m);
+/* Answers no further call on the connection of the latest one, but leaves it open. */
+void fake_manager_mute(struct fake_manager *m);
 
 /* Removes the agent's node from the cluster, as managerd does it to its TLS context. */
 void fake_manager_remove_node(struct fake_manager *m);

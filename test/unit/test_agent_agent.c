@@ -258,6 +258,19 @@ TEST(reports_after_reconnecting)
     ck_assert_int_eq(fake_manager_status(manager, 1)->container->exit_code, 9);
 }
 
+TEST(probes_before_it_replaces_a_silent_connection)
+{
+    UNTIL(fake_manager_stats(manager).beats > 0);
+    const struct fake_manager_stats before = fake_manager_stats(manager);
+
+    fake_manager_mute(manager);
+    UNTIL(fake_manager_stats(manager).beats > before.beats);
+    ck_assert_uint_eq(fake_manager_stats(manager).sessions, before.sessions);
+    UNTIL(fake_manager_stats(manager).sessions > before.sessions);
+    assign_task(1);
+    UNTIL(state(1) == RUNNING);
+}
+
 /* The engine restarts; lists tell what the lost events did not. */
 TEST(survives_an_engine_restart)
 {
