@@ -111,11 +111,11 @@ static void on_done(void *ctx, int rc, const Skep__Response *response, const str
     if (rc == 0 && !probe)
         rc = rpc_decode(&response->body, answer_types[call.kind], &m, NULL);
     ev.rc = rc;
-    ev.leader_address = response == NULL ? "" : response->leader_address;
     if (m != NULL)
         take(a, m, response->body.len, &ev);
     else if (call.kind == SESSION_CALL_REPORT)
         task_table_report_done(&a->table, false);
+    ev.leader_address = response == NULL ? "" : response->leader_address;
     if (c->epoch == call.epoch)
         step(a, &ev);
     if (m != NULL && call.kind == SESSION_CALL_OPEN)
