@@ -1,6 +1,8 @@
 #include "common/thread.h"
 
 #include <signal.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 int thread_start(void *(*run)(void *), void *ctx, pthread_t *ret_thread, struct err *e)
 {
@@ -21,4 +23,12 @@ int thread_start(void *(*run)(void *), void *ctx, pthread_t *ret_thread, struct 
     if (ret_thread == NULL)
         (void)pthread_detach(detached); /* cannot fail with a thread that was just made */
     return 0;
+}
+
+void thread_drop_priority(void)
+{
+    id_t self = (id_t)gettid();
+
+    if (getpriority(PRIO_PROCESS, self) < 0)
+        (void)setpriority(PRIO_PROCESS, self, 0); /* the thread works with either priority */
 }

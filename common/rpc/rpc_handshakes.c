@@ -60,6 +60,7 @@ static void *run_steps(void *ctx)
 {
     struct rpc_handshakes *all = ctx;
 
+    thread_drop_priority();
     (void)pthread_mutex_lock(&all->lock);
     while (!all->stopping) {
         struct rpc_handshake *h = all->begun != NULL ? all->begun : all->new;

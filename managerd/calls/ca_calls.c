@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "managerd/store/host_name.h"
 #include "common/log.h"
+#include "common/thread.h"
 #include "common/tls/tls.h"
 #include "common/tls/x509.h"
 #include "common/worker.h"
@@ -73,6 +74,7 @@ static void job_sign(void *arg)
 {
     struct issue_job *j = arg;
 
+    thread_drop_priority();
     if (j->external) {
         j->rc = take_external(j);
         return;
