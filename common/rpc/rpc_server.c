@@ -509,8 +509,7 @@ static int identify(struct link *l, struct err *e)
             report(l, e);
             return 0;
         }
-        /* Each may hold a whole message in memory. Managers have operators' calls beside their own.
-         */
+        /* Each may hold a whole message in memory. Managers also forward operators' calls. */
         if (rc >= 0 && l->peer.identity.role != TLS_ROLE_MANAGER && many)
             return err_set(e, ERR_RATE, "%s %.64s has too many connections", kind_of(l),
                            name_of(l));
@@ -568,13 +567,14 @@ static void add_link(struct rpc_server *s, nng_stream *stream)
     l->accepted_ms = loop_now_ms(s->rpc->loop);
     if (s->tls == NULL)
         rpc_account_of(stream, l->peer.account, sizeof(l->peer.account));
+    else
+        rpc_unread_note_accept(s->rpc);
     l->conn = rpc_conn_new(s->rpc, stream, &o);
     rpc_conn_address(l->conn, l->peer.address, sizeof(l->peer.address));
     const char *colon = strrchr(l->peer.address, ':');
     l->ip_chars = colon != NULL ? (size_t)(colon - l->peer.address) : 0;
     link_insert(&s->handshakes, l);
-    s->stats.handshake_count++;
-    if (s->stats.handshake_count > RPC_HANDSHAKES_MAX)
+    if (++s->stats.handshake_count > RPC_HANDSHAKES_MAX)
         make_room(s, s->handshakes, 0);
 }
 

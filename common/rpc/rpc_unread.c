@@ -23,8 +23,10 @@ struct rpc_unread {
     nng_aio *aio;
     uint8_t byte;
     uint32_t passes_left;
-    uint64_t sent_ms;    /* of the newest probe */
-    uint64_t handled_ms; /* sent_ms of the newest probe that has arrived */
+    uint64_t sent_ms;     /* of the newest probe */
+    uint64_t handled_ms;  /* sent_ms of the newest probe that has arrived */
+    uint64_t accepted_ms; /* when the last connection was accepted */
+    uint64_t backlog_ms;  /* since when connections may have waited for that without a break */
     struct loop_timer timer;
 };
 
@@ -164,7 +166,30 @@ uint64_t rpc_unread_ms(struct rpc *rpc)
     return rpc->unread != NULL ? loop_now_ms(rpc->loop) - rpc->unread->handled_ms : 0;
 }
 
+/* A listener accepts one connection in each pass through the queues. So the kernel had none left if
+ * a probe was sent and has arrived since the last one. */
+static bool has_backlog(const struct rpc_unread *u)
+{
+    return u->accepted_ms >= u->handled_ms;
+}
+
+void rpc_unread_note_accept(struct rpc *rpc)
+{
+    struct rpc_unread *u = rpc->unread;
+
+    if (u == NULL)
+        return;
+    if (!has_backlog(u))
+        u->backlog_ms = loop_now_ms(rpc->loop);
+    u->accepted_ms = loop_now_ms(rpc->loop);
+}
+
 uint64_t rpc_handshake_wait_ms(struct rpc *rpc)
 {
-    return rpc_handshakes_wait_ms(rpc->handshakes, loop_now_ms(rpc->loop));
+    const struct rpc_unread *u = rpc->unread;
+    uint64_t wait_ms = rpc_handshakes_wait_ms(rpc->handshakes, loop_now_ms(rpc->loop));
+
+    if (u != NULL && has_backlog(u) && u->handled_ms > u->backlog_ms)
+        wait_ms += u->handled_ms - u->backlog_ms;
+    return wait_ms;
 }

@@ -17,7 +17,9 @@ void rpc_unread_stop(struct rpc *rpc);
  * unhandled. That is up to RPC_PROBE_MS in an idle process, and 0 without rpc_unread_start().
  * A peer that sends more than two reads take delays its own input further. */
 uint64_t rpc_unread_ms(struct rpc *rpc);
-/* Returns how long new connections currently wait for a step of their handshakes. */
+void rpc_unread_note_accept(struct rpc *rpc);
+/* Returns how much longer than other input new connections may currently wait, to be accepted and
+ * for a step of their handshakes. */
 uint64_t rpc_handshake_wait_ms(struct rpc *rpc);
 
 #endif

@@ -1,10 +1,12 @@
 /* rpc_unread_ms() covers each queue in which input can wait. */
 #include "common/rpc/rpc_unread.h"
 
+#include <netinet/in.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
 #include "common/rpc/rpc_conn.h"
+#include "test/lib/pki.h"
 #include "test/lib/unit.h"
 
 static struct loop *l;
@@ -88,4 +90,38 @@ TEST(input_is_unread_while_the_reading_threads_are_starved)
     catch_up();
     for (size_t i = 0; i < ARRAY_LEN(jobs); i++)
         nng_aio_free(jobs[i]);
+}
+
+/* Sends nothing, so that no handshake has a step to wait with. */
+static void connect_and_close(uint16_t port)
+{
+    CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const struct sockaddr_in to = { .sin_family = AF_INET,
+                                    .sin_port = htons(port),
+                                    .sin_addr = { htonl(INADDR_LOOPBACK) } };
+
+    ck_assert_int_ge(fd, 0);
+    (void)connect(fd, (const struct sockaddr *)&to,
+                  sizeof(to)); /* the kernel's queue may be full */
+}
+
+TEST(connections_wait_until_the_listener_has_caught_up)
+{
+    struct pki pki = pki_new(1);
+    const struct rpc_listen_options o = { .url = "tls+tcp://127.0.0.1:0",
+                                          .tls = pki_context(&pki, pki_id(1), TLS_ROLE_MANAGER) };
+    struct rpc_server *server = rpc_listen(rpc, &o, &e);
+
+    ck_assert_ptr_nonnull(server);
+    ck_assert_uint_eq(rpc_handshake_wait_ms(rpc), 0);
+    for (int i = 0; i < 2000 && rpc_handshake_wait_ms(rpc) == 0; i++) {
+        connect_and_close(rpc_server_port(server));
+        iterate();
+    }
+    ck_assert_uint_gt(rpc_handshake_wait_ms(rpc), 0);
+    while (rpc_handshake_wait_ms(rpc) > 0)
+        iterate();
+    rpc_server_free(server);
+    tls_context_free(o.tls);
+    pki_free(&pki);
 }
