@@ -10,7 +10,7 @@
 #   connect  the agents start again, and connect at once
 #   idle     the cost of the idle leader
 #   ui       `ctl ui` with TASKS tasks in SERVICES services; the script ends then (ui.sh)
-#   many     100 000 tasks come and go, three times
+#   many     100 000 tasks come and go once for each line of standard input, which the prompt "ready" asks for
 #   remove   TASKS tasks (default two for each agent) come and go
 #   rounds   the same ROUNDS times (default 15), measured without looking on
 #   throttle TASKS tasks start while the leader alone has that limit; the script ends then (overload.sh)
@@ -240,7 +240,7 @@ if has_part ui; then
     exit
 fi
 if has_part many; then
-    for _ in 1 2 3; do
+    while echo ready && read -r _; do
         start_tasks 100000
         end_tasks 100000
     done
