@@ -19,7 +19,7 @@ struct watch {
 
 struct loop {
     int epoll_fd;
-    bool stopping;
+    bool stopping, iterating;
     uint64_t now_ms;
     struct watch *watches; /* indexed by fd */
     uint32_t watch_capacity;
@@ -57,7 +57,8 @@ void loop_free(struct loop *l)
 
 uint64_t loop_now_ms(const struct loop *l)
 {
-    return l->now_ms;
+    /* Work outside the loop, such as a slow start, must not shorten the timers that follow it. */
+    return l->iterating ? l->now_ms : clock_now_ms();
 }
 
 static void grow_watches(struct loop *l, uint32_t count)
@@ -183,6 +184,12 @@ static int wait_ms_of(const struct loop *l, uint32_t wait_ms_max)
     return (int)wait_ms;
 }
 
+static void begin_iteration(struct loop *l)
+{
+    l->now_ms = clock_now_ms();
+    l->iterating = true;
+}
+
 static void end_iteration(struct loop *l)
 {
     if (l->before_sleep != NULL)
@@ -191,6 +198,7 @@ static void end_iteration(struct loop *l)
         loop_defer_cancel(l, d);
         d->fn(d->ctx, l->now_ms);
     }
+    l->iterating = false;
 }
 
 int loop_run_once(struct loop *l, uint32_t wait_ms, struct err *e)
@@ -200,7 +208,7 @@ int loop_run_once(struct loop *l, uint32_t wait_ms, struct err *e)
 
     if (count < 0 && errno != EINTR)
         return err_errno(e, errno, "epoll_wait");
-    l->now_ms = clock_now_ms();
+    begin_iteration(l);
     run_fds(l, events, count);
     run_timers(l);
     end_iteration(l);
@@ -217,7 +225,7 @@ int loop_run(struct loop *l, struct err *e)
     int rc = 0;
 
     l->stopping = false;
-    l->now_ms = clock_now_ms();
+    begin_iteration(l);
     end_iteration(l);
     while (rc == 0 && !l->stopping)
         rc = loop_run_once(l, WAIT_MS_MAX, e);

@@ -251,3 +251,26 @@ TEST(refuses_what_the_kernel_refuses)
     loop_unwatch_fd(l, fd);
     (void)close(fd);
 }
+
+static void expect_still_time(void *ctx, uint64_t now_ms)
+{
+    (void)usleep(2000);
+    ck_assert_uint_eq(loop_now_ms(l), now_ms);
+    *(bool *)ctx = true;
+}
+
+TEST(time_stands_still_only_within_an_iteration)
+{
+    for (int round = 0; round < 2; round++) {
+        struct loop_timer timer = { 0 };
+        bool fired = false;
+
+        (void)usleep(2000);
+        uint64_t before_ms = clock_now_ms();
+
+        ck_assert_uint_ge(loop_now_ms(l), before_ms);
+        loop_timer_set(l, &timer, 0, expect_still_time, &fired);
+        ck_assert_int_eq(loop_run_once(l, 0, &e), 0);
+        ck_assert(fired);
+    }
+}

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agentd/networks/overlay/net_internal.h"
+#include "common/clock.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
@@ -626,8 +627,8 @@ static struct question ask_for_web(const struct nettask *from)
 
     ck_assert_int_ge(q.pid, 0);
     if (q.pid == 0)
-        _exit(netns_sh(
-            from->ns, "busybox nslookup -retry=1 -type=a web. 10.10.1.1 2>&1 | grep -q 10.10.1.2"));
+        _exit(netns_sh(from->ns, "busybox nslookup -retry=1 -timeout=50 -type=a web. 10.10.1.1 "
+                                 "2>&1 | grep -q 10.10.1.2"));
     return q;
 }
 
@@ -648,10 +649,14 @@ TEST(names_are_waited_for)
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24 n0=10.10.0.5/24");
 
     nethost_stop(&h, 1);
+    uint64_t began_ms = clock_now_ms();
+
     nethost_start(&h, 1);
-    nethosts_run_ms(&h, 100); /* it listens */
     struct question q = ask_for_web(a);
-    nethosts_run_ms(&h, 200);
+
+    /* After 2.5 s the agent answers without its tables, and a start can take that long. */
+    while (clock_now_ms() < began_ms + 700)
+        nethosts_run_ms(&h, 10);
     nethosts_apply(&h, mesh);
     ck_assert(nethosts_until(&h, has_ended, &q));
     ck_assert_int_eq(q.status, 0);
