@@ -31,6 +31,11 @@ static bool has_met_pause(const struct checker *c)
     return pauses_since(c->ready->o.pauses, c->entry->task.container.id, c->began_ms);
 }
 
+static bool hold_pauses(const struct checker *c, bool held)
+{
+    return pauses_hold(c->ready->o.pauses, c->entry->task.container.id, held);
+}
+
 static void check_due(void *ctx, uint64_t now_ms)
 {
     struct checker *c = ctx;
@@ -40,7 +45,7 @@ static void check_due(void *ctx, uint64_t now_ms)
     c->text_size = c->received = 0;
     if (!open_process(c))
         checker_skip(c);
-    else if (has_met_pause(c))
+    else if ((c->excused && !hold_pauses(c, true)) || has_met_pause(c))
         plan_next(c, READY_PAUSED_MS);
     else if (ready_check_read(c->spec, &c->check, &e) < 0)
         checker_fail(c, "%s", e.message);
@@ -66,8 +71,10 @@ static void deliver(struct checker *c, const char *reason)
                                    .now_ms = loop_now_ms(o->loop),
                                    .error = reason };
 
-    /* A check is repeated only once: that of a task that hangs may last into every next pause. */
+    /* A check is repeated only once, because that of a task that hangs may last into every next
+     * pause. So the next pause waits for the repetition. */
     c->excused = reason != NULL && !c->excused && has_met_pause(c);
+    (void)hold_pauses(c, c->excused);
     if (c->excused) {
         plan_next(c, READY_PAUSED_MS);
         return;
@@ -94,6 +101,7 @@ void checker_fail(struct checker *c, const char *format, ...)
 
 void checker_skip(struct checker *c)
 {
+    (void)hold_pauses(c, false);
     plan_next(c, READY_AGAIN_MS);
 }
 
@@ -115,6 +123,7 @@ static void checker_free(struct checker *c)
 {
     if (c == NULL)
         return;
+    (void)hold_pauses(c, false);
     connect_cancel(c);
     command_cancel(c);
     loop_timer_cancel(c->ready->o.loop, &c->timer);

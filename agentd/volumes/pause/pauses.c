@@ -33,6 +33,7 @@ struct record {
     char id[CONTAINER_ID_CHARS + 1];
     char *cgroup; /* NULL if the container was never prepared */
     bool frozen, stopping, stuck;
+    bool held; /* a readiness check is being repeated */
     uint64_t thawed_ms;
     uint64_t announced_until_ms; /* a pause is about to begin, so new execs wait */
     uint64_t execs_started_ms;   /* when the earlier ones will have started */
@@ -104,6 +105,11 @@ static bool announce(const struct pauses *p, struct record *r)
         r->execs_started_ms = p->execs_started_ms;
     r->announced_until_ms = MAX(now_ms, r->execs_started_ms) + ANNOUNCED_MS;
     return now_ms >= r->execs_started_ms;
+}
+
+static bool is_pausing(const struct record *r, uint64_t now_ms)
+{
+    return r->frozen || now_ms < r->announced_until_ms;
 }
 
 static int freeze(const struct pauses *p, struct record *r, struct err *e)
@@ -202,7 +208,7 @@ bool pauses_prepare(struct pauses *p, const char *id, const char *cgroup,
     free(r->cgroup);
     r->cgroup = xstrdup(cgroup);
     check_tally_update(&r->tally, log, now_ns);
-    bool waits = r->stopping ||
+    bool waits = r->stopping || r->held ||
                  check_tally_awaits_check(&r->tally, log, now_ns + limit_ms * TEXT_NS_PER_MS) ||
                  !announce(p, r);
 
@@ -256,12 +262,24 @@ void pauses_set_stopping(struct pauses *p, const char *id, bool stopping)
     (void)pthread_mutex_unlock(&p->lock);
 }
 
+bool pauses_hold(struct pauses *p, const char *id, bool held)
+{
+    (void)pthread_mutex_lock(&p->lock);
+    struct record *r = find(p, id);
+    bool undisturbed = r == NULL || !is_pausing(r, clock_now_ms());
+
+    if (r != NULL)
+        r->held = held;
+    (void)pthread_mutex_unlock(&p->lock);
+    return undisturbed;
+}
+
 bool pauses_admit_exec(struct pauses *p, const char *id)
 {
     (void)pthread_mutex_lock(&p->lock);
     const struct record *r = find(p, id);
     uint64_t now_ms = clock_now_ms();
-    bool admitted = r == NULL || r->stuck || (!r->frozen && now_ms >= r->announced_until_ms);
+    bool admitted = r == NULL || r->stuck || !is_pausing(r, now_ms);
 
     if (admitted)
         p->execs_started_ms = now_ms + EXEC_START_MS;

@@ -31,6 +31,9 @@ void pauses_set_stuck(struct pauses *p, const char *id, bool stuck);
 
 /* A container that is being stopped is thawed and not frozen again: it needs its grace period. */
 void pauses_set_stopping(struct pauses *p, const char *id, bool stopping);
+/* Holds further pauses of a container back, or allows them again. Returns false if a pause has
+ * begun or is about to. */
+bool pauses_hold(struct pauses *p, const char *id, bool held);
 /* Tells whether an exec may be started now. If so, no pause begins in the next moments. */
 bool pauses_admit_exec(struct pauses *p, const char *id);
 /* Tells whether a container is still frozen although its pause is over. */
