@@ -22,9 +22,13 @@ has_images() { [ "$(images)" = "$1" ]; }
 on_w1() { [ "$(lab docker w1 ps "${@:2}" -q | wc -l)" -eq "$1" ]; }
 updated() { [ "$(ctl service inspect app --format '{{.UpdateStatus.State}}')" = completed ]; }
 waits() { ctl service ps new --no-trunc --format '{{.Error}}' | grep -q 'disk full on 1 node'; }
+log_steps() { lab exec w1 sh -c 'echo log-level debug >/etc/skep/agentd.conf' && lab stop w1 agentd && lab start w1 agentd; }
+pulls_seen() { lab logs w1 agentd | grep -cF "image.event action=pull image=$registry/previous:1"; }
+saw_more_pulls() { [ "$(pulls_seen)" -gt "$1" ]; }
 disk_is() { ctl node inspect w1 --format '{{json .Description}}' | grep -q "\"DiskFull\":\"disk full: too $1 left in $folder\""; }
 
 check "a cluster with a registry" lab up -m 1 -w 1 --registry
+check "an agent that logs the engine's events" log_steps
 check "images" push unused previous current theirs shared
 check "somebody pulls one" lab docker w1 pull $registry/theirs:1
 check "a service uses it" run theirs theirs
@@ -50,8 +54,9 @@ check "a new service for that host" ctl service create -d --name new --constrain
 eventually 10 "waits, and says why" waits
 eventually 60 "only the image that nobody wants is removed" has_images "current previous shared theirs"
 
+before=$(pulls_seen)
 check "somebody pulls another of Skep's images" lab docker w1 pull $registry/previous:1
-sleep 1 # The agent has the engine's event by now, but has not judged it.
+eventually 20 "the agent has the engine's event, which it judges only later" saw_more_pulls "$before"
 check "the agent stops" lab stop w1 agentd
 check "the last service goes" ctl service rm app
 check "bytes run out instead" lab exec w1 sh -c "mount -o remount,nr_inodes=100 $folder && head -c 1M /dev/zero >$folder/big"

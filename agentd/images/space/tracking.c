@@ -94,10 +94,11 @@ static int on_events(void *ctx, const char *data, size_t size)
         if (rc < 0)
             return rc;
         json_t *o = docker_json_parse(buf_str(&im->event), im->event.size, NULL);
+        const char *action = docker_json_str(o, "Action");
+        const char *subject = docker_json_str(docker_json_get(o, "Actor"), "ID");
 
-        owned_note_event(&im->owned, docker_json_str(o, "Action"),
-                         docker_json_str(docker_json_get(o, "Actor"), "ID"),
-                         loop_now_ms(im->o.loop));
+        log_debug("image.event", "action=%s image=%s", action, subject);
+        owned_note_event(&im->owned, action, subject, loop_now_ms(im->o.loop));
         json_decref(o);
         buf_clear(&im->event);
         size -= (size_t)(end - data) + 1;
