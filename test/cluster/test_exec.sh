@@ -58,9 +58,10 @@ eventually 10 "a client stops reading" holds
 sleep 1
 bounded() { [ "$(figure skep_exchange_bytes)" -le $((4 << 20)) ]; }
 check "and costs some buffers" bounded
-lab exec "$follower" sh -c 'ctl exec doomed.1 sleep 600' >/tmp/skep-doomed.$$ 2>&1 &
+lab exec "$follower" sh -c 'ctl exec doomed.1 sh -c "echo begun; exec sleep 600"' >/tmp/skep-doomed.$$ 2>&1 &
 session=$!
-eventually 10 "a session on w2" is skep_exchanges 2
+eventually 10 "a session on w2" grep -qx begun "/tmp/skep-doomed.$$"
+eventually 10 "both are counted" is skep_exchanges 2
 check "w2 loses its power" lab kill w2
 ended() { ! kill -0 $session 2>/dev/null && grep -q "node w2 is gone" "/tmp/skep-doomed.$$"; }
 eventually 15 "the session ends, and names the node" ended
