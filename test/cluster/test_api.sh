@@ -46,9 +46,16 @@ says "files come from there" "^hi$" copy
 builds() { printf 'FROM busybox\nRUN echo hi >/hi\n' | lab exec m1 env DOCKER_BUILDKIT=0 "$client" -H "unix://$socket" build --network none -t built -; }
 says "an image is built" "Successfully tagged built" builds
 buildkit() { # begins so, and stays
-    lab exec m1 curl -si -m 2 --http1.1 --unix-socket $socket -X POST -H 'Connection: Upgrade' -H 'Upgrade: h2c' \
-        -H 'X-Docker-Expose-Session-Uuid: x' http://d/session | tr -d '\r\0'
-    true
+    lab exec m1 timeout 60 python3 - <<END
+import http.client
+import socket
+
+connection = http.client.HTTPConnection("d")
+connection.sock = socket.socket(socket.AF_UNIX)
+connection.sock.connect("$socket")
+connection.request("POST", "/session", headers={"Connection": "Upgrade", "Upgrade": "h2c", "X-Docker-Expose-Session-Uuid": "x"})
+print(connection.getresponse().headers)
+END
 }
 says "BuildKit gets the protocol that it asks for" "^Upgrade: h2c" buildkit
 says "its command is the task's" '^"?sh -c ' dk ps --no-trunc --filter "id=$task" --format '{{.Command}}'
@@ -79,7 +86,11 @@ check "the folders go" lab exec m1 rm -r "$folders"
 
 # A client that stands still for seconds finds the update complete, and then says nothing of "converged".
 check "an update converges" dk service update --env-add A=B --update-delay 0s shop_web
-same "and is complete" completed "$(dk service inspect --format '{{.UpdateStatus.State}}' shop_web)"
+same "both new tasks run" 2 "$(lab exec m1 curl -s --unix-socket $socket http://d/tasks |
+    jq 'map(select(.Status.State == "running" and .Spec.ContainerSpec.Env == ["A=B"])) | length')"
+# Docker's client watches the tasks by its own clock, and may return before the leader has stored the result.
+is_complete() { dk service inspect --format '{{.UpdateStatus.State}}' shop_web | grep -x completed; }
+eventually 10 "and it is complete" is_complete
 check "what status updates do is no conflict" dk service update -d --env-add A=C shop_web
 check "the stack goes at once, with its network" dk stack rm shop
 check "and the config" dk config rm page
