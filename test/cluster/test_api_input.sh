@@ -68,10 +68,16 @@ slow() {
     lab exec m1 python3 - <<'END'
 import socket
 import subprocess
+import time
 
+# Unlike curl, this waits while the socket's backlog is full. It gives up before the server would close the slow clients.
 def ask():
-    out = subprocess.run(["curl", "-s", "-m", "5", "--unix-socket", "/run/skep/docker.sock", "http://d/services"], capture_output=True)
-    return b"short" in out.stdout
+    with begin(b"GET /services HTTP/1.0\r\n\r\n", 1)[0] as s:
+        s.settimeout(30)
+        try:
+            return b"short" in s.makefile("rb").read()
+        except OSError:
+            return False
 
 def begin(text, count):
     clients = []
@@ -92,7 +98,10 @@ writers += begin(b"GET /services HTTP/1.1\r\n", 600)
 print("the cluster", subprocess.run(["ctl", "node", "ls", "-q"], capture_output=True).returncode)
 for s in writers:
     s.close()
-print("after them", any(ask() for _ in range(20)))
+end = time.monotonic() + 30
+while not (answered := ask()) and time.monotonic() < end:
+    time.sleep(0.1)
+print("after them", answered)
 END
 }
 out=$(slow)
