@@ -38,7 +38,7 @@ services:
     volumes: ["data:/data"]
     tmpfs: ["/scratch:uid=70,gid=71,size=1%"]
     deploy: {placement: {constraints: [node.hostname == w1]}}
-  job: {<<: *idle, network_mode: none, profiles: [ci], restart: "no", command: [sh, -c, 'until rm /go 2>&-; do sleep 1; done; sleep 2; exit 3']}
+  job: {<<: *idle, network_mode: none, profiles: [ci], restart: "no", command: [sh, -c, 'until [ -e /go ]; do sleep 1; done; sleep 2; exit 3']}
   fails: {<<: *idle, network_mode: none, profiles: [ci], restart: "no", command: [sh, -c, 'echo noise; exit 4']}
 volumes: {data: {}}
 YAML
