@@ -15,7 +15,8 @@ CONFIG
         lab exec "$host" sh <<'SCRIPT' || return 1
 mkdir -p /run/sshd /opt/bin && cp "$(command -v ctl)" /opt/bin/ &&
     /usr/sbin/sshd -f /dev/null -h /run/key -E /run/sshd.log -o AuthorizedKeysFile=/run/key.pub -o StrictModes=no \
-        -o DisableForwarding=yes -o MaxSessions=1 -o 'SetEnv=PATH=/opt/bin:/usr/bin:/bin HOME=/run'
+        -o DisableForwarding=yes -o MaxSessions=1 -o 'SetEnv=PATH=/opt/bin:/usr/bin:/bin HOME=/run' &&
+    timeout 60 sh -c 'until ss -4Hltn sport 22 | grep -q .; do sleep 0.1; done' # sshd detaches before it listens
 SCRIPT
     done
 }
