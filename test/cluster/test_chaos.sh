@@ -52,6 +52,13 @@ resize() {
     fi
 }
 
+# agree SERVICE SIZE: the engines run exactly the tasks that the cluster wants. Equal numbers could hide a dead task
+# behind one that has yet to stop.
+agree() {
+    tasks_run "$1" "$2" && engines_run "$1" "$2" &&
+        diff <(ctl service ps -q --no-trunc --filter desired-state=running "$1" | sort) <(lab containers | sed -n "s/.* $1\..*\.//p" | sort)
+}
+
 check "a service of 6" create red 6
 check "and one of 3" create blue 3
 echo 6 >"$wanted.red"
@@ -83,7 +90,7 @@ for s in red blue; do
     says "$s is as large as it was last asked to be" "^[0-9]+/$size\$" \
         ctl service ls --filter name=$s --format '{{.Replicas}}'
     eventually 90 "its $size tasks run, says the cluster" tasks_run $s "$size"
-    eventually 60 "$size containers run, say the engines" engines_run $s "$size"
+    eventually 60 "$size containers run, say the engines" agree $s "$size"
 done
 before=$(containers $(engines))
 sleep 5
