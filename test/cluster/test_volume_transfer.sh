@@ -4,6 +4,7 @@
 # seconds: 200
 . "$(dirname "$0")/lib/test.sh"
 
+data=/var/lib/docker/volumes/paused/_data
 state_is() { [ "$(lab docker w1 inspect --format '{{.State.Status}}' "$container")" = "$1" ]; }
 was_paused() { lab logs w1 agentd | grep "volume.pause.*volume=paused"; }
 is_healthy() { [ "$(lab docker w1 inspect --format '{{.State.Health.Status}}' "$container")" = healthy ]; }
@@ -16,7 +17,8 @@ has_copy() { lab exec w2 sh -c 'ls /var/lib/docker/skep-copies/*/whole/_data/fil
 check "an idle agent does not listen" is_idle
 check "a task that fails with its first failed health check" ctl service create -q --wait-timeout 120s --name paused \
     --constraint node.hostname==w1 --mount type=volume,src=paused,dst=/data,volume-label=owner=shop \
-    --health-cmd 'sleep 0.5' --health-interval 1s --health-timeout 60s --health-retries 1 \
+    --health-cmd 'sleep 0.5; while [ -e /data/hold ]; do touch /data/held; sleep 0.5; done' \
+    --health-interval 1s --health-timeout 60s --health-retries 1 \
     busybox sh -c 'trap exit TERM; [ -e /data/file ] || { touch /data/file; chmod 4755 /data/file; }; sleep 3600 & wait' || finish
 check "let it run on both workers, with a standby copy" ctl service update -q --wait-timeout 120s --volume-standby 10s \
     --constraint-rm node.hostname==w1 --constraint-add node.role==worker paused
@@ -28,7 +30,11 @@ same "it is the same container" "$container" "$(task_on paused w1)"
 
 # An agent of 0.3.0 pauses through the engine, and leaves this when it dies in a pause.
 check "agentd dies" lab kill w1 agentd
+# The engine hangs if it pauses a container in which a health check is starting. None starts while another one runs.
+lab exec w1 touch $data/hold
+eventually 30 "a health check is under way" lab exec w1 test -e $data/held
 lab docker w1 pause "$container" >/dev/null 2>&1
+lab exec w1 rm $data/hold
 check "while the container is paused" state_is paused
 check "and recorded" lab exec w1 install -D /dev/null "/var/lib/skep/volume-jobs/paused/$container"
 check "agentd starts again" lab start w1 agentd
@@ -38,7 +44,7 @@ eventually 60 "all nodes are ready" all_ready 3
 eventually 60 "move the volume" ctl volume move paused w2
 eventually 60 "the task follows" only_on paused w2 1
 same "the volume has its label" shop "$(lab docker w2 volume inspect --format '{{.Labels.owner}}' paused)"
-same "a file has its mode" 4755 "$(lab exec w2 stat -c %a /var/lib/docker/volumes/paused/_data/file)"
+same "a file has its mode" 4755 "$(lab exec w2 stat -c %a $data/file)"
 
 check "remove the service" ctl service rm paused
 eventually 30 "its task is gone" engines_run paused 0
