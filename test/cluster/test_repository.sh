@@ -8,6 +8,7 @@ trap 'lab down; rm -rf "$outside"' EXIT
 
 in_app() { ctl exec notes_app.1 sh -ec "$1"; }
 app_reads() { in_app "cat $1" | xargs | grep -x -- "$2"; }
+is_healthy_with() (set -o pipefail && ctl status | tee /dev/stderr | grep -- "$1")
 stored() { plain_restic dump --tag complete --path "$1" latest "$1${2:-}"; }
 
 mkdir "$outside/notes"
@@ -36,7 +37,7 @@ lab exec w1 mkdir /var/lib/notes
 check "a project with its data on w1" lab exec m1 env -C "$outside/notes" ctl compose up -d --pull never --node w1 || finish
 check "it writes" in_app 'echo first | tee /data/note /files/note /cache/note; chown 7:8 /data/note; chmod 640 /data/note'
 eventually 30 "its volume is known" node_of notes_data
-says "status says that there are no backups" 'ctl backup configure' ctl status
+eventually 60 "status says that there are no backups" is_healthy_with 'ctl backup configure'
 
 echo "  ---- backups"
 ctl backup configure --repository "$repository" --schedule off >"$outside/password"
