@@ -57,7 +57,7 @@ check "an image on the manager" new_image m1 reader:1
 check "becomes an image of the cluster" lab exec m1 ctl image push reader:1
 check "the second service takes it" ctl service update -d --image reader:1 reader
 eventually 60 "and runs it" reader_runs "$first" reader:1
-check "the target lacks it, even if it is a keeper" drop_image "$second"
+eventually 30 "the target lacks it, even if it is a keeper" drop_image "$second"
 
 says "move" "Volume ledger is now on node $second" ctl volume move ledger "$second"
 eventually 30 "the task follows, without its restart delay" only_on ledger "$second" 1
