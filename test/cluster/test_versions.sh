@@ -47,6 +47,8 @@ check "with Docker's client too" client stack deploy -d --resolve-image never -c
 says "both have it" '1 kept .*(p1_a \(pinned\).*p2_a|p2_a \(pinned\).*p1_a)' versions secret key
 check "these stacks go" ctl stack rm p1 p2
 
+# A busy engine may report an exit some seconds late. The rollback to revision 1 brings the short period back.
+check "a long monitor period" ctl service update -d --update-monitor 15s web
 refuses "a failed update" "version 3 failed in service web; version 2 is the current one again" rotate bad
 eventually 60 "puts the old version back" has web two
 says "the failure is on its version's line" '\[2 current web\]\[3 kept \(failed in service web\)' versions secret key
