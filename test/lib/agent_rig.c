@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/mount.h>
 
+#include "test/lib/steady_clock.h"
 #include "test/lib/tmpdir.h"
 
 struct loop *loop;
@@ -31,6 +32,7 @@ void rig_setup(void)
 {
     struct err e;
 
+    steady_clock_start();
     state_dir = tmpdir_new();
     run_dir = tmpdir_new_in_memory();
     CLEANUP_FREE char *real = realpath(state_dir, NULL);

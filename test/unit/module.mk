@@ -6,13 +6,15 @@ UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_S
 UNIT_SHARED := $(filter-out $(UNIT_APART),$(UNIT_SOURCES))
 UNIT_PROGRAMS := $(UNIT_APART:test/unit/%.c=$(B)/unit/%) $(B)/unit/all
 UNIT_LIBS := -lssl -lcrypto -lcheck -lsubunit -lrt -lm
+# The time comes from test/lib/steady_clock.c, unless the test defines the wrapper itself.
+UNIT_CLOCK := -Wl,--wrap=clock_now_ms
 
 $(B)/unit/all: $(UNIT_SHARED:%.c=$(B)/obj/%.o) $(B)/obj/test/unit/main.o $(LIBS) $(B)/unit-files
 	@mkdir -p $(dir $@)
-	$(LINK) $(UNIT_LIBS)
+	$(LINK) $(UNIT_CLOCK) $(UNIT_LIBS)
 $(B)/unit/%: $(B)/obj/test/unit/%.o $(B)/obj/test/unit/main.o $(LIBS)
 	@mkdir -p $(dir $@)
-	$(LINK) $(UNIT_LIBS)
+	$(LINK) $(UNIT_CLOCK) $(UNIT_LIBS)
 $(B)/unit/all $(B)/unit/test_gate: | $(GATE)
 
 # Optimizing the tests themselves takes longer than it saves.
@@ -23,8 +25,6 @@ $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incom
 $(B)/unit/test_leader: LDFLAGS += -Wl,--wrap=incoming_fail
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
-# The test sets the time.
-$(B)/unit/test_rpc_overload: LDFLAGS += -Wl,--wrap=clock_now_ms
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 

@@ -316,7 +316,7 @@ TEST(hung_engine_degrades_the_node)
     UNTIL(strcmp(fake_manager_description(manager)->degraded, "engine unresponsive") == 0);
     beats = fake_manager_stats(manager).beats;
     turns(100);
-    ck_assert_uint_gt(fake_manager_stats(manager).beats, beats);
+    UNTIL(fake_manager_stats(manager).beats > beats);
     ck_assert_uint_eq(fake_manager_stats(manager).sessions, 1);
     UNTIL(fake_manager_description(manager)->degraded[0] == '\0');
 }
@@ -395,8 +395,7 @@ TEST_LOOP(delivers_secrets_and_configs, 0, 2)
     ck_assert_ptr_nonnull(strstr(container(1)->create_body, mount));
     fake_manager_remove(manager, 1);
     UNTIL(container(1)->removed);
-    turns(3);
-    ck_assert_int_lt(stat(path, &st), 0);
+    UNTIL(stat(path, &st) < 0);
 }
 
 /* Bind mounts that are not allowed or have no source: their paths are looked at on another thread,

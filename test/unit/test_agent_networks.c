@@ -483,8 +483,7 @@ TEST(a_running_task_is_stopped_gracefully_and_detached)
     ck_assert_int_eq(stat(dir, &st), 0);
     fake_manager_remove(manager, 1);
     UNTIL(fake_engine_existing(fake) == 0);
-    turns(3);
-    ck_assert_int_lt(stat(dir, &st), 0);
+    UNTIL(stat(dir, &st) < 0);
 }
 
 /* Revoked when the word was given and the real process is not there yet: it may have begun, so it

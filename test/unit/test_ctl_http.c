@@ -58,7 +58,7 @@ TEST_LOOP(only_a_get_of_the_path_is_answered, 0, ARRAY_LEN(requests))
     connect_both();
     say(requests[_i].request, strlen(requests[_i].request));
     ck_assert_int_eq(shutdown(ends[0], SHUT_WR), 0);
-    ck_assert_msg((int)http_receive(ends[1], 1000, "/metrics") == requests[_i].status, "%s",
+    ck_assert_msg((int)http_receive(ends[1], 60000, "/metrics") == requests[_i].status, "%s",
                   requests[_i].why);
     hang_up();
 }
@@ -71,13 +71,13 @@ TEST(a_head_without_end_is_cut_off)
     connect_both();
     say("GET / HTTP/1.1\r\n", 16);
     say(junk, sizeof(junk));
-    ck_assert_int_eq(http_receive(ends[1], 1000, "/metrics"), HTTP_HEAD_TOO_LARGE);
+    ck_assert_int_eq(http_receive(ends[1], 60000, "/metrics"), HTTP_HEAD_TOO_LARGE);
     hang_up();
 
     memset(junk, 0, sizeof(junk)); /* where text functions stop */
     connect_both();
     say(junk, sizeof(junk));
-    ck_assert_int_eq(http_receive(ends[1], 1000, "/metrics"), HTTP_HEAD_TOO_LARGE);
+    ck_assert_int_eq(http_receive(ends[1], 60000, "/metrics"), HTTP_HEAD_TOO_LARGE);
     hang_up();
 }
 

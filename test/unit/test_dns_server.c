@@ -22,6 +22,7 @@
 #include "test/lib/netns_lab.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct arena arena;
@@ -233,6 +234,7 @@ static int count_of(const char *text, const char *what)
 
 /* ---- tests ---- */
 
+FILE_FIXTURE(steady_clock_start, NULL);
 FIXTURE(setup, teardown);
 
 TEST(each_network_has_its_own_names)

@@ -148,7 +148,7 @@ TEST(a_silent_engine_is_given_up)
 {
     const struct engine_client_request canceled = { .is_canceled = is_set, .owner = &has_request };
 
-    ck_assert_int_eq(call((struct engine_client_request){ .limit_ms = 500 }, NULL), -ERR_IO);
+    ck_assert_int_eq(call((struct engine_client_request){ .limit_ms = 5000 }, NULL), -ERR_IO);
     ck_assert_int_eq(call((struct engine_client_request){ .silence_s = 1 }, NULL), -ERR_IO);
     ck_assert_int_eq(call(canceled, NULL), -ERR_CANCELED);
 }

@@ -11,6 +11,7 @@
 #include "common/buf.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct loop *loop;
@@ -168,6 +169,7 @@ static const struct answer_case {
       "" },
 };
 
+FILE_FIXTURE(steady_clock_start, NULL);
 FIXTURE(setup_pinged, teardown);
 
 TEST_LOOP(bad_answers_end_the_call, 0, ARRAY_LEN(answers))

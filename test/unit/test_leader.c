@@ -18,6 +18,7 @@
 #include "test/lib/fixture.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct fixture f; /* only builds objects */
@@ -141,7 +142,11 @@ static void setup(void)
     start_raft();
     while (!replica_leading(replica))
         iterate();
-    store_tx_create(f.tx, &fixture_cluster(&f, pki_id(1).s)->base);
+    Skep__Cluster *cluster = fixture_cluster(&f, pki_id(1).s);
+
+    /* The node has no agent, and must not be given up during a slow test. */
+    cluster->spec->heartbeat_period = INT64_C(3600) * 1000000000;
+    store_tx_create(f.tx, &cluster->base);
     store_tx_create(f.tx, &fixture_node(&f, "n1", "n1")->base);
     commit();
     scheduler_hear(replica->scheduler, "n1");
@@ -180,6 +185,7 @@ static void lead_again(void)
     replica_on_raft_state(replica, &status);
 }
 
+FILE_FIXTURE(steady_clock_start, NULL);
 FIXTURE(setup, teardown);
 
 TEST(a_new_leader_reads_its_tasks_in_portions)

@@ -308,11 +308,23 @@ TEST(a_task_is_no_node)
     ck_assert_str_eq(netns_read(&h, b->ns, "awk '/eth0/ { print $3 }' /proc/net/dev"), "0");
 }
 
+/* The kernel takes some seconds to bring a link up and to test its link-local address. */
+static bool has_settled(void *ctx)
+{
+    const struct nettask *t = ctx;
+
+    nethosts_run_ms(&h, NET_TICK_MS);
+    return netns_sh(t->ns, "ip link show eth0 | grep -q 'state UP' && "
+                           "! ip addr | grep -q tentative") == 0;
+}
+
 /* Attaching again changes nothing; another process of the same task takes the place. */
 TEST(attaching_is_idempotent)
 {
     nethosts_apply(&h, two_hosts);
     struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
+
+    ck_assert(nethosts_until(&h, has_settled, a));
     const char *before = netns_read(&h, a->ns, "ip addr; ip route; ip rule");
 
     attached(1, a, "t1", "n1=10.10.1.5/24");
@@ -450,6 +462,14 @@ TEST(ipv6_underlay)
                      0);
 }
 
+static bool has_no_error(void *ctx)
+{
+    Skep__NodeNetwork *d = ctx;
+
+    net_describe(h.hosts[0].net, d);
+    return d->error[0] == '\0';
+}
+
 /* Nothing half-programmed where it cannot be whole: another program's VXLAN device has the VNI. */
 TEST(a_vni_that_is_taken)
 {
@@ -464,9 +484,7 @@ TEST(a_vni_that_is_taken)
     struct nettask *a = nettask_start(&h);
     ck_assert_int_eq(nettask_attach(&h, 1, a, "t1", "n1=10.10.1.5/24", &e), -ERR_UNAVAILABLE);
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "ip link del other"), 0);
-    nethosts_run_ms(&h, 6000);
-    net_describe(h.hosts[0].net, &d);
-    ck_assert_str_eq(d.error, "");
+    ck_assert_msg(nethosts_until(&h, has_no_error, &d), "%s", d.error);
     attached(1, a, "t1", "n1=10.10.1.5/24");
 }
 
@@ -539,7 +557,7 @@ static const char *answers(int ns, const char *address, int port)
 {
     return netns_read(
         &h, ns,
-        "for i in 1 2 3 4 5 6 7 8; do busybox nc -w 3 %s %d </dev/null; done | sort -u |"
+        "for i in 1 2 3 4 5 6 7 8; do busybox nc -w 20 %s %d </dev/null; done | sort -u |"
         " tr '\\n' ' '",
         address, port);
 }
@@ -580,6 +598,13 @@ static const char mesh[] =
     "endpoint t1 web.1 s1 m1 UP n1=10.10.1.5/24 n0=10.10.0.5/24\n"
     "endpoint t2 web.2 s1 m2 UP n1=10.10.1.6/24 n0=10.10.0.6/24\ncomplete";
 
+static bool has_no_differences(void *ctx)
+{
+    (void)ctx;
+    nethosts_run_ms(&h, NET_TICK_MS); /* a comparison is costly */
+    return differences(1)[0] == '\0' && differences(2)[0] == '\0';
+}
+
 /* All parts together: names, virtual addresses, published ports on every node. */
 TEST(services_by_name_address_and_port)
 {
@@ -601,7 +626,7 @@ TEST(services_by_name_address_and_port)
     /* What was flushed comes back. */
     ck_assert_int_eq(netns_sh(h.hosts[1].ns, "nft flush ruleset"), 0);
     ck_assert_int_eq(in_router(1, "n1", "nft flush ruleset"), 0);
-    nethosts_run_ms(&h, 3000);
+    (void)nethosts_until(&h, has_no_differences, NULL); /* the next lines say what differs */
     ck_assert_str_eq(differences(1), "");
     ck_assert_str_eq(differences(2), "");
     ck_assert_str_eq(answers(a->ns, "10.10.1.2", 80), "one ");

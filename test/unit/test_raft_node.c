@@ -13,12 +13,15 @@
 #include "managerd/io/raft_node_internal.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* The shell with real disks and threads: what it promises is kept across restarts, lost leaders,
  * full and failing disks. Times are real but short; nothing waits for a time, only for a state. */
 
 static struct cluster c;
+
+FILE_FIXTURE(steady_clock_start, NULL);
 
 TEST(one_member_keeps_what_it_acknowledged)
 {
@@ -332,6 +335,11 @@ TEST(a_full_disk_votes_though_entries_are_large)
     cluster_deinit(&c);
 }
 
+static bool joiner_used_its_disk(struct cluster *cl, void *calls_before)
+{
+    return crash_disk_calls(cl->nodes[1].crash) > *(unsigned *)calls_before;
+}
+
 /* A shortage that is not the log's is asked about now and then as well, not all the time. */
 TEST(a_joiner_out_of_files_waits)
 {
@@ -349,8 +357,8 @@ TEST(a_joiner_out_of_files_waits)
     crash_disk_fail_op(joiner->crash, DISK_CREATE, 1, EMFILE, true);
     unsigned before = crash_disk_calls(joiner->crash);
     ck_assert(cluster_change(&c, &add));
+    ck_assert(cluster_run(&c, joiner_used_its_disk, &before, 5000));
     (void)cluster_run(&c, NULL, NULL, 500);
-    ck_assert_uint_gt(crash_disk_calls(joiner->crash), before);
     ck_assert_uint_lt(crash_disk_calls(joiner->crash), before + 20);
     crash_disk_fail(joiner->crash, 0, 0, false, 0);
     cluster_check_even(&c);

@@ -12,6 +12,7 @@
 #include "managerd/io/raft_node_internal.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
+#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct cluster c;
@@ -37,6 +38,8 @@ static struct cluster_node *make_late(void)
         late->up[i] = c.nodes[i].up[2] = true;
     return late;
 }
+
+FILE_FIXTURE(steady_clock_start, NULL);
 
 /* Snapshots are taken on the way, the log is compacted, a restart loads the newest, and a member
  * that comes late is sent one, although chunks get lost. */

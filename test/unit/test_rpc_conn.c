@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/rpc/rpc.h"
 #include "test/lib/pki.h"
+#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* What strangers may do to a listener. */
@@ -71,6 +72,7 @@ static void drop_cluster(void)
 
 static void setup(void)
 {
+    steady_clock_start();
     request_count = 0;
     held_count = 0;
     l = loop_new(&e);
@@ -112,13 +114,13 @@ static int ask(struct tls_context *tls)
 }
 
 /* One of the thousands of messages that have arrived; the threads that receive have time meanwhile.
- */
+ * The last ones take several seconds together, in case such a thread stalls. */
 static void on_agent(void *ctx, void *arg)
 {
     uint32_t *waiting = ctx;
 
     (void)arg;
-    (void)usleep(100);
+    (void)usleep(*waiting > 30 * INBOX_BATCH_MAX ? 100 : 1000);
     --*waiting;
 }
 

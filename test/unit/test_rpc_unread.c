@@ -22,7 +22,13 @@ static void iterate(void)
 
 static uint64_t handled_ms(void)
 {
-    return loop_now_ms(l) - rpc_unread_ms(rpc);
+    for (;;) { /* both readings must be of the same millisecond */
+        uint64_t now_ms = loop_now_ms(l);
+        uint64_t unread_ms = rpc_unread_ms(rpc);
+
+        if (loop_now_ms(l) == now_ms)
+            return now_ms - unread_ms;
+    }
 }
 
 static void catch_up(void)

@@ -244,7 +244,7 @@ TEST(a_port_in_use_fails_only_the_offer)
 
 TEST_LOOP(a_peer_that_dies_or_stalls_breaks_the_stream, 0, 2)
 {
-    options.silence_ms = 2000;
+    options.silence_ms = _i == 0 ? PATIENT_MS : 5000;
     pid_t pid = fork();
 
     if (pid == 0) {
@@ -262,7 +262,7 @@ TEST_LOOP(a_peer_that_dies_or_stalls_breaks_the_stream, 0, 2)
     while (transfer_received(opened) == 0 && transfer_error(opened, NULL) == 0)
         turn();
     ck_assert_int_eq(kill(pid, _i == 0 ? SIGKILL : SIGSTOP), 0);
-    expect_break(opened, _i == 0 ? "was lost" : "has not answered for 2s");
+    expect_break(opened, _i == 0 ? "was lost" : "has not answered for 5s");
     (void)kill(pid, SIGKILL);
     (void)waitpid(pid, NULL, 0);
 }
