@@ -184,13 +184,18 @@ static enum proxy_outcome wait_or_fail(struct proxy_driver *d, const char *why)
     return waited_ms(d) < WAIT_MS_MAX ? PROXY_WAITING : fail(d, why);
 }
 
-static enum proxy_outcome reload(struct proxy_driver *d, struct arena *a, bool last_failed)
+static enum proxy_outcome reload(struct proxy_driver *d, struct arena *a,
+                                 const struct proxy_processes *p)
 {
     static const char failure[] =
         "HAProxy cannot reload, and serves the former routes; " SEE_JOURNAL;
     bool again = d->reloaded_digest == d->files.config.digest;
-    uint64_t pause_ms = last_failed ? RELOAD_AFTER_FAILURE_MS : RELOAD_AGAIN_MS;
+    /* A master that has not acted on the command still reports a former configuration's failure. */
+    bool failed = again && p->reload_failed && p->reload_count != d->former_reload_count;
+    uint64_t pause_ms = failed ? RELOAD_AFTER_FAILURE_MS : RELOAD_AGAIN_MS;
 
+    if (!again)
+        d->former_reload_count = p->reload_count;
     if (!again || clock_now_ms() >= d->reloaded_at_ms + pause_ms) {
         log_info("proxy.reload", "routes=%zu certificates=%zu", d->files.table.route_count,
                  d->files.table.certificate_count);
@@ -198,7 +203,7 @@ static enum proxy_outcome reload(struct proxy_driver *d, struct arena *a, bool l
         d->reloaded_digest = d->files.config.digest;
         d->reloaded_at_ms = clock_now_ms();
     }
-    return again && last_failed ? fail(d, failure) : wait_or_fail(d, failure);
+    return failed ? fail(d, failure) : wait_or_fail(d, failure);
 }
 
 /* HAProxy's own limits count time or reloads, and would end a WebSocket that costs one worker. */
@@ -244,7 +249,7 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
     limit_old_workers(&processes);
     if (worker.digest != d->files.config.digest || !has_servers ||
         worker.disabled_count > DISABLED_SERVERS_MAX)
-        return reload(d, a, processes.reload_failed);
+        return reload(d, a, &processes);
     return PROXY_SERVING;
 }
 

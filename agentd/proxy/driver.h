@@ -31,6 +31,7 @@ struct proxy_driver {
     bool generated, installed;
     uint64_t checked_digest, reloaded_digest; /* of configurations */
     uint64_t reloaded_at_ms, waiting_since_ms;
+    uint64_t former_reload_count; /* the master's, before it was asked for reloaded_digest */
 
     /* These are the results of the last pass. */
     enum proxy_outcome outcome;

@@ -25,6 +25,8 @@ $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incom
 $(B)/unit/test_leader: LDFLAGS += -Wl,--wrap=incoming_fail
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
+# HAProxy appears to miss a command.
+$(B)/unit/test_proxy: LDFLAGS += -Wl,--wrap=haproxy_ask
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 

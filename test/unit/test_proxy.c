@@ -284,9 +284,21 @@ TEST(a_bad_route_or_certificate_breaks_no_other)
     HAS(REQUEST("https://a.test/hash"), " 503 ");
 }
 
+static atomic_int reloads_until_loss;
+
+__typeof__(haproxy_ask) real_ask __asm__("__real_haproxy_ask");
+__typeof__(haproxy_ask) lossy_ask __asm__("__wrap_haproxy_ask");
+const char *lossy_ask(struct haproxy *h, struct arena *a, const char *socket_name, const char *line)
+{
+    if (strcmp(line, "reload") == 0 && --reloads_until_loss == 0)
+        return "";
+    return real_ask(h, a, socket_name, line);
+}
+
 TEST(a_bad_certificate_among_many_stops_neither_a_reload_nor_a_start)
 {
     apply();
+    reloads_until_loss = 2; /* the master misses the one that follows the failed one */
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 40; i++) {
             const char *name = arena_printf(&rig.arena, "n%d.r%d.test", i, round);

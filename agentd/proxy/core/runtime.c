@@ -52,6 +52,7 @@ struct proxy_processes proxy_read_processes(struct arena *a, const char *answer)
         split_words(strsep(&rest, "\n"), words);
         if (strcmp(words[1], "master") == 0) {
             p.master = pid_or_zero(words[0]);
+            p.reload_count = number_or_zero(words[2]);
             p.reload_failed = strcmp(words[4], "0]") != 0;
         } else if (strcmp(words[1], "old") == 0) {
             old = true;

@@ -11,6 +11,7 @@
 struct proxy_processes {
     int master, worker, oldest_worker; /* 0 = there is none */
     size_t old_worker_count;
+    uint64_t reload_count; /* includes those that failed */
     bool reload_failed;
 };
 
