@@ -69,6 +69,9 @@ EOF
 stack=(stack deploy --resolve-image never -c - pair)
 up=(compose -p pair -f - up -d)
 check "a stack has two routes" deploy one two ctl "${stack[@]}"
+# A name has no route for a moment while it moves, which would fail an order that is under way.
+is_issued() { lab logs m1 managerd | grep "certificate.issued name=$1"; }
+for name in one two; do eventually 60 "$name gets its certificate" is_issued "$name.example.com"; done
 check "it swaps them" deploy two one ctl "${stack[@]}"
 check "it rolls back" ctl stack rollback -d pair
 same "to the former routes" '{"Routes":["one.example.com:80"]}' "$(https_of pair_a)"
