@@ -143,7 +143,7 @@ static void wait_for(const struct result *r)
     uint64_t end_ms = clock_now_ms() + WAIT_MS;
 
     while (r->count == 0 && clock_now_ms() < end_ms)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     ck_assert_int_eq(r->count, 1);
 }
 
@@ -325,7 +325,7 @@ TEST(acknowledgements_arrive)
     for (int i = 0; i < CALLS; i++)
         call(c, SKEP__METHOD__METHOD_WATCH, 10, 60000, &r[i]);
     while (held_count < CALLS)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     for (int i = 0; i < CALLS; i++) {
         rpc_acknowledge(held[i]);
         if (i < 3)
@@ -350,7 +350,7 @@ TEST(acknowledgements_share_a_write)
     call(c, SKEP__METHOD__METHOD_WATCH, 10, 60000, &r[0]);
     call(c, SKEP__METHOD__METHOD_WATCH, 10, 60000, &r[1]);
     while (held_count < 2)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     rpc_acknowledge(held[0]);
     rpc_reply(held[1], NULL);
     wait_for(&r[0]);
@@ -438,7 +438,7 @@ TEST(server_going_away_fails_calls_in_flight)
 
     call(c, SKEP__METHOD__METHOD_WATCH, 10, 60000, &r);
     while (held_count == 0)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     stop_server();
     wait_for(&r);
     ck_assert_int_eq(r.rc, -ERR_UNAVAILABLE);
@@ -455,7 +455,7 @@ TEST(server_going_away_fails_calls_in_flight)
     ck_assert_int_eq(closed, 1); /* once, and not by the attempts that were refused */
     stop_server();
     while (closed == 1) /* who has no call in flight hears of it, too */
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     listen_on(url, server_tls);
     rpc_client_free(c);
     tls_context_free(tls);
@@ -547,8 +547,8 @@ TEST_LOOP(server_judges_clients, 0, ARRAY_LEN(client_cases))
         ck_assert_msg(r.rc == -ERR_UNAUTHENTICATED, "%s: %d %s", c->why, r.rc, r.message);
         ck_assert_msg(strstr(r.message, c->want) != NULL, "%s: %s", c->why, r.message);
         ck_assert_uint_eq(request_count, 0);
-        for (int i = 0; i < 100 && refused[0] == '\0'; i++)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        for (int i = 0; i < 500 && refused[0] == '\0'; i++)
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         ck_assert_msg(strstr(refused, c->seen) != NULL, "%s: %s", c->why, refused);
     }
     rpc_client_free(client);

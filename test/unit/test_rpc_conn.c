@@ -108,7 +108,7 @@ static int ask(struct tls_context *tls)
     struct rpc_client *c = rpc_client_new(rpc, &o, &e);
     ck_assert_int_eq(rpc_call_start(c, &q, on_done, &rc, &e), 0);
     while (rc == 1)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     rpc_client_free(c);
     return rc;
 }
@@ -145,7 +145,7 @@ TEST(managers_do_not_wait_behind_agents)
             inbox_post(rpc->inbox, on_agent, &waiting, NULL);
         ck_assert_int_eq(rpc_call_start(c, &q, on_done, &rc, &e), 0);
         while (rc == 1)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         ck_assert_int_eq(rc, 0);
     }
     ck_assert_uint_gt(waiting, 0);
@@ -206,7 +206,7 @@ TEST(calls_do_not_wait_behind_handshakes)
                 start_info(clients[i], &results[i]);
         }
         while (results[0] == 1)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         stalling = true; /* the first call has connected */
     }
     stalling = false;
@@ -359,7 +359,7 @@ TEST(no_call_waits_for_ever)
 
     ck_assert_int_eq(write(fd, call, sizeof(call) - 1), (ssize_t)sizeof(call) - 1);
     while (request_count == 0)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     ck_assert_uint_eq(last_deadline_ms, RPC_DEADLINE_MS_MAX);
     (void)close(fd);
 }
@@ -376,7 +376,7 @@ TEST(a_flood_of_calls_takes_turns)
     int fd = connect_plain();
     ck_assert_int_eq(write(fd, flood, sizeof(flood)), (ssize_t)sizeof(flood));
     for (unsigned before = 0; request_count < CALLS; before = request_count) {
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         ck_assert_uint_le(request_count - before, 4 * RPC_FRAMES_PER_TURN);
     }
     (void)close(fd);
@@ -406,7 +406,7 @@ TEST(strangers_are_limited)
         rc[i] = 1;
         ck_assert_int_eq(rpc_call_start(c[i], &q, on_done, &rc[i], &e), 0);
         while (rc[i] == 1)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         refused += rc[i] == -ERR_UNAVAILABLE;
     }
     ck_assert_int_eq(refused, MANY - RPC_STRANGERS_PER_SOURCE);
@@ -443,7 +443,7 @@ TEST(one_member_keeps_nobody_out)
         c[i] = rpc_client_new(rpc, &co, &e);
         ck_assert_int_eq(rpc_call_start(c[i], &q, on_done, &rc, &e), 0);
         while (rc == 1)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         ck_assert_int_eq(rc, i < PLACES ? 0 : -ERR_UNAVAILABLE);
     }
     ck_assert_int_eq(ask(other), 0);
@@ -475,14 +475,14 @@ TEST(held_requests_are_limited)
         rc[i] = 1;
         ck_assert_int_eq(rpc_call_start(c, &q, on_done, &rc[i], &e), 0);
         while (rc[i] == 1 && held_count == i)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         ck_assert_int_eq(rc[i], i < RPC_UNSENT_MESSAGES_MAX ? 1 : -ERR_BUSY);
         if (rc[i] == -ERR_BUSY)
             break;
     }
     rpc_reply(held[0], NULL);
     while (rc[0] == 1)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     ck_assert_int_eq(rc[0], 0);
     rpc_client_free(c);
     tls_context_free(tls);
@@ -513,7 +513,7 @@ TEST_LOOP(connections_share_what_a_node_may_hold, 0, 2)
         rc[i] = 1;
         ck_assert_int_eq(rpc_call_start(c[i], &q, on_done, &rc[i], &e), 0);
         while (rc[i] == 1 && held_count == i)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     }
     ck_assert_int_eq(rc[0], 1);
     ck_assert_int_eq(rc[CONNECTIONS - 1], roles[_i] == TLS_ROLE_WORKER ? -ERR_BUSY : 1);
@@ -523,7 +523,7 @@ TEST_LOOP(connections_share_what_a_node_may_hold, 0, 2)
     rc[CONNECTIONS] = 1;
     ck_assert_int_eq(rpc_call_start(c[CONNECTIONS - 1], &q, on_done, &rc[CONNECTIONS], &e), 0);
     while (rc[CONNECTIONS] == 1)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     ck_assert_int_eq(rc[CONNECTIONS], 0);
     for (unsigned i = 0; i < CONNECTIONS; i++)
         rpc_client_free(c[i]);

@@ -136,7 +136,7 @@ static struct result ask(const char *name, unsigned port)
 
     ck_assert_int_eq(rpc_call_start(c, &q, on_done, &r, &e), 0);
     while (r.count == 0 && clock_now_ms() < end_ms)
-        ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+        ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
     ck_assert_int_eq(r.count, 1);
     rpc_client_free(c);
     return r;
@@ -240,7 +240,7 @@ TEST(a_port_that_drops_packets_is_not_reached)
         next_connect_is_late = true;
         ck_assert_int_eq(rpc_call_start(c, &q, on_done, &r, &e), 0);
         while (r.count == 0)
-            ck_assert_int_eq(loop_run_once(l, 100, &e), 0);
+            ck_assert_int_eq(loop_run_once(l, 20, &e), 0);
         ck_assert_msg(!rpc_client_reached(c), "attempt %d counts as connected", i);
         rpc_client_free(c);
     }
