@@ -39,6 +39,11 @@ hold_pause() {
     eventually 30 "a backup freezes the task" is_frozen || finish
     sleep 0.5
 }
+hold_long_pause() {
+    hold_pause
+    eventually 30 "that pause is given up" paused_more_than "$(pauses)"
+    eventually 30 "for a longer one" is_frozen
+}
 
 check "a cluster" lab up -m 1 -w 1 || finish
 check "the worker stays a member while its agent is away" ctl swarm update --dispatcher-heartbeat 30s
@@ -88,7 +93,7 @@ check "the agent starts again" lab start w1 agentd
 stall 0
 eventually 60 "a backup works again" backup
 
-hold_pause
+hold_long_pause
 check "the agent dies with all its processes" lab exec w1 sh -c 'kill -9 $(pgrep -x skep-thaw) $(pgrep -x agentd)'
 check "the task stays frozen" is_frozen
 check "its cgroup cannot be changed" lab exec w1 mount --bind -o ro "$freezer" "$freezer"
@@ -101,9 +106,7 @@ eventually 30 "the checks pass again" engine_says Health.Status healthy
 same "it is still the same container" "$container" "$(task_on db w1)"
 
 # ---- the task ends
-hold_pause
-eventually 30 "that pause is given up" paused_more_than "$(pauses)"
-eventually 30 "for one that outlasts the grace period" is_frozen
+hold_long_pause # It outlasts the grace period.
 check "an update in a pause" ctl service update -d --force db
 eventually 30 "stops the task" engine_says Status exited
 stall 0

@@ -33,7 +33,6 @@ static uint32_t failures_after(const char *events)
     for (const char *c = events; *c != '\0'; c++, now_ns++) {
         if (*c == '[') {
             check_tally_update(&tally, &checks, now_ns);
-            tally.paused_ns = now_ns;
             tally.resumed_ns = INT64_MAX;
         } else if (*c == ']') {
             tally.resumed_ns = now_ns;

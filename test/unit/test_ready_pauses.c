@@ -1,10 +1,12 @@
-/* Readiness checks of a task whose volume is copied again and again. Every check fails. */
+/* Checks of a task whose volume is copied again and again. Every check fails. */
 #include "agentd/tasks/ready/internal.h"
 
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/clock.h"
+#include "common/text.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
@@ -69,6 +71,7 @@ static void setup(void)
     ready = ready_new(&options);
     failures = 0;
     ready_check.command = (char *)"true";
+    ready_check.timeout = 60 * TEXT_NS_PER_S;
     entry = (struct task_entry){
         .assignment = &assignment,
         .task = { .state = SKEP__TASK_STATE__TASK_RUNNING,
@@ -171,4 +174,34 @@ TEST(a_task_without_checks_holds_no_pause_back)
     ck_assert(!may_pause());
     end_checks();
     ck_assert(may_pause());
+}
+
+TEST(a_command_that_timed_out_in_a_pause_gets_time_to_end)
+{
+    spoil_check();
+    await_excuse();
+    memset(entry.checker->exec_id, 'b', CONTAINER_ID_CHARS);
+    entry.checker->overdue = true;
+    fake_engine_rule(fake, &(struct fake_rule){
+                               .match = "GET /exec", .body = "{\"Running\":true}", .times = 2 });
+    while (failures == 0)
+        turn();
+    ck_assert_uint_eq(fake_engine_count(fake, "POST /containers"), 2);
+}
+
+TEST(a_health_check_that_ends_just_before_the_next_pause_stays_excused)
+{
+    struct container_facts facts = entry.task.container;
+    int64_t start_ns = clock_wall_ns();
+
+    ck_assert(may_pause());
+    pause_briefly();
+    ck_assert(may_pause());
+    facts.health = HEALTH_UNHEALTHY;
+    facts.checks = (struct health_log){
+        .results = { { start_ns, clock_wall_ns(), true } }, .count = 1, .streak = 1, .retries = 1
+    };
+    pause_briefly();
+    pauses_excuse(options.pauses, &facts);
+    ck_assert(facts.excused);
 }

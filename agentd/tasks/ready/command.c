@@ -216,6 +216,10 @@ void command_start(struct checker *c)
     }
     c->ready->command_count++;
     c->counted = c->stale = true;
+    if (c->excused) { /* A command that timed out while it was frozen needs time to end. */
+        c->overdue = false;
+        c->due_ms = c->began_ms + c->check.timeout_ms;
+    }
     if (c->exec_id[0] != '\0')
         inspect(c);
     else

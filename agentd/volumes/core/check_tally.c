@@ -15,7 +15,6 @@ static bool streak_follows_pause(const struct check_tally *t, const struct healt
 void check_tally_update(struct check_tally *t, const struct health_log *log, int64_t now_ns)
 {
     /* The clock may have been set back. */
-    t->paused_ns = MIN(t->paused_ns, now_ns);
     t->counted_ns = MIN(t->counted_ns, now_ns);
     if (t->resumed_ns != INT64_MAX)
         t->resumed_ns = MIN(t->resumed_ns, now_ns);
@@ -26,7 +25,7 @@ void check_tally_update(struct check_tally *t, const struct health_log *log, int
         if (r->end_ns <= t->counted_ns || r->end_ns > now_ns)
             continue;
         t->counted_ns = r->end_ns;
-        t->last_excused = r->failed && r->end_ns >= t->paused_ns && r->start_ns <= t->resumed_ns;
+        t->last_excused = r->failed && r->start_ns <= t->resumed_ns;
         if (!t->last_excused)
             t->failures = r->failed ? t->failures + 1 : 0;
     }

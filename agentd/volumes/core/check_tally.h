@@ -6,13 +6,13 @@
 
 #include "agentd/tasks/core/facts.h"
 
-/* All zero: the container was never paused. Update the tally before each new pause, because it
- * knows only the last one. */
+/* All zero: the container was never paused. Update the tally just before each new pause, because
+ * the pause excuses every earlier failure that has not been counted. */
 struct check_tally {
-    int64_t paused_ns, resumed_ns; /* resumed_ns is INT64_MAX during the pause */
-    int64_t counted_ns;            /* when the newest check that was counted ended */
-    bool last_excused;             /* that check failed because of a pause */
-    uint32_t failures;             /* in a row */
+    int64_t resumed_ns; /* INT64_MAX during the pause */
+    int64_t counted_ns; /* when the newest check that was counted ended */
+    bool last_excused;  /* that check failed because of a pause */
+    uint32_t failures;  /* in a row */
 };
 
 void check_tally_update(struct check_tally *t, const struct health_log *log, int64_t now_ns);

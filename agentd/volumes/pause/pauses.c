@@ -123,7 +123,6 @@ static int freeze(const struct pauses *p, struct record *r, struct err *e)
         if (symlink(r->cgroup, path) < 0 && errno != EEXIST)
             return err_errno(e, errno, "cannot create %s", path);
         r->frozen = true;
-        r->tally.paused_ns = clock_wall_ns();
         r->tally.resumed_ns = INT64_MAX;
     }
     return freezer_set(r->cgroup, true, e);
