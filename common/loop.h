@@ -26,7 +26,8 @@ enum { LOOP_STALL_WARN_MS = 50 };
 struct loop *loop_new(struct err *e);
 void loop_free(struct loop *l);
 
-/* The time of the current iteration (common/clock.h), read once per wake-up. */
+/* The time of the current iteration (common/clock.h), read once per wake-up. Outside an iteration
+ * it is the present time. */
 uint64_t loop_now_ms(const struct loop *l);
 
 /* Watches fd until removed; setting again replaces events and callback. fd stays the caller's, who

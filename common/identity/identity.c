@@ -141,6 +141,7 @@ int identity_load(const char *state_dir, struct identity **ret, struct err *e)
     int64_t not_after_ns;
     int rc = check_directory(state_dir, e);
 
+    id->stamp = identity_stamp(state_dir);
     if (rc == 0)
         rc = read_text(state_dir, "node.pem", X509_PEM_BYTES_MAX, &id->node_pem, e);
     if (rc == 0)

@@ -32,6 +32,7 @@ struct identity {
     size_t former_count;
     uint64_t generation;
     char *data_path; /* an IP address or "" */
+    uint64_t stamp;  /* identity_stamp() before the reading, so that no later change is missed */
 };
 
 /* -ERR_NOT_FOUND: this host belongs to no cluster. An expired certificate loads (renewal and the

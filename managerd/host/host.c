@@ -109,7 +109,6 @@ static void use_identity(struct host *host, struct identity *id)
         recovery_close(host);
     identity_free(host->identity);
     host->identity = id;
-    host->identity_stamp = identity_stamp(host->state_dir);
     if (id != NULL)
         update_contexts(host);
 }
@@ -212,6 +211,7 @@ void host_set_identity(struct host *host, struct identity *id)
 {
     const struct membership_certificate c = certificate_of(host, id);
 
+    host->identity_stamp = id != NULL ? id->stamp : identity_stamp(host->state_dir);
     use_identity(host, id);
     host_note(host, &(struct membership_event){ .type = MEMBERSHIP_EV_GIVEN, .certificate = &c });
 }

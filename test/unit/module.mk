@@ -27,6 +27,8 @@ $(B)/unit/test_leader: LDFLAGS += -Wl,--wrap=incoming_fail
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
 # HAProxy appears to miss a command.
 $(B)/unit/test_proxy: LDFLAGS += -Wl,--wrap=haproxy_ask
+# The files change just after they were read.
+$(B)/unit/test_host_identity: LDFLAGS += -Wl,--wrap=identity_load
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 
