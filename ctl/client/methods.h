@@ -9,8 +9,8 @@
 
 enum {
     CALL_CHANGES = 1 << 0, /* it is a mutation, which carries a request id and its author */
-    /* It names no version of its object, so context_call() repeats it when it loses against a
-     * change by the leader, such as a volume's measured size or a service's status. */
+    /* context_call() repeats it, because it can lose against a change by the leader, such as a
+     * volume's measured size or a node's status. A spec version that it names is checked again. */
     CALL_REPEATS = 1 << 1,
     CALL_IS_NEW = 1 << 2,     /* 0.1.0 does not know it */
     CALL_IN_DRY_RUN = 1 << 3, /* it only reads, and a dry run needs it */

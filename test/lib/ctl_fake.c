@@ -344,7 +344,7 @@ static int fake_start(void *ctx, const struct client_wire *w, struct client_flig
         fake_create(k, (const Skep__ServiceCreateRequest *)w->body, f);
     } else if (w->method == SKEP__METHOD__METHOD_SERVICE_UPDATE) {
         fake_update(k, (const Skep__ServiceUpdateRequest *)w->body, f);
-    } else if (w->method == SKEP__METHOD__METHOD_VOLUME_RELEASE && k->conflicts > 0) {
+    } else if ((client_method(w->method)->flags & CALL_CHANGES) != 0 && k->conflicts > 0) {
         k->conflicts--;
         refuse(f, ERR_CONFLICT, "update out of sequence");
     } else if (w->method == SKEP__METHOD__METHOD_SERVICE_REMOVE ||
