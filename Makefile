@@ -178,7 +178,7 @@ cluster: all
 	@test/cluster/run.sh
 .PHONY: proofs
 proofs: all
-	@FUZZ_RUNS=50000 test/fuzz/run.sh; fuzz=$$?; test/cluster/run.sh -j 1 test/proofs/*.sh && exit $$fuzz
+	@FUZZ_RUNS=50000 test/fuzz/run.sh; fuzz=$$?; test/cluster/run.sh -j 1 test/cluster/slow/*.sh && exit $$fuzz
 benches: $(BENCHES)
 bench: all benches
 	@test/bench/run.sh $(B)

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Every host serves a service by HTTPS, with pebble as the certificate authority: protocols, options, refusals and faults.
-# test/proofs/https.sh has updates, renewals and failovers under load.
+# test/cluster/slow/https.sh has updates, renewals and failovers under load.
 # lab: own
 # seconds: 90
 # shellcheck disable=SC2317 # the conditions are called by name

@@ -1,5 +1,5 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
-# Only the tests in test/proofs use other releases than the latest, so that `make check-all` builds just one.
+# Only the tests in test/cluster/slow use other releases than the latest, so that `make check-all` builds just one.
 RELEASE_0_1=d892eec
 RELEASE_0_2=a46f1a8
 RELEASE_0_3=e52eb085

@@ -1,4 +1,4 @@
-# The projects of github.com/docker/awesome-compose that test/proofs/compose_projects.sh runs. Each function writes what the
+# The projects of github.com/docker/awesome-compose that test/cluster/slow/compose_projects.sh runs. Each function writes what the
 # Compose file refers to, and sets:
 #   store    the service that has the data         storage  where it is: named, anonymous or bind
 #   port     the published port (80)               client   see apps.sh (notes)

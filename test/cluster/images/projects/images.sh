@@ -1,4 +1,4 @@
-# Defines the images for test/proofs/compose_projects.sh: mariadb:lab, php:lab, wordpress:lab, node:lab and flask:lab, beside
+# Defines the images for test/cluster/slow/compose_projects.sh: mariadb:lab, php:lab, wordpress:lab, node:lab and flask:lab, beside
 # nginx, PostgreSQL, Redis and Python. Their volumes, users and stop signals are those of the official images.
 # Sourced by ../build.sh.
 

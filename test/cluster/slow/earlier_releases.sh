@@ -1,0 +1,11 @@
+#!/bin/bash
+# The tests of upgrades, from the releases before the latest.
+# lab: own
+# seconds: 1200
+. "$(dirname "$0")/../lib/test.sh"
+. "$here/lib/releases.sh"
+
+check "a rolling upgrade from 0.1.0" env FROM_RELEASE="$RELEASE_0_1" "$here/test_upgrade.sh"
+check "a rolling upgrade from 0.2.0" env FROM_RELEASE="$RELEASE_0_2" "$here/test_upgrade.sh"
+check "a stack of 0.2.0 keeps its tasks and gets a history" env FROM_RELEASE="$RELEASE_0_2" "$here/test_released.sh"
+finish

@@ -1,0 +1,35 @@
+#!/bin/bash
+# Both packages pass lintian, and the client's package has all that `ctl cluster create` needs.
+# lab: own
+# seconds: 900
+. "$(dirname "$0")/../lib/test.sh"
+cd "$here/../.." || exit 1
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+system=$(. /etc/os-release && echo "$ID$VERSION_ID")
+check "the packages are built" deploy/make_deb.sh "1.0.0+$system" "$(dpkg --print-architecture)" build/release "$work"
+# Skep has no licence yet.
+check "they pass lintian" lintian --allow-root --fail-on error,warning --suppress-tags no-copyright-file "$work"/*.deb
+says_not "skep installs alone" skep dpkg-deb -f "$work"/skep_*.deb Depends
+says_not "the client has no daemon or unit" 'managerd|agentd|systemd|sysctl' dpkg-deb -c "$work"/skep-client_*.deb
+dpkg-deb -x "$work"/skep-client_*.deb "$work"
+tar -xf "$work/usr/share/skep/source.tar.gz" -C "$work"
+check "its source has all that make needs" make -n -C "$work/skep" install
+check "and gives the same archive again" env -C "$work/skep" sh -c \
+    'deploy/install_playbook.sh again && cmp again/source.tar.gz ../usr/share/skep/source.tar.gz'
+
+# test/cluster/slow/cluster_create.sh has real hosts. Here, nothing listens on the host's port.
+client=(env XDG_CONFIG_HOME="$work/config" ANSIBLE_HOME="$work/ansible" unshare --net "$work/usr/bin/ctl")
+exec </dev/null
+refuses "the playbook names a host that it cannot reach" '127.0.0.1 port 2222' "${client[@]}" cluster create root@127.0.0.1:2222
+says_not "that saves no context" cluster "${client[@]}" context ls -q
+mkdir "$work/bin" && ln -s /usr/bin/env /usr/bin/unshare "$work/bin"
+refuses "without Ansible, ctl says how to get it" 'apt install ansible-core' env PATH="$work/bin" "${client[@]}" cluster create 127.0.0.1
+refuses "a host cannot set variables" '127.0.0.1 a=b' "${client[@]}" cluster create '127.0.0.1 a=b'
+refuses "the client's package is not for hosts" 'the name must be' "${client[@]}" cluster create --package "$work"/skep-client_*.deb 127.0.0.1
+refuses "add needs a context" 'needs a context' "${client[@]}" cluster add 127.0.0.1
+check "a context is made by hand" "${client[@]}" context create cluster ssh://127.0.0.2
+refuses "another cluster does not replace it" 'already has the host' "${client[@]}" cluster create 127.0.0.1
+refuses "an upgrade needs all its hosts" 'no list of hosts' "${client[@]}" --context cluster cluster upgrade
+finish
