@@ -5,7 +5,7 @@
 #   V=1                              shows the commands
 # Adding a file needs no edit here: every folder below is one static library of its *.c files.
 
-VERSION := 0.4.0
+VERSION := 0.5.0
 PREFIX ?= /usr/local
 DESTDIR ?=
 CC := gcc

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the linters on what is new since BASE, the latest release. Older code gets no lint pass.
+# Runs the linters on what is new since BASE, by default the latest release. Older code gets no lint pass.
 #   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests
 #   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
@@ -10,7 +10,8 @@
 #   test/analyze.sh [FILE...]     only these files     BASE=COMMIT JOBS=N NODES=N
 set -u
 cd "$(dirname "$0")/.." || exit 2
-base=${BASE:-e52eb085} jobs=${JOBS:-$(nproc)} clean=build/analyze
+. test/cluster/lib/releases.sh
+base=${BASE:-$LATEST_RELEASE} jobs=${JOBS:-$(nproc)} clean=build/analyze
 checks='-*,bugprone-*,clang-analyzer-*,performance-*'
 checks+=',-bugprone-easily-swappable-parameters' # every function with two numbers
 checks+=',-bugprone-reserved-identifier'         # _GNU_SOURCE and what the C library wants defined

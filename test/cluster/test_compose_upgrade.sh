@@ -6,7 +6,7 @@
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/project.sh"
 . "$here/lib/releases.sh"
-needs_release e52eb085
+needs_release "$RELEASE_0_3"
 dir=/run/compose-upgrade/old
 new=${SKEP_BUILD:-$here/../../build/release}
 programs=$old

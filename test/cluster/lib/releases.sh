@@ -1,9 +1,11 @@
 # Binaries of earlier releases, built from the history of this repository. Sourced.
+# test/analyze.sh lints what is new since the latest.
 # Only the tests in test/cluster/slow use other releases than the latest, so that `make check-all` builds just one.
 RELEASE_0_1=d892eec
 RELEASE_0_2=a46f1a8
 RELEASE_0_3=e52eb085
-LATEST_RELEASE=$RELEASE_0_3
+RELEASE_0_4=e53357ef
+LATEST_RELEASE=$RELEASE_0_4
 RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
 
 # build_latest_release: builds it if the history has it.

@@ -7,5 +7,7 @@
 
 check "a rolling upgrade from 0.1.0" env FROM_RELEASE="$RELEASE_0_1" "$here/test_upgrade.sh"
 check "a rolling upgrade from 0.2.0" env FROM_RELEASE="$RELEASE_0_2" "$here/test_upgrade.sh"
+check "a rolling upgrade from 0.3.0" env FROM_RELEASE="$RELEASE_0_3" "$here/test_upgrade.sh"
 check "a stack of 0.2.0 keeps its tasks and gets a history" env FROM_RELEASE="$RELEASE_0_2" "$here/test_released.sh"
+check "a stack of 0.3.0 keeps its tasks and its history" env FROM_RELEASE="$RELEASE_0_3" "$here/test_released.sh"
 finish
