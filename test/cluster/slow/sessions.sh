@@ -7,7 +7,7 @@
 figure() { lab exec "$1" ctl metrics | awk -v f="$2" '$1 == f { print $2 }'; }
 is() { [ "$(figure "$1" "$2")" = "$3" ]; }
 resident_kb() { lab exec "$1" sh -c 'sed -n "s/^VmRSS:[^0-9]*\([0-9]*\).*/\1/p" /proc/$(pgrep -o -x '"$2"')/status'; }
-threads() { lab exec m1 sh -c 'ls /proc/$(pgrep -o -f "^ctl api --listen")/task | wc -l'; }
+threads() { lab exec m1 sh -c 'pid=$(pgrep -o -x skep-api) && sed -n "s/^Threads:\s*//p" "/proc/$pid/status"'; }
 check "Docker's API on m1" start_api m1
 check "a task on w1" ctl service create -q --no-resolve-image --name many --stop-grace-period 1s --constraint node.hostname==w1 busybox sleep 3600
 container=$(task_on many w1)
@@ -33,11 +33,12 @@ others=$!
 eventually 60 "100 sessions of docker's API" is m1 skep_exchanges 100
 eventually 60 "100 of ctl exec" is m2 skep_exchanges 100
 eventually 5 "200 processes" processes cat 200
+check "the endpoint has a thread for each of its sessions" test "$(threads)" -ge 100
 
 check "all clients of the first die" lab exec m1 sh -c 'kill -9 $(cat $0/clients)' "$folder"
 eventually 5 "their manager holds nothing of them" is m1 skep_exchanges 0
 eventually 5 "and the task no process" processes cat 100
-few_threads() { [ "$(threads)" -le 40 ]; }
+few_threads() { count=$(threads) && echo "$count threads" && [ "$count" -le 40 ]; }
 eventually 5 "nor has the endpoint threads for them" few_threads
 
 check "the agent of the others dies" lab kill w1 agentd
@@ -51,6 +52,5 @@ at_most "the manager has its memory back, but for some kB" $((before + 8192)) "$
 check "the agent is back" lab start w1 agentd
 runs_again() { lab exec m2 ctl exec many.1 true; }
 eventually 10 "and takes commands" runs_again
-check "the service goes" ctl service rm many
-lab exec m1 sh -c 'rm -r $0; kill $(pgrep -f "^ctl api --listen"); rm -f /run/skep/docker*.sock' "$folder"
+lab exec m1 rm -r "$folder"
 finish
