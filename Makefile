@@ -174,11 +174,11 @@ sim: $(SIM)
 .PHONY: mutants
 mutants:
 	@test/sim/mutants.sh
-cluster: all
+cluster: all torture
 	@test/cluster/run.sh
 .PHONY: proofs
-proofs: all
-	@FUZZ_RUNS=50000 test/fuzz/run.sh; fuzz=$$?; test/cluster/run.sh -j 1 test/cluster/slow/*.sh && exit $$fuzz
+proofs: deps
+	@test/proofs.sh $(PROOFS)
 benches: $(BENCHES)
 bench: all benches
 	@test/bench/run.sh $(B)
@@ -238,14 +238,15 @@ help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
 	@echo "make demo      install what is needed, build, and run a shop on a real cluster (KEEP=1 leaves it up)"
 	@echo "make check     install what is needed, build, and run the main tests in about ten minutes"
-	@echo "make check-all the tests that make check leaves out"
+	@echo "make check-all the tests that .ci/run leaves out, but for the slow ones (test/README.md)"
 	@echo "make quick     build, tidy, the unit tests of what changed, and some seeds of the simulator"
 	@echo "make unit      unit tests under ASan and UBSan; make unit-plain runs them without, and with all seeds"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
 	@echo "make mix       build the simulation of all features together: $(B)/mix --seed S | --seeds A..B -j2"
 	@echo "make mutants   plant bugs, one at a time, which the simulator must find"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
-	@echo "make proofs    long tests that make check leaves out, such as the playbook, ten moves of a database and more fuzzing (root)"
+	@echo "make proofs    the run before a release: the slow cluster tests and the planted bugs; a skipped test fails (root)"
+	@echo "               PROOFS='slow/https.sh ...': only these cluster tests"
 	@echo "make torture   build test/torture: real managers under faults, judged (test/torture/README.md)"
 	@echo "make vm        tests of kernel parts in a virtual machine (qemu, a Debian kernel)"
 	@echo "make fuzz      a short run of every fuzz target; make fuzz-corpus only replays their inputs, without clang"

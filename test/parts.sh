@@ -1,6 +1,6 @@
 # Runs the parts of a check, and sums them up. Sourced. A part's output goes to a file in build/logs. It ends with the
 # line `N passed, N failed[, N skipped]`, or the part counts as one test.
-export LC_ALL=C.UTF-8
+export LC_ALL=C.UTF-8 DEBUG_INFO=${DEBUG_INFO:--g1}
 logs=${PARTS_LOGS:-build/logs/$(basename "$0" .sh)}
 if [ -z "${PARTS_LOGS:-}" ]; then
     rm -rf "$logs" && mkdir -p "$logs" && touch "$logs"/{sum,skipped,excerpts,failed} || exit 1

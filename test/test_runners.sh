@@ -7,7 +7,7 @@ trap 'rm -rf "$tree"' EXIT
 mkdir "$tree/test"
 cp -r "$here" "$here"/../{run_unit,parts}.sh "$tree/test"
 cd "$tree" || exit 1
-unset CI SKEP_LAB_DIR
+unset CI SKEP_LAB_DIR SKIPS_FAIL
 
 # run COMMAND...: sets `out` and `status`. A test that fails only the first time starts afresh.
 run() {
@@ -128,6 +128,7 @@ cluster_test flaky 'check "it was tried before" test -e tried; touch tried'
 cluster_test noisy 'check "a long output" sh -c "seq 100; echo FAILED in the middle; seq 100; echo the reason; false"'
 cluster_test busy 'pgrep -f "skep-busy $(cat runner)\$" >busy; check "it holds" true'
 cluster_test skips 'skip "a program is missing"'
+cluster_test nested 'check "another test" bash test_skips.sh'
 cluster_test empty ''
 cluster_test early 'check "it holds" true; exit 0'
 cluster_test daemon 'check "an orphan computes for a second" setsid -f sh -c "ulimit -t 1; while :; do :; done"'
@@ -150,7 +151,38 @@ same "with -r every run counts" "1 failed: test_flaky.1; $alone"$'\n'"2 passed, 
 run sh -c 'echo $$ >runner && exec test/cluster/run.sh -j 1 -b 2 test_busy.sh'
 same "with -b busy processes run beside the test" 2 "$(wc -l <busy)"
 says_not "they end with the runner" "skep-busy $(<runner)\$" ps -eww -o args
+says "the runner reports the machine's load" '^[0-9]+ s with 1 at a time; the processors were busy for [0-9]+ %' echo "$out"
+run env SKIPS_FAIL=1 test/cluster/run.sh -j 1 test_skips.sh test_nested.sh
+same "where skips fail, they also do in a test that another one runs" "1 0 passed, 2 failed" "$status $(last_lines 1)"
+refuses "a misspelt suite does not pass" "no such test or suite: gait" test/cluster/run.sh gait
 refuses "-r wants a number" "take a number" test/cluster/run.sh -r many test_good.sh
+
+listed() { test/cluster/run.sh -l "$@" | cut -d ' ' -f 1 | sort; }
+same "each cluster test is in exactly one suite" "$(cd test/cluster && printf '%s\n' test_*.sh slow/*.sh | sort)" \
+    "$(listed check gate rest slow)"
+repeated_subjects() { test/cluster/run.sh -l check gate | sed 's/^[^ ]* *//' | sort | uniq -d; }
+prints_nothing "the gate has one test of each subject" repeated_subjects
+
+# This lab only notes its commands.
+cat >test/cluster/lab <<'END'
+#!/bin/bash
+echo "$*" >>lab_calls
+if [ "$1" = up ]; then mkdir "$SKEP_LAB_DIR"; else rm -rf "$SKEP_LAB_DIR"; fi
+END
+sed 's/^# lab: own/# lab: -m 1/' test_good.sh | tee test_first.sh >test_second.sh
+run env SKEP_LAB_DIR="$tree/lab" test/cluster/run.sh -j 1 test_first.sh test_second.sh
+same "tests that want the same hosts do not share a lab" "0 up -m 1 down up -m 1 down" "$status $(head -n 4 lab_calls | xargs)"
+
+# ---- make proofs ------------------------------------------------------------------------------------
+
+mkdir bin
+ln -s /bin/true bin/make
+cp "$here/../proofs.sh" test
+run env PATH="$tree/bin:$PATH" test/proofs.sh test_good.sh
+same "make proofs can run chosen tests" "0 2 passed, 0 failed" "$status $(last_lines 1)"
+run env PATH="$tree/bin:$PATH" test/proofs.sh test_good.sh test_skips.sh
+same "it fails if one of them skips itself" "1 2 passed, 1 failed" "$status $(last_lines 1)"
+rm bin/make
 
 # ---- parts and their summary ------------------------------------------------------------------------
 
@@ -171,32 +203,33 @@ same "a part that has run no test has failed" "1 0 passed, 1 failed" "$status $(
 parts 'parts_of false'
 same "a script of parts that breaks off has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
 
-# ---- .ci/run, with programs that only note their start and their end --------------------------------
+# ---- .ci/run and make check-all, with programs that only note their start and their end -------------
 
-mkdir -p .ci bin build/release deploy test/{platforms,fuzz,torture,vm}
-for file in .ci/run test/check.sh test/check_all.sh test/platforms/run.sh; do cp "$here/../../$file" "$file"; done
+mkdir -p .ci build/release deploy test/{platforms,fuzz,torture,vm}
+for file in .ci/run test/{check,gate,check_all,platforms/run}.sh; do cp "$here/../../$file" "$file"; done
 cat >bin/make <<'END'
 #!/bin/bash
 case "$*" in
 '-s check') exec test/check.sh ;;
-'-s check-all') exec test/check_all.sh ;;
 esac
 echo "start $0 $*" >>calls
-[[ "$0 $*" != *@(analyze|fuzz/run|-programs)* ]] || sleep 0.5
+[[ "$0 $*" != *@(analyze|fuzz/run|-programs|cluster/run|prepare)* ]] || sleep 0.5
 echo "end $0 $*" >>calls
 [ "$*" != "${BROKEN:-none}" ]
 END
 chmod +x bin/make
 for file in build/release/{sim,mix} deploy/{test_install,debian_root}.sh test/{tidy,test_runners,torture/short,platforms/bundle}.sh \
-    test/{cluster,fuzz,vm}/run.sh test/cluster/images/build.sh; do cp bin/make "$file"; done
+    test/{cluster,fuzz,vm}/run.sh test/cluster/{images/build,prepare}.sh; do cp bin/make "$file"; done
 mkdir -p build/debian13 build/debian12/bundle
 
 run env PATH="$tree/bin:$PATH" BROKEN='-s unit' .ci/run
 same "CI ends with a failure of make check" "1 failed: unit; run it alone with: make -s unit" "$status $(last_lines 2 | head -n 1)"
-same "it runs every cluster test once" "$(basename -a test/cluster/test_*.sh | sort)" \
-    "$(grep '^start test/cluster/run.sh' calls | grep -o 'test_\w*\.sh' | sort)"
-prints_nothing "no test of failover runs beside a compiler or the analyzer" awk '
-    /make -s -j|analyze|fuzz\/run/ { compilers += $1 == "start" ? 1 : -1 }
-    /demo|test_hosts|test_mixed|short\.sh/ { tests += $1 == "start" ? 1 : -1 }
-    compilers && tests' calls
+suites() { sed -n 's|^start test/cluster/run.sh ||p' calls | xargs; }
+same "it runs the cluster tests of two suites" "check gate" "$(suites)"
+check "make check-all passes" env PATH="$tree/bin:$PATH" test/check_all.sh
+same "it adds the third" "check gate rest" "$(suites)"
+prints_nothing "no lab runs beside a compiler, the analyzer or a fuzzer" awk '
+    /make -s -j|analyze|fuzz\/run|prepare|test_install|test_runners/ { compilers += $1 == "start" ? 1 : -1 }
+    /demo|cluster\/run|short\.sh/ { labs += $1 == "start" ? 1 : -1 }
+    compilers && labs' calls
 finish

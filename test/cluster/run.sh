@@ -1,30 +1,30 @@
 #!/bin/bash
-# Runs the cluster tests (all, or those named), each with a time limit, several at a time in labs of their
-# own. Tests that want the same lab share one, one after another; a test that fails, or leaves hosts down
-# or links cut, costs its followers a fresh one. What a failed test said, with the time, and the logs of its hosts
-# stay in build/cluster. build/times/cluster.tsv gets the latest processor time and duration of each test, with its
-# lab's daemons and containers. Closes with the tests that were skipped or failed, and the totals.
-#   test/cluster/run.sh [-j JOBS] [-k] [-r TIMES] [-b PROCESSES] [test_x.sh ...]
-#     -j  tests at a time (default: three per core, because they mostly wait; at most 6, and one per GB of memory)
+# Runs cluster tests, each once, with a time limit, and in a new lab. What a failed test said, with the time, and the logs
+# of its hosts stay in build/cluster. build/times/cluster.tsv gets the latest processor time and duration of each test, with
+# its lab's daemons and containers. Closes with the machine's load, the tests that were skipped or failed, and the totals.
+#   test/cluster/run.sh [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
+#     -j  tests at a time (default: three for two cores; test/README.md has the measurement)
 #     -k  stops at the first test that fails and keeps its lab
+#     -l  only lists the tests, with their subjects
 #     -r  runs the tests this many times; every run counts
 #     -b  keeps this many busy processes running beside the tests
+# The suites are `check` and `gate` (the tests with such a header), `rest` (the other test_*.sh) and `slow` (that folder).
+# Without an argument, the first three run.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
-PATH=$here:$PATH
-. "$here/lib/ask.sh"
 . "$here/lib/usage.sh"
 root=${here%/*/*}
 times=$root/build/times/cluster.tsv
 base=${SKEP_LAB_DIR:-/run/skep-test-$$}
-jobs=$(($(nproc) * 3)) keep='' rounds=1 busy=0
+jobs=$(($(nproc) * 3 / 2)) keep='' list='' rounds=1 busy=0
 memory_gb=$(awk '/^MemTotal:/ { print int($2 / 1048576) + 1 }' /proc/meminfo)
 [ "$jobs" -le 6 ] || jobs=6
 [ "$jobs" -le "$memory_gb" ] || jobs=$memory_gb
-while getopts j:kr:b: option; do
+while getopts j:klr:b: option; do
     case $option in
     j) jobs=$OPTARG ;;
     k) keep=1 && jobs=1 ;;
+    l) list=1 ;;
     r) rounds=$OPTARG ;;
     b) busy=$OPTARG ;;
     *) exit 2 ;;
@@ -38,48 +38,20 @@ fi
 
 header() { sed -n "s/^# $1: *//p" "$2" | head -n 1; }
 
-# lab_of FILE: prints the arguments of the test's lab, and "patient" before them unless it tests failover. Proofs run alone
-# and keep Skep's defaults.
-lab_of() {
-    local wants
-    wants=$(header lab "$1")
-    [[ ${1##*/} != test_* || $(header failover "$1") == yes ]] || printf 'patient '
-    echo "${wants:-own}"
+# suite_of FILE: prints the suite of a test_*.sh.
+suite_of() { sed -nE 's/^# (check|gate): .*/\1/p; $s/.*/rest/p' "$1" | head -n 1; }
+
+# tests_of NAME: prints the files of a suite, or the file of that name.
+tests_of() {
+    local file
+    case $1 in
+    slow) printf '%s\n' "$here"/slow/*.sh ;;
+    check | gate | rest) for file in "$here"/test_*.sh; do [ "$(suite_of "$file")" != "$1" ] || echo "$file"; done ;;
+    *) if [ -f "$1" ]; then echo "$1"; else echo "$here/$1"; fi ;;
+    esac
 }
 
-# ---- one worker: takes tests off the queue, has one lab at a time -----------------------------------
-
-# Every node is ready, and every manager heard of.
-all_is_well() {
-    local now
-    now=$(nodes) && grep -q ' Leader$' <<<"$now" && ! grep -qvE ' Ready ?(Leader|Reachable)?$' <<<"$now"
-}
-
-# The lab a test found must be the lab it leaves. Its containers may still be stopping, and nodes coming back.
-lab_is_whole() {
-    local i
-    "$here/lab" ps >/dev/null 2>&1 && ! "$here/lab" ps | grep -qE '^cut|down|dead|paused' &&
-        [ -z "$("$here/lab" ctl service ls -q 2>&1)" ] || return 1
-    # Each host is listed once. One that left may be missing, or have an old node that never becomes ready.
-    [ "$(nodes | cut -d ' ' -f 1 | sort)" = "$("$here/lab" ps | awk '$2 ~ /manager|worker/ { print $1 }' | sort)" ] || return 1
-    for ((i = 0; i < 120; i++)); do
-        no_containers >/dev/null && all_is_well && return 0
-        sleep 0.5
-    done
-    return 1
-}
-
-get_lab() {
-    [ "$1" = "$lab_args" ] && lab_is_whole && return 0
-    [ ! -e "$SKEP_LAB_DIR" ] || "$here/lab" down
-    lab_args=''
-    [[ $1 != *own ]] || return 0
-    lab_args=$1
-    # shellcheck disable=SC2086
-    SKEP_LAB_LOGS=$logs "$here/lab" up ${1#patient } && return 0
-    lab_args=''
-    return 1
-}
+# ---- one worker: takes tests off the queue, and has one lab at a time ---------------------------------
 
 # stamp: the text on stdin, each line with its time, as logs have it.
 stamp() {
@@ -117,26 +89,25 @@ run_test() {
     start_ms=$(worker_ms)
     name=$(basename "$test" .sh)
     [ "$rounds" -eq 1 ] || name+=.$round
-    wants=$(lab_of "$test")
+    wants=$(header lab "$test")
+    # Slow tests run alone, and so they keep Skep's default timeouts too.
     export LAB_PATIENT=''
-    [[ $wants != patient* ]] || LAB_PATIENT=1
+    [[ ${test##*/} != test_* || $(header failover "$test") == yes ]] || LAB_PATIENT=1
     # The limit only ends a test that hangs. A short test that mostly computes needs many times as long on a busy machine.
     seconds=$(($(header seconds "$test") * 3))
     [ "$seconds" -ge 900 ] || seconds=900
     echo "== $name: $(sed -n 2p "$test" | sed 's/^# *//')"
     logs=$root/build/cluster/$name.$(date +%H%M%S)
     mkdir -p "$logs"
-    if ! get_lab "$wants"; then
+    # shellcheck disable=SC2086 # the header has several arguments
+    if [ "${wants:-own}" != own ] && ! SKEP_LAB_LOGS=$logs "$here/lab" up $wants; then
         echo "  FAILED  no lab to run in; its logs: build/cluster/${logs##*/}"
         record 0 1
         return 1
     fi
     # The kernel may share the processors out by session. Every daemon has its own, so all tests in one would starve.
-    out=$(set -o pipefail && SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR$([[ $wants != *own ]] || echo -own) \
-        setsid -w timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
+    out=$(set -o pipefail && SKEP_LAB_LOGS=$logs setsid -w timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
     rc=$?
-    # A test that was killed leaves its own lab behind.
-    [ ! -e "$SKEP_LAB_DIR-own" ] || SKEP_LAB_LOGS=$logs SKEP_LAB_DIR=$SKEP_LAB_DIR-own "$here/lab" down
     grep -av '^skipped: ' <<<"$out"
     sed -n "s/^skipped: [^:]*:/skipped: $name:/p" <<<"$out" >>"$queue.skipped"
     line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed(, [0-9]+ skipped)?$' <<<"$out" | tail -n 1)
@@ -150,42 +121,51 @@ run_test() {
     fi
     [ $rc -ne 124 ] && [ $rc -ne 137 ] || echo "  FAILED  took longer than $seconds s"
     [ $rc -eq 0 ] || [ "$bad" -gt 0 ] || bad=1
+    if [ "$bad" -eq 0 ] || [ -z "$keep" ]; then
+        [ ! -e "$SKEP_LAB_DIR" ] || SKEP_LAB_LOGS=$logs "$here/lab" down || { echo "  FAILED  its lab was not removed" && bad=$((bad + 1)); }
+    elif [ -e "$SKEP_LAB_DIR" ]; then
+        "$here/lab" save-logs "$logs"
+        echo "  its lab is kept: SKEP_LAB_DIR=$SKEP_LAB_DIR $here/lab ps"
+    fi
     record "$ok" "$bad"
     [ "$bad" -gt 0 ] || { rm -r "$logs" && return; }
-    [[ $wants == *own ]] || "$here/lab" save-logs "$logs"
     echo "  its logs: build/cluster/${logs##*/}"
     return 1
 }
 
-# next_entry: takes "ROUND FILE" off the queue. A test that can use this worker's lab comes first, because a new lab
-# costs as much processor time as a short test.
-next_entry() {
-    local line
-    line=$(awk -F '\t' -v lab="$lab_args" 'NR == 1 { round = $1 } lab != "" && $1 == round && $2 == lab { print NR; exit }' "$queue")
-    awk -F '\t' -v line="${line:-1}" 'NR == line { print $1, $3 }' "$queue"
-    sed -i "${line:-1}d" "$queue"
-}
-
 worker() {
-    local entry lab_args='' log=$queue.log.$1 rc cgroup=skep-runner-$$-$1
+    local entry log=$queue.log.$1 rc cgroup=skep-runner-$$-$1
     export SKEP_LAB_DIR=$base-$1 SKEP_LAB_USAGE=$queue.usage.$1
     touch "$SKEP_LAB_USAGE"
     usage_enter "$cgroup" || echo "processor times are not measured: cannot create a cgroup in $USAGE_ROOT"
     trap 'exit 130' INT TERM HUP
-    while entry=$({ flock 9 && next_entry; } 9>"$queue.lock") && [ -n "$entry" ]; do
+    while entry=$({ flock 9 && head -n 1 "$queue" && sed -i 1d "$queue"; } 9>"$queue.lock") && [ -n "$entry" ]; do
         run_test "${entry%% *}" "${entry#* }" >"$log" 2>&1
         rc=$?
         flock "$queue.print" cat "$log"
-        if [ $rc -ne 0 ] && [ -n "$keep" ]; then
-            echo "the lab is kept: SKEP_LAB_DIR=$SKEP_LAB_DIR $here/lab ps"
-            return
-        fi
-        [ $rc -eq 0 ] || lab_args='' # its followers get a fresh lab
+        [ $rc -eq 0 ] || [ -z "$keep" ] || return
     done
-    [ ! -e "$SKEP_LAB_DIR" ] || "$here/lab" down
+}
+
+# machine_load: prints the time in milliseconds, the processors' busy and total ticks, and the microseconds in which a
+# process waited for a processor, if the kernel counts these.
+machine_load() {
+    awk -v now="${EPOCHREALTIME/./}" '$1 == "cpu" { busy = $2 + $3 + $4 + $7 + $8 + $9; all = busy + $5 + $6 }
+        $1 == "some" { waited = substr($5, 7) }
+        END { printf "%.0f %.0f %.0f %.0f\n", now / 1000, busy, all, waited }' /proc/stat $(ls /proc/pressure/cpu 2>/dev/null)
 }
 
 # ---- all of them ------------------------------------------------------------------------------------
+
+[ $# -gt 0 ] || set -- check gate rest
+mapfile -t tests < <(for name; do tests_of "$name"; done)
+[ ${#tests[@]} -gt 0 ] || { echo "no test is in: $*" >&2; exit 2; }
+for f in "${tests[@]}"; do
+    [ -f "$f" ] || { echo "no such test or suite: ${f#"$here"/}" >&2; exit 2; }
+    [[ $(header seconds "$f") =~ ^[1-9][0-9]*$ ]] || { echo "$f needs a line '# seconds: N' with its expected duration" >&2; exit 2; }
+    [ -z "$list" ] || printf '%-32s %s\n' "${f#"$here"/}" "$(header '\(check\|gate\)' "$f")"
+done
+[ -z "$list" ] || exit 0
 
 queue=$(mktemp)
 workers=()
@@ -197,7 +177,6 @@ cleanup() {
     wait
     for ((i = 0; i < jobs; i++)); do
         [ -n "$keep" ] || SKEP_LAB_DIR=$base-$i "$here/lab" down
-        SKEP_LAB_DIR=$base-$i-own "$here/lab" down
         usage_remove "skep-runner-$$-$i"
     done
     rm -f "$queue" "$queue".*
@@ -205,19 +184,9 @@ cleanup() {
 trap cleanup EXIT
 trap 'exit 130' INT TERM HUP
 
-# The longest first; of those, the ones with the same wish together.
-[ $# -gt 0 ] || set -- "$here"/test_*.sh
-tests=()
-for f; do
-    [ -e "$f" ] || f=$here/$f
-    [ -e "$f" ] || { echo "no such test: $f" >&2; exit 2; }
-    [[ $(header seconds "$f") =~ ^[1-9][0-9]*$ ]] || { echo "$f needs a line '# seconds: N' with its expected duration" >&2; exit 2; }
-    tests+=("$f")
-done
-for f in "${tests[@]}"; do
-    printf '%s\t%s\t%s\n' "$(header seconds "$f")" "$(lab_of "$f")" "$f"
-done | sort -t "$(printf '\t')" -k1,1nr -k2,2 | cut -f 2,3 >"$queue.order"
-for ((i = 1; i <= rounds; i++)); do sed "s/^/$i\t/" "$queue.order"; done >"$queue"
+# The longest come first, so that the workers end together.
+for f in "${tests[@]}"; do echo "$(header seconds "$f") $f"; done | sort -k1,1nr | cut -d ' ' -f 2- >"$queue.order"
+for ((i = 1; i <= rounds; i++)); do sed "s/^/$i /" "$queue.order"; done >"$queue"
 touch "$queue".{totals,print,failed,skipped}
 mkdir -p "${times%/*}"
 # Each has a session of its own, like the labs' daemons: the kernel may share the processors out by session. Each
@@ -226,11 +195,15 @@ for ((i = 0; i < busy; i++)); do
     # shellcheck disable=SC2016
     setsid bash -c 'while kill -0 "$1"; do :; done' skep-busy $$ >/dev/null 2>&1 &
 done
+load_before=$(machine_load)
 for ((i = 0; i < jobs; i++)); do
     worker $i &
     workers+=($!)
 done
 wait "${workers[@]}"
+awk -v jobs="$jobs" '{ ms = $5 - $1 + 1
+    printf "%d s with %d at a time; the processors were busy for %d %% of it", ms / 1000, jobs, 100 * ($6 - $2) / ($7 - $3 + 1)
+    print $8 ? sprintf(", and a process waited for one for %d %%", ($8 - $4) / ms / 10) : "" }' <<<"$load_before $(machine_load)"
 cat "$queue.skipped" "$queue.failed"
 # A test without a result has failed.
 awk -v tests=$((${#tests[@]} * rounds)) -v skipped="$(wc -l <"$queue.skipped")" '{ passed += $1; failed += $2 }

@@ -1,15 +1,3 @@
-# Finds the programs from conda-forge that the tests of this folder need. Sourced after test/cluster/lib/test.sh.
+# Finds the tests of this folder, and the programs that they need. Sourced after test/cluster/lib/test.sh.
+. "$here/lib/conda.sh"
 compose_tests=$(realpath "$here/../compose")
-clients=$(realpath -m "$here/../../build/clients")
-
-# need_from_conda FOLDER PACKAGE: installs it where test/compat/clients.sh does.
-need_from_conda() {
-    [ ! -e "$clients/$1/bin" ] || return 0
-    command -v micromamba >/dev/null || { skip "this test needs micromamba, to install $2 from conda-forge" && finish; }
-    micromamba create -y -q -p "$clients/$1" -c conda-forge "$2" || exit 1
-}
-
-need_compose() {
-    [ -n "${COMPOSE:-}" ] || need_from_conda compose docker-compose=5
-    export COMPOSE=${COMPOSE:-$clients/compose/bin/docker-compose}
-}

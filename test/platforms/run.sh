@@ -22,11 +22,10 @@ build12() {
 
 export -f build12 # part runs programs, not functions
 
-# Only compiling has a low priority, because a download that gets no processor time fails.
 stage_build() {
     part_in "$on13" "13 packages" sh -c 'make -s deps-platform && test/cluster/images/build.sh' &&
         part "12 build" bash -c "build12 $jobs" &&
-        part_in "$on13" "13 build" nice -n 19 sh -c "make -s -j$jobs all && make -s deb && make -s -j$jobs unit-plain-programs"
+        part_in "$on13" "13 build" sh -c "make -s -j$jobs all && make -s deb && make -s -j$jobs unit-plain-programs"
 }
 
 stage_unit() { part_in "$on13" "13 unit" make -s unit-plain; }
@@ -36,9 +35,9 @@ stage_clusters() {
     # `make check` runs the other steps of the demo, which do not depend on the engine and its image store.
     part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy https order move scale worker_loss books" \
         PATIENCE=3 make -s demo
-    part_in "$containerd" "13 containerd" test/cluster/run.sh test_registry.sh test_engine_data.sh &
+    part_in "$containerd" "13 containerd" test/cluster/run.sh -j 2 test_registry.sh test_engine_data.sh &
     part_in "$on13 env DEBIAN12_BUILD=build/debian12-bundle" "13 overlay2" \
-        env SKEP_LAB_DIR="$SKEP_LAB_DIR-mixed" test/cluster/run.sh test/platforms/test_mixed.sh
+        env SKEP_LAB_DIR="$SKEP_LAB_DIR-mixed" test/cluster/run.sh -j 1 test/platforms/test_mixed.sh
     wait
 }
 

@@ -17,11 +17,12 @@ runs_restic() { lab exec "$1" pgrep -x restic; }
 
 # ---- S3: seaweedfs on the host `client` ------------------------------------------------------------------
 
-# use_s3: ends the test if the server is not installed. WEED may name its program.
+# use_s3: installs the server from conda-forge, unless it is in PATH or WEED names its program.
 use_s3() {
     if ! WEED=$(command -v "${WEED:-weed}"); then
-        skip "it needs seaweedfs, which conda-forge has; put weed in PATH, or set WEED"
-        finish
+        . "$here/lib/conda.sh"
+        need_from_conda seaweedfs seaweedfs
+        WEED=$clients/seaweedfs/bin/weed
     fi
     repository=s3:http://$CLIENT_ADDRESS:8333/shop
     access=(--repository "$repository" --password-file "$outside/password" --env-file "$outside/s3.env")

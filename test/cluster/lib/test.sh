@@ -1,8 +1,9 @@
-# The vocabulary of cluster tests, sourced by test_*.sh. A test states what must hold, and closes with
-# `finish`. Its header says which lab it wants: `# lab: -m 3 -w 2` (arguments of `lab up`; the runner
-# may share that lab with other tests, so leave it as you found it) or `# lab: own`; and how long it
-# may take: `# seconds: 90`. A test of failover says `# failover: yes`: its labs keep Skep's default timeouts, and it
-# never runs beside a compiler. The labs of the other tests are patient (LAB_PATIENT in `lab help`).
+# The statements of cluster tests, sourced by each of them. A test states what must hold, and closes with `finish`.
+# Its second line says what it shows, and these header lines follow:
+#   # lab: -m 3 -w 2   the runner makes a new lab with these arguments of `lab up`; with `own`, the test makes its hosts itself
+#   # seconds: 90      its expected duration. The longest tests start first, and a test is ended after three times that, or 15 minutes
+#   # failover: yes    its labs keep Skep's default timeouts. The labs of the other tests are patient (LAB_PATIENT in `lab help`)
+#   # gate: SUBJECT    it is the test of that subject in .ci/run; with `# check: SUBJECT`, in `make check`
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 PATH=$here:$PATH
@@ -127,8 +128,10 @@ same() {
     fi
 }
 
-# skip REASON: says that the test, or a part of it, cannot run here.
+# skip REASON: says that the test, or a part of it, cannot run here. With SKIPS_FAIL=1, as in `make proofs`, that
+# is a failure, also in a test that another one runs.
 skip() {
+    [ -z "${SKIPS_FAIL:-}" ] || { report 1 "this run may skip nothing, but: $1" && return; }
     skipped=$((skipped + 1))
     echo "skipped: $(basename "$0" .sh): $1"
 }

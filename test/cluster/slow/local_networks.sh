@@ -10,7 +10,9 @@
 . "$here/lib/releases.sh"
 trap 'lab down 2>/dev/null' EXIT
 subject=${1:-skep} socket=/run/skep/docker.sock
-compose=${COMPOSE:-$here/../../build/clients/compose/bin/docker-compose}
+. "$here/lib/conda.sh"
+need_compose
+compose=$COMPOSE
 serve='echo hello >/tmp/index.html; exec httpd -f -h /tmp'
 dk() { lab exec m1 docker -H "unix://$socket" "$@"; }
 create() { dk create --name "$@" busybox sh -c "$serve"; }
@@ -141,14 +143,10 @@ layout() {
     says "  a second up leaves it alone" Running project "$1" up -d
     check "  down" project "$1" down -t 0
 }
-if [ -x "$compose" ]; then
-    layout "[default, edge]" edge local
-    layout "{default: {}, edge: {priority: 1}}" edge local
-    layout "[default, edge, front, inner]" edge front inner local
-    layout "{default: {}, inner: {}, edge: {priority: 1}}" edge inner local
-else
-    skip "Compose 5 is not at $compose"
-fi
+layout "[default, edge]" edge local
+layout "{default: {}, edge: {priority: 1}}" edge local
+layout "[default, edge, front, inner]" edge front inner local
+layout "{default: {}, inner: {}, edge: {priority: 1}}" edge inner local
 
 check "a restart policy" dk update --restart always box
 all_work() { has box 8080 bridge front local && has other 8081 edge local; }

@@ -2,8 +2,7 @@
 # No acknowledged change is lost, whatever dies while it is made.
 # lab: -m 3 -w 0
 # seconds: 360
-# failover: yes
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../lib/test.sh"
 acks=$(mktemp) stop=$(mktemp)
 trap 'rm -f "$acks" "$acks".* "$stop"' EXIT
 

@@ -3,8 +3,7 @@
 # does not silence its agent, and its tasks are not doubled; the tasks of one that is gone move.
 # lab: -m 3 -w 2
 # seconds: 400
-# failover: yes
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../lib/test.sh"
 
 stays_ready() {
     local i

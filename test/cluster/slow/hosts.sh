@@ -2,8 +2,7 @@
 # Power cuts of whole hosts: their tasks move, the rest is not touched, and everybody comes back.
 # lab: -m 3 -w 2
 # seconds: 480
-# failover: yes
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../lib/test.sh"
 
 on_leader_log() { lab logs "$(leader)" managerd | grep -q "$1"; }
 # A cut-off host's tasks run elsewhere; the others' containers are the same.

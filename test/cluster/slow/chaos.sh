@@ -2,9 +2,8 @@
 # A minute of random faults, several at once, while services change: afterwards everything is as asked for.
 # lab: -m 3 -w 2
 # seconds: 400
-# failover: yes
 # CHAOS_SEED=N repeats the choice of faults; CHAOS_SECONDS=60 is how long they go on.
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../lib/test.sh"
 seed=${CHAOS_SEED:-$((RANDOM * 32768 + RANDOM))}
 seconds=${CHAOS_SECONDS:-60}
 RANDOM=$((seed % 32768))

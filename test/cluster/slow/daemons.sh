@@ -2,8 +2,7 @@
 # kill -9 of every daemon: containers elsewhere are not touched, the desired state is reached again.
 # lab: -m 3 -w 2
 # seconds: 400
-# failover: yes
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../lib/test.sh"
 
 # killed HOST DAEMON: kills it while 8 tasks run, starts it again, and checks what must hold. An engine
 # takes its own containers along; every other daemon takes none.
