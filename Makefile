@@ -115,7 +115,7 @@ $(B)/unit-files: now = $(UNIT_SHARED)
 $(B)/version $(B)/sources $(B)/ui-files $(B)/unit-files: FORCE
 	@mkdir -p $(dir $@)
 	@echo '$(now)' | cmp -s - $@ || echo '$(now)' >$@
-$(patsubst %.c,$(B)/obj/%.o,$(shell grep -rls --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit)): $(B)/version
+$(patsubst %.c,$(B)/obj/%.o,$(shell grep -rls --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit test/integration)): $(B)/version
 
 LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
        -Wl,--end-group -Wl,--as-needed $(LDLIBS)

@@ -10,17 +10,22 @@ jobs=$(nproc)
 
 changed_since() { git diff --name-only --diff-filter=d "$1" -- && git ls-files -o --exclude-standard; }
 
+mapfile -t sources < <(find test/unit test/integration -name 'test_*.c' | sort)
+
+# named PATTERN: prints the unit tests whose name, without test_ and .c, matches the regular expression.
+named() { printf '%s\n' "${sources[@]}" | grep "/test_$1\.c$"; }
+
 # including TEXT: prints the unit tests that include a header whose path starts with TEXT.
-including() { grep -lF "#include \"$1" test/unit/test_*.c; }
+including() { grep -lF "#include \"$1" "${sources[@]}"; }
 
 # related_tests DISTANCE FILE: prints the unit tests at that distance from a C file.
 related_tests() {
     local folder=${2%/*} stem=${2%.[ch]} helper
     case $1 in
-    0) [[ $2 != test/unit/test_*.c ]] || echo "$2" ;;
-    1) compgen -G "test/unit/test_${stem##*/}.c" || compgen -G "test/unit/test_*_${stem##*/}.c" ;;
+    0) [[ $2 != test/@(unit|integration)/*/test_*.c ]] || echo "$2" ;;
+    1) named "${stem##*/}" || named ".*_${stem##*/}" ;;
     2) including "$stem.h" ;;
-    3) [ -e "$stem.h" ] || compgen -G "test/unit/test_${folder##*/}*.c" ;;
+    3) [ -e "$stem.h" ] || named "${folder##*/}.*" ;;
     4) [ -e "$stem.h" ] || including "$folder/" ;;
     5) grep -lF -e "#include \"$stem.h" -e "#include \"$folder/${folder##*/}.h" test/{lib,sim}/*.[ch] |
         while read -r helper; do including "${helper%.[ch]}.h"; done ;;
@@ -36,7 +41,7 @@ mapfile -t tests < <(for distance in {0..6}; do
     for file in "${changed[@]}"; do
         [[ $file != *.[ch] ]] || related_tests "$distance" "$file"
     done
-done | awk '!seen[$0]++' | sed 's,^test/unit/\(.*\)\.c$,build/asan/unit/\1,')
+done | awk '!seen[$0]++' | sed 's,^.*/\(.*\)\.c$,build/asan/unit/\1,')
 echo "${#changed[@]} files changed since $(git log -1 --format=%h "$base"); ${#tests[@]} unit tests are related to them"
 if [ ${#tests[@]} -gt $UNIT_TESTS_MAX ]; then
     echo "only the closest $UNIT_TESTS_MAX run here; make unit runs all"

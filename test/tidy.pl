@@ -231,6 +231,16 @@ sub check_calls {
     }
 }
 
+# The Makefile finds tests one or two folders deep, and names their programs after the file alone.
+sub check_test_place {
+    my ($file) = @_;
+    my ($folder, $name) = $file =~ m{^test/(?:unit|integration)/(.*?)(test_\w+\.c)$} or return;
+    finding($file, 1, "a test belongs in a folder named like that of its source, at most two deep")
+        unless $folder =~ m{^(\w+/){1,2}$} && -d $folder;
+    my @same = grep { -e } glob "test/{unit,integration}/{*,*/*}/$name";
+    finding($file, 1, "tests share a name: @same") if @same > 1;
+}
+
 for my $file (@ARGV) {
     open my $fh, '<', $file or die "$file: $!\n";
     my $text = do { local $/; <$fh> };
@@ -251,7 +261,8 @@ for my $file (@ARGV) {
             if $lines[$i] =~ m{^/\* ----} && $lines[$i] !~ m{^/\* ----( [^-].* ----)? \*/$};
     }
     finding($file, 1, "a test without an assertion")
-        if $file =~ m{^test/unit/.*\.c$} && $text !~ /\bck_(assert|abort)/;
+        if $file =~ m{^test/(unit|integration)/.*\.c$} && $text !~ /\bck_(assert|abort)/;
+    check_test_place($file);
     $bad == $before ? $clean++ : $dirty++;
 }
 print "$clean passed, $dirty failed\n";

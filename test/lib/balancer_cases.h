@@ -1,5 +1,5 @@
-/* What every balancer must do, whoever does it: run in namespaces with nftables (test/unit) and in
- * the VM with IPVS (test/vm). A case fails by ASSERT. */
+/* What every balancer must do, whoever does it: run in namespaces with nftables (test/integration)
+ * and in the VM with IPVS (test/vm). A case fails by ASSERT. */
 #ifndef SKEP_TEST_LIB_BALANCER_CASES_H
 #define SKEP_TEST_LIB_BALANCER_CASES_H
 

@@ -1,10 +1,11 @@
 # The unit tests (test/lib/unit.h). $(B)/unit/test_x is a program with one file, and $(B)/unit/all has nearly all of them.
-UNIT_SOURCES := $(wildcard test/unit/test_*.c)
+# Those in test/integration start other programs, and are built and run in the same way.
+UNIT_SOURCES := $(wildcard $(foreach kind,unit integration,test/$(kind)/*/test_*.c test/$(kind)/*/*/test_*.c))
 # A function that is not static replaces one of the product or of a library, so its file needs a program of its own.
 UNIT_REPLACING := ^(?!static|typedef|extern)[a-z][\w *]*[ *]\w+[(][^)]
 UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_SOURCES)))
 UNIT_SHARED := $(filter-out $(UNIT_APART),$(UNIT_SOURCES))
-UNIT_PROGRAMS := $(UNIT_APART:test/unit/%.c=$(B)/unit/%) $(B)/unit/all
+UNIT_PROGRAMS := $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_APART))) $(B)/unit/all
 UNIT_LIBS := -lssl -lcrypto -lcheck -lsubunit -lrt -lm
 # The time comes from test/lib/steady_clock.c, unless the test defines the wrapper itself.
 UNIT_CLOCK := -Wl,--wrap=clock_now_ms
@@ -12,13 +13,14 @@ UNIT_CLOCK := -Wl,--wrap=clock_now_ms
 $(B)/unit/all: $(UNIT_SHARED:%.c=$(B)/obj/%.o) $(B)/obj/test/unit/main.o $(LIBS) $(B)/unit-files
 	@mkdir -p $(dir $@)
 	$(LINK) $(UNIT_CLOCK) $(UNIT_LIBS)
-$(B)/unit/%: $(B)/obj/test/unit/%.o $(B)/obj/test/unit/main.o $(LIBS)
+$(foreach source,$(UNIT_SOURCES),$(eval $(B)/unit/$(basename $(notdir $(source))): $(B)/obj/$(source:.c=.o)))
+$(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_SOURCES))): $(B)/obj/test/unit/main.o $(LIBS)
 	@mkdir -p $(dir $@)
 	$(LINK) $(UNIT_CLOCK) $(UNIT_LIBS)
 $(B)/unit/all $(B)/unit/test_gate: | $(GATE)
 
 # Optimizing the tests themselves takes longer than it saves.
-$(B)/obj/test/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE
+$(B)/obj/test/unit/%.o $(B)/obj/test/integration/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE
 
 # Answers of calls arrive at the test instead of a client.
 $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail

@@ -36,7 +36,8 @@ static void start_servers(void)
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     ck_assert_ptr_nonnull(mkdtemp(folder));
     account = uacme_create_account(&arena);
-    const char *const argv[] = { "test/unit/acme_servers.sh", folder, account->thumbprint, NULL };
+    const char *const argv[] = { "test/integration/managerd/acme/acme_servers.sh", folder,
+                                 account->thumbprint, NULL };
     const struct spawn s = { .argv = argv,
                              .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_SAME },
                              .own_group = true };

@@ -54,7 +54,7 @@ static void compare_line(char *line)
 TEST(times_agree_with_python)
 {
     /* NOLINTNEXTLINE(cert-env33-c): the command is a constant */
-    FILE *python = popen("python3 test/unit/cron_times.py", "r");
+    FILE *python = popen("python3 test/integration/managerd/cron/cron_times.py", "r");
     char line[LINE_BYTES];
     size_t count = 0;
 
