@@ -65,7 +65,8 @@ static void dispatcher_start(void *core, const struct core_env *env)
     ASSERT(!d->leading);
     d->leading = true;
     d->started_ms = env->now_ms;
-    d->absent_judged = d->managers_told = d->gathering = d->survivor_seen = false;
+    d->absent_judged = d->managers_told = d->gathering = false;
+    d->booting = true;
     d->gather_ms = d->reunion_ms = 0;
     d->next_scan_ms = env->now_ms;
     d->outage = (struct outage){ 0 };

@@ -28,6 +28,7 @@ enum {
     DISPATCHER_MISS_BEATS = 2,  /* the same until it is DISCONNECTED */
     DISPATCHER_BOOT_BEATS = 12, /* periods that a new leader waits for hosts after a cluster boot */
     DISPATCHER_LATE_MS = 500,   /* a node overdue by this much is asked for a heartbeat */
+    DISPATCHER_ENGINE_MS = 60000, /* the wait for an engine that hangs when its agent starts */
     /* Agents send five heartbeats per period, as long as their total rate stays below this. */
     DISPATCHER_BEATS_PER_S = 200,
     DISPATCHER_BEAT_MS_MIN = 1000,

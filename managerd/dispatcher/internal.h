@@ -40,7 +40,7 @@ struct session {
     struct id id;
     char boot_id[64];
     uint64_t fingerprint;
-    bool booted;        /* the host has booted, and its node has been DOWN ever since */
+    bool booted;        /* the host has booted, and has been DOWN or without an engine ever since */
     bool awaits_engine; /* the agent has not reached its engine since it started */
     uint64_t heard_ms;  /* when the agent was last heard */
     uint64_t period_ms; /* heartbeat period at heard_ms */
@@ -60,6 +60,8 @@ struct session {
         REUNION_WAITS,
         REUNION_ENDS, /* until READY is committed */
     } reunion;
+    uint64_t engine_ms;  /* since when awaits_engine holds */
+    bool engine_overdue; /* the leader no longer waits for that engine */
 
     uint64_t token;                  /* of the last answer */
     bool knows_as_before;            /* the agent accepts a service's data once per answer */
@@ -135,6 +137,7 @@ struct node_change {
     Skep__NodeState state;
     bool left;                          /* the node left the swarm on purpose */
     bool in_outage;                     /* it is DISCONNECTED together with many others */
+    bool no_engine;                     /* it is DOWN because its engine did not come */
     int64_t since_ns;                   /* when the state was entered; 0 = now */
     Skep__NodeDescription *description; /* owned; NULL = unchanged */
     char address[64];                   /* "" = unchanged */
@@ -177,7 +180,7 @@ struct dispatcher {
     struct outage outage;
     size_t open_count, late_count; /* open and late sessions at the last scan */
     uint64_t started_ms;
-    bool survivor_seen;   /* an agent has shown that the cluster did not boot as a whole */
+    bool booting;         /* the whole cluster may have booted, and its hosts are still awaited */
     uint64_t returned_ms; /* the last time that a node made its first contact with this leader */
     uint64_t reunion_ms;  /* since when nodes that are back wait for others; 0: none waits */
     uint64_t reunion_wait_ms;

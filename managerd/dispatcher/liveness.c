@@ -80,15 +80,6 @@ static Skep__NodeState absent_state(const struct dispatcher *d, const struct cor
                : SKEP__NODE_STATE__NODE_DISCONNECTED;
 }
 
-/* Tells whether missing hosts may still be booting. One agent that was running before this leader
- * took over refutes that. While no agent has connected, waiting delays nothing, because no node
- * could take a task. */
-static bool cluster_may_be_booting(const struct dispatcher *d, const struct core_env *env)
-{
-    return !d->survivor_seen &&
-           reachable_ms(d, d->started_ms) < DISPATCHER_BOOT_BEATS * heartbeat_period_ms(env);
-}
-
 static bool is_absent(const struct dispatcher *d, const Skep__Node *node)
 {
     const struct session *s = session_find(d, node->id);
@@ -109,7 +100,7 @@ static void judge_absent(struct dispatcher *d, const struct core_env *env, const
     Skep__NodeState state = absent_state(d, env, node);
 
     if (state == SKEP__NODE_STATE__NODE_DOWN &&
-        (cluster_may_be_booting(d, env) || !outage_allows_down(&d->outage, node, env->now_ms)))
+        (d->booting || !outage_allows_down(&d->outage, node, env->now_ms)))
         state = SKEP__NODE_STATE__NODE_DISCONNECTED;
     if (node->status->state != state)
         node_mark(d, node->id, state)->in_outage =
@@ -188,6 +179,23 @@ static void judge_late(struct dispatcher *d, const struct core_env *env, struct 
     }
 }
 
+/* Gives up a node whose agent answers, but whose engine has not come. A READY node whose host has
+ * not booted stays so, because an engine that hangs may still have its containers. */
+static void judge_engine(struct dispatcher *d, const struct core_env *env, struct session *s)
+{
+    const Skep__Node *node = store_node(env->store, s->node_id);
+
+    s->engine_overdue = !d->booting && reachable_ms(d, s->engine_ms) >= DISPATCHER_ENGINE_MS;
+    if (d->booting || node_is_down(node))
+        return;
+    /* A change that waits may have a newer description. */
+    bool gone =
+        node->description != NULL && node->description->engine_down && !change_waits(d, s->node_id);
+
+    if (gone || (s->engine_overdue && (s->booted || node_is_disconnected(node))))
+        node_mark(d, s->node_id, SKEP__NODE_STATE__NODE_DOWN)->no_engine = true;
+}
+
 /* Asks overdue agents for a heartbeat, and counts the silent nodes before any is judged. */
 static void find_silent(struct dispatcher *d, const struct core_env *env)
 {
@@ -229,6 +237,8 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
 {
     struct session *s = NULL, *next = NULL;
 
+    /* While no agent has connected, waiting delays nothing, because no node could take a task. */
+    d->booting &= reachable_ms(d, d->started_ms) < DISPATCHER_BOOT_BEATS * heartbeat_period_ms(env);
     find_silent(d, env);
     DL_FOREACH_SAFE(d->sessions, s, next)
     {
@@ -242,6 +252,8 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
         }
         if (!s->closed && s->late)
             judge_late(d, env, s);
+        if (!s->closed && !s->missed && s->awaits_engine)
+            judge_engine(d, env, s);
         describe_again(d, s, env->now_ms);
     }
     if (reunion_ends(d))

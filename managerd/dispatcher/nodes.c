@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/model/node.h"
 #include "common/model/reason.h"
 #include "managerd/store/host_name.h"
 #include "common/message.h"
@@ -64,8 +65,9 @@ void node_first_contact(struct dispatcher *d, const struct core_env *env, const 
 
     if (returns)
         d->returned_ms = env->now_ms;
-    /* A new node ends the wait too: it may be the replacement for hosts that are gone. */
-    d->survivor_seen |= !booted || !returns;
+    /* An agent that was running before this leader took over shows that not all hosts have booted.
+     * A new node ends the wait too: it may be the replacement for hosts that are gone. */
+    d->booting &= booted && returns;
 }
 
 void node_changes_clear(struct node_change **set)
@@ -139,8 +141,11 @@ static void give_up_replaced(struct session *s, const Skep__Node *node, const st
 
     if (s == NULL || node->status == NULL)
         return;
-    s->booted &= node->status->state == SKEP__NODE_STATE__NODE_DOWN;
-    for (const Skep__Task *t = s->booted ? store_node_tasks(env->store, node->id, &it) : NULL;
+    bool down = node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+
+    s->booted &= down || s->awaits_engine;
+    for (const Skep__Task *t = s->booted && down ? store_node_tasks(env->store, node->id, &it)
+                                                 : NULL;
          t != NULL && !store_tx_full(tx); t = store_iter_next(&it)) {
         Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
 
@@ -151,6 +156,15 @@ static void give_up_replaced(struct session *s, const Skep__Node *node, const st
         delta.desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;
         store_tx_task(tx, &delta);
     }
+}
+
+/* Tells whether the node's engine may still come: a host whose agent is early must not lose its
+ * tasks sooner than one that is missing altogether. */
+static bool engine_may_be_booting(const struct dispatcher *d, const Skep__Node *node)
+{
+    const struct session *s = session_find(d, node->id);
+
+    return d->booting && s != NULL && s->awaits_engine && !node_is_down(node);
 }
 
 static void update_node(struct dispatcher *d, const Skep__Node *old, struct node_change *c,
@@ -167,8 +181,9 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         node.description = describe_node(d, env, old, c, &a);
     /* Whose engine is gone runs no task, however well its agent is. */
     bool ready = c->state == SKEP__NODE_STATE__NODE_READY;
-    bool engine_down = node.description != NULL && node.description->engine_down;
-    Skep__NodeState state = engine_down ? SKEP__NODE_STATE__NODE_DOWN : c->state;
+    bool engine_down = c->no_engine || (node.description != NULL && node.description->engine_down);
+    Skep__NodeState state =
+        engine_down && !engine_may_be_booting(d, old) ? SKEP__NODE_STATE__NODE_DOWN : c->state;
     bool shutdown = node.description != NULL && node.description->shutting_down;
     const char *shutdown_text = state == SKEP__NODE_STATE__NODE_DOWN ? "the host was shut down"
                                                                      : "the host is shutting down";
@@ -184,7 +199,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         set_reason(&status, REASON(NODE_SHUT_DOWN), shutdown_text);
     else if (c->in_outage && !engine_down)
         set_reason(&status, REASON(AWAITS_NODES), "fell silent together with many other nodes");
-    else if (!ready)
+    else if (!ready && !c->no_engine)
         set_reason(&status, REASON(NODE_DOWN), "heartbeat failure");
     else if (engine_down)
         set_reason(&status, REASON(ENGINE_DOWN), "no Docker engine runs on this node");

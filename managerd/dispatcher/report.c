@@ -163,6 +163,17 @@ static size_t repeated_bytes(const struct dispatcher_call *c, const Skep__TaskSt
     return bytes;
 }
 
+/* Tells whether req reports the end of a task before its node can take the replacement, which would
+ * then go to another node. An agent finds dead containers before it describes its engine. */
+static bool ends_too_early(const struct session *s, const Skep__TaskStatusRequest *req)
+{
+    for (size_t i = 0; s->awaits_engine && !s->engine_overdue && i < req->n_updates; i++) {
+        if (req->updates[i]->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+            return true;
+    }
+    return false;
+}
+
 int dispatcher_report(struct dispatcher *d, const struct dispatcher_call *c,
                       const Skep__TaskStatusRequest *req, struct err *e)
 {
@@ -179,6 +190,9 @@ int dispatcher_report(struct dispatcher *d, const struct dispatcher_call *c,
         if (req->updates[i]->status == NULL)
             return err_set(e, ERR_INVALID, "updates[%zu].status: missing", i);
     }
+    if (ends_too_early(s, req))
+        return err_set(e, ERR_BUSY, "node %s has not described its engine yet; try again",
+                       c->node_id);
     size_t bytes = repeated_bytes(c, req);
     if (bytes > 0 && !allowance_take(&s->texts, bytes, DISPATCHER_TEXTS_BYTES,
                                      DISPATCHER_TEXTS_BYTES_PER_S, c->env->now_ms)) {

@@ -161,14 +161,18 @@ static struct session *session_of_node(struct dispatcher *d, const char *node_id
 static void queue_ready(struct dispatcher *d, const struct dispatcher_call *call,
                         const Skep__NodeDescription *description)
 {
+    struct session *s = session_find(d, call->node_id);
     struct node_change *c = xcalloc(1, sizeof(*c));
 
     memcpy(c->node_id, call->node_id, strlen(call->node_id) + 1);
     c->state = SKEP__NODE_STATE__NODE_READY;
     (void)snprintf(c->address, sizeof(c->address), "%s", call->address);
     c->description = (Skep__NodeDescription *)message_clone(&description->base);
-    session_find(d, call->node_id)->awaits_engine =
-        description->engine == NULL && description->agent_version[0] != '\0';
+    if (!s->awaits_engine) {
+        s->engine_ms = call->env->now_ms;
+        s->engine_overdue = false;
+    }
+    s->awaits_engine = description->engine == NULL && description->agent_version[0] != '\0';
     node_change_add(d, c);
 }
 
@@ -247,6 +251,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
 
     /* An agent tells of the boot only in its first session. */
     s->booted = req->booted || (s->booted && strcmp(s->boot_id, req->boot_id) == 0);
+    s->awaits_engine &= !req->booted; /* each boot gets the whole wait */
     reunion_join(d, s, c->env->now_ms);
     session_return_calls(d, s);
     assign_forget(s);

@@ -5,10 +5,13 @@
  * BW2 the tasks of a node that was never Down are not moved to another one;
  * BW3 a missing node is Down when the wait is over, or at the usual time once a host that kept
  *     running, or a new one, has connected. If three or more were missing, it may await its turn;
- * BW4 in the end every replica has a task on a host that is there. */
+ * BW4 in the end every replica has a task on a host that is there.
+ *
+ * The other tests let the engines start later than the agents, or never. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "common/model/node.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/scheduler/scheduler.h"
@@ -31,7 +34,10 @@ enum {
 struct host {
     char id[8];
     uint64_t arrives_ms; /* after the power has returned */
+    uint64_t engine_ms;  /* when its engine starts, counted likewise */
     bool booted, connected, was_down;
+    bool hangs;    /* until then the engine accepts connections, so the agent does not give it up */
+    bool reported; /* the leader has accepted that its containers ended */
     size_t task_count; /* before the power cut */
 };
 
@@ -220,20 +226,206 @@ static void boot(void)
     require(placed == replicas, "BW4: replicas are missing", &hosts[0]);
 }
 
+static void begin(void)
+{
+    prng_init(&dice, (uint64_t)seed);
+    host_count = 2 + prng_below(&dice, HOSTS_MAX - 1);
+    dispatcher_rig_init(&r);
+    cores[0] = orchestrator_new();
+    cores[1] = scheduler_new();
+    cores[2] = r.d;
+    r.core.ops = &all_ops;
+    elect();
+}
+
+static void end(void)
+{
+    orchestrator_free(cores[0]);
+    scheduler_free(cores[1]);
+    dispatcher_rig_deinit(&r);
+}
+
 TEST(hosts_are_awaited_but_not_for_ever)
 {
     for (seed = 1; seed <= SEEDS; seed++) {
-        prng_init(&dice, (uint64_t)seed);
-        host_count = 2 + prng_below(&dice, HOSTS_MAX - 1);
-        dispatcher_rig_init(&r);
-        cores[0] = orchestrator_new();
-        cores[1] = scheduler_new();
-        cores[2] = r.d;
-        r.core.ops = &all_ops;
-        elect();
+        begin();
         boot();
-        orchestrator_free(cores[0]);
-        scheduler_free(cores[1]);
-        dispatcher_rig_deinit(&r);
+        end();
     }
+}
+
+/* ---- engines that are later than their agents ---- */
+
+enum {
+    GONE_MS = 30 * 1000,    /* until an agent says that no engine listens */
+    DESCRIBE_MS = 2 * 1000, /* from the engine's start until the agent has described it */
+};
+
+static struct dispatcher_call call_of(struct host *h, struct core_env *ret_env)
+{
+    *ret_env = (struct core_env){ .store = r.core.f.s,
+                                  .now_ms = r.core.now_ms,
+                                  .wall_ns = r.core.f.wall_ns,
+                                  .prng = &r.core.f.prng };
+    return (struct dispatcher_call){
+        .env = ret_env, .node_id = h->id, .address = "10.1.1.1", .arena = &r.core.f.arena, .call = h
+    };
+}
+
+/* Opens a session if the host has none, and otherwise sends a heartbeat with its description. */
+static void describe(struct host *h, uint64_t ms)
+{
+    struct net_agent *agent = &r.agents[h - hosts];
+    struct core_env env;
+    const struct dispatcher_call c = call_of(h, &env);
+    Skep__NodeDescription d = *store_node(r.core.f.s, h->id)->description;
+    Skep__EngineDescription engine = SKEP__ENGINE_DESCRIPTION__INIT;
+    Skep__SessionRequest open = SKEP__SESSION_REQUEST__INIT;
+    Skep__HeartbeatRequest beat = SKEP__HEARTBEAT_REQUEST__INIT;
+    Skep__SessionResponse answer;
+    uint32_t beat_ms = 0;
+    bool described = ms >= h->engine_ms + DESCRIBE_MS;
+
+    d.agent_version = (char *)"0.4.0";
+    d.engine = described ? &engine : NULL;
+    d.degraded = (char *)(described ? "" : "engine not reached yet");
+    d.engine_down = !h->hangs && ms < h->engine_ms && ms >= h->arrives_ms + GONE_MS;
+    open.description = beat.description = &d;
+    open.booted = h->booted;
+    beat.session_id = agent->session;
+    if (h->connected) {
+        ck_assert_int_eq(dispatcher_beat(r.d, &c, &beat, &beat_ms, NULL), 0);
+        return;
+    }
+    ck_assert_int_eq(dispatcher_open(r.d, &c, &open, &answer, NULL), 0);
+    (void)snprintf(agent->session, sizeof(agent->session), "%s", answer.session_id);
+    h->connected = true;
+    h->booted = false; /* an agent says so only in its first session */
+}
+
+/* Reports that the tasks which ran before the power cut have ended. */
+static void report_ends(struct host *h)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct core_env env;
+    const struct dispatcher_call c = call_of(h, &env);
+    Skep__TaskStatusRequest req = SKEP__TASK_STATUS_REQUEST__INIT;
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+    struct store_iter it;
+
+    status.state = SKEP__TASK_STATE__TASK_FAILED;
+    status.evicted = true;
+    req.session_id = r.agents[h - hosts].session;
+    req.updates = arena_array(&a, h->task_count, sizeof(Skep__TaskStatusUpdate *));
+    for (const Skep__Task *t = store_node_tasks(r.core.f.s, h->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->status->state != SKEP__TASK_STATE__TASK_RUNNING)
+            continue;
+        Skep__TaskStatusUpdate *u = MESSAGE_NEW(&a, task_status_update);
+
+        u->task_id = t->id;
+        u->status = &status;
+        req.updates[req.n_updates++] = u;
+    }
+    h->reported = dispatcher_report(r.d, &c, &req, NULL) == 0;
+}
+
+static void run_hosts(uint64_t from_ms, uint64_t until_ms)
+{
+    for (uint64_t ms = from_ms; ms < until_ms; ms += STEP_MS) {
+        for (struct host *h = hosts; h < hosts + host_count; h++) {
+            if (ms >= h->arrives_ms)
+                describe(h, ms);
+            if (h->connected && ms >= h->engine_ms && !h->reported)
+                report_ends(h);
+        }
+        step();
+    }
+}
+
+/* Cuts the power. All hosts and engines will start in time, in a random order. */
+static void cut_power(void)
+{
+    begin();
+    build_cluster(host_count * (1 + prng_below(&dice, 3)));
+    for (struct host *h = hosts; h < hosts + host_count; h++) {
+        h->booted = true;
+        h->arrives_ms =
+            prng_below(&dice, prng_below(&dice, 2) == 0 ? PERIOD_MS : WAIT_MS - SLACK_MS);
+        h->engine_ms = prng_below(&dice, WAIT_MS - SLACK_MS);
+        h->hangs = prng_below(&dice, 2) == 0;
+    }
+    elect();
+}
+
+static void change_leader(void)
+{
+    elect();
+    for (struct host *h = hosts; h < hosts + host_count; h++)
+        h->connected = false;
+}
+
+TEST(each_host_gets_its_tasks_back_in_any_order)
+{
+    for (seed = 1; seed <= SEEDS; seed++) {
+        cut_power();
+        run_hosts(0, 2 * WAIT_MS);
+        for (const struct host *h = hosts; h < hosts + host_count; h++) {
+            require(h->reported, "its report is never accepted", h);
+            require(wanted_on(h) == h->task_count, "it has not got its tasks back", h);
+        }
+        end();
+    }
+}
+
+TEST(a_new_leader_awaits_an_engine_too)
+{
+    for (seed = 1; seed <= SEEDS / 10; seed++) {
+        cut_power();
+        for (struct host *h = hosts; h < hosts + host_count; h++) {
+            h->arrives_ms = h == hosts ? 0 : USUAL_MS;
+            h->engine_ms = h->arrives_ms + GONE_MS - SLACK_MS;
+        }
+        run_hosts(0, USUAL_MS + PERIOD_MS);
+        change_leader();
+        run_hosts(USUAL_MS + PERIOD_MS, 2 * WAIT_MS);
+        for (const struct host *h = hosts; h < hosts + host_count; h++)
+            require(wanted_on(h) == h->task_count, "it has not got its tasks back", h);
+        end();
+    }
+}
+
+TEST(a_host_whose_engine_never_starts_loses_its_tasks)
+{
+    for (seed = 1; seed <= SEEDS / 10; seed++) {
+        cut_power();
+        hosts[0].engine_ms = 2 * END_MS;
+        run_hosts(0, END_MS);
+        require(node_is_down(store_node(r.core.f.s, hosts[0].id)), "it is not Down", &hosts[0]);
+        size_t replicas = 0, placed = 0;
+
+        for (const struct host *h = hosts; h < hosts + host_count; h++) {
+            replicas += h->task_count;
+            placed += h == hosts ? 0 : wanted_on(h);
+        }
+        require(placed == replicas, "its tasks are not replaced", &hosts[0]);
+        end();
+    }
+}
+
+TEST(an_engine_that_hangs_while_only_the_agent_restarts_keeps_its_tasks)
+{
+    seed = 1;
+    cut_power();
+    for (struct host *h = hosts; h < hosts + host_count; h++) {
+        h->booted = false;
+        h->hangs = true;
+        h->arrives_ms = 0;
+        h->engine_ms = 2 * END_MS;
+    }
+    run_hosts(0, END_MS);
+    require(node_is_ready(store_node(r.core.f.s, hosts[0].id)), "it is not Ready", &hosts[0]);
+    report_ends(&hosts[0]);
+    require(hosts[0].reported, "its reports are refused for ever", &hosts[0]);
+    end();
 }

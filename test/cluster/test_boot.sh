@@ -1,0 +1,48 @@
+#!/bin/bash
+# After all hosts have lost power, each gets its own tasks back, in whatever order the hosts and their engines start.
+# lab: -m 1 -w 1
+# seconds: 60
+# failover: yes
+# gate: power cuts
+. "$(dirname "$0")/lib/test.sh"
+
+# An engine does not start with a broken configuration, so after the next boot it is certainly later than the agent.
+hold_engine() { lab exec "$1" sh -ec 'cd /etc/docker; mv daemon.json good.json; echo broken >daemon.json'; }
+start_engine() { lab exec "$1" mv /etc/docker/good.json /etc/docker/daemon.json && lab start "$1" dockerd; }
+awaits_engine() { ctl node inspect --format '{{.Description.Degraded}}' "$1" | grep engine; }
+wanted() { ctl service ps -q -f desired-state=running web; }
+# replaced COUNT: so many tasks have been replaced since $before, and all four run.
+replaced() { [ "$(wanted | grep -cvxF "$before")" = "$1" ] && tasks_run web 4; }
+spread() { running web | sort | uniq -c | xargs; }
+
+# The leader then waits two minutes for hosts, which is enough on a busy machine too.
+check "a longer heartbeat period" ctl swarm update --dispatcher-heartbeat 10s
+check "a service" create web 4 || finish
+eventually 60 "its tasks run" tasks_run web 4 || finish
+same "each host has two" '2 m1 2 w1' "$(spread)" || finish
+
+echo "  ---- the worker is late, and its engine is later still"
+before=$(wanted)
+check "w1's engine is held" hold_engine w1
+check "all hosts lose power" lab kill m1 w1
+check "m1 boots" lab start m1
+eventually 60 "it restarts its own tasks" replaced 2
+eventually 60 "the leader misses w1" node_is w1 Disconnected
+refuses "w1 boots without its engine" 'dockerd on w1 does not serve' lab start w1
+eventually 30 "its agent connects" awaits_engine w1
+check "its engine starts" start_engine w1
+eventually 60 "its tasks are replaced" replaced 4
+same "each host has two again" '2 m1 2 w1' "$(spread)" || finish
+
+echo "  ---- the manager is late, and its engine is later still"
+before=$(wanted)
+check "m1's engine is held" hold_engine m1
+check "all hosts lose power" lab kill m1 w1
+check "w1 boots" lab start w1
+refuses "m1 boots without its engine" 'dockerd on m1 does not serve' lab start m1
+eventually 30 "its agent connects" awaits_engine m1
+eventually 60 "w1 restarts its own tasks" replaced 2
+check "m1's engine starts" start_engine m1
+eventually 60 "its tasks are replaced" replaced 4
+same "each host has two again" '2 m1 2 w1' "$(spread)"
+finish
