@@ -84,8 +84,11 @@ static void on_description(void *ctx)
 static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
 {
     struct agent *ag = ctx;
+    bool was_complete = ag->table.complete;
 
     tasks_apply(ag->tasks, resp);
+    if (!was_complete && ag->table.complete)
+        link_describe(ag->link); /* sends a heartbeat now, because `ctl status` waits for it */
     volumes_set_steps(ag->volumes, resp->volume_steps, resp->n_volume_steps);
     backups_set_jobs(ag->backups, resp->backup_jobs, resp->n_backup_jobs);
     if (resp->complete) { /* a new session */

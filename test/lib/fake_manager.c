@@ -14,6 +14,7 @@
 #include "test/lib/pki.h"
 
 enum { TASKS_MAX = 2000, OBJECTS_MAX = 64, HEARTBEAT_MS = 200, NODE = 1, MANAGER = 2 };
+enum { RARE_HEARTBEAT_MS = 600 * 1000 };
 
 struct fake_task {
     Skep__TaskAssignment *a;  /* NULL: removed or forgotten */
@@ -40,6 +41,7 @@ struct fake_manager {
     struct fake_manager_stats stats;
     Skep__LogSubscription *subscription;
     enum tls_role renew_role; /* NONE: nothing to renew */
+    bool beats_rarely, refuses_beats;
     bool logs_changed, logs_done, logs_stop;
     uint32_t logs_pause_ms;
     unsigned logs_calls;
@@ -137,7 +139,7 @@ static void on_session(struct fake_manager *m, struct rpc_call *call, const void
                          : (Skep__NodeDescription *)message_clone(&q->description->base);
     (void)snprintf(m->session, sizeof(m->session), "s%u", m->stats.sessions);
     r.session_id = m->session;
-    r.heartbeat_ms = HEARTBEAT_MS;
+    r.heartbeat_ms = m->beats_rarely ? RARE_HEARTBEAT_MS : HEARTBEAT_MS;
     rpc_reply(call, &r.base);
 }
 
@@ -147,11 +149,16 @@ static void on_beat(struct fake_manager *m, struct rpc_call *call, const void *b
     Skep__HeartbeatResponse r = SKEP__HEARTBEAT_RESPONSE__INIT;
 
     m->stats.beats++;
+    if (m->refuses_beats) {
+        rpc_reply_error(call, ERR_BUSY, "not now");
+        return;
+    }
+    m->stats.checked_beats += q->health != NULL && q->health->tasks_checked;
     if (q->description != NULL) {
         free(m->description);
         m->description = (Skep__NodeDescription *)message_clone(&q->description->base);
     }
-    r.heartbeat_ms = HEARTBEAT_MS;
+    r.heartbeat_ms = m->beats_rarely ? RARE_HEARTBEAT_MS : HEARTBEAT_MS;
     r.renew_certificate = m->renew_role != TLS_ROLE_NONE;
     rpc_reply(call, &r.base);
 }
@@ -385,6 +392,16 @@ void fake_manager_down(struct fake_manager *m)
 void fake_manager_mute(struct fake_manager *m)
 {
     m->muted = m->latest;
+}
+
+void fake_manager_refuse_beats(struct fake_manager *m, bool refuse)
+{
+    m->refuses_beats = refuse;
+}
+
+void fake_manager_beat_rarely(struct fake_manager *m)
+{
+    m->beats_rarely = true;
 }
 
 void fake_manager_remove_node(struct fake_manager *m)

@@ -27,6 +27,10 @@ void fake_manager_down(struct fake_manager *m);
 void fake_manager_up(struct fake_manager *m);
 /* Answers no further call on the connection of the latest one, but leaves it open. */
 void fake_manager_mute(struct fake_manager *m);
+/* Answers heartbeats with ERR_BUSY, and ignores what they say. */
+void fake_manager_refuse_beats(struct fake_manager *m, bool refuse);
+/* Asks for a heartbeat period that is longer than any test. */
+void fake_manager_beat_rarely(struct fake_manager *m);
 
 /* Removes the agent's node from the cluster, as managerd does it to its TLS context. */
 void fake_manager_remove_node(struct fake_manager *m);
@@ -70,7 +74,8 @@ unsigned fake_manager_count(const struct fake_manager *m, Skep__TaskState state)
 const Skep__NodeDescription *fake_manager_description(const struct fake_manager *m);
 struct fake_manager_stats {
     unsigned sessions, beats, reports, renewals;
-    unsigned backward; /* states that went down */
+    unsigned checked_beats; /* that said that the tasks were checked */
+    unsigned backward;      /* states that went down */
 };
 struct fake_manager_stats fake_manager_stats(const struct fake_manager *m);
 

@@ -81,8 +81,11 @@ static void tell_failure(struct link *l, const struct link_call *call,
         task_table_report_done(l->o.table, false);
         link_step_type(l, SESSION_EV_REPORTS);
     }
+    /* The leader refuses the ends of tasks until it has a description of the engine. */
+    bool too_early = description_get(l->o.description)->engine == NULL || !link_is_described(l);
     bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED || ev->removed || s->removed ||
                     (kind == SESSION_CALL_NETWORKS && rc == -ERR_UNSUPPORTED) ||
+                    (kind == SESSION_CALL_REPORT && rc == -ERR_BUSY && too_early) ||
                     (call->probe && rc == -ERR_STALE) ||
                     (rc == -ERR_NOT_LEADER && s->backoff_ms == 0); /* a normal redirect */
 
@@ -133,6 +136,8 @@ static void call_done(void *ctx, int rc, const Skep__Response *response, const s
         if (rc == 0 && call.described_seq != 0)
             c->described_seq = call.described_seq;
         link_step(l, &ev);
+        if (rc == 0 && call.kind == SESSION_CALL_BEAT && call.described_seq != 0)
+            link_report(l); /* reports may have waited for this description */
     }
     message_free(m);
 }
@@ -233,7 +238,8 @@ static int send_report(struct link *l)
     int rc = 0;
 
     m.session_id = l->session.id;
-    if (task_table_report(l->o.table, &a, &m) > 0)
+    /* A report must not overtake the description, by which the leader places the replacements. */
+    if (link_is_described(l) && task_table_report(l->o.table, &a, &m) > 0)
         rc = call_start(l, SESSION_CALL_REPORT, SKEP__METHOD__METHOD_TASK_STATUS, &m.base);
     else
         rc = -ERR_CANCELED; /* nothing to say: ends without a call */

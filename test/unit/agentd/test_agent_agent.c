@@ -321,6 +321,41 @@ TEST(hung_engine_degrades_the_node)
     UNTIL(fake_manager_description(manager)->degraded[0] == '\0');
 }
 
+TEST(a_report_does_not_overtake_the_description)
+{
+    const struct fake_rule hang = { .match = "GET /_ping", .how = FAKE_HANG, .times = 1 };
+
+    assign_task(1);
+    UNTIL(state(1) == RUNNING);
+    fake_manager_refuse_beats(manager, true);
+    unsigned pings = fake_engine_count(fake, hang.match);
+
+    fake_engine_rule(fake, &hang);
+    UNTIL(fake_engine_count(fake, hang.match) >= pings + 3); /* degraded, and well again */
+    fake_engine_exit(fake, container(1), 1);
+    unsigned beats = fake_manager_stats(manager).beats;
+
+    UNTIL(fake_manager_stats(manager).beats >= beats + 3);
+    ck_assert_int_eq(state(1), RUNNING);
+    fake_manager_refuse_beats(manager, false);
+    UNTIL(state(1) == FAILED);
+}
+
+TEST(says_at_once_that_it_has_checked_its_tasks)
+{
+    agent_crash();
+    fake_manager_down(manager);
+    fake_manager_beat_rarely(manager);
+    unsigned checked = fake_manager_stats(manager).checked_beats;
+    unsigned pings = fake_engine_count(fake, "GET /_ping");
+
+    agent_start();
+    /* The description settles before the session, so that no change of it sends a heartbeat. */
+    UNTIL(fake_engine_count(fake, "GET /_ping") >= pings + 3);
+    fake_manager_up(manager);
+    UNTIL(fake_manager_stats(manager).checked_beats > checked);
+}
+
 /* An answer beyond every limit degrades the node; the agent's memory stays what it was. */
 TEST(flooding_engine_degrades_the_node)
 {
