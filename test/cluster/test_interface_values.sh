@@ -1,11 +1,13 @@
 #!/bin/bash
 # The command lines of the latest release give the same values and exit statuses as with that release's own programs.
+# FROM_RELEASE names the commit of another release.
 # lab: own
 # seconds: 400
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 raise_session_priority
-needs_release "$LATEST_RELEASE"
+release=${FROM_RELEASE:-$LATEST_RELEASE}
+needs_release "$release"
 root=$(cd "$here/../.." && pwd)
 new=${SKEP_BUILD:-$root/build/release}
 base=${SKEP_LAB_DIR:-/run/skep-lab}
@@ -20,7 +22,7 @@ drained_cluster() (
 check "a cluster of the release" drained_cluster "$base-old" "$old"
 check "a cluster of this version" drained_cluster "$base" "$new"
 check "a cluster of this version for the release's ctl" drained_cluster "$base-mix" "$new"
-git -C "$root" archive "$LATEST_RELEASE" test/compat | tar x -C "$files"
+git -C "$root" archive "$release" test/compat | tar x -C "$files"
 out=$(SKEP_BUILD=$new "$root/test/compat/released.py" "$files/test/compat" "$old/ctl" "$base-old" "$base" "$base-mix")
 status=$?
 echo "  ${out//$'\n'/$'\n'  }"

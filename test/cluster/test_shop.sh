@@ -1,6 +1,7 @@
 #!/bin/bash
 # The example shop takes orders through an upgrade of every daemon, and through updates of the services that the demo
 # does not update. No acknowledged order is lost, and only the database's restart may fail a request.
+# FROM_RELEASE names the commit of another release than the latest.
 # lab: own
 # seconds: 450
 . "$(dirname "$0")/lib/test.sh"
@@ -10,7 +11,7 @@ new=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 orders=$(mktemp -d)
 export SHOP_IMAGE=shop:lab
 trap 'customers_stop; rm -rf "$orders"; lab down' EXIT
-needs_release "$LATEST_RELEASE"
+needs_release "${FROM_RELEASE:-$LATEST_RELEASE}"
 
 # shop_prepare HOST: gives the database its node and its password.
 shop_prepare() {

@@ -51,7 +51,7 @@ replace() {
 plan() { ctl cluster upgrade --plan || [ "$version" != 0.1.0 ]; } # Later releases report that there is no backup.
 says "the plan names the leader last" "^3 +$(leader) +manager +${version:?}" plan
 daemons=$({ for h in $MANAGERS; do echo "$h managerd"; done && for h in $HOSTS; do echo "$h agentd"; done; } | shuf)
-last=$(grep managerd <<<"$daemons" | tail -n 1) # the cluster rises to the new level with it
+last=$(grep managerd <<<"$daemons" | tail -n 1) # a newer feature level begins with it
 echo "  order: $(tr '\n' ',' <<<"$daemons")"
 while read -r host daemon <&3; do
     [ "$host $daemon" != "$last" ] || continue

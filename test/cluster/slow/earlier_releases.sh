@@ -10,4 +10,6 @@ check "a rolling upgrade from 0.2.0" env FROM_RELEASE="$RELEASE_0_2" "$here/test
 check "a rolling upgrade from 0.3.0" env FROM_RELEASE="$RELEASE_0_3" "$here/test_upgrade.sh"
 check "a stack of 0.2.0 keeps its tasks and gets a history" env FROM_RELEASE="$RELEASE_0_2" "$here/test_released.sh"
 check "a stack of 0.3.0 keeps its tasks and its history" env FROM_RELEASE="$RELEASE_0_3" "$here/test_released.sh"
+check "the shop takes orders through an upgrade from 0.3.0" env FROM_RELEASE="$RELEASE_0_3" LAB_PATIENT=1 "$here/test_shop.sh"
+check "the values and exit statuses of 0.3.0 hold" env FROM_RELEASE="$RELEASE_0_3" LAB_PATIENT=1 "$here/test_interface_values.sh"
 finish

@@ -3,7 +3,7 @@
 # A named volume and its standby copy get their identity.
 # lab: own
 # seconds: 300
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/project.sh"
 . "$here/lib/releases.sh"
 needs_release "$RELEASE_0_3"
@@ -23,7 +23,7 @@ is_marked() {
 waits() { ctl service ps --no-trunc old_db | grep "is on $host, which is down"; }
 runs_beside_host() { [ "$(node_of cache)" != "$host" ] && inside cache true; }
 
-check "a cluster of release 0.3.0 starts" env SKEP_BUILD="$old" lab up -m 1 -w 2 || finish
+check "a cluster of release 0.3.0 starts" env SKEP_BUILD="$old" LAB_PATIENT=1 lab up -m 1 -w 2 || finish
 host=w1
 ctl node update --availability pause w2 >/dev/null
 put compose.yaml <<'YAML'
