@@ -1,6 +1,6 @@
 #!/bin/bash
 # What released versions have written opens whole: a manager's disk, whose services run on, and a backup.
-# test_released_v3.sh opens the data of 0.3.0. FROM_RELEASE names the commit to upgrade from, by default the latest release.
+# test_released_v*.sh open the data of 0.3.0 and later. FROM_RELEASE names the commit to upgrade from, by default the latest release.
 # lab: own
 # seconds: 150
 . "$(dirname "$0")/lib/test.sh"
@@ -8,7 +8,6 @@
 . "$here/lib/releases.sh"
 trap 'lab down 2>/dev/null' EXIT
 
-m1() { lab exec m1 "$@"; }
 tasks() { m1 ctl service ps -f desired-state=running --format '{{.Name}} {{.CurrentState}}' app every pinned web | grep -c ' Running'; }
 six_run() { [ "$(tasks)" -eq 6 ]; }
 app() { lab docker m1 exec "$(lab docker m1 ps -qf label=com.docker.swarm.service.name=app)" cat "/run/secrets/db-password" /etc/app.conf /etc/filled; }
@@ -64,7 +63,7 @@ if git -C "$here" cat-file -e "$release^{commit}" 2>/dev/null; then
         history=$(revisions)
     fi
     check "the upgrade" upgrade
-    eventually 30 "raises the feature level" newest_level
+    eventually 30 "the cluster has the newest feature level" newest_level
     check "the same stack file is deployed again" deploy
     same "its history begins with what it had" "$history" "$(revisions)"
     check "a later service has started" m1 timeout 180 ctl service create -q --no-resolve-image --name later \

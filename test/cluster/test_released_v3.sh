@@ -2,7 +2,7 @@
 # What 0.3.0 wrote opens whole and works (test/data/v3).
 #   data.tar.gz   the state, configuration and volumes of a manager and a worker; m1's /etc/skep/kept has an operator's files
 #   backup        a backup of that cluster
-#   facts.txt     what facts() printed there
+#   facts.txt     what facts() printed there, without what changes by itself or with the release
 #   volume.tar    an archive of `ctl volume backup`; volume.txt is what tree() printed of its volume
 # The keys, tokens and passwords in these files belong to no cluster in use.
 # lab: own
@@ -11,84 +11,50 @@
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/released.sh"
 trap 'lab down 2>/dev/null' EXIT
-data=$here/../data/v3 kept=/etc/skep/kept lab_dir=${SKEP_LAB_DIR:-/run/skep-lab}
+data=$here/../data/v3
+object_name='(.ID // .Id)[:12]'
 
-m1() { lab exec m1 "$@"; }
-# tree HOST VOLUME: all that a copy must keep of its files.
-tree() {
-    (cd "$disks/$1/docker/volumes/$2/_data" && {
-        find . -mindepth 1 ! -type d -printf '%p %y %m %U:%G %s bytes, %n links, %Ts %l\n'
-        find . -type d -printf '%p %y %m %U:%G %Ts\n'
-        find . -type f -exec sha256sum {} +
-        find . -type f -size +512k -printf '%p %b\n' | awk '$2 < 256 { print $1, "is sparse" }'
-        python3 -c 'import os; print("./text has the attribute", os.getxattr("text", "user.of").decode())'
-    }) | LC_ALL=C sort
-}
-# flat KIND: JSON objects on standard input, one value a line: KIND ID KEY.KEY… = VALUE. Left out is what changes by itself or
-# with the release: versions, times of change, the feature level, what a host says of itself, sizes, the next scheduled time,
-# and what an automatic rebalancing overwrites.
-flat() {
-    jq -r --arg kind "$1" 'if type == "array" then .[] else . end | (.ID // .Id) as $id
-        | del(.Version, .UpdatedAt, .Containers, .FeatureLevel, .Size, .Copies[]?.Size, .ScheduleStatus.NextRun,
-            .RebalanceStatus["Automatic", "Message", "StartedAt"])
-        | if $kind == "node" then del(.Status, .ManagerStatus) | .Description |= {Hostname, RequireDigest, AllowedRegistries} else . end
-        | if .Endpoint.VirtualIPs then .Endpoint.VirtualIPs |= sort_by(.NetworkID) else . end
-        | tostream | select(length == 2 and .[1] != null) | "\($kind) \($id[:12]) \(.[0] | map(tostring) | join(".")) = \(.[1] | tojson)"'
-}
-# rows KIND COMMAND...: the rows of a list, without the texts for people.
-rows() {
-    ctl "${@:2}" --format json | jq -r --arg kind "$1" '(.Revision // .ID) as $id | del(.CreatedAt, .UpdatedAt, .Size, .Change, .Message)
-        | to_entries[] | "\($kind) \($id) \(.key) = \(.value | tojson)"'
-}
 # All that is there, one fact per line. Needs Docker's API on m1.
 # shellcheck disable=SC2046 # lists of ids
 facts() {
-    local s
+    local s row_name='.Revision // .ID'
     {
         ctl info --format '[{{json .Swarm.Cluster}}]' | flat cluster
         echo "cluster worker token = $(ctl swarm join-token -q worker)"
         ctl user ls --format 'user {{.Name}} = {{.Access}} until {{.ExpiresAt}}'
-        rows token token ls
-        rows login registry ls
-        rows image image ls --no-trunc
+        rows token "$row_name" ctl token ls
+        rows login "$row_name" ctl registry ls
+        rows image "$row_name" ctl image ls --no-trunc
         ctl node inspect $(ctl node ls -q) | flat node
         ctl service inspect $(ctl service ls -q) | flat service
         m1 curl -sSm 20 --unix-socket /run/skep/docker.sock http://docker/v1.41/services/sent | flat sent
         ctl network inspect $(ctl network ls -q --filter driver=overlay) | flat network
         ctl secret inspect $(ctl secret ls -q) db-password@1 | flat secret
         ctl config inspect $(ctl config ls -q) page@1 | flat config
-        rows secret-version secret versions db-password
-        rows config-version config versions page
+        rows secret-version "$row_name" ctl secret versions db-password
+        rows config-version "$row_name" ctl config versions page
         ctl volume inspect $(ctl volume ls -q) | flat volume
-        for s in web trial app report shop_site; do rows "history $s" service history "$s"; done
-        rows 'history shop' stack history shop
+        for s in web trial app report shop_site; do rows "history $s" "$row_name" ctl service history "$s"; done
+        rows 'history shop' "$row_name" ctl stack history shop
         ctl inspect $(ctl service ps -q report migrate) | flat task # tasks that have ended stay
     } | LC_ALL=C sort
 }
-# facts_hold [PATTERN]: prints the facts that are gone or changed, except those that match. More may be there.
-facts_hold() {
-    local ignored=${1:-^$}
-    [ "$(date +%Y%m)" -lt 202712 ] || ignored+='| DrainDeadline = ' # The stored deadline has passed by then.
-    ! LC_ALL=C comm -23 "$data/facts.txt" <(facts) | grep -vE "$ignored"
-}
-runs() { [ "$(ctl service ps -f desired-state=running --format '{{.CurrentState}}' "${@:2}" | grep -c '^Running')" = "$1" ]; }
+changing='^$'
+[ "$(date +%Y%m)" -lt 202712 ] || changing=' DrainDeadline = ' # The stored deadline has passed by then.
 all_run() { [ "$(lab containers | wc -l)" -ge 16 ] && runs 16 web trial db files slots app beside old device fixed own shop_site; }
-inside() { m1 ctl exec "$@" </dev/null; }
 serves() { lab exec client curl -sm 3 "http://10.77.0.11:$1/" | grep -x "$2"; }
 editions() { [ "$(for i in 1 2 3; do inside "trial.$i" sh -c 'echo $EDITION'; done | sort | xargs)" = "$1" ]; }
 
 check "two hosts" lab up -m 1 -w 1 || { finish; exit; }
-disks=$lab_dir/data
-[ -d "$disks/m1" ] || disks=/var/tmp/${lab_dir##*/}
+disks=$(lab_disks)
 check "m1 has the cluster's image" lab docker m1 load -q < <(tar xzOf "$data/data.tar.gz" m1/etc-skep/kept/own.tar)
 check "they stop" lab stop m1 w1
-rm -rf "${disks:?}"/{m1,w1}/{docker/{volumes,skep-copies,engine-id},skep}
-check "and get the disks of 0.3.0" tar xzf "$data/data.tar.gz" -C "$disks" --numeric-owner --xattrs --xattrs-include='user.*'
+check "and get the disks of 0.3.0" unpack_disks
 check "they start" lab start m1 w1
 check "as a cluster of their own" m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11
 eventually 120 "all tasks run" all_run
 check "Docker's API" start_api m1
-check "all $(wc -l <"$data/facts.txt") facts hold" facts_hold
+check "all $(wc -l <"$data/facts.txt") facts hold" facts_hold "$changing"
 eventually 30 "the newest feature level" newest_level
 same "the cluster's settings" 3 "$(ctl info | grep -cE '^ *(Strategy: binpack|Fast Failover: false|Volume Policy: wait)$')"
 
@@ -121,5 +87,5 @@ says "it is restored" restored m1 managerd restore /run/backup --advertise 10.77
 check "the manager starts on it" lab start m1 managerd
 eventually 20 "and leads" has_leader
 former=$(sed -n 's/^node \([^ ]*\) Description.Hostname = "m1"$/\1/p' "$data/facts.txt")
-check "all facts hold, except that m1 is another node" facts_hold "^node $former |^volume .*NodeID = \"$former|^image .* Nodes = "
+check "all facts hold, except that m1 is another node" facts_hold "$changing|^node $former |^volume .*NodeID = \"$former|^image .* Nodes = "
 finish

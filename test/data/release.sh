@@ -8,7 +8,6 @@ PATH=$PWD/test/cluster:$PATH
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-release}
 . test/cluster/lib/ask.sh
 . test/cluster/lib/released.sh
-m1() { lab exec m1 "$@"; }
 services_run() { [ "$(m1 ctl service ps -f desired-state=running --format '{{.CurrentState}}' app every pinned web | grep -c '^Running')" -eq 6 ]; }
 wait_for() { until "$@"; do sleep 0.3; done; }
 

@@ -1,6 +1,7 @@
 # What a released version has written, test/data/v<N>/: the state directory of a manager, a backup, and what they
-# hold. Used by test_released.sh, which opens them, and by test/data/release.sh, which makes them. Sourced; `m1`
-# runs a command on the manager.
+# hold. Used by test_released*.sh, which open them, and by test/data/release.sh, which makes them. Sourced.
+
+m1() { lab exec m1 "$@"; }
 
 # Every object as `inspect` shows it, one a line, without what changes by itself.
 objects() {
@@ -25,3 +26,53 @@ newest_level() {
     m1 ctl info --format '{{.Swarm.Cluster.FeatureLevel}}' |
         grep -x "$(grep -oP 'LEVEL_\K[0-9]+' "$(dirname "${BASH_SOURCE[0]}")/../../../common/model/level.h" | sort -n | tail -n 1)"
 }
+
+# ---- the disks of a manager and a worker, from v3 on ---------------------------------------------------
+# The test sets `data` to the release's folder, `disks` to what lab_disks prints, and `object_name` for `flat`. It defines `facts`.
+
+kept=/etc/skep/kept # an operator's files on m1
+
+lab_disks() {
+    local dir=${SKEP_LAB_DIR:-/run/skep-lab}
+    if [ -d "$dir/data/m1" ]; then echo "$dir/data"; else echo "/var/tmp/${dir##*/}"; fi
+}
+
+# unpack_disks: gives m1 and w1 the release's state and volumes. The state folders stay, because a running host has mounted them.
+unpack_disks() {
+    rm -rf "${disks:?}"/{m1,w1}/docker/{volumes,skep-copies,engine-id} && find "$disks"/{m1,w1}/skep -mindepth 1 -delete &&
+        tar xzf "$data/data.tar.gz" -C "$disks" --numeric-owner --xattrs --xattrs-include='user.*'
+}
+
+# tree HOST VOLUME: all that a copy must keep of its files.
+tree() {
+    (cd "$disks/$1/docker/volumes/$2/_data" && {
+        find . -mindepth 1 ! -type d -printf '%p %y %m %U:%G %s bytes, %n links, %Ts %l\n'
+        find . -type d -printf '%p %y %m %U:%G %Ts\n'
+        find . -type f -exec sha256sum {} +
+        find . -type f -size +512k -printf '%p %b\n' | awk '$2 < 256 { print $1, "is sparse" }'
+        python3 -c 'import os; print("./text has the attribute", os.getxattr("text", "user.of").decode())'
+    }) | LC_ALL=C sort
+}
+
+# flat KIND: prints the JSON objects of standard input, one value a line: KIND NAME KEY.KEY… = VALUE. The jq expression
+# `object_name` gives the NAME.
+flat() {
+    jq -r --arg kind "$1" 'if type == "array" then .[] else . end | ('"$object_name"') as $name
+        | if .Endpoint.VirtualIPs then .Endpoint.VirtualIPs |= sort_by(.NetworkID) else . end
+        | tostream | select(length == 2) | "\($kind) \($name) \(.[0] | map(tostring) | join(".")) = \(.[1] | tojson)"'
+}
+
+# rows KIND NAME COMMAND...: prints the rows of a list in the same form. NAME is a jq expression.
+rows() {
+    "${@:3}" --format json | jq -r --arg kind "$1" '('"$2"') as $name | to_entries[] | "\($kind) \($name) \(.key) = \(.value | tojson)"'
+}
+
+# facts_hold EXCEPT [ONLY]: prints the lines of facts.txt that are gone or changed, and fails if there are any. More may be there.
+# Both arguments are patterns that select the lines.
+facts_hold() {
+    local wanted
+    wanted=$(grep -E "${2:-.}" "$data/facts.txt" | grep -vE "$1") && no_output env LC_ALL=C comm -23 - <(facts) <<<"$wanted"
+}
+
+runs() { [ "$(ctl service ps -f desired-state=running --format '{{.CurrentState}}' "${@:2}" | grep -c '^Running')" = "$1" ]; }
+inside() { m1 ctl exec "$@" </dev/null; }

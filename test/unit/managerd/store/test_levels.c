@@ -2,7 +2,7 @@
  * message is made fit for a level as its rules say.
  *
  * test/data/v<N>/fields lists every field and enum value of a release. To make the next release's:
- * LEVELS_WRITE=test/data/v3/fields build/asan/unit/test_levels */
+ * LEVELS_WRITE=test/data/v5/fields build/asan/unit/test_levels */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -171,7 +171,8 @@ static const struct level_rule *rule_of(const void *type, const char *name)
 }
 
 static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields",
-                                        "test/data/v3/fields" };
+                                        "test/data/v3/fields", "test/data/v4/fields" };
+enum { LEVEL_RELEASED = LEVEL_5 }; /* of the last of them */
 
 TEST_LOOP(what_was_released_is_still_there, 0, ARRAY_LEN(releases))
 {
@@ -204,8 +205,10 @@ TEST(what_is_new_in_the_store_has_a_rule)
                           "%s is stored and new: managerd/store/levels.h says what it needs",
                           now->text[i]);
         if (r != NULL)
-            ck_assert_msg((r->level == LEVEL_NEXT) != has(latest, now->text[i]),
-                          "%s: exactly the unreleased fields take LEVEL_NEXT", now->text[i]);
+            ck_assert_msg((r->level > LEVEL_RELEASED) != has(latest, now->text[i]),
+                          "%s: exactly the unreleased fields take LEVEL_NEXT, which must then be "
+                          "a new level in common/model/level.h",
+                          now->text[i]);
     }
     free(now);
     free(first);
