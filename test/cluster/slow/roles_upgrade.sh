@@ -11,7 +11,7 @@ trap 'rm -rf "$folders"; lab down' EXIT
 
 as() { lab exec client ctl --identity "$folders/$1" --host "$(host_address "$2"):2377" "${@:3}"; }
 user() { lab exec m2 ctl user create -o "$folders/$1" "${@:2}"; }
-no_token() { { as "$@" swarm join-token manager 2>&1 || true; } | lacks SWMTKN cat; }
+no_token() { fails_with "only admins see the join tokens" as "$@" swarm join-token manager; }
 connections() { lab exec client ss -Htn state established dst "$(host_address "$1"):2377"; }
 connected() { connections "$1" | grep -q .; }
 # follow USER: follows the events on both managers.
