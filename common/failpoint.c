@@ -3,12 +3,15 @@
 #ifdef FAILPOINTS
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/assert.h"
@@ -217,6 +220,81 @@ int failpoint_file(const char *file, const char *step, uint64_t *write_size)
 
     (void)snprintf(name, sizeof(name), "%s.%s", class_of(file), step); /* constants: fits */
     return find(name) != NULL ? hit(name, write_size) : 0;
+}
+
+/* ---- holding background work ---- */
+
+struct work {
+    const char *name;
+    char *hold_path; /* NULL: nobody can hold it */
+    int lock_fd;
+    unsigned under_way;
+    bool postponed;
+};
+
+#define WORK(name_, what) { .name = (name_) },
+static struct work works[] = { FAILPOINT_WORK(WORK) };
+
+static void __attribute__((constructor)) offer_holds(void)
+{
+    const char *folder = getenv("SKEP_HOLDS");
+
+    if (folder == NULL)
+        return;
+    ASSERT(mkdir(folder, 0700) == 0 || errno == EEXIST);
+    for (size_t i = 0; i < ARRAY_LEN(works); i++) {
+        CLEANUP_FREE char *path = xasprintf("%s/%s", folder, works[i].name);
+
+        works[i].hold_path = xasprintf("%s.held", path);
+        works[i].lock_fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+        ASSERT(works[i].lock_fd >= 0);
+    }
+}
+
+static struct work *find_work(const char *name)
+{
+    size_t i = 0;
+
+    while (strcmp(works[i].name, name) != 0) {
+        i++;
+        ASSERT(i < ARRAY_LEN(works)); /* every place is in the table */
+    }
+    return &works[i];
+}
+
+/* Locks before it looks for the hold. The test creates the hold before it waits for the lock, so
+ * one of the two always notices the other. */
+bool failpoint_enter(const char *name)
+{
+    struct work *w = find_work(name);
+
+    if (w->hold_path == NULL)
+        return true;
+    ASSERT(pthread_mutex_lock(&lock) == 0);
+    bool held = flock(w->lock_fd, LOCK_SH | LOCK_NB) < 0 || access(w->hold_path, F_OK) == 0;
+
+    if (!held)
+        w->under_way++;
+    if (w->under_way == 0)
+        ASSERT(flock(w->lock_fd, LOCK_UN) == 0);
+    if (held && !w->postponed)
+        (void)dprintf(STDERR_FILENO, "failpoint %s: held\n", name);
+    w->postponed = held;
+    ASSERT(pthread_mutex_unlock(&lock) == 0);
+    return !held;
+}
+
+void failpoint_leave(const char *name)
+{
+    struct work *w = find_work(name);
+
+    if (w->hold_path == NULL)
+        return;
+    ASSERT(pthread_mutex_lock(&lock) == 0);
+    ASSERT(w->under_way > 0);
+    if (--w->under_way == 0)
+        ASSERT(flock(w->lock_fd, LOCK_UN) == 0);
+    ASSERT(pthread_mutex_unlock(&lock) == 0);
 }
 
 #endif

@@ -11,10 +11,15 @@
  * to find). `@N` is for the N-th time only, `@N+` from then on; without it, always. Where a point's
  * result has no meaning, only `exit` and `sleep` do anything.
  *
+ * A test can also hold background work while the process runs. SKEP_HOLDS names a folder, in which
+ * the process creates a file for each name of FAILPOINT_WORK. That work does not begin while a file
+ * NAME.held exists there, and has a shared flock() on the file NAME while it is under way.
+ *
  * Any thread. */
 #ifndef SKEP_COMMON_FAILPOINT_H
 #define SKEP_COMMON_FAILPOINT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -67,6 +72,10 @@
     X("file.replace.after",     "it was replaced")                                              \
     X("open.verified",          "the disk was verified, nothing was repaired yet")              \
     X("open.done",              "log and snapshot are open, the core does not run yet")
+
+#define FAILPOINT_WORK(X) /* name, what */ \
+    X("image.fetch",            "an agent receives an image from another node")                 \
+    X("volume.pause",           "an agent pauses a volume's containers, as for a standby copy")
 /* clang-format on */
 
 enum { FAILPOINT_SKIP = -1 };
@@ -79,16 +88,24 @@ int failpoint_hit(const char *name);
 int failpoint_file(const char *file, const char *step, uint64_t *write_size);
 /* After a torn write. */
 void failpoint_torn(void);
+/* Returns false if the work is held: the caller tries again later. Otherwise the work is under way
+ * until failpoint_leave(). */
+bool failpoint_enter(const char *name);
+void failpoint_leave(const char *name);
 
 #define FAILPOINT(name) failpoint_hit(name)
 #define FAILPOINT_FILE(file, step, write_size) failpoint_file((file), (step), (write_size))
 #define FAILPOINT_TORN() failpoint_torn()
+#define FAILPOINT_ENTER(name) failpoint_enter(name)
+#define FAILPOINT_LEAVE(name) failpoint_leave(name)
 
 #else
 
 #define FAILPOINT(name) 0
 #define FAILPOINT_FILE(file, step, write_size) ((void)(file), (void)(step), (void)(write_size), 0)
 #define FAILPOINT_TORN() ((void)0)
+#define FAILPOINT_ENTER(name) true
+#define FAILPOINT_LEAVE(name) ((void)0)
 
 #endif
 

@@ -9,6 +9,7 @@
 
 #include "agentd/engine/docker/image.h"
 #include "agentd/session/core/plain.h"
+#include "common/failpoint.h"
 #include "common/image/digest.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -110,6 +111,7 @@ static void reception_free(struct fetch *f)
     transfer_close(f->reception->stream);
     free(f->reception->engine_folder);
     free(TAKE_PTR(f->reception));
+    FAILPOINT_LEAVE("image.fetch");
 }
 
 static void note_success(struct fetch *f)
@@ -177,6 +179,7 @@ static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *an
     struct transfer_stream *stream = transfer_open(s->o.transfer, answer->grant, &f->why);
 
     if (stream == NULL) {
+        FAILPOINT_LEAVE("image.fetch");
         end_later(f, -ERR_UNAVAILABLE);
         return;
     }
@@ -205,9 +208,9 @@ static void take_answer(struct fetch *f, const Skep__ImageSourceResponse *answer
 {
     uint64_t waited_ms = loop_now_ms(f->s->o.loop) - f->began_ms;
 
-    if (answer->grant != NULL) {
+    if (answer->grant != NULL && FAILPOINT_ENTER("image.fetch")) {
         start_receiving(f, answer);
-    } else if (answer->wait) {
+    } else if (answer->grant != NULL || answer->wait) {
         ask_later(f, MIN(PAUSE_MS_MIN + waited_ms / 16, (uint64_t)PAUSE_MS_MAX));
     } else if (f->of_cluster && f->failed_count > 0 && !f->second_round) {
         f->second_round = true; /* a source's agent or engine may have restarted */

@@ -10,6 +10,7 @@
 #include "agentd/engine/docker/json.h"
 #include "agentd/volumes/pause/freezer.h"
 #include "common/clock.h"
+#include "common/failpoint.h"
 #include "common/log.h"
 
 enum {
@@ -57,6 +58,7 @@ static void end_turn(struct volumes_job *job)
         json_decref(p->users);
         free(p->members);
         free(p);
+        FAILPOINT_LEAVE("volume.pause");
     }
     job->v->pausing = false;
 }
@@ -117,9 +119,11 @@ static int prepare(struct volumes_job *job, struct err *e)
         rc = wait_for_turn(job, e);
         if (rc < 0)
             return rc;
-        rc = find_members(job, e);
-        if (rc == 0 && (!job->pause->should_wait || clock_now_ms() >= latest_ms))
-            return 0;
+        if (FAILPOINT_ENTER("volume.pause")) {
+            rc = find_members(job, e);
+            if (rc == 0 && (!job->pause->should_wait || clock_now_ms() >= latest_ms))
+                return 0;
+        }
         end_turn(job);
         if (rc == 0)
             rc = job_wait(job, -1, 0, POSTPONE_POLL_MS, e);
