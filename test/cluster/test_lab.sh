@@ -10,7 +10,7 @@ lab2() { SKEP_LAB_DIR=$second lab "$@"; }
 
 run_id() { lab docker "$1" inspect -f '{{.Id}} {{.State.StartedAt}} {{.State.Running}}' "$2"; }
 reach() { lab exec "$1" ping -c 1 -W 1 -q "$2"; }
-fetch() { lab exec client curl -sSfm 3 "$1"; }
+fetch() { lab exec client curl -sSfm 30 "$1"; }
 state() { lab ps | awk -v h="$1" '$1 == h { print $4, $5 }'; }
 
 refuses "asking without a lab says what to do" "lab up" lab ps
@@ -87,6 +87,32 @@ check "down" lab down
 check "nothing is left" lab leftovers
 check "the second lab still works" lab2 docker m1 run --rm busybox true
 check "down" lab2 down
+
+# A cluster: settling, starts without a leader, and held work.
+is_checked() { [ "$(ctl status --format '{{len .Unchecked}}')" = 0 ]; }
+fetch_is_held() { lab logs w1 agentd | grep 'failpoint image.fetch: held'; }
+check "a cluster" env LAB_NO_CLUSTER= lab up -m 2 -w 1 || finish
+check "the leader has all reports at once" is_checked
+check "both managers die" kill_all managerd m1 m2
+check "and an agent" lab kill w1 agentd
+check "a manager starts without a quorum" lab start m1 managerd
+check "and answers at once" has_no_quorum m1
+check "an agent starts without a leader" lab start w1 agentd
+check "the other manager starts" lab start m2 managerd
+check "the cluster settles" lab settle
+check "the new leader has all reports" is_checked
+refuses "an ordinary agent holds nothing" "no failure points" lab hold image.fetch w1
+check "an agent with failure points" lab failpoints w1
+refuses "unknown work is named" "no work 'nap'" lab hold nap w1
+refuses "only held work is released" "not held" lab release image.fetch w1
+check "an image of the cluster, kept by the managers" lab exec m1 sh -c 'docker tag busybox held:1 && ctl image push held:1'
+check "hold fetches" lab hold image.fetch w1
+check "a task needs that image" ctl service create -d --name held --constraint node.hostname==w1 held:1 sleep 600
+eventually 30 "its fetch waits" fetch_is_held
+says_not "and brings nothing" image.fetched lab logs w1 agentd
+check "release them" lab release image.fetch w1
+eventually 30 "the task runs" tasks_run held 1
+check "down" lab down
 
 # Interrupted at many moments while coming up.
 for delay in 0.05 0.06 0.07 0.08 0.09 0.1 0.11 0.12 0.13 0.15 0.2 0.25 0.3 0.4 0.5 0.8; do

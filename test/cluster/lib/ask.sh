@@ -53,14 +53,46 @@ create() {
         busybox sh -c "$TALK"
 }
 
+# await_success COMMAND...: lets a helper wait until what it has started serves. Gives up after two minutes.
+await_success() {
+    local end=$((SECONDS + 120)) printed
+    until printed=$("$@" 2>&1); do
+        [ $SECONDS -lt $end ] || { echo "gave up waiting for: $*: $printed" >&2 && return 1; }
+        sleep 0.2
+    done
+}
+
+# listens_on HOST PORT
+listens_on() { lab exec "$1" ss -Hltn "sport = $2" | grep -q .; }
+
+# api_answers HOST SOCKET
+api_answers() { lab exec "$1" curl -fsS -m 30 --noproxy '*' --unix-socket "$2" http://d/_ping; }
+
+# api_has_certificate HOST: until it has one, the API turns TLS clients away.
+api_has_certificate() {
+    lab exec "$1" timeout 30 openssl s_client -connect 127.0.0.1:2376 </dev/null 2>&1 | grep -q 'BEGIN CERTIFICATE'
+}
+
 # start_api HOST: Docker's API at /run/skep/docker.sock there, as skep-api.socket starts it; on managers by TCP too.
 start_api() {
     local tcp='--listen tcp://0.0.0.0:2376'
     [[ $1 != w* ]] || tcp=''
+    ! api_answers "$1" /run/skep/docker-read-only.sock >/dev/null 2>&1 || return 0
     # shellcheck disable=SC2016
     lab exec "$1" env TCP="$tcp" sh -c 'setsid ctl api --listen unix:///run/skep/docker.sock \
-        --listen-read-only unix:///run/skep/docker-read-only.sock $TCP >/run/skep/api.log 2>&1 </dev/null &
-        for i in $(seq 100); do [ ! -S /run/skep/docker-read-only.sock ] || exit 0; sleep 0.1; done; cat /run/skep/api.log; exit 1'
+        --listen-read-only unix:///run/skep/docker-read-only.sock $TCP >/run/skep/api.log 2>&1 </dev/null &'
+    await_success api_answers "$1" /run/skep/docker-read-only.sock && { [ -z "$tcp" ] || await_success api_has_certificate "$1"; } && return
+    lab exec "$1" cat /run/skep/api.log
+    return 1
+}
+
+# unpaused HOST COMMAND...: no copy pauses a container there meanwhile; the engine would refuse an exec in it.
+unpaused() {
+    local rc
+    lab hold volume.pause "$1" || return
+    "${@:2}"
+    rc=$?
+    lab release volume.pause "$1" && return $rc
 }
 
 nodes() { ctl node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'; }
@@ -68,6 +100,7 @@ node_is() { nodes | grep -q "^$1 $2"; }
 all_ready() { [ "$(nodes | grep -c ' Ready')" -eq "$1" ]; }
 leader() { nodes | sed -n 's/^\([^ ]*\) .*Leader$/\1/p'; }
 followers() { nodes | sed -n 's/^\([^ ]*\) .*Reachable$/\1/p'; }
+has_no_quorum() { lab exec "$1" ctl info | grep 'Quorum: no'; }
 has_leader() { [ -n "$(leader)" ]; }
 new_leader() {
     local l
@@ -176,12 +209,17 @@ load_start() {
     lab exec "$host" "${SKEP_BUILD:-$here/../../build/release}/http_load" -c 4 -p 5 -w 10000 -t 300 -s "/tmp/skep-load.$name.$$" "$@" \
         >"/tmp/skep-load.$name.$$.out" 2>&1 &
     eval "load_pid_$name=$!"
-    sleep 1
+    await_success load_runs "$host" "/tmp/skep-load.$name.$$"
 }
+# load_runs HOST FILE: the four clients have their threads, beside the main one.
+load_runs() { [ "$(lab exec "$1" pgrep -wf "^[^ ]*/http_load .* $2 " | wc -l)" -ge 5 ]; }
 load_end() {
     local var=load_pid_$1 out=/tmp/skep-load.$1.$$.out i
     rm -f "/tmp/skep-load.$1.$$"
-    for ((i = 0; i < 100; i++)); do kill -0 "${!var}" 2>/dev/null && sleep 0.1 || break; done
+    for ((i = 0; i < 600; i++)); do
+        kill -0 "${!var}" 2>/dev/null || break
+        sleep 0.1
+    done
     cat "$out"
     grep -q '^requests [1-9][0-9]* failed 0 ' "$out"
 }

@@ -63,8 +63,9 @@ s3_writes() {
 
 receiver_start() {
     lab exec client setsid -f /usr/bin/python3 "$here/notify/server.py" "$outside" >/dev/null 2>&1 </dev/null
+    await_success listens_on client 8080
     check "a receiver of messages" ctl notify add --name inbox --after 2s "http://$CLIENT_ADDRESS:8080/inbox/token" &&
-        eventually 30 "it gets a test" ctl notify test inbox
+        check "it gets a test" ctl notify test inbox
 }
 forget_messages() { : >"$outside/inbox"; }
 got_message() { grep -iE -- "$1" "$outside/inbox"; }

@@ -10,7 +10,7 @@ make_root() (
         openssl req -x509 -new -key "$1-tls.key" -CA "$1.pem" -CAkey "$1.key" -subj /CN=cfssl \
             -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:10.77.0.200 -out "$1-tls.pem"
 )
-listens() { lab exec client ss -Hltn "sport = $1" | grep -q .; }
+listens() { listens_on client "$1"; }
 # serve PORT ROOT TLS-ROOT [OPTION...]: signs by the settings in config.json, or in the file that `config` names.
 serve() {
     # shellcheck disable=SC2016

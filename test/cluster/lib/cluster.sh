@@ -146,6 +146,7 @@ lab_start_cluster() {
     for host in $(hosts_with managerd); do daemon_start "$host" managerd || return 1; done
     for host in $(hosts_with managerd); do daemon_wait "$host" managerd || return 1; done
     for host in $(hosts_with agentd); do daemon_start "$host" agentd || return 1; done
+    for host in $(hosts_with agentd); do daemon_wait "$host" agentd || return 1; done
     first=$NET.11
     host_exec m1 ctl swarm init --advertise-addr "$first" ${LAB_PATIENT:+--fast-failover=false --dispatcher-heartbeat 10s} \
         >/dev/null || { warn "swarm init failed on m1"; return 1; }
@@ -160,7 +161,10 @@ lab_start_cluster() {
         jobs+=($!)
     done
     wait_all "${jobs[@]}" || return 1
-    wait_until 120 lab_is_ready && return
+    if wait_until 120 lab_is_ready; then
+        lab_settle
+        return
+    fi
     host_exec m1 ctl node ls >&2
     warn "not every node became Ready within 120 s"
 }
@@ -183,6 +187,34 @@ lab_is_ready() {
         grep -qE "^$want Ready( |\$)" <<<"$nodes" || return 1
     done
     [ "$(grep -cE ' (Leader|Reachable)$' <<<"$nodes")" -eq "$(hosts_of manager | wc -l)" ]
+}
+
+# lab_is_settled: sets `unsettled` to what is missing. A host that has left or was removed is no node.
+lab_is_settled() {
+    local host nodes unchecked names='' old=''
+    nodes=$(lab_ctl node ls --format '{{.Hostname}} {{.Status}}' 2>&1) || { unsettled=$nodes && return 1; }
+    for host in $(hosts_with managerd); do
+        [ -e "$DATA/$host/skep/identity/node.pem" ] || continue
+        grep -q "^$host " <<<"$nodes" || continue
+        if [ "$(daemon_state "$host" agentd)" = running ]; then
+            unsettled="$host has no session, or is not Ready"
+            agent_logged "$host" 'session\.open ' && grep -qx "$host Ready" <<<"$nodes" || return 1
+            ! daemon_logged "$host" agentd ' agentd\.start version=0\.[123]\.' || old=1
+        elif [ "$(daemon_state "$host" agentd)" != - ] || [ "$(daemon_state "$host" managerd)" != running ]; then
+            continue
+        fi
+        names+="|$host"
+    done
+    # Releases before 0.4.0 neither send nor list these reports.
+    [ -z "$old" ] || return 0
+    unchecked=$(lab_ctl status --format '{{.Frozen}}{{range .Unchecked}}{{"\n"}}{{.}}{{end}}' 2>&1)
+    unsettled=$unchecked
+    [[ $unchecked == false* ]] && ! grep -qE "(no heartbeat|still checking|not reported).*:.* (${names#|})[,. ]" <<<"$unchecked"
+}
+
+lab_settle() {
+    local unsettled
+    wait_until 120 lab_is_settled || warn "the cluster has not settled within 120 s: $unsettled"
 }
 
 # ---- asking --------------------------------------------------------------------------------------

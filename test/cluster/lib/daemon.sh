@@ -69,7 +69,11 @@ daemon_command() {
         grep -q '"storage-driver"' "$config" || daemon_argv+=(--storage-driver "$(cat "$LAB/storage-driver")")
         ;;
     managerd) daemon_argv=(managerd --state-dir /var/lib/skep --run-dir /run/skep --listen "$addr:2377") ;;
-    agentd) daemon_argv=(agentd --state-dir /var/lib/skep --run-dir /run/skep --docker unix:///run/docker.sock) ;;
+    agentd)
+        daemon_argv=(agentd)
+        [ ! -e "$LAB/hosts/$1/failpoints" ] || daemon_argv=(env "SKEP_HOLDS=$HOLDS" "$SKEP_BUILD/failpoints/agentd")
+        daemon_argv+=(--state-dir /var/lib/skep --run-dir /run/skep --docker unix:///run/docker.sock)
+        ;;
     registry) daemon_argv=(bash "$here/lib/registry.sh") ;;
     pebble) daemon_argv=(env -C /etc/skep "${ACME_CA_COMMAND[@]}") ;;
     pebble-challtestsrv) daemon_argv=("${ACME_DNS_COMMAND[@]}") ;;
@@ -91,6 +95,7 @@ daemon_start() {
     (
         close_fds
         exec </dev/null >>"$LAB/hosts/$host/log/$daemon" 2>&1
+        stat -c %s "$LAB/hosts/$host/log/$daemon" >"$LAB/hosts/$host/$daemon.log-start"
         [ "$daemon" != dockerd ] || rm -f "/proc/$(host_init_pid "$host")/root/run/docker.pid"
         # With its nftables backend the engine wants forwarding on, and does not switch it on itself.
         [ "$daemon:${LAB_FIREWALL_BACKEND:-}" != dockerd:nftables ] || host_exec "$host" sysctl -q net.ipv4.ip_forward=1
@@ -101,14 +106,26 @@ daemon_start() {
     )
 }
 
+# daemon_logged HOST DAEMON TEXT: the daemon has logged this (an extended regular expression) since its latest start.
+daemon_logged() {
+    tail -c "+$(($(host_fact "$1" "$2.log-start") + 1))" "$LAB/hosts/$1/log/$2" | grep -aqE -- "$3"
+}
+
+# agent_logged HOST TEXT: also holds for an agent whose configuration leaves such lines out of its log.
+agent_logged() {
+    daemon_logged "$1" agentd "(^| )info $2" || grep -qsiE '^log-level +(warn|error)' "$DATA/$1/etc-skep/agentd.conf"
+}
+
+# Asks nothing that needs a leader, because there may be none. lab_settle waits for that.
 daemon_serves() {
     local run
     run=/proc/$(host_init_pid "$1")/root/run
     daemon_is_up "$1" "$2" || return 1
     case $2 in
     dockerd) [ -S "$run/docker.sock" ] && host_exec "$1" docker version -f '{{.Server.Version}}' >/dev/null ;;
-    managerd) [ -S "$run/skep/control.sock" ] ;;
-    registry) host_exec "$1" bash -c ': </dev/tcp/127.0.0.1/5000 && : </dev/tcp/127.0.0.1/5001' 2>/dev/null ;;
+    managerd) [ -S "$run/skep/control.sock" ] && host_exec "$1" ctl -H unix:///run/skep/control.sock version >/dev/null 2>&1 ;;
+    agentd) agent_logged "$1" 'agentd\.start ' ;;
+    registry) host_exec "$1" curl -s -m 30 --noproxy '*' --fail-early 'http://127.0.0.1:{5000,5001}/v2/' >/dev/null ;;
     pebble) acme_request "$ACME_DIRECTORY" "https://$ACME_ADDRESS:15000/roots/0" --fail-early >/dev/null 2>&1 ;;
     pebble-challtestsrv) acme_dns ready.test 2>/dev/null ;;
     esac
@@ -117,10 +134,10 @@ daemon_serves() {
 # Waits until a started daemon serves; gives up early on one that has ended.
 daemon_wait() {
     local end=$((SECONDS + 180)) first=${EPOCHREALTIME/./}
-    until daemon_serves "$1" "$2"; do
+    while [ $SECONDS -lt $end ]; do
+        daemon_serves "$1" "$2" && return
         pause_since "$first"
         daemon_is_up "$1" "$2" || wait_until 5 daemon_is_up "$1" "$2" || break
-        [ $SECONDS -lt $end ] || break
     done
     daemon_serves "$1" "$2" && return
     tail -n 5 "$LAB/hosts/$1/log/$2" >&2
