@@ -124,6 +124,7 @@ check "and takes it down" compose down -t 0
 # ---- whatever restarts --------------------------------------------------------------------------------
 check "its agent is killed" lab kill m1 agentd
 check "and is back" lab start m1 agentd
+check "the cluster settles" lab settle
 check "the container starts anew" dk restart -t 0 look
 found() { from_web ping -c1 -w1 look; }
 eventually 10 "it is found again" found

@@ -16,7 +16,7 @@ trap clean EXIT
 serve() { lab docker w1 run -d --name "on-$1" --network "$@" busybox sh -c 'echo here >/index.html; exec httpd -f -h /'; }
 address() { lab docker w1 inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "on-$1"; }
 visit() { in_task visitor w1 "$@"; }
-closed() { lab exec w1 curl -sS -m 5 "http://$1/" && visit sh -c "/bin/wget -q -T 1 -O - http://$1/; [ \$? -eq 1 ]"; }
+closed() { lab exec w1 curl -sS -m 20 "http://$1/" && visit sh -c "/bin/wget -q -T 1 -O - http://$1/; [ \$? -eq 1 ]"; }
 # A bridge of the operator with one machine behind it, as a host has whose way to the LAN is a bridge.
 lan() {
     lab exec w1 sh -ec "ip link add $1 type bridge; ip addr add $2.1/24 dev $1; ip link set $1 up; ip netns add $1

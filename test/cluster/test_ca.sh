@@ -13,6 +13,7 @@ patient() {
         lab stop "$1" managerd && lab start "$1" managerd
 }
 for h in m1 m2 m3; do check "$h is as patient as this test" patient $h; done
+check "the cluster settles" lab settle
 eventually 30 "they have a leader" has_leader
 
 all="m1 m2 m3 w1 w2"
@@ -106,7 +107,7 @@ for h in $all; do
     lab kill "$h" agentd
     lab start "$h" agentd
 done
-eventually 30 "all nodes are ready" all_ready 5
+check "the cluster settles" lab settle
 same "nobody is refused" "refused: $refusals" "refused: $(refused)"
 prints_nothing "no container was touched" lost "$before" $(engines_but "$old") # $old may have been down for long
 

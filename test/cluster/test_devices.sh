@@ -7,7 +7,7 @@
 create() { ctl service create -d --no-resolve-image --stop-grace-period 0s --name "$@" busybox sleep 600 >/dev/null; }
 shows() { ctl service ps --no-trunc --format '{{.Node}} {{.CurrentState}} {{.Error}}' "$1" | grep -E -- "$2"; }
 has_kib() { ctl exec plain.1 grep -q " /dev/shm .*size=$1k" /proc/mounts; }
-configure_w1() { lab stop w1 agentd && printf '%s\n' "$@" | lab exec w1 tee /etc/skep/agentd.conf && lab start w1 agentd; }
+configure_w1() { lab stop w1 agentd && printf '%s\n' "$@" | lab exec w1 tee /etc/skep/agentd.conf && lab start w1 agentd && lab settle; }
 
 ctl network create -d overlay devices >/dev/null
 create plain --shm-size 5m --device /dev/zero:/dev/nothing:r --security-opt no-new-privileges:true --ipc shareable

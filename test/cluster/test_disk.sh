@@ -22,7 +22,7 @@ has_images() { [ "$(images)" = "$1" ]; }
 on_w1() { [ "$(lab docker w1 ps "${@:2}" -q | wc -l)" -eq "$1" ]; }
 updated() { [ "$(ctl service inspect app --format '{{.UpdateStatus.State}}')" = completed ]; }
 waits() { ctl service ps new --no-trunc --format '{{.Error}}' | grep -q 'disk full on 1 node'; }
-log_steps() { lab exec w1 sh -c 'echo log-level debug >/etc/skep/agentd.conf' && lab stop w1 agentd && lab start w1 agentd; }
+log_steps() { lab exec w1 sh -c 'echo log-level debug >/etc/skep/agentd.conf' && lab stop w1 agentd && lab start w1 agentd && lab settle; }
 pulls_seen() { lab logs w1 agentd | grep -cF "image.event action=pull image=$registry/previous:1"; }
 saw_more_pulls() { [ "$(pulls_seen)" -gt "$1" ]; }
 disk_is() { ctl node inspect w1 --format '{{json .Description}}' | grep -q "\"DiskFull\":\"disk full: too $1 left in $folder\""; }

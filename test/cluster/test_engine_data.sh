@@ -26,7 +26,7 @@ count=0
 restart_engine() {
     lab stop m1 agentd && lab stop m1 dockerd &&
         lab exec m1 sh -c "jq '$1' /etc/docker/daemon.json >/run/daemon.json && cp /run/daemon.json /etc/docker/" &&
-        lab start m1 dockerd && lab docker m1 load -q <"$LAB/busybox.tar" && lab start m1 agentd
+        lab start m1 dockerd && lab docker m1 load -q <"$LAB/busybox.tar" && lab start m1 agentd && lab settle
 }
 # A containerd that is a service of its own, as on most hosts. The lab's engines otherwise start theirs.
 start_containerd() {

@@ -106,10 +106,9 @@ check "in the other neither" empty exporter.1
 says "what could be written to is refused" "Rejected.*allow-engine-access" ctl service ps --no-trunc writer
 
 # ---- a host's policy ----------------------------------------------------------------------------------
-policy() { lab exec w1 sh -c "echo '$1' >/etc/skep/agentd.conf" && lab stop w1 agentd && lab start w1 agentd; }
+policy() { lab exec w1 sh -c "echo '$1' >/etc/skep/agentd.conf" && lab stop w1 agentd && lab start w1 agentd && lab settle; }
 check "w1 lets others only look" policy "engine-calls read"
-refused() { at "$follower" exec there.1 true 2>&1 | grep -q 'would need "engine-calls exec"'; }
-eventually 10 "a command is refused, with what to change" refused
+refuses "a command is refused, with what to change" 'would need "engine-calls exec"' at "$follower" exec there.1 true
 says "its processes are shown, without their arguments" " sleep$" at "$follower" top there.1
 check "as it was" policy ""
 check "the services go" ctl service rm there doomed traefik agent cadvisor exporter writer

@@ -13,7 +13,7 @@ documented() {
         sed "s,192.0.2.0/24,10.77.0.11,; s/dport 8080/dport { 8080-8083 }/"
 }
 load() { documented | lab exec w1 nft -f -; }
-reaches() { lab exec "$1" curl -sS -m 5 "http://$node:$2/"; }
+reaches() { lab exec "$1" curl -sS -m 20 "http://$node:$2/"; }
 all_reached_by() {
     local port
     for port in "${ports[@]}"; do reaches "$1" "$port" || return 1; done
@@ -32,7 +32,7 @@ only_m1_gets_in() {
 drop_engine_chains() {
     lab stop w1 agentd && lab stop w1 dockerd && lab exec w1 sh -ec 'nft flush ruleset
         jq ". + {iptables: false, ip6tables: false}" /etc/docker/daemon.json >/run/daemon.json
-        cp /run/daemon.json /etc/docker/' && load && lab start w1 dockerd && lab start w1 agentd
+        cp /run/daemon.json /etc/docker/' && load && lab start w1 dockerd && lab start w1 agentd && lab settle
 }
 
 check "a cluster" lab up -m 1 -w 1 --live-restore

@@ -14,7 +14,7 @@ eventually 30 "4 tasks run" engines_run steady 4
 before=$(containers w1)
 refuses "only a manager can do this" "needs a manager's data" lab exec w1 ctl swarm init --force-new-cluster
 check "cut the power of m2 and m3" lab kill m2 m3
-sleep 3
+eventually 20 "m1 notices" has_no_quorum m1
 refuses "m1 alone has no quorum" "does not have a leader" lab exec m1 ctl service ls
 refuses "nor can it say that its state is the newest" "does not have a leader" lab exec m1 ctl cluster backup /run/b
 says "it saves what it has when asked to" "objects at version" lab exec m1 ctl cluster backup --stale /run/b

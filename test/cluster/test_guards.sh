@@ -64,7 +64,8 @@ check "an attachable network" ctl network create --attachable guests
 lab exec m1 sh -c 'echo engine-calls containers >/etc/skep/agentd.conf'
 check "m1's agent stops" lab stop m1 agentd
 check "and starts with a policy" lab start m1 agentd
-eventually 30 "a plain container is created" writer create --name guest --network guests -v data:/data -m 64m busybox:latest sleep 9999
+check "the cluster settles" lab settle
+check "a plain container is created" writer create --name guest --network guests -v data:/data -m 64m busybox:latest sleep 9999
 check "and starts" writer start guest
 says "an exec works" "^hello$" writer exec guest echo hello
 refuses "a privileged one does not" "Privileged is not allowed" writer exec --privileged guest true

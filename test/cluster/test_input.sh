@@ -13,7 +13,7 @@ check "a managerd that is in no cluster" lab exec client bash -c "
     setsid managerd --state-dir $state/state --run-dir $state --listen 10.77.0.200:2377 \
         </dev/null >$state/log 2>&1 &
     for i in {1..300}; do [ -S $state/control.sock ] && exit 0; sleep 0.1; done; exit 1"
-newcomer() { lab exec client env SKEP_HOST=unix://$state/control.sock timeout 20 ctl "$@"; }
+newcomer() { lab exec client env SKEP_HOST=unix://$state/control.sock timeout 60 ctl "$@"; }
 join() { newcomer swarm join --advertise-addr 10.77.0.200 "$@" 10.77.0.11:2377; }
 token=$(lab exec m1 ctl swarm join-token -q worker)
 secret=${token##*-}

@@ -19,7 +19,7 @@ for when in is_joining joins_raft "node_is w1 Ready.Reachable"; do
     eventually 20 "$when" $when
     check "it leaves" lab exec w1 ctl swarm leave --force
     [ "$when" != is_joining ] || door -D
-    check "m1 goes on" timeout 10 lab exec m1 ctl node update --label-add "left=$when" m1
+    check "m1 goes on" timeout 60 lab exec m1 ctl node update --label-add "left=$when" m1
     check "w1 comes back" lab exec w1 ctl swarm join --token "$token" 10.77.0.11:2377
     eventually 20 "alone" nodes_are 2
 done

@@ -67,7 +67,7 @@ eventually 10 "another task is a name server" resolves by-task w1 10.66.0.3 besi
 eventually 10 "127.0.0.1 is the task itself" resolves by-self w1 127.0.0.1 beside by-self w1
 
 config=$(lab exec m1 cat /etc/docker/daemon.json)
-restart_engine() { lab exec m1 sh -c 'echo "$1" >/etc/docker/daemon.json' - "$1" && lab stop m1 dockerd && lab start m1 dockerd; }
+restart_engine() { lab exec m1 sh -c 'echo "$1" >/etc/docker/daemon.json' - "$1" && lab stop m1 dockerd && lab start m1 dockerd && lab settle; }
 check "the stack's tasks leave the engine" ctl service scale -d nm_app=0 nm_dns=0
 check "daemon.json names a server" restart_engine \
     "${config%\}*}"', "dns": ["10.77.0.101"], "dns-search": ["corp.test"], "dns-opts": ["timeout:7"] }'
@@ -112,7 +112,7 @@ eventually 40 "sysctls of interfaces are set" prints '^1 2 3$' inside tuned m1 \
     sh -c 'cd /proc/sys/net/ipv4; cat conf/eth0/proxy_arp neigh/eth1/app_solicit conf/all/arp_ignore | xargs'
 eventually 40 "one of a missing interface is named" prints 'sysctl net.ipv4.conf.eth7.proxy_arp' ctl service ps --no-trunc mistuned
 api=$(lab exec m1 sh -c 'setsid ctl api --listen unix:///run/skep/names.sock >/dev/null 2>&1 </dev/null & echo $!')
-eventually 10 "Docker's API is served" lab exec m1 test -S /run/skep/names.sock
+eventually 10 "Docker's API is served" api_answers m1 /run/skep/names.sock
 says "both work in a container beside the services, too" '^1$' lab exec m1 timeout 60 docker -H unix:///run/skep/names.sock run --rm \
     --network nm_fixed --sysctl net.ipv4.conf.eth0.proxy_arp=1 empty:entrypoint cat /proc/sys/net/ipv4/conf/eth0/proxy_arp
 lab exec m1 sh -c "kill $api"

@@ -27,13 +27,13 @@ check "the same for the service of datagrams" ctl service update -q --wait-timeo
 load_start drain client $targets
 check "drain w1" ctl node update --availability drain w1
 eventually 60 "w1 is empty" none_on web w1 4
-sleep 2
+eventually 60 "its containers have ended" engines_run web 4
 check "0 failed requests during the drain" load_end drain
 check "activate w1" ctl node update --availability active w1
 # shellcheck disable=SC2086
 load_start scale client $targets
 check "scale down" ctl service scale --wait-timeout 120s web=2 echo=1
-sleep 3
+eventually 60 "the others have ended" engines_run web 2
 check "scale up" ctl service scale --wait-timeout 120s web=5
 check "0 failed requests while scaling" load_end scale
 rm $steady

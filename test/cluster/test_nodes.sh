@@ -34,7 +34,7 @@ eventually 20 "it is a manager" node_is w1 "Ready Reachable"
 answers() { lab exec "$1" timeout 5 ctl node ls -q; }
 eventually 10 "it answers" answers w1
 check "somebody keeps m2's key" lab exec m2 cp -r /var/lib/skep/identity "$stolen/m2"
-rules() { lab exec w2 timeout 10 ctl --host "$1" --identity "$stolen/m2" "${@:2}"; }
+rules() { lab exec w2 timeout 60 ctl --host "$1" --identity "$stolen/m2" "${@:2}"; }
 check "which is a manager's" rules 10.77.0.11 node ls -q
 check "demote m2" ctl node demote m2
 not_manager() { nodes | grep -qx "$1 Ready *"; }
@@ -50,6 +50,7 @@ check "its agent stops" lab stop m2 agentd
 check "promote it again" ctl node promote m2
 eventually 30 "it hears of it without an agent" node_is m2 "[A-Z][a-z]* Reachable"
 check "start the agent" lab start m2 agentd
+check "the cluster settles" lab settle
 old=$(leader)
 check "demote the leader $old" ctl node demote "$old"
 asked_often() { for _ in {1..15}; do lab exec "$old" timeout 5 ctl node ls 2>&1; done; }

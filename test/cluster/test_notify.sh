@@ -18,13 +18,14 @@ back='"node-down"[^}]*"w1"[^}]*"EndedAt":"2'
 check "a lab" lab up -m 3 -w 1 || finish
 lab exec client sh -c "mkdir $inbox; touch $inbox/slack.down
     setsid /usr/bin/python3 $here/notify/server.py $inbox >/dev/null 2>&1 </dev/null &"
+eventually 30 "the receiver listens" listens_on client 8080
 for name in web db; do create $name 1 --constraint node.hostname==w1 >/dev/null; done
 for name in web db; do eventually 60 "$name runs" tasks_run $name 1; done
 
 says "a webhook from standard input" '^json$' lab exec m1 sh -c "echo http://$server:8080/json/hush | ctl notify add --after 4s -"
 check "a chat" add --type slack http://$server:8080/slack/hush
 check "a mail server" add smtp://$server:2525 --from skep@lab.test --to ops@lab.test
-eventually 30 "a test passes" lab exec m2 ctl notify test json
+check "a test passes" lab exec m2 ctl notify test json
 check "and arrives" got json 1 'this is a test'
 check "a heartbeat" add --type heartbeat http://$server:8080/beat/hush
 refuses "a test fails" 'status 503' ctl notify test slack

@@ -21,7 +21,8 @@ keep=$(leader)
 gone=$(followers)
 before=$(containers $(engines))
 check "kill two of three managers" kill_all managerd $gone
-sleep 4
+eventually 20 "the survivor notices" has_no_quorum "$keep"
+sleep 2 # The refusal below must count their absence in seconds.
 
 # ms COMMAND...: runs it; how long it took is in $took.
 ms() {

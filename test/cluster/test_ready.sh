@@ -73,9 +73,10 @@ lab stop m1 managerd
 lab kill w1 agentd
 lab start w1 agentd
 lab start m1 managerd
+check "the cluster settles" lab settle
 eventually 90 "after restarts of the daemons it is still unready" shows web "web.1 Unready"
 eventually 90 "and gets no requests" port_answers 2
-eventually 90 "its check can be repaired" ctl exec "$one" touch /w/up
+check "its check can be repaired" ctl exec "$one" touch /w/up
 eventually 90 "it returns to service" port_answers "1 2"
 same "the ready task's status never changed" "$before" "$(ctl inspect "$two" | jq -r '.[0].Version.Index')"
 same "no task was replaced" "$one $two" "$(task_of web.1) $(task_of web.2)"

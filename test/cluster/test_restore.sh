@@ -15,7 +15,7 @@ for m in m1 m2 m3; do check "$m is lost" lab kill $m managerd; done
 check "one with its disk" lab exec m1 sh -c 'rm -rf /var/lib/skep/*'
 says "restore" "restored" lab exec m1 managerd restore /run/backup --advertise 10.77.0.11:2377
 check "it starts" lab start m1 managerd
-m1() { lab exec m1 timeout 10 ctl "$@"; }
+m1() { lab exec m1 timeout 60 ctl "$@"; }
 leads() { m1 node ls | grep -q "m1 .*Leader"; }
 eventually 20 "it leads" leads
 

@@ -38,6 +38,7 @@ services:
 EOF
 check "another stack's service" create bank_db 1 --label com.docker.stack.namespace=bank
 lab exec m1 sh -c "$WITH_PID" "$dir/api.pid" ctl api --listen tcp://0.0.0.0:2376 --listen "unix://$dir/api.sock" &>"$dir/api.log" &
+eventually 30 "Docker's API answers" api_answers m1 "$dir/api.sock"
 check "a deployer" ctl user create -o "$dir/ci" --role deployer --stack blog --expires 24h ci
 check "a viewer" ctl user create -o "$dir/vic" --role viewer vic
 check "an admin" ctl user create -o "$dir/ada" ada

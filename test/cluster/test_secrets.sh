@@ -64,6 +64,7 @@ refuses "what is used stays" "'db-key' is in use by the following service: reade
 before=$(containers w1)
 check "kill the agent" lab kill w1 agentd
 check "start it" lab start w1 agentd
+check "the cluster settles" lab settle
 prints_nothing "the container runs on" lost "$before" w1
 check "with its secret" reads /run/secrets/db-key $secret
 check "another secret" make secret db-key.2 staple

@@ -27,9 +27,9 @@ refuses "nobody is removed twice" "no such user: ann" ctl user rm ann
 lab exec m2 sh -c 'kill $(pgrep -f "^ctl api --listen"); rm -f /run/skep/docker*.sock'
 check "m2's managerd stops" lab stop m2 managerd
 check "and starts again" lab start m2 managerd
-eventually 10 "so does the API there" start_api m2
-# The API turns all clients away until its manager has found the leader.
-eventually 20 "which serves the other user" as m2 bob node ls
+check "the cluster settles" lab settle
+check "the API starts there" start_api m2
+check "which serves the other user" as m2 bob node ls
 check "and still refuses that certificate" is_refused m2
 check "the same name gets a new certificate" lab exec m1 ctl user create -o "$folders/new" ann
 says "which is good" "w1 +Ready" as m2 new node ls

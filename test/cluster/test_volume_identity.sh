@@ -9,8 +9,8 @@ dir=/run/volume-identity/spool
 volume=/var/lib/docker/volumes/data
 field() { ctl volume inspect --format "$1" data; }
 in_db() { ctl exec db.1 sh -c "$1" </dev/null; }
-# The engine refuses an exec during the pause of a refresh.
-write_row() { eventually 10 "the task writes $1" in_db "echo $1 >/d/row"; }
+# write_row TEXT HOST
+write_row() { check "the task writes $1" unpaused "$2" in_db "echo $1 >/d/row"; }
 holds() { [ "$(in_db 'cat /d/row')" = "$1" ]; }
 waits_with() { ctl service ps --no-trunc db --format '{{.CurrentState}} {{.Error}}' | sed -n 1p | grep -E "^Pending.*$1"; }
 copy_holds() { ctl volume backup data - --from "$1" | tar xO data/row | grep -x "$2"; }
@@ -26,11 +26,12 @@ behind_its_back() {
 }
 
 check "a cluster starts" lab up -m 1 -w 2 || finish
+check "agents whose work can be held" lab failpoints w1 w2 || finish
 ctl node update --availability pause w2 >/dev/null
 ctl service create -q --no-resolve-image --name db --init --constraint node.role==worker --mount src=data,dst=/d --volume-standby 2s \
     busybox sh -c '[ -s /d/row ] || echo empty >/d/row; exec sleep 9999' >/dev/null 2>&1
 ctl node update --availability active w2 >/dev/null
-write_row one
+write_row one w1
 eventually 30 "the standby copy can be backed up" copy_holds w2 one
 says "the volume has an identity" '^[0-9a-z]{25}$' field '{{.Identity}}'
 
@@ -44,7 +45,7 @@ behind_its_back w1 "rm -r $volume; cp -a /var/lib/docker/unmounted $volume"
 eventually 30 "the task runs when its data is back" holds one
 
 for row in between two; do
-    write_row $row
+    write_row $row w1
     eventually 30 "the copy is refreshed again" copy_holds w2 $row
 done
 behind_its_back w1 "rm -r $volume; mv /var/lib/docker/unmounted $volume"
@@ -55,7 +56,7 @@ eventually 30 "the earlier data is kept as a copy" superseded w1
 eventually 30 "a superseded copy can be backed up" copy_holds "$(superseded w1)" one
 
 check "the volume is backed up" lab exec m1 ctl volume backup data /run/two.tar
-write_row three
+write_row three w2
 ctl service scale db=0 >/dev/null
 eventually 20 "the task has stopped" no_output lab docker w2 ps -aq -f volume=data
 refuses "a damaged archive replaces nothing" "restore failed" lab exec m1 sh -c 'head -c 2000 /run/two.tar | ctl volume restore --replace data -'
@@ -70,7 +71,7 @@ check "the managers are backed up" lab exec m1 ctl cluster backup /run/cluster.b
 check "a changed constraint is rolled out" ctl service update -q --constraint-add node.hostname==w1 db
 eventually 10 "it has moved the volume" is_on w1 three
 says "the data that it left is the standby copy" "standby w2" field '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
-write_row four
+write_row four w1
 former=$(ctl node inspect --format '{{.ID}}' m1)
 lab stop m1 agentd && lab kill m1 managerd
 check "the managers are restored from before the move" lab exec m1 sh -c \

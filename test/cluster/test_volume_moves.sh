@@ -21,13 +21,18 @@ is_listed() { ctl volume inspect "ledger@$1"; }
 new_image() { lab exec "$1" sh -ec 'id=$(docker create busybox true); docker commit -c "ENV IMAGE=$1" "$id" "$1"; docker rm "$id"' - "$2"; }
 reader_runs() { in_task reader "$1" env | grep -x "IMAGE=$2"; }
 has_image() { lab docker "$1" images --quiet skep.internal/reader | grep .; }
-drop_image() { lab docker "$1" images --quiet skep.internal/reader | xargs -r lab docker "$1" rmi --force; lacks skep.internal/reader lab docker "$1" images; }
+drop_image() {
+    lab hold image.fetch "$1" || return
+    lab docker "$1" images --quiet skep.internal/reader | xargs -r lab docker "$1" rmi --force
+    lacks skep.internal/reader lab docker "$1" images && lab release image.fetch "$1"
+}
 steps_of() { lab logs "$1" agentd | grep -oE 'image.fetched.*/reader|action=ACTIVATE volume=ledger'; }
 fetched_before_switch() { steps_of "$1" | tail -n 2 | xargs | grep '^image.fetched.* action=ACTIVATE'; }
 no_images() { ctl image prune --all --force && no_output ctl image ls --quiet; }
 reader() { ctl service create -d --name reader --stop-grace-period 0s --mount type=volume,src=ledger,dst=/data,readonly "$@" sleep 600; }
 standby_has() { [ "$(date -d "$(volume '{{range .Copies}}{{if eq .Role "standby"}}{{.TakenAt}}{{end}}{{end}}')" +%s)" -gt "$1" ]; }
 
+check "agents whose work can be held" lab failpoints w1 w2 || finish
 check "a service that counts in a volume" ctl service create -d --no-resolve-image --name ledger --constraint node.role==worker \
     --restart-delay 1h --mount type=volume,src=ledger,dst=/data busybox sh -c "$COUNT" || finish
 eventually 30 "it runs" tasks_run ledger 1 || finish
@@ -57,7 +62,7 @@ check "an image on the manager" new_image m1 reader:1
 check "becomes an image of the cluster" lab exec m1 ctl image push reader:1
 check "the second service takes it" ctl service update -d --image reader:1 reader
 eventually 60 "and runs it" reader_runs "$first" reader:1
-eventually 30 "the target lacks it, even if it is a keeper" drop_image "$second"
+check "the target lacks it, even if it is a keeper" drop_image "$second"
 
 says "move" "Volume ledger is now on node $second" ctl volume move ledger "$second"
 eventually 30 "the task follows, without its restart delay" only_on ledger "$second" 1
@@ -78,25 +83,24 @@ says "prune removes the source" "ledger on $second" ctl volume prune --force --f
 eventually 30 "no copy is left" volume_is '{{len .Copies}}' 0
 
 # ---- a standby copy ------------------------------------------------------------------------------------
-eventually 30 "the second node loses the image" drop_image "$second"
+check "the second node loses the image" drop_image "$second"
 check "ask for a standby copy" ctl service update -d --no-resolve-image --volume-standby 10s ledger
 eventually 60 "the second node has it" has_standby "$second"
 eventually 60 "and gets the image" has_image "$second"
 check "remove the second service" ctl service rm reader
 says "its age is a metric" '^skep_volume_standby_timestamp_seconds\{.*volume="ledger".*\} [1-9]' ctl metrics
-# The engine refuses an exec during the pause of a refresh.
-eventually 30 "write a file" in_task ledger "$first" touch /data/refreshed
+check "write a file" unpaused "$first" in_task ledger "$first" touch /data/refreshed
 eventually 60 "it is refreshed" standby_has "$(date +%s)"
 check "the holder's agent stops" lab kill "$first" agentd
 eventually 60 "its node is down" node_is "$first" Down
 says "the failover tells the copy's age" "standby copy on $second was taken .* ago" ctl volume failover ledger
 eventually 60 "the task runs on the copy" only_on ledger "$second" 1
-eventually 30 "which has the refreshed data" in_task ledger "$second" test -e /data/refreshed
-eventually 30 "write another file" in_task ledger "$second" touch /data/new
+check "which has the refreshed data" unpaused "$second" in_task ledger "$second" test -e /data/refreshed
+check "write another file" unpaused "$second" in_task ledger "$second" touch /data/new
 check "the agent returns" lab start "$first" agentd
 eventually 60 "it sets its data aside" engine_lacks "$first"
 says "as a superseded copy" "superseded $first" volume '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
-eventually 30 "the new data stays" in_task ledger "$second" test -e /data/new
+check "the new data stays" unpaused "$second" in_task ledger "$second" test -e /data/new
 
 check "remove the service" ctl service rm ledger
 eventually 30 "its task is gone" engines_run ledger 0

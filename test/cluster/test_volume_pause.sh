@@ -90,6 +90,7 @@ hold_pause
 check "the agent dies" lab kill w1 agentd
 eventually 20 "the pause ends" is_thawed
 check "the agent starts again" lab start w1 agentd
+check "the cluster settles" lab settle
 stall 0
 eventually 60 "a backup works again" backup
 

@@ -7,6 +7,7 @@
 data=/var/lib/docker/volumes/paused/_data
 state_is() { [ "$(lab docker w1 inspect --format '{{.State.Status}}' "$container")" = "$1" ]; }
 was_paused() { lab logs w1 agentd | grep "volume.pause.*volume=paused"; }
+pause_is_held() { lab logs w1 agentd | grep "failpoint volume.pause: held"; }
 is_healthy() { [ "$(lab docker w1 inspect --format '{{.State.Health.Status}}' "$container")" = healthy ]; }
 listens() { lab exec "$1" ss -Hltn sport = 4782 | grep .; }
 is_idle() { no_output lab exec w1 ss -Hltn sport = 4782 && lab exec w1 sh -c 'pidof rsync; [ $? -eq 1 ]'; }
@@ -14,6 +15,7 @@ no_copies() { no_output lab exec "$1" find /var/lib/docker -ignore_readdir_race 
 no_volume() { lacks '^paused$' ctl volume ls --quiet; }
 has_copy() { lab exec w2 sh -c 'ls /var/lib/docker/skep-copies/*/whole/_data/file'; }
 
+check "an agent whose work can be held" lab failpoints w1 || finish
 check "an idle agent does not listen" is_idle
 check "a task that fails with its first failed health check" ctl service create -q --wait-timeout 120s --name paused \
     --constraint node.hostname==w1 --mount type=volume,src=paused,dst=/data,volume-label=owner=shop \
@@ -29,6 +31,8 @@ eventually 30 "the task is healthy again" is_healthy
 same "it is the same container" "$container" "$(task_on paused w1)"
 
 # An agent of 0.3.0 pauses through the engine, and leaves this when it dies in a pause.
+check "no further pause begins" lab hold volume.pause w1
+eventually 60 "the next refresh waits" pause_is_held
 check "agentd dies" lab kill w1 agentd
 # The engine hangs if it pauses a container in which a health check is starting. None starts while another one runs.
 lab exec w1 touch $data/hold
@@ -39,9 +43,10 @@ check "while the container is paused" state_is paused
 check "and recorded" lab exec w1 install -D /dev/null "/var/lib/skep/volume-jobs/paused/$container"
 check "agentd starts again" lab start w1 agentd
 eventually 30 "it resumes the container" state_is running
-eventually 60 "all nodes are ready" all_ready 3
+check "pauses may begin again" lab release volume.pause w1
+check "the cluster settles" lab settle
 
-eventually 60 "move the volume" ctl volume move paused w2
+check "move the volume" ctl volume move paused w2
 eventually 60 "the task follows" only_on paused w2 1
 same "the volume has its label" shop "$(lab docker w2 volume inspect --format '{{.Labels.owner}}' paused)"
 same "a file has its mode" 4755 "$(lab exec w2 stat -c %a $data/file)"
