@@ -5,6 +5,7 @@
 #   UNIT_JOBS=N      files at a time (default: four per core, because many of them mostly wait)
 #   UNIT_SECONDS=N   ends a file that hangs (default 900)
 #   UNIT_SKIP=FILE   has lines "test_x reason" for files that cannot run here
+#   UNIT_STALL=N     stops each file of test/unit for N seconds at a time, which none of its tests may notice
 #   UNIT_TIMES=FILE  gets each file's processor time and elapsed time (default build/times/unit.tsv)
 set -u
 OUTPUT_LINES_MAX=60
@@ -18,6 +19,21 @@ apart() {
     unshare --mount --net sh -c 'mount -t tmpfs none /run/netns && ip link set lo up && exec "$@"' sh "$@"
 }
 
+# stalled COMMAND...: runs the command, and stops it again and again. The runs between two stops grow, so that a short
+# file meets several stops and a long one ends.
+stalled() {
+    local pid ms
+    env --default-signal=INT,QUIT "$@" &
+    pid=$!
+    for ((ms = 10 + RANDOM % 10; ; ms += ms / 2)); do
+        sleep "${ms}e-3"
+        kill -STOP "$pid" 2>/dev/null || break
+        sleep "$UNIT_STALL"
+        kill -CONT "$pid" 2>/dev/null
+    done
+    wait "$pid"
+}
+
 # explain FILE STATUS OUTPUT: prints the end of the output, and the lines in it that say why the file failed.
 explain() {
     tail -n $OUTPUT_LINES_MAX "$3" | awk '{ print "  | " $0 }'
@@ -29,10 +45,11 @@ explain() {
 
 # run_one FOLDER PROGRAM FILE: leaves the lines for the summary and a row of times in the folder.
 run_one() {
-    local at=$1/$3 program=$2 file=$3 status passed current TIMEFORMAT='%U %S %R'
+    local at=$1/$3 program=$2 file=$3 status passed current stall=() TIMEFORMAT='%U %S %R'
+    [ -z "${UNIT_STALL-}" ] || [ -z "$(find test/unit -name "$file.c")" ] || stall=("$0" --stalled)
     : >"$at.current"
     { time ASAN_OPTIONS=detect_leaks=1 UNIT_CURRENT=$at.current \
-        apart timeout -k 10 "$seconds_max" "$program" "$file" >"$at.output" 2>&1; } 2>"$at.time"
+        apart timeout -k 10 "$seconds_max" "${stall[@]}" "$program" "$file" >"$at.output" 2>&1; } 2>"$at.time"
     status=$?
     passed=$(sed -nE 's/^([0-9]+) passed, [0-9]+ failed.*/\1/p' "$at.output" | tail -n 1)
     grep -aoE "(failed|skipped): $file .*" "$at.output" >"$at.lines"
@@ -52,6 +69,9 @@ run_one() {
 if [ "${1-}" = --one ]; then
     run_one "${@:2}"
     exit 0
+elif [ "${1-}" = --stalled ]; then
+    stalled "${@:2}"
+    exit
 fi
 [ $# -gt 0 ] || { echo "usage: $0 PROGRAM..." >&2 && exit 2; }
 work=$(mktemp -d)

@@ -261,7 +261,7 @@ for my $file (@ARGV) {
             if $lines[$i] =~ m{^/\* ----} && $lines[$i] !~ m{^/\* ----( [^-].* ----)? \*/$};
     }
     finding($file, 1, "a test without an assertion")
-        if $file =~ m{^test/(unit|integration)/.*\.c$} && $text !~ /\bck_(assert|abort)/;
+        if $file =~ m{^test/(unit|integration)/.*\btest_\w+\.c$} && $text !~ /\bck_(assert|abort)/;
     check_test_place($file);
     $bad == $before ? $clean++ : $dirty++;
 }

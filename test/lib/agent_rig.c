@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <sys/mount.h>
 
-#include "test/lib/steady_clock.h"
 #include "test/lib/tmpdir.h"
 
 struct loop *loop;
@@ -32,7 +31,6 @@ void rig_setup(void)
 {
     struct err e;
 
-    steady_clock_start();
     state_dir = tmpdir_new();
     run_dir = tmpdir_new_in_memory();
     CLEANUP_FREE char *real = realpath(state_dir, NULL);

@@ -9,6 +9,10 @@
 #include <unistd.h>
 
 #include "test/lib/unit.h"
+#include "test/unit/virtual_clock.h"
+
+/* Programs without files from test/unit, such as that of the fuzz corpus, do not link the clock. */
+#pragma weak virtual_clock_start
 
 enum { NAME_BYTES = 256, EXIT_USAGE = 2 };
 
@@ -121,6 +125,8 @@ static int run_file(const char *wanted)
         if ((*x)->kind == UNIT_FILE_FIXTURE)
             once = *x;
     }
+    if (strncmp((*begin)->path, "test/unit/", strlen("test/unit/")) == 0)
+        virtual_clock_start();
     if (once->setup != NULL)
         once->setup();
     for (const struct unit_entry **x = begin; x < end; x++) {

@@ -7,16 +7,15 @@ UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_S
 UNIT_SHARED := $(filter-out $(UNIT_APART),$(UNIT_SOURCES))
 UNIT_PROGRAMS := $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_APART))) $(B)/unit/all
 UNIT_LIBS := -lssl -lcrypto -lcheck -lsubunit -lrt -lm
-# The time comes from test/lib/steady_clock.c, unless the test defines the wrapper itself.
-UNIT_CLOCK := -Wl,--wrap=clock_now_ms
+UNIT_MAIN := $(B)/obj/test/unit/main.o $(B)/obj/test/unit/virtual_clock.o
 
-$(B)/unit/all: $(UNIT_SHARED:%.c=$(B)/obj/%.o) $(B)/obj/test/unit/main.o $(LIBS) $(B)/unit-files
+$(B)/unit/all: $(UNIT_SHARED:%.c=$(B)/obj/%.o) $(UNIT_MAIN) $(LIBS) $(B)/unit-files
 	@mkdir -p $(dir $@)
-	$(LINK) $(UNIT_CLOCK) $(UNIT_LIBS)
+	$(LINK) $(UNIT_LIBS)
 $(foreach source,$(UNIT_SOURCES),$(eval $(B)/unit/$(basename $(notdir $(source))): $(B)/obj/$(source:.c=.o)))
-$(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_SOURCES))): $(B)/obj/test/unit/main.o $(LIBS)
+$(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_SOURCES))): $(UNIT_MAIN) $(LIBS)
 	@mkdir -p $(dir $@)
-	$(LINK) $(UNIT_CLOCK) $(UNIT_LIBS)
+	$(LINK) $(UNIT_LIBS)
 $(B)/unit/all $(B)/unit/test_gate: | $(GATE)
 
 # Optimizing the tests themselves takes longer than it saves.
@@ -31,6 +30,8 @@ $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
 $(B)/unit/test_proxy: LDFLAGS += -Wl,--wrap=haproxy_ask
 # The files change just after they were read.
 $(B)/unit/test_host_identity: LDFLAGS += -Wl,--wrap=identity_load
+# The test sets the time itself.
+$(B)/unit/test_rpc_overload: LDFLAGS += -Wl,--wrap=clock_now_ms
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 

@@ -44,7 +44,7 @@ int mkdir(const char *path, mode_t mode)
     if (strcmp(path, DEAD_PATH) != 0)
         return mkdirat(AT_FDCWD, path, mode);
     for (server_asked++; server_dead;)
-        (void)usleep(1000);
+        (void)usleep(50000);
     errno = EEXIST;
     return -1;
 }
@@ -611,6 +611,9 @@ TEST(renews_its_certificate)
     identity_free(id);
     ck_assert_uint_eq(fake_manager_stats(manager).sessions, 1);
     fake_manager_down(manager);
+    /* Only a heartbeat that fails ends the session. */
+    for (uint64_t end_ms = clock_now_ms() + 1000; clock_now_ms() < end_ms;)
+        turns(1);
     fake_manager_up(manager);
     UNTIL(fake_manager_stats(manager).sessions >= 2); /* a slow attempt may be repeated */
 }

@@ -15,6 +15,7 @@
 #include "agentd/tasks/core/gate.h"
 #include "common/rpc/exchange_local.h"
 #include "test/lib/agent_rig.h"
+#include "test/unit/virtual_clock.h"
 
 enum { MB = 1 << 20 };
 
@@ -130,6 +131,7 @@ static void teardown(void)
 
 /* ---- what passes ---- */
 
+FILE_FIXTURE(virtual_clock_start, NULL);
 FIXTURE(setup, teardown);
 
 TEST(a_request_and_its_answer_pass)

@@ -22,8 +22,8 @@
 #include "test/lib/netns_lab.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
+#include "test/unit/virtual_clock.h"
 
 static struct arena arena;
 static struct tables *t;
@@ -234,7 +234,7 @@ static int count_of(const char *text, const char *what)
 
 /* ---- tests ---- */
 
-FILE_FIXTURE(steady_clock_start, NULL);
+FILE_FIXTURE(virtual_clock_start, NULL);
 FIXTURE(setup, teardown);
 
 TEST(each_network_has_its_own_names)

@@ -11,7 +11,6 @@
 #include "common/buf.h"
 #include "test/lib/fake_engine.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct loop *loop;
@@ -169,7 +168,6 @@ static const struct answer_case {
       "" },
 };
 
-FILE_FIXTURE(steady_clock_start, NULL);
 FIXTURE(setup_pinged, teardown);
 
 TEST_LOOP(bad_answers_end_the_call, 0, ARRAY_LEN(answers))

@@ -4,6 +4,7 @@
 #include "agentd/networks/linux/conntrack.h"
 
 #include <arpa/inet.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -15,7 +16,7 @@
 
 #define VIRTUAL "10.9.0.200"
 
-enum { SERVER_A = 1, SERVER_B, CLIENT, CLIENT_PORT = 40000, PATIENCE_S = 2 };
+enum { SERVER_A = 1, SERVER_B, CLIENT, CLIENT_PORT = 40000, WAIT_MS = 2000 };
 
 static struct sockaddr_in at(const char *address, uint16_t port)
 {
@@ -28,11 +29,9 @@ static struct sockaddr_in at(const char *address, uint16_t port)
 static int socket_at(const char *address, uint16_t port)
 {
     struct sockaddr_in a = at(address, port);
-    struct timeval patience = { .tv_sec = PATIENCE_S };
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
 
     ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
-    ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)), 0);
     ck_assert_int_eq(bind(fd, (struct sockaddr *)&a, sizeof(a)), 0);
     return fd;
 }
@@ -125,7 +124,9 @@ TEST(a_port_used_again_is_another_connection)
     accepted = accept(w.server_b, NULL, NULL);
     ck_assert_int_ge(accepted, 0);
     ck_assert_int_eq(send(accepted, "yes", 4, 0), 4);
-    ck_assert_msg(recv(w.client, answer, sizeof(answer), 0) == 4, "the new one was forgotten");
+    (void)poll(&(struct pollfd){ .fd = w.client, .events = POLLIN }, 1, WAIT_MS);
+    ck_assert_msg(recv(w.client, answer, sizeof(answer), MSG_DONTWAIT) == 4,
+                  "the new one was forgotten");
     ck_assert_str_eq(answer, "yes");
 
     (void)close(accepted);

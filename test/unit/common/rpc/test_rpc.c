@@ -9,7 +9,6 @@
 #include "common/rpc/rpc_conn.h"
 #include "proto/ca.pb-c.h"
 #include "test/lib/pki.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* One process plays both ends on one loop. The test's server echoes ROOT_CA's bytes, never answers
@@ -82,7 +81,6 @@ static void stop_server(void)
 
 static void setup(void)
 {
-    steady_clock_start();
     e = (struct err){ 0 };
     held_count = 0;
     request_count = 0;

@@ -14,7 +14,6 @@
 #include "common/clock.h"
 #include "common/rpc/rpc.h"
 #include "test/lib/pki.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* What strangers may do to a listener. */
@@ -72,7 +71,6 @@ static void drop_cluster(void)
 
 static void setup(void)
 {
-    steady_clock_start();
     request_count = 0;
     held_count = 0;
     l = loop_new(&e);

@@ -15,7 +15,6 @@
 #include "common/clock.h"
 #include "common/rpc/rpc_client.h"
 #include "test/lib/pki.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 enum { WAIT_MS = 10000 };
@@ -144,7 +143,6 @@ static struct result ask(const char *name, unsigned port)
 
 static void setup(void)
 {
-    steady_clock_start();
     l = loop_new(&e);
     rpc = rpc_new(l, &e);
     worker = pki_context(&cluster, pki_id(1), TLS_ROLE_WORKER);

@@ -13,6 +13,12 @@ enum { NAP_US = 200, ROUNDS = 300, STEP_US = 40 };
 
 static atomic_bool napping;
 
+/* Sleeps in real time, because the naps only vary the order of the threads. */
+static void nap(unsigned us)
+{
+    (void)clock_nanosleep(CLOCK_MONOTONIC, 0, &(struct timespec){ .tv_nsec = us * 1000L }, NULL);
+}
+
 /* Makes the other threads sleep wherever the scheduler could interrupt them between two locks. */
 int pthread_mutex_unlock(pthread_mutex_t *mutex)
 {
@@ -20,7 +26,7 @@ int pthread_mutex_unlock(pthread_mutex_t *mutex)
     int rc = unlock(mutex);
 
     if (napping && gettid() != getpid())
-        (void)usleep(NAP_US);
+        nap(NAP_US);
     return rc;
 }
 
@@ -50,7 +56,7 @@ TEST(a_dial_can_be_freed_at_any_moment)
 
         ck_assert_ptr_nonnull(d);
         rpc_dial_start(d);
-        (void)usleep(i * STEP_US);
+        nap(i * STEP_US);
         rpc_dial_free(d);
         ck_assert_int_eq(loop_run_once(l, 0, &e), 0);
     }

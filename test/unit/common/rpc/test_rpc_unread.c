@@ -75,7 +75,7 @@ static void occupy_thread(void *arg)
 {
     (void)arg;
     while (starving)
-        (void)usleep(1000);
+        (void)usleep(50000);
 }
 
 TEST(input_is_unread_while_the_reading_threads_are_starved)

@@ -23,7 +23,7 @@
 /* Hostile clients, made with OpenSSL, with certificates that common/tls/x509.h would never
  * make. */
 
-enum { CHAIN_MAX = 12, FOREVER_S = 30 };
+enum { CHAIN_MAX = 12 };
 
 static struct pki cluster;
 static struct id node, manager;
@@ -250,11 +250,9 @@ static void run_client(struct client *c)
     struct sockaddr_in to = { .sin_family = AF_INET,
                               .sin_port = htons(rpc_server_port(server)),
                               .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-    struct timeval patience = { .tv_sec = FOREVER_S };
     CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     pthread_t thread;
 
-    ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)), 0);
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
     c->ssl = client_new(c);
     c->finished = false;

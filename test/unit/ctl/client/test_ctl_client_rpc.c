@@ -10,7 +10,7 @@
 #include "ctl/client/client.h"
 #include "test/lib/unit.h"
 
-enum { TIMEOUT_MS = 5000 }; /* outlasts the stalls of a busy machine */
+enum { TIMEOUT_MS = 200 };
 
 static void answer(void *ctx, struct rpc_call *call, const struct rpc_peer *peer,
                    const Skep__Request *req)

@@ -5,7 +5,6 @@
 #include "test/lib/crashdisk.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* The keys of a running member: rotation under load, locking, unlocking. */
@@ -59,8 +58,6 @@ static void stop_and_look(uint32_t *ret_current, bool *ret_first_kept)
     keyring_free(keyring);
     disk_close(d);
 }
-
-FILE_FIXTURE(steady_clock_start, NULL);
 
 /* Entries sealed under several keys are all there; the first key goes once no file needs it. */
 TEST(rotation_under_load)

@@ -13,15 +13,12 @@
 #include "managerd/io/raft_node_internal.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* The shell with real disks and threads: what it promises is kept across restarts, lost leaders,
  * full and failing disks. Times are real but short; nothing waits for a time, only for a state. */
 
 static struct cluster c;
-
-FILE_FIXTURE(steady_clock_start, NULL);
 
 TEST(one_member_keeps_what_it_acknowledged)
 {

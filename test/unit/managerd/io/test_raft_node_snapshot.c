@@ -12,7 +12,6 @@
 #include "managerd/io/raft_node_internal.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct cluster c;
@@ -38,8 +37,6 @@ static struct cluster_node *make_late(void)
         late->up[i] = c.nodes[i].up[2] = true;
     return late;
 }
-
-FILE_FIXTURE(steady_clock_start, NULL);
 
 /* Snapshots are taken on the way, the log is compacted, a restart loads the newest, and a member
  * that comes late is sent one, although chunks get lost. */
@@ -141,8 +138,11 @@ static void leave_one_behind(void)
         ck_assert_int_eq(raft_node_transfer(c.nodes[2].node, RAFT_NONE), 0);
     raft_node_status(c.nodes[2].node, &s);
     cluster_stop(&c, 2);
-    for (uint64_t i = 0; MIN(first_index(0), first_index(1)) <= s.last_index + 1; i++)
+    for (uint64_t i = 0; MIN(first_index(0), first_index(1)) <= s.last_index + 1; i++) {
         ck_assert(cluster_write(&c, i * 100, 40));
+        /* The leader keeps its log until the member has been silent, and writing takes no time. */
+        (void)cluster_run(&c, NULL, NULL, 100);
+    }
 }
 
 static bool sends_snapshot(struct cluster *cl, void *leader)

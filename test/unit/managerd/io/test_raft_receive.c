@@ -9,7 +9,6 @@
 #include "proto/raft.pb-c.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* Snapshots as they arrive: sizes, offsets, digests, terms and senders are
@@ -151,8 +150,6 @@ static bool is_installed(struct cluster *cl, void *unused)
     (void)unused;
     return cl->nodes[0].snapshots_installed == 1;
 }
-
-FILE_FIXTURE(steady_clock_start, NULL);
 
 /* The whole way, with a chunk that comes twice, one too early, and a last one that is repeated. */
 TEST(a_snapshot_arrives)

@@ -18,7 +18,6 @@
 #include "test/lib/fixture.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 static struct fixture f; /* only builds objects */
@@ -185,7 +184,6 @@ static void lead_again(void)
     replica_on_raft_state(replica, &status);
 }
 
-FILE_FIXTURE(steady_clock_start, NULL);
 FIXTURE(setup, teardown);
 
 TEST(a_new_leader_reads_its_tasks_in_portions)

@@ -7,7 +7,6 @@
 #include "proto/raft_control.pb-c.h"
 #include "test/lib/pki.h"
 #include "test/lib/raftcluster.h"
-#include "test/lib/steady_clock.h"
 #include "test/lib/unit.h"
 
 /* Who becomes a member, and who is none. That is for the leader of now to say: whoever hears that
@@ -113,7 +112,6 @@ static size_t ask_until(int rc, Skep__RaftJoinRequest *req)
     return leader;
 }
 
-FILE_FIXTURE(steady_clock_start, NULL);
 FIXTURE(setup, teardown);
 
 TEST(only_a_confirmed_leader_says_who_is_none)
