@@ -3,7 +3,7 @@
 # of its hosts stay in build/cluster. build/times/cluster.tsv gets the latest processor time and duration of each test, with
 # its lab's daemons and containers. Closes with the machine's load, the tests that were skipped or failed, and the totals.
 #   test/cluster/run.sh [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
-#     -j  tests at a time (default: three for two cores; test/README.md has the measurement)
+#     -j  tests at a time (default: three for two cores; CONTRIBUTING.md has the measurement)
 #     -k  stops at the first test that fails and keeps its lab
 #     -l  only lists the tests, with their subjects
 #     -r  runs the tests this many times; every run counts

@@ -4,14 +4,6 @@
 # seconds: 90
 . "$(dirname "$0")/lib/test.sh"
 networks=(plain inner named named-inner)
-clean() {
-    ctl service rm visitor
-    lab docker w1 rm -f on-bridge "${networks[@]/#/on-}"
-    lab docker w1 network rm "${networks[@]}"
-    lab exec w1 sh -c 'ip link del br-lan; ip link del lan0; ip netns del br-lan; ip netns del lan0'
-    eventually 20 "the network is removed" ctl network rm visitors
-} >/dev/null 2>&1
-trap clean EXIT
 
 serve() { lab docker w1 run -d --name "on-$1" --network "$@" busybox sh -c 'echo here >/index.html; exec httpd -f -h /'; }
 address() { lab docker w1 inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "on-$1"; }

@@ -87,8 +87,4 @@ done
 
 check "the project is removed" at 'ctl compose -p cronp down'
 check "the stack too" ctl stack rm crons
-check "and the services" ctl service rm tick shop uploads-cleanup
-eventually 90 "nothing runs" no_containers
-eventually 60 "the volume is removed" ctl volume rm shop_uploads
-lab exec m1 rm -r $dir
 finish

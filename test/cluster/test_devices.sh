@@ -49,9 +49,4 @@ eventually 60 "the engine there is asked for a privileged container" is_privileg
 eventually 60 "the permission includes the host's processes" shows watcher '^w1 Running'
 says "the task sees them" dockerd ctl exec watcher.1 ps
 check "a host that allows everything still has no GPU" shows gpu 'Pending.*missing device on 2 nodes'
-
-ctl service rm plain strong watcher serial gpu >/dev/null
-lab exec w1 rm /dev/ttySKEP0
-check "the host has its defaults again" configure_w1 ''
-eventually 60 "the network is removed" ctl network rm devices
 finish

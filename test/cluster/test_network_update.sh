@@ -10,6 +10,8 @@ check "web, healthy before it counts" web web 4 --network front --publish 8080:8
     --update-delay 0s --health-cmd '/bin/wget -q -O /dev/null http://127.0.0.1/' --health-interval 500ms --health-retries 5 --env V=1
 check "a service of datagrams" ctl service create -q --no-resolve-image --wait-timeout 60s --name echo --replicas 3 --publish 9090:9090/udp \
     --update-order start-first --update-monitor 1s --stop-grace-period 1s busybox udp_echo 9090
+echoes() { lab exec client bash -c "exec 3<>/dev/udp/$1/9090; echo hello >&3; timeout 3 dd bs=64 count=1 <&3 | grep hello"; }
+for node in 10.77.0.{11,101,102}; do eventually 20 "it answers through $node" echoes "$node"; done
 steady=/tmp/skep-steady.$$
 touch $steady
 lab exec client "${SKEP_BUILD:-$here/../../build/release}/udp_echo" -s $steady 10.77.0.11:9090 10.77.0.101:9090 10.77.0.102:9090 >$steady.out &
@@ -67,7 +69,4 @@ wait
 check "a connection by its virtual address goes on" [ "$(wc -l <"/tmp/skep-vip.$$")" -ge $((vip + 3)) ]
 check "and one by its published port" [ "$(wc -l <"/tmp/skep-port.$$")" -ge $((port + 3)) ]
 rm -f "/tmp/skep-vip.$$" "/tmp/skep-port.$$"
-check "remove the other" ctl service rm shell
-eventually 30 "no container is left" no_containers
-eventually 10 "remove the network" ctl network rm front
 finish

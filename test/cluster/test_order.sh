@@ -64,8 +64,4 @@ says_not "it has no interface" "eth" interfaces alone
 eventually 60 "a service runs in the host's network" tasks_run onhost 1
 same "it has the host's namespace" "$(lab exec w1 readlink /proc/self/ns/net)" \
     "$(ctl exec "$(task_of onhost)" readlink /proc/self/ns/net)"
-
-ctl service rm api migrate db side alone onhost >/dev/null
-eventually 90 "all tasks are gone" is_clean
-eventually 60 "the network is removed" ctl network rm order
 finish

@@ -4,12 +4,6 @@
 # seconds: 150
 . "$(dirname "$0")/lib/test.sh"
 m1=10.77.0.11 w1=10.77.0.101 holders=()
-clean() {
-    ctl service rm dns taken phone_rtp direct
-    lab exec w1 kill "${holders[@]}"
-    eventually 20 "the network is removed" ctl network rm phone_default
-} >/dev/null 2>&1
-trap clean EXIT
 
 # hold ADDRESS PORT: starts a program on w1 that answers "host" there, and prints its pid.
 hold() {

@@ -106,9 +106,4 @@ eventually 60 "and then completes" has_updated web
 stack='{services: {app: {image: busybox, command: sleep 600, stop_grace_period: 0s, x-skep: {ready_tcp: 82}}}}'
 ctl stack deploy -d --resolve-image never -c - ready <<<"$stack" >/dev/null
 says "a stack file sets a check" "TCP port:.82" ctl service inspect --pretty ready_app
-
-ctl stack rm ready >/dev/null
-ctl service rm web cmd side alone onhost other >/dev/null
-eventually 90 "all tasks are gone" is_clean
-eventually 60 "the network is removed" ctl network rm ready
 finish

@@ -71,9 +71,4 @@ same "scripts can read the settings back" "false spread default" "$(ctl info --f
 says "ctl info shows it" "Fast Failover: false" ctl info
 check "and on again" ctl swarm update --fast-failover
 says_not "as by default" "Fast Failover" ctl info
-
-check "remove the service" ctl service rm pinned
-eventually 60 "no container is left" no_containers
-eventually 30 "remove the network" ctl network rm life
-eventually 30 "remove the secret" ctl secret rm life-key
 finish

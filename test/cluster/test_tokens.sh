@@ -4,13 +4,13 @@
 # seconds: 40
 . "$(dirname "$0")/lib/test.sh"
 
-top=/tmp/tokens
-# start N OPTION...: starts managerd number N.
+top=/run/tokens
+# start N OPTION...: starts managerd number N, and returns when it answers.
 start() {
-    local dir=$top/$1 port=$((3500 + 10 * $1))
+    local number=$1 dir=$top/$1 port=$((3500 + 10 * $1))
     shift
     lab exec client sh -c "mkdir -p $dir; setsid managerd --state-dir $dir/state --run-dir $dir \
-        --listen 10.77.0.200:$port $* >>$dir/log 2>&1 & echo \$! >$dir/pid"
+        --listen 10.77.0.200:$port $* >>$dir/log 2>&1 & echo \$! >$dir/pid" && await_success ask "$number" version
 }
 # stop N...: returns when they are gone.
 stop() {
@@ -24,7 +24,6 @@ row() { ask 2 token ls --format '{{.Description}} {{.Status}} {{.Uses}} {{.ID}}'
 labelled() { ask 2 node ls -q --filter "node.label=$1" | wc -l; }
 voters() { ask 1 metrics | grep -qxF 'skep_raft_members{role="voter"} 3'; }
 
-lab exec client rm -rf "$top"
 start 1 --init
 for n in 4 5 6 7 8; do start "$n"; done
 eventually 20 "a cluster keeps tokens" ask 1 token create --description forever --expires 0
@@ -80,6 +79,4 @@ same "as the same node" 1 "$(labelled zone=c)"
 says "and the same use" "used up 1/1" row retry
 says "join-token --rotate leaves other tokens valid" "active 0 " row forever
 
-stop 2 3 4 5 6 7 8
-lab exec client rm -rf "$top"
 finish

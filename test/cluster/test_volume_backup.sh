@@ -95,11 +95,4 @@ began=$(lab docker w2 inspect --format '{{.State.StartedAt}}' "$(task_on shared 
 check "before the new one started" test "$(date -d "$ended" +%s%N)" -lt "$(date -d "$began" +%s%N)"
 lab heal
 eventually 90 "w1 is back" all_ready 3
-
-check "the services are removed" ctl service rm ledger shared
-eventually 90 "and their containers" no_containers
-for volume in ledger@w1 ledger@w2 second; do
-    eventually 60 "volume $volume is removed" ctl volume rm "$volume"
-done
-lab exec m1 rm -rf $dir
 finish

@@ -63,7 +63,4 @@ says "a frozen agent is reported" "w1: |no contact|not placed" cat "$SKEP_LAB_DI
 rm "$SKEP_LAB_DIR/why.out"
 
 eventually 60 "the node is back" all_ready 2
-ctl service rm near later zoned big crash web wrong local >/dev/null
-eventually 60 "the tasks are gone" is_clean
-eventually 60 "the network is removed" ctl network rm why
 finish

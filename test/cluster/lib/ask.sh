@@ -168,12 +168,20 @@ lost() {
 # shellcheck disable=SC2016
 SERVE='mkdir -p /tmp/w; echo $SLOT $HOSTNAME >/tmp/w/index.html; exec httpd -f -p 80 -h /tmp/w'
 
-# web NAME REPLICAS [FLAGS...]: a service of such servers, waiting for its tasks.
+# web NAME REPLICAS [FLAGS...]: a service of such servers, waiting until all of them listen.
 web() {
     local name=$1 replicas=$2
     shift 2
     ctl service create -q --no-resolve-image --wait-timeout 120s --name "$name" --replicas "$replicas" --stop-grace-period 2s --env 'SLOT={{.Task.Slot}}' \
-        --update-monitor 1s "$@" busybox sh -c "$SERVE"
+        --update-monitor 1s "$@" busybox sh -c "$SERVE" && await_success web_listens "$name"
+}
+# web_listens NAME: a task counts as running before its server has opened the port.
+web_listens() {
+    local all host container
+    all=$(lab containers) || return
+    while read -r host container; do
+        [[ $container != "$1".* ]] || lab docker "$host" exec "$container" netstat -ltn | grep -q ':80 ' || return
+    done <<<"$all"
 }
 
 # task_on SERVICE HOST: the container of one of its tasks there.
