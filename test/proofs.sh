@@ -5,7 +5,6 @@
 set -u
 cd "$(dirname "$0")/.." || exit 1
 . test/parts.sh
-export SKIPS_FAIL=1
 
 part build make -s -j"$(nproc)" all torture || summary
 if [ $# -eq 0 ]; then
@@ -14,5 +13,7 @@ if [ $# -eq 0 ]; then
 fi
 # Each is a part of its own, so that a run of hours shows its progress.
 slow=$(test/cluster/run.sh -l "${@:-slow}") || exit
-for test in $(cut -d ' ' -f 1 <<<"$slow"); do part "$(basename "$test" .sh)" test/cluster/run.sh -j 1 "$test"; done
+for test in $(cut -d ' ' -f 1 <<<"$slow"); do
+    part_in "env SKIPS_FAIL=1" "$(basename "$test" .sh)" test/cluster/run.sh "$test"
+done
 summary

@@ -157,6 +157,12 @@ same "where skips fail, they also do in a test that another one runs" "1 0 passe
 refuses "a misspelt suite does not pass" "no such test or suite: gait" test/cluster/run.sh gait
 refuses "-r wants a number" "take a number" test/cluster/run.sh -r many test_good.sh
 
+# Each of these notes its start and its end, and gives the others a second in which to start.
+for name in one two; do cluster_test $name 'echo start >>order; check "it waits" sleep 1; echo end >>order'; done
+cluster_test alone $'# alone: yes\necho START >>order; check "it waits" sleep 1; echo END >>order'
+run test/cluster/run.sh -j 3 test_one.sh test_alone.sh test_two.sh
+says "nothing runs beside a test that wants to be alone" '^(start end ?|start start end end ?)*START END' xargs -a order
+
 listed() { test/cluster/run.sh -l "$@" | cut -d ' ' -f 1 | sort; }
 same "each cluster test is in exactly one suite" "$(cd test/cluster && printf '%s\n' test_*.sh slow/*.sh | sort)" \
     "$(listed check gate rest slow)"

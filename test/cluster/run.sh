@@ -4,7 +4,7 @@
 # its lab's daemons and containers. Closes with the machine's load, the tests that were skipped or failed, and the totals.
 #   test/cluster/run.sh [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
 #     -j  tests at a time (default: three for two cores; CONTRIBUTING.md has the measurement)
-#     -k  stops at the first test that fails and keeps its lab
+#     -k  stops at the first test that fails and keeps its lab, unless the test has removed that itself
 #     -l  only lists the tests, with their subjects
 #     -r  runs the tests this many times; every run counts
 #     -b  keeps this many busy processes running beside the tests
@@ -37,6 +37,8 @@ if ! [[ $jobs =~ ^[1-9][0-9]*$ && $rounds =~ ^[1-9][0-9]*$ && $busy =~ ^(0|[1-9]
 fi
 
 header() { sed -n "s/^# $1: *//p" "$2" | head -n 1; }
+
+is_slow() { [[ $1 == slow/* || $1 == */slow/* ]]; }
 
 # suite_of FILE: prints the suite of a test_*.sh.
 suite_of() { sed -nE 's/^# (check|gate): .*/\1/p; $s/.*/rest/p' "$1" | head -n 1; }
@@ -92,7 +94,7 @@ run_test() {
     wants=$(header lab "$test")
     # Slow tests run alone, and so they keep Skep's default timeouts too.
     export LAB_PATIENT=''
-    [[ ${test##*/} != test_* || $(header failover "$test") == yes ]] || LAB_PATIENT=1
+    is_slow "$test" || [ "$(header failover "$test")" = yes ] || LAB_PATIENT=1
     # The limit only ends a test that hangs. A short test that mostly computes needs many times as long on a busy machine.
     seconds=$(($(header seconds "$test") * 3))
     [ "$seconds" -ge 900 ] || seconds=900
@@ -133,14 +135,24 @@ run_test() {
     return 1
 }
 
+# next_entry: takes "ROUND FILE" off the queue into `entry`, and a share of the machine on descriptor 8. A test that runs
+# alone waits for the whole machine, and keeps the queue locked meanwhile so that no other test overtakes it.
+next_entry() {
+    local share=--shared
+    flock --unlock 8 && flock 9 && read -r entry <"$queue" && sed -i 1d "$queue" || return
+    ! is_slow "${entry#* }" && [ "$(header alone "${entry#* }")" != yes ] || share=--exclusive
+    flock $share 8
+} 9>"$queue.lock"
+
 worker() {
     local entry log=$queue.log.$1 rc cgroup=skep-runner-$$-$1
     export SKEP_LAB_DIR=$base-$1 SKEP_LAB_USAGE=$queue.usage.$1
     touch "$SKEP_LAB_USAGE"
     usage_enter "$cgroup" || echo "processor times are not measured: cannot create a cgroup in $USAGE_ROOT"
     trap 'exit 130' INT TERM HUP
-    while entry=$({ flock 9 && head -n 1 "$queue" && sed -i 1d "$queue"; } 9>"$queue.lock") && [ -n "$entry" ]; do
-        run_test "${entry%% *}" "${entry#* }" >"$log" 2>&1
+    exec 8>"$queue.machine"
+    while next_entry; do
+        run_test "${entry%% *}" "${entry#* }" >"$log" 2>&1 8>&-
         rc=$?
         flock "$queue.print" cat "$log"
         [ $rc -eq 0 ] || [ -z "$keep" ] || return
@@ -176,7 +188,7 @@ cleanup() {
     kill $(jobs -p) 2>/dev/null
     wait
     for ((i = 0; i < jobs; i++)); do
-        [ -n "$keep" ] || SKEP_LAB_DIR=$base-$i "$here/lab" down
+        [[ -n $keep && -s $queue.failed ]] || SKEP_LAB_DIR=$base-$i "$here/lab" down
         usage_remove "skep-runner-$$-$i"
     done
     rm -f "$queue" "$queue".*

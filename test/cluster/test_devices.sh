@@ -40,6 +40,7 @@ refuses "so is a wrong key of --gpus" 'unknown key "cuont"' ctl service update -
 
 check "one host allows the device" configure_w1 'allow device=/dev/ttySKEP*'
 eventually 60 "but does not have it" shows serial 'missing device on 1 node: /dev/ttySKEP0'
+trap 'rm -f /dev/ttySKEP0' EXIT # The hosts share this machine's /dev.
 lab exec w1 mknod /dev/ttySKEP0 c 1 3
 check "that host allows privileged tasks" configure_w1 'allow privileged'
 eventually 60 "the task starts where the device is" shows serial '^w1 Running'

@@ -3,6 +3,7 @@
 # FROM_RELEASE names the commit of another release.
 # lab: own
 # seconds: 400
+# alone: yes
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 raise_session_priority

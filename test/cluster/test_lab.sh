@@ -2,6 +2,7 @@
 # The lab itself: hosts are hosts, faults are what they say, and nothing is left behind.
 # lab: own
 # seconds: 240
+# alone: yes
 . "$(dirname "$0")/lib/test.sh"
 export SKEP_LAB_DIR=/run/skep-labtest-$$ LAB_NO_CLUSTER=1
 second=/run/skep-labtest2-$$

@@ -3,6 +3,7 @@
 #   # lab: -m 3 -w 2   the runner makes a new lab with these arguments of `lab up`; with `own`, the test makes its hosts itself
 #   # seconds: 90      its expected duration. The longest tests start first, and a test is ended after three times that, or 15 minutes
 #   # failover: yes    its labs keep Skep's default timeouts. The labs of the other tests are patient (LAB_PATIENT in `lab help`)
+#   # alone: yes       it makes several labs, so no other test runs beside it. The tests in slow/ always run alone
 #   # gate: SUBJECT    it is the test of that subject in .ci/run; with `# check: SUBJECT`, in `make check`
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)

@@ -6,7 +6,7 @@
 # seconds: 2400
 # shellcheck disable=SC2317 # the steps are called by name
 . "$(dirname "$0")/../lib/test.sh"
-raise_session_priority
+[ -n "${PAGES:-}" ] || raise_session_priority # test_tutorial.sh runs beside other tests
 . "$here/lib/machines.sh"
 . "$here/lib/page.sh"
 . "$here/lib/shop.sh"
