@@ -599,6 +599,7 @@ static struct tasks *new_tasks(struct agent *ag)
         .attached = ag->attached,
         .engine_state = watch_state(ag->watch),
         .files_dir = ag->files_dir,
+        .run_dir = ag->o.run_dir,
         .on_status = on_status,
         .on_drained = on_drained,
         .ctx = ag,

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/core/networks.h"
@@ -16,7 +18,50 @@ struct tasks {
     struct loop_timer retry_timer, excused_timer;
     uint64_t retry_at_ms;
     bool draining;
+    char *started_dir; /* has an empty file for each task that was started during this boot */
+    bool knows_starts; /* false if an agent without that folder was the first of this boot */
 };
+
+/* ---- starts during this boot ---- */
+
+static char *started_path(const struct tasks *t, const struct task_entry *en)
+{
+    return xasprintf("%s/%s", t->started_dir, en->id);
+}
+
+/* Notes a first start before it happens, so that no failure of the container is blamed on the boot.
+ * A container that has exited keeps its old exit until it runs again. */
+static void note_start(const struct tasks *t, struct task_entry *en)
+{
+    const struct task *task = &en->task;
+    bool starts = task->op == TASK_OP_START && task->container.phase == CONTAINER_CREATED;
+
+    if (en->start_noted || en->assignment == NULL ||
+        !(starts || task->container.phase == CONTAINER_RUNNING))
+        return;
+    CLEANUP_FREE char *path = started_path(t, en);
+
+    (void)mknod(path, S_IFREG | 0600, 0); /* without it, the task is at worst restarted once more */
+    en->start_noted = true;
+}
+
+static void forget_start(const struct tasks *t, const struct task_entry *en)
+{
+    CLEANUP_FREE char *path = started_path(t, en);
+
+    (void)unlink(path);
+}
+
+/* Tells whether an exit of the task's container would date from before this boot. The managers may
+ * never have heard of its start, but an inherited container may show its predecessor's exit. */
+static bool is_cut_short(const struct tasks *t, const struct task_entry *en)
+{
+    CLEANUP_FREE char *path = started_path(t, en);
+
+    return t->knows_starts && !task_is_terminal(en->task.state) &&
+           (en->task.state >= SKEP__TASK_STATE__TASK_STARTING || !en->task.inherits) &&
+           access(path, F_OK) < 0;
+}
 
 /* ---- tasks ---- */
 
@@ -69,6 +114,7 @@ static void entry_gone(struct tasks *t, struct task_entry *en)
     bool sweep = en->assignment != NULL && en->assignment->n_networks > 0;
 
     log_info("task.gone", "task=%s container=%.12s", en->id, en->task.container.id);
+    forget_start(t, en);
     task_table_remove(t->o.table, en);
     if (sweep)
         executor_sweep_networks(t->o.executor);
@@ -127,6 +173,7 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
     fence_track(t->o.fence, en);
     step(t, &en->task, *ev, &fx);
+    note_start(t, en);
     fence_track(t->o.fence, en);
     ready_track(t->o.ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
@@ -200,9 +247,7 @@ static void task_added(struct tasks *t, struct task_entry *en)
     task_init(&en->task, en->assignment->task->status, phase, c == NULL ? "" : c->id);
     task_configure(&en->task, en->assignment);
     en->task.networks = networks_has_overlay(en->assignment);
-    en->task.cut_short = link_host_booted(t->o.link) &&
-                         en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
-                         !task_is_terminal(en->task.state);
+    en->task.cut_short = is_cut_short(t, en);
     if (c != NULL)
         log_info("task.adopted", "task=%s container=%.12s state=%s", en->id, c->id,
                  state_str(en->task.state));
@@ -383,6 +428,10 @@ struct tasks *tasks_new(const struct tasks_options *o)
     struct tasks *t = xcalloc(1, sizeof(*t));
 
     t->o = *o;
+    t->started_dir = xasprintf("%s/started", o->run_dir);
+    if (link_host_booted(o->link)) /* no agent starts a task before its first session */
+        (void)mkdir(t->started_dir, 0700);
+    t->knows_starts = link_host_booted(o->link) || access(t->started_dir, F_OK) == 0;
     return t;
 }
 
@@ -392,5 +441,6 @@ void tasks_destroy(struct tasks *t)
         return;
     loop_timer_cancel(t->o.loop, &t->retry_timer);
     loop_timer_cancel(t->o.loop, &t->excused_timer);
+    free(t->started_dir);
     free(t);
 }

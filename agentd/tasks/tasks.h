@@ -27,7 +27,7 @@ struct tasks_options { /* pointers are borrowed */
     const struct link *link;
     const struct attached *attached; /* their networks are not leftovers of tasks */
     const struct engine_state *engine_state;
-    const char *files_dir;
+    const char *files_dir, *run_dir;
     /* The status of a task has changed. Must not feed any machine. */
     void (*on_status)(void *ctx, const struct task_entry *en);
     /* Called once after tasks_drain(), when no container is left. */

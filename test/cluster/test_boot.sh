@@ -13,6 +13,7 @@ awaits_engine() { ctl node inspect --format '{{.Description.Degraded}}' "$1" | g
 wanted() { ctl service ps -q -f desired-state=running web; }
 # replaced COUNT: so many tasks have been replaced since $before, and all four run.
 replaced() { [ "$(wanted | grep -cvxF "$before")" = "$1" ] && tasks_run web 4; }
+once_replaced() { lacks "$once" ctl service ps -q -f desired-state=running once_app && tasks_run once_app 1; }
 spread() { running web | sort | uniq -c | xargs; }
 
 # The leader then waits two minutes for hosts, which is enough on a busy machine too.
@@ -20,6 +21,9 @@ check "a longer heartbeat period" ctl swarm update --dispatcher-heartbeat 10s
 check "a service" create web 4 || finish
 eventually 60 "its tasks run" tasks_run web 4 || finish
 same "each host has two" '2 m1 2 w1' "$(spread)" || finish
+check "a project on m1 whose restart condition is none" lab exec m1 sh -ec 'mkdir /tmp/once; cd /tmp/once
+    echo "services: {app: {image: busybox, command: sleep 9999, network_mode: none}}" >compose.yaml
+    ctl compose up -d --pull never --node m1' || finish
 
 echo "  ---- the worker is late, and its engine is later still"
 before=$(wanted)
@@ -33,16 +37,21 @@ eventually 30 "its agent connects" awaits_engine w1
 check "its engine starts" start_engine w1
 eventually 60 "its tasks are replaced" replaced 4
 same "each host has two again" '2 m1 2 w1' "$(spread)" || finish
+eventually 60 "the project runs" tasks_run once_app 1
 
 echo "  ---- the manager is late, and its engine is later still"
 before=$(wanted)
+once=$(ctl service ps -q -f desired-state=running once_app)
 check "m1's engine is held" hold_engine m1
 check "all hosts lose power" lab kill m1 w1
 check "w1 boots" lab start w1
 refuses "m1 boots without its engine" 'dockerd on m1 does not serve' lab start m1
 eventually 30 "its agent connects" awaits_engine m1
 eventually 60 "w1 restarts its own tasks" replaced 2
+check "m1's agent stops" lab stop m1 agentd
+check "and starts again" lab start m1 agentd
 check "m1's engine starts" start_engine m1
+eventually 60 "the project's task is replaced" once_replaced
 eventually 60 "its tasks are replaced" replaced 4
 same "each host has two again" '2 m1 2 w1' "$(spread)"
 finish

@@ -41,7 +41,7 @@ struct fake_manager {
     struct fake_manager_stats stats;
     Skep__LogSubscription *subscription;
     enum tls_role renew_role; /* NONE: nothing to renew */
-    bool beats_rarely, refuses_beats;
+    bool beats_rarely, refuses_beats, refuses_reports;
     bool logs_changed, logs_done, logs_stop;
     uint32_t logs_pause_ms;
     unsigned logs_calls;
@@ -132,6 +132,7 @@ static void on_session(struct fake_manager *m, struct rpc_call *call, const void
     Skep__SessionResponse r = SKEP__SESSION_RESPONSE__INIT;
 
     m->stats.sessions++;
+    m->stats.boots += q->booted;
     m->parked = m->logs_parked = m->networks_parked = NULL;
     free(m->description);
     m->description = q->description == NULL
@@ -206,6 +207,11 @@ static void on_report(struct fake_manager *m, struct rpc_call *call, const void 
     Skep__TaskStatusResponse r = SKEP__TASK_STATUS_RESPONSE__INIT;
     struct arena a = { 0 };
 
+    if (m->refuses_reports) {
+        m->stats.refused_reports++;
+        rpc_reply_error(call, ERR_BUSY, "not now");
+        return;
+    }
     m->stats.reports++;
     r.unknown_tasks = arena_array(&a, q->n_updates + 1, sizeof(r.unknown_tasks[0]));
     for (size_t i = 0; i < q->n_updates; i++) {
@@ -397,6 +403,11 @@ void fake_manager_mute(struct fake_manager *m)
 void fake_manager_refuse_beats(struct fake_manager *m, bool refuse)
 {
     m->refuses_beats = refuse;
+}
+
+void fake_manager_refuse_reports(struct fake_manager *m, bool refuse)
+{
+    m->refuses_reports = refuse;
 }
 
 void fake_manager_beat_rarely(struct fake_manager *m)

@@ -29,6 +29,8 @@ void fake_manager_up(struct fake_manager *m);
 void fake_manager_mute(struct fake_manager *m);
 /* Answers heartbeats with ERR_BUSY, and ignores what they say. */
 void fake_manager_refuse_beats(struct fake_manager *m, bool refuse);
+/* The same for the reports of tasks. */
+void fake_manager_refuse_reports(struct fake_manager *m, bool refuse);
 /* Asks for a heartbeat period that is longer than any test. */
 void fake_manager_beat_rarely(struct fake_manager *m);
 
@@ -73,7 +75,8 @@ Skep__TaskState fake_manager_state(const struct fake_manager *m, unsigned number
 unsigned fake_manager_count(const struct fake_manager *m, Skep__TaskState state);
 const Skep__NodeDescription *fake_manager_description(const struct fake_manager *m);
 struct fake_manager_stats {
-    unsigned sessions, beats, reports, renewals;
+    unsigned sessions, beats, reports, refused_reports, renewals;
+    unsigned boots;         /* sessions that told of a boot */
     unsigned checked_beats; /* that said that the tasks were checked */
     unsigned backward;      /* states that went down */
 };

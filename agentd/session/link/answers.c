@@ -27,7 +27,7 @@ static void take_open(struct link *l, const Skep__SessionResponse *m, struct ses
                  (unsigned long long)l->session.generation);
         return;
     }
-    l->had_session = true;
+    link_boot_told(l);
     membership_save_generation(l->o.membership, ev->generation);
     log_info("session.open", "manager=%s session=%s heartbeat_ms=%u", address, m->session_id,
              m->heartbeat_ms);

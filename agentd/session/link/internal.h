@@ -24,14 +24,15 @@ struct link {
     struct local_manager own_manager;
     char boot_id[40];
     uint64_t fingerprint;
-    bool booted; /* the host, since an agent ran here last */
-    bool had_session;
+    bool booted; /* see link_host_booted() */
     bool renewing;
     uint64_t renew_at_ms; /* 0 = not planned; UINT64_MAX: done, the new one is being loaded */
 };
 
 /* link.c */
 void link_set_managers(struct link *l);
+/* Notes, also for later agents, that a leader has heard of this boot. */
+void link_boot_told(struct link *l);
 
 /* answers.c */
 /* Acts on a manager's answer and fills in ev for the session's machine. */

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agentd/session/core/plain.h"
@@ -213,7 +214,7 @@ static int send_open(struct link *l, size_t try)
     m.description = (Skep__NodeDescription *)description_get(l->o.description);
     m.boot_id = l->boot_id;
     m.fingerprint = l->fingerprint;
-    m.booted = l->booted && !l->had_session;
+    m.booted = l->booted;
     m.generation = l->session.generation;
     return call_like(&like, SKEP__METHOD__METHOD_SESSION, &m.base);
 }
@@ -519,18 +520,34 @@ char *link_session_id(struct link *l)
 
 /* ---- life ---- */
 
+static char *untold_path(const struct link *l)
+{
+    return xasprintf("%s/agent-boot-untold", l->o.run_dir);
+}
+
+void link_boot_told(struct link *l)
+{
+    CLEANUP_FREE char *untold = untold_path(l);
+
+    l->booted = false;
+    (void)unlink(untold);
+}
+
 /* Loads the random id of this boot of the host, which tells a restarted agent from a clone of its
  * disk: it is kept below the run directory, which a reboot empties. */
 static void load_boot_id(struct link *l)
 {
     CLEANUP_FREE char *path = xasprintf("%s/agent-boot-id", l->o.run_dir);
+    CLEANUP_FREE char *untold = untold_path(l);
     CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     ssize_t n = fd < 0 ? 0 : read(fd, l->boot_id, sizeof(l->boot_id) - 1);
 
     l->boot_id[n > 0 ? n : 0] = '\0';
+    l->booted = !id_valid(l->boot_id) || access(untold, F_OK) == 0;
     if (id_valid(l->boot_id))
         return;
-    l->booted = true;
+    /* This comes before the id, so that the next agent knows of the boot wherever this one ends. */
+    (void)mknod(untold, S_IFREG | 0600, 0);
     plain_format(l->boot_id, sizeof(l->boot_id), "%s", id_from_prng(&l->prng).s);
     if (fd < 0 || ftruncate(fd, 0) < 0 || pwrite(fd, l->boot_id, ID_CHARS, 0) != ID_CHARS)
         log_warn("boot_id", "path=%s error=\"%s\" next=a_new_one_per_start", path, strerror(errno));

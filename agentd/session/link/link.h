@@ -73,7 +73,7 @@ bool link_is_live(const struct link *l);
 /* Returns whether the manager has the node's current description. */
 bool link_is_described(const struct link *l);
 bool link_is_removed(const struct link *l);
-/* Returns whether the host has booted since an agent last ran here. */
+/* Returns whether the host has booted since an agent last had a session here. */
 bool link_host_booted(const struct link *l);
 /* Returns the address of the manager that is in use, or was tried last. */
 const char *link_address(const struct link *l);

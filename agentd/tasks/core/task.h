@@ -111,7 +111,7 @@ struct task {
     bool networks;        /* it has overlay networks; set by the owner after task_init() */
     bool attached;        /* the gate was opened, now or before this agent's start */
     bool for_networks;    /* retry_at_ms waits for networks */
-    bool cut_short;       /* it ran when the host was restarted; set as `networks` */
+    bool cut_short;       /* it was not started since the host booted; set as `networks` */
     bool place_taken;     /* task_table_place_taken(), set by the owner before every step */
     bool leaderless;      /* the agent has no session; set like place_taken */
     bool host_stops;      /* as in its table; set like place_taken */

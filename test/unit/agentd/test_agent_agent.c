@@ -205,6 +205,7 @@ TEST(adopts_after_a_crash)
     fake_manager_forget(manager, 4);
     agent_start();
     UNTIL(state(2) == FAILED && state(3) == SHUTDOWN && container(4)->removed);
+    ck_assert(!fake_manager_status(manager, 2)->evicted);
     turns(20);
     for (unsigned i = 1; i <= 5; i++)
         ck_assert_uint_eq(container(i)->starts, 1);
