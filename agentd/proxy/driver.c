@@ -97,9 +97,16 @@ static size_t count_unchecked(const struct proxy_driver *d)
     return count;
 }
 
+/* A check can take longer than WAIT_MS_MAX, and HAProxy has yet to try the files that result. */
+static int check(struct proxy_driver *d, enum proxy_verdict *verdicts)
+{
+    d->waiting_since_ms = 0;
+    return proxy_files_check(&d->haproxy, &d->files, verdicts, &d->error);
+}
+
 static int check_with_certificates(struct proxy_driver *d)
 {
-    int rc = proxy_files_check(&d->haproxy, &d->files, d->verdicts, &d->error);
+    int rc = check(d, d->verdicts);
 
     generate(d); /* leaves out the rejected certificates */
     return rc;
@@ -117,9 +124,8 @@ static int install(struct proxy_driver *d, uint64_t served_digest)
     if (d->installed && proxy_files_installed(folder))
         return 0;
     if (!served && d->files.config.digest != d->checked_digest) {
-        int checked = count_unchecked(d) <= CHECKED_FIRST_MAX
-                          ? check_with_certificates(d)
-                          : proxy_files_check(&d->haproxy, &d->files, NULL, &d->error);
+        int checked =
+            count_unchecked(d) <= CHECKED_FIRST_MAX ? check_with_certificates(d) : check(d, NULL);
 
         if (checked < 0)
             return checked;

@@ -82,6 +82,13 @@ void proxy_rig_deinit(struct proxy_rig *r)
 
 void proxy_rig_clear(struct proxy_rig *r)
 {
+    const Skep__ProxyHealth *health = proxy_health(r->proxy, &r->arena);
+
+    /* An error stays until routes are served, so the next proxy_rig_apply() would return it. */
+    if (health != NULL && health->error[0] != '\0') {
+        proxy_free(r->proxy);
+        r->proxy = proxy_new(&r->options, NULL);
+    }
     arena_reset(&r->arena);
     skep__routes_response__init(&r->routes);
     r->routes.services = arena_array(&r->arena, PROXY_RIG_ITEMS_MAX, sizeof(void *));

@@ -26,7 +26,7 @@ struct proxy_rig {
 /* Returns false without root's rights or HAProxy. */
 bool proxy_rig_init(struct proxy_rig *r);
 void proxy_rig_deinit(struct proxy_rig *r);
-/* Empties the routes and backends that the next proxy_rig_apply() sets. */
+/* Empties the routes and backends that the next proxy_rig_apply() sets, and forgets an error. */
 void proxy_rig_clear(struct proxy_rig *r);
 /* Splits a text at its commas. */
 size_t proxy_rig_list(struct proxy_rig *r, const char *text, char ***ret_list);

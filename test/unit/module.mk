@@ -26,8 +26,8 @@ $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incom
 $(B)/unit/test_leader: LDFLAGS += -Wl,--wrap=incoming_fail
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
-# HAProxy appears to miss a command.
-$(B)/unit/test_proxy: LDFLAGS += -Wl,--wrap=haproxy_ask
+# HAProxy appears to miss a command, and to check its files slowly.
+$(B)/unit/test_proxy: LDFLAGS += -Wl,--wrap=haproxy_ask -Wl,--wrap=haproxy_check -Wl,--wrap=clock_now_ms
 # The files change just after they were read.
 $(B)/unit/test_host_identity: LDFLAGS += -Wl,--wrap=identity_load
 # The test sets the time itself.

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agentd/proxy/files.h"
+#include "common/clock.h"
 #include "common/folder.h"
 #include "common/thread.h"
 #include "test/lib/proxy_rig.h"
@@ -37,6 +38,8 @@
 static struct proxy_rig rig;
 static bool available;
 static Skep__ProxyService *web;
+static atomic_int reloads_until_loss;
+static atomic_uint extra_check_ms;
 
 static void start_rig(void)
 {
@@ -51,6 +54,8 @@ static void end_rig(void)
 static void setup(void)
 {
     SKIP_UNLESS(available, "needs root, haproxy and nodejs");
+    reloads_until_loss = 0;
+    extra_check_ms = 0;
     proxy_rig_clear(&rig);
     web = proxy_rig_service(&rig, "a.test:8000,a.test/rpc:9000", 1);
     (void)proxy_rig_certificate(&rig, "a.test");
@@ -284,8 +289,6 @@ TEST(a_bad_route_or_certificate_breaks_no_other)
     HAS(REQUEST("https://a.test/hash"), " 503 ");
 }
 
-static atomic_int reloads_until_loss;
-
 __typeof__(haproxy_ask) real_ask __asm__("__real_haproxy_ask");
 __typeof__(haproxy_ask) lossy_ask __asm__("__wrap_haproxy_ask");
 const char *lossy_ask(struct haproxy *h, struct arena *a, const char *socket_name, const char *line)
@@ -295,10 +298,28 @@ const char *lossy_ask(struct haproxy *h, struct arena *a, const char *socket_nam
     return real_ask(h, a, socket_name, line);
 }
 
+static _Thread_local uint64_t skipped_ms; /* only the proxy's thread runs checks */
+
+__typeof__(clock_now_ms) real_now_ms __asm__("__real_clock_now_ms");
+__typeof__(clock_now_ms) skipping_now_ms __asm__("__wrap_clock_now_ms");
+uint64_t skipping_now_ms(void)
+{
+    return real_now_ms() + skipped_ms;
+}
+
+__typeof__(haproxy_check) real_check __asm__("__real_haproxy_check");
+__typeof__(haproxy_check) slow_check __asm__("__wrap_haproxy_check");
+int slow_check(struct haproxy *h, const char *config, const char *certificates, struct err *e)
+{
+    skipped_ms += extra_check_ms;
+    return real_check(h, config, certificates, e);
+}
+
 TEST(a_bad_certificate_among_many_stops_neither_a_reload_nor_a_start)
 {
     apply();
-    reloads_until_loss = 2; /* the master misses the one that follows the failed one */
+    reloads_until_loss = 2;     /* the master misses the one that follows the failed one */
+    extra_check_ms = 60 * 1000; /* longer than the agent waits for HAProxy */
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 40; i++) {
             const char *name = arena_printf(&rig.arena, "n%d.r%d.test", i, round);
