@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/clock.h"
 #include "test/lib/expect.h"
 #include "test/lib/half_closed.h"
 
@@ -141,14 +140,11 @@ static void drain(const struct balancer_ops *ops)
     netrig_gone(r, 13);
     netrig_apply(r);
     for (int i = 0; i < 3; i++) {
-        uint64_t began = clock_now_ms(), took;
-
         rc = netrig_talk(held[i], "and now\n", text);
         if (i == 1 && rc == 0) /* it was in the socket when the reset came */
             rc = netrig_talk(held[i], "once more\n", text);
-        took = clock_now_ms() - began;
         if (i == 1)
-            EXPECT(rc == -ECONNRESET || rc == -EPIPE, "t13: %d after %d ms", rc, (int)took);
+            EXPECT(rc == -ECONNRESET || rc == -EPIPE, "t13: %d", rc);
         else
             EXPECT(rc == 0, "t%d: %s", 12 + i, strerror(-rc));
         close(held[i]);

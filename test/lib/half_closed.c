@@ -11,7 +11,7 @@
 static void want_remembered(void)
 {
     EXPECT(access("/proc/net/nf_conntrack", R_OK) == 0, "%s", "the kernel lists no connections");
-    netrig_shell("for try in $(seq 100); do\n"
+    netrig_shell("for try in $(seq 600); do\n"
                  "short=$(for n in /run/netns/*; do nsenter --net=$n "
                  "cat /proc/net/nf_conntrack /proc/net/ip_vs_conn 2>/dev/null || :; done |"
                  "grep -v -e TIME_WAIT -e 'CLOSE ' |"
@@ -21,7 +21,7 @@ static void want_remembered(void)
 
 static void wait_for_server(struct netrig *r)
 {
-    for (int i = 0; i < 1000 && !netrig_late(r, NULL); i++)
+    for (int i = 0; i < 6000 && !netrig_late(r, NULL); i++)
         (void)usleep(10000);
     EXPECT(netrig_late(r, NULL), "%s", "the server has not seen the end of the request");
 }

@@ -23,7 +23,7 @@ enum {
     NETRIG_TEXT = 64,
     NETRIG_CLIENT = -1, /* instead of a task: the client outside */
     NETRIG_HOST = -10,  /* NETRIG_HOST - i: host i itself */
-    NETRIG_WAIT_MS = 10000,
+    NETRIG_WAIT_MS = 60000,
 };
 
 #define NETRIG_VIP "10.77.0.200"

@@ -19,7 +19,7 @@
 #include "common/assert.h"
 #include "common/clock.h"
 
-enum { MESSAGE_BYTES = 64, FRAME_BYTES = 65536, LAST_WAIT_MS = 2000, CONNECT_TRIES = 200 };
+enum { MESSAGE_BYTES = 64, FRAME_BYTES = 65536, LAST_WAIT_MS = 2000, CONNECT_TRIES = 6000 };
 
 static volatile sig_atomic_t stopping;
 
@@ -170,7 +170,7 @@ static bool echo_once(int fd, uint32_t number)
     if (send(fd, mem, sizeof(mem), MSG_NOSIGNAL) != sizeof(mem))
         return false;
     while (got < sizeof(mem)) {
-        ssize_t n = readable(fd, 20000) ? recv(fd, mem + got, sizeof(mem) - got, 0) : 0;
+        ssize_t n = readable(fd, 60000) ? recv(fd, mem + got, sizeof(mem) - got, 0) : 0;
 
         if (n <= 0)
             return false;

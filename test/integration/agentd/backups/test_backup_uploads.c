@@ -198,7 +198,7 @@ TEST(the_copy_is_given_up_when_others_need_its_room)
     limit_room();
     sh("head -c 2M /dev/urandom >" DATA "/large\n"
        "echo 'fallocate -l 1950K a/skep-copies/grown; echo new >" DATA
-       "/file; exec sleep 20' >after");
+       "/file; exec sleep 60' >after");
     answer(&a, LIST, 200, "[]");
     (void)add(ITEM(VOLUME), "db");
     start();

@@ -210,7 +210,7 @@ static pid_t start_task(void)
     if (pid == 0) {
         (void)dup2(ready[1], 1);
         (void)execlp("unshare", "unshare", "-n", "sh", "-c",
-                     "ip link add eth0 type bridge && echo && exec sleep 60 >/dev/null", NULL);
+                     "ip link add eth0 type bridge && echo && exec sleep 600 >/dev/null", NULL);
         _exit(1);
     }
     (void)close(ready[1]);

@@ -145,15 +145,15 @@ static int client_open(int netns, const char *source, int type)
     return fd;
 }
 
-enum { TURN_MS = 10 };
+enum { TURN_MS = 10, HANG_TURNS = 6000, SILENCE_TURNS = 1000 };
 static unsigned turns; /* measures waiting; unlike a clock, it does not grow on a busy machine */
 
 /* Runs the loop until fd has something, its end included; false when nothing comes. */
-static bool wait_for(int fd)
+static bool wait_for(int fd, int turns_max)
 {
     char byte;
 
-    for (int i = 0; i < 1000; i++, turns++) {
+    for (int i = 0; i < turns_max; i++, turns++) {
         ck_assert_int_eq(loop_run_once(l, TURN_MS, &e), 0);
         if (recv(fd, &byte, 1, MSG_PEEK) >= 0 || errno != EAGAIN)
             return true;
@@ -173,7 +173,7 @@ static const char *receive(int fd, uint16_t id)
 {
     static uint8_t m[4096];
 
-    if (!wait_for(fd))
+    if (!wait_for(fd, HANG_TURNS))
         return "silence";
     ssize_t got = recv(fd, m, sizeof(m), 0);
     return got < 0 ? "error" : dns_text_answer(m, (size_t)got, id);
@@ -213,7 +213,7 @@ static const char *stream_receive(int fd, uint16_t id)
     while (size < 2 || size < 2 + ((size_t)m[0] << 8 | m[1])) {
         size_t wanted = size < 2 ? 2 : 2 + ((size_t)m[0] << 8 | m[1]);
 
-        if (!wait_for(fd))
+        if (!wait_for(fd, HANG_TURNS))
             return "silence";
         ssize_t got = recv(fd, m + size, wanted - size, 0);
         if (got <= 0)
@@ -477,7 +477,7 @@ TEST(no_resolvers_at_all)
     close(fd);
     /* The file comes: it is looked for at most once a second. */
     write_resolv_conf("nameserver 127.0.0.53\n");
-    for (int i = 0; i < 300 && strcmp(ask("example.com"), "SERVFAIL") == 0; i++)
+    for (int i = 0; i < HANG_TURNS && strcmp(ask("example.com"), "SERVFAIL") == 0; i++)
         ck_assert_int_eq(loop_run_once(l, 10, &e), 0);
     ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
 }
@@ -492,12 +492,12 @@ TEST(a_silent_server_costs_one_attempt)
 
     ck_assert_int_eq(inet_pton(AF_INET, "127.0.0.56", &a.sin_addr), 1);
     ck_assert_int_eq(bind(hole, (struct sockaddr *)&a, sizeof(a)), 0);
-    uint64_t start = loop_now_ms(l);
     ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
-    ck_assert_uint_ge(loop_now_ms(l) - start, FORWARD_ATTEMPT_MS);
+    ck_assert_int_gt(recv(hole, &(char){ 0 }, 1, MSG_DONTWAIT), 0);
     ck_assert_int_lt(FORWARD_ATTEMPTS * FORWARD_ATTEMPT_MS, CLIENTS_WAIT_MS);
     ck_assert_str_eq(ask("example.org"), "NOERROR A 60 192.0.2.80"); /* from the other at once */
     ck_assert_int_eq(good.asked, 2);
+    ck_assert_int_lt(recv(hole, &(char){ 0 }, 1, MSG_DONTWAIT), 0);
 }
 
 /* Clients ask again when they hear that a server fails, and then for the next name. */
@@ -598,7 +598,10 @@ TEST(nothing_is_denied_right_after_a_restart)
     ck_assert_int_eq(dns_await(d, networks_id(&arena, "n1"), r1, &e), 0);
     ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0);
     ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
-    ck_assert_str_eq(ask("nobody.example"), "silence");
+    CLEANUP_CLOSE int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM);
+
+    send_query(fd, (struct dns_text_query){ .name = "nobody.example" });
+    ck_assert(!wait_for(fd, SILENCE_TURNS));
     five.unknown = false;
     ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
 }

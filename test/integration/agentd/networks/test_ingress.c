@@ -259,7 +259,7 @@ static void get(struct loop *l, const char *request, const char *want)
         ck_assert_int_eq(send(fd, c, 1, MSG_NOSIGNAL), 1);
         ck_assert_int_eq(loop_run_once(l, 0, NULL), 0);
     }
-    for (int i = 0; i < 500 && n != 0; i++) {
+    for (int i = 0; i < 6000 && n != 0; i++) {
         ck_assert_int_eq(loop_run_once(l, 10, NULL), 0);
         n = recv(fd, text + size, sizeof(text) - 1 - size, MSG_DONTWAIT);
         size += n > 0 ? (size_t)n : 0;

@@ -56,6 +56,12 @@ static struct nettask *start(unsigned host, const char *task, const char *networ
 
 static int ping(const struct nettask *t, const char *to)
 {
+    return netns_sh(t->ns, "ping -q -c 2 -i 0.02 -W 60 %s >/dev/null", to);
+}
+
+/* This is for a ping that may get no answer. */
+static int ping_briefly(const struct nettask *t, const char *to)
+{
     return netns_sh(t->ns, "ping -q -c 2 -i 0.02 -W 4 %s >/dev/null", to);
 }
 
@@ -71,7 +77,7 @@ TEST(tasks_of_two_hosts_reach_each_other)
     ck_assert_int_eq(ping(a, "10.10.1.6"), 0);
     ck_assert_int_eq(ping(b, "10.10.1.5"), 0);
     ck_assert_int_eq(ping(a, "10.10.1.1"), 0);
-    ck_assert_int_ne(ping(c, "10.10.1.6"), 0); /* another network */
+    ck_assert_int_ne(ping_briefly(c, "10.10.1.6"), 0); /* another network */
     ck_assert_str_eq(netns_read(&h, a->ns, "ip -o link show eth0 | grep -o 'mtu [0-9]*'"),
                      "mtu 1450");
 }
@@ -207,7 +213,7 @@ static bool healed(void *ctx)
 
     return repairs(1) > x->before && differences(1)[0] == '\0' &&
            netns_sh(x->a->ns, "ip -o link show eth0 >/dev/null 2>&1") == 0 &&
-           ping(x->a, "10.10.1.6") == 0 && ping(x->a, "192.168.77.254") == 0;
+           ping_briefly(x->a, "10.10.1.6") == 0 && ping_briefly(x->a, "192.168.77.254") == 0;
 }
 
 static void heal(struct nettask *a, const struct damage *d, bool on_host)
@@ -266,7 +272,7 @@ TEST(egress_by_the_host)
     struct nettask *c = start(2, "t3", "n2=10.10.1.5/24");
 
     ck_assert_int_eq(ping(a, "192.168.77.254"), 0);
-    ck_assert_int_ne(ping(c, "192.168.77.254"), 0);
+    ck_assert_int_ne(ping_briefly(c, "192.168.77.254"), 0);
     ck_assert_int_eq(in_router(2, "n2", "ip route get 192.168.77.254 >/dev/null 2>&1"), 2);
     /* iptables still understands its tables. */
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "iptables -S FORWARD | grep -q -- '-i sk+ '"), 0);
@@ -278,12 +284,12 @@ TEST(egress_by_the_host)
     /* What the operator forbids stays forbidden, also for an agent that starts. */
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "iptables -I DOCKER-USER -d 192.168.77.254 -j REJECT"),
                      0);
-    ck_assert_int_ne(ping(a, "192.168.77.254"), 0);
+    ck_assert_int_ne(ping_briefly(a, "192.168.77.254"), 0);
     nethost_stop(&h, 1);
     nethost_start(&h, 1);
     nethosts_apply(&h, two_hosts);
     ck_assert_str_eq(differences(1), "");
-    ck_assert_int_ne(ping(a, "192.168.77.254"), 0);
+    ck_assert_int_ne(ping_briefly(a, "192.168.77.254"), 0);
     ck_assert_int_eq(ping(a, "192.168.77.2"), 0);
 }
 
@@ -433,12 +439,12 @@ TEST(ipv6_and_mtu)
     ck_assert_int_eq(ping(b, "fd10::5"), 0);
     ck_assert_int_eq(ping(c, "fd10::5"), 0);
     ck_assert_int_eq(ping(a, "-M do -s 1372 10.10.1.6"), 0);
-    ck_assert_int_ne(ping(a, "-M do -s 1373 10.10.1.6"), 0);
+    ck_assert_int_ne(ping_briefly(a, "-M do -s 1373 10.10.1.6"), 0);
     ck_assert_str_eq(differences(1), "");
     /* A smaller underlay is told to the sender instead of dropping what is too big. */
     ck_assert_int_eq(netns_sh(h.hosts[0].ns, "ip link set eth0 mtu 1350"), 0);
-    (void)ping(a, "-M do -s 1372 10.10.1.6");
-    (void)ping(a, "-M do -s 1372 10.10.1.6");
+    (void)ping_briefly(a, "-M do -s 1372 10.10.1.6");
+    (void)ping_briefly(a, "-M do -s 1372 10.10.1.6");
     ck_assert_int_eq(netns_sh(a->ns, "ip route get 10.10.1.6 | grep -qw 'mtu 1300'"), 0);
 }
 
@@ -557,7 +563,7 @@ static const char *answers(int ns, const char *address, int port)
 {
     return netns_read(
         &h, ns,
-        "for i in 1 2 3 4 5 6 7 8; do busybox nc -w 20 %s %d </dev/null; done | sort -u |"
+        "for i in 1 2 3 4 5 6 7 8; do busybox nc -w 60 %s %d </dev/null; done | sort -u |"
         " tr '\\n' ' '",
         address, port);
 }

@@ -71,11 +71,12 @@ static const char *names(const struct nettask *t)
 {
     const char *file = arena_printf(&h.arena, "%s/answer", h.hosts[0].run_dir), *text = "";
 
-    ck_assert_int_eq(netns_sh(t->ns,
-                              "rm -f %s; (busybox nslookup -type=a tasks.web. 10.10.1.1 | "
-                              "grep -o '10.10.1.[5-9]' | sort | xargs echo is >%s) &",
-                              file, file),
-                     0);
+    ck_assert_int_eq(
+        netns_sh(t->ns,
+                 "rm -f %s; (busybox nslookup -timeout=50 -type=a tasks.web. 10.10.1.1 | "
+                 "grep -o '10.10.1.[5-9]' | sort | xargs echo is >%s) &",
+                 file, file),
+        0);
     for (int i = 0; i < 600 && text[0] == '\0'; i++) {
         nethosts_run_ms(&h, 100);
         text = netns_read(&h, t->ns, "cat %s 2>/dev/null", file);

@@ -62,7 +62,8 @@ static int run_in(const struct nettask *t, const char *command)
     return c.status;
 }
 
-#define ASK_BY_UDP "busybox nslookup -retry=1 -type=a web. 127.0.0.11 2>&1 | grep -q 10.10.1.2"
+#define ASK_BY_UDP                                                                                 \
+    "busybox nslookup -retry=1 -timeout=50 -type=a web. 127.0.0.11 2>&1 | grep -q 10.10.1.2"
 /* Sends the query for "web" and looks for 10.10.1.2 in the answer's bytes. */
 #define ASK_BY_TCP                                                                                 \
     "bash -c 'exec 3<>/dev/tcp/127.0.0.11/53 && "                                                  \

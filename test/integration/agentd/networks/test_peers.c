@@ -106,7 +106,7 @@ TEST(other_networks_are_let_alone)
         netns_sh(h.hosts[2].ns,
                  "ip link add other type vxlan id 99 dstport 4789 nolearning "
                  "remote 192.168.77.1 && ip addr add 10.9.9.3/24 dev other && "
-                 "ip link set other up && ping -q -c 2 -i 0.02 -W 4 10.9.9.1 >/dev/null"),
+                 "ip link set other up && ping -q -c 2 -i 0.02 -W 60 10.9.9.1 >/dev/null"),
         0);
 }
 

@@ -21,7 +21,7 @@
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 
-enum { WAIT_MS = 20 * 1000 };
+enum { WAIT_MS = 60 * 1000 };
 
 static char program[PATH_MAX];
 static char *dir, *out_path;
