@@ -21,7 +21,7 @@ check "a longer heartbeat period" ctl swarm update --dispatcher-heartbeat 10s
 check "a service" create web 4 || finish
 eventually 60 "its tasks run" tasks_run web 4 || finish
 same "each host has two" '2 m1 2 w1' "$(spread)" || finish
-check "a project on m1 whose restart condition is none" lab exec m1 sh -ec 'mkdir /tmp/once; cd /tmp/once
+check "a project on m1 whose restart condition is none" lab exec m1 sh -ec 'mkdir /run/once; cd /run/once
     echo "services: {app: {image: busybox, command: sleep 9999, network_mode: none}}" >compose.yaml
     ctl compose up -d --pull never --node m1' || finish
 
