@@ -4,6 +4,7 @@
 
 #include "common/mem.h"
 #include "common/model/legacy_text.h"
+#include "common/model/node.h"
 
 struct words {
     const char *name, *sentence;
@@ -111,6 +112,18 @@ Skep__Reason node_reason(const Skep__Node *node)
         return REASON(NONE);
     return node->status->reason != 0 ? known(node->status->reason)
                                      : legacy_node_reason(node->status->message);
+}
+
+bool node_lacks_engine(const Skep__Node *node)
+{
+    Skep__Reason reason = node_is_ready(node) ? REASON(NONE) : node_reason(node);
+
+    return reason == REASON(AWAITS_ENGINE) || reason == REASON(ENGINE_DOWN);
+}
+
+bool node_is_lost(const Skep__Node *node)
+{
+    return node_is_down(node) || node_lacks_engine(node);
 }
 
 bool reason_is_dependency(Skep__Reason reason)

@@ -26,6 +26,12 @@ Skep__Reason task_status_reason(const Skep__TaskStatus *status);
 Skep__Reason update_reason(const Skep__UpdateStatus *update);
 Skep__Reason node_reason(const Skep__Node *node);
 
+/* Tells whether the node is not ready for want of its engine, although its agent answers. */
+bool node_lacks_engine(const Skep__Node *node);
+/* Tells whether what the node's tasks last reported says nothing: it is down or lacks its engine.
+ */
+bool node_is_lost(const Skep__Node *node);
+
 /* Tells whether the reason is one of REASON(DEPENDENCY_*). */
 bool reason_is_dependency(Skep__Reason reason);
 /* Tells whether the wait for a dependency lasts until a user changes or promotes that service. */

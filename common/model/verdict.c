@@ -76,7 +76,7 @@ static struct cause cause_of_task(const Skep__Task *t)
 
 static bool is_lost(const struct judge *j, const Skep__Task *t)
 {
-    return t->node_id[0] != '\0' && node_is_down(j->in->find_node(j->in->data, t->node_id));
+    return t->node_id[0] != '\0' && node_is_lost(j->in->find_node(j->in->data, t->node_id));
 }
 
 static bool revision_is_outdated(const struct judge *j, const Skep__Task *t)
@@ -190,8 +190,11 @@ struct verdict_replica verdict_of_task(const struct verdict_input *in, const Ske
 
     r.cause = cause_of_task(r.state == REPLICA_RESTARTING && !task_has_ended(t) ? before : t);
     if (r.state == REPLICA_LOST) {
+        const Skep__Node *node = in->find_node(in->data, t->node_id);
+
         r.cause.reason = REASON(NODE_DOWN);
-        r.cause.text = reason_sentence(r.cause.reason);
+        r.cause.text =
+            reason_sentence(node_lacks_engine(node) ? node_reason(node) : r.cause.reason);
     }
     return r;
 }

@@ -30,7 +30,7 @@ const char *why_task_label(struct arena *a, const struct why_facts *f, const Ske
 bool why_task_serves(const struct why_facts *f, const Skep__Task *t)
 {
     return task_serves(t) && task_is_wanted(t) &&
-           !node_is_down(objects_node(&f->nodes, t->node_id));
+           !node_is_lost(objects_node(&f->nodes, t->node_id));
 }
 
 const char *why_end_of(const Skep__Task *t)

@@ -122,6 +122,7 @@ void dispatcher_health(const struct dispatcher *d, struct arena *a,
         Skep__NodeHealth node = s->health != NULL ? *s->health : nothing;
 
         node.node_id = arena_strdup(a, s->node_id);
+        node.tasks_checked = node.tasks_checked && s->unreported_ns == 0;
         node.n_silent_paths = MIN(node.n_silent_paths, paths_left);
         paths_left -= node.n_silent_paths;
         if (node.n_task_faults > faults_left) {

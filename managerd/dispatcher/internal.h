@@ -62,6 +62,8 @@ struct session {
     } reunion;
     uint64_t engine_ms;  /* since when awaits_engine holds */
     bool engine_overdue; /* the leader no longer waits for that engine */
+    /* Tasks that ran before this time ended with the host; 0: all their ends are stored. */
+    int64_t unreported_ns;
 
     uint64_t token;                  /* of the last answer */
     bool knows_as_before;            /* the agent accepts a service's data once per answer */

@@ -196,6 +196,24 @@ static void judge_engine(struct dispatcher *d, const struct core_env *env, struc
         node_mark(d, s->node_id, SKEP__NODE_STATE__NODE_DOWN)->no_engine = true;
 }
 
+/* Notes when the store no longer shows tasks as running that ended with their host. The wait is
+ * limited, because an agent whose run directory was emptied tells of a boot that did not happen. */
+static void await_ends(const struct core_env *env, struct session *s)
+{
+    int64_t wait_ns = (int64_t)(DISPATCHER_TTL_BEATS * s->period_ms) * 1000000;
+    struct store_iter it;
+
+    if (s->awaits_engine)
+        s->unreported_ns = env->wall_ns;
+    for (const Skep__Task *t = store_node_tasks(env->store, s->node_id, &it);
+         t != NULL && env->wall_ns - s->unreported_ns < wait_ns; t = store_iter_next(&it)) {
+        if (t->status->state == SKEP__TASK_STATE__TASK_RUNNING &&
+            t->status->applied_at < s->unreported_ns)
+            return;
+    }
+    s->unreported_ns = 0;
+}
+
 /* Asks overdue agents for a heartbeat, and counts the silent nodes before any is judged. */
 static void find_silent(struct dispatcher *d, const struct core_env *env)
 {
@@ -254,6 +272,8 @@ void node_scan(struct dispatcher *d, const struct core_env *env)
             judge_late(d, env, s);
         if (!s->closed && !s->missed && s->awaits_engine)
             judge_engine(d, env, s);
+        if (!s->closed && s->unreported_ns != 0)
+            await_ends(env, s);
         describe_again(d, s, env->now_ms);
     }
     if (reunion_ends(d))

@@ -13,6 +13,7 @@
 #include "managerd/store/spec.h"
 
 #define ORPHAN_AFTER_NS ((int64_t)24 * 3600 * 1000000000)
+#define AWAITS_ENGINE_TEXT "the Docker engine has not answered yet"
 
 void node_change_add(struct dispatcher *d, struct node_change *c)
 {
@@ -101,6 +102,19 @@ static void set_reason(Skep__NodeStatus *status, Skep__Reason reason, const char
     status->message = (char *)message;
 }
 
+/* Makes a READY node DISCONNECTED while its host, which has booted, has no engine yet. Its tasks
+ * have ended, and only the stored state tells a later leader so. */
+static void withdraw_ready(const struct session *s, const Skep__Node *old, int64_t wall_ns,
+                           Skep__NodeStatus *status)
+{
+    if (s == NULL || !s->booted || !s->awaits_engine || !node_is_ready(old) ||
+        status->state != SKEP__NODE_STATE__NODE_READY)
+        return;
+    status->state = SKEP__NODE_STATE__NODE_DISCONNECTED;
+    status->since = wall_ns;
+    set_reason(status, REASON(AWAITS_ENGINE), AWAITS_ENGINE_TEXT);
+}
+
 /* Keeps a node from becoming READY before its engine has answered, or during a reunion. One that is
  * READY stays so while its agent restarts. */
 static void delay_ready(const struct session *s, const Skep__NodeStatus *old,
@@ -112,7 +126,7 @@ static void delay_ready(const struct session *s, const Skep__NodeStatus *old,
     status->state = old->state;
     status->since = old->since;
     if (s->awaits_engine)
-        set_reason(status, REASON(AWAITS_ENGINE), "the Docker engine has not answered yet");
+        set_reason(status, REASON(AWAITS_ENGINE), AWAITS_ENGINE_TEXT);
     else
         set_reason(status, REASON(AWAITS_NODES), "waiting for the nodes that fell silent with it");
 }
@@ -181,7 +195,8 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         node.description = describe_node(d, env, old, c, &a);
     /* Whose engine is gone runs no task, however well its agent is. */
     bool ready = c->state == SKEP__NODE_STATE__NODE_READY;
-    bool engine_down = c->no_engine || (node.description != NULL && node.description->engine_down);
+    bool engine_absent = node.description != NULL && node.description->engine_down;
+    bool engine_down = c->no_engine || engine_absent;
     Skep__NodeState state =
         engine_down && !engine_may_be_booting(d, old) ? SKEP__NODE_STATE__NODE_DOWN : c->state;
     bool shutdown = node.description != NULL && node.description->shutting_down;
@@ -201,8 +216,10 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
         set_reason(&status, REASON(AWAITS_NODES), "fell silent together with many other nodes");
     else if (!ready && !c->no_engine)
         set_reason(&status, REASON(NODE_DOWN), "heartbeat failure");
-    else if (engine_down)
+    else if (engine_absent)
         set_reason(&status, REASON(ENGINE_DOWN), "no Docker engine runs on this node");
+    else if (engine_down)
+        set_reason(&status, REASON(AWAITS_ENGINE), AWAITS_ENGINE_TEXT);
     else if (c->problem != NULL)
         set_reason(&status, REASON(OTHER), c->problem);
     else
@@ -210,6 +227,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
     if (c->address[0] != '\0')
         status.address = (char *)c->address;
     delay_ready(session_find(d, node.id), old->status, &status);
+    withdraw_ready(session_find(d, node.id), old, env->wall_ns, &status);
     if (level_of_cluster(env->store) < LEVEL_5) /* it is omitted, and would count as a change */
         status.reason = REASON(NONE);
     /* Tasks with data go on waiting for a rebooted host until it can run them. */

@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
+#include "common/model/node.h"
 #include "managerd/dispatcher/clones.h"
 #include "managerd/dispatcher/internal.h"
 #include "managerd/store/machines.h"
@@ -249,8 +250,11 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     if (rc < 0)
         return rc;
 
-    /* An agent tells of the boot only in its first session. */
+    /* An agent tells of the boot only in its first session. It counts until the node is READY. */
+    s->booted &= s->awaits_engine || !node_is_ready(node);
     s->booted = req->booted || (s->booted && strcmp(s->boot_id, req->boot_id) == 0);
+    if (req->booted)
+        s->unreported_ns = c->env->wall_ns;
     s->awaits_engine &= !req->booted; /* each boot gets the whole wait */
     reunion_join(d, s, c->env->now_ms);
     session_return_calls(d, s);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/model/reason.h"
 #include "managerd/problems/scan.h"
 
 /* Nodes renew their certificates before 80 % of the lifetime has passed. */
@@ -62,7 +63,9 @@ void find_in_node(struct scan *s, const void *object)
     if (node_is_down(node))
         p = scan_report(s, PROBLEM_NODE_DOWN, "is down", "%s", status->message);
     else if (!node_is_ready(node))
-        p = scan_report(s, PROBLEM_NODE_DISCONNECTED, "is not connected", "%s", status->message);
+        p = scan_report(s, PROBLEM_NODE_DISCONNECTED,
+                        node_lacks_engine(node) ? "is not ready" : "is not connected", "%s",
+                        status->message);
     else if (node->description != NULL)
         find_in_description(s, node->description);
     if (p != NULL)

@@ -48,6 +48,7 @@ void problems_on_event(struct problems *p, const struct store_event *ev)
         const Skep__Node *after = (const Skep__Node *)ev->after;
 
         if (node_is_down(before) != node_is_down(after) ||
+            node_is_lost(before) != node_is_lost(after) ||
             node_is_drained(before) != node_is_drained(after))
             services_unsettle(p);
     }

@@ -139,6 +139,17 @@ TEST(health_readiness_and_a_lost_node)
     expect("failed", "web.1 on w1: the node has no contact");
 }
 
+TEST(a_node_without_an_engine_runs_no_task)
+{
+    (void)add_task(1, S(RUNNING), "");
+    w1->status->state = SKEP__NODE_STATE__NODE_DISCONNECTED;
+    w1->status->reason = REASON(AWAITS_ENGINE);
+    expect("failed", "web.1 on w1: the node's Docker engine has not answered yet");
+    w1->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    w1->status->reason = REASON(ENGINE_DOWN);
+    expect("failed", "web.1 on w1: no Docker engine runs on the node");
+}
+
 TEST(a_restart_shows_the_failure_before_it)
 {
     Skep__Task *old = add_task(1, S(FAILED), "task: non-zero exit (3)");

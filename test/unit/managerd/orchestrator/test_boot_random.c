@@ -13,6 +13,7 @@
 
 #include "common/message.h"
 #include "common/model/node.h"
+#include "common/model/reason.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
@@ -282,6 +283,7 @@ static void describe(struct host *h, uint64_t ms)
     Skep__EngineDescription engine = SKEP__ENGINE_DESCRIPTION__INIT;
     Skep__SessionRequest open = SKEP__SESSION_REQUEST__INIT;
     Skep__HeartbeatRequest beat = SKEP__HEARTBEAT_REQUEST__INIT;
+    Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
     Skep__SessionResponse answer;
     uint32_t beat_ms = 0;
     bool described = ms >= h->engine_ms + DESCRIBE_MS;
@@ -292,6 +294,8 @@ static void describe(struct host *h, uint64_t ms)
     d.engine_down = !h->hangs && ms < h->engine_ms && ms >= h->arrives_ms + GONE_MS;
     open.description = beat.description = &d;
     open.booted = h->booted;
+    health.tasks_checked = true;
+    beat.health = &health;
     beat.session_id = agent->session;
     if (h->connected) {
         ck_assert_int_eq(dispatcher_beat(r.d, &c, &beat, &beat_ms, NULL), 0);
@@ -427,5 +431,79 @@ TEST(an_engine_that_hangs_while_only_the_agent_restarts_keeps_its_tasks)
     require(node_is_ready(store_node(r.core.f.s, hosts[0].id)), "it is not Ready", &hosts[0]);
     report_ends(&hosts[0]);
     require(hosts[0].reported, "its reports are refused for ever", &hosts[0]);
+    end();
+}
+
+/* Boots all hosts before the leader misses them. Only the first one's engine is late: it hangs. */
+static const struct host *boot_quickly(uint64_t engine_ms)
+{
+    seed = 1;
+    cut_power();
+    for (struct host *h = hosts; h < hosts + host_count; h++) {
+        h->hangs = true;
+        h->arrives_ms = 0;
+        h->engine_ms = h == hosts ? engine_ms : 0;
+    }
+    run_hosts(0, PERIOD_MS);
+    return hosts;
+}
+
+TEST(a_booted_host_is_not_ready_without_its_engine_under_any_leader)
+{
+    const struct host *h = boot_quickly(2 * END_MS);
+
+    require(node_is_disconnected(store_node(r.core.f.s, h->id)), "it is not Disconnected", h);
+    change_leader();
+    run_hosts(PERIOD_MS, END_MS);
+    require(node_is_down(store_node(r.core.f.s, h->id)), "it is not Down", h);
+    end();
+}
+
+TEST(an_engine_that_hangs_is_never_said_to_be_absent)
+{
+    const struct host *h = boot_quickly(2 * END_MS);
+
+    for (uint64_t ms = PERIOD_MS; !node_is_down(store_node(r.core.f.s, h->id)); ms += STEP_MS) {
+        require(ms < END_MS, "it is not Down", h);
+        run_hosts(ms, ms + STEP_MS);
+    }
+    ck_assert_int_eq(node_reason(store_node(r.core.f.s, h->id)), REASON(AWAITS_ENGINE));
+    end();
+}
+
+TEST(a_boot_counts_no_more_once_the_node_is_ready)
+{
+    const struct host *h = boot_quickly(END_MS);
+
+    run_hosts(PERIOD_MS, END_MS + DESCRIBE_MS + STEP_MS);
+    require(node_is_ready(store_node(r.core.f.s, h->id)), "it is not Ready", h);
+    hosts[0].connected = false; /* only its agent restarts */
+    hosts[0].engine_ms = 3 * END_MS;
+    run_hosts(END_MS + DESCRIBE_MS + STEP_MS, 2 * END_MS);
+    require(node_is_ready(store_node(r.core.f.s, h->id)), "it has not stayed Ready", h);
+    end();
+}
+
+static bool counts_as_checked(const struct host *h)
+{
+    Skep__ClusterHealthResponse all = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+
+    dispatcher_health(r.d, &r.core.f.arena, &all);
+    ck_assert_str_eq(all.nodes[0]->node_id, h->id);
+    return all.nodes[0]->tasks_checked;
+}
+
+/* In the second case no report comes, as if only the agent's run directory had been emptied. */
+TEST_LOOP(a_booted_host_has_not_checked_its_tasks_before_it_reports_their_ends, 0, 2)
+{
+    const struct host *h = boot_quickly(WAIT_MS / 2);
+
+    hosts[0].reported = true;
+    run_hosts(PERIOD_MS, WAIT_MS / 2 + PERIOD_MS);
+    require(node_is_ready(store_node(r.core.f.s, h->id)), "it is not Ready", h);
+    require(!counts_as_checked(h), "its dead tasks count as checked", h);
+    hosts[0].reported = _i == 1;
+    run_hosts(WAIT_MS / 2 + PERIOD_MS, _i == 0 ? WAIT_MS / 2 + 2 * PERIOD_MS : WAIT_MS);
+    require(counts_as_checked(h), "its tasks stay unchecked", h);
     end();
 }

@@ -429,6 +429,18 @@ TEST_LOOP(a_service_that_is_well_is_judged_only_after_a_change, 0, 3)
     }
 }
 
+TEST(a_node_that_awaits_its_engine_is_connected_but_runs_no_replica)
+{
+    build(&rows[0]);
+    expect(0, "", "");
+    change(SKEP__KIND__KIND_NODE, "n1",
+           arena_printf(&f.arena, "status.state=NODE_DISCONNECTED status.reason=%d",
+                        (int)REASON(AWAITS_ENGINE)));
+    expect(1, "replicas-missing:web! node-disconnected:m1", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "engine has not answered"));
+    ck_assert_str_eq(p.list->open[1]->summary, "is not ready");
+}
+
 TEST(the_limit_keeps_the_worst_and_ends_nothing)
 {
     build(&rows[0]);
