@@ -41,7 +41,8 @@ struct fake_manager {
     struct fake_manager_stats stats;
     Skep__LogSubscription *subscription;
     enum tls_role renew_role; /* NONE: nothing to renew */
-    bool beats_rarely, refuses_beats, refuses_reports;
+    struct rpc_call *session_call;
+    bool holds_session, beats_rarely, refuses_beats, refuses_reports;
     bool logs_changed, logs_done, logs_stop;
     uint32_t logs_pause_ms;
     unsigned logs_calls;
@@ -126,10 +127,24 @@ static bool anything_new(const struct fake_manager *m)
     return m->secrets_sent != m->secret_count || m->configs_sent != m->config_count;
 }
 
+void fake_manager_hold_session(struct fake_manager *m)
+{
+    m->holds_session = true;
+}
+
+void fake_manager_answer_session(struct fake_manager *m)
+{
+    Skep__SessionResponse r = SKEP__SESSION_RESPONSE__INIT;
+
+    m->holds_session = false;
+    r.session_id = m->session;
+    r.heartbeat_ms = m->beats_rarely ? RARE_HEARTBEAT_MS : HEARTBEAT_MS;
+    rpc_reply(TAKE_PTR(m->session_call), &r.base);
+}
+
 static void on_session(struct fake_manager *m, struct rpc_call *call, const void *body)
 {
     const Skep__SessionRequest *q = body;
-    Skep__SessionResponse r = SKEP__SESSION_RESPONSE__INIT;
 
     m->stats.sessions++;
     m->stats.boots += q->booted;
@@ -139,9 +154,9 @@ static void on_session(struct fake_manager *m, struct rpc_call *call, const void
                          ? NULL
                          : (Skep__NodeDescription *)message_clone(&q->description->base);
     (void)snprintf(m->session, sizeof(m->session), "s%u", m->stats.sessions);
-    r.session_id = m->session;
-    r.heartbeat_ms = m->beats_rarely ? RARE_HEARTBEAT_MS : HEARTBEAT_MS;
-    rpc_reply(call, &r.base);
+    m->session_call = call;
+    if (!m->holds_session)
+        fake_manager_answer_session(m);
 }
 
 static void on_beat(struct fake_manager *m, struct rpc_call *call, const void *body)

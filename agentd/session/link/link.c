@@ -139,6 +139,8 @@ static void call_done(void *ctx, int rc, const Skep__Response *response, const s
         link_step(l, &ev);
         if (rc == 0 && call.kind == SESSION_CALL_BEAT && call.described_seq != 0)
             link_report(l); /* reports may have waited for this description */
+        if (rc == 0 && call.kind == SESSION_CALL_OPEN && !link_is_described(l))
+            link_describe(l); /* it changed while the session was opened, and reports wait for it */
     }
     message_free(m);
 }

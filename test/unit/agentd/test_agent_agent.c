@@ -342,6 +342,28 @@ TEST(a_report_does_not_overtake_the_description)
     UNTIL(state(1) == FAILED);
 }
 
+TEST(a_description_that_changes_while_a_session_opens_follows_at_once)
+{
+    const struct fake_rule hang = { .match = "GET /_ping", .how = FAKE_HANG, .times = 1000 };
+
+    assign_task(1);
+    UNTIL(state(1) == RUNNING);
+    unsigned sessions = fake_manager_stats(manager).sessions;
+
+    fake_manager_down(manager);
+    fake_manager_beat_rarely(manager);
+    fake_manager_hold_session(manager);
+    fake_manager_up(manager);
+    UNTIL(fake_manager_stats(manager).sessions > sessions);
+    unsigned pings = fake_engine_count(fake, hang.match);
+
+    fake_engine_rule(fake, &hang);
+    UNTIL(fake_engine_count(fake, hang.match) >= pings + 2);
+    ck_assert_str_eq(fake_manager_description(manager)->degraded, "");
+    fake_manager_answer_session(manager);
+    UNTIL(fake_manager_description(manager)->degraded[0] != '\0');
+}
+
 TEST(says_at_once_that_it_has_checked_its_tasks)
 {
     agent_crash();
