@@ -2,6 +2,7 @@
 # Docker's own clients work with the whole cluster through `ctl api`, as with a real Docker Swarm beside it.
 # lab: own
 # seconds: 80
+# gate: Docker's API
 . "$(dirname "$0")/lib/test.sh"
 trap 'lab down 2>/dev/null' EXIT
 socket=/run/skep/docker.sock real=/var/run/docker.sock

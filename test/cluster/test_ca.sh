@@ -2,6 +2,7 @@
 # The root CA is replaced while the cluster works: nobody notices but who joins, because tokens change.
 # lab: own
 # seconds: 500
+# gate: the certificate authority
 . "$(dirname "$0")/lib/test.sh"
 files=$(mktemp -d)
 trap 'lab down; rm -rf "$files"' EXIT

@@ -3,6 +3,7 @@
 # out, failures are reported, and stop and start keep the scale.
 # lab: -m 1 -w 1
 # seconds: 180
+# gate: Compose projects
 # shellcheck disable=SC2016 # the containers' shells expand these variables
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/project.sh"

@@ -2,6 +2,7 @@
 # ctl on a machine without an engine, through a real sshd and with contexts.
 # lab: own
 # seconds: 240
+# gate: remote use
 # shellcheck disable=SC2317 # the statements call the functions
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/ssh.sh"

@@ -3,6 +3,7 @@
 # and Docker's client.
 # lab: -m 1 -w 2
 # seconds: 45
+# gate: scheduled jobs
 . "$(dirname "$0")/lib/test.sh"
 
 dir=/run/cron

@@ -3,6 +3,7 @@
 # mount the engine's socket.
 # lab: -m 3 -w 2
 # seconds: 60
+# gate: commands in tasks
 . "$(dirname "$0")/lib/test.sh"
 
 # Through a manager that leads, and one that does not: each carries what it is asked for.

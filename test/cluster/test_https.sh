@@ -3,6 +3,7 @@
 # test/cluster/slow/https.sh has updates, renewals and failovers under load.
 # lab: own
 # seconds: 90
+# gate: HTTPS
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"

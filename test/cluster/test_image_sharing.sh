@@ -2,6 +2,7 @@
 # Images reach the nodes without a registry, and a registry's layers are downloaded once.
 # lab: own
 # seconds: 240
+# gate: images
 # failover: yes
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/sharing.sh"

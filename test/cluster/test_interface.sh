@@ -4,6 +4,7 @@
 # result, with the reason.
 # lab: -m 1 -w 1
 # seconds: 90
+# gate: the released interface
 . "$(dirname "$0")/lib/test.sh"
 export SKEP_BUILD=${SKEP_BUILD:-$(cd "$here/../.." && pwd)/build/release}
 . "$here/lib/interface.sh"

@@ -2,6 +2,7 @@
 # Overlay networks: names, virtual addresses, published ports, node-local networks, and nothing left behind.
 # lab: -m 1 -w 2
 # seconds: 240
+# gate: networks
 . "$(dirname "$0")/lib/test.sh"
 
 # residue: what networks leave in a host's kernel and run directory.

@@ -2,6 +2,7 @@
 # Nodes: drain, pause, labels, promote, demote, leave, removal.
 # lab: own
 # seconds: 400
+# gate: nodes and managers
 . "$(dirname "$0")/lib/test.sh"
 stolen=$(mktemp -d)
 trap 'lab down; rm -rf "$stolen"' EXIT

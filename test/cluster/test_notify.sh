@@ -2,6 +2,7 @@
 # Receivers get a lost host once and its return once, across a change of leaders and their own outage.
 # lab: own
 # seconds: 90
+# gate: notifications
 . "$(dirname "$0")/lib/test.sh"
 
 inbox=/run/inbox

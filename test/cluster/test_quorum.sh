@@ -2,6 +2,7 @@
 # Two of three managers dead: the third says so at once, who was seen when, and what to do.
 # lab: -m 3 -w 1
 # seconds: 300
+# gate: quorum
 # failover: yes
 . "$(dirname "$0")/lib/test.sh"
 

@@ -2,6 +2,7 @@
 # A deployer's credential deploys its own project through ctl, Docker's client and the page, and does nothing else.
 # lab: -m 3 -w 1
 # seconds: 120
+# gate: users and roles
 . "$(dirname "$0")/lib/test.sh"
 dir=$(mktemp -d -p /tmp)
 trap 'rm -rf "$dir"' EXIT

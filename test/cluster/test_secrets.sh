@@ -3,6 +3,7 @@
 # need them, never on a disk in clear, an agent that is killed, a new secret in the place of the old.
 # lab: -m 1 -w 1
 # seconds: 90
+# gate: secrets and configs
 . "$(dirname "$0")/lib/test.sh"
 secret=correct-horse-battery
 

@@ -2,6 +2,7 @@
 # A stack from its Compose file: made, found by name, changed only where the file changed, and removed.
 # lab: -m 1 -w 1
 # seconds: 90
+# gate: stacks
 . "$(dirname "$0")/lib/test.sh"
 
 put() { lab exec m1 sh -c "mkdir -p /run/shop && cat >/run/shop/$1"; }

@@ -2,6 +2,7 @@
 # `status`, `service why`, `service ls` and the metrics agree on faults of real services, and on a manager's full disk.
 # lab: own
 # seconds: 60
+# gate: status and diagnosis
 . "$(dirname "$0")/lib/test.sh"
 
 make_service() { ctl service create -d --no-resolve-image --stop-grace-period 0s --name "$@" >/dev/null; }

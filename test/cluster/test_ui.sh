@@ -3,6 +3,7 @@
 # The browser's steps are in test/ui/scenario.py; UI_STEPS names those to run. test/cluster/slow/ui.sh runs the long ones.
 # lab: own
 # seconds: 600
+# gate: the web page
 . "$(dirname "$0")/lib/test.sh"
 
 raise_session_priority

@@ -3,6 +3,7 @@
 # ended, in JSON and in their exit status.
 # lab: -m 1 -w 1
 # seconds: 90
+# gate: rolling updates
 . "$(dirname "$0")/lib/test.sh"
 
 work=$(mktemp -d)

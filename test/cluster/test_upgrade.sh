@@ -4,6 +4,7 @@
 # FROM_RELEASE names the commit of another release.
 # lab: own
 # seconds: 400
+# gate: upgrades
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/releases.sh"
 needs_release "${FROM_RELEASE:-$LATEST_RELEASE}"

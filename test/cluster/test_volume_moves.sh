@@ -2,6 +2,7 @@
 # A volume moves by command and with a drain while its task writes, and fails over to its standby copy.
 # lab: -m 1 -w 2
 # seconds: 300
+# gate: volumes
 . "$(dirname "$0")/lib/test.sh"
 
 # The task appends 1, 2, 3 … to a file, and notes where each of its orderly stops has left off.
