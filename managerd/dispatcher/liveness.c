@@ -207,8 +207,9 @@ static void await_ends(const struct core_env *env, struct session *s)
         s->unreported_ns = env->wall_ns;
     for (const Skep__Task *t = store_node_tasks(env->store, s->node_id, &it);
          t != NULL && env->wall_ns - s->unreported_ns < wait_ns; t = store_iter_next(&it)) {
+        /* A time in the future is from before the boot too: the clock may have fallen behind. */
         if (t->status->state == SKEP__TASK_STATE__TASK_RUNNING &&
-            t->status->applied_at < s->unreported_ns)
+            (t->status->applied_at < s->unreported_ns || t->status->applied_at > env->wall_ns))
             return;
     }
     s->unreported_ns = 0;

@@ -507,3 +507,21 @@ TEST_LOOP(a_booted_host_has_not_checked_its_tasks_before_it_reports_their_ends, 
     require(counts_as_checked(h), "its tasks stay unchecked", h);
     end();
 }
+
+TEST(dead_tasks_do_not_count_as_checked_when_the_clock_has_fallen_behind)
+{
+    seed = 1;
+    cut_power();
+    r.core.f.wall_ns -= (int64_t)3600 * 1000000000;
+    for (struct host *h = hosts; h < hosts + host_count; h++) {
+        h->hangs = true;
+        h->arrives_ms = 0;
+        h->engine_ms = h == hosts ? WAIT_MS / 2 : 0;
+    }
+    run_hosts(0, PERIOD_MS);
+    hosts[0].reported = true; /* so it never does */
+    run_hosts(PERIOD_MS, WAIT_MS / 2 + PERIOD_MS);
+    require(node_is_ready(store_node(r.core.f.s, hosts->id)), "it is not Ready", hosts);
+    require(!counts_as_checked(hosts), "its dead tasks count as checked", hosts);
+    end();
+}
