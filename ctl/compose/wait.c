@@ -236,7 +236,7 @@ static const char *reason_of(struct waiter *w, const struct watched *x)
 
     if (x->now->endpoint != NULL && x->now->endpoint->error[0] != '\0')
         text = x->now->endpoint->error;
-    else if (t != NULL && task_is_on_node(t) && node_is_down(node))
+    else if (t != NULL && task_is_on_node(t) && node_is_lost(node))
         text = reason_sentence(node_lacks_engine(node) ? node_reason(node) : REASON(NODE_DOWN));
     else if (t != NULL && task_error(t)[0] != '\0')
         text = t->status->error;
