@@ -14,6 +14,6 @@ fi
 # Each is a part of its own, so that a run of hours shows its progress.
 slow=$(test/cluster/run.sh -l "${@:-slow}") || exit
 for test in $(cut -d ' ' -f 1 <<<"$slow"); do
-    part_in "env SKIPS_FAIL=1" "$(basename "$test" .sh)" test/cluster/run.sh "$test"
+    part "$(basename "$test" .sh)" env SKIPS_FAIL=1 test/cluster/run.sh "$test"
 done
 summary

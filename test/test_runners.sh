@@ -151,7 +151,7 @@ same "with -r every run counts" "1 failed: test_flaky.1; $alone"$'\n'"2 passed, 
 run sh -c 'echo $$ >runner && exec test/cluster/run.sh -j 1 -b 2 test_busy.sh'
 same "with -b busy processes run beside the test" 2 "$(wc -l <busy)"
 says_not "they end with the runner" "skep-busy $(<runner)\$" ps -eww -o args
-says "the runner reports the machine's load" '^[0-9]+ s with 1 at a time; the processors were busy for [0-9]+ %' echo "$out"
+says "the runner reports the machine's load" '^[0-9]+ s with up to 1 at a time; the processors were busy for [0-9]+ %' echo "$out"
 run env SKIPS_FAIL=1 test/cluster/run.sh -j 1 test_skips.sh test_nested.sh
 same "where skips fail, they also do in a test that another one runs" "1 0 passed, 2 failed" "$status $(last_lines 1)"
 refuses "a misspelt suite does not pass" "no such test or suite: gait" test/cluster/run.sh gait
@@ -159,9 +159,19 @@ refuses "-r wants a number" "take a number" test/cluster/run.sh -r many test_goo
 
 # Each of these notes its start and its end, and gives the others a second in which to start.
 for name in one two; do cluster_test $name 'echo start >>order; check "it waits" sleep 1; echo end >>order'; done
-cluster_test alone $'# alone: yes\necho START >>order; check "it waits" sleep 1; echo END >>order'
-run test/cluster/run.sh -j 3 test_one.sh test_alone.sh test_two.sh
-says "nothing runs beside a test that wants to be alone" '^(start end ?|start start end end ?)*START END' xargs -a order
+cluster_test solo $'# alone: yes\necho START >>order; check "it waits" sleep 1; echo END >>order'
+run test/cluster/run.sh -j 3 test_one.sh test_solo.sh test_two.sh
+same "nothing runs beside a test that wants to be alone" "start end START END start end" "$(xargs -a order)"
+
+cluster_test endless 'echo $$ >began; sleep 600; touch ended'
+test/cluster/run.sh test_endless.sh >interrupted 2>&1 &
+eventually 10 "a test has begun" test -s began
+kill $!
+wait $!
+same "an interrupt ends the runner" "130 interrupted; removing the labs" "$? $(<interrupted)"
+check "and its test" test ! -e ended -a ! -e "/proc/$(<began)"
+grep -v '^# lab:' test_good.sh >test_headless.sh
+refuses "a test must say which lab it wants" "needs a line '# lab:" test/cluster/run.sh test_headless.sh
 
 listed() { test/cluster/run.sh -l "$@" | cut -d ' ' -f 1 | sort; }
 same "each cluster test is in exactly one suite" "$(cd test/cluster && printf '%s\n' test_*.sh slow/*.sh | sort)" \
@@ -188,6 +198,7 @@ run env PATH="$tree/bin:$PATH" test/proofs.sh test_good.sh
 same "make proofs can run chosen tests" "0 2 passed, 0 failed" "$status $(last_lines 1)"
 run env PATH="$tree/bin:$PATH" test/proofs.sh test_good.sh test_skips.sh
 same "it fails if one of them skips itself" "1 2 passed, 1 failed" "$status $(last_lines 1)"
+says "and so does the command that it advises" "alone with: env SKIPS_FAIL=1 test/cluster/run.sh test_skips.sh$" echo "$out"
 rm bin/make
 
 # ---- parts and their summary ------------------------------------------------------------------------

@@ -263,6 +263,8 @@ for my $file (@ARGV) {
     finding($file, 1, "a test without an assertion")
         if $file =~ m{^test/(unit|integration)/.*\btest_\w+\.c$} && $text !~ /\bck_(assert|abort)/;
     check_test_place($file);
+    finding($file, 1, "the Makefile finds only tests in files named test_*.c")
+        if $file =~ m{^test/(unit|integration)/(.*/)?(?!test_)\w+\.c$} && $text =~ /^TEST(_LOOP)?\(/m;
     $bad == $before ? $clean++ : $dirty++;
 }
 print "$clean passed, $dirty failed\n";

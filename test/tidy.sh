@@ -25,6 +25,7 @@ tracked() {
 }
 
 if [ $# -gt 0 ]; then
+    for f; do [ -e "$f" ] || { echo "no such file: $f" && exit 1; }; done
     files=$(printf '%s\n' "$@")
 else
     files=$(tracked)

@@ -2,7 +2,7 @@
 # Runs cluster tests, each once, with a time limit, and in a new lab. What a failed test said, with the time, and the logs
 # of its hosts stay in build/cluster. build/times/cluster.tsv gets the latest processor time and duration of each test, with
 # its lab's daemons and containers. Closes with the machine's load, the tests that were skipped or failed, and the totals.
-#   test/cluster/run.sh [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
+#   test/cluster/run.sh [-h] [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
 #     -j  tests at a time (default: three for two cores; CONTRIBUTING.md has the measurement)
 #     -k  stops at the first test that fails and keeps its lab, unless the test has removed that itself
 #     -l  only lists the tests, with their subjects
@@ -20,14 +20,15 @@ jobs=$(($(nproc) * 3 / 2)) keep='' list='' rounds=1 busy=0
 memory_gb=$(awk '/^MemTotal:/ { print int($2 / 1048576) + 1 }' /proc/meminfo)
 [ "$jobs" -le 6 ] || jobs=6
 [ "$jobs" -le "$memory_gb" ] || jobs=$memory_gb
-while getopts j:klr:b: option; do
+while getopts hj:klr:b: option; do
     case $option in
     j) jobs=$OPTARG ;;
     k) keep=1 && jobs=1 ;;
     l) list=1 ;;
     r) rounds=$OPTARG ;;
     b) busy=$OPTARG ;;
-    *) exit 2 ;;
+    h) sed -n '2,/^set/s/^# \?//p' "$0" && exit ;;
+    *) echo "$0 -h lists the options" >&2 && exit 2 ;;
     esac
 done
 shift $((OPTIND - 1))
@@ -38,7 +39,7 @@ fi
 
 header() { sed -n "s/^# $1: *//p" "$2" | head -n 1; }
 
-is_slow() { [[ $1 == slow/* || $1 == */slow/* ]]; }
+is_slow() { [ "$(dirname "$1")" -ef "$here/slow" ]; }
 
 # suite_of FILE: prints the suite of a test_*.sh.
 suite_of() { sed -nE 's/^# (check|gate): .*/\1/p; $s/.*/rest/p' "$1" | head -n 1; }
@@ -75,7 +76,7 @@ record() {
     local processor=$((ms / 1000)).$((ms % 1000 / 100))
     echo "  $((SECONDS - start)) s with its lab, $processor s of processor time"
     echo "$1 $2" >>"$queue.totals"
-    [ "$2" -eq 0 ] || echo "failed: $name; run it alone with: test/cluster/run.sh ${test#"$here"/}" >>"$queue.failed"
+    [ "$2" -eq 0 ] || echo "failed: $name; run it alone with: ${SKIPS_FAIL:+env SKIPS_FAIL=1 }test/cluster/run.sh ${test#"$here"/}" >>"$queue.failed"
     {
         flock 9 && touch "$times"
         printf 'test\tprocessor_s\twall_s\n' >"$times.new"
@@ -102,14 +103,17 @@ run_test() {
     logs=$root/build/cluster/$name.$(date +%H%M%S)
     mkdir -p "$logs"
     # shellcheck disable=SC2086 # the header has several arguments
-    if [ "${wants:-own}" != own ] && ! SKEP_LAB_LOGS=$logs "$here/lab" up $wants; then
+    if [ "$wants" != own ] && ! SKEP_LAB_LOGS=$logs "$here/lab" up $wants; then
         echo "  FAILED  no lab to run in; its logs: build/cluster/${logs##*/}"
         record 0 1
         return 1
     fi
     # The kernel may share the processors out by session. Every daemon has its own, so all tests in one would starve.
-    out=$(set -o pipefail && SKEP_LAB_LOGS=$logs setsid -w timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
+    # That also hides the test from a ^C, so it leaves its process ID for `cleanup`.
+    out=$(set -o pipefail && SKEP_LAB_LOGS=$logs setsid -w sh -c 'echo $$ >"$0" && exec "$@"' "$pid_file" \
+        timeout -k 60 "$seconds" bash "$test" 2>&1 | tee >(stamp >"$logs/output"))
     rc=$?
+    rm -f "$pid_file"
     grep -av '^skipped: ' <<<"$out"
     sed -n "s/^skipped: [^:]*:/skipped: $name:/p" <<<"$out" >>"$queue.skipped"
     line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed(, [0-9]+ skipped)?$' <<<"$out" | tail -n 1)
@@ -127,7 +131,7 @@ run_test() {
         [ ! -e "$SKEP_LAB_DIR" ] || SKEP_LAB_LOGS=$logs "$here/lab" down || { echo "  FAILED  its lab was not removed" && bad=$((bad + 1)); }
     elif [ -e "$SKEP_LAB_DIR" ]; then
         "$here/lab" save-logs "$logs"
-        echo "  its lab is kept: SKEP_LAB_DIR=$SKEP_LAB_DIR $here/lab ps"
+        echo "  its lab is kept; remove it with: SKEP_LAB_DIR=$SKEP_LAB_DIR $here/lab down"
     fi
     record "$ok" "$bad"
     [ "$bad" -gt 0 ] || { rm -r "$logs" && return; }
@@ -145,7 +149,7 @@ next_entry() {
 } 9>"$queue.lock"
 
 worker() {
-    local entry log=$queue.log.$1 rc cgroup=skep-runner-$$-$1
+    local entry log=$queue.log.$1 pid_file=$queue.pid.$1 rc cgroup=skep-runner-$$-$1
     export SKEP_LAB_DIR=$base-$1 SKEP_LAB_USAGE=$queue.usage.$1
     touch "$SKEP_LAB_USAGE"
     usage_enter "$cgroup" || echo "processor times are not measured: cannot create a cgroup in $USAGE_ROOT"
@@ -173,8 +177,9 @@ machine_load() {
 mapfile -t tests < <(for name; do tests_of "$name"; done)
 [ ${#tests[@]} -gt 0 ] || { echo "no test is in: $*" >&2; exit 2; }
 for f in "${tests[@]}"; do
-    [ -f "$f" ] || { echo "no such test or suite: ${f#"$here"/}" >&2; exit 2; }
+    [ -f "$f" ] || { echo "no such test or suite: ${f#"$here"/}; this lists the tests: $0 -l check gate rest slow" >&2; exit 2; }
     [[ $(header seconds "$f") =~ ^[1-9][0-9]*$ ]] || { echo "$f needs a line '# seconds: N' with its expected duration" >&2; exit 2; }
+    [ -n "$(header lab "$f")" ] || { echo "$f needs a line '# lab: ARGUMENTS' or '# lab: own' (see lib/test.sh)" >&2; exit 2; }
     [ -z "$list" ] || printf '%-32s %s\n' "${f#"$here"/}" "$(header '\(check\|gate\)' "$f")"
 done
 [ -z "$list" ] || exit 0
@@ -185,7 +190,7 @@ cleanup() {
     local i
     trap '' INT TERM HUP
     # shellcheck disable=SC2046
-    kill $(jobs -p) 2>/dev/null
+    kill $(jobs -p) $(cat "$queue".pid.* 2>/dev/null) 2>/dev/null
     wait
     for ((i = 0; i < jobs; i++)); do
         [[ -n $keep && -s $queue.failed ]] || SKEP_LAB_DIR=$base-$i "$here/lab" down
@@ -194,7 +199,7 @@ cleanup() {
     rm -f "$queue" "$queue".*
 }
 trap cleanup EXIT
-trap 'exit 130' INT TERM HUP
+trap 'echo "interrupted; removing the labs" >&2; exit 130' INT TERM HUP
 
 # The longest come first, so that the workers end together.
 for f in "${tests[@]}"; do echo "$(header seconds "$f") $f"; done | sort -k1,1nr | cut -d ' ' -f 2- >"$queue.order"
@@ -214,7 +219,7 @@ for ((i = 0; i < jobs; i++)); do
 done
 wait "${workers[@]}"
 awk -v jobs="$jobs" '{ ms = $5 - $1 + 1
-    printf "%d s with %d at a time; the processors were busy for %d %% of it", ms / 1000, jobs, 100 * ($6 - $2) / ($7 - $3 + 1)
+    printf "%d s with up to %d at a time; the processors were busy for %d %% of it", ms / 1000, jobs, 100 * ($6 - $2) / ($7 - $3 + 1)
     print $8 ? sprintf(", and a process waited for one for %d %%", ($8 - $4) / ms / 10) : "" }' <<<"$load_before $(machine_load)"
 cat "$queue.skipped" "$queue.failed"
 # A test without a result has failed.
