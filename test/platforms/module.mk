@@ -13,7 +13,7 @@ unit-arm64:
 # These two run inside the cross-building system.
 deps-emulated:
 	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) check:$(ARCH) libsubunit-dev:$(ARCH) libssl-dev:$(ARCH) iproute2 openssl procps \
-	    rsync acl attr
+	    rsync acl attr restic
 unit-emulated: unit-plain-programs
 	@UNIT_SKIP=test/platforms/not_emulated.txt test/run_unit.sh $(UNIT_PROGRAMS)
 
@@ -21,4 +21,4 @@ unit-emulated: unit-plain-programs
 .PHONY: deps-platform
 deps-platform:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils \
-	    acl attr dpkg-dev python3 tzdata
+	    acl attr dpkg-dev python3 tzdata restic openssh-client openssh-server
