@@ -13,7 +13,7 @@ if [ $# -eq 0 ]; then
 fi
 # Each is a part of its own, so that a run of hours shows its progress.
 slow=$(test/cluster/run.sh -l "${@:-slow}") || exit
-for test in $(cut -d ' ' -f 1 <<<"$slow"); do
-    part "$(basename "$test" .sh)" env SKIPS_FAIL=1 test/cluster/run.sh "$test"
-done
+while read -r -u 3 test _; do
+    part "$(basename "$test" .sh)" env SKIPS_FAIL=1 test/cluster/run.sh "$test" 3<&-
+done 3<<<"$slow"
 summary

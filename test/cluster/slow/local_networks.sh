@@ -12,7 +12,6 @@ trap 'lab down 2>/dev/null' EXIT
 subject=${1:-skep} socket=/run/skep/docker.sock
 . "$here/lib/conda.sh"
 need_compose
-compose=$COMPOSE
 serve='echo hello >/tmp/index.html; exec httpd -f -h /tmp'
 dk() { lab exec m1 docker -H "unix://$socket" "$@"; }
 create() { dk create --name "$@" busybox sh -c "$serve"; }
@@ -126,7 +125,7 @@ check "network connect local" dk network connect local other
 
 # project NETWORKS ARGUMENT...: the program looks up a name of each kind at once, and ends if that fails.
 project() {
-    lab exec m1 env "DOCKER_HOST=unix://$socket" "$compose" -p app -f - "${@:2}" <<PROJECT
+    lab exec m1 env "DOCKER_HOST=unix://$socket" "$COMPOSE" -p app -f - "${@:2}" <<PROJECT
 services:
   proxy:
     image: busybox
