@@ -90,11 +90,12 @@ static void dump(unsigned host)
                    "grep -v '\t0$'");
 }
 
+/* WireGuard repeats a handshake that has failed only after 5 s, so the deadline is long. */
 static void all_reach(void)
 {
     for (unsigned i = 1; i <= HOSTS; i++)
         for (unsigned k = 1; k <= HOSTS; k++)
-            if (i != k && ping(i, k, "") != 0) {
+            if (i != k && ping(i, k, "-w 60") != 0) {
                 dump(i);
                 dump(k);
                 EXPECT(false, "%s: task %u does not reach task %u", backend, i, k);
@@ -219,7 +220,7 @@ static void without_the_keys(void)
     struct stream_counts n = stream_stop(&s);
     EXPECT(n.sent > 10 && n.taken == 0, "%u of %u arrived", n.taken, n.sent);
     (void)captured(&c);
-    /* With the right ones it works at once. */
+    /* With the right ones it works. */
     nethosts_apply(&h, network("key=1/7 send=1"));
     attach(3);
     all_reach();
