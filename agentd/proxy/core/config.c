@@ -2,38 +2,14 @@
  * nothing. */
 #include "agentd/proxy/core/config.h"
 
-#include <ctype.h>
 #include <inttypes.h>
-#include <string.h>
 
-#include "common/assert.h"
-#include "common/buf.h"
+#include "agentd/proxy/core/writer.h"
 #include "common/hash.h"
 
-enum { NAMES_PER_LINE = 200, TRUSTED_HOPS_MAX = 4 };
+enum { NAMES_PER_LINE = 200 };
 
-/* The table's size bounds the texts. */
-#define TEXT_INIT BUF_INIT(SIZE_MAX / 4)
-#define PUT(text, ...) ASSERT(buf_printf((text), __VA_ARGS__) == 0)
-
-/* HAProxy 2.6 gives a server that is added at run time no defaults for idle connections. */
-#define IDLE_OPTIONS "pool-max-conn -1 pool-purge-delay 1s"
-
-const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS] = {
-    { "", IDLE_OPTIONS },
-    { "-grpc", IDLE_OPTIONS " proto h2" },
-};
-
-struct writer {
-    struct arena *a;
-    const struct proxy_table *table;
-    const struct proxy_host *host;
-    struct buf text;
-    struct proxy_config config;
-};
-
-/* Returns the name of the list's file. */
-static const char *add_list(struct writer *w, const char *kind, const char *text)
+const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char *text)
 {
     ASSERT(w->config.list_count < PROXY_LISTS_MAX);
     struct proxy_list *list = &w->config.lists[w->config.list_count++];
@@ -59,7 +35,7 @@ const char *proxy_config_certificates(struct arena *a, const struct proxy_certif
     return arena_printf(a, "%s\n", buf_str(&list));
 }
 
-static void write_settings(struct writer *w)
+static void write_settings(struct proxy_writer *w)
 {
     PUT(&w->text,
         "# agentd writes this file, and replaces any change.\n"
@@ -98,297 +74,22 @@ static void write_settings(struct writer *w)
         w->host->folder, w->host->folder);
 }
 
-/* ---- the frontend, in the order of its rules ---- */
-
-/* Only root can enter the folder above the jail, so only workers reach the socket in it. */
-static void write_listeners(struct writer *w)
-{
-    const char *certificates =
-        proxy_config_certificates(w->a, w->table->certificates, w->table->certificate_count);
-
-    PUT(&w->text,
-        "frontend web\n"
-        "  bind 0.0.0.0:80%s\n"
-        "  bind 0.0.0.0:443%s ssl strict-sni alpn h2,http/1.1"
-        " crt-list \"${" PROXY_CERTIFICATES_VARIABLE "-%s}\"\n"
-        "  bind 'unix@%s/" PROXY_JAIL "/successor.sock' name successor mode 666 accept-proxy\n"
-        "  acl secure ssl_fc\n"
-        "  acl secure so_name successor\n"
-        "  acl grpc req.hdr(content-type),word(1,+;) -i application/grpc\n",
-        w->host->ipv6 ? ",:::80 v6only" : "", w->host->ipv6 ? ",:::443 v6only" : "",
-        add_list(w, "certificates", certificates), w->host->folder);
-}
-
-/* The client is the last address in X-Forwarded-For that is no trusted proxy. A client's open quote
- * would hide the addresses that proxies append, and it would pass for the nearest proxy. */
-static void write_client(struct writer *w)
-{
-    CLEANUP_BUF struct buf list = TEXT_INIT;
-
-    for (size_t i = 0; i < w->table->trusted_count; i++)
-        PUT(&list, "%s\n", w->table->trusted[i]);
-    const char *trusted = add_list(w, "trusted", buf_str(&list));
-
-    if (w->table->proxy_protocol)
-        PUT(&w->text, "  tcp-request connection expect-proxy layer4 if { src -f %s }\n", trusted);
-    PUT(&w->text, "  http-request set-var(txn.client) src\n");
-    if (w->table->proxy_protocol || w->table->trusted_count == 0)
-        return;
-    PUT(&w->text,
-        "  acl outer src -f %s\n"
-        "  http-request deny deny_status 400 if outer { req.fhdr(x-forwarded-for) -m sub '\"' }\n"
-        "  acl secure var(txn.outer_scheme) -m str -i https\n"
-        "  http-request set-var(txn.outer_scheme) req.hdr(x-forwarded-proto,-1) if outer\n",
-        trusted);
-    for (int hop = 1; hop <= TRUSTED_HOPS_MAX; hop++) {
-        PUT(&w->text, "  http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-%d) if outer",
-            hop);
-        for (int nearer = 1; nearer < hop; nearer++)
-            PUT(&w->text, " { req.hdr_ip(x-forwarded-for,-%d) -f %s }", nearer, trusted);
-        PUT(&w->text, "\n");
-    }
-}
-
-/* An old worker learns of no more changes, so it passes requests on to the current one. */
-static void write_handover(struct writer *w)
-{
-    PUT(&w->text, "  http-request set-var(txn.pool) str(successor) if { stopping } secure\n"
-                  "  http-request allow if { var(txn.pool) -m found }\n");
-}
-
-/* Applications build links from the Host header, and NAME:1@OTHER would lead those to OTHER. */
-static void write_names(struct writer *w)
-{
-    CLEANUP_BUF struct buf names = TEXT_INIT;
-    CLEANUP_BUF struct buf managed = TEXT_INIT;
-    const char *previous = "";
-
-    for (size_t i = 0; i < w->table->route_count; i++) {
-        const struct proxy_route *r = &w->table->routes[i];
-
-        if (strcmp(r->route.name, previous) == 0)
-            continue;
-        previous = r->route.name;
-        PUT(&names, "%s %s\n", r->route.name, r->route.name);
-        if (!r->service->own_certificate && r->route.name[0] != '*')
-            PUT(&managed, "%s\n", r->route.name);
-    }
-    const char *map = add_list(w, "names", buf_str(&names));
-
-    PUT(&w->text,
-        "  acl named var(txn.name) -m found\n"
-        "  http-request deny deny_status 400 if { req.fhdr(host) -m reg '^[^:[]*:[0-9]*[^0-9]' }\n"
-        "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n"
-        "  http-request set-var(txn.name) var(txn.host),map_str(%s)\n"
-        "  http-request set-var(txn.name)"
-        " 'var(txn.host),regsub(\"^[a-z0-9_-]+\",*),map_str(%s)' if !named\n"
-        "  http-request deny deny_status 404 if !named || !{ path_beg / }\n",
-        map, map);
-    if (w->table->thumbprint[0] != '\0')
-        PUT(&w->text,
-            "  http-request return status 200 content-type text/plain"
-            " lf-string %%[path,field(4,/)].%s if { path_beg /.well-known/acme-challenge/ }"
-            " { path_reg '^/[^/]+/[^/]+/[A-Za-z0-9_-]{1,256}$' } { var(txn.name) -m str -f %s }\n",
-            w->table->thumbprint, add_list(w, "managed", buf_str(&managed)));
-    PUT(&w->text, "  http-request redirect prefix https://%%[var(txn.host)] code 308 if !secure\n");
-}
-
-static const char *backend_of(const struct proxy_route *r)
-{
-    if (r->route.redirect != NULL)
-        return "redirect";
-    return r->pool != NULL ? r->pool->name : "refused";
-}
-
-/* map_beg finds the longest prefix, and the final slash makes that end with a segment. */
-static void write_routes(struct writer *w)
-{
-    CLEANUP_BUF struct buf map = TEXT_INIT;
-
-    for (size_t i = 0; i < w->table->route_count; i++) {
-        const struct proxy_route *r = &w->table->routes[i];
-
-        PUT(&map, "%s%s/ %s\n", r->route.name, r->route.path, backend_of(r));
-    }
-    PUT(&w->text,
-        "  http-request set-var(txn.path) path\n"
-        "  http-request set-var(txn.pool) var(txn.name),concat(,txn.path,/),map_beg(%s,unknown)\n",
-        add_list(w, "routes", buf_str(&map)));
-}
-
-static bool is_guarded(const struct proxy_service *s)
-{
-    return s->refused || s->needs_password || s->allowed_count > 0;
-}
-
-/* Lists the routes of one name in lower case, if it has several services and one is guarded. */
-static void list_guards(const struct proxy_route *routes, size_t count, struct buf *names,
-                        struct buf *map)
-{
-    bool shared = false;
-    bool guarded = false;
-
-    for (size_t i = 0; i < count; i++) {
-        shared = shared || routes[i].service != routes[0].service;
-        guarded = guarded || is_guarded(routes[i].service);
-    }
-    if (!shared || !guarded)
-        return;
-    PUT(names, "%s\n", routes[0].route.name);
-    for (size_t i = 0; i < count; i++) {
-        PUT(map, "%s", routes[i].route.name);
-        for (const char *c = routes[i].route.path; *c != '\0'; c++)
-            PUT(map, "%c", tolower((unsigned char)*c));
-        PUT(map, "/ %s\n", is_guarded(routes[i].service) ? backend_of(&routes[i]) : "open");
-    }
-}
-
-/* Refuses other spellings of a guarded path. The open service at / may run the same application
- * as the guarded one at /admin, and would take /%61dmin or //admin for that path. */
-static void write_spelling_check(struct writer *w)
-{
-    const struct proxy_route *routes = w->table->routes;
-    CLEANUP_BUF struct buf names = TEXT_INIT;
-    CLEANUP_BUF struct buf map = TEXT_INIT;
-
-    for (size_t first = 0, end = 0; first < w->table->route_count; first = end) {
-        while (end < w->table->route_count &&
-               strcmp(routes[end].route.name, routes[first].route.name) == 0)
-            end++;
-        list_guards(&routes[first], end - first, &names, &map);
-    }
-    if (names.size == 0)
-        return;
-    PUT(&w->text, "  acl shared var(txn.name) -m str -f %s\n",
-        add_list(w, "shared", buf_str(&names)));
-    PUT(&w->text,
-        "  acl readable var(txn.plain) -m found\n"
-        "  http-request set-var(txn.plain) 'path,concat(/),regsub(\";[^/]*\",,g),url_dec,lower,"
-        "regsub(\"[/\\x5c]+\",/,g)' if shared !{ path_sub %%00 }\n"
-        "  http-request deny deny_status 400"
-        " if shared !readable || { var(txn.plain) -m sub /./ /../ }\n"
-        "  http-request deny deny_status 400 if readable { path_reg -i ';[^/]*(%%2f|%%5c|\\x5c)' "
-        "}\n"
-        "  http-request set-var(txn.guard) var(txn.name),concat(,txn.plain),map_beg(%s,open)"
-        " if readable\n"
-        "  http-request deny deny_status 400 if readable !{ var(txn.guard) -m str open }"
-        " !{ var(txn.guard),strcmp(txn.pool) eq 0 }\n",
-        add_list(w, "guards", buf_str(&map)));
-}
-
-/* CGI and its heirs read an underscore in a header's name as a hyphen. After an upgrade to
- * HTTP/2, the client's requests would reach the task unseen. */
-static void write_forwarding(struct writer *w)
-{
-    PUT(&w->text, "  http-request del-header upgrade if { req.fhdr(upgrade) -m sub -i h2 }\n"
-                  "  http-request del-header forwarded\n"
-                  "  http-request del-header client-ip -m end\n"
-                  "  http-request del-header client_ip -m end\n"
-                  "  http-request del-header x-forwarded -m beg\n"
-                  "  http-request del-header x_forwarded -m beg\n"
-                  "  http-request del-header x_real_ip\n"
-                  "  http-request del-header x_real-ip\n"
-                  "  http-request del-header x-real_ip\n"
-                  "  http-request set-header x-real-ip %%[var(txn.client)]\n"
-                  "  http-request add-header x-forwarded-for %%[var(txn.client)]\n"
-                  "  http-request add-header x-forwarded-host %%[var(txn.host)]\n"
-                  "  http-request add-header x-forwarded-proto https\n"
-                  "  use_backend %%[var(txn.pool)]-grpc if grpc\n"
-                  "  use_backend %%[var(txn.pool)]\n"
-                  "  default_backend unknown\n");
-}
-
-/* Hides rules with regular expressions from the check. HAProxy compiles those to machine code,
- * which agentd's unit forbids to its children. */
-static void write_unchecked(struct writer *w, void (*write_rules)(struct writer *))
-{
-    PUT(&w->text, ".if !defined(" PROXY_CERTIFICATES_VARIABLE ")\n");
-    write_rules(w);
-    PUT(&w->text, ".endif\n");
-}
-
-/* ---- backends ---- */
-
-static void write_fixed_backends(struct writer *w)
-{
-    CLEANUP_BUF struct buf map = TEXT_INIT;
-
-    for (size_t i = 0; i < w->table->route_count; i++) {
-        const struct route *r = &w->table->routes[i].route;
-
-        if (r->redirect != NULL)
-            PUT(&map, "%s %s\n", r->name, r->redirect);
-    }
-    PUT(&w->text,
-        "backend unknown\n"
-        "  http-request deny deny_status 404\n"
-        "backend refused\n"
-        "backend redirect\n"
-        "  http-request set-var(txn.target) var(txn.name),map_str(%s)\n"
-        "  http-request redirect prefix https://%%[var(txn.target)] code 308\n"
-        "backend successor\n"
-        "  http-reuse never\n"
-        "  server current unix@/successor.sock send-proxy-v2\n"
-        "backend successor-grpc\n"
-        "  http-reuse never\n"
-        "  server current unix@/successor.sock send-proxy-v2 proto h2\n",
-        add_list(w, "redirects", buf_str(&map)));
-}
-
-/* The rules of access stand in the backend, so that no way to the tasks leads around them. */
-static void write_backend_rules(struct writer *w, const struct proxy_service *s)
-{
-    char source[IP_CHARS + 1];
-
-    if (w->host->source.family == IP_V4)
-        PUT(&w->text, "  source %s\n", ip_format(&w->host->source, source));
-    for (size_t i = 0; i < s->allowed_count; i++)
-        PUT(&w->text, "  acl allowed var(txn.client) -m ip %s\n", s->allowed[i]);
-    if (s->allowed_count > 0)
-        PUT(&w->text, "  http-request deny if !allowed\n");
-    if (s->needs_password)
-        PUT(&w->text, "  http-request auth realm Restricted if !{ http_auth(%s) }\n", s->id);
-}
-
-static void write_service(struct writer *w, const struct proxy_service *s, bool with_servers)
-{
-    if (s->needs_password)
-        PUT(&w->text, "userlist %s\n", s->id);
-    for (size_t i = 0; i < s->user_count; i++)
-        PUT(&w->text, "  user %s password '%s'\n", s->users[i]->name, s->users[i]->hash);
-    for (const struct proxy_pool *pool = s->pools; pool != NULL; pool = pool->next) {
-        for (size_t p = 0; p < PROXY_PROTOCOLS; p++) {
-            PUT(&w->text, "backend %s%s\n", pool->name, proxy_protocols[p].suffix);
-            write_backend_rules(w, s);
-            for (size_t i = 0; with_servers && i < pool->server_count; i++)
-                PUT(&w->text, "  server %s %s %s\n", pool->servers[i], pool->servers[i],
-                    proxy_protocols[p].server_options);
-        }
-    }
-}
-
 struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table *t,
                                       const struct proxy_host *host)
 {
-    struct writer w = { .a = a, .table = t, .host = host, .text = TEXT_INIT };
+    struct proxy_writer w = { .a = a, .table = t, .host = host, .text = TEXT_INIT };
 
     write_settings(&w);
-    write_listeners(&w);
-    write_client(&w);
-    write_handover(&w);
-    write_unchecked(&w, write_names);
-    write_routes(&w);
-    write_unchecked(&w, write_spelling_check);
-    write_forwarding(&w);
-    write_fixed_backends(&w);
+    proxy_write_frontend(&w);
+    proxy_write_fixed_backends(&w);
     const char *head = arena_strdup(a, buf_str(&w.text));
 
     for (size_t i = 0; i < t->service_count; i++)
-        write_service(&w, &t->services[i], false);
+        proxy_write_service(&w, &t->services[i], false);
     w.config.digest = hash_str(buf_str(&w.text), 0);
     buf_clear(&w.text);
     for (size_t i = 0; i < t->service_count; i++)
-        write_service(&w, &t->services[i], true);
+        proxy_write_service(&w, &t->services[i], true);
     w.config.text = arena_printf(a, "%s%sglobal\n  description %" PRIu64 "\n", head,
                                  buf_str(&w.text), w.config.digest);
     buf_deinit(&w.text);

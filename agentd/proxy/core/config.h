@@ -9,7 +9,7 @@
 /* A check names another list of certificates in this variable of the environment. */
 #define PROXY_CERTIFICATES_VARIABLE "SKEP_CERTIFICATES"
 
-enum { PROXY_LISTS_MAX = 8, PROXY_PROTOCOLS = 2 };
+enum { PROXY_LISTS_MAX = 16, PROXY_PROTOCOLS = 2 };
 
 /* Each pool is one of HAProxy's backends for HTTP/1.1, and another for gRPC. */
 struct proxy_protocol {

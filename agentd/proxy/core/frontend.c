@@ -1,0 +1,226 @@
+/* Writes the frontend, which finds each request's client and route. The functions stand in the
+ * order of their rules. */
+#include <ctype.h>
+#include <string.h>
+
+#include "agentd/proxy/core/writer.h"
+
+enum { TRUSTED_HOPS_MAX = 4 };
+
+/* Only root can enter the folder above the jail, so only workers reach the socket in it. */
+static void write_listeners(struct proxy_writer *w)
+{
+    const char *certificates =
+        proxy_config_certificates(w->a, w->table->certificates, w->table->certificate_count);
+
+    PUT(&w->text,
+        "frontend web\n"
+        "  bind 0.0.0.0:80%s\n"
+        "  bind 0.0.0.0:443%s ssl strict-sni alpn h2,http/1.1"
+        " crt-list \"${" PROXY_CERTIFICATES_VARIABLE "-%s}\"\n"
+        "  bind 'unix@%s/" PROXY_JAIL "/successor.sock' name successor mode 666 accept-proxy\n"
+        "  acl secure ssl_fc\n"
+        "  acl secure so_name successor\n"
+        "  acl grpc req.hdr(content-type),word(1,+;) -i application/grpc\n",
+        w->host->ipv6 ? ",:::80 v6only" : "", w->host->ipv6 ? ",:::443 v6only" : "",
+        proxy_add_list(w, "certificates", certificates), w->host->folder);
+}
+
+/* The client is the last address in X-Forwarded-For that is no trusted proxy. A client's open quote
+ * would hide the addresses that proxies append, and it would pass for the nearest proxy. */
+static void write_client(struct proxy_writer *w)
+{
+    CLEANUP_BUF struct buf list = TEXT_INIT;
+
+    for (size_t i = 0; i < w->table->trusted_count; i++)
+        PUT(&list, "%s\n", w->table->trusted[i]);
+    const char *trusted = proxy_add_list(w, "trusted", buf_str(&list));
+
+    if (w->table->proxy_protocol)
+        PUT(&w->text, "  tcp-request connection expect-proxy layer4 if { src -f %s }\n", trusted);
+    PUT(&w->text, "  http-request set-var(txn.client) src\n");
+    if (w->table->proxy_protocol || w->table->trusted_count == 0)
+        return;
+    PUT(&w->text,
+        "  acl outer src -f %s\n"
+        "  http-request deny deny_status 400 if outer { req.fhdr(x-forwarded-for) -m sub '\"' }\n"
+        "  acl secure var(txn.outer_scheme) -m str -i https\n"
+        "  http-request set-var(txn.outer_scheme) req.hdr(x-forwarded-proto,-1) if outer\n",
+        trusted);
+    for (int hop = 1; hop <= TRUSTED_HOPS_MAX; hop++) {
+        PUT(&w->text, "  http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-%d) if outer",
+            hop);
+        for (int nearer = 1; nearer < hop; nearer++)
+            PUT(&w->text, " { req.hdr_ip(x-forwarded-for,-%d) -f %s }", nearer, trusted);
+        PUT(&w->text, "\n");
+    }
+}
+
+/* An old worker learns of no more changes, so it passes requests on to the current one. */
+static void write_handover(struct proxy_writer *w)
+{
+    PUT(&w->text, "  http-request set-var(txn.pool) str(successor) if { stopping } secure\n"
+                  "  http-request allow if { var(txn.pool) -m found }\n");
+}
+
+/* Applications build links from the Host header, and NAME:1@OTHER would lead those to OTHER. */
+static void write_names(struct proxy_writer *w)
+{
+    CLEANUP_BUF struct buf names = TEXT_INIT;
+    CLEANUP_BUF struct buf managed = TEXT_INIT;
+    const char *previous = "";
+
+    for (size_t i = 0; i < w->table->route_count; i++) {
+        const struct proxy_route *r = &w->table->routes[i];
+
+        if (strcmp(r->route.name, previous) == 0)
+            continue;
+        previous = r->route.name;
+        PUT(&names, "%s %s\n", r->route.name, r->route.name);
+        if (!r->service->own_certificate && r->route.name[0] != '*')
+            PUT(&managed, "%s\n", r->route.name);
+    }
+    const char *map = proxy_add_list(w, "names", buf_str(&names));
+
+    PUT(&w->text,
+        "  acl named var(txn.name) -m found\n"
+        "  http-request deny deny_status 400 if { req.fhdr(host) -m reg '^[^:[]*:[0-9]*[^0-9]' }\n"
+        "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n"
+        "  http-request set-var(txn.name) var(txn.host),map_str(%s)\n"
+        "  http-request set-var(txn.name)"
+        " 'var(txn.host),regsub(\"^[a-z0-9_-]+\",*),map_str(%s)' if !named\n"
+        "  http-request deny deny_status 404 if !named || !{ path_beg / }\n",
+        map, map);
+    if (w->table->thumbprint[0] != '\0')
+        PUT(&w->text,
+            "  http-request return status 200 content-type text/plain"
+            " lf-string %%[path,field(4,/)].%s if { path_beg /.well-known/acme-challenge/ }"
+            " { path_reg '^/[^/]+/[^/]+/[A-Za-z0-9_-]{1,256}$' } { var(txn.name) -m str -f %s }\n",
+            w->table->thumbprint, proxy_add_list(w, "managed", buf_str(&managed)));
+    PUT(&w->text, "  http-request redirect prefix https://%%[var(txn.host)] code 308 if !secure\n");
+}
+
+static const char *backend_of(const struct proxy_route *r)
+{
+    if (r->route.redirect != NULL)
+        return "redirect";
+    return r->pool != NULL ? r->pool->name : "refused";
+}
+
+/* map_beg finds the longest prefix, and the final slash makes that end with a segment. */
+static void write_routes(struct proxy_writer *w)
+{
+    CLEANUP_BUF struct buf map = TEXT_INIT;
+
+    for (size_t i = 0; i < w->table->route_count; i++) {
+        const struct proxy_route *r = &w->table->routes[i];
+
+        PUT(&map, "%s%s/ %s\n", r->route.name, r->route.path, backend_of(r));
+    }
+    PUT(&w->text,
+        "  http-request set-var(txn.path) path\n"
+        "  http-request set-var(txn.pool) var(txn.name),concat(,txn.path,/),map_beg(%s,unknown)\n",
+        proxy_add_list(w, "routes", buf_str(&map)));
+}
+
+static bool is_guarded(const struct proxy_service *s)
+{
+    return s->refused || s->needs_password || s->allowed_count > 0;
+}
+
+/* Lists the routes of one name in lower case, if it has several services and one is guarded. */
+static void list_guards(const struct proxy_route *routes, size_t count, struct buf *names,
+                        struct buf *map)
+{
+    bool shared = false;
+    bool guarded = false;
+
+    for (size_t i = 0; i < count; i++) {
+        shared = shared || routes[i].service != routes[0].service;
+        guarded = guarded || is_guarded(routes[i].service);
+    }
+    if (!shared || !guarded)
+        return;
+    PUT(names, "%s\n", routes[0].route.name);
+    for (size_t i = 0; i < count; i++) {
+        PUT(map, "%s", routes[i].route.name);
+        for (const char *c = routes[i].route.path; *c != '\0'; c++)
+            PUT(map, "%c", tolower((unsigned char)*c));
+        PUT(map, "/ %s\n", is_guarded(routes[i].service) ? backend_of(&routes[i]) : "open");
+    }
+}
+
+/* Refuses other spellings of a guarded path. The open service at / may run the same application
+ * as the guarded one at /admin, and would take /%61dmin or //admin for that path. */
+static void write_spelling_check(struct proxy_writer *w)
+{
+    const struct proxy_route *routes = w->table->routes;
+    CLEANUP_BUF struct buf names = TEXT_INIT;
+    CLEANUP_BUF struct buf map = TEXT_INIT;
+
+    for (size_t first = 0, end = 0; first < w->table->route_count; first = end) {
+        while (end < w->table->route_count &&
+               strcmp(routes[end].route.name, routes[first].route.name) == 0)
+            end++;
+        list_guards(&routes[first], end - first, &names, &map);
+    }
+    if (names.size == 0)
+        return;
+    PUT(&w->text, "  acl shared var(txn.name) -m str -f %s\n",
+        proxy_add_list(w, "shared", buf_str(&names)));
+    PUT(&w->text,
+        "  acl readable var(txn.plain) -m found\n"
+        "  http-request set-var(txn.plain) 'path,concat(/),regsub(\";[^/]*\",,g),url_dec,lower,"
+        "regsub(\"[/\\x5c]+\",/,g)' if shared !{ path_sub %%00 }\n"
+        "  http-request deny deny_status 400"
+        " if shared !readable || { var(txn.plain) -m sub /./ /../ }\n"
+        "  http-request deny deny_status 400 if readable { path_reg -i ';[^/]*(%%2f|%%5c|\\x5c)' "
+        "}\n"
+        "  http-request set-var(txn.guard) var(txn.name),concat(,txn.plain),map_beg(%s,open)"
+        " if readable\n"
+        "  http-request deny deny_status 400 if readable !{ var(txn.guard) -m str open }"
+        " !{ var(txn.guard),strcmp(txn.pool) eq 0 }\n",
+        proxy_add_list(w, "guards", buf_str(&map)));
+}
+
+/* CGI and its heirs read an underscore in a header's name as a hyphen. After an upgrade to
+ * HTTP/2, the client's requests would reach the task unseen. */
+static void write_forwarding(struct proxy_writer *w)
+{
+    PUT(&w->text, "  http-request del-header upgrade if { req.fhdr(upgrade) -m sub -i h2 }\n"
+                  "  http-request del-header forwarded\n"
+                  "  http-request del-header client-ip -m end\n"
+                  "  http-request del-header client_ip -m end\n"
+                  "  http-request del-header x-forwarded -m beg\n"
+                  "  http-request del-header x_forwarded -m beg\n"
+                  "  http-request del-header x_real_ip\n"
+                  "  http-request del-header x_real-ip\n"
+                  "  http-request del-header x-real_ip\n"
+                  "  http-request set-header x-real-ip %%[var(txn.client)]\n"
+                  "  http-request add-header x-forwarded-for %%[var(txn.client)]\n"
+                  "  http-request add-header x-forwarded-host %%[var(txn.host)]\n"
+                  "  http-request add-header x-forwarded-proto https\n"
+                  "  use_backend %%[var(txn.pool)]-grpc if grpc\n"
+                  "  use_backend %%[var(txn.pool)]\n"
+                  "  default_backend unknown\n");
+}
+
+/* Hides rules with regular expressions from the check. HAProxy compiles those to machine code,
+ * which agentd's unit forbids to its children. */
+static void write_unchecked(struct proxy_writer *w, void (*write_rules)(struct proxy_writer *))
+{
+    PUT(&w->text, ".if !defined(" PROXY_CERTIFICATES_VARIABLE ")\n");
+    write_rules(w);
+    PUT(&w->text, ".endif\n");
+}
+
+void proxy_write_frontend(struct proxy_writer *w)
+{
+    write_listeners(w);
+    write_client(w);
+    write_handover(w);
+    write_unchecked(w, write_names);
+    write_routes(w);
+    write_unchecked(w, write_spelling_check);
+    write_forwarding(w);
+}

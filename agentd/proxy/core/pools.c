@@ -1,0 +1,68 @@
+/* Writes HAProxy's backends: the pools of each service with their rules, and the fixed ones. */
+#include "agentd/proxy/core/writer.h"
+
+/* HAProxy 2.6 gives a server that is added at run time no defaults for idle connections. */
+#define IDLE_OPTIONS "pool-max-conn -1 pool-purge-delay 1s"
+
+const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS] = {
+    { "", IDLE_OPTIONS },
+    { "-grpc", IDLE_OPTIONS " proto h2" },
+};
+
+void proxy_write_fixed_backends(struct proxy_writer *w)
+{
+    CLEANUP_BUF struct buf map = TEXT_INIT;
+
+    for (size_t i = 0; i < w->table->route_count; i++) {
+        const struct route *r = &w->table->routes[i].route;
+
+        if (r->redirect != NULL)
+            PUT(&map, "%s %s\n", r->name, r->redirect);
+    }
+    PUT(&w->text,
+        "backend unknown\n"
+        "  http-request deny deny_status 404\n"
+        "backend refused\n"
+        "backend redirect\n"
+        "  http-request set-var(txn.target) var(txn.name),map_str(%s)\n"
+        "  http-request redirect prefix https://%%[var(txn.target)] code 308\n"
+        "backend successor\n"
+        "  http-reuse never\n"
+        "  server current unix@/successor.sock send-proxy-v2\n"
+        "backend successor-grpc\n"
+        "  http-reuse never\n"
+        "  server current unix@/successor.sock send-proxy-v2 proto h2\n",
+        proxy_add_list(w, "redirects", buf_str(&map)));
+}
+
+/* The rules of access stand in the backend, so that no way to the tasks leads around them. */
+static void write_backend_rules(struct proxy_writer *w, const struct proxy_service *s)
+{
+    char source[IP_CHARS + 1];
+
+    if (w->host->source.family == IP_V4)
+        PUT(&w->text, "  source %s\n", ip_format(&w->host->source, source));
+    for (size_t i = 0; i < s->allowed_count; i++)
+        PUT(&w->text, "  acl allowed var(txn.client) -m ip %s\n", s->allowed[i]);
+    if (s->allowed_count > 0)
+        PUT(&w->text, "  http-request deny if !allowed\n");
+    if (s->needs_password)
+        PUT(&w->text, "  http-request auth realm Restricted if !{ http_auth(%s) }\n", s->id);
+}
+
+void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, bool with_servers)
+{
+    if (s->needs_password)
+        PUT(&w->text, "userlist %s\n", s->id);
+    for (size_t i = 0; i < s->user_count; i++)
+        PUT(&w->text, "  user %s password '%s'\n", s->users[i]->name, s->users[i]->hash);
+    for (const struct proxy_pool *pool = s->pools; pool != NULL; pool = pool->next) {
+        for (size_t p = 0; p < PROXY_PROTOCOLS; p++) {
+            PUT(&w->text, "backend %s%s\n", pool->name, proxy_protocols[p].suffix);
+            write_backend_rules(w, s);
+            for (size_t i = 0; with_servers && i < pool->server_count; i++)
+                PUT(&w->text, "  server %s %s %s\n", pool->servers[i], pool->servers[i],
+                    proxy_protocols[p].server_options);
+        }
+    }
+}

@@ -1,0 +1,27 @@
+/* Joins the files that write the sections of HAProxy's configuration. Pure. */
+#ifndef SKEP_AGENTD_PROXY_CORE_WRITER_H
+#define SKEP_AGENTD_PROXY_CORE_WRITER_H
+
+#include "agentd/proxy/core/config.h"
+#include "common/assert.h"
+#include "common/buf.h"
+
+/* The table's size bounds the texts. */
+#define TEXT_INIT BUF_INIT(SIZE_MAX / 4)
+#define PUT(text, ...) ASSERT(buf_printf((text), __VA_ARGS__) == 0)
+
+struct proxy_writer {
+    struct arena *a;
+    const struct proxy_table *table;
+    const struct proxy_host *host;
+    struct buf text;
+    struct proxy_config config;
+};
+
+/* Returns the name of the list's file. */
+const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char *text);
+void proxy_write_frontend(struct proxy_writer *w);
+void proxy_write_fixed_backends(struct proxy_writer *w);
+void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, bool with_servers);
+
+#endif
