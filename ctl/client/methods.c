@@ -9,6 +9,7 @@
 #include "proto/history.pb-c.h"
 #include "proto/plan.pb-c.h"
 #include "proto/problems.pb-c.h"
+#include "proto/traffic.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 #include "proto/why.pb-c.h"
 
@@ -53,6 +54,7 @@ static const struct client_method methods[] = {
     { METHOD(RECEIVER_TEST), CALL_IS_NEW, NULL },
     { METHOD(REGISTRY_LOGIN), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
     { METHOD(REGISTRY_LOGOUT), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
+    { METHOD(ROUTE_TRAFFIC), CALL_IS_NEW, &skep__route_traffic_response__descriptor },
     { METHOD(ROUTE_LIST), CALL_IS_NEW, &skep__route_list_response__descriptor },
     { METHOD(SECRET_CREATE), CALL_CHANGES, &skep__secret_create_response__descriptor },
     { METHOD(SECRET_REMOVE), CALL_CHANGES | CALL_REPEATS, NULL },

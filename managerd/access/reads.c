@@ -8,6 +8,7 @@
 #include "proto/file_versions.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/problems.pb-c.h"
+#include "proto/traffic.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 #include "proto/why.pb-c.h"
 
@@ -80,6 +81,13 @@ int access_check_progress(const struct access_call *call, struct err *e)
     const Skep__VolumeProgressRequest *req = (const Skep__VolumeProgressRequest *)call->request;
 
     return check_id(call, KIND(VOLUME), req->id, e);
+}
+
+int access_check_traffic(const struct access_call *call, struct err *e)
+{
+    const Skep__RouteTrafficRequest *req = (const Skep__RouteTrafficRequest *)call->request;
+
+    return check_id(call, KIND(SERVICE), req->service_id, e);
 }
 
 /* ---- answers ---- */

@@ -16,5 +16,6 @@ const ProtobufCMessage *access_answer_view(const struct access_call *call,
                                            const ProtobufCMessage *answer);
 
 access_check_fn access_check_logs, access_check_placement, access_check_progress;
+access_check_fn access_check_traffic;
 
 #endif

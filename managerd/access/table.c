@@ -33,6 +33,7 @@ static const struct access_row rows[] = {
     { M(CLUSTER_HEALTH),       ALL,              NULL, "cluster health", false },
     { M(PROBLEM_LIST),         ALL,              NULL, "problem list", false },
     { M(ROUTE_LIST),           ALL,              NULL, "route list", false },
+    { M(ROUTE_TRAFFIC),        ALL,              access_check_traffic, "route traffic", false },
     { M(VOLUME_PROGRESS),      ALL,              access_check_progress, "volume progress", false },
 
     /* Reads about the whole cluster. */
@@ -129,6 +130,7 @@ static const struct access_row rows[] = {
     { M(VOLUME_INVENTORY),     NO_USER,          NULL, "volume inventory", false },
     { M(VOLUME_STEP_REPORT),   NO_USER,          NULL, "volume step report", false },
     { M(IMAGE_SOURCE),         NO_USER,          NULL, "image source", false },
+    { M(TRAFFIC_REPORT),       NO_USER,          NULL, "traffic report", false },
     { M(ROUTES),               NO_USER,          NULL, "routes", false },
     { M(BACKUP_REPORT),        NO_USER,          NULL, "backup report", false },
     { M(AUDIT_REPORT),         NO_USER,          NULL, "audit report", false },
