@@ -56,6 +56,7 @@ static const struct client_method methods[] = {
     { METHOD(REGISTRY_LOGOUT), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
     { METHOD(ROUTE_TRAFFIC), CALL_IS_NEW, &skep__route_traffic_response__descriptor },
     { METHOD(ROUTE_LIST), CALL_IS_NEW, &skep__route_list_response__descriptor },
+    { METHOD(ROUTE_RENEW), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, NULL },
     { METHOD(SECRET_CREATE), CALL_CHANGES, &skep__secret_create_response__descriptor },
     { METHOD(SECRET_REMOVE), CALL_CHANGES | CALL_REPEATS, NULL },
     { METHOD(SECRET_UPDATE), CALL_CHANGES | CALL_REPEATS, NULL },

@@ -63,6 +63,7 @@ static const struct access_row rows[] = {
     { M(VOLUME_RELEASE),       ADMIN | DEPLOYER, check_change, "volume release", true },
     { M(VOLUME_REMOVE),        ADMIN | DEPLOYER, check_change, "volume remove", true },
     { M(VOLUME_RESTORE),       ADMIN | DEPLOYER, check_change, "volume restore", true },
+    { M(ROUTE_RENEW),          ADMIN | DEPLOYER, check_change, "route renew", true },
     { M(PLAN),                 ADMIN | DEPLOYER, NULL, "dry run", false },
 
     /* Engines and images. The handler of EXCHANGE_OPEN applies engine.h. */
