@@ -669,6 +669,7 @@ static const struct level_rule rules[] = {
     { FIELD(replica_hostname, "slot"), .level = LEVEL_6, .below = LEVEL_KEEP },
     { FIELD(replica_hostname, "container_digest"), .level = LEVEL_6, .below = LEVEL_KEEP },
     { FIELD(replica_hostname, "hostname"), .level = LEVEL_6, .below = LEVEL_KEEP },
+    { FIELD(task_status, "closed_ports"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(task, "hostname"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(endpoint, "replica_addresses"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(replica_address, "slot"), .level = LEVEL_6, .below = LEVEL_KEEP },
