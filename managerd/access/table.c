@@ -35,6 +35,7 @@ static const struct access_row rows[] = {
     { M(ROUTE_LIST),           ALL,              NULL, "route list", false },
     { M(ROUTE_TRAFFIC),        ALL,              access_check_traffic, "route traffic", false },
     { M(VOLUME_PROGRESS),      ALL,              access_check_progress, "volume progress", false },
+    { M(ACCESS_CHECK),         ALL,              NULL, "access check", false },
 
     /* Reads about the whole cluster. */
     { M(METRICS),              ADMIN | VIEWER,   NULL, "metrics", false },

@@ -87,7 +87,8 @@ FIXTURE(setup, teardown);
 
 #define OF_EVERYBODY                                                                               \
     " OBJECT_GET OBJECT_LIST WATCH EVENTS INFO FILE_VERSION_LIST LOGS_OPEN LOGS_READ"              \
-    " PLACEMENT_EXPLAIN CLUSTER_HEALTH PROBLEM_LIST ROUTE_LIST VOLUME_PROGRESS EXCHANGE_OPEN"      \
+    " PLACEMENT_EXPLAIN CLUSTER_HEALTH PROBLEM_LIST ROUTE_LIST VOLUME_PROGRESS ACCESS_CHECK "      \
+    "EXCHANGE_OPEN"                                                                                \
     " EXCHANGE_ATTEND EXCHANGE_READ EXCHANGE_WRITE EXCHANGE_CLOSE ROUTE_TRAFFIC "
 
 static const char of_viewers[] = OF_EVERYBODY "METRICS ";
