@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/saved_text.h"
 #include "common/utf8.h"
 #include "ctl/cmd/backup.h"
 #include "ctl/composefile/project.h"
-#include "ctl/parse/saved_text.h"
 
 enum { PASSWORD_BYTES_MAX = 1024 };
 

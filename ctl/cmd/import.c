@@ -6,11 +6,11 @@
 
 #include "common/base64.h"
 #include "common/buf.h"
+#include "common/saved_text.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/model/https.h"
 #include "ctl/client/objects.h"
-#include "ctl/parse/saved_text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "ctl/parse/saved_text.h"
+#include "common/saved_text.h"
 
 enum { DEFAULT_NAMES = 4 };
 

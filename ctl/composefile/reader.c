@@ -6,8 +6,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/saved_text.h"
 #include "common/text.h"
-#include "ctl/parse/saved_text.h"
 #include "ctl/composefile/schema.h"
 
 int compose_refuse(const struct member *m, const char *where, struct err *e, const char *format,

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "ctl/parse/saved_text.h"
+#include "common/saved_text.h"
 #include "ctl/composefile/reader.h"
 #include "ctl/composefile/stack.h"
 

@@ -3,7 +3,7 @@
 
 #include <yaml.h>
 
-#include "ctl/parse/saved_text.h"
+#include "common/saved_text.h"
 #include "ctl/composefile/value.h"
 #include "common/assert.h"
 

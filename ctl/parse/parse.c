@@ -6,9 +6,9 @@
 #include <strings.h>
 #include <time.h>
 
+#include "common/saved_text.h"
 #include "common/text.h"
 #include "common/text_list.h"
-#include "ctl/parse/saved_text.h"
 
 #define BLANKS " \t\r\n" /* what separates shell words */
 

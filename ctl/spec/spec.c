@@ -4,10 +4,10 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/saved_text.h"
 #include "ctl/client/objects.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
-#include "ctl/parse/saved_text.h"
 
 #define ENSURE(a, field, Type, init)                                                               \
     do {                                                                                           \

@@ -1,10 +1,12 @@
-#include "ctl/parse/saved_text.h"
+#include "common/saved_text.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
 #include "common/utf8.h"
+
+#define SPACES " \t\v\f"
 
 static uint32_t unit_at(const uint8_t *data, size_t at)
 {
@@ -45,6 +47,34 @@ int saved_text_decode(struct arena *a, const void *data, size_t size, const char
     if (memchr(text, '\0', size) != NULL)
         return err_set(e, ERR_INVALID, "the file contains a NUL character; save it as UTF-8");
     *ret = memcpy(arena_alloc(a, size + 1), text + mark, size - mark);
+    return 0;
+}
+
+int saved_text_clean(struct arena *a, const void *data, size_t size, char **ret, struct err *e)
+{
+    const char *from = "";
+    int rc = saved_text_decode(a, data, size, &from, e);
+
+    if (rc < 0)
+        return rc;
+    char *text = arena_alloc(a, strlen(from) + 1), *to = text;
+
+    for (from += strspn(from, SPACES "\r\n"); *from != '\0';) {
+        size_t length = strcspn(from, "\r\n"), kept = length;
+
+        while (kept > 0 && strchr(SPACES, from[kept - 1]) != NULL)
+            kept--;
+        memcpy(to, from, kept);
+        to += kept;
+        from += length;
+        if (*from != '\0') {
+            from += strncmp(from, "\r\n", 2) == 0 ? 2 : 1;
+            *to++ = '\n';
+        }
+    }
+    while (to > text && to[-1] == '\n')
+        *--to = '\0';
+    *ret = text;
     return 0;
 }
 
