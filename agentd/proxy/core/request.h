@@ -13,6 +13,7 @@
 struct proxy_request {
     int64_t time_ns; /* of its end, since 1970 */
     uint32_t duration_ms;
+    uint32_t answer_ms; /* with task_answered: until the headers of the answer, as HAProxy's %Tr */
     uint16_t status; /* 0 = none was sent; 101 = the duration is that of a WebSocket */
     Skep__ProxyReason reason;
     bool task_answered; /* the status is the task's, not the proxy's */
