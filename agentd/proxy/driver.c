@@ -18,7 +18,7 @@ enum {
     OLD_WORKERS_MAX = 32,
     DISABLED_SERVERS_MAX = 1000,
     CHECKED_FIRST_MAX = 32, /* new certificates */
-    LINE_BYTES_MAX = 8192,  /* half of HAProxy's buffer */
+    LINE_BYTES_MAX = 8192,  /* fits into HAProxy's buffer */
     RELOAD_AGAIN_MS = 1000,
     RELOAD_AFTER_FAILURE_MS = 10 * 1000,
     WAIT_MS_MAX = 20 * 1000,

@@ -90,3 +90,23 @@ char *acme_key_csr(struct arena *a, const char *key_pem, const char *name, struc
     }
     return (char *)pem;
 }
+
+char *acme_key_temporary_site(int64_t now_ns, struct err *e)
+{
+    CLEANUP_BUF struct buf key_pem = BUF_INIT(X509_PEM_BYTES_MAX);
+    CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
+    CLEANUP_PK mbedtls_pk_context key;
+    const struct x509_name name = { .common_name = "Skep temporary certificate" };
+    const struct x509_template t = { .issuer = name,
+                                     .subject = name,
+                                     .issuer_key = &key,
+                                     .subject_key = &key,
+                                     .not_before_ns = now_ns - X509_BACKDATE_NS,
+                                     .not_after_ns = now_ns + X509_ROOT_LIFE_NS };
+
+    mbedtls_pk_init(&key);
+    if (x509_generate_key(&key_pem, e) < 0 || x509_parse_key(buf_str(&key_pem), &key, e) < 0 ||
+        x509_write_certificate(&t, &pem, e) < 0)
+        return NULL;
+    return xasprintf("%s%s", buf_str(&key_pem), buf_str(&pem));
+}

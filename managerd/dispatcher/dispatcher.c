@@ -54,6 +54,7 @@ void dispatcher_free(struct dispatcher *d)
     if (d == NULL)
         return;
     dispatcher_stop(d);
+    free(d->temporary_site);
     free(d);
 }
 

@@ -196,6 +196,7 @@ struct dispatcher {
     struct session *taken; /* where dispatcher_take_call() resumes; NULL: at the start */
     struct index index;
     struct route_table routes;
+    char *temporary_site;                  /* a PEM text, or NULL */
     bool wake_all;                         /* what is present everywhere changed */
     struct session *net_queue, *net_paced; /* to answer; to answer when their pace allows it */
     size_t net_burst;                      /* answered in a row */

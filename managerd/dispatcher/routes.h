@@ -5,6 +5,8 @@
 
 #include "managerd/dispatcher/dispatcher.h"
 
+/* Takes over the key and certificate for names that wait for their first one; NULL = none. */
+void dispatcher_set_temporary_site(struct dispatcher *d, char *pem);
 /* Returns the digest that an up-to-date proxy reports; 0 = there are no routes. It is cached. */
 uint64_t dispatcher_routes_digest(struct dispatcher *d, const struct store *s);
 /* Answers METHOD_ROUTES. The response is valid until the store changes. */

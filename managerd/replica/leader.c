@@ -6,12 +6,14 @@
 #include "common/failpoint.h"
 #include "common/log.h"
 #include "common/random.h"
+#include "common/tls/acme_keys.h"
 #include "managerd/local/zone_file.h"
 #include "managerd/allocator/allocator.h"
 #include "managerd/backups/backups.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/load.h"
+#include "managerd/dispatcher/routes.h"
 #include "managerd/orchestrator/orchestrator.h"
 #include "managerd/replica/internal.h"
 #include "managerd/replica/silence.h"
@@ -44,6 +46,8 @@ void leader_init(struct replica *replica)
     replica->allocator = allocator_new();
     replica->scheduler = scheduler_new();
     replica->dispatcher = dispatcher_new();
+    dispatcher_set_temporary_site(replica->dispatcher,
+                                  acme_key_temporary_site(clock_wall_ns(), NULL));
     replica->rotation = ca_rotation_new();
     replica->mover = mover_new();
     replica->backups = backups_core_new();

@@ -19,7 +19,7 @@
 #define HAPROXY "/usr/sbin/haproxy"
 #define NODE "/usr/bin/node"
 
-enum { RESPONSE_BYTES_MAX = 65536 };
+enum { RESPONSE_BYTES_MAX = 128 << 10 };
 
 static void end_with_parent(const void *ctx)
 {

@@ -3,6 +3,8 @@ const crypto = require('crypto');
 const http = require('http');
 const http2 = require('http2');
 
+let crashes = 0;
+
 // Describes the request.
 function answer(request, response) {
   const socket = request.socket;
@@ -11,6 +13,19 @@ function answer(request, response) {
   if (request.url === '/stream') {
     response.write('first event\n');
     return;
+  }
+  if (request.url === '/crash') {
+    crashes++;
+    request.resume().on('end', () => socket.destroy());
+    return;
+  }
+  if (request.url === '/crashes') {
+    response.end(`crashes=${crashes}\n`);
+    crashes = 0;
+    return;
+  }
+  if (request.url === '/login') {
+    response.setHeader('Set-Cookie', Array.from({ length: 8 }, (_, i) => `c${i}=${'x'.repeat(3900)}`));
   }
   socket.requests = (socket.requests || 0) + 1;
   request.on('data', (data) => (size += data.length));
@@ -46,7 +61,7 @@ function call(request, response) {
 let last;
 for (const address of ['127.0.1.1', '127.0.1.2', '127.0.1.3']) {
   for (const port of [8000, 8001]) {
-    http.createServer({ keepAliveTimeout: 0 }, answer).on('upgrade', echo).listen(port, address);
+    http.createServer({ keepAliveTimeout: 0, maxHeaderSize: 65536 }, answer).on('upgrade', echo).listen(port, address);
   }
   last = http2.createServer(call).listen(9000, address);
 }

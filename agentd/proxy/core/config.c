@@ -7,7 +7,17 @@
 #include "agentd/proxy/core/writer.h"
 #include "common/hash.h"
 
-enum { NAMES_PER_LINE = 200 };
+enum {
+    NAMES_PER_LINE = 120, /* in both spellings; HAProxy reads lines of up to 64 KiB */
+    /* A message's headers must fit into one buffer, with 8 bytes more for each, and leave room for
+     * those that the proxy adds. Browsers send each cookie as a header in HTTP/2. */
+    HEADERS_BYTES_MAX = 32 << 10,
+    HEADERS_MAX = 500,
+    ADDED_HEADERS_BYTES_MAX = 8 << 10,
+    /* An upload by HTTP/2 advances by one window in each round trip. What the task has yet to read
+     * waits in the kernel's buffer of the connection, ahead of the client's other requests. */
+    HTTP2_WINDOW_BYTES = 4 << 20,
+};
 
 const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char *text)
 {
@@ -19,7 +29,8 @@ const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char 
     return list->name;
 }
 
-/* Each line costs a TLS context, so the names of a certificate share lines. */
+/* Each line costs a TLS context, so the names of a certificate share lines. Chromium keeps a
+ * name's final dot in the handshake. */
 const char *proxy_config_certificates(struct arena *a, const struct proxy_certificate *certificates,
                                       size_t count)
 {
@@ -29,7 +40,7 @@ const char *proxy_config_certificates(struct arena *a, const struct proxy_certif
         for (size_t k = 0; k < certificates[i].name_count; k++) {
             if (k % NAMES_PER_LINE == 0)
                 PUT(&list, "\n%s", certificates[i].file);
-            PUT(&list, " %s", certificates[i].names[k]);
+            PUT(&list, " %s %s.", certificates[i].names[k], certificates[i].names[k]);
         }
     }
     return arena_printf(a, "%s\n", buf_str(&list));
@@ -49,29 +60,39 @@ static void write_settings(struct proxy_writer *w)
         "  noreuseport\n"
         "  tune.pattern.cache-size 0\n" /* our patterns cost less than the cache of their results */
         "  tune.ssl.cachesize 5000\n"
+        "  tune.bufsize %d\n"
+        "  tune.maxrewrite %d\n"
+        "  tune.http.maxhdr %d\n"
+        "  tune.h2.initial-window-size %d\n"
         "  ssl-load-extra-files none\n"
         "  ssl-default-bind-options ssl-min-ver TLSv1.2\n"
-        "  ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n"
-        "defaults\n"
-        "  mode http\n"
-        "  balance roundrobin\n"
-        "  retries 3\n"
-        "  option redispatch 1\n"
-        "  option idle-close-on-response\n"
-        "  option http-no-delay\n"
-        "  option abortonclose\n"
-        "  option tcpka\n"
-        "  clitcpka-idle 60s\n"
-        "  srvtcpka-idle 10s\n"
-        "  srvtcpka-intvl 5s\n"
-        "  timeout connect 2s\n"
-        "  timeout http-request 30s\n"
-        "  timeout http-keep-alive 75s\n"
-        "  timeout client 1h\n"
-        "  timeout server 1h\n"
-        "  timeout tunnel 24h\n"
-        "  timeout client-fin 30s\n",
-        w->host->folder, w->host->folder);
+        "  ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n",
+        w->host->folder, w->host->folder, HEADERS_BYTES_MAX + ADDED_HEADERS_BYTES_MAX,
+        ADDED_HEADERS_BYTES_MAX, HEADERS_MAX, HTTP2_WINDOW_BYTES);
+    proxy_write_repetition_script(w);
+}
+
+static void write_defaults(struct proxy_writer *w)
+{
+    PUT(&w->text, "defaults\n"
+                  "  mode http\n"
+                  "  balance roundrobin\n"
+                  "  retries 3\n"
+                  "  option redispatch 1\n"
+                  "  option idle-close-on-response\n"
+                  "  option http-no-delay\n"
+                  "  option abortonclose\n"
+                  "  option tcpka\n"
+                  "  clitcpka-idle 60s\n"
+                  "  srvtcpka-idle 10s\n"
+                  "  srvtcpka-intvl 5s\n"
+                  "  timeout connect 2s\n"
+                  "  timeout http-request 30s\n"
+                  "  timeout http-keep-alive 75s\n"
+                  "  timeout client 1h\n"
+                  "  timeout server 1h\n"
+                  "  timeout tunnel 24h\n"
+                  "  timeout client-fin 30s\n");
 }
 
 struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table *t,
@@ -80,6 +101,7 @@ struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table 
     struct proxy_writer w = { .a = a, .table = t, .host = host, .text = TEXT_INIT };
 
     write_settings(&w);
+    write_defaults(&w);
     proxy_write_frontend(&w);
     proxy_write_fixed_backends(&w);
     const char *head = arena_strdup(a, buf_str(&w.text));

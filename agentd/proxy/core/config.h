@@ -9,6 +9,14 @@
 /* A check names another list of certificates in this variable of the environment. */
 #define PROXY_CERTIFICATES_VARIABLE "SKEP_CERTIFICATES"
 
+/* Outer balancers ask for this path, with any Host. It answers 200, or 503 after the first of these
+ * commands on the admin socket. Routes are served either way. The second command undoes the first,
+ * and so does a reload, because the switch is a variable of one worker. */
+#define PROXY_HEALTH_PATH "/.well-known/skep/health"
+#define PROXY_LEAVING "proc.leaving"
+#define PROXY_HEALTH_FAIL_COMMAND "experimental-mode on; set var " PROXY_LEAVING " bool(1)"
+#define PROXY_HEALTH_PASS_COMMAND "experimental-mode on; set var " PROXY_LEAVING " bool(0)"
+
 enum { PROXY_LISTS_MAX = 16, PROXY_PROTOCOLS = 2 };
 
 /* Each pool is one of HAProxy's backends for HTTP/1.1, and another for gRPC. */

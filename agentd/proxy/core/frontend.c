@@ -5,8 +5,6 @@
 
 #include "agentd/proxy/core/writer.h"
 
-enum { TRUSTED_HOPS_MAX = 4 };
-
 /* Only root can enter the folder above the jail, so only workers reach the socket in it. */
 static void write_listeners(struct proxy_writer *w)
 {
@@ -26,34 +24,11 @@ static void write_listeners(struct proxy_writer *w)
         proxy_add_list(w, "certificates", certificates), w->host->folder);
 }
 
-/* The client is the last address in X-Forwarded-For that is no trusted proxy. A client's open quote
- * would hide the addresses that proxies append, and it would pass for the nearest proxy. */
-static void write_client(struct proxy_writer *w)
+/* HAProxy answers before any rule, and logs nothing. */
+static void write_health(struct proxy_writer *w)
 {
-    CLEANUP_BUF struct buf list = TEXT_INIT;
-
-    for (size_t i = 0; i < w->table->trusted_count; i++)
-        PUT(&list, "%s\n", w->table->trusted[i]);
-    const char *trusted = proxy_add_list(w, "trusted", buf_str(&list));
-
-    if (w->table->proxy_protocol)
-        PUT(&w->text, "  tcp-request connection expect-proxy layer4 if { src -f %s }\n", trusted);
-    PUT(&w->text, "  http-request set-var(txn.client) src\n");
-    if (w->table->proxy_protocol || w->table->trusted_count == 0)
-        return;
-    PUT(&w->text,
-        "  acl outer src -f %s\n"
-        "  http-request deny deny_status 400 if outer { req.fhdr(x-forwarded-for) -m sub '\"' }\n"
-        "  acl secure var(txn.outer_scheme) -m str -i https\n"
-        "  http-request set-var(txn.outer_scheme) req.hdr(x-forwarded-proto,-1) if outer\n",
-        trusted);
-    for (int hop = 1; hop <= TRUSTED_HOPS_MAX; hop++) {
-        PUT(&w->text, "  http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-%d) if outer",
-            hop);
-        for (int nearer = 1; nearer < hop; nearer++)
-            PUT(&w->text, " { req.hdr_ip(x-forwarded-for,-%d) -f %s }", nearer, trusted);
-        PUT(&w->text, "\n");
-    }
+    PUT(&w->text, "  monitor-uri " PROXY_HEALTH_PATH "\n"
+                  "  monitor fail if { var(" PROXY_LEAVING ") -m bool }\n");
 }
 
 /* An old worker learns of no more changes, so it passes requests on to the current one. */
@@ -86,6 +61,7 @@ static void write_names(struct proxy_writer *w)
         "  acl named var(txn.name) -m found\n"
         "  http-request deny deny_status 400 if { req.fhdr(host) -m reg '^[^:[]*:[0-9]*[^0-9]' }\n"
         "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n"
+        "  http-request set-var(txn.port,ifnotempty) req.fhdr(host),field(2,:)\n"
         "  http-request set-var(txn.name) var(txn.host),map_str(%s)\n"
         "  http-request set-var(txn.name)"
         " 'var(txn.host),regsub(\"^[a-z0-9_-]+\",*),map_str(%s)' if !named\n"
@@ -199,6 +175,9 @@ static void write_forwarding(struct proxy_writer *w)
                   "  http-request set-header x-real-ip %%[var(txn.client)]\n"
                   "  http-request add-header x-forwarded-for %%[var(txn.client)]\n"
                   "  http-request add-header x-forwarded-host %%[var(txn.host)]\n"
+                  "  http-request set-header x-forwarded-host %%[var(txn.host)]:%%[var(txn.port)]"
+                  " if { var(txn.port) -m found }\n"
+                  "  http-request add-header x-forwarded-port %%[var(txn.port,443)]\n"
                   "  http-request add-header x-forwarded-proto https\n"
                   "  use_backend %%[var(txn.pool)]-grpc if grpc\n"
                   "  use_backend %%[var(txn.pool)]\n"
@@ -207,7 +186,7 @@ static void write_forwarding(struct proxy_writer *w)
 
 /* Hides rules with regular expressions from the check. HAProxy compiles those to machine code,
  * which agentd's unit forbids to its children. */
-static void write_unchecked(struct proxy_writer *w, void (*write_rules)(struct proxy_writer *))
+void proxy_write_unchecked(struct proxy_writer *w, void (*write_rules)(struct proxy_writer *))
 {
     PUT(&w->text, ".if !defined(" PROXY_CERTIFICATES_VARIABLE ")\n");
     write_rules(w);
@@ -217,10 +196,11 @@ static void write_unchecked(struct proxy_writer *w, void (*write_rules)(struct p
 void proxy_write_frontend(struct proxy_writer *w)
 {
     write_listeners(w);
-    write_client(w);
+    write_health(w);
+    proxy_write_client(w);
     write_handover(w);
-    write_unchecked(w, write_names);
+    proxy_write_unchecked(w, write_names);
     write_routes(w);
-    write_unchecked(w, write_spelling_check);
+    proxy_write_unchecked(w, write_spelling_check);
     write_forwarding(w);
 }

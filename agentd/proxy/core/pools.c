@@ -45,7 +45,7 @@ static void write_backend_rules(struct proxy_writer *w, const struct proxy_servi
     for (size_t i = 0; i < s->allowed_count; i++)
         PUT(&w->text, "  acl allowed var(txn.client) -m ip %s\n", s->allowed[i]);
     if (s->allowed_count > 0)
-        PUT(&w->text, "  http-request deny if !allowed\n");
+        PUT(&w->text, "  http-request deny if !allowed || { var(" PROXY_NO_CLIENT ") -m found }\n");
     if (s->needs_password)
         PUT(&w->text, "  http-request auth realm Restricted if !{ http_auth(%s) }\n", s->id);
 }
@@ -60,6 +60,7 @@ void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, 
         for (size_t p = 0; p < PROXY_PROTOCOLS; p++) {
             PUT(&w->text, "backend %s%s\n", pool->name, proxy_protocols[p].suffix);
             write_backend_rules(w, s);
+            proxy_write_repetition_rules(w);
             for (size_t i = 0; with_servers && i < pool->server_count; i++)
                 PUT(&w->text, "  server %s %s %s\n", pool->servers[i], pool->servers[i],
                     proxy_protocols[p].server_options);

@@ -10,6 +10,9 @@
 #define TEXT_INIT BUF_INIT(SIZE_MAX / 4)
 #define PUT(text, ...) ASSERT(buf_printf((text), __VA_ARGS__) == 0)
 
+/* Is set if a trusted proxy has named no client, so that txn.client is that proxy. */
+#define PROXY_NO_CLIENT "txn.no_client"
+
 struct proxy_writer {
     struct arena *a;
     const struct proxy_table *table;
@@ -21,6 +24,12 @@ struct proxy_writer {
 /* Returns the name of the list's file. */
 const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char *text);
 void proxy_write_frontend(struct proxy_writer *w);
+void proxy_write_unchecked(struct proxy_writer *w, void (*write_rules)(struct proxy_writer *));
+/* Sets txn.client, and extends the ACL "secure". */
+void proxy_write_client(struct proxy_writer *w);
+/* The script belongs into the global section, and the rules into each pool's backends. */
+void proxy_write_repetition_script(struct proxy_writer *w);
+void proxy_write_repetition_rules(struct proxy_writer *w);
 void proxy_write_fixed_backends(struct proxy_writer *w);
 void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, bool with_servers);
 

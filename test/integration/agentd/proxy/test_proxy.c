@@ -202,7 +202,7 @@ TEST(only_trusted_proxies_state_the_client)
     HAS(REQUEST("https://a.test", .headers = { chain }), " 403 ");
     HAS(REQUEST("https://a.test", .from = "127.0.0.7",
                 .headers = { "X-Forwarded-For: 192.0.2.1, unknown" }),
-        " 403 ");
+        " 400 ");
     HAS(REQUEST("http://a.test", .from = "127.0.0.7", .headers = { chain, secure }), " 200 ");
     HAS(REQUEST("http://a.test", .headers = { chain, secure }), " 308 ");
 

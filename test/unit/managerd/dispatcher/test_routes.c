@@ -393,6 +393,21 @@ TEST_LOOP(a_bad_host_blocks_only_a_first_route, 0, 2)
     OK(create("other", B));
 }
 
+TEST(a_name_has_a_temporary_certificate_until_its_first_one)
+{
+    OK(set_cluster("https.acme_dns_hook=hook"));
+    OK(create("web", A "https.routes[1]=*.w.test:80 https.routes[2]=x.w.test:80"));
+    uint64_t digest = fetch(NULL, 0).digest;
+
+    dispatcher_set_temporary_site(world.dispatcher, xstrdup("temporary"));
+    ck_assert_uint_eq(fetch(NULL, 0).digest, digest);
+    ck_assert_uint_eq(fetch(NULL, 0).n_certificates, 2);
+    (void)store_certificate("a.test", "ordered");
+    ck_assert(proxies_have("temporary") && proxies_have("ordered"));
+    (void)store_certificate("*.w.test", "wildcard");
+    ck_assert(!proxies_have("temporary"));
+}
+
 TEST(an_own_certificate_is_checked_kept_and_replaced)
 {
     const char *first = site("DNS:*.a.test", NULL), *second = site("DNS:*.a.test", NULL);
