@@ -52,7 +52,7 @@ sub table {
 sub labels_in {
     my ($code) = @_;
     my (@names, %values);
-    while ($code =~ /\bexposition_sample\((.*?)\);/gs) {
+    while ($code =~ /\bexposition_(?:sample|buckets)\((.*?)\);/gs) {
         my $arguments = $1;
         1 while $arguments =~ s/\([^()]*\)//;
         my (undef, undef, @pairs) = split /\s*,\s*/, $arguments;
@@ -74,13 +74,13 @@ sub metrics_in {
     while ($text =~ /(?:exposition_(\w+)\(\s*[^,]+,|\{)\s*"(skep_\w+)",\s*($STRING)/g) {
         my ($call, $name, $help) = ($1 // 'family', $2, substr $3, 1, -1);
         my $labels = '';
-        if ($call eq 'family') {
+        if ($call =~ /^(family|histograms)$/) {
             # Its samples are written before the next metric or the function's end, possibly by another function.
             my ($code) = substr($text, pos $text) =~ /^(.*?)(?:\n\}|exposition_\w+\([^,]+,\s*"skep_)/s;
             $labels = labels_in($code) || labels_in(join '', map { $bodies{$_} // '' } $code =~ /(\w+)\(/g);
             push @problems, "$path: cannot find the labels of the metric $name" unless $labels;
         }
-        my $type = $call eq 'histogram' ? 'histogram' : $name =~ /_total$/ ? 'counter' : 'gauge';
+        my $type = $call =~ /^histogram/ ? 'histogram' : $name =~ /_total$/ ? 'counter' : 'gauge';
         push @rows, [ "`$name`", $type, $labels, cell($help) ];
     }
     while ($text =~ /# HELP (skep_\w+) (.*?)\\n# TYPE \1 (\w+)/g) {
@@ -283,6 +283,9 @@ the stored objects are present only while the host is an active manager.
 Only the leader reports `skep_service_*` and `skep_node_*`, for at most 2000 services and 2000 nodes. Those with a problem come
 first. It counts the replicas of as many services as have 100 000 tasks together, and the tasks per node only in a cluster with no
 more tasks than that. [deploy/monitoring](../../deploy/monitoring/README.md) has alert rules and a dashboard.
+
+Only the leader reports `skep_route_*` too, for about 1500 [routes](https.md#counts-and-latencies). A new leader counts from 0, so
+use `sum by (route) (rate(...))` over all managers.
 
 ${\ metrics_table(@manager_metrics)}
 ## API server

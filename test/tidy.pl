@@ -21,7 +21,7 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(access|raft|store|orchestrator|scheduler|dispatcher|audit|backups|ca|certificates|control|cron|exchange|logs|allocator|volumes|notify|plan|problems|recovery|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
+my $core = qr{^(managerd/(access|raft|store|orchestrator|scheduler|dispatcher|audit|backups|ca|certificates|control|cron|exchange|logs|allocator|volumes|notify|plan|problems|traffic|recovery|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert backoff buf crc32c err pattern flags hash id ip map mem message prng
     template/task_template text timer utf8 base64 bytes json_member saved_text text_list tls/crypto tls/site tls/x509 recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h fnmatch.h inttypes.h limits.h stdarg.h stdbool.h
@@ -129,6 +129,7 @@ sub check_layers {
             && "$own <- $inc" ne 'managerd/access <- managerd/exchange/exchanges.h' # it finds a call's target
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
             && "$own <- $inc" ne 'managerd/problems <- managerd/dispatcher/load.h'
+            && "$own <- $folder" ne 'managerd/problems <- managerd/traffic'
             && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings|words)\.h$}
             && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
             && "$own <- $inc" ne 'managerd/certificates <- managerd/backups/settings.h'

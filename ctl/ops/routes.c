@@ -19,6 +19,25 @@ int route_list_get(struct context *c, const Skep__RouteListResponse **ret, struc
     return rc;
 }
 
+int route_traffic_get(struct context *c, const char *service_id, bool history,
+                      const Skep__RouteTrafficResponse **ret, struct err *e)
+{
+    Skep__RouteTrafficRequest body = SKEP__ROUTE_TRAFFIC_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+
+    body.service_id = (char *)service_id;
+    body.history = history;
+    int rc = context_send(c, METHOD(ROUTE_TRAFFIC), &body.base, &answer, e);
+
+    if (rc == -ERR_UNSUPPORTED)
+        return err_set(
+            e, ERR_UNSUPPORTED,
+            "the managers are too old to count requests; upgrade them to 0.5.0 or later");
+    if (rc == 0)
+        *ret = (const Skep__RouteTrafficResponse *)answer;
+    return rc;
+}
+
 const char *route_state_name(const Skep__RouteStatus *r)
 {
     static const char *const names[] = {

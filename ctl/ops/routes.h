@@ -3,10 +3,14 @@
 #define SKEP_CTL_OPS_ROUTES_H
 
 #include "ctl/client/objects.h"
+#include "proto/traffic.pb-c.h"
 
 /* The list lives in the context's arena. */
 int route_list_get(struct context *c, const Skep__RouteListResponse **ret,
                    struct err *e) MUST_CHECK;
+/* Reads what the proxies saw of a service's routes, into the same arena. */
+int route_traffic_get(struct context *c, const char *service_id, bool history,
+                      const Skep__RouteTrafficResponse **ret, struct err *e) MUST_CHECK;
 
 /* These are pure, and their texts are safe to print. */
 const char *route_state_name(const Skep__RouteStatus *r);

@@ -262,6 +262,9 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
         rc = route_list_get(c, &f.routes, e);
         if (rc < 0)
             f.routes_error = error_text(c, e, rc);
+        rc = route_traffic_get(c, service->id, false, &f.traffic, e);
+        if (rc < 0)
+            f.traffic_error = error_text(c, e, rc);
     }
     *ret = why_judge(c->arena, &f);
     for (size_t i = 0; i < f.report_count; i++) {

@@ -8,6 +8,7 @@
 
 #include "ctl/client/objects.h"
 #include "proto/problems.pb-c.h"
+#include "proto/traffic.pb-c.h"
 #include "proto/why.pb-c.h"
 
 /* These two ask the managers and some agents, and wait a few seconds at most for an agent. With
@@ -39,6 +40,8 @@ struct why_facts {
     const char *problems_error;
     const Skep__RouteListResponse *routes; /* of the cluster; NULL: not asked, or routes_error */
     const char *routes_error;
+    const Skep__RouteTrafficResponse *traffic; /* NULL: not asked, or traffic_error */
+    const char *traffic_error;
     const Skep__PlacementExplainResponse *placement; /* NULL: not asked, or placement_error */
     const char *placement_error;
     struct why_report *reports;

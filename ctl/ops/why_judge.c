@@ -289,6 +289,29 @@ static void add_routes(struct why_answer *w)
     }
 }
 
+static void add_requests(struct why_answer *w)
+{
+    const Skep__RouteTrafficResponse *list = w->f->traffic;
+    size_t shown = 0;
+
+    if (w->f->traffic_error != NULL)
+        why_append(w, w->unchecked, "the routes' requests: %s", w->f->traffic_error);
+    for (size_t i = 0; list != NULL && i < list->n_routes && shown < WHY_DETAILS_MAX; i++) {
+        const Skep__RouteTraffic *r = list->routes[i];
+        bool fails = r->state != SKEP__ROUTE_TRAFFIC__STATE__FINE;
+
+        if (r->n_causes == 0)
+            continue;
+        json_t *details = why_add(w, "Requests", fails ? WHY_FAILED : WHY_NOTE, r->summary);
+
+        for (size_t k = 0; k < MIN(r->n_causes, (size_t)WHY_DETAILS_MAX); k++)
+            why_append(w, details, "%s", r->causes[k]);
+        why_append(w, details, "%s", r->advice);
+        why_append(w, details, "'ctl route logs %s' shows the requests", r->route);
+        shown++;
+    }
+}
+
 /* The leader's problems are notes, because they outlast their causes: the checks see the present.
  */
 static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *list)
@@ -410,6 +433,7 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
             add_dependency(&w, f->dependency);
         why_add_network(&w, &slots);
         add_routes(&w);
+        add_requests(&w);
     }
     if (f->problems != NULL)
         add_problems(&w, f->problems);

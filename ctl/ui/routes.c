@@ -16,6 +16,7 @@ const struct ui_route ui_routes[] = {
     { "GET",  "/api/problems",       false, ui_problems },
     { "GET",  "/api/events",         false, ui_event_stream },
     { "GET",  "/api/services/*/why", false, ui_service_why },
+    { "GET",  "/api/services/*/traffic", false, ui_service_traffic },
     { "GET",  "/api/services/*/settings", false, ui_service_settings },
     { "GET",  "/api/services/*/history", false, ui_history },
     { "GET",  "/api/services/*/changes", false, ui_changes },

@@ -16,6 +16,9 @@ api_handler ui_history, ui_changes;
 int ui_param_ids(const struct api_request *r, const char *name, size_t max, struct strings *ret,
                  struct err *e) MUST_CHECK;
 
+/* traffic.c: answers with the recent requests of the routes of the service with this ID. */
+api_handler ui_service_traffic;
+
 /* logs.c: follows the logs of the parameters `services` and `tasks`, after `tail` lines of each
  * task. Sends the events `lines` (log_batch.h) and, at the end, `failed` {message}. */
 api_handler ui_logs;

@@ -35,6 +35,7 @@ void calls_free(struct calls *calls)
         return;
     loop_timer_cancel(calls->loop, &calls->answers_timer);
     problem_calls_drop(calls);
+    traffic_deinit(&calls->traffic);
     notify_calls_free(calls);
     repository_free(calls->repository);
     plan_calls_free(calls);
@@ -68,6 +69,7 @@ void calls_on_leader_event(struct calls *calls, const struct store_event *ev)
 {
     log_broker_on_event(calls->logs, ev);
     problems_on_event(&calls->problems, ev);
+    traffic_on_event(&calls->traffic, replica_store(calls->replica), ev, loop_now_ms(calls->loop));
 }
 
 void calls_on_snapshot(struct calls *calls)
@@ -81,6 +83,7 @@ void calls_on_step_down(struct calls *calls)
     log_calls_drop(calls);
     repository_drop(calls->repository);
     problem_calls_drop(calls);
+    traffic_deinit(&calls->traffic);
 }
 
 void calls_drop(struct calls *calls)

@@ -30,5 +30,9 @@ struct exposition_histogram {
 };
 void exposition_histogram(struct exposition *x, const char *name, const char *help,
                           const struct exposition_histogram *h);
+/* These two write a family of histograms, and one of them with labels as above. */
+void exposition_histograms(struct exposition *x, const char *name, const char *help);
+void exposition_buckets(struct exposition *x, const struct exposition_histogram *h, ...)
+    __attribute__((sentinel));
 
 #endif

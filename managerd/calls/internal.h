@@ -12,6 +12,7 @@
 #include "managerd/peers/peers.h"
 #include "managerd/problems/problems.h"
 #include "managerd/replica/replica.h"
+#include "managerd/traffic/traffic.h"
 
 /* What another manager has last told the leader. */
 struct manager_survey {
@@ -62,6 +63,8 @@ struct calls {
     struct loop_timer problems_timer;
     uint64_t problems_pause_ms; /* no check begins before this time */
     uint64_t users_refused;     /* certificates for users beyond CONTROL_USERS_MAX */
+
+    struct traffic traffic;
 
     struct repository *repository; /* runs restic */
     bool importing;                /* a recovery proposes its transactions */
@@ -198,6 +201,9 @@ void repository_calls_run(struct calls *calls);
 
 /* recovery_calls.c */
 handler_fn recovery_call;
+
+/* traffic_calls.c */
+handler_fn traffic_report_call, route_traffic_call;
 
 /* why_calls.c */
 handler_fn placement_explain_call;

@@ -10,6 +10,8 @@
 #include "managerd/calls/exposition.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/object_metrics.h"
+#include "managerd/calls/route_metrics.h"
+#include "managerd/certificates/status.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/load.h"
 #include "managerd/exchange/exchanges.h"
@@ -368,6 +370,18 @@ static void put_store(struct exposition *x, const struct store *s)
     put_states(x, s, store_desired_count);
 }
 
+/* The routes come last, and get the room that is left in the answer. */
+static void put_routes(struct exposition *x, struct calls *calls, struct arena *a)
+{
+    const size_t answer_bytes = RPC_MESSAGE_BYTES_MAX - (64 << 10), used = (size_t)ftell(x->out);
+    const Skep__ClusterHealthResponse no_hosts = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct core_env env = replica_env(calls->replica);
+    const Skep__RouteListResponse list = route_status_list(
+        a, &(struct route_facts){ .store = env.store, .now_ns = env.wall_ns, .health = &no_hosts });
+
+    route_metrics_write(x, &list, &calls->traffic, answer_bytes - MIN(used, answer_bytes));
+}
+
 void metrics_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -394,8 +408,10 @@ void metrics_call(struct incoming *in)
         if (status.state == RAFT_LEADER)
             object_metrics_write(&x, replica_store(calls->replica), &limits,
                                  replica_env(calls->replica).wall_ns);
-        if (replica_leading(calls->replica))
+        if (replica_leading(calls->replica)) {
             object_metrics_write_problems(&x, problem_calls_list(calls));
+            put_routes(&x, calls, &in->arena);
+        }
     }
     (void)fclose(x.out);
     answer.text = text;

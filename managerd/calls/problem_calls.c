@@ -61,6 +61,9 @@ static void check(struct calls *calls, struct problems *problems)
     if (replica_leading(calls->replica)) {
         raft_node_set_peers_short(replica_raft(calls->replica), problem_peers_are_short(&facts));
         health_gather(calls, &arena, &health);
+        facts.traffic = &calls->traffic;
+        facts.now_ms = loop_now_ms(calls->loop);
+        traffic_advance(&calls->traffic, facts.now_ms);
         facts.load = dispatcher_load(replica_dispatcher(calls->replica));
     } else {
         calls_explain_no_leader(calls, &why);

@@ -36,6 +36,7 @@
     X(TASK_FROZEN, "task-frozen", "service", WARNING)                                              \
     X(PORT_CLOSED, "port-closed", "service", WARNING)                                              \
     X(PROXY_FAILED, "proxy-failed", "service", CRITICAL)                                           \
+    X(REQUESTS_FAILING, "requests-failing", "service", CRITICAL)                                   \
     X(DNS_WRONG, "dns-wrong", "service", CRITICAL)                                                 \
     X(HTTP_PORT_CLOSED, "http-port-closed", "service", CRITICAL)                                   \
     X(CA_REFUSED, "ca-refused", "service", CRITICAL)                                               \

@@ -13,6 +13,7 @@
 enum { PROBLEMS_OPEN_MAX = 500, PROBLEMS_RECENT_MAX = 100, PROBLEM_TEXT_BYTES_MAX = 1000 };
 
 struct core_env;
+struct traffic;
 
 struct problem_manager {
     const char *node_id;
@@ -30,6 +31,8 @@ struct problem_facts {
     const struct problem_manager *managers;
     size_t manager_count;
     struct dispatcher_load load;
+    const struct traffic *traffic; /* advanced to now_ms, or NULL */
+    uint64_t now_ms;
     const char *no_leader; /* why there is none; NULL on the leader */
     int64_t no_leader_since_ns;
     zone_load_fn *load_zone;    /* as in core_env */

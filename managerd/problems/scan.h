@@ -45,6 +45,8 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
                            const char *detail_format, ...) PRINTF(4, 5);
 /* Returns what this check has found with the code and subject of `like`, or NULL. */
 Skep__Problem *scan_find(const struct scan *s, const Skep__Problem *like);
+/* Tells whether this check has found that the subject has this problem now. */
+bool scan_is_open(const struct scan *s, enum problem_code code);
 /* Returns PROBLEM_CODE_COUNT for the code of a later version. */
 enum problem_code scan_code_of(const Skep__Problem *p);
 /* Adds the sentence "WHAT: NAMES." to what was not checked, if there are names. */
@@ -61,6 +63,7 @@ source_fn find_in_node, find_in_heartbeats;                                     
 source_fn find_in_service, find_in_task_faults;                                    /* services.c */
 source_fn find_in_volume;                                                          /* volumes.c */
 source_fn find_in_routes;                                                          /* routes.c */
+source_fn find_in_requests;                                                        /* requests.c */
 source_fn find_in_backups;                                                         /* backups.c */
 source_fn find_in_restore;                                                         /* restores.c */
 

@@ -5,6 +5,7 @@
 #include "common/model/task.h"
 #include "managerd/backups/settings.h"
 #include "managerd/problems/scan.h"
+#include "managerd/traffic/traffic.h"
 
 const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id)
 {
@@ -71,6 +72,8 @@ bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem
         return has_unchecked_task(facts, p->id);
     if (code == PROBLEM_PATH_FAILING || code == PROBLEM_PROXY_FAILED)
         return awaits_heartbeats(facts);
+    if (code == PROBLEM_REQUESTS_FAILING) /* a new leader has yet to see enough requests */
+        return facts->traffic != NULL && facts->now_ms - facts->traffic->since_ms < WATCH_QUIET_MS;
     if (code == PROBLEM_CLUSTER_BACKUP_OLD)
         return backup_repository(facts->store) == NULL && facts->health->backup == NULL;
     if (code == PROBLEM_STANDBY_OLD || code == PROBLEM_VOLUME_UNAVAILABLE) {

@@ -10,6 +10,7 @@ import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
 import { settingsPanel } from './settings.js';
 import { taskTable, updateCard } from './tasks.js';
+import { trafficPanel } from './traffic.js';
 import { usagePanel } from './usage.js';
 import { whyPanel } from './why.js';
 
@@ -73,6 +74,7 @@ function mountService(root, id, tab, task) {
   // The other tabs sample too, so that the charts have no gap when the user comes back.
   const usage = usagePanel(services, () => { if (!panel) update(); });
   const why = whyPanel(id, update);
+  const traffic = trafficPanel(id, update);
   const settings = settingsPanel(id, update);
   const tasks = taskTable(usage, update);
 
@@ -81,7 +83,8 @@ function mountService(root, id, tab, task) {
     return [
       service.error && h('div', { key: 'error' }, notice('bad', capitalize(service.error))),
       updateCard(service),
-      h('div', { class: 'summary', key: 'summary' }, why.draw(service), details(service, settings.build(service))),
+      h('div', { class: 'summary', key: 'summary' }, why.draw(service, traffic.failing()), details(service, settings.build(service))),
+      traffic.draw(service),
       usage.draw(),
       tasks([service]),
       settings.draw(service),
@@ -103,7 +106,7 @@ function mountService(root, id, tab, task) {
   return {
     update,
     close() {
-      for (const part of [panel, usage, why, settings]) part?.close();
+      for (const part of [panel, usage, why, traffic, settings]) part?.close();
     },
   };
 }

@@ -6,6 +6,7 @@ import { bytes, capitalize, compareNames, number } from '../format.js';
 import { state, tasksOfService } from '../state.js';
 import { nodeName } from '../status.js';
 import { card } from '../widgets.js';
+import { MINUTE_MS, curves, plot, roundUp } from './chart.js';
 import { colorOf, shortName } from './tasks.js';
 
 /**
@@ -17,7 +18,6 @@ import { colorOf, shortName } from './tasks.js';
  */
 
 const TASKS_MAX = 16;
-const MINUTE_MS = 60000;
 const KEEP_MS = 5 * MINUTE_MS;
 
 /** @type {Measure} */
@@ -26,10 +26,7 @@ const CPU = {
   column: 1,
   least: 1,
   text: (value) => `${number(Number(value.toFixed(value < 100 ? 1 : 0)))}%`,
-  round(value) {
-    const unit = 10 ** Math.floor(Math.log10(value));
-    return unit * ([1, 2, 3, 4, 6, 8].find((step) => step * unit >= value) ?? 10);
-  },
+  round: roundUp,
   limit: (service) => service.limitCpus * 100,
 };
 
@@ -63,25 +60,6 @@ function segments(samples, column, gap) {
     previous = sample[0];
   }
   return all;
-}
-
-/**
- * Draws a series. A dotted line joins its parts, because an empty stretch would look like an outage.
- * @param {[number, number][][]} parts ages and values @param {number} span @param {number} top
- */
-function curves(parts, span, top) {
-  const placed = parts.map((points) => points.map(([age, value]) => [(100 - (100 * age) / span).toFixed(2), (100 - (100 * value) / top).toFixed(2)]));
-  return placed.flatMap((xy, index) => {
-    const line = `M${xy.join('L')}h0`;
-    const before = placed[index - 1]?.at(-1);
-    return [svg('path', { class: 'area', d: `${line}V100H${xy[0]?.[0]}z` }), svg('path', { class: 'curve', d: line }),
-      before && svg('path', { class: 'gap', d: `M${before}L${xy[0]}` })];
-  });
-}
-
-/** @param {number} age */
-function ageLabel(age) {
-  return age % MINUTE_MS === 0 || age > MINUTE_MS ? `${number(age / MINUTE_MS)} min ago` : `${age / 1000} s ago`;
 }
 
 /** Samples for as long as the view is open and visible. @param {() => Service[]} services @param {() => void} redraw */
@@ -143,14 +121,11 @@ export function usagePanel(services, redraw) {
     const partsOf = (/** @type {Task} */ task) => segments(samplesOf(task.id), measure.column, 3 * usage.interval + 3000);
     return card([measure.title, h('span', { class: 'head-note' }, note), h('span', { class: 'figure' }, total(running, measure))],
       h('div', { class: 'card-body chart', id: `chart-${measure.title.toLowerCase()}` },
-        h('div', { class: 'y-axis', 'aria-hidden': 'true' }, [top, top / 2, 0].map((value) => h('span', null, value ? measure.text(value) : '0'))),
-        svg('svg', { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': `${measure.title} of each task over the last minutes` },
-          svg('path', { class: 'grid', d: 'M0 0H100M0 50H100M0 100H100' }),
+        plot({ label: `${measure.title} of each task over the last minutes`, span, top, text: measure.text },
           limit > 0 && limit <= top && svg('path', { class: 'limit', key: 'limit', d: `M0 ${100 - (100 * limit) / top}H100` }),
           tasks.map((task) => svg('g', { key: task.id, class: colorOf(task, all) },
             svg('title', null, `${shortName(task)} on ${nodeName(task.node)}`),
             curves(partsOf(task), span, top)))),
-        h('div', { class: 'x-axis', 'aria-hidden': 'true' }, [ageLabel(span), ageLabel(span / 2), 'now'].map((text) => h('span', null, text))),
         h('ul', { class: 'legend' },
           running.map((task) => h('li', { key: task.id, class: colorOf(task, all) }, h('span', { class: 'truncate' }, shortName(task)), h('b', null, total([task], measure)))),
           tasks.some((task) => partsOf(task).length > 1) && h('li', { class: 'gap-key', key: 'gap' }, 'Not measured'),

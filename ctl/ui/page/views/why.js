@@ -67,9 +67,9 @@ export function whyPanel(id, redraw) {
   let rechecks = 0;
   let asked = 0;
   return {
-    /** @param {import('../types.js').Service} service */
-    draw(service) {
-      const now = fingerprint(service);
+    /** @param {import('../types.js').Service} service @param {string} failingRoutes */
+    draw(service, failingRoutes) {
+      const now = fingerprint(service) + failingRoutes;
       if (now !== last) {
         [last, changedAt, rechecks] = [now, Date.now(), 0];
         asked++;

@@ -10,6 +10,7 @@
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 #include "proto/problems.pb-c.h"
+#include "proto/traffic.pb-c.h"
 #include "proto/why.pb-c.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
@@ -406,6 +407,9 @@ TEST(objects_of_other_stacks_are_not_found)
         why->service_id = versions->ref = TEXT(stacks[i]);
         versions->kind = KIND(SECRET);
         ck_assert_int_eq(check(METHOD(PLACEMENT_EXPLAIN), why), rc);
+        ck_assert_int_eq(check(METHOD(ROUTE_TRAFFIC),
+                               &(Skep__RouteTrafficRequest){ .service_id = why->service_id }),
+                         rc);
         ck_assert_int_eq(control_file_version_list(&env, &versions->base, NULL, &answer, &e), rc);
     }
 }

@@ -10,6 +10,7 @@
 #include "managerd/certificates/record.h"
 #include "managerd/problems/scan.h"
 #include "managerd/store/volume_use.h"
+#include "managerd/traffic/traffic.h"
 #include "test/lib/fixture.h"
 #include "test/lib/situations.h"
 #include "test/lib/spec_text.h"
@@ -63,7 +64,7 @@ static const struct row {
     const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
     struct dispatcher_load load;
     unsigned full, reserve, unreachable, silent; /* a bit per manager */
-    bool frozen, peers_short;
+    bool frozen, peers_short, requests_fail;
 } rows[] = {
     { .open = "" },
     { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true,
@@ -187,6 +188,10 @@ static const struct row {
     { "order-failed:web!", .service = ROUTE, .certificate = "failures=3" },
     { "renewal-failing:web", .service = ROUTE, .certificate = "error=oops not_after=1001h" },
     { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.error=oops" },
+    { "requests-failing:web!", .service = ROUTE, .requests_fail = true },
+    { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.error=oops",
+      .requests_fail = true },
+    { "task-frozen:web", .service = ROUTE, .health = FAULT "FROZEN", .requests_fail = true },
     { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.refused[0].service_id=s1" },
     { "", .service = ROUTE, .health = "nodes[1].proxy.refused[0].service_id=other" },
     { "", .service = OWN, .own_left_ns = 15 * DAY_NS },
@@ -196,6 +201,7 @@ static const struct row {
 
 static struct fixture f;
 static struct problems p;
+static struct traffic traffic;
 static struct problem_facts facts;
 static struct problem_manager managers[3];
 static Skep__ClusterHealthResponse health;
@@ -210,6 +216,7 @@ static void setup(void)
 static void teardown(void)
 {
     problems_deinit(&p);
+    traffic_deinit(&traffic);
     fixture_deinit(&f);
 }
 
@@ -269,6 +276,19 @@ static void *anonymous_volume(const char *assignments)
     return with(v, assignments);
 }
 
+static void fail_requests(void)
+{
+    const struct traffic_counts counts = { .failures = { 20 } };
+    Skep__RouteCounts *route =
+        with(traffic_counts_pack(&f.arena, &counts), "service_id=s1 route=web.test");
+
+    (void)traffic_take(&traffic, f.s, "n1",
+                       &(Skep__TrafficReportRequest){ .routes = &route, .n_routes = 1 }, 60000);
+    facts.now_ms = 80000;
+    facts.traffic = &traffic;
+    traffic_advance(&traffic, facts.now_ms);
+}
+
 static void build(const struct row *r)
 {
     Skep__Network network = SKEP__NETWORK__INIT;
@@ -317,6 +337,8 @@ static void build(const struct row *r)
         add(with(MESSAGE_NEW(&f.arena, backup_repository), "id=b"), r->repository);
     if (r->run != NULL)
         add(with(MESSAGE_NEW(&f.arena, backup_run), "id=run"), r->run);
+    if (r->requests_fail)
+        fail_requests();
     if (r->own_left_ns != 0)
         add_own_certificate(r->own_left_ns);
 }
