@@ -237,6 +237,7 @@ Under `x-skep` in a service, these keys set the option of `ctl service create` w
 ${\ join ', ', @settings}.
 
 `ctl compose up` refuses an unknown key, and `ctl stack deploy` warns of it, or refuses it beside `https`. A volume has [its own keys](volumes.md#claims-and-policies).
+Anywhere else `x-skep` has no effect, and gets a warning.
 END
 }
 

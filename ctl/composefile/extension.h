@@ -3,6 +3,7 @@
 #define SKEP_CTL_COMPOSEFILE_EXTENSION_H
 
 #include "ctl/composefile/options.h"
+#include "ctl/composefile/reader.h"
 #include "ctl/composefile/stack.h"
 
 #define EXTENSION_PORTS_ADVICE                                                                     \
@@ -16,6 +17,9 @@ const char *extension_misshapen(const struct key *key, const struct value *v);
 const char *extension_unknown(struct arena *a, const char *key);
 /* Tells whether a member of `x-skep` has the key of a top-level secret as its value. */
 bool extension_names_secret(const struct member *setting);
+/* Looks at a member whose key begins with "x-", in the record `where` that the parent describes. */
+void extension_warn(struct compose *c, const struct key *parent, const struct member *m,
+                    const char *where);
 /* Adds the options for the `x-skep` of a service, if it has one. where is the service's path. */
 int extension_put(struct options *o, const struct stack *stack, const struct value *service,
                   const char *where, struct err *e) MUST_CHECK;

@@ -5,9 +5,11 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/saved_text.h"
 #include "common/text.h"
+#include "ctl/composefile/extension.h"
 #include "ctl/composefile/schema.h"
 
 int compose_refuse(const struct member *m, const char *where, struct err *e, const char *format,
@@ -219,6 +221,8 @@ static int unknown_key(const struct compose *c, const struct reading *r, const s
 
     if (strings_has(&c->dialect->project_only, m->key))
         hint = "; it is for Compose projects, which `ctl compose up` deploys";
+    if (strcasecmp(m->key, "x_skep") == 0 || strcasecmp(m->key, "x-skep") == 0)
+        hint = "; write x-skep";
     if (hint[0] != '\0')
         return compose_refuse(m, r->where, e, "unknown key \"%.60s\"%s", m->key, hint);
     if (nearest != NULL)
@@ -244,6 +248,7 @@ static int read_member(struct compose *c, const struct reading *r, const struct 
     struct member m = *from;
 
     if (strncmp(m.key, "x-", 2) == 0) {
+        extension_warn(c, r->key, &m, r->where);
         value_add(c->arena, to, &m);
         return 0;
     }

@@ -71,6 +71,8 @@ static Skep__ServiceSpec *spec_in_project(void)
 /* Returns a valid value of a row's option that is not its default. */
 static const char *example(const struct field *f)
 {
+    if (strcmp(f->x_skep, "backup_schedule") == 0 || strcmp(f->x_skep, "schedule") == 0)
+        return "0 3 * * *";
     if (strcmp(f->x_skep, "https") == 0)
         return "a.test:80";
     if (strcmp(f->x_skep, "https_redirect") == 0)
@@ -185,4 +187,44 @@ TEST_LOOP(a_top_level_volume_has_its_own_backup_schedule, 0, 2)
     ck_assert_uint_eq(backup->n_volumes, 2);
     ck_assert_str_eq(backup->volumes[0], "p_c=off");
     ck_assert_str_eq(backup->volumes[1], "d=0 1,13 * * *");
+}
+
+#define WEB "services:\n  web:\n    image: i\n"
+
+static const struct {
+    const char *file, *warning;
+} doubtful[] = {
+    { WEB "    deploy: {x-skep: {https_allow: 10.0.0.1}}",
+      "f:4: services.web.deploy.x-skep has no" },
+    { WEB "x-skep: {https: a.test:80}", "f:4: x-skep has no effect" },
+    { WEB "networks: {n: {x-skep: {a: b}}}", "networks.n.x-skep has no effect" },
+    { WEB "secrets: {s: {external: true, x-skep: {a: b}}}", "secrets.s.x-skep has no effect" },
+    { WEB "    volumes: [{type: volume, target: /v, x-skep: {policy: wait}}]", "x-skep has no" },
+    { WEB "    x-Skep: {}", "x-Skep has no effect; write x-skep" },
+    { WEB "    x-sekp: {https: a.test:80}", "x-sekp has no effect; write x-skep" },
+    { WEB "    x-skep: {schedule: 0 3 * *}", "schedule: the managers will refuse" },
+    { WEB "    x-skep: {backup_volume: [v=@often]}", "backup_volume: the managers will refuse" },
+    { WEB "volumes: {v: {x-skep: {backup: 0 25 * * *}}}", "the hour \"25\"" },
+    { WEB "    x-skep: {backup_schedule: 'off'}\nvolumes: {v: {x-skep: {backup: '@daily'}}}",
+      NULL },
+    { WEB "    x-step: {size: 1}\nx-skep-common: {https: a.test:80}", NULL },
+};
+
+TEST_LOOP(a_setting_without_effect_gets_a_warning, 0, 2 * ARRAY_LEN(doubtful))
+{
+    const char *warning = doubtful[_i / 2].warning;
+    struct compose files = { .arena = &ctl.arena, .dir = "/p", .variables.get = getenv };
+    struct project_options o = { .read_file = read_file };
+    struct project project;
+    struct err e = { 0 };
+
+    file_text = doubtful[_i / 2].file;
+    strings_add(&ctl.arena, &o.files, "/p/f");
+    int rc = _i % 2 == 0 ? compose_add(&files, "f", file_text, strlen(file_text), &e)
+                         : project_load(&ctl, &o, &project, &e);
+
+    ck_assert_msg(rc == 0, "%s", e.message);
+    compose_print_warnings(&files, ctl.err);
+    ck_assert_int_eq(fflush(ctl.err), 0);
+    ck_assert_msg(warning != NULL ? strstr(said, warning) != NULL : said[0] == '\0', "%s", said);
 }

@@ -1,0 +1,94 @@
+/* Warns of an `x-skep` that has no effect or that the managers would refuse. These are no errors,
+ * because Docker and earlier releases accept any extension. */
+#include <ctype.h>
+#include <string.h>
+
+#include "common/alike.h"
+#include "common/model/cron_text.h"
+#include "ctl/composefile/extension.h"
+#include "ctl/show/terminal.h"
+
+static bool is_misspelled(struct arena *a, const struct member *m)
+{
+    char *lower = arena_strdup(a, m->key);
+    struct alike alike = { .typed = lower, .size = strlen(lower) };
+
+    for (char *c = lower; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    if (strcmp(lower, "x-skep") == 0)
+        return true;
+    alike_try(&alike, "x-skep");
+    /* Another tool's x-step is told from a slip by its keys. */
+    for (size_t i = 0; alike.best != NULL && m->value->kind == VALUE_MAP && i < m->value->count;
+         i++) {
+        if (schema_find(extension_keys(), m->value->members[i].key) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void check_schedule(struct compose *c, const struct member *m, const char *where,
+                           const char *text)
+{
+    struct cron cron;
+    struct err e = { 0 };
+
+    if (text[0] == '\0' || strchr(text, '$') != NULL || cron_parse(text, &cron, &e) == 0)
+        return;
+    compose_warn(c, m, "%s: the managers will refuse this schedule: %s",
+                 terminal_line(c->arena, where), terminal_line(c->arena, e.message));
+}
+
+static void check_backup_schedule(struct compose *c, const struct member *m, const char *where,
+                                  const char *text)
+{
+    if (strcmp(text, "off") != 0)
+        check_schedule(c, m, where, text);
+}
+
+static void check_volume_schedule(struct compose *c, const struct member *m, const char *where)
+{
+    const char *equals = strrchr(m->value->text, '=');
+
+    if (equals != NULL)
+        check_backup_schedule(c, m, where, equals + 1);
+}
+
+static void check_schedules(struct compose *c, const struct value *settings, const char *where)
+{
+    for (size_t i = 0; settings->kind == VALUE_MAP && i < settings->count; i++) {
+        const struct member *m = &settings->members[i];
+        const char *here = arena_printf(c->arena, "%s.%s", where, m->key);
+
+        if (m->value->kind == VALUE_NULL)
+            continue;
+        if (strcmp(m->key, "schedule") == 0)
+            check_schedule(c, m, here, m->value->text);
+        if (strcmp(m->key, "backup_schedule") == 0 || strcmp(m->key, "backup") == 0)
+            check_backup_schedule(c, m, here, m->value->text);
+        if (strcmp(m->key, "backup_volume") != 0)
+            continue;
+        check_volume_schedule(c, m, here);
+        for (size_t k = 0; k < m->value->count; k++)
+            check_volume_schedule(c, &m->value->members[k], here);
+    }
+}
+
+void extension_warn(struct compose *c, const struct key *parent, const struct member *m,
+                    const char *where)
+{
+    bool is_read = parent->shape == SHAPE_NAMED &&
+                   (strcmp(parent->name, "services") == 0 || strcmp(parent->name, "volumes") == 0);
+    const char *here = arena_printf(c->arena, "%s%s%s", where, where[0] != '\0' ? "." : "", m->key);
+    bool exact = strcmp(m->key, "x-skep") == 0;
+
+    if (exact && is_read)
+        check_schedules(c, m->value, here);
+    else if (is_read && is_misspelled(c->arena, m))
+        compose_warn(c, m, "%s has no effect; write x-skep", terminal_line(c->arena, here));
+    else if (exact || (where[0] != '\0' && is_misspelled(c->arena, m)))
+        compose_warn(
+            c, m, "%s has no effect; put x-skep directly under a service or a top-level volume%s",
+            terminal_line(c->arena, here),
+            where[0] == '\0' ? ", and give a fragment for anchors another name" : "");
+}
