@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/mem.h"
 #include "common/text.h"
 
 enum { LABEL_CHARS_MAX = 63 };
@@ -150,4 +151,33 @@ uint16_t route_port_of_task(const struct route *route, const struct route *own, 
             former = own[i].port;
     }
     return former;
+}
+
+bool route_is_guarded(const Skep__HttpsSpec *https)
+{
+    return https != NULL && (https->basic_auth[0] != '\0' || https->n_allow > 0);
+}
+
+/* Any port counts, because an application may serve the same pages on several. */
+const char *route_bypass_warning(struct arena *a, const Skep__ServiceSpec *spec)
+{
+    enum { PORTS_NAMED_MAX = 4 };
+    size_t count = spec->endpoint != NULL ? spec->endpoint->n_ports : 0;
+    const char *ports = "";
+
+    if (count == 0 || !route_is_guarded(spec->https))
+        return NULL;
+    for (size_t i = 0; i < MIN(count, (size_t)PORTS_NAMED_MAX); i++) {
+        const Skep__PortConfig *p = spec->endpoint->ports[i];
+
+        ports =
+            arena_printf(a, "%s%s%s%u", ports, i > 0 ? ", " : "",
+                         p->published_port != 0 ? arena_printf(a, "%u:", p->published_port) : "",
+                         p->target_port);
+    }
+    return arena_printf(a,
+                        "service %s publishes %s%s, where clients need no %s; unless that is "
+                        "intended, remove it from the file's ports, or with --publish-rm",
+                        spec->annotations->name, ports, count > PORTS_NAMED_MAX ? " and more" : "",
+                        spec->https->basic_auth[0] != '\0' ? "password" : "allowed address");
 }

@@ -5,7 +5,7 @@
 
 #include "common/arena.h"
 #include "common/err.h"
-#include "proto/https.pb-c.h"
+#include "proto/specs.pb-c.h"
 
 enum { ROUTE_NAME_CHARS_MAX = 253, ROUTE_PATH_CHARS_MAX = 200 };
 
@@ -24,6 +24,10 @@ int route_parse_redirect(struct arena *a, const char *text, struct route *ret_ro
                          struct err *e) MUST_CHECK;
 /* Lists the routes and then the redirects, without invalid ones. `https` may be NULL. */
 size_t routes_of(struct arena *a, const Skep__HttpsSpec *https, struct route **ret_routes);
+/* Tells whether the routes, which may be NULL, have a password or allowed addresses. */
+bool route_is_guarded(const Skep__HttpsSpec *https);
+/* Returns a warning if the service publishes a port beside such routes, or else NULL. */
+const char *route_bypass_warning(struct arena *a, const Skep__ServiceSpec *spec);
 /* Returns the port at which a task serves a route of its service, or 0 if it does not. `own` are
  * the routes of the task's revision, whose ports differ while an update changes them. */
 uint16_t route_port_of_task(const struct route *route, const struct route *own, size_t own_count);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/route.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/redact.h"
@@ -271,8 +272,11 @@ static void add_service(struct why_answer *w, const struct verdict *v)
 
 static void add_routes(struct why_answer *w)
 {
+    const char *bypass = route_bypass_warning(w->a, w->f->service->spec);
     const Skep__RouteListResponse *list = w->f->routes;
 
+    if (bypass != NULL)
+        (void)why_add(w, "Access", WHY_NOTE, bypass);
     if (w->f->routes_error != NULL)
         why_append(w, w->unchecked, "the routes: %s", w->f->routes_error);
     for (size_t i = 0; list != NULL && i < list->n_routes; i++) {

@@ -3,6 +3,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/message.h"
+#include "common/model/route.h"
 #include "common/model/service.h"
 #include "common/model/service_ports.h"
 #include "managerd/control/canary.h"
@@ -81,6 +82,15 @@ static void warn_of_start_first(const struct control_env *env, const Skep__Servi
             service->spec->annotations->name);
 }
 
+static void warn_of_bypass(const struct control_env *env, const Skep__ServiceSpec *spec,
+                           struct control_subject *subject)
+{
+    const char *warning = route_bypass_warning(env->arena, spec);
+
+    if (warning != NULL && subject->warning_count < CONTROL_WARNINGS_MAX)
+        subject->warnings[subject->warning_count++] = (char *)warning;
+}
+
 static void warn_of_scaling(const struct control_env *env, const Skep__Service *old,
                             const Skep__Service *service, struct control_subject *subject)
 {
@@ -152,7 +162,6 @@ static void warn_of_preferences(const struct control_env *env, const Skep__Servi
 {
     const Skep__Placement *p = spec->task->placement;
 
-    subject->warning_count = 0; /* a change can be computed more than once */
     for (size_t i = 0; i < p->n_preferences && subject->warning_count < CONTROL_WARNINGS_MAX; i++) {
         const char *label;
 
@@ -249,6 +258,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         defaults_choose_restart(service.spec);
     if (req->no_completions)
         keep_no_completions(req->spec, service.spec);
+    subject->warning_count = 0; /* a change can be computed more than once */
+    warn_of_bypass(env, service.spec, subject);
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
     order_warn(env, service.spec, subject);
@@ -604,6 +615,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     if (!req->rollback && !retries && (run_stands || !begins_update(old, service.spec)))
         service.update_status = NULL;
     subject->id = id_from_str(old->id);
+    subject->warning_count = 0; /* a change can be computed more than once */
+    warn_of_bypass(env, service.spec, subject);
     if (req->only_changes && !retries && is_in_place(old, service.spec) &&
         (req->rollback || !order_is_stranded(env->core->store, old)))
         return 0;

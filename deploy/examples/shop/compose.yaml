@@ -33,6 +33,7 @@ services:
     image: ${NGINX_IMAGE:-nginx:stable-alpine}
     restart: unless-stopped
     # For HTTPS on a cluster, enable the next line with a name of yours that points at the hosts.
+    # Remove the ports then: they lead past the route, and past a password that you give it.
     # x-skep: {https: shop.example.com:80}
     ports: ["8080:80"]
     networks: [front]
