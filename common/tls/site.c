@@ -1,51 +1,58 @@
 #include "common/tls/site.h"
 
+#include <mbedtls/oid.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/base64.h"
+#include "common/tls/pem.h"
 #include "common/tls/x509_internal.h"
 
-enum { RSA_BITS_MIN = 2048 };
+enum { RSA_BITS_MIN = 2048, EC_BITS_MIN = 224 };
 
 /* A new certificate may come from a CA whose clock is ahead. */
 #define CLOCK_SKEW_NS (INT64_C(300) * 1000000000)
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789*._-"
 
-/* mbedTLS overlooks a cut block, and one that begins within a line. The proxy's library does not.
- */
-static bool has_whole_blocks(const char *text)
+/* Extensions such as name constraints are for the site's clients to apply. */
+static int skip_extension(void *ctx, const mbedtls_x509_crt *crt, const mbedtls_x509_buf *oid,
+                          int critical, const unsigned char *start, const unsigned char *end)
 {
-    for (const char *at = strstr(text, "-----BEGIN "); at != NULL; at = strstr(at, "-----BEGIN ")) {
-        if (at != text && at[-1] != '\n')
-            return false;
-        at = strstr(at, "\n-----END ");
-        if (at == NULL)
-            return false;
-    }
-    return true;
+    (void)ctx, (void)crt, (void)oid, (void)critical, (void)start, (void)end;
+    return 0;
 }
 
-static int parse_chain(const void *pem, size_t size, mbedtls_x509_crt *crt, struct err *e)
+static int read_blocks(struct arena *a, const void *pem, size_t size, struct pem_block **ret_first,
+                       struct err *e)
 {
     if (size > SITE_PEM_BYTES_MAX)
         return err_set(e, ERR_INVALID, "it is longer than %d bytes", SITE_PEM_BYTES_MAX);
-    if (size == 0 || memchr(pem, '\0', size) != NULL)
-        return err_set(e, ERR_INVALID, "it is not in the PEM format");
-    CLEANUP_FREE char *text = xstrndup(pem, size);
-    bool found = strstr(text, "-----BEGIN CERTIFICATE-----") != NULL;
-    bool whole = has_whole_blocks(text);
-    int rc = mbedtls_x509_crt_parse(crt, (const unsigned char *)text, size + 1);
+    return pem_read(a, pem, size, ret_first, e);
+}
 
-    explicit_bzero(text, size);
-    if (!found)
+static int parse_chain(struct arena *a, const struct pem_block *blocks, mbedtls_x509_crt *crt,
+                       struct err *e)
+{
+    size_t count = 0;
+
+    for (const struct pem_block *b = blocks; b != NULL; b = b->next) {
+        size_t size = 0;
+
+        if (strstr(b->text, "-----BEGIN CERTIFICATE-----") != b->text)
+            continue;
+        const char *der = base64_decode(a, b->digits, &size);
+        int rc = der == NULL ? MBEDTLS_ERR_X509_INVALID_FORMAT
+                             : mbedtls_x509_crt_parse_der_with_ext_cb(
+                                   crt, (const unsigned char *)der, size, 1, skip_extension, NULL);
+
+        count++;
+        if (rc != 0)
+            return mbed_err(e, ERR_INVALID, rc, "its certificate number %zu cannot be read", count);
+    }
+    if (count == 0)
         return err_set(e, ERR_INVALID,
                        "it holds no certificate; put the key and the chain into one PEM file");
-    if (!whole)
-        return err_set(e, ERR_INVALID,
-                       "a PEM block cannot be read: it lacks its end, or a line break before it");
-    if (rc > 0)
-        return err_set(e, ERR_INVALID, "%d of its certificates cannot be read", rc);
-    return rc == 0 ? 0 : mbed_err(e, ERR_INVALID, rc, "its certificate cannot be read");
+    return 0;
 }
 
 static bool is_accepted(const mbedtls_pk_context *key)
@@ -58,36 +65,73 @@ static bool is_accepted(const mbedtls_pk_context *key)
            curve == MBEDTLS_ECP_DP_SECP521R1;
 }
 
-static int check_key(const void *pem, size_t size, const mbedtls_x509_crt *crt, struct err *e)
+static const struct pem_block *next_key(const struct pem_block *b)
 {
-    CLEANUP_FREE char *text = xstrndup(pem, size);
+    while (b != NULL && !b->is_key)
+        b = b->next;
+    return b;
+}
+
+/* The proxy uses the first key. */
+static int check_key(const struct pem_block *blocks, const mbedtls_x509_crt *crt, struct err *e)
+{
+    const struct pem_block *first = next_key(blocks);
     CLEANUP_PK mbedtls_pk_context key;
 
     mbedtls_pk_init(&key);
-    bool found = strstr(text, "PRIVATE KEY-----") != NULL;
-    int rc = x509_parse_key(text, &key, e);
-
-    explicit_bzero(text, size);
-    if (!found)
+    if (first == NULL)
         return err_set(e, ERR_INVALID,
                        "it holds no private key; put the key and the chain into one PEM file");
+    int rc = x509_parse_key(first->text, &key, e);
+
     if (rc < 0)
         return rc;
     if (!is_accepted(&key))
         return err_set(e, ERR_INVALID,
                        "its key must be RSA with at least %d bits, or EC on P-256, P-384 or P-521",
                        RSA_BITS_MIN);
-    if (!mbed_is_key_pair(&crt->pk, &key))
-        return err_set(e, ERR_INVALID,
-                       "its key does not fit its first certificate; give the site's key and "
-                       "certificate, and then the CA's certificates");
-    return 0;
+    if (mbed_is_key_pair(&crt->pk, &key))
+        return 0;
+    if (next_key(first->next) != NULL)
+        return err_set(e, ERR_INVALID, "it holds several private keys; keep only the site's");
+    return err_set(e, ERR_INVALID,
+                   "its key does not fit its first certificate; give the site's key and "
+                   "certificate, and then the CA's certificates");
+}
+
+/* Nobody verifies the signature of a root. */
+static bool has_weak_signature(const mbedtls_x509_crt *crt)
+{
+    mbedtls_md_type_t digest = MBEDTLS_MD_NONE;
+    mbedtls_pk_type_t kind;
+
+    if (crt->issuer_raw.len == crt->subject_raw.len &&
+        memcmp(crt->issuer_raw.p, crt->subject_raw.p, crt->issuer_raw.len) == 0)
+        return false;
+    return mbedtls_oid_get_sig_alg(&crt->sig_oid, &digest, &kind) == 0 &&
+           (digest == MBEDTLS_MD_SHA1 || digest == MBEDTLS_MD_MD5);
+}
+
+/* Follows OpenSSL's security level 2, which Debian's HAProxy applies to the whole chain. */
+static const char *find_weakness(struct arena *a, const mbedtls_x509_crt *crt)
+{
+    for (size_t number = 1; crt != NULL; crt = crt->next, number++) {
+        size_t bits = mbedtls_pk_get_bitlen(&crt->pk);
+
+        if (bits < (mbedtls_pk_can_do(&crt->pk, MBEDTLS_PK_RSA) ? RSA_BITS_MIN : EC_BITS_MIN))
+            return arena_printf(a, "certificate number %zu has a key of only %zu bits", number,
+                                bits);
+        if (has_weak_signature(crt))
+            return arena_printf(a, "certificate number %zu is signed with SHA-1 or MD5", number);
+    }
+    return NULL;
 }
 
 static struct site_certificate describe(struct arena *a, const mbedtls_x509_crt *crt)
 {
     struct site_certificate c = { .not_before_ns = x509_crt_not_before_ns(crt),
-                                  .not_after_ns = x509_crt_not_after_ns(crt) };
+                                  .not_after_ns = x509_crt_not_after_ns(crt),
+                                  .weakness = find_weakness(a, crt) };
     size_t count = 0;
 
     for (const mbedtls_x509_sequence *n = &crt->subject_alt_names; n != NULL; n = n->next)
@@ -108,11 +152,15 @@ static struct site_certificate describe(struct arena *a, const mbedtls_x509_crt 
 int site_read_chain(struct arena *a, const void *pem, size_t size,
                     struct site_certificate *ret_certificate, struct err *e)
 {
+    CLEANUP_ARENA struct arena scratch = { 0 };
     CLEANUP_CRT mbedtls_x509_crt crt;
+    struct pem_block *blocks = NULL;
 
     mbedtls_x509_crt_init(&crt);
-    int rc = parse_chain(pem, size, &crt, e);
+    int rc = read_blocks(&scratch, pem, size, &blocks, e);
 
+    if (rc == 0)
+        rc = parse_chain(&scratch, blocks, &crt, e);
     if (rc == 0)
         *ret_certificate = describe(a, &crt);
     return rc;
@@ -121,16 +169,40 @@ int site_read_chain(struct arena *a, const void *pem, size_t size,
 int site_read(struct arena *a, const void *pem, size_t size,
               struct site_certificate *ret_certificate, struct err *e)
 {
+    CLEANUP_ARENA struct arena scratch = { 0 };
     CLEANUP_CRT mbedtls_x509_crt crt;
+    struct pem_block *blocks = NULL;
 
     mbedtls_x509_crt_init(&crt);
-    int rc = parse_chain(pem, size, &crt, e);
+    int rc = read_blocks(&scratch, pem, size, &blocks, e);
 
     if (rc == 0)
-        rc = check_key(pem, size, &crt, e);
+        rc = parse_chain(&scratch, blocks, &crt, e);
+    if (rc == 0)
+        rc = check_key(blocks, &crt, e);
     if (rc == 0)
         *ret_certificate = describe(a, &crt);
     return rc;
+}
+
+const char *site_normal_text(struct arena *a, const void *pem, size_t size)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    CLEANUP_BUF struct buf text = BUF_INIT((size_t)2 * SITE_PEM_BYTES_MAX);
+    struct pem_block *blocks = NULL;
+    int rc = read_blocks(&scratch, pem, size, &blocks, NULL);
+
+    for (const struct pem_block *b = blocks; rc == 0 && b != NULL; b = b->next)
+        rc = buf_append_str(&text, b->text);
+    return rc == 0 && text.size > 0 ? arena_strdup(a, buf_str(&text)) : NULL;
+}
+
+int site_check_strength(const struct site_certificate *c, struct err *e)
+{
+    if (c->weakness == NULL)
+        return 0;
+    return err_set(e, ERR_INVALID, "%s, which HAProxy rejects; remove or replace that certificate",
+                   c->weakness);
 }
 
 int site_check_name(const struct site_certificate *c, const char *name, struct err *e)

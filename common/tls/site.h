@@ -15,6 +15,7 @@ struct site_certificate {
     int64_t not_before_ns, not_after_ns;
     const char **names; /* its DNS names, which hold only letters, digits and any of * . _ - */
     size_t name_count;
+    const char *weakness; /* of its chain, or NULL */
 };
 
 /* Describes the first certificate, and ignores a key. */
@@ -24,6 +25,11 @@ int site_read_chain(struct arena *a, const void *pem, size_t size,
  * milliseconds. */
 int site_read(struct arena *a, const void *pem, size_t size,
               struct site_certificate *ret_certificate, struct err *e) MUST_CHECK;
+/* Returns the keys and the certificates in the form that the proxy reads, or NULL if the text has
+ * none or is cut. The two functions above judge this form. */
+const char *site_normal_text(struct arena *a, const void *pem, size_t size);
+/* Fails if the chain has a key or a signature that is too weak for the proxy. */
+int site_check_strength(const struct site_certificate *c, struct err *e) MUST_CHECK;
 /* Fails unless the certificate is for this name. Only the same wildcard covers a wildcard. */
 int site_check_name(const struct site_certificate *c, const char *name, struct err *e) MUST_CHECK;
 /* Fails if the certificate has expired, or is not valid yet. */

@@ -111,6 +111,14 @@ static int check_names(const struct site_certificate *c, const Skep__HttpsSpec *
     return rc;
 }
 
+static int check_new_certificate(const struct control_env *env, const struct site_certificate *c,
+                                 struct err *e)
+{
+    int rc = site_check_strength(c, e);
+
+    return rc < 0 ? rc : site_check_time(c, env->core->wall_ns, e);
+}
+
 /* A certificate that expires while a service uses it blocks no change of that service. */
 static int check_certificate(const struct control_env *env, const Skep__HttpsSpec *before,
                              const Skep__HttpsSpec *https, struct err *e)
@@ -122,7 +130,7 @@ static int check_certificate(const struct control_env *env, const Skep__HttpsSpe
     if (rc == 0)
         rc = check_names(&certificate, https, e);
     if (rc == 0 && (before == NULL || !has_name(secret, before->certificate)))
-        rc = site_check_time(&certificate, env->core->wall_ns, e);
+        rc = check_new_certificate(env, &certificate, e);
     return rc < 0 ? err_wrap(e, rc, "https.certificate: secret %s", https->certificate) : 0;
 }
 
@@ -138,7 +146,7 @@ static int check_next_secret(const struct control_env *env, const Skep__Secret *
     if (certificate->names == NULL)
         rc = read_certificate(env->arena, next, certificate, e);
     if (rc == 0)
-        rc = site_check_time(certificate, env->core->wall_ns, e);
+        rc = check_new_certificate(env, certificate, e);
     if (rc == 0 && check_names(certificate, https, e) < 0)
         rc = err_wrap(e, -ERR_INVALID, "use a new secret to change names");
     return rc;

@@ -47,11 +47,14 @@ static void add_certificate(struct route_table *t, const char *name, ProtobufCBi
 
 static void add_certificates(struct route_table *t, const struct routed_name *names, size_t count)
 {
+    ProtobufCBinaryData pem = { 0 };
+
     t->response.certificates = arena_array(&t->arena, count, sizeof(Skep__ProxyCertificate *));
     t->pems = arena_array(&t->arena, count, sizeof(*t->pems));
     for (size_t i = 0; i < count; i++) {
-        ProtobufCBinaryData pem = routes_pem(&t->arena, &names[i]);
-
+        /* Many names may share a secret, whose text is then made once. */
+        if (i == 0 || names[i].secret == NULL || names[i].secret != names[i - 1].secret)
+            pem = routes_pem(&t->arena, &names[i]);
         if (pem.len > 0)
             add_certificate(t, names[i].name, pem);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/route_user.h"
+#include "common/saved_text.h"
 
 enum { USERS_MAX = 256 };
 
@@ -33,17 +34,17 @@ int route_users_read(struct arena *a, ProtobufCBinaryData text, Skep__ProxyServi
 {
     Skep__ProxyUser *users[USERS_MAX];
     size_t count = 0;
+    const char *decoded = "";
 
-    if (text.len == 0 || memchr(text.data, '\0', text.len) != NULL)
+    if (saved_text_decode(a, text.data, text.len, &decoded, NULL) < 0)
         return refuse_line(1, e);
-    char *rest = memcpy(arena_alloc(a, text.len + 1), text.data, text.len);
+    char *rest = arena_strdup(a, decoded);
 
     for (size_t number = 1; rest != NULL; number++) {
         char *line = strsep(&rest, "\n");
-        size_t length = strlen(line);
 
-        if (length > 0 && line[length - 1] == '\r')
-            line[length - 1] = '\0';
+        if (saved_text_clean(a, line, strlen(line), &line, NULL) < 0)
+            return refuse_line(number, e);
         if (line[0] == '\0' || line[0] == '#')
             continue;
         Skep__ProxyUser *user = read_user(a, line);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/tls/site.h"
 
 static size_t count_routes(const Skep__ServiceSpec *spec)
 {
@@ -107,12 +108,19 @@ size_t routes_names(struct arena *a, const struct store *s, struct routed_name *
     return count;
 }
 
+static ProtobufCBinaryData own_pem(struct arena *a, ProtobufCBinaryData stored)
+{
+    const char *text = site_normal_text(a, stored.data, stored.len);
+
+    return text != NULL ? (ProtobufCBinaryData){ strlen(text), (uint8_t *)text } : stored;
+}
+
 ProtobufCBinaryData routes_pem(struct arena *a, const struct routed_name *name)
 {
     const Skep__Certificate *c = name->certificate;
 
     if (name->secret != NULL)
-        return name->secret->spec->data;
+        return own_pem(a, name->secret->spec->data);
     if (c == NULL || c->key_pem.len == 0 || c->chain_pem.len == 0)
         return (ProtobufCBinaryData){ 0 };
     ProtobufCBinaryData pem = { .len = c->key_pem.len + 1 + c->chain_pem.len };

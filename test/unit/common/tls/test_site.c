@@ -69,8 +69,57 @@ TEST(incomplete_and_weak_files_are_refused)
             "cannot be read");
     /* OpenSSL, and so the proxy, cannot read these. */
     REFUSED(read_joined(own.key, own.certificate, CERTIFICATE "-----\nAAAA"), "cannot be read");
-    own.key[strlen(own.key) - 1] = '\0';
-    REFUSED(read_joined(own.key, own.certificate, ""), "line break");
+    REFUSED(read_joined(weak.key, own.key, own.certificate), "2048");
+    REFUSED(read_joined(make(openssl_key_new(NULL), NULL).key, own.key, own.certificate),
+            "several private keys");
+}
+
+/* Returns the text with this in place of each line break. */
+static const char *with_line_ends(const char *text, const char *end)
+{
+    const char *result = "";
+
+    for (char *rest = arena_strdup(&arena, text); rest != NULL;)
+        result = arena_printf(&arena, "%s%s%s", result, strsep(&rest, "\n"), end);
+    return result;
+}
+
+TEST_LOOP(saved_and_joined_files_have_one_normal_form, 0, 6)
+{
+    static const char *const ends[] = { "\n", "\r\n", " \t\n", "\n\n", "\n    ", "" };
+    struct parts own = make(openssl_key_new(NULL), "DNS:a.test");
+    const char *plain = arena_printf(&arena, "%s%s", own.key, own.certificate);
+    const char *saved = arena_printf(&arena, "\xef\xbb\xbf%s", with_line_ends(plain, ends[_i]));
+
+    ck_assert_int_eq(read_joined(saved, "", ""), 0);
+    ck_assert_str_eq(site_normal_text(&arena, saved, strlen(saved)), plain);
+}
+
+/* Adds a CA's certificate to a sound file, and judges its strength. */
+static int check_with_ca(const char *key_kind, const char *digest, const char *issuer_name)
+{
+    struct parts own = make(openssl_key_new(NULL), "DNS:a.test");
+    X509_NAME *subject = openssl_name_new("CN=ca", MBSTRING_ASC);
+    X509_NAME *issuer = openssl_name_new(issuer_name, MBSTRING_ASC);
+    EVP_PKEY *key = openssl_key_new(key_kind);
+    X509 *ca = openssl_certificate_new(&(struct openssl_certificate){
+        .subject = subject, .issuer = issuer, .key = key, .issuer_key = key, .digest = digest });
+    CLEANUP_FREE char *pem = openssl_certificate_pem(ca);
+
+    X509_free(ca);
+    EVP_PKEY_free(key);
+    X509_NAME_free(subject);
+    X509_NAME_free(issuer);
+    ck_assert_int_eq(read_joined(own.key, own.certificate, pem), 0);
+    return site_check_strength(&site, &e);
+}
+
+TEST(the_whole_chain_must_be_strong_enough_for_the_proxy)
+{
+    ck_assert_int_eq(check_with_ca(NULL, NULL, "CN=root"), 0);
+    ck_assert_int_eq(check_with_ca(NULL, "SHA1", "CN=ca"), 0);
+    REFUSED(check_with_ca(NULL, "SHA1", "CN=root"), "number 2 is signed with SHA-1");
+    REFUSED(check_with_ca("RSA", NULL, "CN=ca"), "number 2 has a key of only 1024 bits");
 }
 
 TEST(a_wildcard_covers_one_label)
