@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agentd/proxy/closing.h"
 #include "agentd/proxy/core/certificates.h"
 #include "agentd/proxy/core/runtime.h"
 #include "agentd/proxy/dead_connections.h"
-#include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -18,7 +18,6 @@ enum {
     OLD_WORKERS_MAX = 32,
     DISABLED_SERVERS_MAX = 1000,
     CHECKED_FIRST_MAX = 32, /* new certificates */
-    LINE_BYTES_MAX = 8192,  /* fits into HAProxy's buffer */
     RELOAD_AGAIN_MS = 1000,
     RELOAD_AFTER_FAILURE_MS = 10 * 1000,
     WAIT_MS_MAX = 20 * 1000,
@@ -62,6 +61,7 @@ void proxy_driver_deinit(struct proxy_driver *d)
     free(d->verdicts);
     arena_deinit(&d->backends.arena);
     arena_deinit(&d->arena);
+    arena_deinit(&d->closure_arena);
     free(d->haproxy.folder);
 }
 
@@ -69,15 +69,19 @@ void proxy_driver_deinit(struct proxy_driver *d)
 
 static void generate(struct proxy_driver *d)
 {
-    const struct proxy_input input = { .routes = d->routes,
-                                       .verdicts = d->verdicts,
-                                       .backends = d->backends.list,
-                                       .backend_count = d->backends.count };
+    struct proxy_input input = { .routes = d->routes,
+                                 .verdicts = d->verdicts,
+                                 .backends = d->backends.list,
+                                 .backend_count = d->backends.count };
     const struct proxy_host host = { .folder = d->haproxy.folder,
                                      .source = d->backends.source,
                                      .ipv6 = haproxy_host_has_ipv6() };
 
     arena_reset(&d->arena);
+    for (size_t i = 0; input.served == NULL && i < d->routes->n_certificates; i++) {
+        if (d->verdicts[i] == PROXY_REJECTED)
+            input.served = proxy_files_served(&d->arena, d->haproxy.folder);
+    }
     d->files.routes = d->routes;
     d->files.table = proxy_table_make(&d->arena, &input);
     d->files.config = proxy_config_make(&d->arena, &d->files.table, &host);
@@ -119,10 +123,14 @@ static int install(struct proxy_driver *d, uint64_t served_digest)
     const struct proxy_table *table = &d->files.table;
     bool served = d->files.config.digest == served_digest;
 
-    for (size_t i = 0; served && i < table->certificate_count; i++)
-        d->verdicts[table->certificates[i].index] = PROXY_ACCEPTED;
+    for (size_t i = 0; served && i < table->certificate_count; i++) {
+        if (!table->certificates[i].former)
+            d->verdicts[table->certificates[i].index] = PROXY_ACCEPTED;
+    }
     if (d->installed && proxy_files_installed(folder))
         return 0;
+    if (!proxy_files_installed(folder))
+        d->recorded_digest = 0; /* the record has gone with the other files */
     if (!served && d->files.config.digest != d->checked_digest) {
         int checked =
             count_unchecked(d) <= CHECKED_FIRST_MAX ? check_with_certificates(d) : check(d, NULL);
@@ -158,16 +166,7 @@ static bool update_servers(struct proxy_driver *d, struct arena *a, struct proxy
 
     if (*command == NULL)
         return true;
-    while (*command != NULL) {
-        CLEANUP_BUF struct buf line = BUF_INIT(LINE_BYTES_MAX);
-
-        while (*command != NULL &&
-               buf_printf(&line, "%s%s", line.size > 0 ? ";" : "", *command) == 0)
-            command++;
-        if (line.size == 0 ||
-            haproxy_ask(&d->haproxy, a, PROXY_ADMIN_SOCKET, buf_str(&line))[0] == '\0')
-            break;
-    }
+    haproxy_send(&d->haproxy, a, command);
     *worker = ask_worker(d, a);
     return *proxy_server_commands(a, &d->files.table, worker) == NULL;
 }
@@ -222,6 +221,40 @@ static void limit_old_workers(const struct proxy_processes *p)
     (void)kill(p->oldest_worker, SIGTERM);
 }
 
+/* The master has answered, so it is not reading the former files. */
+static void settle_files(struct proxy_driver *d)
+{
+    proxy_files_prune(d->haproxy.folder, &d->files);
+    if (d->recorded_digest != d->files.config.digest &&
+        proxy_files_record_served(d->haproxy.folder, &d->files))
+        d->recorded_digest = d->files.config.digest;
+}
+
+/* Closes routes only after a failure, because every change of a password would otherwise cost a
+ * moment of errors. A former agent may have closed some, so the first success looks too. */
+static void guard(struct proxy_driver *d)
+{
+    bool failed = d->outcome == PROXY_FAILED;
+
+    if (!failed && (d->outcome != PROXY_SERVING || d->all_open))
+        return;
+    if (!d->generated)
+        generate(d);
+    size_t before = d->closure.unguarded_count;
+
+    arena_reset(&d->closure_arena);
+    bool confirmed =
+        proxy_close_stale(&d->haproxy, &d->closure_arena, &d->files.table, &d->closure);
+
+    d->all_open = !failed && confirmed;
+    d->closure_holds = confirmed || !haproxy_runs(&d->haproxy);
+    /* A host that cannot have a proxy must not make the releases of served services fail. */
+    if (!failed || (!confirmed && d->obstacle[0] != '\0'))
+        d->closure.unguarded_count = 0;
+    if (d->closure.unguarded_count > before && d->closure_holds)
+        log_warn("proxy.closed", "services=%zu", d->closure.unguarded_count);
+}
+
 static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
 {
     if (d->haproxy.folder[0] != '/' || strpbrk(d->haproxy.folder, "',$\r\n") != NULL)
@@ -236,6 +269,7 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
         /* Without its file, HAProxy is not started again and again in vain. */
         if (!haproxy_runs(&d->haproxy))
             proxy_files_prune(d->haproxy.folder, NULL);
+        d->generated = false; /* a former certificate may be gone */
         return fail(d, d->obstacle);
     }
     if (install(d, worker.digest) < 0)
@@ -250,8 +284,9 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
             proxy_files_prune(d->haproxy.folder, &d->files);
         return wait_or_fail(d, "HAProxy does not run or answer; " SEE_JOURNAL);
     }
-    /* The master has answered, so it is not reading the former files. */
-    proxy_files_prune(d->haproxy.folder, &d->files);
+    /* Until then, the former files have the worker's rules, and certificates that it accepts. */
+    if (worker.digest == d->files.config.digest)
+        settle_files(d);
     limit_old_workers(&processes);
     if (worker.digest != d->files.config.digest || !has_servers ||
         worker.disabled_count > DISABLED_SERVERS_MAX)
@@ -305,6 +340,7 @@ void proxy_driver_pass(struct proxy_driver *d)
         d->outcome = stop(d, &a);
     else
         d->outcome = PROXY_IDLE;
+    guard(d);
     if (d->outcome != PROXY_IDLE)
         proxy_end_dead_connections(&d->backends.source);
     if (d->outcome == PROXY_SERVING || d->obstacle[0] != '\0')

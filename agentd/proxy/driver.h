@@ -3,6 +3,7 @@
 #ifndef SKEP_AGENTD_PROXY_DRIVER_H
 #define SKEP_AGENTD_PROXY_DRIVER_H
 
+#include "agentd/proxy/core/access.h"
 #include "agentd/proxy/files.h"
 
 struct proxy_backends {
@@ -29,14 +30,18 @@ struct proxy_driver {
     struct arena arena; /* of the files */
     struct proxy_files files;
     bool generated, installed;
-    uint64_t checked_digest, reloaded_digest; /* of configurations */
+    uint64_t checked_digest, reloaded_digest, recorded_digest; /* of configurations */
     uint64_t reloaded_at_ms, waiting_since_ms;
     uint64_t former_reload_count; /* the master's, before it was asked for reloaded_digest */
+    bool all_open;                /* the worker has confirmed that no route is closed */
 
     /* These are the results of the last pass. */
     enum proxy_outcome outcome;
     struct err error;
     const char *obstacle;
+    struct arena closure_arena;
+    struct proxy_closure closure; /* after a failure */
+    bool closure_holds;           /* no worker serves its closed routes */
 };
 
 /* Takes over a result of proxy_certificates_merge(), or NULL. */

@@ -11,8 +11,11 @@
 #include "common/text_list.h"
 
 #define CONFIG "haproxy.cfg"
+#define SERVED_LIST "served.list"
 #define CHECK_CONFIG "check.cfg"
 #define CHECK_LIST "check.list"
+
+enum { LIST_BYTES_MAX = 64 << 20 };
 
 static bool exists(const char *folder, const char *name)
 {
@@ -47,7 +50,7 @@ static int write_all(const char *folder, const struct proxy_files *f, const char
     for (size_t i = 0; rc == 0 && i < f->table.certificate_count; i++) {
         const struct proxy_certificate *c = &f->table.certificates[i];
 
-        if (!exists(folder, c->file))
+        if (!c->former && !exists(folder, c->file))
             rc = write_certificate(folder, c->file, f->routes->certificates[c->index]->pem, e);
     }
     return rc < 0 ? rc : buf_replace_file(folder, config_name, f->config.text, e);
@@ -125,9 +128,49 @@ bool proxy_files_installed(const char *folder)
     return exists(folder, CONFIG);
 }
 
+void proxy_files_uninstall(const char *folder)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/" CONFIG, folder);
+
+    (void)unlink(path);
+}
+
+const char *proxy_files_read(struct arena *a, const char *folder, const char *name)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(LIST_BYTES_MAX);
+
+    if (buf_read_file(&text, arena_printf(a, "%s/%s", folder, name), NULL) < 0)
+        return "";
+    return arena_strdup(a, buf_str(&text));
+}
+
+bool proxy_files_record_served(const char *folder, const struct proxy_files *f)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const char *list =
+        proxy_config_certificates(&a, f->table.certificates, f->table.certificate_count);
+
+    return buf_replace_file(folder, SERVED_LIST, list, NULL) == 0;
+}
+
+const char *proxy_files_served(struct arena *a, const char *folder)
+{
+    char *rest = arena_strdup(a, proxy_files_read(a, folder, SERVED_LIST));
+    CLEANUP_BUF struct buf list = BUF_INIT(LIST_BYTES_MAX);
+
+    while (rest != NULL) {
+        char *names = strsep(&rest, "\n");
+        const char *file = strsep(&names, " ");
+
+        if (names != NULL && exists(folder, file) && buf_printf(&list, "%s %s\n", file, names) < 0)
+            break;
+    }
+    return arena_strdup(a, buf_str(&list));
+}
+
 void proxy_files_prune(const char *folder, const struct proxy_files *kept)
 {
-    size_t room = 1 + PROXY_LISTS_MAX + (kept != NULL ? kept->table.certificate_count : 0);
+    size_t room = 2 + PROXY_LISTS_MAX + (kept != NULL ? kept->table.certificate_count : 0);
     CLEANUP_FREE const char **names = xcalloc(room, sizeof(*names));
     CLEANUP_DIR DIR *dir = opendir(folder);
     size_t count = 0;
@@ -136,6 +179,7 @@ void proxy_files_prune(const char *folder, const struct proxy_files *kept)
         return;
     if (kept != NULL) {
         names[count++] = CONFIG;
+        names[count++] = SERVED_LIST;
         for (size_t i = 0; i < kept->config.list_count; i++)
             names[count++] = kept->config.lists[i].name;
         for (size_t i = 0; i < kept->table.certificate_count; i++)

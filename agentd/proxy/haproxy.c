@@ -63,6 +63,21 @@ const char *haproxy_ask(struct haproxy *h, struct arena *a, const char *socket_n
     return read_to_end(h, fd, ASK_MS, &answer) ? arena_strdup(a, buf_str(&answer)) : "";
 }
 
+void haproxy_send(struct haproxy *h, struct arena *a, const char *const *command)
+{
+    enum { LINE_BYTES_MAX = 8192 }; /* fits into HAProxy's buffer */
+
+    while (*command != NULL) {
+        CLEANUP_BUF struct buf line = BUF_INIT(LINE_BYTES_MAX);
+
+        while (*command != NULL &&
+               buf_printf(&line, "%s%s", line.size > 0 ? ";" : "", *command) == 0)
+            command++;
+        if (line.size == 0 || haproxy_ask(h, a, PROXY_ADMIN_SOCKET, buf_str(&line))[0] == '\0')
+            break;
+    }
+}
+
 /* Returns the end of the first alert, which has the cause after the names of files. */
 static const char *first_alert(struct arena *a, const char *output)
 {

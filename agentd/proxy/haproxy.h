@@ -18,6 +18,8 @@ struct haproxy {
 /* Sends a line of commands to a socket in the folder. Returns "" if no answer comes. Blocks. */
 const char *haproxy_ask(struct haproxy *h, struct arena *a, const char *socket_name,
                         const char *line);
+/* Sends the worker a list of commands that ends with NULL, and ignores its answers. Blocks. */
+void haproxy_send(struct haproxy *h, struct arena *a, const char *const *command);
 /* Checks two files in the folder. Only -ERR_INVALID means that HAProxy refuses them. Blocks. */
 int haproxy_check(struct haproxy *h, const char *config, const char *certificates,
                   struct err *e) MUST_CHECK;

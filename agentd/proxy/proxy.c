@@ -59,6 +59,9 @@ static void update_health(struct proxy *p)
     } else if (d->outcome == PROXY_FAILED) {
         health = *p->health;
         health.error = d->error.message;
+        health.failed_digest = d->closure_holds ? d->routes->digest : 0;
+        health.unguarded = d->closure.unguarded;
+        health.n_unguarded = d->closure_holds ? d->closure.unguarded_count : 0;
         if (strcmp(health.error, p->health->error) != 0)
             log_error("proxy.failed", "error=\"%s\" next=retry", health.error);
     }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "agentd/proxy/core/access.h"
 #include "agentd/proxy/core/writer.h"
 
 /* Only root can enter the folder above the jail, so only workers reach the socket in it. */
@@ -76,32 +77,13 @@ static void write_names(struct proxy_writer *w)
     PUT(&w->text, "  http-request redirect prefix https://%%[var(txn.host)] code 308 if !secure\n");
 }
 
-static const char *backend_of(const struct proxy_route *r)
-{
-    if (r->route.redirect != NULL)
-        return "redirect";
-    return r->pool != NULL ? r->pool->name : "refused";
-}
-
 /* map_beg finds the longest prefix, and the final slash makes that end with a segment. */
 static void write_routes(struct proxy_writer *w)
 {
-    CLEANUP_BUF struct buf map = TEXT_INIT;
-
-    for (size_t i = 0; i < w->table->route_count; i++) {
-        const struct proxy_route *r = &w->table->routes[i];
-
-        PUT(&map, "%s%s/ %s\n", r->route.name, r->route.path, backend_of(r));
-    }
     PUT(&w->text,
         "  http-request set-var(txn.path) path\n"
         "  http-request set-var(txn.pool) var(txn.name),concat(,txn.path,/),map_beg(%s,unknown)\n",
-        proxy_add_list(w, "routes", buf_str(&map)));
-}
-
-static bool is_guarded(const struct proxy_service *s)
-{
-    return s->refused || s->needs_password || s->allowed_count > 0;
+        proxy_add_list(w, PROXY_ROUTES_LIST, proxy_routes_map(w->a, w->table)));
 }
 
 /* Lists the routes of one name in lower case, if it has several services and one is guarded. */
@@ -113,7 +95,7 @@ static void list_guards(const struct proxy_route *routes, size_t count, struct b
 
     for (size_t i = 0; i < count; i++) {
         shared = shared || routes[i].service != routes[0].service;
-        guarded = guarded || is_guarded(routes[i].service);
+        guarded = guarded || proxy_is_guarded(routes[i].service);
     }
     if (!shared || !guarded)
         return;
@@ -122,7 +104,8 @@ static void list_guards(const struct proxy_route *routes, size_t count, struct b
         PUT(map, "%s", routes[i].route.name);
         for (const char *c = routes[i].route.path; *c != '\0'; c++)
             PUT(map, "%c", tolower((unsigned char)*c));
-        PUT(map, "/ %s\n", is_guarded(routes[i].service) ? backend_of(&routes[i]) : "open");
+        PUT(map, "/ %s\n",
+            proxy_is_guarded(routes[i].service) ? proxy_backend_of(&routes[i]) : "open");
     }
 }
 

@@ -225,6 +225,42 @@ static int compare_name(const void *name, const void *route)
     return strcmp(name, ((const struct proxy_route *)route)->route.name);
 }
 
+/* Returns the file that a crt-list has for a name, or NULL. */
+static const char *served_file(struct arena *a, const char *list, const char *name)
+{
+    const char *word = arena_printf(a, " %s", name);
+
+    for (const char *at = list; at != NULL && (at = strstr(at, word)) != NULL; at++) {
+        if (at[strlen(word)] != ' ' && at[strlen(word)] != '\n')
+            continue;
+        while (at > list && at[-1] != '\n')
+            at--;
+        return arena_printf(a, "%.*s", (int)strcspn(at, " "), at);
+    }
+    return NULL;
+}
+
+static void keep_former(struct maker *m, const struct proxy_route *r,
+                        const struct proxy_certificate *rejected)
+{
+    const char *file = served_file(m->a, m->in->served, r->route.name);
+    bool kept = file != NULL && strcmp(file, rejected->file) != 0;
+
+    report(m, r->service->id,
+           arena_printf(m->a,
+                        "HAProxy cannot load the certificate of %s%s; agentd's log says why. "
+                        "Replace the certificate",
+                        r->route.name, kept ? ", and serves the former one" : ""));
+    if (kept)
+        m->table.certificates[m->table.certificate_count++] = (struct proxy_certificate){
+            .index = rejected->index,
+            .former = true,
+            .file = file,
+            .names = arena_dup(m->a, &r->route.name, sizeof(char *)),
+            .name_count = 1,
+        };
+}
+
 static void add_certificates(struct maker *m)
 {
     struct proxy_table *t = &m->table;
@@ -237,6 +273,7 @@ static void add_certificates(struct maker *m)
         uint64_t digest = all[i]->digest;
         struct proxy_certificate c = { .index = i, .names = &names[i] };
 
+        c.file = arena_printf(m->a, "%016" PRIx64 ".pem", digest);
         for (; i < count && all[i]->digest == digest; i++) {
             const struct proxy_route *r =
                 bsearch(all[i]->name, t->routes, t->route_count, sizeof(*r), compare_name);
@@ -244,14 +281,10 @@ static void add_certificates(struct maker *m)
             if (r == NULL)
                 continue;
             if (m->in->verdicts[c.index] == PROXY_REJECTED)
-                report(m, r->service->id,
-                       arena_printf(
-                           m->a, "HAProxy cannot load the certificate of %s; agentd's log says why",
-                           r->route.name));
+                keep_former(m, r, &c);
             else
                 c.names[c.name_count++] = r->route.name;
         }
-        c.file = arena_printf(m->a, "%016" PRIx64 ".pem", digest);
         if (c.name_count > 0)
             t->certificates[t->certificate_count++] = c;
     }

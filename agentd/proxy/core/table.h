@@ -12,6 +12,7 @@ enum proxy_verdict { PROXY_UNCHECKED, PROXY_ACCEPTED, PROXY_REJECTED };
 struct proxy_input {
     const Skep__RoutesResponse *routes; /* from proxy_certificates_merge() */
     const enum proxy_verdict *verdicts; /* at the index of each certificate that has a text */
+    const char *served;                 /* the crt-list that HAProxy has loaded last, or NULL */
     const struct proxy_backend *backends;
     size_t backend_count;
 };
@@ -45,6 +46,7 @@ struct proxy_route {
 
 struct proxy_certificate {
     size_t index; /* in the input */
+    bool former;  /* its file stands in for the certificate at that index, which was rejected */
     const char *file;
     const char **names;
     size_t name_count;
