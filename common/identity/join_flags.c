@@ -6,6 +6,7 @@
 #include "common/buf.h"
 #include "common/identity/enrol.h"
 #include "common/model/token.h"
+#include "common/saved_file.h"
 
 /* "a,b" and repeated flags alike. */
 static int take_managers(struct join_flags *j, const struct flags *f, struct err *e)
@@ -31,7 +32,7 @@ int join_flags_take(struct join_flags *j, const struct flags *f, struct err *e)
 {
     const char *path = flags_string(f, "token-file");
     CLEANUP_BUF struct buf text = BUF_INIT(4096);
-    int rc = path[0] != '\0' ? buf_read_file(&text, path, e) : 0;
+    int rc = path[0] != '\0' ? saved_file_append(&text, path, e) : 0;
 
     *j = (struct join_flags){ .count = 0 };
     if (rc < 0 && identity_stamp(flags_string(f, "state-dir")) != 0) {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/saved_file.h"
 #include "ctl/api/clients.h"
 #include "ctl/ui/feed.h"
 #include "ctl/ui/listen.h"
@@ -56,9 +57,9 @@ static int read_tls(struct ui_server *s, const struct flags *f, struct err *e)
         return 0;
     buf_init(&s->certificate, PEM_BYTES_MAX);
     buf_init(&s->key, PEM_BYTES_MAX);
-    int rc = buf_read_file(&s->certificate, certificate, e);
+    int rc = saved_file_append(&s->certificate, certificate, e);
 
-    return rc < 0 ? rc : buf_read_file(&s->key, key, e);
+    return rc < 0 ? rc : saved_file_append(&s->key, key, e);
 }
 
 /* The first name is the one in the printed address. */

@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/saved_file.h"
+#include "common/saved_text.h"
 #include "ctl/parse/parse.h"
 
 #define PREFIX "SKEPUSER-1-"
@@ -21,11 +23,11 @@ char *credential_format(struct arena *a, const struct credential *c)
 
 int credential_parse(struct arena *a, const char *line, struct credential *ret, struct err *e)
 {
-    const char *text = parse_trimmed(a, line, strlen(line));
-    char *rest = NULL;
+    char *text = arena_strdup(a, line), *rest = NULL;
     struct credential c;
 
-    if (strncmp(text, PREFIX, strlen(PREFIX)) == 0)
+    if (saved_text_clean(a, line, strlen(line), &text, NULL) == 0 &&
+        strncmp(text, PREFIX, strlen(PREFIX)) == 0)
         rest = base64_decode(a, text + strlen(PREFIX), NULL);
     c.managers = strsep(&rest, ";");
     c.roots = strsep(&rest, ";");
@@ -84,12 +86,13 @@ int credential_read(const char *identity, struct buf *roots, struct buf *chain_a
 
     if (strcmp(identity, CREDENTIAL_IN_VARIABLE) == 0)
         return read_variable(roots, chain_and_key, e);
-    int rc = buf_read_file(roots, arena_printf(&a, "%s/ca.pem", identity), e);
+    int rc = saved_file_append(roots, arena_printf(&a, "%s/ca.pem", identity), e);
 
     if (rc < 0)
         return rc;
     if (access(node, F_OK) == 0 || access(user, F_OK) != 0)
-        return buf_read_file(chain_and_key, node, e);
-    rc = buf_read_file(chain_and_key, user, e);
-    return rc < 0 ? rc : buf_read_file(chain_and_key, arena_printf(&a, "%s/key.pem", identity), e);
+        return saved_file_append(chain_and_key, node, e);
+    rc = saved_file_append(chain_and_key, user, e);
+    return rc < 0 ? rc
+                  : saved_file_append(chain_and_key, arena_printf(&a, "%s/key.pem", identity), e);
 }

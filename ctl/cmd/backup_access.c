@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/saved_file.h"
 #include "common/saved_text.h"
 #include "common/utf8.h"
 #include "ctl/cmd/backup.h"
@@ -50,33 +50,19 @@ bool backup_begin(struct ctl *c)
     return rc == 0 && ctl_client(c) != NULL;
 }
 
-static int read_text(struct arena *a, const char *path, const char **ret, struct err *e)
-{
-    CLEANUP_BUF struct buf b = BUF_INIT(PARSE_FILE_BYTES_MAX);
-    int rc =
-        strcmp(path, "-") == 0 ? buf_read_all(&b, STDIN_FILENO, e) : buf_read_file(&b, path, e);
-
-    if (rc < 0)
-        return rc;
-    rc = saved_text_decode(a, buf_str(&b), b.size, ret, e);
-    return rc < 0 ? err_wrap(e, rc, "%s", path) : 0;
-}
-
 /* Drops the white space around the password as restic does, so that one file serves both. */
 static int read_password(struct ctl *c, const char *path, char **ret, struct err *e)
 {
     char *typed = arena_alloc(&c->arena, PASSWORD_BYTES_MAX);
-    const char *text = typed;
+    char *password = typed;
     int rc = 0;
 
     if (strcmp(path, "-") != 0 || !isatty(STDIN_FILENO))
-        rc = read_text(&c->arena, path, &text, e);
+        rc = saved_file_read(&c->arena, path, &password, e);
     else if (!read_secret_line(c, "Password: ", typed, PASSWORD_BYTES_MAX))
         rc = err_set(e, ERR_INVALID, "no password was entered");
     if (rc < 0)
         return rc;
-    char *password = parse_trimmed(&c->arena, text, strlen(text));
-
     if (password[0] == '\0' || strpbrk(password, "\r\n") != NULL ||
         strstr(password, "\xc2\xa0") != NULL)
         return err_set(e, ERR_INVALID, "%s must have one line, with only the password%s", path,
@@ -115,25 +101,20 @@ static int inline_file(struct ctl *c, Skep__BackupAccess *access, const char *na
     struct arena *a = &c->arena;
     const char *path = take_variable(a, access, arena_printf(a, "%s_FILE", name));
     const char *text = kv_get(access->n_env, access->env, name);
+    char *lines = NULL;
 
     if (path[0] != '\0' && text != NULL)
         return err_set(e, ERR_INVALID, "the env file sets both %s and %s_FILE; remove one", name,
                        name);
-    if (path[0] != '\0' && read_text(a, named_path(c, path), &text, e) < 0)
-        return err_wrap(e, -ERR_INVALID, "%s_FILE", name);
-    if (text == NULL)
+    if (path[0] == '\0' && text == NULL)
         return 0;
-    if (!utf8_is_valid(text, strlen(text)))
+    if ((text != NULL ? saved_text_clean(a, text, strlen(text), &lines, e)
+                      : saved_file_read(a, named_path(c, path), &lines, e)) < 0)
+        return err_wrap(e, -ERR_INVALID, "%s_FILE", name);
+    if (!utf8_is_valid(lines, strlen(lines)))
         return err_set(e, ERR_INVALID, "%s_FILE: %s is not a text file", name, path);
-    /* ssh refuses a key with carriage returns, or without a final newline. */
-    char *lines = arena_printf(a, "%s\n", parse_trimmed(a, text, strlen(text))), *to = lines;
-
-    for (const char *from = lines; *from != '\0'; from++) {
-        if (*from != '\r')
-            *to++ = *from;
-    }
-    *to = '\0';
-    kv_set(a, &access->n_env, &access->env, name, lines);
+    /* ssh refuses a key without a final newline. */
+    kv_set(a, &access->n_env, &access->env, name, arena_printf(a, "%s\n", lines));
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "ctl/compose/up.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
+#include "ctl/show/rules_wait.h"
 
 enum { EXIT_INTERRUPTED = 130, LOGS_WAIT_MS = 250 };
 
@@ -201,6 +202,11 @@ static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
     return rc;
 }
 
+static int await_rules(struct ctl *c, const struct deployment *d)
+{
+    return d->scales ? 0 : rules_wait(c, (const Skep__Service *const *)d->made, d->made_count);
+}
+
 static int run_up(struct ctl *c, struct up *u)
 {
     struct err e = { 0 };
@@ -216,6 +222,9 @@ static int run_up(struct ctl *c, struct up *u)
         rc = images_replicate(&u->images, &e);
     if (rc < 0 && (rc != -ERR_CANCELED || u->taking.phase != TAKE_OVER_BEGUN))
         return compose_error(c, rc, &e);
+    /* An attached command goes on to follow the logs, so it cannot leave this to its end. */
+    int rules_status = rc == 0 && is_attached(c) ? await_rules(c, &u->deployment) : 0;
+
     if (rc == 0)
         rc = u->no_start ? take_over_check(&u->taking, &e) : await(c, u, &status, &e);
     /* Nothing was to start, or the service whose end was awaited has succeeded first. */
@@ -226,6 +235,8 @@ static int run_up(struct ctl *c, struct up *u)
         rc = images_replicate(&u->images, &e);
     if (rc == 0 && status == 0 && !is_attached(c) && !u->no_start && !u->deployment.scales)
         needed_hosts_tell(c, u->project.name, &u->nodes);
+    if (rc == 0 && !is_attached(c))
+        rules_status = await_rules(c, &u->deployment);
     bool undoes = u->taking.phase != TAKE_OVER_NONE;
 
     if (rc == -ERR_CANCELED) {
@@ -242,7 +253,9 @@ static int run_up(struct ctl *c, struct up *u)
     else if (undoes)
         (void)fprintf(c->err, "A service has exited with %d before all had started\n", status);
     rc = stops_at_exit(c) && !undoes ? stop_all(c, &u->services, kill_ms, &e) : 0;
-    return rc < 0 ? ctl_error(c, rc, &e) : status;
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    return status != 0 ? status : rules_status;
 }
 
 static int compose_up(struct ctl *c)

@@ -4,6 +4,7 @@
 
 #include "common/buf.h"
 #include "common/model/level.h"
+#include "common/saved_file.h"
 #include "common/tls/x509.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/parse/parse.h"
@@ -12,7 +13,7 @@ static int read_certificate(struct arena *a, const char *path, Skep__ExternalCa 
 {
     CLEANUP_BUF struct buf file = BUF_INIT(X509_PEM_BYTES_MAX), pem = BUF_INIT(X509_PEM_BYTES_MAX);
     const char *rest;
-    int rc = buf_read_file(&file, path, e);
+    int rc = saved_file_append(&file, path, e);
 
     /* Only the certificate is sent, even if the file has the key too. */
     if (rc == 0)

@@ -1,6 +1,7 @@
 /* Implements update and versions for both secrets and configs. */
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/message.h"
 #include "common/model/legacy_text.h"
@@ -13,6 +14,7 @@
 #include "ctl/parse/parse.h"
 #include "ctl/show/output.h"
 #include "ctl/show/progress.h"
+#include "ctl/show/rules_wait.h"
 #include "ctl/watch/watch.h"
 
 enum {
@@ -171,6 +173,12 @@ static void tell_outcome(const struct rotation *r, const Skep__FileVersionListRe
     }
 }
 
+static bool routes_use_secret(const Skep__Service *s, const void *name)
+{
+    return strcasecmp(s->spec->https->basic_auth, name) == 0 ||
+           strcasecmp(s->spec->https->certificate, name) == 0;
+}
+
 static int file_update(struct ctl *c)
 {
     CLEANUP_BUF struct buf data = BUF_INIT(FILE_DATA_BYTES_MAX);
@@ -200,9 +208,13 @@ static int file_update(struct ctl *c)
         return ctl_fail(c, "%s %s has changed again already; see ctl %s versions %s", r.word,
                         r.name, r.word, r.name);
     tell_outcome(&r, list);
-    if (flags_bool(c->flags, "detach") || r.target->version->rollout == NULL)
+    if (flags_bool(c->flags, "detach"))
         return 0;
-    return wait_for_rollout(&r);
+    int status = r.target->version->rollout != NULL ? wait_for_rollout(&r) : 0;
+
+    if (status != 0 || r.kind != SKEP__KIND__KIND_SECRET)
+        return status;
+    return rules_wait_among_all(c, routes_use_secret, r.name);
 }
 
 /* ---- versions ---- */

@@ -183,6 +183,7 @@ static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
                                             .ref = entry->members[i]->name,
                                             .quiet = flags_bool(c->flags, "quiet"),
                                             .rollback_asked = true,
+                                            .awaits_rules = true,
                                             .changed_ms = changed_ms,
                                             .timeout_ns =
                                                 flags_duration(c->flags, "wait-timeout") };

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "common/base64.h"
-#include "common/buf.h"
 #include "common/model/registry_name.h"
+#include "common/saved_file.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
@@ -45,15 +45,13 @@ static int check_options(struct ctl *c, struct err *e)
 
 static int read_password(struct ctl *c, const char **ret, struct err *e)
 {
-    CLEANUP_BUF struct buf input = BUF_INIT(PASSWORD_BYTES_MAX);
     char *password = NULL;
 
     if (flags_bool(c->flags, "password-stdin")) {
-        int rc = buf_read_all(&input, STDIN_FILENO, e);
+        int rc = saved_file_read(&c->arena, "-", &password, e);
 
         if (rc < 0)
             return err_wrap(e, rc, "read the password");
-        password = arena_strdup(&c->arena, buf_str(&input));
     } else if (isatty(STDIN_FILENO)) {
         password = arena_alloc(&c->arena, PASSWORD_BYTES_MAX);
         if (!read_secret_line(c, "Password: ", password, PASSWORD_BYTES_MAX))
@@ -62,14 +60,10 @@ static int read_password(struct ctl *c, const char **ret, struct err *e)
         return err_set(e, ERR_INVALID,
                        "cannot ask for the password without a terminal; use --password-stdin");
     }
-    size_t size = strlen(password);
-
-    /* Only the last line ending goes: some registries take a JSON document as the password. */
-    size -= size > 0 && password[size - 1] == '\n';
-    size -= size > 0 && password[size - 1] == '\r';
-    password[size] = '\0';
+    if (strlen(password) > PASSWORD_BYTES_MAX)
+        return err_set(e, ERR_TOO_BIG, "the password is longer than %d bytes", PASSWORD_BYTES_MAX);
     *ret = password;
-    return size > 0 ? 0 : err_set(e, ERR_INVALID, "the password is empty");
+    return password[0] != '\0' ? 0 : err_set(e, ERR_INVALID, "the password is empty");
 }
 
 /* Returns the credentials as the Engine API's AuthConfig, which the caller owns. */

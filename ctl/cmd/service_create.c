@@ -26,6 +26,7 @@ static int service_create(struct ctl *c)
     Skep__ServiceSpec *spec = NULL;
     Skep__Service *service = NULL;
     struct progress_options o = { .quiet = flags_bool(c->flags, "quiet"),
+                                  .awaits_rules = true,
                                   .timeout_ns = flags_duration(c->flags, "wait-timeout") };
     struct err e = { 0 };
     int rc = spec_create(c, &spec, &e);
@@ -189,6 +190,7 @@ static int service_update(struct ctl *c)
     struct progress_options o = { .ref = ref,
                                   .quiet = flags_bool(c->flags, "quiet"),
                                   .rollback_asked = rollback,
+                                  .awaits_rules = true,
                                   .timeout_ns = flags_duration(c->flags, "wait-timeout") };
     Skep__Service *service = NULL;
     struct err e = { 0 };
@@ -219,6 +221,7 @@ static int service_rollback(struct ctl *c)
     struct progress_options o = { .ref = ref,
                                   .quiet = flags_bool(c->flags, "quiet"),
                                   .rollback_asked = true,
+                                  .awaits_rules = true,
                                   .timeout_ns = flags_duration(c->flags, "wait-timeout") };
     const struct keep keep = { flags_bool(c->flags, "keep-replicas"),
                                flags_bool(c->flags, "keep-secrets") };

@@ -5,6 +5,7 @@
 
 #include "ctl/parse/parse.h"
 #include "ctl/show/progress.h"
+#include "ctl/show/rules_wait.h"
 #include "ctl/stack/deployment.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/service.h"
@@ -117,6 +118,8 @@ static int stack_deploy(struct ctl *c)
         status |= progress_wait(c, &o);
     }
     progress_print_notices(c, &notices);
+    if (!flags_bool(c->flags, "detach"))
+        status |= rules_wait(c, (const Skep__Service *const *)d.made, d.made_count);
     return status;
 }
 

@@ -4,9 +4,11 @@
 #include "common/model/level.h"
 #include "common/model/limited_token.h"
 #include "common/buf.h"
+#include "common/saved_file.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
+#include "ctl/show/rules_wait.h"
 #include "proto/ca.pb-c.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/cluster.h"
@@ -183,7 +185,7 @@ static int take_token(struct ctl *c, char **ret, struct err *e)
     if (strcmp(path, "-") == 0) {
         text = read_secret_line(c, "Enter join token: ", line, sizeof(line)) ? line : "";
     } else if (path[0] != '\0') {
-        int rc = buf_read_file(&file, path, e);
+        int rc = saved_file_append(&file, path, e);
 
         if (rc < 0)
             return rc;
@@ -408,6 +410,20 @@ static int apply_https_settings(struct ctl *c, Skep__ClusterSpec *s, struct err 
     return cluster_need_level(ctl_context(c), LEVEL_5, "a setting of HTTPS", e);
 }
 
+static bool has_allowed_addresses(const Skep__Service *s, const void *arg)
+{
+    (void)arg;
+    return s->spec->https->n_allow > 0;
+}
+
+static int await_trusted_proxies(struct ctl *c)
+{
+    if (!flags_given(c->flags, "https-trusted-proxy") &&
+        !flags_given(c->flags, "https-proxy-protocol"))
+        return 0;
+    return rules_wait_among_all(c, has_allowed_addresses, NULL);
+}
+
 static int swarm_update(struct ctl *c)
 {
     struct err e = { 0 };
@@ -446,9 +462,11 @@ static int swarm_update(struct ctl *c)
             return ctl_error(c, rc, &e);
         (void)fprintf(c->out, "Swarm updated.\n");
         if (was_locked || !cluster->spec->autolock)
-            return 0;
+            return await_trusted_proxies(c);
         (void)fprintf(c->out, "\n");
-        return swarm_print_unlock_key(c);
+        int status = swarm_print_unlock_key(c);
+
+        return status != 0 ? status : await_trusted_proxies(c);
     }
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/saved_file.h"
 #include "common/tls/x509.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/screen.h"
@@ -62,10 +63,10 @@ static int own_root_read(struct ctl *c, struct own_root *ret, struct err *e)
                        "--external-ca is given");
     if (!certificate)
         return 0;
-    int rc = buf_read_file(&ret->certificate, flags_string(c->flags, "ca-cert"), e);
+    int rc = saved_file_append(&ret->certificate, flags_string(c->flags, "ca-cert"), e);
 
     if (rc == 0 && key)
-        rc = buf_read_file(&ret->key, flags_string(c->flags, "ca-key"), e);
+        rc = saved_file_append(&ret->key, flags_string(c->flags, "ca-key"), e);
     if (rc == 0 && (ret->certificate.size == 0 || (key && ret->key.size == 0)))
         rc = err_set(e, ERR_INVALID, "%s is empty",
                      flags_string(c->flags, key && ret->key.size == 0 ? "ca-key" : "ca-cert"));

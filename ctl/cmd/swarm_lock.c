@@ -3,7 +3,9 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "common/buf.h"
 #include "common/recovery/unlock_key.h"
+#include "common/saved_text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/cluster.h"
@@ -53,6 +55,30 @@ static int swarm_unlock_key(struct ctl *c)
     return 0;
 }
 
+/* Reads no further than the first line that is not empty, because a pipe may stay open. */
+static bool read_saved_line(bool terminal, char *ret, size_t size)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    CLEANUP_BUF struct buf input = BUF_INIT(4 * size); /* has room for UTF-16 */
+    char *text = NULL;
+
+    for (bool more = true; more;) {
+        int byte = getchar();
+
+        more = byte != EOF && buf_append(&input, &(char){ (char)byte }, 1) == 0;
+        if (more && byte != '\n')
+            continue;
+        /* In the UTF-16 of Windows, a line break has its second byte last. */
+        if (more && input.data[0] == 0xff && buf_append(&input, &(char){ (char)getchar() }, 1) < 0)
+            return false;
+        if (saved_text_clean(&a, input.data, input.size, &text, NULL) < 0)
+            return false;
+        more = more && !terminal && text[0] == '\0';
+    }
+    (void)snprintf(ret, size, "%.*s", (int)strcspn(text, "\n"), text);
+    return input.size > 0;
+}
+
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size)
 {
     struct termios before, silent;
@@ -65,13 +91,11 @@ bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size)
         silent.c_lflag &= ~(tcflag_t)ECHO;
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent); /* else it is shown */
     }
-    bool ok = fgets(ret, size, stdin) != NULL;
+    bool ok = read_saved_line(terminal, ret, (size_t)size);
     if (terminal) {
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
         (void)fprintf(c->err, "\n");
     }
-    if (ok)
-        ret[strcspn(ret, "\r\n")] = '\0';
     return ok;
 }
 

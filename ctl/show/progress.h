@@ -64,6 +64,7 @@ struct progress_options {
     const char *ref; /* as the user called it, for hints */
     bool quiet;
     bool rollback_asked; /* a rollback is what was asked for, so it is no failure */
+    bool awaits_rules;   /* see rules_wait.h */
     int64_t timeout_ns;  /* 0 = as long as it takes */
     uint64_t changed_ms; /* when it was, with others that were waited for before; 0 = just now */
     uint64_t version_before; /* of the spec; a rollback to it is not this command's. May be 0. */

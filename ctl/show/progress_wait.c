@@ -7,6 +7,7 @@
 #include "common/message.h"
 #include "ctl/ops/promote.h"
 #include "ctl/show/last_lines.h"
+#include "ctl/show/rules_wait.h"
 #include "ctl/show/schedule.h"
 #include "ctl/show/screen.h"
 #include "ctl/show/terminal.h"
@@ -432,6 +433,10 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
         w.status = 0;
     } else if (rc != 0) {
         w.status = ctl_error(c, rc == WATCH_TIMED_OUT ? watch.outage : rc, &e);
+    }
+    if (rc == 0 && w.status == 0 && o->awaits_rules && w.last_seen != NULL) {
+        w.status = rules_wait(c, &(const Skep__Service *){ w.last_seen }, 1);
+        w.outcome = w.status != 0 ? OUTCOME_FAILED : w.outcome;
     }
     report_outcome(c, w.last_seen,
                    w.status != 0 && w.outcome == OUTCOME_CONVERGED ? OUTCOME_FAILED : w.outcome);

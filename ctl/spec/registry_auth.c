@@ -9,6 +9,7 @@
 #include "common/json_member.h"
 #include "common/model/credentials.h"
 #include "common/model/registry_name.h"
+#include "common/saved_file.h"
 #include "common/spawn.h"
 #include "ctl/spec/spec.h"
 #include "ctl/cli/cli.h"
@@ -194,7 +195,7 @@ int registry_auth_read(struct ctl *c, const char *image, const char **ret, struc
     *ret = from_environment(c, image);
     if ((*ret)[0] != '\0')
         return 0;
-    int rc = buf_read_file(&b, path, e);
+    int rc = saved_file_append(&b, path, e);
 
     if (rc == -ERR_NOT_FOUND)
         return 0;

@@ -148,6 +148,8 @@ static void limit_health(const struct access_call *call, void *answer)
         KEEP(node, silent_paths, shows_id(call, KIND(NETWORK), item->network_id));
         KEEP(node, task_faults, shows_id(call, KIND(TASK), item->task_id));
         if (node->proxy != NULL)
+            node->proxy->n_unguarded = 0; /* the list of routes has those that it may see */
+        if (node->proxy != NULL)
             KEEP(node->proxy, refused, shows_id(call, KIND(SERVICE), item->service_id));
     }
 }
@@ -179,6 +181,8 @@ static void limit_routes(const struct access_call *call, void *answer)
     Skep__RouteListResponse *list = answer;
 
     KEEP(list, routes, shows_id(call, KIND(SERVICE), item->service_id));
+    KEEP(list, faults,
+         item->service_id[0] == '\0' || shows_id(call, KIND(SERVICE), item->service_id));
 }
 
 /* A subscription outlasts a change of its reader's grants. */

@@ -101,7 +101,8 @@ void route_list_call(struct incoming *in)
     };
 
     dispatcher_health(replica_dispatcher(replica), &in->arena, &health);
-    const Skep__RouteListResponse answer = route_status_list(&in->arena, &facts);
+    Skep__RouteListResponse answer = route_status_list(&in->arena, &facts);
 
+    route_status_add_faults(&in->arena, &facts, &answer);
     rights_reply(in, &answer.base);
 }

@@ -125,20 +125,34 @@ static void judge_proxies(struct listing *l)
     }
 }
 
+/* Returns what a proxy says of this service in particular, or NULL. */
+static const char *own_error(const struct listing *l, const Skep__ProxyHealth *proxy,
+                             const char *service_id)
+{
+    for (size_t i = 0; i < proxy->n_unguarded; i++) {
+        if (strcmp(proxy->unguarded[i], service_id) == 0)
+            return arena_printf(l->arena, "has closed routes whose new rules it cannot load: %s",
+                                proxy->error);
+    }
+    for (size_t i = 0; i < proxy->n_refused; i++) {
+        if (strcmp(proxy->refused[i]->service_id, service_id) == 0)
+            return arena_printf(l->arena, "reports: %s", proxy->refused[i]->error);
+    }
+    return NULL;
+}
+
 static const char *proxy_error_of(const struct listing *l, const char *service_id)
 {
     for (size_t i = 0; i < l->facts->health->n_nodes; i++) {
         const Skep__NodeHealth *h = l->facts->health->nodes[i];
+        const char *error = h->proxy != NULL ? own_error(l, h->proxy, service_id) : NULL;
 
-        for (size_t k = 0; h->proxy != NULL && k < h->proxy->n_refused; k++) {
-            if (strcmp(h->proxy->refused[k]->service_id, service_id) != 0)
-                continue;
-            const Skep__Node *node = store_node(l->facts->store, h->node_id);
+        if (error == NULL)
+            continue;
+        const Skep__Node *node = store_node(l->facts->store, h->node_id);
 
-            return arena_printf(l->arena, "the proxy on %s has left the route out: %s",
-                                node != NULL ? object_name(&node->base) : h->node_id,
-                                h->proxy->refused[k]->error);
-        }
+        return arena_printf(l->arena, "the proxy on %s %s",
+                            node != NULL ? object_name(&node->base) : h->node_id, error);
     }
     return l->proxy_error;
 }

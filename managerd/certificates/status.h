@@ -17,5 +17,8 @@ struct route_facts {
 
 /* The result points into the arena and the store. */
 Skep__RouteListResponse route_status_list(struct arena *a, const struct route_facts *facts);
+/* Adds the hosts that are still loading the facts' digest, and those that lack a part of it. */
+void route_status_add_faults(struct arena *a, const struct route_facts *facts,
+                             Skep__RouteListResponse *list);
 
 #endif

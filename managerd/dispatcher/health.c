@@ -50,6 +50,8 @@ static char *clean_error(struct arena *a, const char *text)
     return copy;
 }
 
+enum { UNGUARDED_MAX = 256 };
+
 static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *sent)
 {
     Skep__ProxyHealth *kept = MESSAGE_NEW(a, proxy_health);
@@ -63,6 +65,14 @@ static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *s
         route->error = clean_error(a, route->error);
         if (id_valid(route->service_id))
             kept->refused[kept->n_refused++] = route;
+    }
+    if (sent->n_unguarded > UNGUARDED_MAX)
+        return kept; /* without the digest, all services count as concerned */
+    kept->failed_digest = sent->failed_digest;
+    kept->unguarded = arena_array(a, sent->n_unguarded + 1, sizeof(char *));
+    for (size_t i = 0; i < sent->n_unguarded; i++) {
+        if (id_valid(sent->unguarded[i]))
+            kept->unguarded[kept->n_unguarded++] = sent->unguarded[i];
     }
     return kept;
 }

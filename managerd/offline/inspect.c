@@ -11,6 +11,7 @@
 #include "common/flags.h"
 #include "common/identity/identity.h"
 #include "common/recovery/unlock_key.h"
+#include "common/saved_file.h"
 #include "managerd/io/raft_disk.h"
 #include "managerd/local/disk_store.h"
 #include "managerd/raft/codec.h"
@@ -270,7 +271,7 @@ static int look_at_log(struct inspect *in, struct err *e)
 static int read_unlock_key(struct inspect *in, const char *path, struct err *e)
 {
     CLEANUP_BUF struct buf b = BUF_INIT(2 * UNLOCK_KEY_CHARS);
-    int rc = buf_read_file(&b, path, e);
+    int rc = saved_file_append(&b, path, e);
 
     if (rc == 0) {
         char *text = (char *)(uintptr_t)buf_str(&b); /* b's memory may be changed */

@@ -43,7 +43,7 @@ TEST(token_file_is_needed_until_the_host_has_joined)
 
     ck_assert_int_eq(take(&j, dir, token), -ERR_NOT_FOUND);
     join_flags_deinit(&j);
-    ck_assert_int_eq(buf_replace_file(dir, "token", "SWMTKN\n", NULL), 0);
+    ck_assert_int_eq(buf_replace_file(dir, "token", "\xef\xbb\xbfSWMTKN \r\n", NULL), 0);
     ck_assert_int_eq(take(&j, dir, token), 0);
     ck_assert_str_eq(j.token, "SWMTKN");
     ck_assert_uint_eq(j.count, 2);

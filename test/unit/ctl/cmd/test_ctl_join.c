@@ -16,6 +16,8 @@ static const struct join_case {
     { "an argument", { "--token=abc" }, "", "abc", "" },
     { "a file", { "--token-file=FILE" }, "abc\n", "abc", "" },
     { "standard input", { "--token-file=-" }, "abc\nnot this\n", "abc", "" },
+    { "a saved file", { "--token-file=FILE" }, "\xef\xbb\xbf abc \r\n", "abc", "" },
+    { "saved input", { "--token-file=-" }, "\xef\xbb\xbf\r\nabc \r\n", "abc", "" },
     { "nothing", { NULL }, "", NULL, "--token is missing" },
     { "an empty file", { "--token-file=FILE" }, "\n", NULL, "there is no token in " },
     { "empty input", { "--token-file=-" }, "", NULL, "there is no token in standard input" },

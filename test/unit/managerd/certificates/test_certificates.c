@@ -78,6 +78,38 @@ static const Skep__RouteStatus *first_route(uint64_t digest)
     return route_status_list(&arena, &facts).routes[0];
 }
 
+static const struct {
+    const char *health;
+    uint64_t digest, failed_digest;
+    const char *faulty; /* the service, or NULL */
+    bool loading;
+} hosts[] = {
+    { "nodes[0].proxy.error=", 7, 0, NULL, false },
+    { "nodes[0].proxy.error=", 6, 0, NULL, true },
+    { "nodes[0].proxy.refused[0].service_id=s1", 7, 0, "s1", false },
+    { "nodes[0].proxy.error=full nodes[0].proxy.unguarded[0]=s1", 6, 7, "s1", false },
+    { "nodes[0].proxy.error=full nodes[0].proxy.unguarded[0]=s1", 5, 6, NULL, true },
+    { "nodes[0].proxy.error=full", 6, 7, NULL, false },
+    { "nodes[0].proxy.error=full", 6, 0, "", false }, /* an older agent closes nothing */
+};
+
+TEST_LOOP(a_host_has_the_rules_or_lacks_them_or_has_yet_to_try, 0, ARRAY_LEN(hosts))
+{
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    Skep__RouteListResponse list = SKEP__ROUTE_LIST_RESPONSE__INIT;
+    const struct route_facts facts = { w.store, w.wall_ns, &health, 7 };
+
+    spec_set_all(&health.base, &arena,
+                 arena_printf(&arena, "nodes[0].node_id=n1 %s", hosts[_i].health));
+    health.nodes[0]->proxy->digest = hosts[_i].digest;
+    health.nodes[0]->proxy->failed_digest = hosts[_i].failed_digest;
+    route_status_add_faults(&arena, &facts, &list);
+    ck_assert_uint_eq(list.n_loading_nodes, hosts[_i].loading);
+    ck_assert_uint_eq(list.n_faults, hosts[_i].faulty != NULL);
+    if (hosts[_i].faulty != NULL)
+        ck_assert_str_eq(list.faults[0]->service_id, hosts[_i].faulty);
+}
+
 #define EXPECT_ROUTE(name, order_count)                                                            \
     do {                                                                                           \
         ck_assert_int_eq(first_route(1)->state, ROUTE_STATE(name));                                \
