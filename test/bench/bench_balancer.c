@@ -41,7 +41,8 @@ static void make_plan(void)
     }
     for (size_t i = 0; i < ARRAY_LEN(endpoints); i++)
         endpoints[i] =
-            (struct plan_endpoint){ "task", "service", backends[0][i].address, { 0 }, -1, PLAN_UP };
+            (struct plan_endpoint){ "task",  "service", backends[0][i].address, { 0 }, -1,
+                                    PLAN_UP, false };
     plan.services = services;
     plan.service_count = SERVICES;
     plan.endpoints = endpoints;

@@ -555,7 +555,8 @@ static void plan_tasks(struct netrig *r, int host, struct net_plan *p)
                                                                 address(r->tasks[i].last),
                                                                 { 0 },
                                                                 peer_of[r->tasks[i].host],
-                                                                r->tasks[i].state };
+                                                                r->tasks[i].state,
+                                                                false };
     p->peers = peers;
     p->endpoints = ends;
 }

@@ -473,6 +473,97 @@ static void host_mode(void)
     expect_source(from_outside(attach("t1", 1, AS(21, ONE) INGRESS), ONE, 1, 8080), OUTSIDE);
 }
 
+/* ---- tasks with routes (agentd/networks/overlay/isolation.h) ---- */
+
+#define ROUTE " https=one.test:80"
+#define ROUTED "10.10.0.5"
+#define ROUTED_VIP "10.10.0.9"
+
+static void routed_mesh(void)
+{
+    publish();
+    struct nettask *one = start("t1", "s1", 1, AS(21, ONE) INGRESS);
+
+    announce("t1", "s1", 1, AS(21, ONE) INGRESS ROUTE);
+    const struct nettask *other = start("t2", "s2", 2, AS(22, OTHER) " n0=10.10.0.6/24");
+
+    expect_source(from_outside(one, ONE, 1, 8080), "10.10.0.2");
+    expect_source(from_outside(one, ONE, 2, 8080), "10.10.0.3");
+    expect_source(from_outside(one, ONE, 1, 8081), OUTSIDE);
+    expect_source(from_outside(one, ONE, 2, 8081), OUTSIDE);
+    expect_source(from_outside(one, ONE, 1, 8082), OUTSIDE);
+    expect_source((struct call){ other->ns, one->ns, ONE, at("192.168.77.2", 8080) }, "10.10.0.3");
+    expect_source((struct call){ one->ns, other->ns, OTHER, at("10.10.0.6", PORT) }, ROUTED);
+    expect_source(between(other, one, ONE), OTHER);
+    expect_refusal(one->ns, at("10.10.0.6", PORT));
+    nettask_serve(one, "web");
+    for (unsigned host = 1; host <= 2; host++)
+        EXPECT(strcmp(nethost_ask_as_proxy(&h, host, ROUTED), "web") == 0, "host %u", host);
+    expect_no_difference();
+}
+
+/* Sends a datagram and a SYN from this source to the routed task's address and to its virtual
+ * address. Nothing of it may arrive. */
+static void expect_barred(const struct nettask *from, const char *source, const struct nettask *to)
+{
+    static const char *const targets[] = { ROUTED, ROUTED_VIP };
+    CLEANUP_CLOSE int udp = open_at(to->ns, SOCK_DGRAM, "0.0.0.0", PORT);
+    CLEANUP_CLOSE int tcp = open_at(to->ns, SOCK_STREAM, "0.0.0.0", PORT);
+
+    EXPECT(listen(tcp, 8) == 0, "%s", "listen");
+    for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
+        const struct sockaddr_in target = at(targets[i], PORT);
+        CLEANUP_CLOSE int sender = open_at(from->ns, SOCK_DGRAM, source, 0);
+        CLEANUP_CLOSE int client = open_at(from->ns, SOCK_STREAM, source, 0);
+
+        send_to(sender, target, 1);
+        (void)connect(client, (const struct sockaddr *)&target, sizeof(target));
+        EXPECT(!has_input(udp, RESEND_MS / 5) && !has_input(tcp, 0), "%s reaches %s", source,
+               targets[i]);
+    }
+}
+
+static void expect_open(const struct nettask *from, const char *source, const struct nettask *to)
+{
+    expect_source((struct call){ from->ns, to->ns, ONE, at(ROUTED, PORT) }, source);
+    expect_source((struct call){ from->ns, to->ns, ONE, at(ROUTED_VIP, PORT) }, source);
+}
+
+static void routed_isolation(void)
+{
+    /* The nodes, the gateway, the proxy, the balancer's link, and a client of the mesh. */
+    static const char *const borrowed[] = { "10.10.0.2",    "10.10.0.3",   "10.10.0.1",
+                                            "169.254.7.10", "169.254.7.2", OUTSIDE };
+
+    publish();
+    const struct nettask *one = start("t1", "s1", 1, AS(21, ONE) INGRESS);
+    const struct nettask *near = start("t2", "-", 1, "n0=10.10.0.6/24");
+    const struct nettask *far = start("t3", "-", 2, "n0=10.10.0.7/24");
+
+    expect_open(near, "10.10.0.6", one);
+    expect_open(far, "10.10.0.7", one);
+    /* Host 2 does not know of the route, and so stands for an older agent. */
+    nethost_apply(&h, 1, "endpoint t1 t1 s1 m1 UP " AS(21, ONE) INGRESS ROUTE);
+    expect_barred(near, "10.10.0.6", one);
+    expect_barred(far, "10.10.0.7", one);
+    announce("t1", "s1", 1, AS(21, ONE) INGRESS ROUTE);
+    EXPECT(netns_sh(one->ns, "for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >$f; done") ==
+               0,
+           "%s", "rp_filter");
+    for (size_t i = 0; i < 2 * ARRAY_LEN(borrowed); i++) {
+        const struct nettask *t = i % 2 == 0 ? near : far;
+
+        EXPECT(netns_sh(t->ns, "ip address add %s/32 dev lo", borrowed[i / 2]) == 0, "%s", "add");
+        expect_barred(t, borrowed[i / 2], one);
+        EXPECT(netns_sh(t->ns, "ip address del %s/32 dev lo", borrowed[i / 2]) == 0, "%s", "del");
+    }
+    expect_source((struct call){ near->ns, far->ns, "0.0.0.0", at("10.10.0.7", PORT) },
+                  "10.10.0.6");
+    announce("t1", "s1", 1, AS(21, ONE) INGRESS);
+    expect_open(near, "10.10.0.6", one);
+    expect_open(far, "10.10.0.7", one);
+}
+
 /* ---- repairs ---- */
 
 static bool has_table(void *task)
@@ -503,6 +594,8 @@ const struct replica_case replica_cases[] = {
     { "smaller_mtu", smaller_mtu },
     { "mesh", mesh },
     { "calls_into_ingress", calls_into_ingress },
+    { "routed_mesh", routed_mesh },
+    { "routed_isolation", routed_isolation },
     { "only_internal_networks", only_internal_networks },
     { "internal_network_first", internal_network_first },
     { "host_mode", host_mode },

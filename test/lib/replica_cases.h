@@ -1,5 +1,6 @@
-/* Lists what holds for the addresses of replicas (agentd/networks/overlay/replicas.h) under every
- * balancer. The cases run with nftables in test/integration, and with IPVS in test/vm. */
+/* Lists what holds for the addresses of replicas (agentd/networks/overlay/replicas.h), also with
+ * routes, under every balancer. The cases run with nftables in test/integration, and with IPVS in
+ * test/vm. */
 #ifndef SKEP_TEST_LIB_REPLICA_CASES_H
 #define SKEP_TEST_LIB_REPLICA_CASES_H
 

@@ -185,8 +185,8 @@ static void make_endpoints(struct maker *m)
             continue;
         if (peer >= 0)
             m->used[peer] = true;
-        if (m->p->ingress && x->https != NULL && x->https->n_routes > 0)
-            m->p->proxied = true;
+        p->routed = m->p->ingress && x->https != NULL && x->https->n_routes > 0;
+        m->p->proxied |= p->routed;
         m->p->endpoint_count++;
     }
     m->p->endpoints = to;

@@ -38,6 +38,7 @@ struct plan_endpoint { /* in order of task id */
     struct ip v4, v6; /* family 0 = none */
     int32_t peer;     /* index into peers; -1: a task of this node */
     enum plan_state state;
+    bool routed; /* ingress: it has routes, so other tasks must not reach it */
 };
 
 /* A task whose container has its replica's address; in order of that address. */

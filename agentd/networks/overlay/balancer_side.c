@@ -186,7 +186,7 @@ const struct net_plan *balancer_trial_plan(void)
         { "other", { IP_V4, { 192, 0, 2, 2 } }, { IP_V4, { 10, 1, 2, 3 } }, "" }
     };
     static const struct plan_endpoint endpoints[] = {
-        { "task", "service", { IP_V4, { 10, 1, 2, 4 } }, { 0 }, -1, PLAN_UP }
+        { "task", "service", { IP_V4, { 10, 1, 2, 4 } }, { 0 }, -1, PLAN_UP, false }
     };
     static const struct plan_service services[] = {
         { "service", "service", { IP_V4, { 10, 1, 2, 9 } }, backends, 2 }

@@ -23,6 +23,7 @@
 #define NAMES_UP "up0"
 #define NAMES_HOST_LINK "sk"    /* followed by the index */
 #define NAMES_TASK_LINK 'v'     /* followed by the task's id, cut */
+#define NAMES_TASK_LINKS "v*"   /* for nftables; it also matches NAMES_VXLAN */
 #define NAMES_TO_BALANCER "lb0" /* in R */
 #define NAMES_TO_ROUTER "o0"    /* in L */
 
@@ -39,7 +40,7 @@
 
 /* nftables */
 #define NAMES_BALANCER_TABLE "skep"        /* in R and in L */
-#define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress, 127.0.0.11 */
+#define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress, 127.0.0.11, isolation */
 #define NAMES_REPLICA_TABLE "skep-replica" /* in a task: its replica's address */
 #define NAMES_INGRESS_TABLE "skep-ingress" /* on the host: published ports */
 #define NAMES_EGRESS_TABLE "skep-egress"   /* on the host: egress */

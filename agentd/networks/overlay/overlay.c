@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/isolation.h"
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/overlay/replicas.h"
 
@@ -57,6 +58,8 @@ int overlay_open(const struct overlay_host *host, const char *id, uint32_t index
     }
     static_table_init(&o->router_table, o->nft, NAMES_ROUTER_TABLE);
     o->router_table.keeps_chains = true; /* it changes with every task of a replica */
+    o->router_table6 = o->router_table;
+    o->router_table6.family = "ip6";
     o->state = (struct reconcile){ .nl = &o->nl,
                                    .protocol = NAMES_PROTOCOL,
                                    .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_NEIGHBOUR |
@@ -86,6 +89,7 @@ void overlay_close(struct overlay *o, bool keep)
     if (o == NULL)
         return;
     static_table_deinit(&o->router_table);
+    static_table_deinit(&o->router_table6);
     if (o->nft != NULL)
         nft_close(o->nft);
     if (!keep) {
@@ -206,9 +210,18 @@ static int program_table(struct overlay *o, const struct net_plan *p, struct err
                         resolver_rule(p, resolver), silence_rules(p, silence),
                         p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan,
                         proxy_rule(p, proxy));
-    if (rc < 0 || replicas_write_router(p, &text) < 0)
+    if (rc < 0 || replicas_write_router(p, &text) < 0 || isolation_write(p, IP_V4, &text) < 0)
         return err_set(e, ERR_TOO_BIG, "nftables: the router's table is too large");
     return static_table_apply(&o->router_table, buf_str(&text), e);
+}
+
+static int program_table6(struct overlay *o, const struct net_plan *p, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(ROUTER_TABLE_BYTES_MAX);
+
+    if (isolation_write(p, IP_V6, &text) < 0)
+        return err_set(e, ERR_TOO_BIG, "nftables: the router's table is too large");
+    return static_table_apply(&o->router_table6, buf_str(&text), e);
 }
 
 static int begin(struct overlay *o, const struct net_plan *p, struct err *e)
@@ -234,9 +247,12 @@ int overlay_apply(struct overlay *o, const struct net_plan *p, struct err *e)
         rc = overlay_devices(o, p, &d, e);
         o->devices_known = rc == 0;
     }
-    /* The table comes first: a route to a new task lets its connections in (replicas.c). */
+    /* The tables come first: a route to a new task lets connections in (replicas.h, isolation.h).
+     */
     if (rc == 0)
         rc = program_table(o, p, e);
+    if (rc == 0 && p->ingress && o->v6)
+        rc = program_table6(o, p, e);
     if (rc == 0) {
         overlay_want(o, p);
         rc = reconcile_apply(&o->state, e);
@@ -259,6 +275,8 @@ int overlay_check(struct overlay *o, const struct net_plan *p, struct difference
     }
     if (rc == 0)
         rc = static_table_check(&o->router_table, d, e);
+    if (rc == 0)
+        rc = static_table_check(&o->router_table6, d, e);
     if (rc < 0 || (!d->repair && d->count > before))
         overlay_doubt(o);
     return rc;

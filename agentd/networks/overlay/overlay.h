@@ -27,7 +27,7 @@ struct overlay {
     int ns; /* R */
     struct nl nl;
     struct nft *nft;
-    struct static_table router_table;
+    struct static_table router_table, router_table6;
     struct links links; /* devices of R, as read last */
     int vxlan, up, lo;  /* indices of devices, 0 = none */
     int host_link;      /* index of the host's end */

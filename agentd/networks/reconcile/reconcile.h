@@ -122,12 +122,13 @@ int reconcile_check(struct reconcile *r, struct differences *d, struct err *e) M
 
 /* ---- nftables tables ---- */
 
-/* A small nftables table (family ip), given as text. Remembers a dump of what the kernel made of
+/* A small nftables table, given as text. Remembers a dump of what the kernel made of
  * the text: while nftables' generation, or else the dump, stays the same, nobody has changed the
  * table. */
 struct static_table {
     struct nft *nft; /* borrowed */
     const char *table;
+    const char *family; /* "ip", unless the owner changes it before the first apply */
     /* A new text replaces only the rules, because a packet can miss both an old chain and the new
      * one that takes its place. The table must have no named sets. */
     bool keeps_chains;

@@ -6,7 +6,7 @@
 
 void static_table_init(struct static_table *t, struct nft *nft, const char *table)
 {
-    *t = (struct static_table){ .nft = nft, .table = table };
+    *t = (struct static_table){ .nft = nft, .table = table, .family = "ip" };
 }
 
 static void forget(struct static_table *t)
@@ -25,7 +25,7 @@ void static_table_deinit(struct static_table *t)
 static int dump(struct static_table *t, char **ret, struct err *e)
 {
     json_t *all = NULL;
-    int rc = nft_dump(t->nft, t->table, &all, e);
+    int rc = nft_dump_family(t->nft, t->family, t->table, &all, e);
 
     if (rc < 0)
         return rc;
@@ -37,8 +37,9 @@ static int dump(struct static_table *t, char **ret, struct err *e)
 /* how is "delete", or "flush", which removes only the rules. */
 static int put(struct static_table *t, const char *how, struct err *e)
 {
-    CLEANUP_FREE char *commands = xasprintf("table ip %s\n%s table ip %s\ntable ip %s {\n%s}\n",
-                                            t->table, how, t->table, t->table, t->text);
+    CLEANUP_FREE char *table = xasprintf("table %s %s", t->family, t->table);
+    CLEANUP_FREE char *commands =
+        xasprintf("%s\n%s %s\n%s {\n%s}\n", table, how, table, table, t->text);
     int rc;
 
     forget(t);
@@ -78,15 +79,15 @@ int static_table_check(struct static_table *t, struct differences *d, struct err
         t->generation = generation; /* only another table was changed */
         return 0;
     }
-    differences_add(d, "nft", rc == -ERR_NOT_FOUND ? "missing" : "differs", "table ip %s",
-                    t->table);
+    differences_add(d, "nft", rc == -ERR_NOT_FOUND ? "missing" : "differs", "table %s %s",
+                    t->family, t->table);
     return d->repair ? put(t, "delete", e) : 0;
 }
 
 void static_table_remove(struct static_table *t)
 {
     CLEANUP_FREE char *commands =
-        xasprintf("table ip %s\ndelete table ip %s\n", t->table, t->table);
+        xasprintf("table %s %s\ndelete table %s %s\n", t->family, t->table, t->family, t->table);
 
     if (nft_apply(t->nft, commands, NULL) == 0)
         forget(t); /* if it fails, the table goes with its namespace */

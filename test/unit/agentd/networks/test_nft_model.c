@@ -36,7 +36,7 @@ static void setup(void)
     services[0] = (struct plan_service){ "a", "a", ip(0, 100), backends[0], 3 };
     services[1] = (struct plan_service){ "b", "b", ip(0, 101), backends[1], 2 };
     services[2] = (struct plan_service){ "c", "c", ip(0, 99), backends[1], 0 };
-    endpoint = (struct plan_endpoint){ "t", "a", ip(1, 1), { 0 }, -1, PLAN_UP };
+    endpoint = (struct plan_endpoint){ "t", "a", ip(1, 1), { 0 }, -1, PLAN_UP, false };
     for (int i = 0; i < 3; i++)
         peers[i] =
             (struct plan_peer){ "n", { IP_V4, { 192, 0, 2, (uint8_t)(i + 1) } }, ip(0, 2 + i), "" };
