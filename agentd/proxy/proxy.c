@@ -170,6 +170,8 @@ static uint64_t hash_backend(const struct proxy_backend *b, uint64_t hash)
     hash = hash_bytes(&b->address, sizeof(b->address), hash);
     for (size_t i = 0; b->https != NULL && i < b->https->n_routes; i++)
         hash = hash_str(b->https->routes[i], hash);
+    for (size_t i = 0; i < b->closed_port_count; i++)
+        hash = hash_u64(b->closed_ports[i], hash);
     return hash_u64(b->draining, hash);
 }
 
@@ -190,6 +192,9 @@ void proxy_set_backends(struct proxy *p, const struct ip *source,
 
         *b = backends[i];
         b->service_id = arena_strdup(&next.arena, b->service_id);
+        if (b->closed_port_count > 0)
+            b->closed_ports = arena_dup(&next.arena, b->closed_ports,
+                                        b->closed_port_count * sizeof(*b->closed_ports));
         if (b->https != NULL)
             b->https = (Skep__HttpsSpec *)message_clone_arena(&next.arena, &b->https->base);
     }

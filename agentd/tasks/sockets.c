@@ -61,11 +61,16 @@ static bool read_table(int32_t pid, const char *name, uint8_t ports[PORT_COUNT])
     return lines < LINES_MAX;
 }
 
-bool sockets_read(struct sockets *s, int32_t pid)
+bool sockets_read_tcp(struct sockets *s, int32_t pid)
 {
     memset(s, 0, sizeof(*s));
-    return read_table(pid, "tcp", s->tcp) && read_table(pid, "tcp6", s->tcp) &&
-           read_table(pid, "udp", s->udp) && read_table(pid, "udp6", s->udp);
+    return read_table(pid, "tcp", s->tcp) && read_table(pid, "tcp6", s->tcp);
+}
+
+bool sockets_read(struct sockets *s, int32_t pid)
+{
+    return sockets_read_tcp(s, pid) && read_table(pid, "udp", s->udp) &&
+           read_table(pid, "udp6", s->udp);
 }
 
 uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port)

@@ -17,6 +17,8 @@ struct sockets {
 
 /* Returns false if the process is gone or has too many sockets. */
 bool sockets_read(struct sockets *s, int32_t pid);
+/* Does the same, but leaves `udp` empty. */
+bool sockets_read_tcp(struct sockets *s, int32_t pid);
 /* Returns the ON_* bits of a port's target. SCTP is not read, and counts as open. */
 uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port);
 /* Lists the ports on which a task must listen: the published ones, then those of its routes. */

@@ -40,3 +40,12 @@ bool service_same_ports(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
                          (const ProtobufCMessage *)b->endpoint) &&
            service_same_routed_ports(a, b);
 }
+
+bool port_listed(const uint32_t *ports, size_t count, uint32_t port)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ports[i] == port)
+            return true;
+    }
+    return false;
+}

@@ -13,4 +13,6 @@ bool service_same_routed_ports(const Skep__ServiceSpec *a, const Skep__ServiceSp
 /* Compares the endpoints as well. */
 bool service_same_ports(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 
+bool port_listed(const uint32_t *ports, size_t count, uint32_t port);
+
 #endif

@@ -301,8 +301,8 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
         text = arena_printf(w->scratch, "runs, but is %s", reason_of(w, x));
     else if (x->phase == PHASE_RETRYING)
         text = arena_printf(w->scratch, "restarting after: %s", reason_of(w, x));
-    else if (x->phase == PHASE_STARTING && t != NULL && t->status != NULL && t->status->unready &&
-             t->status->error[0] != '\0')
+    else if (x->phase == PHASE_STARTING && t != NULL && t->status != NULL &&
+             (t->status->unready || t->status->n_closed_ports > 0) && t->status->error[0] != '\0')
         text = arena_printf(w->scratch, "starting, %s", reason_of(w, x));
     else if (x->phase == PHASE_WAITING && t != NULL && !task_has_ended(t) &&
              task_error(t)[0] != '\0')

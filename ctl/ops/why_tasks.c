@@ -59,7 +59,7 @@ static enum why_step step_of(const struct cause *cause)
         return STEP_HEALTHY;
     if (!task_is_live(t))
         return STEP_STARTED;
-    if (t->status->unready && !t->status->unhealthy)
+    if ((t->status->unready && !t->status->unhealthy) || t->status->n_closed_ports > 0)
         return STEP_READY;
     return task_started(t) ? STEP_HEALTHY : STEP_STARTED;
 }
@@ -80,7 +80,8 @@ static const char *progress_text(const struct why_facts *f, const Skep__Task *t,
     if (step == STEP_HEALTHY)
         return "the health check has not passed yet";
     if (step == STEP_READY)
-        return "the readiness check has not passed yet";
+        return t->status->n_closed_ports > 0 ? "a routed port is not open yet"
+                                             : "the readiness check has not passed yet";
     if (t->desired_state == S(READY))
         return "the task waits for the restart delay, or for the task that it replaces";
     return "the container is being started";

@@ -120,8 +120,7 @@ static enum endpoint_state state_of(const struct dispatcher *d, const struct end
         return ENDPOINT_STARTING;
     if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN || ep->place->missed)
         return ENDPOINT_DRAINING;
-    if (task_serves(t) ||
-        (ep->compose && t->status->last_resort && !another_serves(d, t->service_id, ep)))
+    if (task_serves(t) || (t->status->last_resort && !another_serves(d, t->service_id, ep)))
         return ENDPOINT_UP;
     return ENDPOINT_DRAINING;
 }
@@ -235,7 +234,7 @@ static void set_serves(struct dispatcher *d, struct endpoint *ep, bool serves)
     const char *service_id = ((const Skep__Task *)ep->record.object)->service_id;
     struct store_iter it;
 
-    if (!ep->compose || ep->serves == serves)
+    if ((!ep->compose && ep->https == NULL) || ep->serves == serves)
         return;
     ep->serves = serves;
     if (another_serves(d, service_id, ep))
@@ -284,11 +283,12 @@ static void on_task(struct dispatcher *d, const Skep__Task *before, const Skep__
     bool same_nets = old != NULL && attachments_equal(old->networks, old->n_networks,
                                                       after->networks, after->n_networks);
 
-    bool same_names = old != NULL && old->status->last_resort == after->status->last_resort;
+    bool same_status = old != NULL && old->status->last_resort == after->status->last_resort &&
+                       task_same_closed_ports(old, after);
     index_set_object(&ep->record, &after->base);
     if (!same_nets)
         endpoint_place(d, ep, after);
-    endpoint_update(d, ep, !same_nets || !same_names);
+    endpoint_update(d, ep, !same_nets || !same_status);
 }
 
 /* ---- nodes ---- */

@@ -270,6 +270,8 @@ static Skep__NetworkEndpoint *build_endpoint(const struct builder *b, const stru
     if (alias != NULL)
         out->networks = with_alias(b, out->networks, out->n_networks, alias);
     out->https = ep->https;
+    out->n_closed_ports = t->status->n_closed_ports;
+    out->closed_ports = t->status->closed_ports;
     out->finds_itself = ep->compose;
     out->named = t->status->last_resort;
     return out;

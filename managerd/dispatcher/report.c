@@ -87,6 +87,7 @@ static void clean_status(Skep__TaskStatus *status)
     clean_text(status->ready_failure);
     if (status->container != NULL)
         clean_text(status->container->container_id);
+    status->n_closed_ports = MIN(status->n_closed_ports, (size_t)DISPATCHER_STATUS_PORTS_MAX);
     status->n_host_ports = MIN(status->n_host_ports, (size_t)DISPATCHER_STATUS_PORTS_MAX);
     for (size_t i = 0; i < status->n_host_ports; i++) {
         clean_text(status->host_ports[i]->name);

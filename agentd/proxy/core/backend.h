@@ -12,6 +12,8 @@ struct proxy_backend {
     struct ip address;
     const Skep__HttpsSpec *https; /* the task's own */
     bool draining;                /* it gets requests only while its route has no other task */
+    const uint32_t *closed_ports; /* at these ports it counts as draining */
+    size_t closed_port_count;
 };
 
 #endif

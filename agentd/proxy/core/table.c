@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/service_ports.h"
 #include "common/id.h"
 #include "common/model/route_user.h"
 #include "common/text_list.h"
@@ -110,7 +111,9 @@ static void list_servers(struct maker *m, struct proxy_pool *pool, bool draining
         const struct proxy_backend *b = m->tasks[i].backend;
         char address[IP_CHARS + 1];
 
-        if (pool->task_ports[i] != 0 && b->draining == draining)
+        bool closed = port_listed(b->closed_ports, b->closed_port_count, pool->task_ports[i]);
+
+        if (pool->task_ports[i] != 0 && (b->draining || closed) == draining)
             pool->servers[count++] =
                 arena_printf(m->a, "%s:%u", ip_format(&b->address, address), pool->task_ports[i]);
     }

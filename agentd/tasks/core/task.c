@@ -97,6 +97,7 @@ void task_configure(struct task *t, const Skep__TaskAssignment *a)
     readiness_init(&t->readiness,
                    spec != NULL && spec->container != NULL ? spec->container->ready_check : NULL,
                    a->task->status);
+    listening_init(&t->listening, a);
     if (t->reason == REASON(NOT_READY))
         t->error[0] = '\0'; /* task_reported_error() derives it again */
     t->evicted = a->task->status != NULL && a->task->status->evicted;
@@ -196,9 +197,9 @@ static bool waits_at_gate(const struct task *t)
 
 bool task_needs_checks(const struct task *t)
 {
-    return t->readiness.checked && t->state >= SKEP__TASK_STATE__TASK_STARTING &&
-           !task_is_terminal(t->state) && t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN &&
-           !t->unassigned && !waits_at_gate(t) &&
+    return (t->readiness.checked || listening_needs_looks(&t->listening)) &&
+           t->state >= SKEP__TASK_STATE__TASK_STARTING && !task_is_terminal(t->state) &&
+           t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN && !t->unassigned && !waits_at_gate(t) &&
            (t->container.phase == CONTAINER_RUNNING || t->container.phase == CONTAINER_UNKNOWN);
 }
 
@@ -207,8 +208,11 @@ bool task_is_unready(const struct task *t)
     return readiness_withholds(&t->readiness) && !task_is_terminal(t->state);
 }
 
+/* A task that waits for its routed ports may need its names to open them. */
 static bool is_last_resort(const struct task *t)
 {
+    if (t->listening.pid != 0)
+        return t->state == SKEP__TASK_STATE__TASK_STARTING && !waits_at_gate(t);
     return !task_is_terminal(t->state) && t->health.compose && t->health.unproven &&
            !task_is_unready(t);
 }
@@ -233,6 +237,9 @@ Skep__Reason task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES
         plain_format(ret, TASK_ERROR_BYTES_MAX, "not ready: %s", t->readiness.reason);
         return REASON(NOT_READY);
     }
+    if (t->error[0] == '\0' && !task_is_terminal(t->state) &&
+        listening_explain(&t->listening, ret, TASK_ERROR_BYTES_MAX))
+        return REASON(NOT_READY);
     plain_format(ret, TASK_ERROR_BYTES_MAX, "%s", t->error);
     if (t->error[0] == '\0')
         return REASON(NONE);
@@ -385,7 +392,8 @@ static enum task_op next_when_running(struct task *t)
      * that says STARTING. */
     bool health_known = !t->health.unproven || (t->health.failing && t->has_run);
     if (t->state == SKEP__TASK_STATE__TASK_STARTING && health_known &&
-        (!task_is_unready(t) || t->readiness.was_ready)) {
+        (!task_is_unready(t) || t->readiness.was_ready) &&
+        (!listening_holds(&t->listening) || t->has_run)) {
         if (!t->health.failing)
             t->error[0] = '\0';
         t->has_run = true;
@@ -701,6 +709,24 @@ static bool awaits_health(const struct task *t)
            (t->container.health == HEALTH_STARTING || task_is_unready(t)) && !waits_at_gate(t);
 }
 
+static bool take_check(struct task *t, const struct task_event *ev)
+{
+    if (ev->type != TASK_EV_CHECKED || !task_needs_checks(t))
+        return false;
+    return t->readiness.checked ? readiness_take(&t->readiness, ev->error, ev->now_ms)
+                                : listening_take(&t->listening, ev->look, ev->now_ms);
+}
+
+/* Returns whether a RUNNING task has a new process, which has yet to open its routed ports. */
+static bool follow_process(struct task *t)
+{
+    const struct container_facts *c = &t->container;
+
+    return c->phase == CONTAINER_RUNNING &&
+           listening_follow(&t->listening, c->pid, c->health != HEALTH_NONE) &&
+           t->state == SKEP__TASK_STATE__TASK_RUNNING;
+}
+
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx)
 {
     struct task_effects fx = { .op = TASK_OP_NONE };
@@ -710,10 +736,10 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     ASSERT(task_invariants(t));
     memcpy(error_before, t->error, sizeof(error_before));
     bool was_unready = task_is_unready(t), was_last_resort = is_last_resort(t);
-    bool news = ev->type == TASK_EV_CHECKED && task_needs_checks(t) &&
-                readiness_take(&t->readiness, ev->error, ev->now_ms);
+    bool news = take_check(t, ev);
 
     on_event(t, ev);
+    news |= follow_process(t);
     if (superseded(t)) {
         fx.cancel = true;
         t->op = TASK_OP_NONE;

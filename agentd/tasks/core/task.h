@@ -23,6 +23,7 @@
 
 #include "agentd/tasks/core/facts.h"
 #include "agentd/tasks/core/health.h"
+#include "agentd/tasks/core/listening.h"
 #include "agentd/tasks/core/readiness.h"
 #include "agentd/tasks/core/restart.h"
 #include "proto/types.pb-c.h"
@@ -74,7 +75,7 @@ enum task_event_type {
     TASK_EV_TIMER,       /* retry_at_ms may have passed */
     TASK_EV_ENGINE_BACK, /* the engine answers again: no need to wait for the timer */
     TASK_EV_ENGINE_LOST, /* the engine may be restarting, which stops its containers */
-    TASK_EV_CHECKED,     /* a readiness check ended */
+    TASK_EV_CHECKED,     /* a readiness check, or a look at the routed ports, ended */
     TASK_EV_HOST_STOPS,  /* host_stops has been set */
 };
 
@@ -88,6 +89,7 @@ struct task_event {
     bool evicted;            /* DONE with FATAL: the task is not at fault, and gets a successor */
     bool for_networks;       /* DONE with RETRY: the networks are not here yet */
     const struct container_facts *facts; /* DONE: what it learnt, or NULL; borrowed */
+    struct listening_look look;          /* CHECKED, without a readiness check */
 };
 
 struct task_effects {
@@ -123,6 +125,7 @@ struct task {
     bool restart_planned; /* retry_at_ms waits for a start without a leader */
     struct restart restart;
     struct readiness readiness;
+    struct listening listening;
     struct task_health health;
     bool inherits;         /* CREATE takes over its predecessor's container, if it can */
     uint64_t former_start; /* that container's start_stamp before this task; 0 = none */
@@ -152,7 +155,7 @@ void task_inherit(struct task *t, uint64_t start_stamp, int64_t wall_ns);
 
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx);
 
-/* Tells whether the task's readiness checks should run now. */
+/* Tells whether the task's readiness checks, or the looks at its routed ports, should run now. */
 bool task_needs_checks(const struct task *t);
 /* Tells whether the task has not ended, and its readiness check keeps it out of service. */
 bool task_is_unready(const struct task *t);

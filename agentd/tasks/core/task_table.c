@@ -395,11 +395,13 @@ static bool status_known(const struct task_entry *en, const Skep__TaskStatus *s)
     char error[TASK_ERROR_BYTES_MAX];
 
     Skep__TaskStatus flags = SKEP__TASK_STATUS__INIT;
+    uint32_t closed[LISTENING_PORTS_MAX];
 
     task_reported_flags(t, &flags);
     task_reported_error(t, error);
     return s != NULL && s->state == t->state && strcmp(s->error, error) == 0 &&
            s->unready == flags.unready && s->last_resort == flags.last_resort &&
+           s->n_closed_ports == listening_closed(&t->listening, closed) &&
            (en->mounted == NULL || s->n_volumes > 0) && s->container != NULL &&
            strcmp(s->container->container_id, t->container.id) == 0 &&
            s->container->exit_code == t->container.exit_code &&
@@ -453,6 +455,8 @@ static void apply_tasks(struct task_table *r, const Skep__AssignmentsResponse *r
             whole = *resp->tasks[i];
         whole.task = resp->tasks[i]->task;
         whole.waits_for_delay = resp->tasks[i]->waits_for_delay;
+        whole.n_required_ports = resp->tasks[i]->n_required_ports;
+        whole.required_ports = resp->tasks[i]->required_ports;
         whole.n_volumes = resp->tasks[i]->n_volumes;
         whole.volumes = resp->tasks[i]->volumes;
         whole.as_before = false;
@@ -609,6 +613,10 @@ void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskS
     ret->reason = task_reported_error(t, ret->error);
     task_reported_flags(t, ret);
     ret->ready_failure = arena_strdup(a, t->readiness.reason);
+    if (t->listening.closed != 0) {
+        ret->closed_ports = arena_array(a, LISTENING_PORTS_MAX, sizeof(*ret->closed_ports));
+        ret->n_closed_ports = listening_closed(&t->listening, ret->closed_ports);
+    }
     ret->container = MESSAGE_NEW(a, container_status);
     ret->container->container_id = arena_strdup(a, t->container.id);
     ret->container->pid = t->container.pid;

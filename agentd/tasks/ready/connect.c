@@ -210,9 +210,7 @@ static void search_done(void *ctx, void *job)
 
 static bool have_worker(struct ready *r)
 {
-    if (r->inbox == NULL)
-        r->inbox = inbox_new(r->o.loop, READY_SEARCHES_MAX, NULL);
-    if (r->inbox != NULL && r->worker == NULL) {
+    if (r->worker == NULL && ready_have_inbox(r)) {
         r->worker = worker_new("ready", r->inbox, READY_SEARCHES_MAX, NULL);
         if (r->worker != NULL)
             worker_set_drop(r->worker, search_free);

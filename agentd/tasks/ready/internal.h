@@ -17,15 +17,16 @@ enum {
 struct ready {
     struct ready_options o;
     struct inbox *inbox;
-    struct worker *worker; /* made when a task first needs it */
+    struct worker *worker, *routed_worker; /* each is made when a task first needs it */
     uint32_t command_count;
 };
 
 struct search;
+struct routed_job;
 struct checker {
     struct ready *ready;
     struct task_entry *entry;
-    Skep__ReadyCheck *spec; /* owned block; `check` points into it */
+    Skep__ReadyCheck *spec; /* owned block; `check` points into it; NULL: see routed.c */
     struct ready_check check;
     int32_t pid;
     int proc_fd;                 /* /proc/PID, which never names a later process with that number */
@@ -43,6 +44,8 @@ struct checker {
     bool as_client; /* fd connects to the task's own address */
     struct search *search;
 
+    struct routed_job *routed_job;
+
     /* commands */
     struct engine_call *call;
     bool counted;                         /* in command_count */
@@ -57,8 +60,16 @@ struct checker {
 /* ready.c: each of these ends the current check, and may free c. */
 void checker_pass(struct checker *c);
 void checker_fail(struct checker *c, const char *format, ...) PRINTF(2, 3);
+void checker_looked(struct checker *c, struct listening_look look);
 /* Ends a check that says nothing about the task, because the agent or the engine is at fault. */
 void checker_skip(struct checker *c);
+
+/* Makes the inbox of the workers, if there is none. */
+bool ready_have_inbox(struct ready *r);
+
+/* routed.c */
+void routed_start(struct checker *c);
+void routed_cancel(struct checker *c);
 
 /* connect.c */
 void connect_start(struct checker *c);

@@ -43,7 +43,9 @@ static void check_due(void *ctx, uint64_t now_ms)
 
     c->began_ms = now_ms;
     c->text_size = c->received = 0;
-    if (!open_process(c))
+    if (c->spec == NULL)
+        routed_start(c);
+    else if (!open_process(c))
         checker_skip(c);
     else if ((c->excused && !hold_pauses(c, true)) || has_met_pause(c))
         plan_next(c, READY_PAUSED_MS);
@@ -61,6 +63,7 @@ static void plan_next(struct checker *c, uint32_t wait_ms)
 
     connect_cancel(c);
     command_cancel(c);
+    routed_cancel(c);
     loop_timer_set(l, &c->timer, loop_now_ms(l) + wait_ms, check_due, c);
 }
 
@@ -99,6 +102,17 @@ void checker_fail(struct checker *c, const char *format, ...)
     deliver(c, reason);
 }
 
+void checker_looked(struct checker *c, struct listening_look look)
+{
+    const struct ready_options *o = &c->ready->o;
+    const struct task_event ev = { .type = TASK_EV_CHECKED,
+                                   .now_ms = loop_now_ms(o->loop),
+                                   .look = look };
+
+    plan_next(c, listening_interval_ms(&c->entry->task.listening));
+    o->on_event(o->ctx, c->entry, &ev);
+}
+
 void checker_skip(struct checker *c)
 {
     (void)hold_pauses(c, false);
@@ -111,8 +125,9 @@ static void checker_new(struct ready *r, struct task_entry *en)
 
     c->ready = r;
     c->entry = en;
-    c->spec = (Skep__ReadyCheck *)message_clone(
-        &en->assignment->spec->task->container->ready_check->base);
+    if (en->task.readiness.checked)
+        c->spec = (Skep__ReadyCheck *)message_clone(
+            &en->assignment->spec->task->container->ready_check->base);
     c->pid = en->task.container.pid;
     c->fd = c->proc_fd = -1;
     en->checker = c;
@@ -126,6 +141,7 @@ static void checker_free(struct checker *c)
     (void)hold_pauses(c, false);
     connect_cancel(c);
     command_cancel(c);
+    routed_cancel(c);
     loop_timer_cancel(c->ready->o.loop, &c->timer);
     if (c->proc_fd >= 0)
         (void)close(c->proc_fd);
@@ -145,6 +161,13 @@ void ready_track(struct ready *r, struct task_entry *en)
         checker_new(r, en);
 }
 
+bool ready_have_inbox(struct ready *r)
+{
+    if (r->inbox == NULL)
+        r->inbox = inbox_new(r->o.loop, 2 * READY_SEARCHES_MAX, NULL); /* for both workers */
+    return r->inbox != NULL;
+}
+
 struct ready *ready_new(const struct ready_options *o)
 {
     struct ready *r = xcalloc(1, sizeof(*r));
@@ -161,6 +184,8 @@ void ready_free(struct ready *r)
         checker_free(r->o.table->entries[i]->checker);
     if (r->worker != NULL)
         worker_free(r->worker);
+    if (r->routed_worker != NULL)
+        worker_free(r->routed_worker);
     if (r->inbox != NULL)
         inbox_free(r->inbox);
     free(r);

@@ -1,5 +1,5 @@
 /* Runs the readiness checks of this node's tasks, and hands their results to the task machines. The
- * decisions are in tasks/core/readiness.h. Nothing here blocks. Loop thread. */
+ * decisions are in tasks/core/readiness.h and listening.h. Nothing here blocks. Loop thread. */
 #ifndef SKEP_AGENTD_TASKS_READY_READY_H
 #define SKEP_AGENTD_TASKS_READY_READY_H
 
