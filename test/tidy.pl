@@ -22,7 +22,7 @@ my %only = (
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
 my $core = qr{^(managerd/(access|raft|store|orchestrator|scheduler|dispatcher|audit|backups|ca|certificates|control|cron|exchange|logs|allocator|volumes|notify|plan|problems|traffic|recovery|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
-my %pure_common = map { ("common/$_.h" => 1) } qw(arena assert backoff buf crc32c err pattern flags hash id ip map mem message prng
+my %pure_common = map { ("common/$_.h" => 1) } qw(alike arena assert backoff buf crc32c err pattern flags hash id ip map mem message prng
     template/task_template text timer utf8 base64 bytes json_member saved_text text_list tls/crypto tls/site tls/x509 recovery/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h fnmatch.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);

@@ -172,6 +172,7 @@ static uint64_t hash_backend(const struct proxy_backend *b, uint64_t hash)
         hash = hash_str(b->https->routes[i], hash);
     for (size_t i = 0; i < b->closed_port_count; i++)
         hash = hash_u64(b->closed_ports[i], hash);
+    hash = hash_u64(b->https != NULL && b->https->task_tls, hash);
     return hash_u64(b->draining, hash);
 }
 

@@ -8,6 +8,7 @@
 #include "common/backoff.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/model/level.h"
 
 enum { FETCH_CALL_MS = 30 * 1000, BACKOFF_MS_FIRST = 100, BACKOFF_MS_MAX = 5000 };
 
@@ -116,6 +117,7 @@ static void fetch(void *ctx, uint64_t now_ms)
     Skep__RoutesRequest m = SKEP__ROUTES_REQUEST__INIT;
     const struct rpc_request request = { .method = SKEP__METHOD__METHOD_ROUTES,
                                          .body = &m.base,
+                                         .client_level = LEVEL_NEWEST,
                                          .deadline_ms = FETCH_CALL_MS };
 
     (void)now_ms;

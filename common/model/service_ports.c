@@ -30,6 +30,9 @@ bool service_same_routed_ports(const Skep__ServiceSpec *a, const Skep__ServiceSp
 
     if (message_equal((const ProtobufCMessage *)a->https, (const ProtobufCMessage *)b->https))
         return true;
+    if (service_has_routed_ports(a) && service_has_routed_ports(b) &&
+        a->https->task_tls != b->https->task_tls)
+        return false;
     return memcmp(routed_ports(&scratch, a), routed_ports(&scratch, b), sizeof(struct port_set)) ==
            0;
 }

@@ -9,6 +9,7 @@
 
 /* A redirect leads to no task, so it does not count. */
 bool service_has_routed_ports(const Skep__ServiceSpec *spec);
+/* A port that begins or ceases to speak TLS counts as another one. */
 bool service_same_routed_ports(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* Compares the endpoints as well. */
 bool service_same_ports(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);

@@ -52,6 +52,8 @@ const char *extension_misshapen(const struct key *key, const struct value *v)
 
     for (size_t i = 0; fits && i < v->count; i++)
         fits = v->members[i].value->kind == VALUE_TEXT;
+    if (!fits && strcmp(key->flag, "https-header") == 0) /* YAML reads NAME: VALUE as a mapping */
+        return "must be a list of strings; put each header in quotes, as in [\"NAME: VALUE\"]";
     return fits ? NULL : "must be a list of strings";
 }
 

@@ -5,6 +5,9 @@
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/model/route.h"
+#include "common/model/route_options.h"
+#include "common/text.h"
+#include "common/alike.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
 
@@ -42,6 +45,17 @@ int parse_allowed(struct arena *a, const char *text, const char **ret, struct er
     return 0;
 }
 
+int parse_response_header(struct arena *a, const char *text, const char **ret, struct err *e)
+{
+    struct route_header header;
+    int rc = route_header_parse(a, text, &header, e);
+
+    if (rc == 0)
+        *ret = arena_printf(a, "%s:%s%s", header.name, header.value[0] != '\0' ? " " : "",
+                            header.value);
+    return rc;
+}
+
 bool https_is_access_rule(const char *flag)
 {
     return strcmp(flag, "https-allow") == 0 || strcmp(flag, "https-basic-auth") == 0;
@@ -76,16 +90,21 @@ static const char *label_value(const Skep__Annotations *n, const char *key)
 /* A misspelled label could leave a route without its protection. */
 static int check_label_key(struct arena *a, const char *key, struct err *e)
 {
-    struct strings known = { 0 };
+    struct alike alike = { .typed = key, .size = strlen(key) };
 
     if (!https_is_label(key))
         return 0;
-    for (const struct field *f = https_fields; f->key != NULL; f++)
-        strings_add(a, &known, label_key(a, f));
-    if (strings_has(&known, key))
-        return 0;
-    return err_set(e, ERR_INVALID, "unknown label %.60s; use one of %s", key,
-                   strings_join(a, &known, ", "));
+    for (const struct field *f = https_fields; f->key != NULL; f++) {
+        if (strcmp(key, label_key(a, f)) == 0)
+            return 0;
+        alike_try(&alike, label_key(a, f));
+    }
+    if (alike.best != NULL)
+        return err_set(e, ERR_INVALID, "unknown label %.60s; did you mean %s?", key, alike.best);
+    return err_set(e, ERR_INVALID,
+                   "unknown label %.60s; after io.skep. write an option of 'ctl service create', "
+                   "such as https-allow",
+                   key);
 }
 
 static int set_from_label(struct arena *a, const struct field *f, const char *value,
@@ -94,16 +113,28 @@ static int set_from_label(struct arena *a, const struct field *f, const char *va
     const ProtobufCFieldDescriptor *d = field_descriptor(f, m->descriptor);
     char *rest = arena_strdup(a, value);
     struct strings list = { 0 };
+    /* A header's value can have commas and spaces. */
+    const char *separators = f->parse == parse_response_header ? "\r\n" : SEPARATORS;
 
+    if (f->flag.kind == FLAG_BOOL) {
+        bool on = false;
+
+        if (value[0] != '\0' && text_parse_bool(value, &on, NULL) < 0)
+            return err_set(e, ERR_INVALID,
+                           "invalid value \"%.80s\" of the label %s: use true or false", value,
+                           label_key(a, f));
+        *(protobuf_c_boolean *)field_member(m, d->offset) = on;
+        return 0;
+    }
     if (f->flag.kind != FLAG_LIST) {
         *(char **)field_member(m, d->offset) = rest;
         return 0;
     }
     while (rest != NULL) {
-        const char *item = strsep(&rest, SEPARATORS);
+        const char *item = strsep(&rest, separators);
         const char *stored = NULL;
 
-        if (item[0] == '\0')
+        if (item[strspn(item, " \t")] == '\0')
             continue;
         if (f->parse(a, item, &stored, e) < 0)
             return err_wrap(e, -ERR_INVALID, "invalid value \"%.80s\" of the label %s", item,
@@ -203,6 +234,8 @@ static const char *entry_key(struct arena *a, const struct field *f, const char 
 {
     const char stop[] = { f->until, '\0' };
 
+    if (f->parse == parse_response_header) /* a removal names it without a value */
+        text = arena_printf(a, "%.*s:", (int)strcspn(text, stop), text);
     (void)f->parse(a, text, &text, NULL); /* a removal may leave out the port */
     size_t length = strcspn(text, stop);
 

@@ -571,6 +571,17 @@ const struct field https_fields[] = {
           .apply = apply_https_list, .parse = parse_allowed,
           LIST_OPTION("https-allow", "Admit only clients from this address or subnet to the routes",
                       "Add an address or subnet that may use the routes", "Remove an allowed address or subnet; without any, all are allowed")),
+    FIELD("Sticky", "sticky", .x_skep = "https_sticky", .pretty = " Sticky:\t",
+          OPTION("https-sticky", FLAG_BOOL, "Keep each client of the routes with one task, by a cookie")),
+    FIELD("StripPrefix", "strip_prefix", .x_skep = "https_strip_prefix", .pretty = " Strip prefix:\t",
+          OPTION("https-strip-prefix", FLAG_BOOL, "Remove a route's path from the requests that reach the tasks")),
+    FIELD("Headers", "headers", .x_skep = "https_header", .pretty = " Headers:\t",
+          .apply = apply_https_list, .parse = parse_response_header, .until = ':',
+          LIST_OPTION("https-header", "Set a header in the routes' responses (\"NAME: VALUE\"), or remove it (\"NAME:\")",
+                      "Set a header in the routes' responses (\"NAME: VALUE\"), or remove it (\"NAME:\")",
+                      "Stop setting or removing the header with this name")),
+    FIELD("TaskTLS", "task_tls", .x_skep = "https_task_tls", .pretty = " TLS to tasks:\t",
+          OPTION("https-task-tls", FLAG_BOOL, "Connect to the routed ports by TLS, without verifying the tasks' certificates")),
     { 0 },
 };
 

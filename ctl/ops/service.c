@@ -9,6 +9,7 @@
 #include "common/model/service.h"
 #include "common/message.h"
 #include "common/text.h"
+#include "common/model/route_options.h"
 #include "ctl/json/json.h"
 #include "ctl/model/https.h"
 #include "ctl/parse/parse.h"
@@ -82,6 +83,8 @@ static int check_effective(struct context *c, const Skep__ServiceSpec *spec, str
                            "under deploy.labels",
                            k->labels[i]->key);
     }
+    if (route_option_of_level_6(spec->https) != NULL)
+        return cluster_need_level(c, LEVEL_6, route_option_of_level_6(spec->https), e);
     if (spec->backup != NULL)
         return cluster_need_level(c, LEVEL_5, "a setting of backups", e);
     return spec->https != NULL ? cluster_need_level(c, LEVEL_5, "--https", e) : 0;

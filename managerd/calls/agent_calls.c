@@ -250,6 +250,8 @@ void routes_call(struct incoming *in)
     begin(&a, in, 0);
     int rc = dispatcher_routes(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e);
 
+    /* The call tells the level, because the store learns of an agent's upgrade only later. */
+    dispatcher_routes_fit(&in->arena, in->level, &answer);
     finish(in, rc, &answer.base, &e);
 }
 

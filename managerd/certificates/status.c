@@ -6,6 +6,7 @@
 #include "common/model/level.h"
 #include "common/text.h"
 #include "common/tls/site.h"
+#include "common/model/route_options.h"
 #include "managerd/certificates/quota.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/routes.h"
@@ -125,6 +126,24 @@ static void judge_proxies(struct listing *l)
     }
 }
 
+/* dispatcher_routes_fit() makes such a host refuse the service, for a reason that would mislead. */
+static const char *old_agent_error(const struct listing *l, const Skep__Service *service)
+{
+    const char *option = route_option_of_level_6(service->spec->https);
+
+    for (size_t i = 0; option != NULL && i < l->facts->health->n_nodes; i++) {
+        const Skep__NodeHealth *h = l->facts->health->nodes[i];
+        const Skep__Node *node = store_node(l->facts->store, h->node_id);
+
+        if (node != NULL && h->proxy != NULL && level_of_node(node) < LEVEL_6)
+            return arena_printf(l->arena,
+                                "the proxy on %s answers 503: its agent is too old for %s; "
+                                "upgrade it",
+                                object_name(&node->base), option);
+    }
+    return NULL;
+}
+
 /* Returns what a proxy says of this service in particular, or NULL. */
 static const char *own_error(const struct listing *l, const Skep__ProxyHealth *proxy,
                              const char *service_id)
@@ -161,8 +180,10 @@ static Skep__RouteStatus *judge_route(struct listing *l, const struct routed_nam
                                       const struct service_route *route)
 {
     Skep__RouteStatus *r = MESSAGE_NEW(l->arena, route_status);
-    const char *proxy_error = proxy_error_of(l, route->service->id);
+    const char *proxy_error = old_agent_error(l, route->service);
 
+    if (proxy_error == NULL)
+        proxy_error = proxy_error_of(l, route->service->id);
     r->name = (char *)name->name;
     r->path = (char *)route->route.path;
     r->port = route->route.port;

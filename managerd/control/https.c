@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "common/model/node.h"
 #include "common/tls/site.h"
+#include "common/model/route_options.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/route_claims.h"
 #include "managerd/store/route_users.h"
@@ -245,6 +246,23 @@ static int check_hosts(const struct control_env *env, struct err *e)
     return 0;
 }
 
+/* Every host serves every route, so one older agent would fail a share of the requests. */
+static int check_agents(const struct store *s, const char *option, struct err *e)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+        const Skep__NodeDescription *d = node->description;
+
+        if (node_is_ready(node) && d != NULL && d->network != NULL && level_of_node(node) < LEVEL_6)
+            return err_set(e, ERR_PRECONDITION,
+                           "https: %s needs feature level %d on every node; upgrade or remove "
+                           "node %.64s",
+                           option, LEVEL_6, d->hostname);
+    }
+    return 0;
+}
+
 int https_check_service(const struct control_env *env, const Skep__Service *old,
                         const Skep__ServiceSpec *spec, struct err *e)
 {
@@ -267,5 +285,8 @@ int https_check_service(const struct control_env *env, const Skep__Service *old,
     /* One broken host must not block the releases of a service that is served already. */
     if (rc == 0 && before == NULL)
         rc = check_hosts(env, e);
+    if (rc == 0 && route_option_of_level_6(https) != NULL &&
+        route_option_of_level_6(before) == NULL)
+        rc = check_agents(s, route_option_of_level_6(https), e);
     return rc == 0 ? check_size(table_bytes(s, old, NULL) + spec_bytes(s, spec, NULL), e) : rc;
 }

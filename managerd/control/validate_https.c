@@ -3,6 +3,7 @@
 
 #include "common/ip.h"
 #include "common/model/service.h"
+#include "common/model/route_options.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/routes.h"
 
@@ -28,6 +29,7 @@ static int check_routes(const Skep__HttpsSpec *https, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct route route;
+    struct route_header *headers;
     int rc = validate_count("https", https->n_routes + https->n_redirects, VALIDATE_LIST_MAX, e);
 
     for (size_t i = 0; rc == 0 && i < https->n_routes; i++) {
@@ -38,6 +40,8 @@ static int check_routes(const Skep__HttpsSpec *https, struct err *e)
         if (route_parse_redirect(&a, https->redirects[i], &route, e) < 0)
             rc = err_wrap(e, -ERR_INVALID, "https.redirects: \"%.80s\"", https->redirects[i]);
     }
+    if (rc == 0 && route_headers_read(&a, https, &headers, e) < 0)
+        rc = err_wrap(e, -ERR_INVALID, "https.headers");
     return rc;
 }
 
@@ -61,7 +65,7 @@ int validate_https(Skep__ServiceSpec *spec, struct err *e)
     /* The service would seem to be protected, although its published ports are not. */
     if (!routes_in_spec(spec))
         return err_set(e, ERR_INVALID,
-                       "https: a certificate, basic authentication and allowed addresses apply "
+                       "https: a certificate, a password and the other --https-* options apply "
                        "only to routes; add a route with --https, or remove these options too");
     if (service_is_job(spec))
         return err_set(e, ERR_INVALID,

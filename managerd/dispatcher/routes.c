@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "common/model/route_options.h"
+#include "common/model/level.h"
 #include "managerd/dispatcher/internal.h"
 
 /* Validation limits the rest of a response to 2 MiB (managerd/control/https.c). */
@@ -51,4 +53,24 @@ int dispatcher_routes(struct dispatcher *d, const struct dispatcher_call *c,
     if (ret->n_certificates > 0)
         add_missing_pems(&d->routes, req, c->arena, ret);
     return 0;
+}
+
+/* Those agents answer 503 for a service that has an allowed address which they cannot read. */
+void dispatcher_routes_fit(struct arena *a, uint32_t agent_level, Skep__RoutesResponse *response)
+{
+    if (agent_level >= LEVEL_6 || response->n_services == 0)
+        return;
+    Skep__ProxyService **services =
+        arena_dup(a, response->services, response->n_services * sizeof(Skep__ProxyService *));
+    char *unreadable = arena_strdup(a, "nobody");
+
+    for (size_t i = 0; i < response->n_services; i++) {
+        if (route_option_of_level_6(services[i]->https) == NULL)
+            continue;
+        services[i] = arena_dup(a, services[i], sizeof(*services[i]));
+        services[i]->https = arena_dup(a, services[i]->https, sizeof(*services[i]->https));
+        services[i]->https->allow = arena_dup(a, &unreadable, sizeof(unreadable));
+        services[i]->https->n_allow = 1;
+    }
+    response->services = services;
 }

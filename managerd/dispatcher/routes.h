@@ -13,5 +13,7 @@ uint64_t dispatcher_routes_digest(struct dispatcher *d, const struct store *s);
 int dispatcher_routes(struct dispatcher *d, const struct dispatcher_call *c,
                       const Skep__RoutesRequest *req, Skep__RoutesResponse *ret,
                       struct err *e) MUST_CHECK;
+/* Closes, in such an answer, the services with an option that the agent would ignore. */
+void dispatcher_routes_fit(struct arena *a, uint32_t agent_level, Skep__RoutesResponse *response);
 
 #endif

@@ -34,6 +34,7 @@ bool endpoint_set_routes(struct endpoint *ep, const Skep__Service *service)
 
     routes.n_routes = all->n_routes;
     routes.routes = all->routes;
+    routes.task_tls = all->task_tls;
     if (message_equal(&routes.base, (const ProtobufCMessage *)ep->https))
         return false;
     free(ep->https);

@@ -1,7 +1,10 @@
 // Serves as the tasks of proxy_rig.c: HTTP/1.1 on the ports 8000 and 8001, and gRPC on 9000.
+// The same is served over TLS on 8443 and 9443.
+const { execSync } = require('child_process');
 const crypto = require('crypto');
 const http = require('http');
 const http2 = require('http2');
+const https = require('https');
 
 let crashes = 0;
 
@@ -26,6 +29,13 @@ function answer(request, response) {
   }
   if (request.url === '/login') {
     response.setHeader('Set-Cookie', Array.from({ length: 8 }, (_, i) => `c${i}=${'x'.repeat(3900)}`));
+  }
+  if (request.url === '/large') {
+    response.setHeader('X-Frame-Options', ['own', 'too']).setHeader('X-Powered-By', 'node').end('x'.repeat(50000));
+    return;
+  }
+  if (socket.encrypted) {
+    response.setHeader('X-TLS', `${socket.servername} ${socket.alpnProtocol}`);
   }
   socket.requests = (socket.requests || 0) + 1;
   request.on('data', (data) => (size += data.length));
@@ -58,11 +68,15 @@ function call(request, response) {
   });
 }
 
+const pem = execSync('openssl req -x509 -newkey ed25519 -nodes -subj /CN=other -keyout -', { stdio: 'pipe' });
+const tls = { key: pem, cert: pem };
 let last;
 for (const address of ['127.0.1.1', '127.0.1.2', '127.0.1.3']) {
   for (const port of [8000, 8001]) {
     http.createServer({ keepAliveTimeout: 0, maxHeaderSize: 65536 }, answer).on('upgrade', echo).listen(port, address);
   }
+  https.createServer(tls, answer).on('upgrade', echo).listen(8443, address);
+  http2.createSecureServer(tls, call).listen(9443, address);
   last = http2.createServer(call).listen(9000, address);
 }
 last.on('listening', () => console.log('ready'));

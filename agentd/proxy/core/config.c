@@ -19,6 +19,10 @@ enum {
     HTTP2_WINDOW_BYTES = 4 << 20,
 };
 
+/* HAProxy needs 8 more bytes for each header, and some for the cookie of a sticky session. */
+_Static_assert(ROUTE_HEADERS_BYTES_MAX + 8 * ROUTE_HEADERS_MAX + 256 <= ADDED_HEADERS_BYTES_MAX,
+               "a service's headers must fit into every response");
+
 const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char *text)
 {
     ASSERT(w->config.list_count < PROXY_LISTS_MAX);
@@ -104,6 +108,7 @@ struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table 
     write_defaults(&w);
     proxy_write_frontend(&w);
     proxy_write_fixed_backends(&w);
+    proxy_list_prefixes(&w);
     const char *head = arena_strdup(a, buf_str(&w.text));
 
     for (size_t i = 0; i < t->service_count; i++)

@@ -21,9 +21,13 @@ enum { PROXY_LISTS_MAX = 16, PROXY_PROTOCOLS = 2 };
 
 /* Each pool is one of HAProxy's backends for HTTP/1.1, and another for gRPC. */
 struct proxy_protocol {
-    const char *suffix, *server_options;
+    const char *suffix, *server_options, *alpn;
 };
 extern const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS];
+
+/* Returns what follows a server's name, in the configuration and in "add server". */
+const char *proxy_server_arguments(struct arena *a, const char *server,
+                                   const struct proxy_protocol *protocol);
 
 struct proxy_host {
     const char *folder; /* an absolute path without quotes, commas or line ends */

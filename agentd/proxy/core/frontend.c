@@ -86,9 +86,17 @@ static void write_routes(struct proxy_writer *w)
         proxy_add_list(w, PROXY_ROUTES_LIST, proxy_routes_map(w->a, w->table)));
 }
 
+static void put_guard(struct buf *map, const struct proxy_route *r, const char *path)
+{
+    PUT(map, "%s", r->route.name);
+    for (const char *c = path; *c != '\0'; c++)
+        PUT(map, "%c", tolower((unsigned char)*c));
+    PUT(map, "/ %s\n", proxy_is_guarded(r->service) ? proxy_backend_of(r) : "open");
+}
+
 /* Lists the routes of one name in lower case, if it has several services and one is guarded. */
-static void list_guards(const struct proxy_route *routes, size_t count, struct buf *names,
-                        struct buf *map)
+static void list_guards(struct arena *a, const struct proxy_route *routes, size_t count,
+                        struct buf *names, struct buf *map)
 {
     bool shared = false;
     bool guarded = false;
@@ -101,11 +109,11 @@ static void list_guards(const struct proxy_route *routes, size_t count, struct b
         return;
     PUT(names, "%s\n", routes[0].route.name);
     for (size_t i = 0; i < count; i++) {
-        PUT(map, "%s", routes[i].route.name);
-        for (const char *c = routes[i].route.path; *c != '\0'; c++)
-            PUT(map, "%c", tolower((unsigned char)*c));
-        PUT(map, "/ %s\n",
-            proxy_is_guarded(routes[i].service) ? proxy_backend_of(&routes[i]) : "open");
+        put_guard(map, &routes[i], routes[i].route.path);
+        if (!proxy_is_guarded(routes[i].service))
+            continue;
+        for (const char **p = proxy_stripped_aliases(a, routes, count, i); *p != NULL; p++)
+            put_guard(map, &routes[i], *p);
     }
 }
 
@@ -121,7 +129,7 @@ static void write_spelling_check(struct proxy_writer *w)
         while (end < w->table->route_count &&
                strcmp(routes[end].route.name, routes[first].route.name) == 0)
             end++;
-        list_guards(&routes[first], end - first, &names, &map);
+        list_guards(w->a, &routes[first], end - first, &names, &map);
     }
     if (names.size == 0)
         return;

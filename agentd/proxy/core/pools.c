@@ -1,13 +1,28 @@
 /* Writes HAProxy's backends: the pools of each service with their rules, and the fixed ones. */
+#include <string.h>
+
 #include "agentd/proxy/core/writer.h"
 
 /* HAProxy 2.6 gives a server that is added at run time no defaults for idle connections. */
 #define IDLE_OPTIONS "pool-max-conn -1 pool-purge-delay 1s"
 
 const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS] = {
-    { "", IDLE_OPTIONS },
-    { "-grpc", IDLE_OPTIONS " proto h2" },
+    { "", IDLE_OPTIONS, "http/1.1" },
+    { "-grpc", IDLE_OPTIONS " proto h2", "h2" },
 };
+
+/* A task's certificate is usually self-signed, so there is nothing to verify it against. */
+const char *proxy_server_arguments(struct arena *a, const char *server,
+                                   const struct proxy_protocol *protocol)
+{
+    const char *suffix = strstr(server, PROXY_TLS_SUFFIX);
+
+    if (suffix == NULL)
+        return arena_printf(a, "%s %s", server, protocol->server_options);
+    return arena_printf(
+        a, "%.*s %s ssl verify none alpn %s sni req.fhdr(host),field(1,:),lower,rtrim(.)",
+        (int)(suffix - server), server, protocol->server_options, protocol->alpn);
+}
 
 void proxy_write_fixed_backends(struct proxy_writer *w)
 {
@@ -25,14 +40,15 @@ void proxy_write_fixed_backends(struct proxy_writer *w)
         "backend refused\n"
         "backend redirect\n"
         "  http-request set-var(txn.target) var(txn.name),map_str(%s)\n"
-        "  http-request redirect prefix https://%%[var(txn.target)] code 308\n"
-        "backend successor\n"
-        "  http-reuse never\n"
-        "  server current unix@/successor.sock send-proxy-v2\n"
-        "backend successor-grpc\n"
-        "  http-reuse never\n"
-        "  server current unix@/successor.sock send-proxy-v2 proto h2\n",
+        "  http-request redirect prefix https://%%[var(txn.target)] code 308\n",
         proxy_add_list(w, "redirects", buf_str(&map)));
+    proxy_write_redirect_headers(w);
+    PUT(&w->text, "backend successor\n"
+                  "  http-reuse never\n"
+                  "  server current unix@/successor.sock send-proxy-v2\n"
+                  "backend successor-grpc\n"
+                  "  http-reuse never\n"
+                  "  server current unix@/successor.sock send-proxy-v2 proto h2\n");
 }
 
 /* The rules of access stand in the backend, so that no way to the tasks leads around them. */
@@ -61,9 +77,10 @@ void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, 
             PUT(&w->text, "backend %s%s\n", pool->name, proxy_protocols[p].suffix);
             write_backend_rules(w, s);
             proxy_write_repetition_rules(w);
+            proxy_write_options(w, s, pool);
             for (size_t i = 0; with_servers && i < pool->server_count; i++)
-                PUT(&w->text, "  server %s %s %s\n", pool->servers[i], pool->servers[i],
-                    proxy_protocols[p].server_options);
+                PUT(&w->text, "  server %s %s\n", pool->servers[i],
+                    proxy_server_arguments(w->a, pool->servers[i], &proxy_protocols[p]));
         }
     }
 }

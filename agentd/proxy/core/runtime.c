@@ -133,6 +133,31 @@ static size_t sorted_start(const char **list, size_t count, const char *prefix)
     return low;
 }
 
+/* HAProxy 2.6 gives an added server its cookie only when it is asked to compute all of them. That
+ * is also due for a disabled server, which an interrupted pass may have added. */
+static const char **add_servers(struct arena *a, const struct proxy_pool *pool,
+                                const struct proxy_protocol *protocol, const struct proxy_worker *w,
+                                const char **end)
+{
+    bool needs_cookies = false;
+
+    for (size_t i = 0; i < pool->server_count; i++) {
+        const char *name =
+            arena_printf(a, "%s%s/%s", pool->name, protocol->suffix, pool->servers[i]);
+
+        if (sorted_has(w->enabled, w->enabled_count, name))
+            continue;
+        needs_cookies = pool->sticky;
+        if (!sorted_has(w->disabled, w->disabled_count, name))
+            *end++ = arena_printf(a, "add server %s %s", name,
+                                  proxy_server_arguments(a, pool->servers[i], protocol));
+    }
+    if (needs_cookies)
+        *end++ =
+            arena_printf(a, "enable dynamic-cookie backend %s%s", pool->name, protocol->suffix);
+    return end;
+}
+
 /* Enables servers before it disables others, so that the backend is not empty in between. Returns
  * the new end of the commands. */
 static const char **update_backend(struct arena *a, const struct proxy_pool *pool,
@@ -144,15 +169,12 @@ static const char **update_backend(struct arena *a, const struct proxy_pool *poo
 
     if (!sorted_has(w->backends, w->backend_count, pool->name))
         return end;
+    end = add_servers(a, pool, protocol, w, end);
     for (size_t i = 0; i < pool->server_count; i++) {
         const char *name = arena_printf(a, "%s%s", prefix, pool->servers[i]);
 
-        if (sorted_has(w->enabled, w->enabled_count, name))
-            continue;
-        if (!sorted_has(w->disabled, w->disabled_count, name))
-            *end++ = arena_printf(a, "add server %s %s %s", name, pool->servers[i],
-                                  protocol->server_options);
-        *end++ = arena_printf(a, "enable server %s", name);
+        if (!sorted_has(w->enabled, w->enabled_count, name))
+            *end++ = arena_printf(a, "enable server %s", name);
     }
     for (size_t i = sorted_start(w->enabled, w->enabled_count, prefix);
          i < w->enabled_count && strncmp(w->enabled[i], prefix, length) == 0; i++) {
@@ -169,7 +191,7 @@ const char **proxy_server_commands(struct arena *a, const struct proxy_table *t,
 
     for (size_t i = 0; i < t->service_count; i++) {
         for (const struct proxy_pool *pool = t->services[i].pools; pool != NULL; pool = pool->next)
-            room += 2 * pool->server_count * PROXY_PROTOCOLS;
+            room += (2 * pool->server_count + 1) * PROXY_PROTOCOLS;
     }
     const char **commands = arena_array(a, room, sizeof(*commands));
     const char **end = commands;

@@ -83,6 +83,18 @@ static const char *read_access(struct arena *a, const Skep__ProxyService *from,
     return NULL;
 }
 
+/* Returns NULL, or why the service cannot be served as its owner asked. */
+static const char *read_options(struct arena *a, const Skep__HttpsSpec *https,
+                                struct proxy_service *s)
+{
+    if (route_headers_read(a, https, &s->headers, NULL) < 0)
+        return "a value of --https-header is invalid";
+    s->header_count = https->n_headers;
+    s->sticky = https->sticky;
+    s->strips_prefix = https->strip_prefix;
+    return NULL;
+}
+
 /* ---- pools ---- */
 
 static void find_tasks(struct maker *m, const char *service_id)
@@ -115,7 +127,8 @@ static void list_servers(struct maker *m, struct proxy_pool *pool, bool draining
 
         if (pool->task_ports[i] != 0 && (b->draining || closed) == draining)
             pool->servers[count++] =
-                arena_printf(m->a, "%s:%u", ip_format(&b->address, address), pool->task_ports[i]);
+                arena_printf(m->a, "%s:%u%s", ip_format(&b->address, address), pool->task_ports[i],
+                             b->https->task_tls ? PROXY_TLS_SUFFIX : "");
     }
     qsort(pool->servers, count, sizeof(*pool->servers), text_list_compare);
     for (size_t i = 0; i < count; i++) {
@@ -145,6 +158,7 @@ static const struct proxy_pool *pool_of(struct maker *m, struct proxy_service *s
 
     pool->name = arena_printf(m->a, "%s-%u-%u", s->id, route->port, variant);
     pool->port = route->port;
+    pool->sticky = s->sticky;
     pool->task_ports = ports;
     list_servers(m, pool, false);
     if (pool->server_count == 0)
@@ -170,6 +184,8 @@ static void add_service(struct maker *m, const Skep__ProxyService *from)
     struct route *routes = NULL;
     size_t count = routes_of(m->a, from->https, &routes);
 
+    if (error == NULL)
+        error = read_options(m->a, from->https, s);
     s->id = from->id;
     s->own_certificate = from->https->certificate[0] != '\0';
     s->refused = error != NULL;

@@ -5,6 +5,7 @@
 
 #include "agentd/proxy/core/backend.h"
 #include "common/model/route.h"
+#include "common/model/route_options.h"
 
 /* Says what HAProxy has made of a certificate. */
 enum proxy_verdict { PROXY_UNCHECKED, PROXY_ACCEPTED, PROXY_REJECTED };
@@ -17,13 +18,17 @@ struct proxy_input {
     size_t backend_count;
 };
 
+/* Ends the name of a server that speaks TLS. A plain one may have had the same address before. */
+#define PROXY_TLS_SUFFIX "-tls"
+
 /* A pool holds the tasks behind those routes of a service that reach them at the same ports. */
 struct proxy_pool {
     struct proxy_pool *next;
     const char *name;
     uint16_t port;
+    bool sticky;
     const uint16_t *task_ports; /* for each backend of the service; 0 = it is not in the pool */
-    const char **servers;       /* ADDRESS:PORT, sorted and distinct */
+    const char **servers;       /* ADDRESS:PORT[-tls], sorted and distinct */
     size_t server_count;
 };
 
@@ -35,6 +40,9 @@ struct proxy_service {
     size_t user_count;
     const char **allowed;
     size_t allowed_count;
+    bool sticky, strips_prefix;
+    struct route_header *headers; /* only their values need quoting */
+    size_t header_count;
     struct proxy_pool *pools;
 };
 

@@ -19,6 +19,7 @@ struct proxy_writer {
     const struct proxy_host *host;
     struct buf text;
     struct proxy_config config;
+    const char *prefixes; /* the map from routes to the paths that are stripped, or NULL */
 };
 
 /* Returns the name of the list's file. */
@@ -32,5 +33,18 @@ void proxy_write_repetition_script(struct proxy_writer *w);
 void proxy_write_repetition_rules(struct proxy_writer *w);
 void proxy_write_fixed_backends(struct proxy_writer *w);
 void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, bool with_servers);
+
+/* ---- options.c ---- */
+
+/* Sets w->prefixes, which proxy_write_options() needs. */
+void proxy_list_prefixes(struct proxy_writer *w);
+void proxy_write_options(struct proxy_writer *w, const struct proxy_service *s,
+                         const struct proxy_pool *pool);
+void proxy_write_redirect_headers(struct proxy_writer *w);
+/* Among the routes of one name, lists the paths that stripping turns into what routes[index] takes
+ * from the service above it. If that has / and /v1, then /v1/admin is such a path for /admin. The
+ * list ends with NULL. */
+const char **proxy_stripped_aliases(struct arena *a, const struct proxy_route *routes, size_t count,
+                                    size_t index);
 
 #endif

@@ -8,6 +8,7 @@ import json
 import os
 import signal
 import socket
+import ssl
 import sys
 import threading
 
@@ -96,4 +97,9 @@ if os.environ.get("VERSION") == "broken":
 signal.signal(signal.SIGTERM, lambda *arguments: os._exit(0))
 for protocol in sys.argv[1:]:
     threading.Thread(target={"websockets": serve_websockets, "grpc": serve_grpc}[protocol], daemon=True).start()
-Server(("", 8000), Handler).serve_forever()
+web = Server(("", 8000), Handler)
+if "TLS" in os.environ:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(os.environ["TLS"])
+    web.socket = context.wrap_socket(web.socket, server_side=True, do_handshake_on_connect=False)
+web.serve_forever()

@@ -79,6 +79,8 @@ static const char *example(const struct field *f)
         return "[b.test=a.test]";
     if (strcmp(f->x_skep, "https_allow") == 0)
         return "10.0.0.0/8";
+    if (strcmp(f->x_skep, "https_header") == 0)
+        return "['A: b']";
     if (strcmp(f->x_skep, "backup_volume") == 0)
         return "[data=off]";
     if (f->words != NULL)

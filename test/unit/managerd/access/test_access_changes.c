@@ -301,6 +301,8 @@ static const char *const ordinary[] = {
     PORT "8010 depends_on[0].service=shop_db",
     PORT "53 endpoint.ports[0].protocol=PROTOCOL_UDP",
     "https.routes[0]=a.shop.example.org:80" LABEL(1, "io.skep.https", "a.shop.example.org:80"),
+    "https.routes[0]=a.shop.example.org:80 https.sticky=true https.strip_prefix=true "
+    "https.task_tls=true https.headers[0]=a:b" LABEL(1, "io.skep.https-header", "a:b"),
 };
 
 TEST_LOOP(an_ordinary_service_passes, 0, ARRAY_LEN(ordinary))

@@ -128,6 +128,16 @@ TEST(a_certificate_is_ordered_once_and_renewed_after_two_thirds)
     EXPECT_ROUTE(READY, 2);
 }
 
+TEST(a_route_fails_on_an_agent_that_is_too_old_for_its_options)
+{
+    after(0);
+    change(store_node(w.store, "n1"), "description.feature_level=5");
+    EXPECT_ROUTE(READY, 1);
+    change(world_service(&w, "web"), "spec.https.sticky=true");
+    EXPECT_ROUTE(FAILED, 1);
+    ck_assert_ptr_nonnull(strstr(first_route(1)->error, "too old for --https-sticky"));
+}
+
 TEST(a_rehearsal_orders_no_certificate)
 {
     Skep__BackupRepository repository = SKEP__BACKUP_REPOSITORY__INIT;

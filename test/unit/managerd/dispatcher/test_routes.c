@@ -220,6 +220,15 @@ static const struct {
     { "https.redirects[0]=a.test=b.test https.redirects[1]=b.test=a.test", "redirects again" },
     { A "https.allow[0]=office", "not an address" },
     { "https.allow[0]=192.0.2.1", "only to routes" },
+    { "https.sticky=true", "only to routes" },
+    { A "https.headers[0]=Server", "https.headers: header 1: give a header as" },
+    { A "https.headers[0]=a'b:c", "a header's name" },
+    { A "https.headers[0]=:status:200", "a header's name" },
+    { A "https.headers[0]=a:b\rc", "printable ASCII" },
+    { A "https.headers[0]=Content-Length:1", "only the proxy" },
+    { A "https.headers[0]=Transfer-Encoding:", "only the proxy" },
+    { A "https.headers[0]=a:1 https.headers[1]=A:2", "a is given twice" },
+    { A "https.headers[0]=Set-Cookie: https.sticky=true", "--https-sticky" },
     { A "https.certificate=tls@1", "current version" },
     { A "https.certificate=tls", "secret tls: not found" },
     { A "https.basic_auth=users", "secret users: not found" },
@@ -500,7 +509,9 @@ TEST_LOOP(only_other_ports_replace_tasks, 0, 2)
         { "https.redirects[0]=a.test=b.test", 1 },
         { A, 2 },
         { B "https.routes[1]=c.test:80 https.allow[0]=192.0.2.0/24", 2 },
-        { B "https.routes[1]=c.test:81", 3 },
+        { B "https.sticky=true https.strip_prefix=true https.headers[0]=a:b", 2 },
+        { B "https.task_tls=true", 3 },
+        { B "https.routes[1]=c.test:81", 4 },
     };
 
     OK(create("web", mode));
@@ -566,6 +577,54 @@ TEST(a_successor_must_open_the_ports_of_the_routes_that_work)
     ck_assert_uint_eq(r->endpoint->n_closed_ports, 1);
     edit(store_node(world.store, "a"), "description.feature_level=5");
     ck_assert_str_eq(required_ports(next), "");
+}
+
+TEST(each_task_keeps_its_own_choice_of_tls_during_an_update)
+{
+    size_t counts[2] = { 0 };
+    struct store_iter it;
+
+    OK(create("web", A "replicated.replicas=3"));
+    settle();
+    OK(update("web", A "replicated.replicas=3 https.task_tls=true update.canary=1"));
+    settle();
+    for (const Skep__Task *t =
+             store_service_tasks(world.store, world_service(&world, "web")->id, &it);
+         t != NULL; t = store_iter_next(&it)) {
+        const Skep__NetworkRecord *r = net_mirror_find(
+            &world.agents[0].mirror, SKEP__NETWORK_RECORD_KIND__RECORD_ENDPOINT, t->id);
+
+        if (r != NULL && r->endpoint->state == SKEP__NETWORK_ENDPOINT__STATE__UP)
+            counts[r->endpoint->https->task_tls]++;
+    }
+    ck_assert_uint_eq(counts[false], 2);
+    ck_assert_uint_eq(counts[true], 1);
+}
+
+static const char *const newer_options[] = { "https.sticky=true", "https.strip_prefix=true",
+                                             "https.headers[0]=a:b", "https.task_tls=true" };
+
+TEST_LOOP(an_older_agent_never_ignores_an_option, 0, ARRAY_LEN(newer_options))
+{
+    const char *spec = arena_printf(&arena, A "%s", newer_options[_i]);
+
+    OK(create("web", spec));
+    OK(create("other", B));
+    for (uint32_t level = LEVEL_5; level <= LEVEL_6; level++) {
+        Skep__RoutesResponse response = fetch(NULL, 0);
+
+        dispatcher_routes_fit(&arena, level, &response);
+        for (size_t i = 0; i < 2; i++) {
+            bool is_web = strcmp(response.services[i]->id, world_service(&world, "web")->id) == 0;
+
+            ck_assert(contains(&response.services[i]->base, "nobody") ==
+                      (is_web && level == LEVEL_5));
+        }
+    }
+    edit(store_node(world.store, "a"), "description.feature_level=5 description.network.mtu=1500");
+    REFUSED(update("other", arena_printf(&arena, B "%s", newer_options[_i])),
+            "needs feature level 6 on every node; upgrade or remove node");
+    OK(update("web", arena_printf(&arena, "%s https.routes[1]=c.test:80", spec)));
 }
 
 TEST(routed_tasks_stay_off_older_agents)
