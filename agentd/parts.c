@@ -192,6 +192,7 @@ static struct relay *new_relay(struct agent *ag)
         .engine = ag->engine,
         .link = ag->link,
         .table = &ag->table,
+        .requests = ag->requests,
     };
 
     return relay_new(&o);
@@ -471,6 +472,7 @@ static struct routes *new_routes(struct agent *ag, struct err *e)
         .networks = ag->networks,
         .ids = membership_ids(ag->membership),
         .run_dir = ag->o.run_dir,
+        .requests = ag->requests,
     };
 
     return routes_new(&o, e);
@@ -640,6 +642,7 @@ bool parts_create(struct agent *ag, struct err *e)
     ag->membership = new_membership(ag);
     ag->description = description_new(on_description, ag);
     ag->link = new_link(ag);
+    ag->requests = request_log_new(REQUEST_LOG_BYTES_MAX);
     ag->relay = new_relay(ag);
     ag->transfer = new_transfer(ag);
     ag->pauses = pauses_new(ag->o.run_dir);
@@ -699,6 +702,7 @@ void parts_free(struct agent *ag)
     watch_free(ag->watch);
     inventory_free(ag->inventory);
     relay_free(ag->relay);
+    request_log_free(ag->requests);
     link_free(ag->link);
     description_free(ag->description);
     membership_free(ag->membership);

@@ -40,6 +40,7 @@ struct agent {
     struct membership *membership;
     struct description *description;
     struct link *link;
+    struct request_log *requests;
     struct relay *relay;
     struct transfer *transfer;
     struct pauses *pauses;

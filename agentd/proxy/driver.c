@@ -265,6 +265,7 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
     struct proxy_worker worker = ask_worker(d, a);
     bool has_servers = worker.pid != 0 && update_servers(d, a, &worker);
 
+    d->worker_pid = worker.pid;
     if (worker.pid == 0 && d->obstacle[0] != '\0') {
         /* Without its file, HAProxy is not started again and again in vain. */
         if (!haproxy_runs(&d->haproxy))
@@ -333,6 +334,7 @@ void proxy_driver_pass(struct proxy_driver *d)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
+    d->worker_pid = 0;
     find_obstacle(d);
     if (d->routes != NULL && d->backends.list != NULL)
         d->outcome = serve(d, &a);

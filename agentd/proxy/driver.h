@@ -42,6 +42,7 @@ struct proxy_driver {
     struct arena closure_arena;
     struct proxy_closure closure; /* after a failure */
     bool closure_holds;           /* no worker serves its closed routes */
+    int worker_pid; /* of the worker that answered, or 0 */
 };
 
 /* Takes over a result of proxy_certificates_merge(), or NULL. */

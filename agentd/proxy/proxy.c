@@ -5,8 +5,11 @@
 #include <string.h>
 
 #include "agentd/proxy/core/certificates.h"
+#include "agentd/proxy/core/request_origin.h"
 #include "agentd/proxy/driver.h"
+#include "agentd/proxy/request_feed.h"
 #include "common/assert.h"
+#include "common/clock.h"
 #include "common/hash.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -33,7 +36,44 @@ struct proxy {
 
     Skep__ProxyHealth *health;
     const char *obstacle;
+
+    struct request_feed *feed;
+    struct request_origins origins;
+    int64_t started_ns;
 };
+
+/* ---- requests ---- */
+
+static void take_request(void *ctx, struct proxy_request *r)
+{
+    struct proxy *p = ctx;
+
+    request_origins_find(&p->origins, r);
+    request_log_add(p->o.requests, r);
+    if (r->time_ns < p->started_ns)
+        return; /* a former agent may have counted it */
+}
+
+static void take_loss(void *ctx, uint32_t count)
+{
+    struct proxy *p = ctx;
+
+    request_log_add_loss(p->o.requests, count, clock_wall_ns());
+}
+
+static void start_feed(struct proxy *p)
+{
+    const struct request_feed_options options = { .loop = p->o.loop,
+                                                  .haproxy = &p->driver.haproxy,
+                                                  .request = take_request,
+                                                  .dropped = take_loss,
+                                                  .ctx = p };
+
+    p->feed = request_feed_new(&options);
+    p->started_ns = clock_wall_ns();
+    if (haproxy_runs(&p->driver.haproxy))
+        request_log_begin_at(p->o.requests, p->started_ns);
+}
 
 /* ---- passes ---- */
 
@@ -71,18 +111,23 @@ static void update_health(struct proxy *p)
     p->health = copy;
 }
 
-static void run_pass(void *driver)
+static void run_pass(void *job)
 {
-    proxy_driver_pass(driver);
+    struct proxy *p = job;
+
+    proxy_driver_pass(&p->driver);
+    request_feed_ask_workers(p->feed, p->driver.worker_pid);
 }
 
-static void end_pass(void *ctx, void *driver)
+static void end_pass(void *ctx, void *job)
 {
     struct proxy *p = ctx;
-    const struct proxy_driver *d = driver;
+    const struct proxy_driver *d = &p->driver;
     bool outdated = p->routes_changed || p->next_backends.list != NULL;
 
+    (void)job;
     p->passing = false;
+    request_feed_end_pass(p->feed, d->worker_pid);
     p->obstacle = d->obstacle;
     update_health(p);
     if (!outdated && d->outcome != PROXY_WAITING)
@@ -104,8 +149,11 @@ static void start_pass(void *ctx, uint64_t now_ms)
     p->routes_changed = false;
     if (p->next_backends.list != NULL)
         proxy_driver_take_backends(&p->driver, &p->next_backends);
+    if (!p->has_routes)
+        request_feed_release(p->feed);
+    request_feed_begin_pass(p->feed);
     p->passing = true;
-    ASSERT(worker_submit(p->worker, run_pass, end_pass, p, &p->driver) == 0);
+    ASSERT(worker_submit(p->worker, run_pass, end_pass, p, p) == 0);
 }
 
 static void on_settle_timeout(void *ctx, uint64_t now_ms)
@@ -139,6 +187,7 @@ bool proxy_set_routes(struct proxy *p, const Skep__RoutesResponse *routes)
     p->has_routes = merged != NULL && merged->n_services > 0;
     p->routes_digest = merged != NULL ? merged->digest : 0;
     p->routes_changed = true;
+    request_origins_set_routes(&p->origins, merged);
     message_free((ProtobufCMessage *)p->next_routes);
     p->next_routes = p->has_routes ? (Skep__RoutesResponse *)message_clone(&merged->base) : NULL;
     unsettle(p);
@@ -183,8 +232,10 @@ void proxy_set_backends(struct proxy *p, const struct ip *source,
                                    .count = count };
     uint64_t hash = hash_bytes(&next.source, sizeof(next.source), count + 1);
 
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         hash = hash_backend(&backends[i], hash);
+        request_origins_add_task(&p->origins, &backends[i], clock_wall_ns());
+    }
     if (hash == p->backends_hash)
         return;
     next.list = arena_array(&next.arena, count + 1, sizeof(*next.list));
@@ -196,6 +247,7 @@ void proxy_set_backends(struct proxy *p, const struct ip *source,
         if (b->closed_port_count > 0)
             b->closed_ports = arena_dup(&next.arena, b->closed_ports,
                                         b->closed_port_count * sizeof(*b->closed_ports));
+        b->task_id = NULL; /* the driver has no use for it */
         if (b->https != NULL)
             b->https = (Skep__HttpsSpec *)message_clone_arena(&next.arena, &b->https->base);
     }
@@ -238,6 +290,7 @@ struct proxy *proxy_new(const struct proxy_options *options, struct err *e)
     p->driver.haproxy.folder = xasprintf("%s/proxy", options->run_dir);
     p->driver.obstacle = haproxy_obstacle(&p->driver.haproxy);
     p->obstacle = p->driver.obstacle;
+    start_feed(p);
     plan_pass(p, PASS_MS);
     return p;
 }
@@ -250,6 +303,8 @@ void proxy_free(struct proxy *p)
     worker_free(p->worker);
     loop_timer_cancel(p->o.loop, &p->pass_timer);
     loop_timer_cancel(p->o.loop, &p->settle_timer);
+    request_feed_free(p->feed);
+    request_origins_deinit(&p->origins);
     proxy_driver_deinit(&p->driver);
     message_free((ProtobufCMessage *)p->received);
     message_free((ProtobufCMessage *)p->next_routes);

@@ -4,6 +4,7 @@
 #define SKEP_AGENTD_PROXY_PROXY_H
 
 #include "agentd/proxy/core/backend.h"
+#include "agentd/proxy/core/request_log.h"
 #include "common/inbox.h"
 #include "common/loop.h"
 
@@ -11,8 +12,9 @@ struct proxy;
 
 struct proxy_options {
     struct loop *loop;
-    struct inbox *inbox; /* the proxy needs one place in it */
-    const char *run_dir; /* the files are in its folder "proxy" */
+    struct inbox *inbox;          /* the proxy needs one place in it */
+    const char *run_dir;          /* the files are in its folder "proxy" */
+    struct request_log *requests; /* gets the finished requests */
     /* Is called from the loop when proxy_settled(), proxy_health() or proxy_obstacle() may have
      * changed, and never from within a function of this header. */
     void (*changed)(void *ctx);

@@ -186,6 +186,7 @@ struct routes *routes_new(const struct routes_options *o, struct err *e)
     const struct proxy_options options = { .loop = o->loop,
                                            .inbox = r->inbox,
                                            .run_dir = o->run_dir,
+                                           .requests = o->requests,
                                            .changed = on_proxy_changed,
                                            .ctx = r };
 

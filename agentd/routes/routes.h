@@ -4,6 +4,7 @@
 #define SKEP_AGENTD_ROUTES_ROUTES_H
 
 #include "agentd/networks/networks.h"
+#include "agentd/proxy/core/request_log.h"
 
 struct routes_options { /* pointers are borrowed */
     struct loop *loop;
@@ -12,6 +13,7 @@ struct routes_options { /* pointers are borrowed */
     const struct networks *networks;
     const struct node_ids *ids;
     const char *run_dir;
+    struct request_log *requests;
 };
 
 struct routes;

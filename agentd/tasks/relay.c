@@ -6,6 +6,7 @@
 #include "agentd/engine/docker/logs.h"
 #include "agentd/session/core/plain.h"
 #include "common/backoff.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/message.h"
 #include "common/text_list.h"
@@ -17,8 +18,9 @@ enum {
     RELAY_BUFFER_BYTES_MAX = 256 << 10, /* per subscription; then its streams pause */
     RELAY_BATCH_BYTES_MAX = 128 << 10,
     RELAY_BATCH_ENTRIES_MAX = 1000,
-    RELAY_GATHER_MS = 20,  /* lines gather this long before a call */
-    RELAY_RETRY_MS = 1000, /* after a call that failed, or a stream that broke */
+    RELAY_GATHER_MS = 20,    /* lines gather this long before a call */
+    RELAY_REQUESTS_MS = 100, /* between two looks for new requests */
+    RELAY_RETRY_MS = 1000,   /* after a call that failed, or a stream that broke */
     RELAY_RETRY_MS_MAX = 8000,
     RELAY_CALL_MS = 10000,
     RELAY_LINE_OVERHEAD = 64, /* of a line in the buffer and in the message */
@@ -33,7 +35,7 @@ struct relay {
 
 struct line {
     struct line *next;
-    struct id task_id;
+    struct id task_id, service_id; /* a request has only the second */
     int64_t timestamp_ns;
     size_t size, details_size;
     bool is_stderr;
@@ -57,6 +59,7 @@ struct subscription {
     struct relay *rl;
     Skep__LogSubscription *m; /* owned block */
     struct stream *streams;
+    struct request_reader *requests; /* instead of streams; NULL after its last line */
     struct line *first, **last;
     size_t bytes;
     size_t sending; /* lines in the call in flight; SIZE_MAX = none in flight */
@@ -80,6 +83,33 @@ static void subscription_free(struct subscription *s);
 static size_t line_bytes(const struct line *l)
 {
     return l->size + l->details_size + RELAY_LINE_OVERHEAD;
+}
+
+static void lines_add(struct subscription *s, struct line *l)
+{
+    *s->last = l;
+    s->last = &l->next;
+    s->bytes += line_bytes(l);
+}
+
+static void lines_add_requests(struct subscription *s, struct arena *a)
+{
+    while (s->requests != NULL && s->bytes < RELAY_BATCH_BYTES_MAX) {
+        const Skep__LogPublishEntry *en = request_reader_next(s->requests, a);
+
+        if (en == NULL && !s->m->follow)
+            request_reader_free(TAKE_PTR(s->requests));
+        if (en == NULL)
+            return;
+        struct line *l = xcalloc(1, sizeof(*l) + en->data.len + 1);
+
+        l->service_id = id_from_str(en->service_id);
+        l->timestamp_ns = en->timestamp;
+        l->size = en->data.len;
+        l->is_stderr = en->is_stderr;
+        memcpy(l->data, en->data.data, l->size);
+        lines_add(s, l);
+    }
 }
 
 static void subscription_pause(struct subscription *s, bool pause)
@@ -109,9 +139,7 @@ static void on_line(void *ctx, const struct log_line *l)
                            .is_stderr = l->is_stderr };
     memcpy(copy->data, l->data, l->size);
     memcpy(copy->data + l->size, l->details, details_size + 1);
-    *s->last = copy;
-    s->last = &copy->next;
-    s->bytes += line_bytes(copy);
+    lines_add(s, copy);
     st->retries = 0;
     if (l->timestamp_ns > st->last_ns)
         st->last_ns = l->timestamp_ns;
@@ -248,7 +276,7 @@ static bool all_ended(const struct subscription *s)
     for (const struct stream *st = s->streams; st != NULL; st = st->next)
         if (!st->ended)
             return false;
-    return true;
+    return s->requests == NULL;
 }
 
 /* Nothing more is read for it; it stays listed until the managers drop it. */
@@ -257,6 +285,7 @@ static void subscription_finish(struct subscription *s)
     struct stream *st;
 
     s->finished = true;
+    request_reader_free(TAKE_PTR(s->requests));
     lines_drop(s, SIZE_MAX);
     while ((st = s->streams) != NULL) {
         s->streams = st->next;
@@ -298,6 +327,9 @@ static void published(void *ctx, int rc, const Skep__Response *response, const s
         return;
     if (s->bytes < RELAY_BUFFER_BYTES_MAX / 2 && wait_ms == 0)
         subscription_pause(s, false);
+    /* A busy proxy always has some new requests, and each call costs the leader. */
+    if (s->requests != NULL && s->m->follow && sent < RELAY_BATCH_ENTRIES_MAX / 10)
+        wait_ms = MAX(wait_ms, (uint32_t)RELAY_REQUESTS_MS);
     subscription_plan(s, wait_ms);
 }
 
@@ -316,6 +348,7 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
             break;
         en = MESSAGE_NEW(a, log_publish_entry);
         en->task_id = (char *)l->task_id.s;
+        en->service_id = (char *)l->service_id.s;
         en->timestamp = l->timestamp_ns;
         en->is_stderr = l->is_stderr;
         en->data = (ProtobufCBinaryData){ l->size, (uint8_t *)l->data };
@@ -340,6 +373,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
         return;
     m.session_id = link_session_id(s->rl->o.link);
     m.subscription_id = s->m->id;
+    lines_add_requests(s, &a);
     s->sending = batch_make(s, &a, &m);
     s->error_sending = s->error[0] != '\0';
     m.error = s->error;
@@ -347,6 +381,8 @@ static void flush_fired(void *ctx, uint64_t now_ms)
     if (s->first == NULL && !m.done && !s->error_sending) {
         s->sending = SIZE_MAX;
         subscription_pause(s, false);
+        if (s->requests != NULL)
+            subscription_plan(s, RELAY_REQUESTS_MS);
     } else if (link_call(s->rl->o.link, &r, published, s, NULL) < 0) {
         s->sending = SIZE_MAX;
         subscription_plan(s, backoff_ms(s->retries++, RELAY_RETRY_MS, RELAY_RETRY_MS_MAX));
@@ -460,6 +496,8 @@ static void subscription_add(struct relay *rl, const Skep__LogSubscription *m)
         s->rl = rl;
         s->last = &s->first;
         s->sending = SIZE_MAX;
+        if (m->requests != NULL)
+            s->requests = request_reader_new(rl->o.requests, m, clock_wall_ns());
         s->next = rl->subscriptions;
         rl->subscriptions = s;
         rl->subscription_count++;

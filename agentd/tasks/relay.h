@@ -1,10 +1,12 @@
 /* Ships container logs to the managers that asked: one subscription per reader, one stream per task
  * of it, one LOG_PUBLISH in flight per subscription. A slow reader (pause_ms, or a full buffer)
- * pauses the engine's streams, so that memory stays bounded and the engine waits. Loop thread. */
+ * pauses the engine's streams, so that memory stays bounded and the engine waits. A subscription
+ * may have the proxy's requests in place of streams. Loop thread. */
 #ifndef SKEP_AGENTD_TASKS_RELAY_H
 #define SKEP_AGENTD_TASKS_RELAY_H
 
 #include "agentd/engine/docker/engine.h"
+#include "agentd/proxy/core/request_log.h"
 #include "agentd/session/link/link.h"
 #include "agentd/tasks/core/task_table.h"
 
@@ -13,6 +15,7 @@ struct relay_options { /* pointers are borrowed */
     struct engine *engine;
     struct link *link;
     const struct task_table *table;
+    struct request_log *requests;
 };
 
 struct relay;

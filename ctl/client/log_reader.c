@@ -207,7 +207,8 @@ static bool advance(struct log_reader *r, const Skep__LogMessage *m)
         *p = (struct position){ .task_id = arena_strdup(&r->arena, m->task_id) };
         map_add(&r->positions, hash, p);
     }
-    if (p->resumed_ns != 0 && m->timestamp <= p->resumed_ns)
+    /* Requests have no task, and their reader knows where each node was. */
+    if (p->resumed_ns != 0 && m->timestamp <= p->resumed_ns && r->o.request->requests == NULL)
         return false;
     p->shown_ns = m->timestamp;
     r->last_ns = MAX(r->last_ns, m->timestamp);

@@ -8,9 +8,9 @@
 #include "ctl/client/log_details.h"
 #include "ctl/client/log_reader.h"
 #include "ctl/client/objects.h"
-#include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/cmd/log_options.h"
 #include "ctl/ops/task.h"
 
 enum { READ_WAIT_MS = 10 * 1000 };
@@ -166,29 +166,6 @@ static int read_some(struct logs *l, struct log_reader *reader, bool *ret_done, 
                : err_set(e, ERR_IO, "cannot write the output");
 }
 
-static int parse_since(struct ctl *c, int64_t *ret, struct err *e)
-{
-    const char *since = flags_string(c->flags, "since");
-
-    if (since[0] == '\0')
-        return 0;
-    return parse_when(since, c->now_ns, ret, e) < 0 ? err_wrap(e, -ERR_INVALID, "--since") : 0;
-}
-
-static int parse_tail(struct ctl *c, int64_t *ret, struct err *e)
-{
-    const char *tail = flags_string(c->flags, "tail");
-
-    *ret = -1;
-    if (strcmp(tail, "all") == 0)
-        return 0;
-    if (text_parse_i64(tail, ret, NULL) < 0)
-        return err_set(e, ERR_INVALID, "invalid --tail \"%.40s\": use a number or all", tail);
-    if (*ret < 0)
-        *ret = -1;
-    return 0;
-}
-
 /* A service, else a task. */
 static int find_target(struct logs *l, const char *ref, struct err *e)
 {
@@ -248,15 +225,13 @@ static int read_all(struct logs *l, bool *ret_whole, struct err *e)
     };
     struct log_reader *reader = NULL;
     bool done = false;
-    int rc = parse_since(l->c, &request.since, e);
+    int rc = log_options_read(l->c, &request, e);
 
     request.task_ids = request.service_ids = &id;
     request.n_task_ids = l->task != NULL;
     request.n_service_ids = l->task == NULL;
     request.follow = flags_bool(l->c->flags, "follow");
     request.details = flags_bool(l->c->flags, "details");
-    if (rc == 0)
-        rc = parse_tail(l->c, &request.tail, e);
     if (rc == 0)
         rc = log_reader_open(&o, &reader, e);
     while (rc == 0 && !done)
@@ -296,9 +271,7 @@ const struct cmd command_service_logs = {
             BOOL("no-task-ids", 0, "Do not include task IDs in output"),
             BOOL("no-trunc", 0, "Do not truncate output"),
             BOOL("raw", 0, "Do not neatly format logs"),
-            STR("since", 0, NULL, NULL,
-                "Show logs since timestamp (e.g. \"2026-01-02T13:23:37Z\") or relative (e.g. \"42m\" for 42 minutes)", NULL),
-            STR("tail", 'n', NULL, "all", "Number of lines to show from the end of the logs", "all"),
+            FLAG_LOG_SINCE, FLAG_LOG_TAIL,
             BOOL("timestamps", 't', "Show timestamps")),
 };
 /* clang-format on */

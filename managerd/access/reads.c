@@ -66,7 +66,24 @@ int access_check_logs(const struct access_call *call, struct err *e)
         rc = check_id(call, KIND(SERVICE), req->service_ids[i], e);
     for (size_t i = 0; rc == 0 && i < req->n_task_ids; i++)
         rc = check_id(call, KIND(TASK), req->task_ids[i], e);
+    for (size_t i = 0; rc == 0 && req->requests != NULL && i < req->requests->n_service_ids; i++)
+        rc = check_id(call, KIND(SERVICE), req->requests->service_ids[i], e);
     return rc;
+}
+
+void access_limit_requests(const struct access_call *call, Skep__RequestSelector *selector)
+{
+    if (selector == NULL || selector->only_services || !access_is_deployer(call->who))
+        return;
+    selector->only_services = true;
+    selector->n_service_ids = 0;
+    selector->service_ids =
+        arena_array(call->arena, store_count(call->store, KIND(SERVICE)) + 1, sizeof(char *));
+    for (const ProtobufCMessage *o = store_first(call->store, KIND(SERVICE)); o != NULL;
+         o = store_next(call->store, o)) {
+        if (access_sees(call->who, call->store, o))
+            selector->service_ids[selector->n_service_ids++] = ((const Skep__Service *)o)->id;
+    }
 }
 
 int access_check_placement(const struct access_call *call, struct err *e)
@@ -185,6 +202,12 @@ static void limit_routes(const struct access_call *call, void *answer)
          item->service_id[0] == '\0' || shows_id(call, KIND(SERVICE), item->service_id));
 }
 
+/* A node's note about missing requests has only a count and a time. */
+static bool is_note(const Skep__LogMessage *m)
+{
+    return m->is_stderr && m->task_id[0] == '\0' && m->service_id[0] == '\0';
+}
+
 /* A subscription outlasts a change of its reader's grants. */
 static void limit_logs(const struct access_call *call, void *answer)
 {
@@ -192,7 +215,7 @@ static void limit_logs(const struct access_call *call, void *answer)
     size_t count = logs->n_messages;
 
     KEEP(logs, messages,
-         shows_id(call, KIND(SERVICE), item->service_id) ||
+         is_note(item) || shows_id(call, KIND(SERVICE), item->service_id) ||
              shows_id(call, KIND(TASK), item->task_id));
     if (logs->n_messages < count)
         logs->dropped += count - logs->n_messages;

@@ -3,6 +3,7 @@
 #define SKEP_MANAGERD_ACCESS_READS_H
 
 #include "managerd/access/access.h"
+#include "proto/requests.pb-c.h"
 
 /* Tells whether reads show an object. Besides what access_sees(), that is the ingress network,
  * which published services refer to. */
@@ -14,6 +15,8 @@ const Skep__Cluster *access_cluster_view(const struct access *who, struct arena 
  * LOGS_READ or FILE_VERSION_*. Other answers are returned as they are. */
 const ProtobufCMessage *access_answer_view(const struct access_call *call,
                                            const ProtobufCMessage *answer);
+/* Narrows a deployer's selection of requests to the services that it has now. NULL is allowed. */
+void access_limit_requests(const struct access_call *call, Skep__RequestSelector *selector);
 
 access_check_fn access_check_logs, access_check_placement, access_check_progress;
 access_check_fn access_check_traffic;

@@ -1,5 +1,6 @@
 /* Handles calls for services' logs: `ctl service logs` opens a subscription and reads it, agents
  * ask which logs are wanted and publish them. managerd/logs decides which call gets what. */
+#include "managerd/access/reads.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/rights.h"
 #include "managerd/dispatcher/dispatcher.h"
@@ -17,6 +18,19 @@ static struct log_call log_call_of(struct incoming *in, const struct core_env *e
                               .until_ms = env->now_ms + MIN(wait_ms, (uint32_t)LOGS_WAIT_MS_MAX) };
 }
 
+static int limit_requests(struct incoming *in, struct err *e)
+{
+    struct access who;
+    const struct access_call call = { .store = replica_store(calls_of(in)->replica),
+                                      .who = &who,
+                                      .arena = &in->arena };
+    int rc = calls_rights(calls_of(in), &in->caller, &who, e);
+
+    if (rc == 0)
+        access_limit_requests(&call, ((const Skep__LogsOpenRequest *)in->request)->requests);
+    return rc;
+}
+
 void logs_open_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -27,6 +41,8 @@ void logs_open_call(struct incoming *in)
     bool has_share = rights_has_share(in);
     int rc = has_share ? log_broker_check_share(calls->logs, in->caller.user.name, &e) : 0;
 
+    if (rc == 0)
+        rc = limit_requests(in, &e);
     if (rc == 0)
         rc =
             log_broker_open(calls->logs, &env, (const Skep__LogsOpenRequest *)in->request, &id, &e);

@@ -6,17 +6,10 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/model/share.h"
-#include "common/text_list.h"
 #include "common/utf8.h"
+#include "managerd/logs/line.h"
 
-struct message {
-    struct message *next;
-    int64_t timestamp;
-    bool is_stderr;
-    char task_id[ID_CHARS + 1], service_id[ID_CHARS + 1], node_id[ID_CHARS + 1];
-    size_t size, details_size;
-    uint8_t data[]; /* the line, then its details */
-};
+enum { WARNINGS_MAX = 16 };
 
 /* A node that a finite subscription still waits for. */
 struct awaited {
@@ -31,14 +24,14 @@ struct subscription {
     bool has_share;
     size_t node_streams; /* that it keeps open on the node whose answer is being built */
     struct awaited *awaited;
-    struct message *first, **last;
+    struct waiting_line *first, **last;
     size_t bytes;
     uint64_t dropped, delivered;
-    bool slowed; /* agents had to wait for the reader */
-    char *warnings[16];
-    size_t warning_count, told; /* the reader has the first ones */
-    uint64_t read_ms;           /* last time somebody read or renewed */
-    uint64_t taken_ms;          /* last time somebody read */
+    bool slowed;                      /* agents had to wait for the reader */
+    char *warnings[WARNINGS_MAX + 1]; /* the last one stands for all further ones */
+    size_t warning_count, told;       /* the reader has the first ones */
+    uint64_t read_ms;                 /* last time somebody read or renewed */
+    uint64_t taken_ms;                /* last time somebody read */
     void *parked;
     uint64_t parked_until_ms;
     UT_hash_handle hh;
@@ -87,7 +80,7 @@ static void subscription_free(struct log_broker *b, struct subscription *s)
     HASH_DEL(b->subscriptions, s);
     b->token++;
     while (s->first != NULL) {
-        struct message *next = s->first->next;
+        struct waiting_line *next = s->first->next;
 
         free(s->first);
         s->first = next;
@@ -154,13 +147,6 @@ static void give_back(struct log_broker *b, void *call)
 
 /* ---- what is selected ---- */
 
-static bool selected(const Skep__LogsOpenRequest *r, const Skep__Task *t)
-{
-    return text_list_has(r->service_ids, r->n_service_ids, t->service_id) ||
-           text_list_has(r->task_ids, r->n_task_ids, t->id) ||
-           (t->node_id[0] != '\0' && text_list_has(r->node_ids, r->n_node_ids, t->node_id));
-}
-
 static void warn(struct subscription *s, const char *what, const char *id, const char *why)
 {
     CLEANUP_FREE char *text = xasprintf("%s %s %s", what, id, why);
@@ -169,8 +155,10 @@ static void warn(struct subscription *s, const char *what, const char *id, const
         if (strcmp(s->warnings[i], text) == 0)
             return; /* of another task there */
     }
-    if (s->warning_count < ARRAY_LEN(s->warnings))
+    if (s->warning_count < WARNINGS_MAX)
         s->warnings[s->warning_count++] = TAKE_PTR(text);
+    else if (s->warning_count == WARNINGS_MAX && s->request->requests != NULL)
+        s->warnings[s->warning_count++] = xstrdup("more nodes have faults; see `ctl node ls`");
 }
 
 /* Adds a node's warning to a subscription. Truncates the reason, which the node supplies, so that
@@ -234,12 +222,27 @@ static void expect_task(struct subscription *s, const struct core_env *env, cons
 {
     if (t->node_id[0] == '\0') {
         if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !s->request->follow &&
-            s->warning_count < ARRAY_LEN(s->warnings) / 2) /* leaves room for missing nodes */
+            s->warning_count < WARNINGS_MAX / 2) /* leaves room for missing nodes */
             warn(s, "task", t->id, "has not been scheduled");
     } else if (!is_available(store_node(env->store, t->node_id))) {
         warn(s, "node", t->node_id, "is not available");
     } else {
         await(s, t->node_id);
+    }
+}
+
+/* Every host with an agent has a proxy. */
+static void expect_proxies(struct subscription *s, const struct core_env *env)
+{
+    for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(env->store, o)) {
+        const Skep__Node *n = (const Skep__Node *)o;
+        const char *obstacle = is_available(n) ? log_requests_obstacle(n) : "is not available";
+
+        if (obstacle == NULL)
+            await(s, n->id);
+        else if (n->description != NULL)
+            warn(s, "node", n->id, obstacle);
     }
 }
 
@@ -249,6 +252,8 @@ static void expect_all(struct subscription *s, const struct core_env *env)
     struct store_iter it;
     const Skep__Task *t;
 
+    if (r->requests != NULL)
+        expect_proxies(s, env);
     for (size_t i = 0; i < r->n_service_ids; i++) {
         for (t = store_service_tasks(env->store, r->service_ids[i], &it); t != NULL;
              t = store_iter_next(&it))
@@ -271,12 +276,10 @@ static void expect_all(struct subscription *s, const struct core_env *env)
 int log_broker_open(struct log_broker *b, const struct core_env *env,
                     const Skep__LogsOpenRequest *req, struct id *ret_id, struct err *e)
 {
-    size_t selectors = req->n_service_ids + req->n_task_ids + req->n_node_ids;
+    int rc = log_selection_check(req, e);
 
-    if (selectors == 0)
-        return err_set(e, ERR_INVALID, "name a service, a task or a node");
-    if (selectors > LOGS_SELECTORS_MAX)
-        return err_set(e, ERR_TOO_BIG, "%zu selectors, at most %d", selectors, LOGS_SELECTORS_MAX);
+    if (rc < 0)
+        return rc;
     if (HASH_COUNT(b->subscriptions) >= LOGS_SUBSCRIPTIONS_MAX) {
         b->limits.readers++;
         return err_set(e, ERR_BUSY, "%d logs are being read already; try again later",
@@ -341,44 +344,24 @@ static bool has_answer(const struct subscription *s)
     return s->first != NULL || s->told < s->warning_count || finished(s);
 }
 
-static size_t message_bytes(const struct message *m)
-{
-    return sizeof(*m) + m->size + m->details_size;
-}
-
-static void fill_message(struct message *m, Skep__LogMessage *out, struct arena *a)
-{
-    skep__log_message__init(out);
-    out->timestamp = m->timestamp;
-    out->is_stderr = m->is_stderr;
-    out->task_id = arena_strdup(a, m->task_id);
-    out->service_id = arena_strdup(a, m->service_id);
-    out->node_id = arena_strdup(a, m->node_id);
-    out->data = (ProtobufCBinaryData){ .len = m->size, .data = arena_dup(a, m->data, m->size) };
-    if (m->details_size > 0)
-        out->details =
-            arena_printf(a, "%.*s", (int)m->details_size, (const char *)m->data + m->size);
-}
-
 static void read_answer(struct log_broker *b, struct subscription *s, const struct core_env *env,
                         struct arena *a, Skep__LogsReadResponse *ret)
 {
     size_t count = 0, bytes = 0;
 
     skep__logs_read_response__init(ret);
-    for (struct message *m = s->first; m != NULL; m = m->next) {
-        bytes += message_bytes(m);
+    for (struct waiting_line *m = s->first; m != NULL; m = m->next) {
+        bytes += waiting_line_bytes(m);
         if (count > 0 && bytes > LOGS_ANSWER_BYTES_MAX)
             break;
         count++;
     }
     ret->messages = arena_array(a, count, sizeof(*ret->messages));
     while (ret->n_messages < count) {
-        struct message *m = s->first;
+        struct waiting_line *m = s->first;
 
-        ret->messages[ret->n_messages] = ARENA_NEW(a, Skep__LogMessage);
-        fill_message(m, ret->messages[ret->n_messages++], a);
-        s->bytes -= message_bytes(m);
+        ret->messages[ret->n_messages++] = waiting_line_message(m, a);
+        s->bytes -= waiting_line_bytes(m);
         s->first = m->next;
         free(m);
     }
@@ -440,7 +423,7 @@ static size_t tasks_on_node(struct subscription *s, const struct core_env *env, 
     *ret = NULL;
     s->node_streams = 0;
     for (t = store_node_tasks(env->store, node_id, &it); t != NULL; t = store_iter_next(&it)) {
-        if (!selected(s->request, t))
+        if (!log_selects_task(s->request, t))
             continue;
         if (count == capacity) {
             char **grown = arena_array(a, capacity = capacity * 2 + 8, sizeof(char *));
@@ -498,7 +481,9 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
         Skep__LogSubscription *out = MESSAGE_NEW(a, log_subscription);
 
         out->n_task_ids = tasks_on_node(s, env, node_id, a, &out->task_ids);
-        if (out->n_task_ids == 0) {
+        if (log_requests_obstacle(store_node(env->store, node_id)) == NULL)
+            out->requests = s->request->requests;
+        if (out->n_task_ids == 0 && out->requests == NULL) {
             (void)node_is_done(s, node_id); /* its tasks were removed: it will say nothing */
             continue;
         }
@@ -575,32 +560,24 @@ bool log_broker_grant(struct log_broker *b, const Skep__ImageGrant *grant)
     return true;
 }
 
+/* A request has no task. */
 static void take_entry(struct log_broker *b, struct subscription *s, const char *node_id,
                        const Skep__Task *t, const Skep__LogPublishEntry *entry)
 {
     size_t size = entry->data.len, details_size = strlen(entry->details);
 
     if (size + details_size > LOGS_ENTRY_BYTES_MAX ||
-        s->bytes + sizeof(struct message) + size + details_size > LOGS_QUEUE_BYTES_HARD_MAX) {
+        s->bytes + sizeof(struct waiting_line) + size + details_size > LOGS_QUEUE_BYTES_HARD_MAX) {
         s->dropped++;
         b->limits.lines++;
         return;
     }
-    struct message *m = xcalloc(1, sizeof(*m) + size + details_size);
+    struct waiting_line *m = t != NULL ? waiting_line_new(entry, t->service_id, t->id, node_id)
+                                       : waiting_line_new(entry, entry->service_id, "", node_id);
 
-    m->timestamp = entry->timestamp;
-    m->is_stderr = entry->is_stderr;
-    memcpy(m->task_id, t->id, strlen(t->id) + 1);
-    memcpy(m->service_id, t->service_id, strlen(t->service_id) + 1);
-    memcpy(m->node_id, node_id, strlen(node_id) + 1);
-    m->size = size;
-    if (size > 0)
-        memcpy(m->data, entry->data.data, size);
-    m->details_size = details_size;
-    memcpy(m->data + size, entry->details, details_size);
     *s->last = m;
     s->last = &m->next;
-    s->bytes += message_bytes(m);
+    s->bytes += waiting_line_bytes(m);
 }
 
 /* An empty queue takes any batch: one that is too big even then would be sent for ever. */
@@ -609,8 +586,8 @@ static bool has_room(const struct subscription *s, const Skep__LogPublishRequest
     size_t bytes = s->bytes;
 
     for (size_t i = 0; i < req->n_entries; i++)
-        bytes +=
-            sizeof(struct message) + req->entries[i]->data.len + strlen(req->entries[i]->details);
+        bytes += sizeof(struct waiting_line) + req->entries[i]->data.len +
+                 strlen(req->entries[i]->details);
     return s->first == NULL || bytes <= LOGS_QUEUE_BYTES_HARD_MAX;
 }
 
@@ -635,10 +612,15 @@ int log_broker_publish(struct log_broker *b, const struct log_call *c,
     for (size_t i = 0; i < req->n_entries; i++) {
         const Skep__Task *t = store_task(c->env->store, req->entries[i]->task_id);
 
+        if (s->request->requests != NULL) {
+            if (log_selects_request(s->request->requests, req->entries[i]))
+                take_entry(b, s, c->node_id, NULL, req->entries[i]);
+            continue;
+        }
         if (t == NULL && !s->request->follow && is_awaited(s, c->node_id))
             warn_of_removal(s, c->node_id);
         /* A node speaks for its own tasks only, and only for those that were asked for. */
-        if (t == NULL || strcmp(t->node_id, c->node_id) != 0 || !selected(s->request, t))
+        if (t == NULL || strcmp(t->node_id, c->node_id) != 0 || !log_selects_task(s->request, t))
             continue;
         take_entry(b, s, c->node_id, t, req->entries[i]);
     }
@@ -668,7 +650,7 @@ static void on_task(struct log_broker *b, const Skep__Task *before, const Skep__
     HASH_ITER(hh, b->subscriptions, s, next)
     {
         if (s->request->follow != (after != NULL) ||
-            !selected(s->request, after != NULL ? after : before))
+            !log_selects_task(s->request, after != NULL ? after : before))
             continue;
         b->token++;
         if (after == NULL && s->slowed && is_awaited(s, before->node_id))
@@ -685,7 +667,9 @@ static void on_node(struct log_broker *b, const Skep__Node *before, const Skep__
         return;
     HASH_ITER(hh, b->subscriptions, s, next)
     {
-        if (node_is_done(s, before->id))
+        bool followed = s->request->requests != NULL && s->request->follow && is_available(before);
+
+        if (node_is_done(s, before->id) || followed)
             warn(s, "node", before->id, "is not available");
     }
 }

@@ -1,5 +1,6 @@
-/* Tracks which agents send which tasks' logs to which reader. Lives in the leader's memory only; a
- * reader whose leader is gone opens again. Pure: calls that wait are opaque pointers.
+/* Tracks which agents send which tasks' logs, or which requests of their proxies, to which reader.
+ * Lives in the leader's memory only; a reader whose leader is gone opens again. Pure: calls that
+ * wait are opaque pointers.
  *
  * Bounded everywhere: subscriptions, bytes waiting per subscription (agents are asked to pause, and
  * keep a batch that is refused), and a subscription that nobody reads or renews ends by itself.
@@ -8,6 +9,7 @@
 #define SKEP_MANAGERD_LOGS_BROKER_H
 
 #include "common/arena.h"
+#include "managerd/logs/selection.h"
 #include "managerd/store/core.h"
 #include "proto/control.pb-c.h"
 #include "proto/dispatcher.pb-c.h"
@@ -23,7 +25,6 @@ enum {
     LOGS_IDLE_MS_MAX = 30000, /* without a read: closed */
     LOGS_PAUSE_MS = 100,
     LOGS_PAUSE_MS_MAX = 1000, /* after the reader has been away for some seconds */
-    LOGS_SELECTORS_MAX = 1000,
     LOGS_LISTENERS_MAX = 20000,
     LOGS_TIMEOUTS_MS = 2000,     /* how late a call without news may be answered */
     LOGS_REASON_BYTES_MAX = 512, /* of a node's reason for an incomplete log; the rest is cut */

@@ -56,6 +56,7 @@ bool proxy_rig_init(struct proxy_rig *r)
     r->options =
         (struct proxy_options){ .loop = loop_new(NULL), .run_dir = r->dir, .changed = on_changed };
     r->options.inbox = inbox_new(r->options.loop, 1, NULL);
+    r->options.requests = request_log_new(REQUEST_LOG_BYTES_MAX);
     r->proxy = proxy_new(&r->options, NULL);
     return true;
 }
@@ -69,6 +70,7 @@ void proxy_rig_deinit(struct proxy_rig *r)
     spawn_kill(&r->tasks, SIGKILL);
     (void)spawn_wait(&r->haproxy);
     (void)spawn_wait(&r->tasks);
+    request_log_free(r->options.requests);
     inbox_free(r->options.inbox);
     loop_free(r->options.loop);
     tmpdir_remove(xasprintf("%s/proxy", r->dir));

@@ -9,6 +9,7 @@
 /* A task that is not ready, or is about to stop, is no backend. */
 struct proxy_backend {
     const char *service_id;
+    const char *task_id; /* for the log; may be NULL */
     struct ip address;
     const Skep__HttpsSpec *https; /* the task's own */
     bool draining;                /* it gets requests only while its route has no other task */

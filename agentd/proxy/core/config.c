@@ -105,6 +105,7 @@ struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table 
     struct proxy_writer w = { .a = a, .table = t, .host = host, .text = TEXT_INIT };
 
     write_settings(&w);
+    proxy_write_log_ring(&w);
     write_defaults(&w);
     proxy_write_frontend(&w);
     proxy_write_fixed_backends(&w);

@@ -187,6 +187,7 @@ void proxy_write_unchecked(struct proxy_writer *w, void (*write_rules)(struct pr
 void proxy_write_frontend(struct proxy_writer *w)
 {
     write_listeners(w);
+    proxy_write_log_format(w);
     write_health(w);
     proxy_write_client(w);
     write_handover(w);

@@ -1,6 +1,6 @@
 /* Describes a request that this host's proxy has finished. Each one passes once through
  * take_request() in agentd/proxy/proxy.c, on the loop thread, usually within 50 ms of its end. That
- * can be 100 000 times a second. Those that ended while agentd was away come late. Pure. */
+ * can be 100 000 times a second. A new agent gets some of the former one's again. Pure. */
 #ifndef SKEP_AGENTD_PROXY_CORE_REQUEST_H
 #define SKEP_AGENTD_PROXY_CORE_REQUEST_H
 
@@ -14,7 +14,7 @@ struct proxy_request {
     int64_t time_ns; /* of its end, since 1970 */
     uint32_t duration_ms;
     uint32_t answer_ms; /* with task_answered: until the headers of the answer, as HAProxy's %Tr */
-    uint16_t status; /* 0 = none was sent; 101 = the duration is that of a WebSocket */
+    uint16_t status;    /* 0 = none was sent; 101 = the duration is that of a WebSocket */
     Skep__ProxyReason reason;
     bool task_answered; /* the status is the task's, not the proxy's */
 

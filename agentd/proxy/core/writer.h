@@ -31,6 +31,8 @@ void proxy_write_client(struct proxy_writer *w);
 /* The script belongs into the global section, and the rules into each pool's backends. */
 void proxy_write_repetition_script(struct proxy_writer *w);
 void proxy_write_repetition_rules(struct proxy_writer *w);
+void proxy_write_log_ring(struct proxy_writer *w);
+void proxy_write_log_format(struct proxy_writer *w);
 void proxy_write_fixed_backends(struct proxy_writer *w);
 void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, bool with_servers);
 

@@ -21,7 +21,9 @@ size_t backends_from_tables(const struct tables *t, const char *self_node_id, st
 
     for (size_t i = 0; i < total; i++) {
         const Skep__NetworkEndpoint *x = endpoints[i];
-        struct proxy_backend backend = { .service_id = x->service_id, .https = x->https };
+        struct proxy_backend backend = { .service_id = x->service_id,
+                                         .task_id = x->task_id,
+                                         .https = x->https };
 
         if (x->https == NULL || x->state != SKEP__NETWORK_ENDPOINT__STATE__UP)
             continue;

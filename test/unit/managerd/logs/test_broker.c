@@ -473,3 +473,62 @@ TEST(a_user_leaves_streams_of_a_node_for_others)
     ck_assert_uint_eq(lines.n_warnings, 1);
     world_free(w);
 }
+
+static void set_level(struct world *w, const char *id, uint32_t level, Skep__NodeState state)
+{
+    Skep__Node *n = fixture_node(&w->f, id, id);
+
+    n->status->state = state;
+    n->description->feature_level = level;
+    ck_assert_int_eq(fixture_add(&w->f, n), 0);
+}
+
+TEST(requests_come_from_every_new_node_and_only_for_the_selected_services)
+{
+    static const char new_node[] = "ccccccccccccccccccccccccc";
+    static const char *const services[] = { service, "", "ooooooooooooooooooooooooo" };
+    struct world *w = world_new();
+    struct log_call c = { .env = &w->env, .node_id = new_node, .arena = &w->f.arena };
+    Skep__LogsOpenRequest *open = MESSAGE_NEW(&w->f.arena, logs_open_request);
+    Skep__LogPublishRequest *batch = MESSAGE_NEW(&w->f.arena, log_publish_request);
+    Skep__LogPublishEntry *entries[ARRAY_LEN(services)];
+    Skep__LogSubscriptionsResponse asked;
+    Skep__LogPublishResponse answer;
+    Skep__LogsReadResponse out;
+    struct id id;
+    int call;
+
+    set_level(w, new_node, 6, SKEP__NODE_STATE__NODE_READY);
+    set_level(w, "ddddddddddddddddddddddddd", 6, SKEP__NODE_STATE__NODE_DOWN);
+    open->requests = MESSAGE_NEW(&w->f.arena, request_selector);
+    open->requests->only_services = true;
+    open->requests->service_ids = (char **)services;
+    open->requests->n_service_ids = 1;
+    ck_assert_int_eq(log_broker_open(w->b, &w->env, open, &id, &w->e), 0);
+    ck_assert(listen_for(w, node_a, 0, &call, &asked));
+    ck_assert_uint_eq(asked.n_subscriptions, 0);
+    ck_assert(listen_for(w, new_node, 0, &call, &asked));
+    ck_assert_uint_eq(asked.n_subscriptions, 1);
+    ck_assert(asked.subscriptions[0]->requests->only_services);
+
+    for (size_t i = 0; i < ARRAY_LEN(services); i++) {
+        entries[i] = MESSAGE_NEW(&w->f.arena, log_publish_entry);
+        entries[i]->service_id = (char *)services[i];
+    }
+    batch->subscription_id = id.s;
+    batch->entries = entries;
+    batch->n_entries = ARRAY_LEN(entries);
+    batch->done = true;
+    ck_assert_int_eq(log_broker_publish(w->b, &c, batch, &answer, &w->e), 0);
+    ck_assert(read_logs(w, id, &call, &out));
+    ck_assert(out.done);
+    ck_assert_uint_eq(out.n_messages, 1);
+    ck_assert_str_eq(out.messages[0]->service_id, service);
+    ck_assert_uint_eq(out.n_warnings, 3);
+    const char *warnings =
+        arena_printf(&w->f.arena, "%s %s %s", out.warnings[0], out.warnings[1], out.warnings[2]);
+
+    ck_assert_ptr_nonnull(strstr(warnings, "aaa runs an agentd before 0.5.0"));
+    ck_assert_ptr_nonnull(strstr(warnings, "ddd is not available"));
+    world_free(w);
+}

@@ -1,0 +1,18 @@
+/* Defines and reads the options that `service logs` and `route logs` share. */
+#ifndef SKEP_CTL_CMD_LOG_OPTIONS_H
+#define SKEP_CTL_CMD_LOG_OPTIONS_H
+
+#include "ctl/cmd/cmd.h"
+
+#define FLAG_LOG_SINCE                                                                             \
+    STR("since", 0, NULL, NULL,                                                                    \
+        "Show logs since timestamp (e.g. \"2026-01-02T13:23:37Z\") or relative (e.g. \"42m\" for " \
+        "42 minutes)",                                                                             \
+        NULL)
+#define FLAG_LOG_TAIL                                                                              \
+    STR("tail", 'n', NULL, "all", "Number of lines to show from the end of the logs", "all")
+
+/* Sets the request's `since` and `tail`. */
+int log_options_read(struct ctl *c, Skep__LogsOpenRequest *request, struct err *e) MUST_CHECK;
+
+#endif
