@@ -1,7 +1,7 @@
 #!/bin/bash
 # A host that cannot load a stricter rule closes the route and fails the command; certificates, users and tokens are read as people save them.
 # lab: own
-# seconds: 90
+# seconds: 45
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
@@ -21,6 +21,7 @@ site_pem() {
 }
 renew() { ctl secret update site_pem - <<<"$1"; }
 presents_new() { request -kv --connect-to ::w1: https://open.test/hostname 2>&1 | grep 'subject: CN=new'; }
+why_of() { ctl service why "$1" || true; }
 # project WEB-SETTINGS [WEB-KEY]
 project() {
     cat >"$files/compose.yaml" <<YAML
@@ -65,6 +66,15 @@ check "an update of the other service succeeds" ctl service update -q --label-ad
 refuses "unless it removes a route" 'site_open on w1' ctl service update -q --https-rm open.test:8000 --https-add open.test/x:8000 site_open
 check "a detached command does not wait" ctl service rollback -d site_open
 eventually 20 "the route that is back is open again" on w1 200 open
+cat >"$files/stack.yaml" <<'YAML'
+services:
+  admin:
+    image: busybox
+    deploy: {replicas: 0, update_config: {monitor: 1s}}
+    ports: ["8081:8000"]
+    x-skep: {https: "admin.test:8000", https_allow: 10.0.0.0/8}
+YAML
+refuses "stack deploy fails for a new protected route" 'more_admin on w1' ctl stack deploy --detach=false --resolve-image never -c "$files/stack.yaml" more
 check "space is freed" lab exec w1 rm /run/fill
 eventually 20 "w1 serves by itself, with the password" on w1 200 web -u ann:second
 users third >"$files/users"
@@ -88,9 +98,10 @@ eventually 30 "and it is a problem" reports site_open 'serves the former one'
 project 'https_basic_auth: users' 'ports: ["8080:8000"]'
 warning='publishes 8080:8000, where clients need no password'
 says "a dry run warns of a published port" "$warning" compose up -d --dry-run
-says "so does up" "$warning" compose up -d
+says "and that of a stack" 'publishes 8081:8000' ctl stack deploy --dry-run --resolve-image never -c "$files/stack.yaml" more
+says "up warns" "$warning" compose up -d
 says "also when nothing changes" "$warning" compose up -d
-says "and service why" "$warning" sh -c 'ctl service why site_web; true'
+says "and service why" "$warning" why_of site_web
 check "the advice works" ctl service update -d --publish-rm 8080:8000 site_web
 says_not "and ends the warning" "$warning" ctl service update -d --label-add c=d site_web
 finish

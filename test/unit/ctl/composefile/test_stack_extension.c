@@ -71,8 +71,6 @@ static Skep__ServiceSpec *spec_in_project(void)
 /* Returns a valid value of a row's option that is not its default. */
 static const char *example(const struct field *f)
 {
-    if (strcmp(f->x_skep, "backup_schedule") == 0 || strcmp(f->x_skep, "schedule") == 0)
-        return "0 3 * * *";
     if (strcmp(f->x_skep, "https") == 0)
         return "a.test:80";
     if (strcmp(f->x_skep, "https_redirect") == 0)
@@ -91,7 +89,9 @@ static const char *example(const struct field *f)
         return "7m";
     if (f->flag.kind == FLAG_LIST)
         return strcmp(f->x_skep, "affinities") == 0 ? "[service==db]" : "[node.id==a]";
-    return strcmp(f->x_skep, "schedule") == 0 ? "'@hourly'" : "7";
+    bool is_cron = strcmp(f->x_skep, "schedule") == 0 || strcmp(f->x_skep, "backup_schedule") == 0;
+
+    return is_cron ? "'@hourly'" : "7";
 }
 
 /* Returns the service's spec as JSON. Some settings are valid only beside others. */
