@@ -1,14 +1,15 @@
 #!/bin/bash
 # Measures Skep's proxy, a hand-configured HAProxy and Traefik as a task, in turns on one host, in front of two nginx
-# tasks on another. The rates are the medians of ROUNDS (11) rounds of SECONDS_EACH (2). It also measures the time to the
-# first valid response, the time to load 1 000 routes, and the proxy's memory. TRAEFIK names Traefik's program.
+# tasks on another. Both HAProxys log every request. The rates are the medians of ROUNDS (11) rounds of SECONDS_EACH (2). It
+# also measures the time to the first valid response, uploads from afar, the time to load 1 000 routes, and the proxy's
+# memory. TRAEFIK names Traefik's program.
 # bench_https.c measures routes that each have a service and a certificate.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 rounds=${ROUNDS:-11} seconds=${SECONDS_EACH:-2} traefik=${TRAEFIK:-$(command -v traefik)}
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench} LAB_PATIENT=1 LC_ALL=C
 lab=test/cluster/lab dir=/run/bench
-declare -A ports=([Skep]=443 [HAProxy]=8443) rates=()
+declare -A ports=([Skep]=443 [HAProxy]=8443) rates=() work=() pids=()
 
 die() { echo "bench_https: $*" >&2 && exit 1; }
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
@@ -43,7 +44,8 @@ project() {
 services:
   web:
     image: nginx:lab
-    command: [sh, -c, "echo 'server { listen 80; access_log off; return 200 honey; }' >/etc/nginx/conf.d/default.conf;
+    command: [sh, -c, "echo 'server { listen 80; access_log off; client_max_body_size 0; location / { return 200 honey; }
+                       location /upload { proxy_pass http://127.0.0.1/; } }' >/etc/nginx/conf.d/default.conf;
                        exec nginx -g 'daemon off;'"]
     deploy: {replicas: 2, placement: {constraints: [node.hostname==w1]}}
     $1
@@ -74,11 +76,16 @@ measure_start() {
 
 # It takes the same network path as Skep's proxy, so only the configurations differ.
 start_haproxy() {
+    pids[HAProxy]=$($lab exec m1 python3 "$PWD/test/bench/https_helpers.py" syslog $dir/log.sock $dir/haproxy.log) ||
+        die "the reader of HAProxy's log does not start"
     put haproxy.cfg <<CONFIG
 global
     maxconn 1000
+    log $dir/log.sock local0
 defaults
     mode http
+    log global
+    option httplog
     timeout connect 5s
     timeout client 60s
     timeout server 60s
@@ -88,7 +95,8 @@ listen web
     source 169.254.7.10
 $(addresses ingress | sed 's/.*/    server & &:80/')
 CONFIG
-    $lab exec m1 haproxy -D -f $dir/haproxy.cfg || die "HAProxy does not start"
+    $lab exec m1 haproxy -D -p $dir/haproxy.pid -f $dir/haproxy.cfg || die "HAProxy does not start"
+    pids[HAProxy]+=" $($lab exec m1 cat $dir/haproxy.pid)"
 }
 
 start_traefik() {
@@ -109,30 +117,63 @@ YAML
 
 median() { sort -g | awk '{ value[NR] = $1 } END { print value[int((NR + 1) / 2)] }'; }
 
-# compare NAME GOAL: takes the ratio within each round, because the machine's speed drifts between rounds.
+# busy_ns NAME: sums the processor time of a proxy and of the reader of its log, which for Skep is the whole agent.
+busy_ns() {
+    # shellcheck disable=SC2016 # the host's shell expands it
+    $lab exec m1 sh -c 'for pid in $1; do cat /proc/$pid/task/*/schedstat; done' - "${pids[$1]-}" |
+        awk '{ ns += $1 } END { printf "%.0f", ns }'
+}
+
+# compare UNIT FIGURES NAME GOAL: takes the ratio within each round, because the machine's speed drifts between rounds.
 # On an overloaded machine, the peer may answer nothing in a round, which then has no ratio.
 compare() {
+    local -n figures=$2
     local ratios
-    ratios=$(paste <(printf %s "${rates[Skep]}") <(printf %s "${rates[$1]}") | awk '$2 > 0 { print $1 / $2 }' | sort -g)
-    printf 'requests per second: Skep %.0f, %s %.0f, median ratio %.2f, from %.2f to %.2f (goal: %s)\n' \
-        "$(printf %s "${rates[Skep]}" | median)" "$1" "$(printf %s "${rates[$1]}" | median)" \
-        "$(median <<<"$ratios")" "$(head -n 1 <<<"$ratios")" "$(tail -n 1 <<<"$ratios")" "$2"
+    ratios=$(paste <(printf %s "${figures[Skep]}") <(printf %s "${figures[$3]}") | awk '$2 > 0 { print $1 / $2 }' | sort -g)
+    printf '%s: Skep %.0f, %s %.0f, median ratio %.2f, from %.2f to %.2f (goal: %s)\n' "$1" \
+        "$(printf %s "${figures[Skep]}" | median)" "$3" "$(printf %s "${figures[$3]}" | median)" \
+        "$(median <<<"$ratios")" "$(head -n 1 <<<"$ratios")" "$(tail -n 1 <<<"$ratios")" "$4"
 }
 
 # Round 0 warms up, and each round begins with another proxy.
 measure_rates() {
-    local names=("${!ports[@]}") name round turn output
+    local names=("${!ports[@]}") name round turn output busy
+    pids[Skep]=$($lab exec m1 pgrep -f '^[/a-z]*haproxy .*/run/skep/proxy|^[^ ]*agentd( |$)') || die "the proxy does not run"
     for name in "${names[@]}"; do await -k "https://web.test:${ports[$name]}/"; done
     for ((round = 0; round <= rounds; round++)); do
         for turn in "${!names[@]}"; do
             name=${names[(round + turn) % ${#names[@]}]}
+            busy=$(busy_ns "$name")
             output=$($lab exec client wrk -t 1 -c 32 -d "$seconds" --timeout 10 "https://web.test:${ports[$name]}/")
             [[ $output == *Requests/sec* && $output != *Non-2xx* && $output != *errors* ]] || die "$name: $output"
-            [ "$round" -eq 0 ] || rates[$name]+=$(awk '/^Requests/ { print $2 }' <<<"$output")$'\n'
+            [ "$round" -gt 0 ] || continue
+            busy=$(($(busy_ns "$name") - busy))
+            rates[$name]+=$(awk '/^Requests/ { print $2 }' <<<"$output")$'\n'
+            work[$name]+=$(awk -v ns="$busy" '/requests in/ { print (ns > 0 ? $1 * 1e9 / ns : 0) }' <<<"$output")$'\n'
         done
     done
-    compare HAProxy "at least 0.8"
-    [ -z "$traefik" ] || compare Traefik "above 1"
+    $lab exec m1 grep -q '"GET / HTTP/1.1"' $dir/haproxy.log || die "the hand-configured HAProxy has logged nothing"
+    compare "requests per second" rates HAProxy "at least 0.9"
+    compare "requests per second of processor time, with the log's reader" work HAProxy "at least 0.9"
+    [ -z "$traefik" ] || compare "requests per second" rates Traefik "above 1"
+}
+
+# upload OPTION: prints the bytes per second of an upload through the relay.
+upload() {
+    $lab exec client curl -sSf -m 120 --noproxy '*' --connect-to ::127.0.0.1:8443 "$1" -H Expect: -T $dir/upload -o /dev/null \
+        -w '%{speed_upload}' https://web.test/upload
+}
+
+measure_uploads() {
+    local round one two ratios=
+    $lab exec client sh -c "mkdir -p $dir && truncate -s 32M $dir/upload"
+    $lab exec client python3 "$PWD/test/bench/https_helpers.py" relay 8443 10.77.0.11 443 50 >/dev/null || die "the relay does not start"
+    for round in 1 2 3; do
+        { one=$(upload --http1.1) && two=$(upload --http2); } || die "an upload failed"
+        ratios+=$(awk "BEGIN { print $two / $one }")$'\n'
+    done
+    printf 'uploads of 32 MiB at a round trip of 50 ms: HTTP/2 has %.2f of the rate of HTTP/1.1 (goal: at least 0.5)\n' \
+        "$(printf %s "$ratios" | median)"
 }
 
 # The names have an own certificate, so the time includes no orders.
@@ -161,6 +202,7 @@ else
     echo "skipped: Traefik; install conda-forge's package traefik, and name its program in TRAEFIK"
 fi
 measure_rates
+measure_uploads
 memory "after the load"
 measure_routes
 sleep 2 # the former worker ends

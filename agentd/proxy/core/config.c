@@ -14,9 +14,10 @@ enum {
     HEADERS_BYTES_MAX = 32 << 10,
     HEADERS_MAX = 500,
     ADDED_HEADERS_BYTES_MAX = 8 << 10,
-    /* An upload by HTTP/2 advances by one window in each round trip. What the task has yet to read
-     * waits in the kernel's buffer of the connection, ahead of the client's other requests. */
-    HTTP2_WINDOW_BYTES = 4 << 20,
+    /* An upload by HTTP/2 advances by one window in each round trip, so this exceeds TCP's. HAProxy
+     * needs no memory for it: what the task has yet to read waits in the kernel's buffer of the
+     * connection, ahead of the same client's other requests. */
+    HTTP2_WINDOW_BYTES = 16 << 20,
 };
 
 /* HAProxy needs 8 more bytes for each header, and some for the cookie of a sticky session. */

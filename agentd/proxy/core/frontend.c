@@ -32,11 +32,11 @@ static void write_health(struct proxy_writer *w)
                   "  monitor fail if { var(" PROXY_LEAVING ") -m bool }\n");
 }
 
-/* An old worker learns of no more changes, so it passes requests on to the current one. */
+/* An old worker learns of no more changes, so it passes requests on to the current one. They have
+ * no txn.pool then. */
 static void write_handover(struct proxy_writer *w)
 {
-    PUT(&w->text, "  http-request set-var(txn.pool) str(successor) if { stopping } secure\n"
-                  "  http-request allow if { var(txn.pool) -m found }\n");
+    PUT(&w->text, "  http-request allow if { stopping } secure\n");
 }
 
 /* Applications build links from the Host header, and NAME:1@OTHER would lead those to OTHER. */
@@ -60,13 +60,13 @@ static void write_names(struct proxy_writer *w)
 
     PUT(&w->text,
         "  acl named var(txn.name) -m found\n"
-        "  http-request deny deny_status 400 if { req.fhdr(host) -m reg '^[^:[]*:[0-9]*[^0-9]' }\n"
         "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n"
-        "  http-request set-var(txn.port,ifnotempty) req.fhdr(host),field(2,:)\n"
+        "  http-request set-var(txn.port,ifnotempty) req.fhdr(host),field(2,:,0)\n"
         "  http-request set-var(txn.name) var(txn.host),map_str(%s)\n"
         "  http-request set-var(txn.name)"
         " 'var(txn.host),regsub(\"^[a-z0-9_-]+\",*),map_str(%s)' if !named\n"
-        "  http-request deny deny_status 404 if !named || !{ path_beg / }\n",
+        "  http-request deny deny_status 404 if !named || !{ path_beg / }\n"
+        "  http-request deny deny_status 400 if { var(txn.port) -m reg [^0-9] }\n",
         map, map);
     if (w->table->thumbprint[0] != '\0')
         PUT(&w->text,
@@ -170,8 +170,8 @@ static void write_forwarding(struct proxy_writer *w)
                   " if { var(txn.port) -m found }\n"
                   "  http-request add-header x-forwarded-port %%[var(txn.port,443)]\n"
                   "  http-request add-header x-forwarded-proto https\n"
-                  "  use_backend %%[var(txn.pool)]-grpc if grpc\n"
-                  "  use_backend %%[var(txn.pool)]\n"
+                  "  use_backend %%[var(txn.pool,successor)]-grpc if grpc\n"
+                  "  use_backend %%[var(txn.pool,successor)]\n"
                   "  default_backend unknown\n");
 }
 
