@@ -15,6 +15,7 @@ enum { FETCH_MS_MAX = 3000, BODY_BYTES_MAX = 256, HTTP_OK = 200 };
 
 struct fetch {
     CURL *curl;
+    struct curl_slist *targets;
     struct buf body;
 };
 
@@ -63,19 +64,32 @@ static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
     return buf_append(ctx, mem, size * count) == 0 ? size * count : 0;
 }
 
-/* A fetch that cannot start counts as unanswered. */
-static void start_fetch(CURLM *all, const struct ip *ip, struct curl_slist *headers,
-                        struct fetch *f)
+/* An outer proxy may redirect to HTTPS. The CA follows that without verifying the certificate. */
+static bool follow_to_https(CURL *c)
+{
+    return curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, 1L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_MAXREDIRS, 1L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_REDIR_PROTOCOLS_STR, "https") == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L) == CURLE_OK;
+}
+
+/* Connects only to the ports 80 and 443 of this address, wherever a redirect leads. A fetch that
+ * cannot start counts as unanswered. */
+static void start_fetch(CURLM *all, const struct ip *ip, const char *url, struct fetch *f)
 {
     char address[IP_CHARS + 1];
-    CLEANUP_FREE char *url =
-        xasprintf(ip->family == IP_V6 ? "http://[%s]%s" : "http://%s%s", ip_format(ip, address),
-                  "/.well-known/acme-challenge/" TOKEN);
+    CLEANUP_FREE char *host =
+        xasprintf(ip->family == IP_V6 ? "[%s]" : "%s", ip_format(ip, address));
+    CLEANUP_FREE char *plain = xasprintf(":80:%s:80", host);
+    CLEANUP_FREE char *secure = xasprintf("::%s:443", host);
     CURL *c = curl_easy_init();
 
-    *f = (struct fetch){ .curl = c, .body = BUF_INIT(BODY_BYTES_MAX) };
+    *f = (struct fetch){ .curl = c,
+                         .targets = curl_slist_append(curl_slist_append(NULL, plain), secure),
+                         .body = BUF_INIT(BODY_BYTES_MAX) };
     if (c != NULL && curl_easy_setopt(c, CURLOPT_URL, url) == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
+        curl_easy_setopt(c, CURLOPT_CONNECT_TO, f->targets) == CURLE_OK && follow_to_https(c) &&
         curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)FETCH_MS_MAX) == CURLE_OK &&
@@ -100,38 +114,39 @@ static bool lacks_ipv6_route(const struct ip *ip)
 static enum check_answer answer_of(const struct fetch *f, const struct ip *ip, const char *expected)
 {
     long status = 0;
+    long redirects = 0;
 
+    (void)curl_easy_getinfo(f->curl, CURLINFO_REDIRECT_COUNT, &redirects);
     (void)curl_easy_getinfo(f->curl, CURLINFO_RESPONSE_CODE, &status);
     if (status == HTTP_OK && strncmp(buf_str(&f->body), expected, strlen(expected)) == 0)
         return ANSWER_RIGHT;
-    if (status != 0)
+    if (status != 0 || redirects > 0)
         return ANSWER_OTHER;
     return lacks_ipv6_route(ip) ? ANSWER_NO_ROUTE : ANSWER_NONE;
 }
 
 struct check_result probe_name(const char *name, const char *thumbprint)
 {
-    CLEANUP_FREE char *host = xasprintf("Host: %s", name);
+    CLEANUP_FREE char *url = xasprintf("http://%s/.well-known/acme-challenge/" TOKEN, name);
     CLEANUP_FREE char *expected = xasprintf(TOKEN ".%s", thumbprint);
     struct fetch fetches[CHECK_ADDRESSES_MAX];
     struct check_result r = { 0 };
     int running = 0;
 
     resolve(name, &r);
-    struct curl_slist *headers = curl_slist_append(NULL, host);
     CURLM *all = curl_multi_init();
 
     for (size_t i = 0; i < r.address_count; i++)
-        start_fetch(all, &r.addresses[i].ip, headers, &fetches[i]);
+        start_fetch(all, &r.addresses[i].ip, url, &fetches[i]);
     while (curl_multi_perform(all, &running) == CURLM_OK && running > 0)
         (void)curl_multi_poll(all, NULL, 0, FETCH_MS_MAX, NULL);
     for (size_t i = 0; i < r.address_count; i++) {
         r.addresses[i].answer = answer_of(&fetches[i], &r.addresses[i].ip, expected);
         (void)curl_multi_remove_handle(all, fetches[i].curl);
         curl_easy_cleanup(fetches[i].curl);
+        curl_slist_free_all(fetches[i].targets);
         buf_deinit(&fetches[i].body);
     }
     (void)curl_multi_cleanup(all);
-    curl_slist_free_all(headers);
     return r;
 }

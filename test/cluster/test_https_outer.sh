@@ -1,7 +1,7 @@
 #!/bin/bash
 # A name gets its first certificate behind an outer proxy that redirects to HTTPS, speaks TLS to the host and checks its health.
 # lab: own
-# seconds: 40
+# seconds: 20
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
 files=$(mktemp -d -p /tmp)
@@ -29,7 +29,8 @@ check "it is trusted" ctl swarm update --https-trusted-proxy 10.77.0.200
 lab acme dns edge.test client
 check "a service has its name, and one without a DNS record" ctl service create --detach --no-resolve-image --stop-signal KILL \
     --name web --https edge.test:80 --https lost.test:80 busybox httpd -f -h /etc
-eventually 90 "the name gets its certificate" route_is edge.test ready
+eventually 90 "the name leaves the state pending" route_is edge.test '\(ready\|failed\)'
+check "and has its certificate, without an error before" route_is edge.test ready
 eventually 20 "the outer proxy serves it" answers 200 --cacert "$files/edge.crt" https://edge.test/hostname
 eventually 20 "the host presents the real certificate" all_serve m1 https://edge.test/hostname
 
