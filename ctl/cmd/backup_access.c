@@ -2,15 +2,13 @@
  * never quote the content of a file. */
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/saved_file.h"
 #include "common/saved_text.h"
 #include "common/utf8.h"
 #include "ctl/cmd/backup.h"
+#include "ctl/cmd/secret_line.h"
 #include "ctl/composefile/project.h"
-
-enum { PASSWORD_BYTES_MAX = 1024 };
 
 /* A variable that is not set must not turn `--at "$DAY"` into the newest backup. */
 static int check_not_empty(struct ctl *c, struct err *e)
@@ -48,29 +46,6 @@ bool backup_begin(struct ctl *c)
     if (rc < 0)
         (void)ctl_error(c, rc, &e);
     return rc == 0 && ctl_client(c) != NULL;
-}
-
-/* Drops the white space around the password as restic does, so that one file serves both. */
-static int read_password(struct ctl *c, const char *path, char **ret, struct err *e)
-{
-    char *typed = arena_alloc(&c->arena, PASSWORD_BYTES_MAX);
-    char *password = typed;
-    int rc = 0;
-
-    if (strcmp(path, "-") != 0 || !isatty(STDIN_FILENO))
-        rc = saved_file_read(&c->arena, path, &password, e);
-    else if (!read_secret_line(c, "Password: ", typed, PASSWORD_BYTES_MAX))
-        rc = err_set(e, ERR_INVALID, "no password was entered");
-    if (rc < 0)
-        return rc;
-    if (password[0] == '\0' || strpbrk(password, "\r\n") != NULL ||
-        strstr(password, "\xc2\xa0") != NULL)
-        return err_set(e, ERR_INVALID, "%s must have one line, with only the password%s", path,
-                       saved_text_hint(password, strlen(password)));
-    if (!utf8_is_valid(password, strlen(password)))
-        return err_set(e, ERR_INVALID, "%s is not UTF-8 text; save it as UTF-8", path);
-    *ret = password;
-    return 0;
 }
 
 /* Removes a variable, and returns its value or "". */
@@ -136,7 +111,7 @@ static int read_env_file(struct ctl *c, Skep__BackupAccess *access, struct err *
     access->password = take_variable(&c->arena, access, "RESTIC_PASSWORD");
     if (password_file[0] == '\0' || flags_given(c->flags, "password-file"))
         return 0;
-    return read_password(c, named_path(c, password_file), &access->password, e);
+    return secret_line_read(c, named_path(c, password_file), "password", &access->password, e);
 }
 
 int backup_read_access(struct ctl *c, Skep__BackupAccess **ret, struct err *e)
@@ -145,7 +120,8 @@ int backup_read_access(struct ctl *c, Skep__BackupAccess **ret, struct err *e)
     int rc = flags_given(c->flags, "env-file") ? read_env_file(c, access, e) : 0;
 
     if (rc == 0 && flags_given(c->flags, "password-file"))
-        rc = read_password(c, flags_string(c->flags, "password-file"), &access->password, e);
+        rc = secret_line_read(c, flags_string(c->flags, "password-file"), "password",
+                              &access->password, e);
     if (rc < 0)
         return rc;
     if (flags_given(c->flags, "repository"))

@@ -1,40 +1,13 @@
 /* Implements `notify add`, `ls`, `rm` and `test`: manages the receivers of messages. */
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "common/buf.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/cmd/secret_line.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
-
-enum { INPUT_BYTES_MAX = 4096 };
-
-static int read_url(struct ctl *c, char **ret, struct err *e)
-{
-    CLEANUP_BUF struct buf input = BUF_INIT(INPUT_BYTES_MAX);
-
-    if (strcmp(flags_arg(c->flags, 0), "-") != 0) {
-        *ret = arena_strdup(&c->arena, flags_arg(c->flags, 0));
-        return 0;
-    }
-    if (isatty(STDIN_FILENO)) {
-        *ret = arena_alloc(&c->arena, INPUT_BYTES_MAX);
-        if (!read_secret_line(c, "URL: ", *ret, INPUT_BYTES_MAX))
-            return err_set(e, ERR_INVALID, "no URL was entered");
-    } else {
-        int rc = buf_read_all(&input, STDIN_FILENO, e);
-
-        if (rc < 0)
-            return err_wrap(e, rc, "read the URL");
-        *ret = arena_strdup(&c->arena, buf_str(&input));
-    }
-    for (size_t size = strlen(*ret); size > 0 && strchr("\r\n", (*ret)[size - 1]) != NULL; size--)
-        (*ret)[size - 1] = '\0';
-    return 0;
-}
 
 static int notify_add(struct ctl *c)
 {
@@ -43,7 +16,8 @@ static int notify_add(struct ctl *c)
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
 
-    if (read_url(c, &r.url, &e) < 0)
+    r.url = arena_strdup(&c->arena, flags_arg(c->flags, 0));
+    if (strcmp(r.url, "-") == 0 && secret_line_read(c, "-", "URL", &r.url, &e) < 0)
         return ctl_error(c, -ERR_INVALID, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;

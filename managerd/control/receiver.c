@@ -1,7 +1,9 @@
 /* Adds and removes receivers of messages. No error quotes any part of a URL. */
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/ip.h"
 #include "common/text.h"
 #include "managerd/control/control.h"
 #include "managerd/store/receivers.h"
@@ -52,6 +54,42 @@ static const char *type_of_url(const char *url)
     return "json";
 }
 
+static bool is_host(char *host)
+{
+    struct ip ip;
+
+    if (host[0] != '[')
+        return matches(host, "[!.]*") && consists_of(host, NAME_CHARS "%", ADDRESS_BYTES_MAX) &&
+               strstr(host, "..") == NULL;
+    if (host[strlen(host) - 1] != ']')
+        return false;
+    host[strcspn(host, "%]")] = '\0'; /* a zone may follow the address */
+    return ip_parse(host + 1, &ip, NULL) == 0 && strchr(host, ':') != NULL;
+}
+
+/* Checks the part between the scheme and the path. */
+static int check_server(const char *url, struct err *e)
+{
+    const char *start = strstr(url, "://") + strlen("://");
+    CLEANUP_FREE char *server = xstrndup(start, strcspn(start, "/?#"));
+    char *host = strchr(server, '@') != NULL ? strchr(server, '@') + 1 : server;
+    char *port = strchr(host + (host[0] == '[' ? strcspn(host, "]") : 0), ':');
+
+    if (port != NULL)
+        *port++ = '\0';
+    if (strchr(host, '@') != NULL || (port != NULL && strchr(port, '@') != NULL))
+        return err_set(e, ERR_INVALID, "write @ in the URL's user and password as %%40");
+    if (!is_host(host))
+        return err_set(
+            e, ERR_INVALID,
+            "the URL's host must be a DNS name, an IPv4 address, or an IPv6 address in brackets");
+    if (port != NULL && port[0] != '\0' &&
+        (!consists_of(port, "0123456789", strlen("65535")) || strtol(port, NULL, 10) < 1 ||
+         strtol(port, NULL, 10) > UINT16_MAX))
+        return err_set(e, ERR_INVALID, "the URL's port must be a number from 1 to %d", UINT16_MAX);
+    return 0;
+}
+
 static int check_url(const char *url, bool is_mail, struct err *e)
 {
     if (!consists_of(url, NAME_CHARS "~:/?#[]@!$&'()*+,;=%", URL_BYTES_MAX))
@@ -75,7 +113,9 @@ static int check_url(const char *url, bool is_mail, struct err *e)
         if (host[strcspn(host, "/?#@")] == '@')
             return err_set(e, ERR_INVALID, "a password is not sent without TLS; use https://");
     }
-    return 0;
+    if (matches(url, "https://api.telegram.org/*") && !matches(url, "*[?&]chat_id=[!&]*"))
+        return err_set(e, ERR_INVALID, "Telegram's URL must end with /sendMessage?chat_id=ID");
+    return check_server(url, e);
 }
 
 static bool is_address(const char *text)

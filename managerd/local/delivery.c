@@ -14,13 +14,17 @@
 #include "common/thread.h"
 #include "managerd/store/receivers.h"
 
+/* healthchecks.io says this, with status 200, for a check that it does not have. */
+#define UNKNOWN_CHECK "OK (not found)"
+
 enum { DELIVERY_MS_MAX = 15 * 1000, ANSWER_BYTES_MAX = 64 << 10 };
 
 struct delivery {
     Skep__Receiver *to;
     char *body;
     size_t sent_bytes, answer_bytes;
-    struct curl_slist *list; /* headers or recipients */
+    char answer[sizeof(UNKNOWN_CHECK)]; /* the beginning of its body */
+    struct curl_slist *list;            /* headers or recipients */
     struct err error;
     pthread_t thread;
     bool has_thread;
@@ -79,13 +83,22 @@ static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t 
     return atomic_load(&d->cancelled);
 }
 
-static size_t on_answer(char *mem, size_t size, size_t count, void *ctx)
+static size_t on_header(char *mem, size_t size, size_t count, void *ctx)
 {
     struct delivery *d = ctx;
 
     (void)mem;
     d->answer_bytes += size * count;
     return d->answer_bytes <= ANSWER_BYTES_MAX ? size * count : 0;
+}
+
+static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
+{
+    struct delivery *d = ctx;
+    size_t kept = strlen(d->answer);
+
+    memcpy(d->answer + kept, mem, MIN(size * count, sizeof(d->answer) - 1 - kept));
+    return on_header(mem, size, count, ctx);
 }
 
 static size_t on_upload(char *mem, size_t size, size_t count, void *ctx)
@@ -113,7 +126,8 @@ static bool set_transport(CURL *c, struct delivery *d)
            curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_XFERINFODATA, d) == CURLE_OK &&
-           curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_answer) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_WRITEDATA, d) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_HEADERDATA, d) == CURLE_OK;
 }
@@ -121,10 +135,14 @@ static bool set_transport(CURL *c, struct delivery *d)
 static bool set_mail(CURL *c, struct delivery *d)
 {
     long tls = strchr(d->to->url, '@') != NULL ? CURLUSESSL_ALL : CURLUSESSL_TRY;
+    /* Where plain text would do, so does the self-signed certificate of a default relay. */
+    bool verify = tls == CURLUSESSL_ALL || strncmp(d->to->url, "smtp://", strlen("smtp://")) != 0;
 
     for (size_t i = 0; i < d->to->n_mail_to; i++)
         d->list = curl_slist_append(d->list, d->to->mail_to[i]);
     return curl_easy_setopt(c, CURLOPT_USE_SSL, tls) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, verify ? 1L : 0L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, verify ? 2L : 0L) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_MAIL_FROM, d->to->mail_from) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_MAIL_RCPT, d->list) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_UPLOAD, 1L) == CURLE_OK &&
@@ -167,6 +185,10 @@ static void *deliver(void *ctx)
         (void)err_set(&d->error, ERR_PRECONDITION, "the server answered with status %ld", status);
     else if (!accepted)
         (void)err_set(&d->error, ERR_PRECONDITION, "%s", curl_easy_strerror(code));
+    else if (receiver_type(d->to) == RECEIVER_HEARTBEAT && strcmp(d->answer, UNKNOWN_CHECK) == 0)
+        (void)err_set(&d->error, ERR_PRECONDITION,
+                      "the monitor does not know this address; remove the receiver, and add it "
+                      "with the address that the monitor shows");
     curl_easy_cleanup(c);
     curl_slist_free_all(d->list);
     atomic_store(&d->done, true);

@@ -11,7 +11,7 @@ add() { ctl notify add --after 4s "$@"; }
 messages() { lab exec client cat "$inbox/$1"; }
 # got RECEIVER COUNT TEXT: so many messages have the text.
 got() { messages "$1" && [ "$(messages "$1" | grep -cE -- "$3")" -eq "$2" ]; }
-listed() { ctl notify ls --format '{{.Name}} {{.Open}} {{.Unsent}}' | grep -E "$1"; }
+listed() { ctl notify ls --format '{{.Name}} {{.Open}} {{.Unsent}} {{.Error}}' | grep -E "$1"; }
 all_stored() { listed '^json ([3-9]|..) 0' && listed '^mail ([3-9]|..) 0'; }
 down='"node-down"[^}]*"w1"[^}]*"EndedAt":""'
 back='"node-down"[^}]*"w1"[^}]*"EndedAt":"2'
@@ -23,12 +23,17 @@ eventually 30 "the receiver listens" listens_on client 8080
 for name in web db; do create $name 1 --constraint node.hostname==w1 >/dev/null; done
 for name in web db; do eventually 60 "$name runs" tasks_run $name 1; done
 
-says "a webhook from standard input" '^json$' lab exec m1 sh -c "echo http://$server:8080/json/hush | ctl notify add --after 4s -"
+says "a webhook from standard input" '^json$' lab exec m1 sh -c \
+    "printf '\357\273\277http://$server:8080/json/hush \r\n' | ctl notify add --after 4s -"
 check "a chat" add --type slack http://$server:8080/slack/hush
 check "a mail server" add smtp://$server:2525 --from skep@lab.test --to ops@lab.test
 check "a test passes" lab exec m2 ctl notify test json
 check "and arrives" got json 1 'this is a test'
 check "a heartbeat" add --type heartbeat http://$server:8080/beat/hush
+check "a heartbeat that the monitor does not know" add --type heartbeat --name lost http://$server:8080/unknown
+refuses "fails its test" 'does not know this address' ctl notify test lost
+eventually 90 "and its real call" listed '^lost .*does not know'
+check "it is removed again" ctl notify rm lost
 refuses "a test fails" 'status 503' ctl notify test slack
 check "a mail server with a password" add smtp://ops:hush@$server:2525 --name login --from skep@lab.test --to ops@lab.test
 refuses "it needs TLS" 'offers no TLS' ctl notify test login
@@ -39,10 +44,14 @@ check "a certificate for the mail server" lab exec client openssl req -x509 -new
     -subj /CN=mail -addext subjectAltName=IP:$server -keyout $inbox/key.pem -out $inbox/cert.pem
 check "a mail server with STARTTLS" add smtp://ops%40lab.test:hush@$server:2587 --name tls --from skep@lab.test --to ops@lab.test
 refuses "its certificate is checked" certificate ctl notify test tls
+check "the same server without a password" add smtp://$server:2587 --name relay --from skep@lab.test --to ops@lab.test
+check "needs no trusted certificate" ctl notify test relay
+check "and gets the mail under TLS" got tls-mail 1 'this is a test'
+check "the relay is removed" ctl notify rm relay
 for host in m1 m2 m3; do messages cert.pem | lab exec $host sh -c 'cat >/etc/ssl/certs/ca-certificates.crt'; done
 check "with a trusted certificate a test passes" ctl notify test tls
 check "the password arrives once, under TLS" got tls-logins 1 ':ops@lab.test:hush$'
-check "the mail arrives under TLS" got tls-mail 1 'this is a test'
+check "the mail arrives under TLS" got tls-mail 2 'this is a test'
 check "the server with STARTTLS is removed" ctl notify rm tls
 
 lab kill w1

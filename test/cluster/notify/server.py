@@ -17,13 +17,18 @@ def record(name, text):
 
 
 class Webhook(http.server.BaseHTTPRequestHandler):
-    """Serves /NAME/TOKEN, and fails while the file NAME.down exists."""
+    """Serves /NAME/TOKEN, and fails while the file NAME.down exists. It answers /unknown as healthchecks.io does."""
 
     def do_POST(self):
         name = self.path.split("/")[1]
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         if (FOLDER / f"{name}.down").exists():
             self.send_error(503, self.path)
+            return
+        if name == "unknown":
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b"OK (not found)")
             return
         record(name, body or self.command)
         self.send_response(204)
