@@ -33,7 +33,7 @@
     X(cp) X(exec) X(run) X(stats) X(top) \
     X(notify_add) X(notify_ls) X(notify_rm) X(notify_test) \
     X(registry_login) X(registry_logout) X(registry_ls) \
-    X(route_logs) X(route_ls) \
+    X(route_logs) X(route_ls) X(route_renew) \
     X(token_create) X(token_ls) X(token_revoke) \
     X(user_create) X(user_ls) X(user_rm) X(user_update) \
     X(volume_backup) X(volume_failover) X(volume_move) X(volume_restore) X(volume_ls) X(volume_inspect) \

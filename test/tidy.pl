@@ -128,6 +128,7 @@ sub check_layers {
             && "$own <- $folder" !~ m{^managerd/(control|exchange|logs|plan) <- managerd/access$}
             && "$own <- $inc" ne 'managerd/access <- managerd/exchange/exchanges.h' # it finds a call's target
             && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
+            && "$own <- $inc" ne 'managerd/control <- managerd/certificates/record.h'
             && "$own <- $inc" ne 'managerd/problems <- managerd/dispatcher/load.h'
             && "$own <- $folder" ne 'managerd/problems <- managerd/traffic'
             && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings|words)\.h$}

@@ -1,9 +1,11 @@
 #include "common/tls/acme_keys.h"
 
 #include <mbedtls/asn1write.h>
+#include <mbedtls/md.h>
 #include <mbedtls/oid.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/base64.h"
 #include "common/tls/x509_internal.h"
 
@@ -17,10 +19,18 @@ static char *base64_unpadded(struct arena *a, const void *data, size_t size)
     return text;
 }
 
-char *acme_key_thumbprint(struct arena *a, const char *key_pem, struct err *e)
+static char *digest_of(struct arena *a, const char *text)
+{
+    uint8_t digest[SHA256_BYTES];
+
+    sha256_of(text, strlen(text), digest);
+    return base64_unpadded(a, digest, sizeof(digest));
+}
+
+char *acme_key_jwk(struct arena *a, const char *key_pem, struct err *e)
 {
     CLEANUP_PK mbedtls_pk_context key;
-    uint8_t der[DER_BYTES_MAX], digest[SHA256_BYTES];
+    uint8_t der[DER_BYTES_MAX];
 
     mbedtls_pk_init(&key);
     if (x509_parse_key(key_pem, &key, e) < 0)
@@ -33,12 +43,123 @@ char *acme_key_thumbprint(struct arena *a, const char *key_pem, struct err *e)
     }
     /* The key is written at the buffer's end, and ends with the two coordinates. */
     const uint8_t *y = der + sizeof(der) - COORDINATE_BYTES, *x = y - COORDINATE_BYTES;
-    const char *jwk = arena_printf(
-        a, "{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}",
-        base64_unpadded(a, x, COORDINATE_BYTES), base64_unpadded(a, y, COORDINATE_BYTES));
 
-    sha256_of(jwk, strlen(jwk), digest);
-    return base64_unpadded(a, digest, sizeof(digest));
+    return arena_printf(a, "{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}",
+                        base64_unpadded(a, x, COORDINATE_BYTES),
+                        base64_unpadded(a, y, COORDINATE_BYTES));
+}
+
+char *acme_key_thumbprint(struct arena *a, const char *key_pem, struct err *e)
+{
+    const char *jwk = acme_key_jwk(a, key_pem, e);
+
+    return jwk != NULL ? digest_of(a, jwk) : NULL;
+}
+
+char *acme_key_dns_value(struct arena *a, const char *token, const char *thumbprint)
+{
+    return digest_of(a, arena_printf(a, "%s.%s", token, thumbprint));
+}
+
+/* ---- signatures ---- */
+
+static char *signed_text(struct arena *a, const char *header, const char *payload)
+{
+    return arena_printf(a, "%s.%s", base64_unpadded(a, header, strlen(header)),
+                        base64_unpadded(a, payload, strlen(payload)));
+}
+
+static char *with_signature(struct arena *a, const char *text, const uint8_t *signature,
+                            size_t size)
+{
+    int dot = (int)strcspn(text, ".");
+
+    return arena_printf(a, "{\"protected\":\"%.*s\",\"payload\":\"%s\",\"signature\":\"%s\"}", dot,
+                        text, text + dot + 1, base64_unpadded(a, signature, size));
+}
+
+/* mbedTLS gives a signature's two numbers in DER, and ES256 wants them with a fixed width. */
+static int unwrap_signature(uint8_t *der, size_t size, uint8_t ret[2 * COORDINATE_BYTES])
+{
+    const uint8_t *end = der + size;
+    mbedtls_mpi number;
+    int rc =
+        mbedtls_asn1_get_tag(&der, end, &size, MBEDTLS_ASN1_CONSTRUCTED | MBEDTLS_ASN1_SEQUENCE);
+
+    mbedtls_mpi_init(&number);
+    for (size_t i = 0; i < 2 && rc == 0; i++) {
+        rc = mbedtls_asn1_get_mpi(&der, end, &number);
+        if (rc == 0)
+            rc = mbedtls_mpi_write_binary(&number, ret + i * COORDINATE_BYTES, COORDINATE_BYTES);
+    }
+    mbedtls_mpi_free(&number);
+    return rc;
+}
+
+char *acme_key_sign(struct arena *a, const char *key_pem, const char *header, const char *payload,
+                    struct err *e)
+{
+    CLEANUP_PK mbedtls_pk_context key;
+    const char *text = signed_text(a, header, payload);
+    uint8_t digest[SHA256_BYTES], der[MBEDTLS_PK_SIGNATURE_MAX_SIZE], numbers[2 * COORDINATE_BYTES];
+    size_t size = 0;
+
+    mbedtls_pk_init(&key);
+    if (x509_parse_key(key_pem, &key, e) < 0)
+        return NULL;
+    sha256_of(text, strlen(text), digest);
+    int rc = mbed_sign(&key, digest, der, &size);
+
+    if (rc == 0)
+        rc = unwrap_signature(der, size, numbers);
+    if (rc == 0)
+        return with_signature(a, text, numbers, sizeof(numbers));
+    (void)mbed_err(e, ERR_INTERNAL, rc, "sign with the account's key");
+    return NULL;
+}
+
+char *acme_key_mac(struct arena *a, const void *key, size_t size, const char *header,
+                   const char *payload)
+{
+    const char *text = signed_text(a, header, payload);
+    uint8_t mac[SHA256_BYTES];
+    int rc = mbedtls_md_hmac(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), key, size,
+                             (const uint8_t *)text, strlen(text), mac);
+
+    ASSERT(rc == 0); /* only an allocation can fail */
+    return with_signature(a, text, mac, sizeof(mac));
+}
+
+/* ---- requests and certificates ---- */
+
+char *acme_key_pem_content(struct arena *a, const char *pem)
+{
+    char *digits = arena_alloc(a, strlen(pem) + 1), *to = digits;
+
+    for (const char *at = pem + strcspn(pem, "\n"); *at != '\0' && *at != '=' && *at != '-'; at++) {
+        if (*at != '\n')
+            *to++ = (char)(*at == '+' ? '-' : *at == '/' ? '_' : *at);
+    }
+    return digits;
+}
+
+char *acme_key_certificate_id(struct arena *a, const char *chain_pem)
+{
+    CLEANUP_CRT mbedtls_x509_crt crt;
+    mbedtls_x509_buf authority;
+    const char *end = strstr(chain_pem, "-----END CERTIFICATE-----");
+
+    mbedtls_x509_crt_init(&crt);
+    if (end == NULL)
+        return NULL;
+    const char *first =
+        arena_printf(a, "%.*s", (int)(end + strcspn(end, "\n") - chain_pem), chain_pem);
+
+    if (mbedtls_x509_crt_parse(&crt, (const uint8_t *)first, strlen(first) + 1) != 0 ||
+        !x509_authority_key_id(&crt, &authority))
+        return NULL;
+    return arena_printf(a, "%s.%s", base64_unpadded(a, authority.p, authority.len),
+                        base64_unpadded(a, crt.serial.p, crt.serial.len));
 }
 
 static int set_alternative_name(mbedtls_x509write_csr *csr, const char *name)

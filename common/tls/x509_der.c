@@ -27,16 +27,16 @@ bool x509_oid_is(const mbedtls_x509_buf *oid, const char *want, size_t want_size
     return oid->len == want_size && memcmp(oid->p, want, want_size) == 0;
 }
 
-/* Finds the value of the basicConstraints extension (RFC 5280 §4.2.1.9). */
-static bool find_constraints(const mbedtls_x509_crt *crt, mbedtls_x509_buf *ret)
+/* Finds the fields of an extension whose value is a sequence (RFC 5280 §4.2.1). */
+static bool find_extension(const mbedtls_x509_crt *crt, const char *want, size_t want_size,
+                           mbedtls_x509_buf *ret)
 {
     mbedtls_x509_buf all = crt->v3_ext, list, extension, oid, critical, value;
 
     if (!take(&all, SEQUENCE, &list))
         return false;
     while (take(&list, SEQUENCE, &extension) && take(&extension, MBEDTLS_ASN1_OID, &oid)) {
-        if (!x509_oid_is(&oid, MBEDTLS_OID_BASIC_CONSTRAINTS,
-                         MBEDTLS_OID_SIZE(MBEDTLS_OID_BASIC_CONSTRAINTS)))
+        if (!x509_oid_is(&oid, want, want_size))
             continue;
         (void)take(&extension, MBEDTLS_ASN1_BOOLEAN, &critical); /* optional */
         return take(&extension, MBEDTLS_ASN1_OCTET_STRING, &value) && take(&value, SEQUENCE, ret);
@@ -50,12 +50,23 @@ struct x509_constraints x509_basic_constraints(const mbedtls_x509_crt *crt)
     mbedtls_x509_buf fields, flag;
     int length;
 
-    if (!find_constraints(crt, &fields) || !take(&fields, MBEDTLS_ASN1_BOOLEAN, &flag))
+    if (!find_extension(crt, MBEDTLS_OID_BASIC_CONSTRAINTS,
+                        MBEDTLS_OID_SIZE(MBEDTLS_OID_BASIC_CONSTRAINTS), &fields) ||
+        !take(&fields, MBEDTLS_ASN1_BOOLEAN, &flag))
         return found;
     found.authority = flag.len == 1 && flag.p[0] != 0;
     if (mbedtls_asn1_get_int(&fields.p, fields.p + fields.len, &length) == 0)
         found.path_length = length;
     return found;
+}
+
+bool x509_authority_key_id(const mbedtls_x509_crt *crt, mbedtls_x509_buf *ret)
+{
+    mbedtls_x509_buf fields;
+
+    return find_extension(crt, MBEDTLS_OID_AUTHORITY_KEY_IDENTIFIER,
+                          MBEDTLS_OID_SIZE(MBEDTLS_OID_AUTHORITY_KEY_IDENTIFIER), &fields) &&
+           take(&fields, MBEDTLS_ASN1_CONTEXT_SPECIFIC, ret);
 }
 
 int x509_verify_signature(const mbedtls_x509_buf *whole, const mbedtls_x509_buf *content,

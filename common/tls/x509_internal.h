@@ -41,6 +41,8 @@ struct x509_constraints {
     int path_length; /* how many CAs may follow; -1: any number */
 };
 struct x509_constraints x509_basic_constraints(const mbedtls_x509_crt *crt);
+/* Finds the keyIdentifier of the authorityKeyIdentifier extension. */
+bool x509_authority_key_id(const mbedtls_x509_crt *crt, mbedtls_x509_buf *ret);
 /* Verifies the ECDSA-SHA256 signature of a certificate or CSR. `whole` is its DER, `content` the
  * signed part within it. Returns 0 or an error code of mbedTLS. */
 int x509_verify_signature(const mbedtls_x509_buf *whole, const mbedtls_x509_buf *content,

@@ -1,8 +1,10 @@
 /* Implements swarm init, join, join-token, leave, renew and update. */
 #include <string.h>
+#include <unistd.h>
 
 #include "common/model/level.h"
 #include "common/model/limited_token.h"
+#include "common/base64.h"
 #include "common/buf.h"
 #include "common/saved_file.h"
 #include "common/text.h"
@@ -11,6 +13,7 @@
 #include "ctl/show/rules_wait.h"
 #include "proto/ca.pb-c.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/cmd/secret_line.h"
 #include "ctl/ops/cluster.h"
 #include "ctl/ops/service.h"
 
@@ -424,8 +427,47 @@ static int await_trusted_proxies(struct ctl *c)
     return rules_wait_among_all(c, has_allowed_addresses, NULL);
 }
 
+/* Leaves *ret alone unless the option is given. */
+static int read_binding(struct ctl *c, Skep__AcmeBinding **ret, struct err *e)
+{
+    const char *path = flags_string(c->flags, "acme-eab-file");
+    char *line = NULL;
+
+    if (!flags_given(c->flags, "acme-eab-file"))
+        return 0;
+    int rc = cluster_need_level(ctl_context(c), LEVEL_6, "--acme-eab-file", e);
+
+    if (rc < 0)
+        return rc;
+    *ret = MESSAGE_NEW(&c->arena, acme_binding);
+    if (path[0] == '\0')
+        return 0;
+    /* The value may be the binding itself, which the error must not repeat. */
+    if (strchr(path, ':') != NULL && access(path, F_OK) < 0)
+        return err_set(
+            e, ERR_INVALID,
+            "--acme-eab-file takes a file that holds KEYID:KEY, or \"-\" for standard input");
+    rc = secret_line_read(c, path, "binding (KEYID:KEY)", &line, e);
+    if (rc < 0)
+        return err_wrap(e, rc, "--acme-eab-file");
+    const char *colon = strrchr(line, ':');
+
+    if (colon != NULL) {
+        const char *key = parse_trimmed(&c->arena, colon + 1, strlen(colon + 1));
+
+        (*ret)->key_id = parse_trimmed(&c->arena, line, (size_t)(colon - line));
+        (*ret)->key.data = (uint8_t *)base64_decode(&c->arena, key, &(*ret)->key.len);
+    }
+    if ((*ret)->key.data == NULL || (*ret)->key_id[0] == '\0')
+        return err_set(e, ERR_INVALID,
+                       "--acme-eab-file: the line must be KEYID:KEY, with the key in Base64 as the "
+                       "certificate authority shows it");
+    return 0;
+}
+
 static int swarm_update(struct ctl *c)
 {
+    Skep__AcmeBinding *binding = NULL;
     struct err e = { 0 };
     bool any = false;
 
@@ -437,6 +479,10 @@ static int swarm_update(struct ctl *c)
     }
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
+    int read_rc = read_binding(c, &binding, &e);
+
+    if (read_rc < 0)
+        return ctl_error(c, read_rc, &e);
     for (int attempt = 0;; attempt++) {
         Skep__ClusterUpdateRequest body = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
         Skep__Cluster *cluster = NULL;
@@ -455,6 +501,7 @@ static int swarm_update(struct ctl *c)
             return ctl_error(c, rc, &e);
         body.spec_version = cluster->meta != NULL ? cluster->meta->spec_version : 0;
         body.spec = cluster->spec;
+        body.acme_binding = binding;
         rc = cluster_update(ctl_context(c), &body, &cluster, &e);
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
             continue;
@@ -565,6 +612,7 @@ const struct cmd command_swarm_update = {
                "the present one first, and auto in the end.",
     OPTIONS(STR("acme-directory", 0, "url", NULL, "Directory of the CA that issues the routes' certificates (\"\" for Let's Encrypt)", NULL),
             STR("acme-dns-hook", 0, "name", NULL, "Program on the managers that answers DNS challenges (\"\" for HTTP challenges)", NULL),
+            STR("acme-eab-file", 0, "file", NULL, "File with the CA's external account binding as KEYID:KEY, or \"-\" for standard input (\"\" for none)", "@file"),
             FLAG_AUTOLOCK,
             FLAG_CERT_EXPIRY,
             FLAG_HEARTBEAT,

@@ -11,6 +11,7 @@
 #include "managerd/store/file_versions.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/route_claims.h"
+#include "managerd/store/routes.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_use.h"
 #include "proto/control.pb-c.h"
@@ -69,6 +70,21 @@ static int check_target(const struct scope *c, Skep__Kind kind, const char *ref,
     return err_set(e, ERR_NOT_FOUND, "%s %s not found", object_kind_str(kind), ref);
 }
 
+static int check_routed_name(const struct scope *c, const char *name, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct routed_name *names;
+    size_t count = routes_names(&a, c->store, &names);
+    const struct routed_name *routed = routes_find_name(names, count, name);
+
+    /* Only services of one stack can share a name. */
+    if (routed != NULL && scope_has(c, &routed->routes[0].service->base))
+        return 0;
+    return err_set(
+        e, ERR_PERMISSION,
+        "a deployer may renew only the names that 'ctl route ls' shows it; ask an admin");
+}
+
 int access_check_request(const struct store *s, const Skep__Grants *grants,
                          const ProtobufCMessage *request, struct err *e)
 {
@@ -101,6 +117,8 @@ int access_check_request(const struct store *s, const Skep__Grants *grants,
         return scope_has_stack(&c, stack) ? 0
                                           : err_set(e, ERR_NOT_FOUND, "stack %s not found", stack);
     }
+    if (type == &skep__route_renew_request__descriptor)
+        return check_routed_name(&c, ((const Skep__RouteRenewRequest *)request)->name, e);
     if (type == &skep__volume_restore_request__descriptor)
         return scope_has_folder(&c, ((const Skep__VolumeRestoreRequest *)request)->name)
                    ? 0
@@ -228,6 +246,8 @@ static int check_write(const struct scope *c, const Skep__Object *wrapped, struc
                                       : store_get(c->store, kind, object_id(object));
 
     if (kind == SKEP__KIND__KIND_IMAGE) /* images.h has checked the request */
+        return 0;
+    if (kind == SKEP__KIND__KIND_CERTIFICATE) /* check_routed_name() has checked the request */
         return 0;
     if (kind == SKEP__KIND__KIND_VOLUME)
         return scope_has(c, old) || scope_has_folder(c, object_name(object))

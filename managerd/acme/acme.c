@@ -7,9 +7,12 @@
 
 #include "common/log.h"
 #include "common/message.h"
+#include "common/text.h"
 #include "common/thread.h"
 #include "managerd/acme/probe.h"
+#include "managerd/acme/steps.h"
 #include "managerd/acme/uacme.h"
+#include "managerd/renewal/helper.h"
 
 #define HOOK_DIR "/etc/skep/acme-hooks"
 
@@ -21,6 +24,7 @@ struct job {
     struct uacme_order order;
     struct check_result checked;
     struct order_result ordered;
+    struct advice advice;
     pthread_t thread;
     bool has_thread;
     atomic_bool released; /* by the thread or by acme_free(); the second of them frees the job */
@@ -44,6 +48,19 @@ static void free_job(struct job *j)
     free(j);
 }
 
+static struct advice ask(struct job *j)
+{
+    struct acme_client client = { .arena = &j->arena,
+                                  .directory = j->order.job.directory,
+                                  .deadline_ms = CORE_NEVER,
+                                  .cancelled = &j->order.cancelled };
+    const struct advice advice =
+        acme_ask_advice(&client, (const char *)j->order.job.chain_pem.data);
+
+    acme_client_deinit(&client);
+    return advice;
+}
+
 static void *run_job(void *ctx)
 {
     struct job *j = ctx;
@@ -51,7 +68,9 @@ static void *run_job(void *ctx)
 
     /* Programs must not inherit the raised priority that protects Raft's heartbeats. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 0);
-    if (what->is_order)
+    if (what->kind == JOB_QUESTION)
+        j->advice = ask(j);
+    else if (what->kind == JOB_ORDER)
         j->ordered = uacme_order(&j->arena, &j->order);
     else if (uacme_check_programs(&j->order, &j->checked.error) == 0 && what->hook[0] == '\0')
         j->checked = probe_name(what->name, what->account->thumbprint);
@@ -67,28 +86,59 @@ static void start_job(void *ctx, const struct issuer_job *what)
     struct err e = { 0 };
 
     j->order.job = (struct issuer_job){
-        .is_order = what->is_order,
+        .kind = what->kind,
         .name = arena_strdup(&j->arena, what->name),
         .directory = arena_strdup(&j->arena, what->directory),
         .hook = arena_strdup(&j->arena, what->hook),
         .account = (Skep__AcmeAccount *)message_clone_arena(&j->arena, &what->account->base),
     };
+    if (what->binding != NULL)
+        j->order.job.binding = j->order.job.account->binding;
+    if (what->kind == JOB_QUESTION) {
+        const ProtobufCBinaryData *chain = &what->chain_pem;
+        char *text = arena_printf(&j->arena, "%.*s", (int)chain->len, (const char *)chain->data);
+
+        j->order.job.chain_pem = (ProtobufCBinaryData){ strlen(text), (uint8_t *)text };
+    }
     j->order.hook_dir = HOOK_DIR;
     j->order.work_dir = acme->work_dir;
     j->order.limit_s = what->hook[0] != '\0' ? ORDER_DNS_S_MAX : ORDER_HTTP_S_MAX;
     j->next = acme->jobs;
     acme->jobs = j;
-    if (what->is_order)
+    if (what->kind == JOB_ORDER)
         log_info("certificate.ordering", "name=%s", what->name);
     j->has_thread = thread_start(run_job, j, &j->thread, &e) == 0;
     if (j->has_thread)
         return;
     e.reason = REASON(ORDER_FAILED);
     j->checked.error = e;
+    j->advice.unreachable = true;
     j->ordered = (struct order_result){ .outcome = ORDER_NOT_PLACED,
                                         .reason = e.reason,
                                         .error = j->checked.error.message };
     atomic_store(&j->released, true);
+}
+
+/* Makes a text of the CA fit between quotes in the log. */
+static const char *without_quotes(struct arena *a, const char *text)
+{
+    char *copy = arena_strdup(a, text);
+
+    for (char *mark = copy; (mark = strchr(mark, '"')) != NULL;)
+        *mark = '\'';
+    return copy;
+}
+
+static void deliver_advice(struct acme *acme, const struct core_env *env, struct job *j)
+{
+    int64_t at_ns = issuer_on_advice(acme->issuer, env, j->order.job.name, &j->advice);
+    const char *url = j->advice.explanation != NULL ? j->advice.explanation : "";
+    char time[TEXT_TIME_MAX];
+
+    if (at_ns != 0)
+        log_info("certificate.advised", "name=%s at=%s explanation=\"%s\"", j->order.job.name,
+                 text_format_time(time, at_ns - at_ns % TEXT_NS_PER_S),
+                 without_quotes(&j->arena, helper_last_line(&j->arena, url)));
 }
 
 static void deliver(struct acme *acme, struct job *j)
@@ -96,7 +146,11 @@ static void deliver(struct acme *acme, struct job *j)
     const struct core_env env = replica_env(acme->replica);
     const char *name = j->order.job.name;
 
-    if (!j->order.job.is_order) {
+    if (j->order.job.kind == JOB_QUESTION) {
+        deliver_advice(acme, &env, j);
+        return;
+    }
+    if (j->order.job.kind == JOB_CHECK) {
         issuer_on_check(acme->issuer, &env, name, &j->checked);
         return;
     }
@@ -105,11 +159,8 @@ static void deliver(struct acme *acme, struct job *j)
         log_info("certificate.issued", "name=%s", name);
         return;
     }
-    char *error = arena_strdup(&j->arena, j->ordered.error);
-
-    for (char *mark = error; (mark = strchr(mark, '"')) != NULL;)
-        *mark = '\'';
-    log_warn("certificate.not_issued", "name=%s error=\"%s\"", name, error);
+    log_warn("certificate.not_issued", "name=%s error=\"%s\"", name,
+             without_quotes(&j->arena, j->ordered.error));
 }
 
 static void collect_jobs(struct acme *acme)
@@ -130,10 +181,10 @@ static void collect_jobs(struct acme *acme)
     }
 }
 
-/* Waits for a cancelled order to end its programs. A check may hang in the resolver. */
+/* Waits for a cancelled order to end its programs. Other jobs may hang in the resolver. */
 static void abandon_job(struct job *j)
 {
-    if (j->has_thread && j->order.job.is_order)
+    if (j->has_thread && j->order.job.kind == JOB_ORDER)
         (void)pthread_join(j->thread, NULL);
     else if (j->has_thread)
         (void)pthread_detach(j->thread);

@@ -20,6 +20,7 @@
 #include "common/tls/site.h"
 #include "common/tls/x509.h"
 #include "common/utf8.h"
+#include "managerd/acme/steps.h"
 #include "managerd/renewal/helper.h"
 
 #define UACME "/usr/bin/uacme"
@@ -39,6 +40,9 @@ struct run {
     int account_fd;
     uint64_t deadline_ms;
     struct buf key, output;
+    const char *csr;
+    struct acme_client client; /* for the steps that uacme cannot take */
+    bool hook_failed, finalizing;
 };
 
 Skep__AcmeAccount *uacme_create_account(struct arena *a)
@@ -134,9 +138,8 @@ static int prepare(struct run *r, struct err *e)
         rc = x509_generate_key(&r->key, e);
     if (rc < 0)
         return rc;
-    const char *csr = acme_key_csr(r->arena, buf_str(&r->key), r->order->job.name, e);
-
-    return csr != NULL ? buf_replace_file(r->folder, "site.csr", csr, e) : -ERR_INTERNAL;
+    r->csr = acme_key_csr(r->arena, buf_str(&r->key), r->order->job.name, e);
+    return r->csr != NULL ? buf_replace_file(r->folder, "site.csr", r->csr, e) : -ERR_INTERNAL;
 }
 
 /* ---- running ---- */
@@ -154,27 +157,26 @@ static int await_end(struct run *r, const struct child *child, struct err *e)
         if (ended)
             return 0;
         if (atomic_load(&r->order->cancelled) || clock_now_ms() >= r->deadline_ms)
-            return err_set(e, ERR_TIMEOUT, "uacme did not finish within %u s", r->order->limit_s);
+            return err_set(e, ERR_TIMEOUT, "the order did not finish within %u s",
+                           r->order->limit_s);
         (void)poll(NULL, 0, POLL_MS);
     }
 }
 
-/* The programs get nothing of managerd's environment. argument may be NULL. */
-static int run_uacme(struct run *r, const char *command, const char *argument, struct err *e)
+static const char *challenge_type(const struct run *r)
+{
+    return r->order->job.hook[0] != '\0' ? "dns-01" : "http-01";
+}
+
+/* The programs get nothing of managerd's environment. */
+static int run_program(struct run *r, const char *const *argv, struct err *e)
 {
     const struct uacme_order *o = r->order;
     bool by_dns = o->job.hook[0] != '\0';
-    /* clang-format off */
-    const char *const argv[] = {
-        "/usr/bin/env", "--chdir", r->folder,
-        UACME, "--verbose", "--yes", "--never-create", "--confdir", ".", "--hook", "/bin/sh",
-        "--acme-url", o->job.directory, command, argument, NULL,
-    };
-    /* clang-format on */
     const char *const env[] = {
         HELPER_PATH,
         arena_printf(r->arena, "HOME=%s", o->hook_dir),
-        by_dns ? "CHALLENGE=dns-01" : "CHALLENGE=http-01",
+        arena_printf(r->arena, "CHALLENGE=%s", challenge_type(r)),
         by_dns ? arena_printf(r->arena, "HOOK=%s/%s", o->hook_dir, o->job.hook) : "HOOK=true",
         NULL,
     };
@@ -196,6 +198,20 @@ static int run_uacme(struct run *r, const char *command, const char *argument, s
     return rc;
 }
 
+/* argument may be NULL. */
+static int run_uacme(struct run *r, const char *command, const char *argument, struct err *e)
+{
+    /* clang-format off */
+    const char *const argv[] = {
+        "/usr/bin/env", "--chdir", r->folder,
+        UACME, "--verbose", "--yes", "--never-create", "--confdir", ".", "--hook", "/bin/sh",
+        "--acme-url", r->order->job.directory, command, argument, NULL,
+    };
+    /* clang-format on */
+
+    return run_program(r, argv, e);
+}
+
 /* Returns the rest of uacme's output after these words, or NULL. Its exit status is the same for
  * all failures, so only its words tell how far it came. */
 static const char *output_after(const struct run *r, const char *words)
@@ -209,12 +225,83 @@ static const char *output_after(const struct run *r, const char *words)
 static int register_account(struct run *r, struct err *e)
 {
     static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
+    const Skep__AcmeBinding *binding = r->order->job.binding;
 
     (void)pthread_mutex_lock(&turn);
-    int rc = run_uacme(r, "new", NULL, e);
+    int rc = binding != NULL ? acme_register_bound(&r->client, binding, e)
+                             : run_uacme(r, "new", NULL, e);
 
     (void)pthread_mutex_unlock(&turn);
-    return output_after(r, "Account already exists") != NULL ? 0 : rc;
+    if (rc == 0 || output_after(r, "Account already exists") != NULL) {
+        acme_client_deinit(&r->client);
+        return 0;
+    }
+    if (output_after(r, "requires external credentials") == NULL &&
+        output_after(r, "error:externalAccountRequired") == NULL)
+        return rc;
+    buf_clear(&r->output); /* it advises an option of uacme */
+    return err_set(e, ERR_PRECONDITION,
+                   "the certificate authority needs an external account binding; give it with "
+                   "'ctl swarm update --acme-eab-file FILE', where FILE holds KEYID:KEY");
+}
+
+/* ---- an order that uacme has given up ---- */
+
+static const char *line_after(const struct run *r, const char *words)
+{
+    const char *rest = output_after(r, words);
+
+    return rest != NULL ? arena_printf(r->arena, "%.*s", (int)strcspn(rest, "\n"), rest) : "";
+}
+
+/* Calls the hook as uacme would. */
+static int run_hook(struct run *r, const char *step, const char *token, struct err *e)
+{
+    const struct issuer_job *job = &r->order->job;
+    const char *domain = job->name[0] == '*' ? job->name + strlen("*.") : job->name;
+    const char *value = acme_key_dns_value(r->arena, token, job->account->thumbprint);
+    const char *const argv[] = { "/usr/bin/env", "--chdir", r->folder, "/bin/sh", step,
+                                 "dns-01",       domain,    token,     value,     NULL };
+
+    return job->hook[0] != '\0' ? run_program(r, argv, e) : 0;
+}
+
+static int continue_order(struct run *r, struct err *e)
+{
+    const char *order = line_after(r, "order location: ");
+    const char *authorization = line_after(r, "retrieving authorization at ");
+    struct acme_challenge challenge;
+    struct err ignored = { 0 };
+
+    r->client.account_url = line_after(r, "account location: ");
+    buf_clear(&r->output);
+    int rc = acme_find_challenge(&r->client, authorization, challenge_type(r), &challenge, e);
+
+    if (rc < 0)
+        return rc;
+    rc = run_hook(r, "begin", challenge.token, e);
+    r->hook_failed = rc == -ERR_UNAVAILABLE;
+    if (rc < 0)
+        return rc;
+    rc = acme_pass_challenge(&r->client, authorization, &challenge, e);
+    (void)run_hook(r, rc == 0 ? "done" : "failed", challenge.token, &ignored);
+    if (rc < 0)
+        return rc;
+    r->finalizing = true;
+    rc = acme_finalize(&r->client, order, r->csr, e);
+    return rc < 0 ? rc : buf_replace_file(r->folder, "site-cert.pem", r->client.body, e);
+}
+
+static int issue(struct run *r, struct err *e)
+{
+    int rc = run_uacme(r, "issue", "./site.csr", e);
+
+    if (rc < 0 && output_after(r, "failed to parse challenge") != NULL)
+        return continue_order(r, e);
+    r->finalizing = output_after(r, "finalizing order") != NULL;
+    r->hook_failed =
+        r->order->job.hook[0] != '\0' && output_after(r, "no challenge completed") != NULL;
+    return rc;
 }
 
 /* ---- the result ---- */
@@ -232,12 +319,15 @@ static char *quote(struct arena *a, const char *text, size_t size)
 static const char *refusal_of(const struct run *r)
 {
     const char *report = output_after(r, "the server reported the following error:");
-    json_t *problem = report != NULL ? json_loads(report, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
-    const char *detail = json_string_value(json_object_get(problem, "detail"));
+    json_t *answer = report != NULL ? json_loads(report, JSON_DISABLE_EOF_CHECK, NULL)
+                                    : json_incref(r->client.json);
+    const json_t *inner = json_object_get(answer, "error");
+    const char *detail =
+        json_string_value(json_object_get(inner != NULL ? inner : answer, "detail"));
 
     if (detail != NULL)
         detail = quote(r->arena, detail, strlen(detail));
-    json_decref(problem);
+    json_decref(answer);
     return detail;
 }
 
@@ -251,12 +341,15 @@ static struct order_result explain(const struct run *r, enum order_outcome outco
 
     if (refusal != NULL) {
         result.reason = REASON(CA_REFUSED);
-        what = "the certificate authority has refused the order";
+        what = outcome == ORDER_NOT_PLACED && r->order->job.binding != NULL
+                   ? "the certificate authority has refused the account; check the binding that "
+                     "was given with --acme-eab-file"
+                   : "the certificate authority has refused the order";
         words = refusal;
     } else if (transport != NULL) {
         what = "the leader cannot reach the certificate authority";
         words = quote(r->arena, transport, strcspn(transport, "\n"));
-    } else if (r->order->job.hook[0] != '\0' && output_after(r, "no challenge completed") != NULL) {
+    } else if (r->hook_failed) {
         what = "the DNS hook has failed";
         if (buf_read_file(&log, path_of(r, "hook.log"), NULL) == 0)
             words = helper_last_line(r->arena, buf_str(&log));
@@ -299,16 +392,24 @@ struct order_result uacme_order(struct arena *a, const struct uacme_order *o)
                      .deadline_ms = clock_now_ms() + (uint64_t)o->limit_s * 1000,
                      .key = BUF_INIT(X509_PEM_BYTES_MAX),
                      .output = BUF_INIT(OUTPUT_BYTES_MAX) };
+    const ProtobufCBinaryData *account_key = &o->job.account->key_pem;
     struct order_result result;
     struct err e = { 0 };
 
+    r.client = (struct acme_client){
+        .arena = a,
+        .directory = o->job.directory,
+        .key_pem = arena_printf(a, "%.*s", (int)account_key->len, (const char *)account_key->data),
+        .deadline_ms = r.deadline_ms,
+        .cancelled = &o->cancelled,
+    };
     if (prepare(&r, &e) < 0 || register_account(&r, &e) < 0)
         result = explain(&r, ORDER_NOT_PLACED, &e);
-    else if (run_uacme(&r, "issue", "./site.csr", &e) == 0)
+    else if (issue(&r, &e) == 0)
         result = read_certificate(&r);
     else
-        result = explain(
-            &r, output_after(&r, "finalizing order") != NULL ? ORDER_LOST : ORDER_FAILED, &e);
+        result = explain(&r, r.finalizing ? ORDER_LOST : ORDER_FAILED, &e);
+    acme_client_deinit(&r.client);
     uacme_remove_folder(r.folder);
     mem_cleanup_close(&r.account_fd);
     buf_deinit(&r.key);

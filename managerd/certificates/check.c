@@ -1,5 +1,7 @@
 #include "managerd/certificates/check.h"
 
+#include "common/model/node.h"
+
 static bool is_public(const struct ip *ip)
 {
     static const char *const others[] = { "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16",
@@ -15,7 +17,8 @@ static bool is_public(const struct ip *ip)
 
 struct owner {
     const char *node_name; /* NULL: no node is known by this address */
-    bool may_forward;      /* it may be a router with NAT or an outer proxy */
+    bool is_down;
+    bool may_forward; /* it may be a router with NAT or an outer proxy */
 };
 
 static struct owner find_owner(const struct store *s, const struct ip *ip)
@@ -23,6 +26,7 @@ static struct owner find_owner(const struct store *s, const struct ip *ip)
     const Skep__HttpsSettings *https = store_cluster(s)->spec->https;
     bool has_outer_proxy = https != NULL && https->n_trusted_proxies > 0;
     bool has_private_node = false;
+    struct owner owner = { 0 };
 
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(s, o)) {
@@ -31,11 +35,15 @@ static struct owner find_owner(const struct store *s, const struct ip *ip)
 
         if (status == NULL || ip_parse(status->address, &own, NULL) < 0)
             continue;
-        if (ip_equal(&own, ip))
-            return (struct owner){ .node_name = object_name(o) };
+        /* A host that has joined again leaves a node behind, which is down. */
+        if (ip_equal(&own, ip) && (owner.node_name == NULL || owner.is_down))
+            owner = (struct owner){ .node_name = object_name(o),
+                                    .is_down = node_is_down((const Skep__Node *)o) };
         has_private_node |= !is_public(&own) && !ip_is_loopback(&own);
     }
-    return (struct owner){ .may_forward = has_outer_proxy || (has_private_node && is_public(ip)) };
+    if (owner.node_name == NULL)
+        owner.may_forward = has_outer_proxy || (has_private_node && is_public(ip));
+    return owner;
 }
 
 static struct check_verdict judge_address(struct arena *a, const struct store *s,
@@ -47,7 +55,12 @@ static struct check_verdict judge_address(struct arena *a, const struct store *s
     char address[IP_CHARS + 1];
 
     (void)ip_format(&failed->ip, address);
-    if (owner.node_name != NULL && failed->answer == ANSWER_OTHER) {
+    if (owner.is_down) {
+        v.error = arena_printf(a,
+                               "the DNS record (%s) leads to %s (%s), which is down; start that "
+                               "host, or remove its record",
+                               type, owner.node_name, address);
+    } else if (owner.node_name != NULL && failed->answer == ANSWER_OTHER) {
         v.reason = REASON(PROXY_FAILED);
         v.error =
             arena_printf(a,

@@ -9,8 +9,8 @@
 #include "common/map.h"
 #include "common/message.h"
 #include "common/text.h"
-#include "managerd/backups/settings.h"
 #include "managerd/certificates/quota.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/routes.h"
 
 enum {
@@ -41,6 +41,13 @@ struct name {
         uint64_t report_ms;
         uint32_t reports;
     } failed;
+    int64_t requested_at; /* of the last request that was seen */
+    struct question {     /* for renewal information; it runs beside the steps */
+        bool open;
+        uint64_t chain; /* a hash of the certificate that it is about */
+        uint64_t next_ms;
+        uint32_t misses;
+    } question;
 };
 
 struct issuer {
@@ -50,7 +57,7 @@ struct issuer {
     size_t name_count, name_capacity;
     struct map by_text;
     size_t first; /* where a run begins, so that the names take turns */
-    size_t checks, orders;
+    size_t checks, orders, questions;
     bool names_current, proposing;
     uint64_t due_ms, ran_ms, paused_until_ms;
 };
@@ -123,7 +130,8 @@ static void update_names(struct issuer *is, const struct store *s)
     for (size_t i = 0; i < is->name_count; i++) {
         struct name *n = is->names[i];
 
-        if (n->routed || n->step != IDLE || n->unsaved != NULL || stored_record(s, n) != NULL)
+        if (n->routed || n->step != IDLE || n->question.open || n->unsaved != NULL ||
+            stored_record(s, n) != NULL)
             is->names[kept++] = n;
         else
             free_name(is, n);
@@ -170,12 +178,20 @@ static bool has_come(const struct pass *p, int64_t at_ns)
     return false;
 }
 
+static uint64_t chain_hash(const Skep__Certificate *c)
+{
+    return c->chain_pem.len > 0 ? hash_bytes(c->chain_pem.data, c->chain_pem.len, 0) : 0;
+}
+
 static void propose_record(const struct pass *p, struct name *n, Skep__Certificate c)
 {
     const Skep__Certificate *stored = stored_record(p->env->store, n);
 
     c.id = n->id.s;
     c.name = n->text;
+    /* An operator may have asked since c was made. Only a new certificate settles that. */
+    if (stored != NULL && chain_hash(stored) == chain_hash(&c))
+        c.requested_at = stored->requested_at;
     if (stored == NULL)
         store_tx_create(p->tx, &c.base);
     else
@@ -186,23 +202,43 @@ static void propose_record(const struct pass *p, struct name *n, Skep__Certifica
 static void propose_account(const struct pass *p, struct arena *a)
 {
     Skep__Cluster cluster = *store_cluster(p->env->store);
+    Skep__AcmeAccount *account = p->issuer->ops->create_account(a);
 
-    cluster.acme_account = p->issuer->ops->create_account(a);
-    if (cluster.acme_account != NULL)
+    if (account != NULL) {
+        account->binding = cluster.acme_account != NULL ? cluster.acme_account->binding : NULL;
+        cluster.acme_account = account;
         store_tx_update(p->tx, &cluster.base, cluster.meta->version, 0);
+    }
     wake_at(p, p->env->now_ms + REFUSED_PAUSE_MS);
 }
 
-static void start_job(const struct pass *p, struct name *n, enum step step)
+static void start_job(const struct pass *p, const struct name *n, const Skep__Certificate *c,
+                      enum issuer_job_kind kind)
 {
-    const struct issuer_job job = { .is_order = step == ORDERING,
+    const struct issuer_job job = { .kind = kind,
                                     .name = n->text,
                                     .directory = p->settings.directory,
                                     .hook = p->settings.hook,
-                                    .account = store_cluster(p->env->store)->acme_account };
+                                    .account = store_cluster(p->env->store)->acme_account,
+                                    .binding = p->settings.binding,
+                                    .chain_pem = c->chain_pem };
 
-    n->step = step;
     p->issuer->ops->start(p->issuer->ctx, &job);
+}
+
+static void ask_if_due(const struct pass *p, struct name *n, const Skep__Certificate *c)
+{
+    if (n->question.open || level_of_cluster(p->env->store) < LEVEL_6 ||
+        !advice_matters(c, &p->settings, p->env->wall_ns))
+        return;
+    if (p->env->now_ms < n->question.next_ms) {
+        wake_at(p, n->question.next_ms);
+    } else if (p->issuer->questions < ISSUER_QUESTIONS_MAX) {
+        p->issuer->questions++;
+        n->question.open = true;
+        n->question.chain = chain_hash(c);
+        start_job(p, n, c, JOB_QUESTION);
+    }
 }
 
 static bool quota_allows(const struct pass *p, const struct name *n, const Skep__Certificate *c)
@@ -222,7 +258,8 @@ static void check_if_due(const struct pass *p, struct name *n, const Skep__Certi
         wake_at(p, n->failed.retry_ms);
     } else if (p->issuer->checks < checks_max) {
         p->issuer->checks++;
-        start_job(p, n, CHECKING);
+        n->step = CHECKING;
+        start_job(p, n, c, JOB_CHECK);
     }
 }
 
@@ -244,8 +281,11 @@ static void advance(const struct pass *p, struct name *n)
         n->retry = true;
     if (n->step == CHECKING || n->step == ORDERING)
         return;
-    if (!n->routed || n->settings != settings)
+    if (!n->routed || n->settings != settings ||
+        (n->step == IDLE && c.requested_at != n->requested_at))
         start_over(p->issuer, n);
+    if (n->step == IDLE)
+        n->requested_at = c.requested_at;
     n->settings = settings;
     if (n->unsaved != NULL) {
         propose_record(p, n, *n->unsaved);
@@ -256,6 +296,7 @@ static void advance(const struct pass *p, struct name *n)
         c.attempt_at = record_retry_ns(&c);
         propose_record(p, n, c);
     } else if (n->step == IDLE) {
+        ask_if_due(p, n, &c);
         check_if_due(p, n, &c);
     } else if (n->step == CHECKED && !quota_allows(p, n, &c)) {
         start_over(p->issuer, n);
@@ -267,7 +308,8 @@ static void advance(const struct pass *p, struct name *n)
         n->step = RESERVING;
     } else if (n->step == RESERVED) {
         n->retry = false;
-        start_job(p, n, ORDERING);
+        n->step = ORDERING;
+        start_job(p, n, &c, JOB_ORDER);
     }
 }
 
@@ -296,9 +338,9 @@ void issuer_run(struct issuer *is, const struct core_env *env, struct store_tx *
     is->due_ms = CORE_NEVER;
     if (!is->names_current)
         update_names(is, env->store);
-    if (cluster == NULL || is->name_count == 0 || backup_is_rehearsal(env->store))
+    if (cluster == NULL || is->name_count == 0 || p.settings.is_rehearsal)
         return;
-    if (cluster->acme_account == NULL)
+    if (cluster->acme_account == NULL || cluster->acme_account->thumbprint[0] == '\0')
         propose_account(&p, &a);
     else
         advance_all(&p);
@@ -387,10 +429,14 @@ void issuer_on_check(struct issuer *is, const struct core_env *env, const char *
     uint64_t failing_ms = env->now_ms - n->failed.since_ms;
 
     n->failed.retry_ms = env->now_ms + MIN(RECHECK_MS_MIN + failing_ms / 8, (uint64_t)SLEEP_MS_MAX);
-    if (failing_ms >= UNCHECKED_AFTER_MS && v.reason != REASON(ORDER_FAILED) &&
-        record_allows_unchecked(&c, v.doubtful, n->retry, env->wall_ns))
+    bool unchecked = v.reason != REASON(ORDER_FAILED) &&
+                     record_allows_unchecked(&c, v.doubtful, n->retry, env->wall_ns);
+
+    /* `route renew` would take an error for the result, although the order is still to come. */
+    if (unchecked && failing_ms >= UNCHECKED_AFTER_MS)
         n->step = CHECKED;
-    else if (failing_ms >= PROXY_START_MS || r->error.code != 0)
+    else if (r->error.code != 0 ||
+             (failing_ms >= PROXY_START_MS && !(unchecked && c.requested_at != 0)))
         report_check(n, env, c, &v);
 }
 
@@ -406,4 +452,31 @@ void issuer_on_order(struct issuer *is, const struct core_env *env, const char *
     n->unsaved = (Skep__Certificate *)message_clone(&c.base);
     start_over(is, n);
     is->due_ms = 0;
+}
+
+int64_t issuer_on_advice(struct issuer *is, const struct core_env *env, const char *name,
+                         const struct advice *advice)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct name *n = get_name(is, name);
+    const struct acme_settings settings = record_settings(&a, env->store);
+    Skep__Certificate c = record_under(stored_record(env->store, n), &settings);
+    struct question *q = &n->question;
+
+    ASSERT(q->open);
+    is->questions--;
+    is->due_ms = 0;
+    q->open = false;
+    q->next_ms = env->now_ms + advice_pause_ms(advice, q->misses);
+    q->misses = advice->unreachable ? q->misses + 1 : 0;
+    if (n->step != IDLE || n->unsaved != NULL || q->chain != chain_hash(&c) ||
+        !advice_matters(&c, &settings, env->wall_ns))
+        return 0;
+    int64_t moment_ns = advice_moment_ns(&c, advice, env->wall_ns);
+
+    if (moment_ns == c.advised_at)
+        return 0;
+    c.advised_at = moment_ns;
+    n->unsaved = (Skep__Certificate *)message_clone(&c.base);
+    return moment_ns;
 }

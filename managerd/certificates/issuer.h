@@ -3,16 +3,21 @@
 #ifndef SKEP_MANAGERD_CERTIFICATES_ISSUER_H
 #define SKEP_MANAGERD_CERTIFICATES_ISSUER_H
 
+#include "managerd/certificates/advice.h"
 #include "managerd/certificates/check.h"
 #include "managerd/certificates/record.h"
 #include "managerd/store/core.h"
 
-enum { ISSUER_CHECKS_MAX = 32, ISSUER_ORDERS_MAX = 8 };
+enum { ISSUER_CHECKS_MAX = 32, ISSUER_ORDERS_MAX = 8, ISSUER_QUESTIONS_MAX = 2 };
+
+enum issuer_job_kind { JOB_CHECK, JOB_ORDER, JOB_QUESTION /* for renewal information */ };
 
 struct issuer_job {
-    bool is_order; /* otherwise it is a check */
+    enum issuer_job_kind kind;
     const char *name, *directory, *hook;
     const Skep__AcmeAccount *account;
+    const Skep__AcmeBinding *binding; /* may be NULL */
+    ProtobufCBinaryData chain_pem;    /* that a question is about */
 };
 
 struct issuer_ops {
@@ -37,5 +42,8 @@ void issuer_on_check(struct issuer *is, const struct core_env *env, const char *
                      const struct check_result *r);
 void issuer_on_order(struct issuer *is, const struct core_env *env, const char *name,
                      const struct order_result *r);
+/* Returns the moment of the renewal if the advice has changed it to an early one, or else 0. */
+int64_t issuer_on_advice(struct issuer *is, const struct core_env *env, const char *name,
+                         const struct advice *advice);
 
 #endif

@@ -1,8 +1,10 @@
 #include "managerd/certificates/record.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/text.h"
+#include "managerd/backups/settings.h"
 
 #define SECOND TEXT_NS_PER_S
 #define MINUTE (60 * SECOND)
@@ -35,6 +37,15 @@ struct acme_settings record_settings(struct arena *a, const struct store *s)
         settings.hook = arena_strdup(a, cluster->spec->https->acme_dns_hook);
     }
     settings.both = arena_printf(a, "%s %s", settings.directory, settings.hook);
+    settings.is_rehearsal = backup_is_rehearsal(s);
+    if (cluster == NULL || cluster->acme_account == NULL)
+        return settings;
+    const Skep__AcmeBinding *binding = cluster->acme_account->binding;
+
+    if (binding != NULL && strcmp(binding->directory, settings.directory) == 0) {
+        settings.binding = binding;
+        settings.both = arena_printf(a, "%s %" PRId64, settings.both, binding->given_at);
+    }
     return settings;
 }
 
@@ -60,7 +71,7 @@ Skep__Certificate record_under(const Skep__Certificate *stored, const struct acm
     return c;
 }
 
-static int64_t renewal_ns(const Skep__Certificate *c)
+int64_t record_renewal_ns(const Skep__Certificate *c)
 {
     return c->not_after - (c->not_after - c->not_before) / 3;
 }
@@ -71,11 +82,34 @@ static int64_t attempt_ns(const Skep__Certificate *c, int64_t now_ns)
     return c->attempt_at > now_ns + 2 * DAY ? 0 : c->attempt_at;
 }
 
+/* Returns how long an order counts against the limit. With short lifetimes it must be less than
+ * Let's Encrypt's 34 hours, or the regular renewals would use the limit up. */
+static int64_t refill_ns(const Skep__Certificate *c)
+{
+    return c->not_after == 0 ? 34 * HOUR : MIN(34 * HOUR, (c->not_after - c->not_before) / 3);
+}
+
+/* As in attempt_ns(), a time far ahead comes from a wrong clock. */
+static int64_t refilled_ns(const Skep__Certificate *c, int64_t now_ns)
+{
+    return c->refilled_at > now_ns + 14 * DAY ? 0 : c->refilled_at;
+}
+
+int64_t record_spare_ns(const Skep__Certificate *c, int64_t now_ns)
+{
+    return refilled_ns(c, now_ns) - (RECORD_CERTIFICATES_MAX - 2) * refill_ns(c);
+}
+
 int64_t record_due_ns(const Skep__Certificate *c, const struct acme_settings *s, int64_t now_ns)
 {
     if (strcmp(c->directory, s->directory) != 0)
         return attempt_ns(c, now_ns);
-    return MAX(attempt_ns(c, now_ns), renewal_ns(c));
+    int64_t due_ns = record_renewal_ns(c);
+    int64_t wanted_ns = c->requested_at != 0 ? MIN(c->requested_at, now_ns) : c->advised_at;
+
+    if (wanted_ns != 0)
+        due_ns = MIN(due_ns, MAX(wanted_ns, record_spare_ns(c, now_ns)));
+    return MAX(attempt_ns(c, now_ns), due_ns);
 }
 
 int64_t record_retry_ns(const Skep__Certificate *c)
@@ -103,6 +137,22 @@ int64_t record_kept_until_ns(const Skep__Certificate *c)
     return c->failures > 0 ? MAX(c->not_after, c->attempt_at + 7 * DAY) : c->not_after;
 }
 
+bool record_request(Skep__Certificate *c, int64_t now_ns)
+{
+    /* Without a failed order, the delay is only that for a CA which could not be reached. */
+    int64_t retry_ns = c->failures == 0 ? 0 : record_retry_ns(c);
+
+    /* A write during the delay could make a lost order look like a failed one. */
+    if (c->requested_at != 0 && retry_ns == c->attempt_at && retry_ns > now_ns)
+        return false;
+    c->requested_at = now_ns;
+    c->attempt_at = retry_ns;
+    /* The operator waits for the result of the attempt that begins now. */
+    if (retry_ns <= now_ns)
+        clear_error(c);
+    return true;
+}
+
 void record_set_error(Skep__Certificate *c, Skep__Reason reason, const char *error, int64_t now_ns)
 {
     c->reason = reason;
@@ -116,6 +166,7 @@ void record_begin_order(Skep__Certificate *c, bool checked, int64_t now_ns)
     if (checked && c->reason != REASON(CA_REFUSED) && c->reason != REASON(ORDER_FAILED))
         clear_error(c);
     c->failures++;
+    c->refilled_at = MAX(refilled_ns(c, now_ns), now_ns) + refill_ns(c);
     c->attempt_at = now_ns + delays_of(c)->lost_ns;
 }
 
@@ -123,10 +174,14 @@ static void set_issued(Skep__Certificate *c, const struct order_result *r, int64
 {
     c->key_pem = (ProtobufCBinaryData){ strlen(r->key_pem), (uint8_t *)r->key_pem };
     c->chain_pem = (ProtobufCBinaryData){ strlen(r->chain_pem), (uint8_t *)r->chain_pem };
+    c->refilled_at -= refill_ns(c); /* the lifetime may be another now */
     c->not_before = r->not_before_ns;
     c->not_after = r->not_after_ns;
+    c->refilled_at = MAX(c->refilled_at + refill_ns(c), (int64_t)0);
+    c->requested_at = 0;
+    c->advised_at = 0;
     c->directory = (char *)r->directory;
-    if (renewal_ns(c) <= now_ns) {
+    if (record_renewal_ns(c) <= now_ns) {
         record_set_error(c, REASON(ORDER_FAILED),
                          "the new certificate is already due for renewal; check the clocks of the "
                          "managers and the certificate authority",
@@ -146,6 +201,8 @@ void record_end_order(Skep__Certificate *c, const struct order_result *r, bool c
         return;
     }
     record_set_error(c, r->reason, r->error, now_ns);
+    if (r->outcome != ORDER_LOST)
+        c->refilled_at = MAX(c->refilled_at - refill_ns(c), (int64_t)0);
     if (r->outcome == ORDER_NOT_PLACED) {
         c->failures--;
         c->attempt_at = now_ns + MIN(MAX((now_ns - c->failing_since) / 2, 5 * SECOND), 15 * MINUTE);

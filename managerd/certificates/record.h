@@ -14,10 +14,15 @@ enum { RETRY_MINUTES = 20 };
 /* A DNS hook waits until its record has spread, which can take minutes. */
 enum { ORDER_HTTP_S_MAX = 120, ORDER_DNS_S_MAX = 600 };
 
+/* Let's Encrypt issues so many certificates for one name in a row. */
+enum { RECORD_CERTIFICATES_MAX = 5 };
+
 struct acme_settings {
     const char *directory;
-    const char *hook; /* "" = HTTP challenges */
-    const char *both; /* as in Certificate.attempt_settings */
+    const char *hook;                 /* "" = HTTP challenges */
+    const char *both;                 /* as in Certificate.attempt_settings */
+    const Skep__AcmeBinding *binding; /* NULL unless one was given for this directory */
+    bool is_rehearsal;                /* nothing is ordered then */
 };
 
 enum order_outcome {
@@ -39,6 +44,10 @@ struct acme_settings record_settings(struct arena *a, const struct store *s);
 /* Returns a shallow copy of a record, which may be NULL, without the failures of other settings. */
 Skep__Certificate record_under(const Skep__Certificate *stored, const struct acme_settings *now);
 
+/* Returns when the certificate's dates call for its renewal. */
+int64_t record_renewal_ns(const Skep__Certificate *c);
+/* Returns from when the CA's limit has room for an earlier renewal, besides the regular one. */
+int64_t record_spare_ns(const Skep__Certificate *c, int64_t now_ns);
 /* Returns the wall time of the next order. */
 int64_t record_due_ns(const Skep__Certificate *c, const struct acme_settings *s, int64_t now_ns);
 /* Returns what attempt_at becomes when an operator asks for a retry. */
@@ -48,6 +57,9 @@ bool record_allows_unchecked(const Skep__Certificate *c, bool check_is_doubtful,
                              int64_t now_ns);
 /* Returns when a record that no route needs is removed. */
 int64_t record_kept_until_ns(const Skep__Certificate *c);
+
+/* Notes that an operator wants a new key. Returns false if that changes nothing. */
+bool record_request(Skep__Certificate *c, int64_t now_ns);
 
 /* These borrow the texts. */
 void record_set_error(Skep__Certificate *c, Skep__Reason reason, const char *error, int64_t now_ns);

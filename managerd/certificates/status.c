@@ -79,6 +79,7 @@ static void judge_ordered(const struct listing *l, const Skep__Certificate *stor
     struct quota_wait wait = { 0 };
 
     r->expires_at = c.not_after;
+    r->renewing = c.requested_at != 0;
     r->attempt_at = record_due_ns(&c, &l->settings, now_ns);
     if (r->attempt_at <= now_ns) {
         wait = quota_wait(l->quota, r->name, &c);

@@ -10,6 +10,8 @@
 
 #define SECOND_NS ((int64_t)1000000000)
 
+enum { BINDING_ID_BYTES_MAX = 256, BINDING_KEY_BYTES_MIN = 16, BINDING_KEY_BYTES_MAX = 1024 };
+
 Skep__ClusterSpec *control_cluster_defaults(struct arena *a)
 {
     Skep__ClusterSpec *spec = MESSAGE_NEW(a, cluster_spec);
@@ -73,6 +75,37 @@ static int check_external_cas(const Skep__Cluster *c, struct err *e)
     return 0;
 }
 
+/* The binding is kept with the account's key, which no read returns. No error quotes it. */
+static int change_binding(const struct control_env *env, const Skep__AcmeBinding *given,
+                          Skep__Cluster *cluster, struct err *e)
+{
+    Skep__AcmeAccount *account = MESSAGE_NEW(env->arena, acme_account);
+    const Skep__HttpsSettings *https = cluster->spec->https;
+
+    if (cluster->acme_account != NULL)
+        *account = *cluster->acme_account;
+    cluster->acme_account = account;
+    account->binding = NULL;
+    if (given->key_id[0] == '\0')
+        return 0;
+    if (https == NULL || https->acme_directory[0] == '\0')
+        return err_set(e, ERR_INVALID,
+                       "--acme-eab-file: Let's Encrypt takes no binding; name the certificate "
+                       "authority with --acme-directory");
+    if (strlen(given->key_id) > BINDING_ID_BYTES_MAX || given->key.len < BINDING_KEY_BYTES_MIN ||
+        given->key.len > BINDING_KEY_BYTES_MAX)
+        return err_set(e, ERR_INVALID,
+                       "--acme-eab-file: the key's ID may have %d bytes, and the key needs %d to "
+                       "%d; copy both again from the certificate authority",
+                       BINDING_ID_BYTES_MAX, BINDING_KEY_BYTES_MIN, BINDING_KEY_BYTES_MAX);
+    account->binding = MESSAGE_NEW(env->arena, acme_binding);
+    account->binding->key_id = given->key_id;
+    account->binding->key = given->key;
+    account->binding->directory = https->acme_directory;
+    account->binding->given_at = env->core->wall_ns;
+    return 0;
+}
+
 int control_cluster_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -118,6 +151,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
 
     if (rc == 0)
         rc = check_external_cas(&cluster, e);
+    if (rc == 0 && req->acme_binding != NULL)
+        rc = change_binding(env, req->acme_binding, &cluster, e);
     if (rc == 0)
         rc = https_check_cluster(env, &cluster, e);
     if (rc == 0)

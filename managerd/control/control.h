@@ -107,6 +107,7 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
     X(REGISTRY_LOGOUT, registry_logout, control_registry_logout, NULL) \
     X(RECEIVER_ADD,   receiver_add,   control_receiver_add,   control_receiver_added) \
     X(RECEIVER_REMOVE, receiver_remove, control_receiver_remove, NULL) \
+    X(ROUTE_RENEW,    route_renew,    control_route_renew,    NULL) \
     X(TOKEN_CREATE,   token_create,   control_token_create,   NULL) \
     X(TOKEN_REVOKE,   token_revoke,   control_token_revoke,   NULL) \
     X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
@@ -165,6 +166,8 @@ control_change_fn control_registry_login, control_registry_logout;
 /* receiver.c */
 control_change_fn control_receiver_add, control_receiver_remove;
 control_answer_fn control_receiver_added;
+/* route_renew.c */
+control_change_fn control_route_renew;
 /* token.c */
 control_change_fn control_token_create, control_token_revoke;
 /* user.c */

@@ -48,7 +48,8 @@ static void count_order(struct sim_ca *ca, struct ca_name *n)
     int64_t now_ns = ca->world->wall_ns;
 
     ca->orders++;
-    require(ca, now_ns >= n->renewal_ns, "T1: a second order in one lifetime", n->name);
+    require(ca, ca->allows_early || now_ns >= n->renewal_ns, "T1: a second order in one lifetime",
+            n->name);
     /* The limits are not meant for certificates that last a minute. */
     if (ca->lifetime_ms < CA_DAY_MS)
         return;
@@ -67,15 +68,20 @@ static void start_job(void *ctx, const struct issuer_job *job)
     struct sim_ca *ca = ctx;
     struct ca_name *n = get_name(ca, job->name);
 
+    if (job->kind == JOB_QUESTION) {
+        ca->questions++;
+        n->asked = true;
+        return;
+    }
     require(ca, !n->busy, "T1: two jobs at once", n->name);
-    if (job->is_order && strcmp(n->directory, job->directory) != 0)
+    if (job->kind == JOB_ORDER && strcmp(n->directory, job->directory) != 0)
         *n = (struct ca_name){ .name = n->name,
                                .directory = arena_strdup(&ca->arena, job->directory) };
     n->busy = true;
-    n->ordering = job->is_order;
+    n->ordering = job->kind == JOB_ORDER;
     n->done_ms = ca->world->now_ms + ca->job_ms;
     n->outcome = ca->outcome;
-    if (job->is_order && n->outcome != ORDER_NOT_PLACED)
+    if (job->kind == JOB_ORDER && n->outcome != ORDER_NOT_PLACED)
         count_order(ca, n);
 }
 
@@ -97,7 +103,7 @@ static void end_order(struct sim_ca *ca, const struct core_env *env, struct ca_n
                                     .error = "no",
                                     .directory = n->directory,
                                     .key_pem = "key",
-                                    .chain_pem = "chain",
+                                    .chain_pem = arena_printf(&ca->arena, "chain %u", ca->orders),
                                     .not_before_ns = env->wall_ns,
                                     .not_after_ns = env->wall_ns + lifetime_ns };
 
@@ -146,7 +152,7 @@ static void stop(void *core)
     for (struct ca_name *n = ca->names; n < ca->names + ca->name_count; n++) {
         if (n->busy || n->renewal_ns != n->stored_renewal_ns || ca->world->ages_lie)
             note_trouble(ca);
-        n->busy = false;
+        n->busy = n->asked = false;
         n->renewal_ns = n->stored_renewal_ns;
     }
 }
@@ -172,6 +178,9 @@ static uint64_t run(void *core, const struct core_env *env, struct store_tx *tx)
 
     check_expiries(ca, env);
     for (struct ca_name *n = ca->names; n < ca->names + ca->name_count; n++) {
+        if (n->asked)
+            (void)issuer_on_advice(ca->issuer, env, n->name, &ca->advice);
+        n->asked = false;
         if (!n->busy || n->done_ms > env->now_ms)
             continue;
         n->busy = false;
@@ -187,6 +196,8 @@ static uint64_t run(void *core, const struct core_env *env, struct store_tx *tx)
     for (const struct ca_name *n = ca->names; n < ca->names + ca->name_count; n++) {
         if (n->busy)
             due_ms = MIN(due_ms, n->done_ms);
+        if (n->asked)
+            due_ms = MIN(due_ms, env->now_ms + WORLD_TICK_MS);
     }
     return due_ms;
 }

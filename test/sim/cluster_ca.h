@@ -14,7 +14,7 @@ enum { CA_NAMES_MAX = 320, CA_FAILURES_PER_HOUR = 5 };
 
 struct ca_name {
     const char *name, *directory;
-    bool busy, ordering;
+    bool busy, ordering, asked;
     uint64_t done_ms;
     enum order_outcome outcome;
     int64_t renewal_ns, stored_renewal_ns; /* of the last certificate that the leader got; stored */
@@ -27,8 +27,10 @@ struct sim_ca {
     uint64_t lifetime_ms, job_ms;
     enum order_outcome outcome;
     struct check_result check; /* a name that begins with "good" passes nevertheless */
+    struct advice advice;      /* the same for all certificates */
+    bool allows_early;         /* the test causes renewals before their time, so T1 does not hold */
 
-    unsigned orders, writes;
+    unsigned orders, writes, questions;
     struct err broken;
 
     struct world *world;

@@ -1,8 +1,10 @@
 #!/bin/bash
 # Runs the servers of test_acme.c in its namespaces: a name server, pebble, and HAProxy, which answers challenges at
-# 127.0.0.1 and ::1, and something else at 127.0.0.2. Prints a line when they are ready.
+# 127.0.0.1 and ::1, and something else at 127.0.0.2. The CA is at port 14000, behind newer_ca.py at 14001, and with
+# external account bindings at 14002. Prints a line when they are ready.
 #   acme_servers.sh FOLDER THUMBPRINT
 set -eu
+newer_ca=$PWD/test/cluster/https/newer_ca.py
 cd "$1"
 PATH=$PATH:/usr/sbin:/sbin
 ip link set lo up
@@ -18,6 +20,10 @@ cat >pebble.json <<JSON
 {"pebble": {"listenAddress": "127.0.0.1:14000", "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80,
             "tlsPort": 443, "certificateValidityPeriod": 9000, "domainBlocklist": ["refused.test"]}}
 JSON
+cat >bound.json <<JSON
+{"pebble": {"listenAddress": "127.0.0.1:14002", "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80, "tlsPort": 443,
+            "externalAccountBindingRequired": true, "externalAccountMACKeys": {"customer": "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY"}}}
+JSON
 cat >haproxy.cfg <<CONFIG
 global
     maxconn 100
@@ -32,13 +38,16 @@ CONFIG
     haproxy -db -f haproxy.cfg &
     pebble-challtestsrv -dns01 127.0.0.1:53 -management 127.0.0.1:8055 -defaultIPv4 '' -defaultIPv6 '' \
         -http01 '' -https01 '' -tlsalpn01 '' &
-    PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 pebble -config pebble.json -dnsserver 127.0.0.1:53 &
+    for config in pebble.json bound.json; do
+        PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 pebble -config $config -dnsserver 127.0.0.1:53 &
+    done
+    /usr/bin/python3 "$newer_ca" 127.0.0.1 . &
 } >servers.log 2>&1
 
 request() { curl -fs -o /dev/null --noproxy '*' --retry 60 --retry-delay 1 --retry-connrefused "$@"; }
 record() { request -d "{\"host\": \"$2\", \"addresses\": [\"$3\"]}" "http://127.0.0.1:8055/add-$1"; }
 
-request --cacert api.pem https://127.0.0.1:14000/dir
+for port in 14000 14001 14002; do request --cacert api.pem https://127.0.0.1:$port/dir; done
 request http://127.0.0.1/
 record a good.test 127.0.0.1
 record a other.test 127.0.0.2

@@ -12,10 +12,12 @@
 #include "common/spawn.h"
 #include "common/text.h"
 #include "managerd/acme/probe.h"
+#include "managerd/acme/steps.h"
 #include "managerd/acme/uacme.h"
 #include "test/lib/unit.h"
 
 #define UACME "/usr/bin/uacme"
+#define NEWER_CA "https://127.0.0.1:14001/dir"
 #define SETS_RECORD                                                                                \
     "curl -fs -d '{\"host\": \"_acme-challenge.'$3'.\", \"value\": \"'$5'\"}' "                    \
     "http://127.0.0.1:8055/set-txt"
@@ -146,6 +148,119 @@ TEST(a_bad_hook_is_named)
     (void)expect_order("bad.test", ORDER_NOT_PLACED, "nobody else may write");
     order.job.hook = "absent";
     (void)expect_order("bad.test", ORDER_NOT_PLACED, "absent does not exist");
+}
+
+static unsigned orders_placed(void)
+{
+    CLEANUP_BUF struct buf log = BUF_INIT(1 << 24);
+    unsigned count = 0;
+
+    ck_assert_int_eq(buf_read_file(&log, arena_printf(&arena, "%s/servers.log", folder), NULL), 0);
+    for (const char *at = buf_str(&log); (at = strstr(at, " Added order ")) != NULL; at++)
+        count++;
+    return count;
+}
+
+TEST(a_challenge_without_a_token_costs_no_further_order)
+{
+    unsigned before = orders_placed();
+
+    order.job.directory = NEWER_CA;
+    (void)expect_order("good.test", ORDER_ISSUED, "");
+    ck_assert_uint_eq(orders_placed(), before + 1);
+    ck_assert_int_eq(expect_order("other.test", ORDER_FAILED, "did not match").reason,
+                     REASON(CA_REFUSED));
+    (void)install_hook("echo $1 $2 $3 >>$HOME/calls && " SETS_RECORD);
+    (void)expect_order("*.newer.test", ORDER_ISSUED, "");
+    CLEANUP_BUF struct buf calls = BUF_INIT(1024);
+
+    ck_assert_int_eq(buf_read_file(&calls, arena_printf(&arena, "%s/calls", folder), NULL), 0);
+    ck_assert_str_eq(buf_str(&calls), "begin dns-01 newer.test\ndone dns-01 newer.test\n");
+    (void)install_hook("echo no such zone >&2; exit 1");
+    (void)expect_order("bad.test", ORDER_FAILED, "the DNS hook has failed: no such zone");
+}
+
+TEST(a_binding_is_needed_once)
+{
+    uint8_t key[] = "0123456789abcdef0123456789abcdef";
+    Skep__AcmeBinding binding = SKEP__ACME_BINDING__INIT;
+
+    order.job.directory = "https://127.0.0.1:14002/dir";
+    (void)expect_order("good.test", ORDER_NOT_PLACED, "--acme-eab-file FILE");
+    binding.key_id = (char *)"customer";
+    binding.key = (ProtobufCBinaryData){ sizeof(key) - 2, key };
+    order.job.binding = &binding;
+    (void)expect_order("good.test", ORDER_NOT_PLACED, "check the binding");
+    binding.key.len++;
+    (void)expect_order("good.test", ORDER_ISSUED, "");
+    binding.key_id = (char *)"spent";
+    (void)expect_order("good.test", ORDER_ISSUED, "");
+}
+
+/* The example of RFC 9773, whose serial number begins with a zero. */
+static const char rfc_certificate[] =
+    "-----BEGIN CERTIFICATE-----\n"
+    "MIIBQzCB66ADAgECAgUAh2VDITAKBggqhkjOPQQDAjAVMRMwEQYDVQQDEwpFeGFt\n"
+    "cGxlIENBMCIYDzAwMDEwMTAxMDAwMDAwWhgPMDAwMTAxMDEwMDAwMDBaMBYxFDAS\n"
+    "BgNVBAMTC2V4YW1wbGUuY29tMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEeBZu\n"
+    "7cbpAYNXZLbbh8rNIzuOoqOOtmxA1v7cRm//AwyMwWxyHz4zfwmBhcSrf47NUAFf\n"
+    "qzLQ2PPQxdTXREYEnKMjMCEwHwYDVR0jBBgwFoAUaYhba4dGQEHhs3uEe6CuLN4B\n"
+    "yNQwCgYIKoZIzj0EAwIDRwAwRAIge09+S5TZAlw5tgtiVvuERV6cT4mfutXIlwTb\n"
+    "+FYN/8oCIClDsqBklhB9KAelFiYt9+6FDj3z4KGVelYM5MdsO3pK\n"
+    "-----END CERTIFICATE-----\n";
+
+#define WINDOW                                                                                     \
+    "{\"suggestedWindow\": {\"start\": \"1970-01-01T01:00:10+01:00\", "                            \
+    "\"end\": \"1970-01-01T00:00:20.5Z\"}}"
+
+static struct advice ask(const char *answer)
+{
+    struct acme_client c = { .arena = &arena,
+                             .directory = order.job.directory,
+                             .deadline_ms = UINT64_MAX,
+                             .cancelled = &order.cancelled };
+
+    ck_assert_int_eq(buf_replace_file(folder, "advice", answer, NULL), 0);
+    const struct advice advice = acme_ask_advice(&c, rfc_certificate);
+
+    acme_client_deinit(&c);
+    return advice;
+}
+
+TEST(renewal_information_is_read)
+{
+    CLEANUP_BUF struct buf asked = BUF_INIT(1024);
+
+    order.job.directory = NEWER_CA;
+    const struct advice advice = ask("200 1234\n" WINDOW);
+
+    ck_assert_int_eq(advice.start_ns, 10 * TEXT_NS_PER_S);
+    ck_assert_int_eq(advice.end_ns, 20500 * TEXT_NS_PER_MS);
+    ck_assert_int_eq(advice.retry_after_s, 1234);
+    ck_assert_int_eq(buf_read_file(&asked, arena_printf(&arena, "%s/asked", folder), NULL), 0);
+    ck_assert_ptr_nonnull(strstr(buf_str(&asked), "aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE\n"));
+}
+
+TEST(other_answers_give_no_window)
+{
+    const char *const answers[] = {
+        "404 1\n" WINDOW,
+        "200 soon\n<html>",
+        "200 -5\n[]",
+        "200 1\n{\"suggestedWindow\": {\"start\": 1, \"end\": \"9999-01-01T00:00:00Z\"}}",
+        arena_printf(&arena, "200 1\n" WINDOW "%*s", 1 << 20, ""),
+    };
+    struct advice advice = ask("200 1\n" WINDOW);
+
+    ck_assert_msg(advice.end_ns == 0 && !advice.unreachable, "pebble knows no such certificate");
+    order.job.directory = NEWER_CA;
+    for (size_t i = 0; i < ARRAY_LEN(answers); i++) {
+        advice = ask(answers[i]);
+        ck_assert_msg(advice.end_ns == 0 && !advice.unreachable, "answer %zu", i);
+    }
+    ck_assert(ask("503 1\n").unreachable);
+    order.job.directory = "https://127.0.0.1:1/dir";
+    ck_assert(ask("").unreachable);
 }
 
 TEST(an_order_that_hangs_is_ended)

@@ -314,6 +314,19 @@ TEST_LOOP(an_ordinary_service_passes, 0, ARRAY_LEN(ordinary))
     ALLOWED(call(deployer, METHOD(SERVICE_REMOVE), "ref=shop_web"));
 }
 
+TEST(only_the_own_names_are_renewed)
+{
+    Skep__Certificate *record =
+        make(&skep__certificate__descriptor, "id=c name=a.shop.example.org");
+
+    ck_assert_int_eq(fixture_add(&f, record), 0);
+    REFUSED(call(deployer, METHOD(ROUTE_RENEW), "name=a.shop.example.org"), "ask an admin");
+    ALLOWED(create(admin, "blog_site", "https.routes[0]=b.shop.example.org:80"));
+    REFUSED(call(deployer, METHOD(ROUTE_RENEW), "name=b.shop.example.org"), "ask an admin");
+    ALLOWED(create(deployer, "shop_web", "https.routes[0]=a.shop.example.org:80"));
+    ALLOWED(call(deployer, METHOD(ROUTE_RENEW), "name=a.shop.example.org"));
+}
+
 TEST(an_unknown_field_is_refused)
 {
     ProtobufCMessageUnknownField field = { .tag = 999 };

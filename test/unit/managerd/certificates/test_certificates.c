@@ -4,11 +4,13 @@
 #include "common/message.h"
 #include "common/model/level.h"
 #include "managerd/certificates/status.h"
+#include "managerd/control/control.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_ca.h"
 
 #define MINUTE_MS UINT64_C(60000)
+#define DAY_NS (86400 * TEXT_NS_PER_S)
 #define NODE "10.0.0.1"
 #define STRANGER "10.0.0.9"
 #define PUBLIC "203.0.113.9"
@@ -403,4 +405,210 @@ TEST(a_failing_check_alone_lets_no_certificate_expire)
     EXPECT_ROUTE(RENEWAL_FAILING, 1);
     after(CA_DAY_MS);
     EXPECT_ROUTE(READY, 2);
+}
+
+TEST(a_host_that_is_down_is_named)
+{
+    change(store_node(w.store, "n1"), "status.state=NODE_DOWN");
+    sim_ca_resolve(&ca, NODE, ANSWER_NONE);
+    pass_minutes(2);
+    ck_assert_ptr_nonnull(strstr(first_route(1)->error, "(" NODE "), which is down"));
+    ck_assert_uint_eq(first_route(1)->reason, REASON(DNS_WRONG));
+}
+
+/* ---- route renew ---- */
+
+static int control(control_change_fn *method, const ProtobufCMessage *request)
+{
+    const struct core_env core = { .store = w.store, .wall_ns = w.wall_ns };
+    const struct control_env env = { .core = &core, .arena = &arena };
+    struct control_subject subject = { 0 };
+    int rc = method(&env, request, w.tx, &subject, &w.e);
+
+    return rc < 0 || store_tx_action_count(w.tx) == 0 ? rc : world_apply(&w, w.tx);
+}
+
+static int renew(void)
+{
+    Skep__RouteRenewRequest request = SKEP__ROUTE_RENEW_REQUEST__INIT;
+
+    ca.allows_early = true;
+    request.name = (char *)"web.test";
+    return control(control_route_renew, &request.base);
+}
+
+TEST(a_request_outlasts_the_leader_and_failed_orders)
+{
+    after(0);
+    ca.outcome = ORDER_FAILED;
+    ck_assert_int_eq(renew(), 0);
+    world_change_leader(&w);
+    after(0);
+    EXPECT_ROUTE(RENEWAL_FAILING, 2);
+    ck_assert(first_route(1)->renewing);
+    ca.outcome = ORDER_ISSUED;
+    pass_minutes(60);
+    EXPECT_ROUTE(READY, 3);
+    ck_assert(!first_route(1)->renewing);
+}
+
+TEST_LOOP(a_name_gets_four_certificates_in_a_row, 0, 2)
+{
+    ca.lifetime_ms = _i == 0 ? 90 * CA_DAY_MS : 300000;
+    for (unsigned i = 0; i < 3; i++) {
+        after(0);
+        ck_assert_int_eq(renew(), 0);
+    }
+    after(0);
+    ck_assert_int_eq(renew(), -ERR_PRECONDITION);
+    ck_assert_ptr_nonnull(strstr(w.e.message, "try again after"));
+    after(_i == 0 ? 34 * CA_HOUR_MS : 100000);
+    ck_assert_int_eq(renew(), 0);
+    after(0);
+    EXPECT_ROUTE(READY, 5);
+}
+
+/* The model of the CA checks its limits. */
+TEST_LOOP(constant_requests_stay_within_the_limits, ORDER_FAILED, ORDER_ISSUED + 1)
+{
+    after(0);
+    ca.outcome = (enum order_outcome)_i;
+    for (unsigned i = 0; i < 1000; i++) {
+        (void)renew();
+        after(i < 200 ? MINUTE_MS : 10 * MINUTE_MS);
+    }
+    ck_assert_uint_ge(ca.orders, 7);
+}
+
+TEST(a_request_is_not_overwritten_by_a_late_write)
+{
+    after(0);
+    ca.advice =
+        (struct advice){ .start_ns = w.wall_ns + 10 * DAY_NS, .end_ns = w.wall_ns + 11 * DAY_NS };
+    w.flight_ticks_max = 20;
+    world_change_leader(&w);
+    for (unsigned i = 0; i < 30; i++) {
+        world_tick(&w);
+        world_drop_flight(&w);
+    }
+    ck_assert_int_eq(renew(), 0);
+    world_run_ms(&w, MINUTE_MS);
+    EXPECT_ROUTE(READY, 2);
+}
+
+TEST(behind_nat_a_request_shows_no_error)
+{
+    sim_ca_resolve(&ca, PUBLIC, ANSWER_NONE);
+    world_run_ms(&w, 40000);
+    ck_assert_int_eq(renew(), 0);
+    world_run_ms(&w, 25000);
+    EXPECT_ROUTE(READY, 1);
+    world_run_ms(&w, 15000);
+    EXPECT_ROUTE(READY, 2);
+}
+
+/* ---- renewal information ---- */
+
+static void advise_days(int64_t start, int64_t end)
+{
+    ca.allows_early = true;
+    ca.advice = (struct advice){ .start_ns = w.wall_ns + start * DAY_NS,
+                                 .end_ns = w.wall_ns + end * DAY_NS };
+}
+
+static void pass_hours(unsigned count)
+{
+    for (unsigned i = 0; i < count; i++)
+        after(CA_HOUR_MS);
+}
+
+TEST(a_window_costs_one_write_and_moves_the_renewal_into_it)
+{
+    after(0);
+    unsigned writes = ca.writes;
+
+    advise_days(10, 12);
+    for (unsigned i = 0; i < 5; i++) {
+        pass_hours(12);
+        world_change_leader(&w);
+    }
+    int64_t at_ns = first_route(1)->attempt_at;
+
+    ck_assert(at_ns > ca.advice.start_ns && at_ns < ca.advice.end_ns);
+    ck_assert_uint_eq(ca.writes, writes + 1);
+    ca.advice = (struct advice){ .unreachable = true };
+    after((uint64_t)((at_ns - w.wall_ns) / TEXT_NS_PER_MS) - MINUTE_MS);
+    EXPECT_ROUTE(READY, 1);
+    pass_minutes(2);
+    EXPECT_ROUTE(READY, 2);
+}
+
+TEST(a_later_window_does_not_postpone_the_renewal)
+{
+    advise_days(10, 12);
+    after(0);
+    advise_days(80, 82);
+    pass_hours(7);
+    after(59 * CA_DAY_MS);
+    EXPECT_ROUTE(READY, 1);
+    after(CA_DAY_MS);
+    EXPECT_ROUTE(READY, 2);
+}
+
+TEST(windows_in_the_past_renew_at_once_but_within_the_limits)
+{
+    for (unsigned i = 0; i < 600; i++) {
+        advise_days(-2, -1);
+        ca.advice.start_ns = ca.advice.end_ns - 1;
+        ca.advice.retry_after_s = 1;
+        after(i == 0 ? 0 : MINUTE_MS);
+        if (i == 0)
+            EXPECT_ROUTE(READY, 2);
+    }
+    EXPECT_ROUTE(READY, 4);
+    ck_assert_uint_le(ca.writes, 12);
+}
+
+static const struct {
+    struct advice advice;
+    unsigned questions; /* in 25 hours */
+} paces[] = {
+    { { 0 }, 5 },
+    { { .start_ns = 2, .end_ns = 1 }, 5 },
+    { { .retry_after_s = 7200 }, 13 },
+    { { .retry_after_s = INT64_MAX }, 2 },
+    { { .unreachable = true }, 12 },
+};
+
+TEST_LOOP(questions_keep_their_pace_and_write_nothing, 0, ARRAY_LEN(paces))
+{
+    ca.advice = paces[_i].advice;
+    after(0);
+    pass_minutes(25 * 60);
+    ck_assert_uint_eq(ca.questions, paces[_i].questions);
+    ck_assert_uint_eq(ca.writes, 2);
+}
+
+/* ---- the external account binding ---- */
+
+TEST(a_binding_is_hidden_and_belongs_to_its_directory)
+{
+    Skep__ClusterUpdateRequest request = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
+    uint8_t key[32] = { 1 };
+
+    spec_set_all(&request.base, &arena, "acme_binding.key_id=customer");
+    request.acme_binding->key = (ProtobufCBinaryData){ sizeof(key), key };
+    ck_assert_int_eq(control(control_cluster_update, &request.base), -ERR_INVALID);
+    change(store_cluster(w.store), "spec.https.acme_directory=https://ca.test");
+    ck_assert_int_eq(control(control_cluster_update, &request.base), 0);
+    after(0);
+    EXPECT_ROUTE(READY, 1);
+    ck_assert_str_eq(store_cluster(w.store)->acme_account->thumbprint, "thumbprint");
+    ck_assert_str_eq(record_settings(&arena, w.store).binding->key_id, "customer");
+    const struct control_env env = { .arena = &arena };
+
+    ck_assert_ptr_null(
+        control_redacted(&env, &store_cluster(w.store)->base)->cluster->acme_account);
+    change(store_cluster(w.store), "spec.https.acme_directory=https://other.test");
+    ck_assert_ptr_null(record_settings(&arena, w.store).binding);
 }
