@@ -56,6 +56,9 @@ check "headers are added" update --https-header-add 'X-Frame-Options: DENY' --ht
 check "one is changed, and one is removed" update --https-header-add 'x-frame-options: SAMEORIGIN' --https-header-rm A app_web
 same "inspect shows the result" '["x-frame-options: SAMEORIGIN"]' "$(ctl service inspect app_web | jq -c '.[0].Spec.HTTPS.Headers')"
 eventually 20 "the label's header is gone" has_no_header content-security-policy
+lab stop w1 agentd
+check "an agent restarts" lab start w1 agentd
+lab settle
 same "the session has outlasted these changes" "$task" "$(session_tasks)"
 
 # The server speaks only TLS with this variable, so each answer shows that the proxy has followed the task.
