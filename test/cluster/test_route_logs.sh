@@ -13,7 +13,7 @@ web() {
         --stop-signal KILL busybox httpd -f -p 8000 -h /etc
 }
 get() { request -o /dev/null --connect-to "::$1:" "${@:2}"; }
-as_user() { m1 ctl --identity "$dir/$1" --host 10.77.0.11 "${@:2}"; }
+as_user() { lab exec m1 ctl --identity "$dir/$1" --host 10.77.0.11 "${@:2}"; }
 paths() { "$@" --format '{{.Path}}' | xargs; }
 shows() { [ "$(paths "${@:2}" | tee /dev/stderr)" = "$1" ]; }
 followed() { [ "$(xargs <"$dir/followed" | tee /dev/stderr)" = "$1" ]; }
@@ -44,10 +44,10 @@ get m1 http://other.test/unrouted
 eventually 10 "the deployer sees its own requests" shows /own as_user ci route logs --tail 1
 says_not "and no others" 'a\.test|other\.test| 404 ' as_user ci route logs
 refuses "neither by their name" "no route that you can see" as_user ci route logs a.test
-refuses "nor by their service" "not found|no such" as_user ci route logs blog_web
+refuses "nor by their service" "blog_web.*not found|no such service" as_user ci route logs blog_web
 says "the viewer sees all" 'other\.test/unrouted' as_user vic route logs
 
-m1 timeout 120 ctl route logs -f --tail 1 --format '{{.Path}}' a.test/n >"$dir/followed" &
+lab exec m1 timeout 120 ctl route logs -f --tail 1 --format '{{.Path}}' a.test/n >"$dir/followed" &
 eventually 10 "-f begins with the tail" followed /n/4
 get w1 https://a.test/n/5
 get m1 https://a.test/n/6
@@ -57,6 +57,6 @@ lab stop w1 agentd
 check "the proxy serves without its agent" answers 404 --connect-to ::w1: https://a.test/n/7
 refuses "the host is named" "requests are missing: node w1 is not available" ctl route logs
 lab start w1 agentd
-eventually 60 "the follower gets what it has missed, and nothing twice" followed '/n/4 /n/5 /n/6 /n/7'
+eventually 20 "the follower gets what it has missed, and nothing twice" followed '/n/4 /n/5 /n/6 /n/7'
 says "the new agent says since when it has requests" "node w1 no longer has all requests before" ctl route logs
 finish
