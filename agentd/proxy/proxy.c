@@ -52,6 +52,8 @@ static void take_request(void *ctx, struct proxy_request *r)
     request_log_add(p->o.requests, r);
     if (r->time_ns < p->started_ns)
         return; /* a former agent may have counted it */
+    if (p->o.finished != NULL)
+        p->o.finished(p->o.ctx, r);
 }
 
 static void take_loss(void *ctx, uint32_t count)

@@ -18,6 +18,8 @@ struct proxy_options {
     /* Is called from the loop when proxy_settled(), proxy_health() or proxy_obstacle() may have
      * changed, and never from within a function of this header. */
     void (*changed)(void *ctx);
+    /* Is called once for each request that ends while this agent runs. It may be NULL. */
+    void (*finished)(void *ctx, const struct proxy_request *r);
     void *ctx;
 };
 

@@ -5,6 +5,7 @@
 #include "agentd/networks/core/plan.h"
 #include "agentd/proxy/proxy.h"
 #include "agentd/routes/core/backends.h"
+#include "agentd/routes/reporter.h"
 #include "common/backoff.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -16,6 +17,7 @@ struct routes {
     struct routes_options o;
     struct inbox *inbox;
     struct proxy *proxy;
+    struct reporter reporter;
     uint64_t announced;      /* the digest in the last answer to NETWORKS */
     bool cleared;            /* the proxy knows that there are no routes */
     uint64_t tables_version; /* of the proxy's backends; 0 = it has none */
@@ -57,6 +59,13 @@ static void on_proxy_changed(void *ctx)
     free(r->health);
     r->health = health != NULL ? message_clone(health) : NULL;
     link_describe(r->o.link); /* sends a heartbeat now, because a deployment may wait for it */
+}
+
+static void on_request(void *ctx, const struct proxy_request *request)
+{
+    struct routes *r = ctx;
+
+    reporter_count(&r->reporter, request);
 }
 
 Skep__ProxyHealth *routes_health(const struct routes *r, struct arena *a)
@@ -182,12 +191,14 @@ struct routes *routes_new(const struct routes_options *o, struct err *e)
     struct routes *r = xcalloc(1, sizeof(*r));
 
     r->o = *o;
+    r->reporter = (struct reporter){ .loop = o->loop, .link = o->link };
     r->inbox = inbox_new(o->loop, 1, e);
     const struct proxy_options options = { .loop = o->loop,
                                            .inbox = r->inbox,
                                            .run_dir = o->run_dir,
                                            .requests = o->requests,
                                            .changed = on_proxy_changed,
+                                           .finished = on_request,
                                            .ctx = r };
 
     if (r->inbox != NULL)
@@ -208,6 +219,7 @@ void routes_free(struct routes *r)
         return;
     loop_timer_cancel(r->o.loop, &r->fetch_timer);
     proxy_free(r->proxy);
+    reporter_deinit(&r->reporter);
     if (r->inbox != NULL)
         inbox_free(r->inbox);
     free(r->health);

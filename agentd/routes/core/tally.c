@@ -63,6 +63,8 @@ void tally_count(struct tally *t, const struct proxy_request *r)
 {
     if (r->service_id[0] == '\0' || r->route_name[0] == '\0')
         return;
+    if (r->status == 200 && !r->task_answered)
+        return; /* an ACME challenge is the cluster's own business */
     struct tally_route *route = route_of(t, r);
     size_t class = class_of(r);
 

@@ -148,6 +148,7 @@ TEST(the_metrics_add_up_all_hosts_and_count_a_repeated_report_once)
     HAS(metrics(SIZE_MAX), LABELS ",status=\"2xx\"} 0\n");
     send_from("n1", 3, BY_TASK(200));
     count(4, BY_TASK(204));
+    count(5, BY_PROXY(200, NONE));
     count(2, BY_PROXY(503, CLIENT_GAVE_UP));
     count(1, BY_PROXY(502, NOT_HTTP));
     (void)traffic_take(&traffic, f.s, "n2", report("n2"), now_ms);
@@ -175,7 +176,7 @@ TEST(the_length_of_a_stream_is_no_latency)
 
 TEST(only_stored_routes_are_counted)
 {
-    send_from("n1", 1, (struct proxy_request){ .status = 200, .route_name = "other.test" });
+    send_from("n1", 1, (struct proxy_request){ .status = 308, .route_name = "other.test" });
     ck_assert_ptr_null(traffic_of_route(&traffic, "s1", "other.test"));
     count(1, (struct proxy_request){ .status = 404, .route_name = "" });
     ck_assert_ptr_null(tally.oldest);
