@@ -35,7 +35,7 @@
     X(registry_login) X(registry_logout) X(registry_ls) \
     X(route_logs) X(route_ls) X(route_renew) \
     X(token_create) X(token_ls) X(token_revoke) \
-    X(user_create) X(user_ls) X(user_rm) X(user_update) \
+    X(user_create) X(user_ls) X(user_renew) X(user_rm) X(user_update) \
     X(volume_backup) X(volume_failover) X(volume_move) X(volume_restore) X(volume_ls) X(volume_inspect) \
         X(volume_prune) X(volume_release) X(volume_rm) \
     X(inspect) X(status) X(info) X(events) X(audit) X(import) X(api) X(ui) X(metrics) X(version) X(completion) X(generate_man)

@@ -61,9 +61,10 @@ int tls_check_user_expiry(const struct tls_credentials *c, const struct tls_user
                           struct err *e)
 {
     if (c->context->wall_now() > user->not_after_ns)
-        return err_set(e, ERR_UNAUTHENTICATED,
-                       "the credential of user %.64s has expired; ask an admin for a new one",
-                       user->name);
+        return err_set(
+            e, ERR_UNAUTHENTICATED,
+            "the credential of user %.64s has expired; an admin renews it with 'ctl user renew'",
+            user->name);
     return 0;
 }
 

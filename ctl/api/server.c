@@ -259,6 +259,11 @@ static void make_answer(struct http_call *w)
         api_answer_request(&w->request, &w->answer);
         hangup_end(h);
     }
+    const char *absent = json_string_value(json_object_get(w->answer.json, "message"));
+
+    if (w->answer.status == 404 && w->request.deployer && absent != NULL)
+        (void)api_answer_message(&w->answer, 404,
+                                 "%s (a deployer may not see what is outside its stacks)", absent);
     call_of(w)->failed = w->answer.status >= 500;
     if (w->request.refused && call_of(w)->has_caller)
         report_refusal(w);

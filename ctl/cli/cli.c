@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/text.h"
+#include "ctl/cli/roles.h"
 #include "ctl/cli/target.h"
 #include "ctl/client/client.h"
 #include "ctl/client/tunnel.h"
@@ -123,6 +124,8 @@ struct client *ctl_client(struct ctl *c)
         return c->client;
     if (ctl_target_open(c, &o, &e) == 0)
         c->client = client_open(&o, &e);
+    if (c->client != NULL && roles_before_command(c, &e) < 0)
+        client_close(TAKE_PTR(c->client));
     if (c->client == NULL)
         (void)ctl_error(c, -e.code, &e);
     return c->client;
@@ -215,7 +218,10 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
         (void)fprintf(c->err, "See 'ctl %s --help' for more information\n", c->cmd->name);
         return CMD_EXIT_FAILED;
     }
-    return report_run(c, cmd_run);
+    int status = report_run(c, cmd_run);
+
+    roles_after_command(c, status);
+    return status;
 }
 
 /* Tells whether word is a docker command for a single host's containers, images or volumes. */

@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "common/random.h"
 #include "common/text.h"
+#include "ctl/client/role.h"
 #include "proto/exchange.pb-c.h"
 
 struct client {
@@ -19,6 +20,7 @@ struct client {
     client_write_fn *on_write; /* NULL outside a dry run */
     void *on_write_ctx;
     const Skep__Caller *user;
+    struct role role;
 };
 
 static void choose_manager(struct client *c);
@@ -41,7 +43,13 @@ void client_close(struct client *c)
     if (c->t.free != NULL)
         c->t.free(c->t.ctx);
     arena_deinit(&c->arena);
+    free(c->role.missing);
     free(c);
+}
+
+struct role *client_role(struct client *c)
+{
+    return &c->role;
 }
 
 const char *client_advice(const struct client *c)
@@ -514,6 +522,7 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
             rc = decode(r, f, a, ret, e);
         }
         flight_drop(f);
+        role_note_result(c, r, rc);
         if (client_is_outage(rc)) /* a command that waits calls again */
             choose_manager(c);
         return rc;

@@ -17,13 +17,16 @@
 #include "common/model/level.h"
 #include "common/rpc/rpc.h"
 #include "common/tls/tls.h"
+#include "common/tls/x509.h"
 #include "ctl/client/client.h"
 #include "ctl/client/credential.h"
 #include "ctl/client/hosts.h"
+#include "ctl/client/role.h"
 
 enum { PEM_BYTES_MAX = 1 << 20, PROBE_MS = 300 };
 
 struct transport {
+    struct tls_user user; /* of its certificate; all zero for a node */
     struct loop *loop;
     struct rpc *rpc;
     struct rpc_client *client;
@@ -119,6 +122,8 @@ static int load_identity(struct transport *t, struct tls_context **tls, struct e
     if (rc == 0) {
         o.root_ca_pem = buf_str(&root);
         o.node_pem = buf_str(&node);
+        if (x509_user(o.node_pem, &t->user, NULL) < 0)
+            t->user = (struct tls_user){ 0 };
         if (*tls != NULL)
             rc = tls_context_update(*tls, &o, e);
         else if ((*tls = tls_context_new(&o, e)) == NULL)
@@ -388,5 +393,9 @@ struct client *client_open(const struct client_options *o, struct err *e)
     ops.host_count = t->hosts.count;
     ops.any_manager = o->any_manager;
     ops.identity_dir = o->identity_dir != NULL ? arena_strdup(&t->arena, o->identity_dir) : NULL;
-    return client_new(&ops, (uint32_t)MIN(MAX(o->timeout_ns / 1000000, 1), RPC_DEADLINE_MS_MAX));
+    struct client *c =
+        client_new(&ops, (uint32_t)MIN(MAX(o->timeout_ns / 1000000, 1), RPC_DEADLINE_MS_MAX));
+
+    client_role(c)->user = t->user;
+    return c;
 }

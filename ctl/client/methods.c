@@ -15,6 +15,7 @@
 
 /* clang-format off */
 static const struct client_method methods[] = {
+    { METHOD(ACCESS_CHECK), 0, NULL },
     { METHOD(AUDIT_LIST), CALL_IS_NEW, &skep__audit_list_response__descriptor },
     { METHOD(AUDIT_REPORT), CALL_IS_NEW, NULL },
     { METHOD(BACKUP_CONFIGURE), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS, &skep__backup_repository__descriptor },

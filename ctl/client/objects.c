@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/client/role.h"
 #include "ctl/parse/parse.h"
 #include "ctl/model/kinds.h"
 
@@ -65,6 +66,8 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
     note_read(c, kind);
     c->kinds_read |= kind_row(kind)->get_reads;
     rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
+    if (rc == -ERR_NOT_FOUND)
+        role_note_miss(c->client, kind, ref);
     if (rc < 0)
         return explain_unknown_kind(kind, rc, e);
     *ret = ((Skep__ObjectGetResponse *)m)->object;
@@ -116,6 +119,8 @@ int object_list(struct context *c, Skep__Kind kind, const Skep__ObjectFilter *fi
         if (more && body.after_id == NULL)
             return err_set(e, ERR_PROTO, "managerd listed an object without an id");
     }
+    if (ret->count == 0)
+        role_note_empty(c->client, filter);
     if ((kind_row(kind)->flags & ROW_INDEXED) != 0)
         objects_index(c->arena, ret);
     return 0;

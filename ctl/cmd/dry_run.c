@@ -69,6 +69,7 @@ int dry_run_or_run(struct ctl *c)
     struct dry_run d;
 
     dry_run_begin(&d, ctl_context(c));
+    d.defers_refusals = true;
     c->out = ctl_discard();
     c->out_terminal = NULL;
     int status = c->cmd->run(c);

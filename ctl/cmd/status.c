@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "ctl/client/role.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/problems.h"
 #include "ctl/ops/redact.h"
@@ -37,11 +38,14 @@ static const char *sentence_of(struct ctl *c, const Skep__Problem *p)
     return safe(c, arena_printf(&c->arena, "%s %s %s", p->kind, p->name, p->summary));
 }
 
-static void print_headline(FILE *out, const Skep__ProblemListResponse *list)
+static void print_headline(FILE *out, const Skep__ProblemListResponse *list, bool deployer)
 {
     size_t count = list->n_open + list->open_omitted;
 
-    if (problems_healthy(list))
+    if (problems_healthy(list) && deployer)
+        (void)fprintf(out, "Your stacks are healthy: %u service%s.\n", list->services,
+                      plural(list->services));
+    else if (problems_healthy(list))
         (void)fprintf(out, "The cluster is healthy: %u node%s, %u service%s.\n", list->nodes,
                       plural(list->nodes), list->services, plural(list->services));
     else if (count > 0)
@@ -80,7 +84,7 @@ static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, b
 {
     char ago[TEXT_SHORT_MAX];
 
-    print_headline(c->out, list);
+    print_headline(c->out, list, role_is_deployer(c->client));
     if (no_backups)
         (void)fprintf(c->out, PROBLEMS_NO_BACKUPS_TEXT "\n");
     print_open(c, list);

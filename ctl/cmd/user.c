@@ -1,13 +1,15 @@
-/* Implements `user create`, `update`, `ls` and `rm`. `create` writes a folder that ctl takes as
- * --identity and docker as DOCKER_CERT_PATH. */
+/* Implements `user create`, `renew`, `update`, `ls` and `rm`. The first two write a folder that ctl
+ * takes as --identity and docker as DOCKER_CERT_PATH. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/model/grants.h"
 #include "common/model/level.h"
 #include "common/text.h"
+#include "common/tls/x509.h"
 #include "ctl/ops/certificate.h"
 #include "ctl/ops/service.h"
 #include "ctl/client/credential.h"
@@ -22,41 +24,56 @@ static const char *joined(struct ctl *c, size_t count, char **items)
     return strings_join(&c->arena, &(struct strings){ count, items }, ",");
 }
 
-/* Replaces the list if the option is given, and tells whether it is. */
-static bool read_grant(struct ctl *c, const char *option, size_t *count, char ***items)
+/* Replaces each list whose option is given, or adds to it. Tells whether any is given. */
+static bool read_grants(struct ctl *c, Skep__Grants *g, bool adds)
 {
-    struct strings values = { 0 };
+    bool given = false;
 
-    if (!flags_given(c->flags, option))
-        return false;
-    for (size_t i = 0; i < flags_list_count(c->flags, option); i++) {
-        const char *value = flags_list_at(c->flags, option, i);
+    for (enum grant kind = 0; kind < GRANT_KINDS; kind++) {
+        const struct grant_list list = grant_list(g, kind);
 
-        if (value[0] != '\0' && !strings_has(&values, value))
-            strings_add(&c->arena, &values, value);
+        if (!flags_given(c->flags, list.option))
+            continue;
+        given = true;
+        if (!adds)
+            *list.count = 0;
+        for (size_t i = 0; i < flags_list_count(c->flags, list.option); i++) {
+            const char *value = flags_list_at(c->flags, list.option, i);
+
+            if (value[0] != '\0')
+                grants_add(&c->arena, g, kind, value);
+        }
     }
-    *count = values.count;
-    *items = values.items;
-    return true;
-}
-
-static bool read_grants(struct ctl *c, Skep__Grants *g)
-{
-    bool given = read_grant(c, "stack", &g->n_stacks, &g->stacks);
-
-    given |= read_grant(c, "domain", &g->n_domains, &g->domains);
-    given |= read_grant(c, "port", &g->n_ports, &g->ports);
-    given |= read_grant(c, "path", &g->n_paths, &g->paths);
-    given |= read_grant(c, "repository", &g->n_repositories, &g->repositories);
     return given;
 }
 
-/* ---- create ---- */
+static bool is_removed(const Skep__User *u)
+{
+    return u->created_at <= u->refused_until;
+}
+
+/* *ret is NULL if there is no such user. */
+static int find_user(struct ctl *c, const char *name, const Skep__User **ret, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+    int rc = cluster_get(ctl_context(c), &cluster, e);
+
+    if (rc < 0)
+        return rc;
+    *ret = NULL;
+    for (size_t i = 0; i < cluster->n_users; i++) {
+        if (strcmp(cluster->users[i]->name, name) == 0 && !is_removed(cluster->users[i]))
+            *ret = cluster->users[i];
+    }
+    return 0;
+}
+
+/* ---- create and renew ---- */
 
 static int read_role(struct ctl *c, struct certificate_options *o, struct err *e)
 {
     Skep__Grants *grants = MESSAGE_NEW(&c->arena, grants);
-    bool has_grants = read_grants(c, grants), read_only = flags_bool(c->flags, "read-only");
+    bool has_grants = read_grants(c, grants, false), read_only = flags_bool(c->flags, "read-only");
     const char *role = has_grants ? "deployer" : "admin";
 
     if (flags_given(c->flags, "role"))
@@ -117,6 +134,8 @@ static int issue(struct ctl *c, const struct certificate_options *o, const char 
     if (rc == 0 && (o->deployer != NULL || o->lifetime_ns != 0))
         rc = cluster_need_level(ctl_context(c), LEVEL_5,
                                 o->deployer != NULL ? "the role deployer" : "--expires", e);
+    if (rc == 0 && o->revokes_former)
+        rc = cluster_need_level(ctl_context(c), LEVEL_6, "--revoke", e);
     if (rc == 0)
         rc = issued_certificate_get(ctl_context(c), o, &g, e);
     if (rc == 0)
@@ -136,29 +155,85 @@ static int issue(struct ctl *c, const struct certificate_options *o, const char 
     return rc;
 }
 
-static int user_create(struct ctl *c)
+/* Tells whether a folder has a credential of this user, which a renewal may replace. */
+static bool is_folder_of(struct ctl *c, const char *path, const char *name)
 {
-    const char *name = flags_arg(c->flags, 0), *given = flags_string(c->flags, "output");
-    const char *path = given[0] != '\0' ? given : name;
-    struct certificate_options o = { .name = name,
-                                     .lifetime_ns = flags_duration(c->flags, "expires") };
+    CLEANUP_BUF struct buf pem = BUF_INIT(X509_PEM_BYTES_MAX);
+    struct tls_user holder;
+
+    return buf_read_file(&pem, arena_printf(&c->arena, "%s/cert.pem", path), NULL) == 0 &&
+           x509_user(buf_str(&pem), &holder, NULL) == 0 && strcmp(holder.name, name) == 0;
+}
+
+static void tell_of_former(struct ctl *c, const struct certificate_options *o,
+                           const Skep__User *former)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (former == NULL)
+        return;
+    if (former->expires_at <= c->now_ns)
+        (void)fprintf(c->err, "The former credential has expired.\n");
+    else if (o->revokes_former)
+        (void)fprintf(c->err, "The former credential is revoked.\n");
+    else
+        (void)fprintf(c->err,
+                      "The former credential stays valid until %.10s; 'ctl user renew --revoke' "
+                      "ends earlier ones at once.\n",
+                      text_format_time(time, former->expires_at));
+}
+
+static int make_credential(struct ctl *c, struct certificate_options *o)
+{
+    const char *given = flags_string(c->flags, "output");
+    const char *path = given[0] != '\0' ? given : o->name;
+    const Skep__User *former = NULL;
     struct err e = { 0 };
 
-    if (read_role(c, &o, &e) < 0)
-        return ctl_fail(c, "%s", e.message);
-    if (flags_given(c->flags, "expires") && o.lifetime_ns <= 0)
+    o->lifetime_ns = flags_duration(c->flags, "expires");
+    if (flags_given(c->flags, "expires") && o->lifetime_ns <= 0)
         return ctl_fail(c, "--expires must be more than 0");
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    /* The folder comes first, because issuing a certificate also sets the user's rights. */
-    if (mkdir(path, 0700) < 0)
-        return ctl_error(c, err_errno(&e, errno, "make the folder %.150s", path), &e);
-    int rc = issue(c, &o, path, &e);
+    int rc = find_user(c, o->name, &former, &e);
 
-    if (rc == 0)
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (o->renews && former == NULL)
+        return ctl_fail(c, "no such user: %.64s; 'ctl user create' makes one", o->name);
+    if (o->renews) { /* an older leader ignores `renews`, and takes these */
+        o->read_only = former->read_only;
+        o->deployer = former->deployer;
+    }
+    bool replaces = o->renews && is_folder_of(c, path, o->name) && access(path, W_OK) == 0;
+
+    /* The folder comes first, because issuing a certificate also sets the user's rights. */
+    if (!replaces && mkdir(path, 0700) < 0)
+        return ctl_error(c, err_errno(&e, errno, "make the folder %.150s", path), &e);
+    rc = issue(c, o, path, &e);
+    if (rc == 0) {
+        tell_of_former(c, o, former);
         return 0;
+    }
     (void)rmdir(path);
     return ctl_error(c, rc, &e);
+}
+
+static int user_create(struct ctl *c)
+{
+    struct certificate_options o = { .name = flags_arg(c->flags, 0) };
+    struct err e = { 0 };
+
+    return read_role(c, &o, &e) < 0 ? ctl_fail(c, "%s", e.message) : make_credential(c, &o);
+}
+
+static int user_renew(struct ctl *c)
+{
+    struct certificate_options o = { .name = flags_arg(c->flags, 0),
+                                     .renews = true,
+                                     .revokes_former = flags_bool(c->flags, "revoke") };
+
+    return make_credential(c, &o);
 }
 
 /* ---- update ---- */
@@ -166,19 +241,17 @@ static int user_create(struct ctl *c)
 static int update_one(struct ctl *c, const char *name, void *ctx, struct err *e)
 {
     Skep__UserUpdateRequest body = SKEP__USER_UPDATE_REQUEST__INIT;
-    Skep__Cluster *cluster = NULL;
-    int rc = cluster_get(ctl_context(c), &cluster, e);
+    const Skep__User *user = NULL;
+    int rc = find_user(c, name, &user, e);
 
     (void)ctx;
     if (rc < 0)
         return rc;
     body.name = arena_strdup(&c->arena, name);
     body.grants = MESSAGE_NEW(&c->arena, grants); /* the manager refuses whoever is no deployer */
-    for (size_t i = 0; i < cluster->n_users; i++) {
-        if (strcmp(cluster->users[i]->name, name) == 0 && cluster->users[i]->deployer != NULL)
-            body.grants = cluster->users[i]->deployer;
-    }
-    if (!read_grants(c, body.grants))
+    if (user != NULL && user->deployer != NULL)
+        body.grants = user->deployer;
+    if (!read_grants(c, body.grants, flags_bool(c->flags, "add")))
         return err_set(e, ERR_INVALID, "give --stack, --domain, --port, --path or --repository");
     rc = context_send(ctl_context(c), METHOD(USER_UPDATE), &body.base, NULL, e);
     if (rc == 0)
@@ -199,6 +272,7 @@ static const struct column columns[] = {
     { "CreatedAt", "CREATED" },
     { "ExpiresAt", "EXPIRES" },
     { "Role", "ROLE" },
+    { "Status", "STATUS" },
     { "Stacks", "STACKS" },
     { "Domains", "DOMAINS" },
     { "Ports", "PORTS" },
@@ -216,20 +290,21 @@ static const struct listing listing = {
 static json_t *row(struct ctl *c, const Skep__User *u)
 {
     const Skep__Grants *g = u->deployer != NULL ? u->deployer : MESSAGE_NEW(&c->arena, grants);
-    const char *role = u->read_only ? "viewer" : "admin", *access = u->read_only ? "read" : "all";
+    const char *access = u->read_only ? "read" : "all";
+    bool expired = u->expires_at <= c->now_ns;
     const char *stacks = joined(c, g->n_stacks, g->stacks);
     char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
 
-    if (u->deployer != NULL) {
-        role = "deployer";
+    if (u->deployer != NULL)
         access = arena_printf(&c->arena, "deploy:%s", stacks);
-    }
-    json_t *o =
-        json_pack("{sssssssoso}", "ID", u->name, "Name", u->name, "Access", access, "CreatedAt",
-                  json_sprintf("%s ago", text_format_age(age, c->now_ns - u->created_at)),
-                  "ExpiresAt", json_sprintf("%.10s", text_format_time(time, u->expires_at)));
+    json_t *o = json_pack(
+        "{sssssssoso}", "ID", u->name, "Name", u->name, "Access", access, "CreatedAt",
+        json_sprintf("%s ago", text_format_age(age, c->now_ns - u->created_at)), "ExpiresAt",
+        json_sprintf("%.10s%s", text_format_time(time, u->expires_at),
+                     expired ? " (expired)" : ""));
 
-    (void)json_object_set_new(o, "Role", json_string(role));
+    (void)json_object_set_new(o, "Role", json_string(grants_role_name(u->deployer, u->read_only)));
+    (void)json_object_set_new(o, "Status", json_string(expired ? "expired" : "valid"));
     (void)json_object_set_new(o, "Stacks", json_string(stacks));
     (void)json_object_set_new(o, "Domains", json_string(joined(c, g->n_domains, g->domains)));
     (void)json_object_set_new(o, "Ports", json_string(joined(c, g->n_ports, g->ports)));
@@ -259,7 +334,7 @@ static int user_ls(struct ctl *c)
     for (size_t i = 0; i < cluster->n_users; i++) {
         const Skep__User *u = cluster->users[i];
 
-        if (u->created_at > u->refused_until && u->expires_at > c->now_ns)
+        if (!is_removed(u))
             (void)json_array_append_new(rows, row(c, u));
     }
     return output_rows(c, &listing, rows);
@@ -286,6 +361,8 @@ static int user_rm(struct ctl *c)
 
 /* clang-format off */
 #define FLAG_DOMAIN LIST("domain", 0, "name", "Host name that a deployer may serve by HTTPS; *.NAME covers the names below it", NULL)
+#define FLAG_EXPIRES OPT("expires", FLAG_DURATION, NULL, "Time until the credential expires, such as 720h (default: as for nodes' certificates)")
+#define FLAG_FOLDER STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir")
 #define FLAG_PATH LIST("path", 0, "path", "Folder of the hosts that a deployer may mount", NULL)
 #define FLAG_PORT LIST("port", 0, "port", "Port that a deployer may publish, such as 8080, 8000-8010 or 53/udp", NULL)
 #define FLAG_REPOSITORY LIST("repository", 0, "name", "Repository that a deployer may pull with the cluster's registry logins", NULL)
@@ -298,10 +375,11 @@ const struct cmd command_user_create = {
                "and exec in its own stacks.\n\n"
                "Writes a folder that ctl takes as --identity and docker as DOCKER_CERT_PATH, and prints docker's "
                "variables. The file \"credential\" in it has one line for the variable SKEP_CREDENTIAL, with which ctl "
-               "needs no option. The key is made here. ctl user rm revokes the credential.",
+               "needs no option. The key is made here. ctl user rm revokes the credential.\n\n"
+               "For a user that exists, another role and further grants are refused.",
     OPTIONS(FLAG_DOMAIN,
-            OPT("expires", FLAG_DURATION, NULL, "Time until the credential expires, such as 720h (default: as for nodes' certificates)"),
-            STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir"),
+            FLAG_EXPIRES,
+            FLAG_FOLDER,
             FLAG_PATH,
             FLAG_PORT,
             BOOL("read-only", 0, "The same as --role viewer"),
@@ -311,12 +389,21 @@ const struct cmd command_user_create = {
             FLAG_STACK),
 };
 
+const struct cmd command_user_renew = {
+    .name = "user renew", .run = user_renew, ARGS(1, 1, "NAME"),
+    .summary = "Make a new credential with the same role and grants",
+    .details = "It also works for a user that has expired. The folder is that of ctl user create; one with a credential of "
+               "this user is overwritten. Former credentials stay valid until they expire, unless you give --revoke.",
+    OPTIONS(FLAG_EXPIRES, FLAG_FOLDER, BOOL("revoke", 0, "Revoke the user's former credentials")),
+};
+
 const struct cmd command_user_update = {
     .name = "user update", .run = user_update, ARGS(1, 1, "NAME"),
     .summary = "Change what a deployer is granted",
     .details = "Each option that is given replaces that list, and \"\" empties it. The other lists stay, and the "
                "deployer's credentials remain valid.",
-    OPTIONS(FLAG_DOMAIN, FLAG_PATH, FLAG_PORT, FLAG_REPOSITORY, FLAG_STACK),
+    OPTIONS(BOOL("add", 0, "Add to the lists instead of replacing them"),
+            FLAG_DOMAIN, FLAG_PATH, FLAG_PORT, FLAG_REPOSITORY, FLAG_STACK),
 };
 
 const struct cmd command_user_ls = {

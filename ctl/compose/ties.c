@@ -4,6 +4,7 @@
 
 #include "common/model/level.h"
 #include "ctl/client/engine.h"
+#include "ctl/client/role.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/host_ties.h"
 #include "ctl/compose/volumes.h"
@@ -37,6 +38,61 @@ static bool any_engine_has(struct ctl *c, const struct objects *nodes, const cha
     return false;
 }
 
+static bool mounts_volume(const Skep__ServiceSpec *spec, const char *name)
+{
+    for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
+        const Skep__Mount *m = spec->task->container->mounts[i];
+
+        if (m->type == SKEP__MOUNT__TYPE__VOLUME && strcmp(m->source, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool stays_off(const Skep__ServiceSpec *spec, const char *node_id)
+{
+    const Skep__Placement *placement = spec->task->placement;
+
+    for (size_t i = 0; placement != NULL && i < placement->n_constraints; i++) {
+        const Skep__Constraint *k = placement->constraints[i];
+
+        if (k->not_equal && strcmp(k->key, "node.id") == 0 && strcmp(k->value, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A deployer does not see where a volume from outside its stacks is. If an admin has attached it,
+ * the service stays off the nodes that the admin's deployment has found to lack it. */
+static int place_hidden(const struct project *p, const struct member *volume,
+                        Skep__ServiceSpec *spec, struct err *e)
+{
+    struct ctl *c = p->ctl;
+    const char *name = value_get_text(volume->value, "name");
+    Skep__Service *there = NULL;
+    int rc = service_get(ctl_context(c), spec->annotations->name, &there, e);
+
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        return rc;
+    if (rc < 0 || !mounts_volume(there->spec, name)) {
+        role_note_miss(c->client, SKEP__KIND__KIND_VOLUME, name);
+        *e = (struct err){ 0 };
+        return compose_refuse(volume, arena_printf(&c->arena, "volumes.%s", volume->key), e,
+                              "you may not see the external volume \"%.60s\", or it does not "
+                              "exist; have an admin deploy it once",
+                              name);
+    }
+    const Skep__Placement *was = there->spec->task->placement;
+
+    for (size_t i = 0; was != NULL && i < was->n_constraints; i++) {
+        const Skep__Constraint *k = was->constraints[i];
+
+        if (k->not_equal && strcmp(k->key, "node.id") == 0 && !stays_off(spec, k->value))
+            binds_constrain(&c->arena, spec, "node.id", k->value)->not_equal = true;
+    }
+    return 0;
+}
+
 /* The managers keep a task with a local volume. A volume with options, such as an NFS share, is
  * only a definition in each engine, and an engine that lacks it would create an empty local one. */
 static int place_external(const struct project *p, const struct binds_cluster *cluster,
@@ -45,19 +101,22 @@ static int place_external(const struct project *p, const struct binds_cluster *c
     struct ctl *c = p->ctl;
     const char *name = value_get_text(volume->value, "name");
     struct strings holders = { 0 };
-    bool local = false;
+    bool local = false, seen = false;
 
     for (size_t i = 0; i < cluster->volumes->count; i++) {
         const Skep__Volume *v = cluster->volumes->items[i]->volume;
 
         if (strcmp(v->spec->annotations->name, name) != 0)
             continue;
+        seen = true;
         local |= !v->remote && (!v->missing || v->n_claims > 0);
         if (v->remote)
             strings_add(&c->arena, &holders, v->holder->node_id);
     }
     if (local || strstr(name, "{{") != NULL)
         return 0;
+    if (!seen && role_is_deployer(c->client))
+        return place_hidden(p, volume, spec, e);
     if (holders.count == 0 && !any_engine_has(c, cluster->nodes, name))
         return compose_refuse(volume, arena_printf(&c->arena, "volumes.%s", volume->key), e,
                               "external volume \"%.60s\" not found on any node; correct its name, "

@@ -42,6 +42,8 @@ int issued_certificate_get(struct context *c, const struct certificate_options *
     body.name = arena_strdup(c->arena, o->name != NULL ? o->name : "");
     body.read_only = o->read_only;
     body.deployer = o->deployer;
+    body.renew = o->renews;
+    body.revoke_former = o->revokes_former;
     body.lifetime = o->lifetime_ns;
     body.n_server_names = o->server_name_count;
     body.server_names = o->server_names;

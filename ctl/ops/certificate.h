@@ -17,9 +17,10 @@ void issued_certificate_deinit(struct issued_certificate *g);
 struct certificate_options {
     const char *name; /* the user's name */
     bool read_only;
-    Skep__Grants *deployer; /* NULL for the other roles */
-    int64_t lifetime_ns;    /* 0: that of nodes' certificates */
-    char **server_names;    /* for a server certificate, which has no `name` */
+    Skep__Grants *deployer;      /* NULL for the other roles */
+    int64_t lifetime_ns;         /* 0: that of nodes' certificates */
+    bool renews, revokes_former; /* as in GuestCertificateRequest */
+    char **server_names;         /* for a server certificate, which has no `name` */
     size_t server_name_count;
 };
 /* Generates a key and has the cluster's CA issue its certificate. c's client must be open. */

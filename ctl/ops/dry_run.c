@@ -5,6 +5,7 @@
 #include "common/id.h"
 #include "common/message.h"
 #include "common/random.h"
+#include "ctl/client/role.h"
 #include "ctl/model/kinds.h"
 #include "proto/file_versions.pb-c.h"
 
@@ -128,8 +129,13 @@ int dry_run_ask(struct dry_run *d, struct err *e)
     for (size_t i = 0; i < d->count; i++)
         LIST_ADD(d->context.arena, body.n_changes, body.changes, &d->writes[i]->change);
     body.results_only = d->results_only;
+    body.rehearsal = d->rehearsal;
     int rc = ask(d, &body, &d->plan, e);
 
+    if (rc == 0)
+        role_note_missing(d->context.client, d->plan->missing_grants);
+    for (size_t i = 0; rc == 0 && d->rehearsal && i < d->count; i++)
+        client_role(d->context.client)->recorded |= d->plan->results[i]->code == ERR_PERMISSION;
     for (size_t i = 0; rc == 0 && i < d->count; i++) {
         const struct dry_write *w = d->writes[i];
 
@@ -217,7 +223,9 @@ static int record(void *ctx, const struct client_request *r, ProtobufCMessage **
     struct dry_write *w = describe(a, r, type);
     int rc = type->at_once ? judge(d, w, &changes, e) : 0;
 
-    if (rc < 0)
+    if (rc == -ERR_PERMISSION && d->defers_refusals && !d->unanswered)
+        d->refused = changes = true;
+    else if (rc < 0)
         return rc;
     if (changes)
         LIST_ADD(a, d->count, d->writes, w);

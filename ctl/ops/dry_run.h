@@ -19,6 +19,10 @@ struct dry_write {
 struct dry_run {
     struct context context;
     bool results_only; /* the caller sets it when it needs no tasks, which saves the leader work */
+    bool rehearsal;    /* the caller sets it when a refusal ends a real command */
+    /* The caller sets it when it will call dry_run_ask(), which then finds all missing grants. */
+    bool defers_refusals;
+    bool refused; /* a write's refusal was deferred */
     size_t count;
     struct dry_write **writes;
     const Skep__PlanResponse *plan; /* after dry_run_ask(); it has a result for each write */

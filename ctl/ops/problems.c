@@ -1,6 +1,7 @@
 #include "ctl/ops/problems.h"
 
 #include "common/text.h"
+#include "ctl/client/role.h"
 #include "ctl/ops/redact.h"
 
 enum { TEXT_WIDTH_MAX = 1000 };
@@ -35,6 +36,8 @@ bool problems_lack_backups(const struct context *c)
     struct objects found = { 0 };
     struct err e = { 0 };
 
+    if (role_limited(c->client) != NULL)
+        return false;
     local.stale = true; /* the problems are also listed without a leader */
     return object_list(&local, SKEP__KIND__KIND_BACKUP_REPOSITORY, NULL, &found, &e) == 0 &&
            found.count == 0;

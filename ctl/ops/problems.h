@@ -17,7 +17,7 @@
  * says so under `unchecked`. */
 int problems_get(struct context *c, const Skep__ProblemListResponse **ret,
                  struct err *e) MUST_CHECK;
-/* Tells whether the cluster is known to have no backup repository. */
+/* Tells whether the cluster is known to have no backup repository. Only admins can know. */
 bool problems_lack_backups(const struct context *c);
 
 /* Tells whether a problem is a fault, and not only something that waits. Pure, like the rest. */

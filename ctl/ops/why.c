@@ -222,6 +222,23 @@ static void read_dependency(struct context *c, struct why_facts *f, const struct
         f->dependency = arena_dup(c->arena, &other, sizeof(other));
 }
 
+/* A deployer's list lacks the networks from outside its stacks, but it may ask for their names. */
+static int list_networks(struct context *c, struct why_facts *f, struct err *e)
+{
+    const Skep__TaskSpec *task = f->service->spec->task;
+    int rc = object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &f->networks, e);
+
+    for (size_t i = 0; rc == 0 && i < task->n_networks; i++) {
+        const char *id = task->networks[i]->target;
+        Skep__Object *o = NULL;
+
+        if (objects_network(&f->networks, id) == NULL &&
+            object_get(c, SKEP__KIND__KIND_NETWORK, id, &o, NULL) == 0)
+            LIST_ADD(c->arena, f->networks.count, f->networks.items, o);
+    }
+    return rc;
+}
+
 struct question {
     const char *service_ref, *task_id;
     bool connect;
@@ -240,7 +257,7 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
     if (rc == 0)
         rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &f.nodes, e);
     if (rc == 0 && service->spec->task->n_networks > 0)
-        rc = object_list(c, SKEP__KIND__KIND_NETWORK, NULL, &f.networks, e);
+        rc = list_networks(c, &f, e);
     if (rc < 0)
         return rc;
     for (size_t i = 0; task_id != NULL && i < f.tasks.count; i++) {

@@ -6,6 +6,7 @@
 
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "ctl/client/role.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
@@ -15,6 +16,16 @@
 enum { CONFLICT_RETRIES = 10 };
 
 /* ---- what must be there ---- */
+
+static const char *advice_for_external(struct ctl *c, Skep__Kind kind)
+{
+    if (role_is_deployer(c->client))
+        return "you may not see it, or it does not exist; have an admin deploy it once";
+    return kind == SKEP__KIND__KIND_NETWORK
+               ? "could not be found; create it in the cluster with 'ctl network create "
+                 "--attachable'"
+               : "could not be found; create it before the stack is deployed";
+}
 
 /* Reports every external object of this kind that does not exist. `missing` is the error of an
  * object found missing earlier, described by e, or 0. */
@@ -46,12 +57,9 @@ static int check_external(struct deployment *d, Skep__Kind kind, int missing, st
         if (rc != -ERR_NOT_FOUND)
             return rc;
         *e = (struct err){ 0 };
-        missing = compose_refuse(
-            &all->members[i], arena_printf(&c->arena, "%s.%s", section, key), e,
-            "\"%.60s\" is declared as external, but could not be found; %s", external.name,
-            kind == SKEP__KIND__KIND_NETWORK
-                ? "create it in the cluster with 'ctl network create --attachable'"
-                : "create it before the stack is deployed");
+        missing = compose_refuse(&all->members[i], arena_printf(&c->arena, "%s.%s", section, key),
+                                 e, "\"%.60s\" is declared as external, but %s", external.name,
+                                 advice_for_external(c, kind));
     }
     return missing;
 }

@@ -39,7 +39,7 @@ static int try_copy(const struct deployment *d, deployment_fn *deploy, const voi
     int rc = deploy(&copy, ctx, e);
 
     /* A single write cannot be half done, so it needs no check. */
-    if (rc == 0 && (!run->results_only || run->count > 1 || d->builds))
+    if (run->refused || (rc == 0 && (!run->results_only || run->count > 1 || d->builds)))
         rc = dry_run_ask(run, e);
     dry_run_end(run);
     (void)fclose(c->out);
@@ -55,7 +55,7 @@ int deployment_rehearse(const struct deployment *d, deployment_fn *deploy, const
     struct err why = { 0 };
 
     dry_run_begin(&run, ctl_context(d->plan.stack.ctl));
-    run.results_only = true;
+    run.results_only = run.rehearsal = run.defers_refusals = true;
     int rc = try_copy(d, deploy, ctx, &run, &why);
 
     if (rc == 0 || run.unanswered)

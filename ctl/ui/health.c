@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "ctl/client/role.h"
 #include "ctl/ops/problems.h"
 #include "ctl/ui/text.h"
 
@@ -98,5 +99,9 @@ int ui_problems(struct api_request *r, struct api_answer *a, struct err *e)
 
     if (rc < 0)
         return rc;
-    return api_answer_json(a, 200, problems_json(r->c->arena, list, problems_lack_backups(r->c)));
+    json_t *answer = problems_json(r->c->arena, list, problems_lack_backups(r->c));
+    const char *role = role_limited(r->c->client);
+
+    (void)json_object_set_new(answer, "Role", json_string(role != NULL ? role : "admin"));
+    return api_answer_json(a, 200, answer);
 }

@@ -1,5 +1,6 @@
 #include "ctl/ui/network_check.h"
 
+#include "ctl/client/role.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/redact.h"
 
@@ -41,6 +42,10 @@ static json_t *check_json(struct arena *a, const Skep__NetworkCheckResponse *che
 int ui_network_check(struct api_request *r, struct api_answer *a, struct err *e)
 {
     const Skep__NetworkCheckResponse *check = NULL;
+
+    /* The page checks by itself, and the managers would record each attempt. */
+    if (role_limited(r->c->client) != NULL)
+        return err_set(e, ERR_PERMISSION, "only admins may check the paths between hosts");
     int rc = network_send_check(r->c, "", &check, e);
 
     return rc < 0 ? rc : api_answer_json(a, 200, check_json(r->c->arena, check));

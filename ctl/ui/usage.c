@@ -43,13 +43,14 @@ static int find_place(struct context *c, struct probe *p, struct err *e)
 
 static int ask(struct context *c, struct probe *p, struct err *e)
 {
+    int rc = p->place.container[0] == '\0' ? find_place(c, p, e) : 0;
+    /* The id stands in the path, because a viewer may not name a container beside a node. */
     const struct exchange_request request = {
         .node = p->place.node,
-        .container = p->place.container,
         .method = "GET",
-        .path = "/containers/{container}/stats?stream=false&one-shot=true"
+        .path = arena_printf(c->arena, "/containers/%s/stats?stream=false&one-shot=true",
+                             engine_quote(c->arena, p->place.container)),
     };
-    int rc = p->place.container[0] == '\0' ? find_place(c, p, e) : 0;
 
     if (rc == 0)
         rc = exchange_open(c->client, &request, &p->x, e);

@@ -40,8 +40,9 @@ int access_resolve(const struct store *s, const struct access_claim *claim, int6
                        claim->name);
     if (now_ns > user->expires_at)
         return err_set(e, ERR_UNAUTHENTICATED,
-                       "the credential of user %.64s has expired; ask an admin for a new one",
-                       claim->name);
+                       "the credential of user %.64s has expired; an admin renews it with 'ctl "
+                       "user renew %.64s'",
+                       claim->name, claim->name);
     if (user->deployer != NULL)
         who.role = ACCESS_DEPLOYER;
     else if (user->read_only)

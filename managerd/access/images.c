@@ -4,6 +4,7 @@
 
 #include "common/model/image_name.h"
 #include "common/text_list.h"
+#include "managerd/access/scope.h"
 #include "managerd/access/specs.h"
 #include "managerd/store/image_use.h"
 
@@ -15,18 +16,24 @@ static bool same_repository(const char *a, const char *b)
     return strcspn(b, ":@") == size && strncmp(a, b, size) == 0;
 }
 
-static bool is_named_after(const char *name, const char *stack)
+/* Returns the length of the stack's name if the image is named after it, and else 0. */
+static size_t stack_size_in(const char *stack, const char *name)
 {
     size_t size = strlen(stack);
+    bool fits = strncmp(name, stack, size) == 0 && (name[size] == '-' || name[size] == '_') &&
+                strchr(name, '/') == NULL;
 
-    return strncmp(name, stack, size) == 0 && (name[size] == '-' || name[size] == '_') &&
-           strchr(name, '/') == NULL;
+    return fits ? size : 0;
 }
 
 /* The cluster's image of a name goes before a registry's, so a deployer must not be the first to
  * use a name such as "postgres". */
-static int check_name(const struct store *s, const Skep__Image *image, struct err *e)
+static int check_name(const struct store *s, const Skep__Grants *grants, const Skep__Image *image,
+                      struct err *e)
 {
+    const struct scope scope = { .store = s, .grants = grants };
+    const struct claim claim = { image->name, stack_size_in(image->stack, image->name),
+                                 stack_size_in };
     bool known = false;
 
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
@@ -39,8 +46,13 @@ static int check_name(const struct store *s, const Skep__Image *image, struct er
                            image->name, image->stack);
         known = true;
     }
-    if (known || is_named_after(image->name, image->stack))
+    if (known || (claim.own_size > 0 && !scope_has_rival(&scope, &claim)))
         return 0;
+    if (claim.own_size > 0)
+        return err_set(e, ERR_PERMISSION,
+                       "the image name %.80s is reserved for another stack; rename it, or let an "
+                       "admin build it for this stack once",
+                       image->name);
     return err_set(e, ERR_PERMISSION,
                    "a deployer's new image must be named %.40s-NAME, not %.80s; rename it, or let "
                    "an admin build it for this stack once",
@@ -75,7 +87,7 @@ int access_check_image(const struct store *s, const Skep__Grants *grants, const 
         !text_list_has(grants->stacks, grants->n_stacks, image->stack))
         return err_set(e, ERR_PERMISSION,
                        "a deployer can only build images for its own stacks, with 'ctl compose'");
-    int rc = check_name(s, image, e);
+    int rc = check_name(s, grants, image, e);
 
     return rc < 0 ? rc : check_services(s, grants, image, e);
 }

@@ -36,9 +36,10 @@ static int check_path(const struct scope *c, const char *source, struct err *e)
                            path);
         granted |= rest != NULL;
     }
-    if (!granted)
-        return err_set(e, ERR_PERMISSION, MOUNTS ": the path %.100s " SCOPE_NOT_GRANTED, path);
-    return 0;
+    if (granted)
+        return 0;
+    scope_lack(c, GRANT_PATH, path);
+    return err_set(e, ERR_PERMISSION, MOUNTS ": the path %.100s " SCOPE_NOT_GRANTED, path);
 }
 
 static bool has_options(const Skep__Mount *m)
@@ -157,6 +158,21 @@ static int check_part(const Skep__Mount *m, const char *pattern, struct err *e)
                    m->target);
 }
 
+/* Tells whether an admin has attached the volume in this way. Only an admin can have chosen a name
+ * that does not begin with that of the stack. */
+static bool attachment_stays(const struct scope *c, const Skep__Mount *m)
+{
+    if (c->old == NULL || strstr(m->source, "{{") != NULL)
+        return false;
+    const char *stack = access_stack_label(c->old->annotations);
+
+    for (size_t i = 0; i < c->old->task->container->n_mounts; i++) {
+        if (message_equal(&c->old->task->container->mounts[i]->base, &m->base))
+            return !scope_is_named_after(stack, m->source);
+    }
+    return false;
+}
+
 /* A task may run on any node, so every volume of the name counts. */
 static int check_named_volume(const struct scope *c, const Skep__ServiceSpec *spec,
                               const Skep__Mount *m, struct err *e)
@@ -169,7 +185,7 @@ static int check_named_volume(const struct scope *c, const Skep__ServiceSpec *sp
     if (check_part(m, pattern, e) < 0)
         return -ERR_PERMISSION;
     const struct mounted_by by = find_users(c, m, pattern);
-    bool owned = false;
+    bool owned = false, stays = attachment_stays(c, m);
 
     for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(c->store, o)) {
@@ -184,10 +200,10 @@ static int check_named_volume(const struct scope *c, const Skep__ServiceSpec *sp
             return refuse_volume(m->source, "has options on a host", e);
         if (scope_has_stack(c, owner))
             owned = true;
-        else if (owner[0] != '\0' || !by.own)
+        else if (!stays && (owner[0] != '\0' || !by.own))
             return refuse_volume(m->source, "does not belong to this stack", e);
     }
-    if (by.others && !(owned && by.own))
+    if (by.others && !(owned && by.own) && !stays)
         return refuse_volume(m->source, "is mounted outside this stack", e);
     if (by.own || (owned && strchr(pattern, '*') == NULL))
         return 0;
@@ -229,4 +245,16 @@ int scope_check_mounts(const struct scope *c, const Skep__ServiceSpec *spec, str
             rc = scope_refuse(MOUNTS, "this type of mount", e);
     }
     return rc;
+}
+
+void scope_find_paths(const struct scope *c, const Skep__ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
+        const Skep__Mount *m = spec->task->container->mounts[i];
+
+        if (m->type == SKEP__MOUNT__TYPE__BIND && !reads_time_zone(m))
+            (void)check_path(c, m->source, NULL);
+        else if (m->type == SKEP__MOUNT__TYPE__VOLUME && m->volume_driver != NULL)
+            (void)check_driver(c, m->volume_driver, NULL);
+    }
 }

@@ -96,6 +96,11 @@ static bool domain_is_granted(const Skep__Grants *grants, const char *name)
     return false;
 }
 
+static bool may_serve(const struct scope *c, const struct routes *before, const char *name)
+{
+    return domain_is_granted(c->grants, name) || routes_have(before, name);
+}
+
 static bool label_agrees(struct arena *a, const char *value, const struct routes *routes)
 {
     for (char *rest = arena_strdup(a, value); rest != NULL;) {
@@ -136,8 +141,28 @@ int scope_check_routes(const struct scope *c, const Skep__ServiceSpec *spec, str
     for (size_t i = 0; i < routes.count; i++) {
         const char *name = routes.items[i].name;
 
-        if (!domain_is_granted(c->grants, name) && !routes_have(&before, name))
+        if (!may_serve(c, &before, name))
             return err_set(e, ERR_PERMISSION, "https: the domain %.100s " SCOPE_NOT_GRANTED, name);
     }
     return check_route_labels(c, spec, &routes, e);
+}
+
+void scope_find_published(const struct scope *c, const Skep__ServiceSpec *spec)
+{
+    const struct routes routes = list_routes(c->arena, spec);
+    const struct routes before = list_routes(c->arena, c->old);
+
+    for (size_t i = 0; i < routes.count; i++) {
+        if (!may_serve(c, &before, routes.items[i].name))
+            scope_lack(c, GRANT_DOMAIN, routes.items[i].name);
+    }
+    for (size_t i = 0; spec->endpoint != NULL && i < spec->endpoint->n_ports; i++) {
+        const Skep__PortConfig *port = spec->endpoint->ports[i];
+        bool is_tcp = port->protocol == SKEP__PROTOCOL__PROTOCOL_TCP;
+
+        if (port->published_port != 0 && !may_publish(c, port))
+            scope_lack(c, GRANT_PORT,
+                       arena_printf(c->arena, "%u%s", port->published_port,
+                                    is_tcp ? "" : protocol_suffix(port)));
+    }
 }

@@ -98,6 +98,7 @@ static bool is_local_name(const char *image)
 static int check_owner(const struct scope *c, const char *image, bool renamed, struct err *e)
 {
     const char *tagged = arena_printf(c->arena, "%s:latest", image);
+    const char *wanted = NULL;
     bool foreign = renamed || is_local_name(image);
 
     for (const Skep__Image *record = image_first(c->store); record != NULL;
@@ -112,10 +113,14 @@ static int check_owner(const struct scope *c, const char *image, bool renamed, s
         if (named &&
             (scope_has_stack(c, record->stack) || access_has_repository(c->grants, record->name)))
             return 0;
+        if (named)
+            wanted = record->name;
         foreign = true;
     }
     if (!foreign)
         return 0;
+    if (wanted != NULL)
+        scope_lack(c, GRANT_REPOSITORY, repository_of(c->arena, wanted));
     return err_set(e, ERR_PERMISSION,
                    IMAGE ": %.*s does not belong to this stack; build it, or have an admin grant "
                          "its repository with 'ctl user update'",
@@ -145,10 +150,11 @@ int scope_check_image(const struct scope *c, const Skep__ServiceSpec *spec, stru
     if (rc < 0 || image_name_is_cluster(image) || begins_with(repository, OFFICIAL_IMAGES "/") ||
         access_has_repository(c->grants, image))
         return rc;
-    if (inherits_login(c, spec->task->container) ||
-        (!history.own && registry_login_of_image(store_cluster(c->store), image) != NULL))
-        return err_set(e, ERR_PERMISSION,
-                       IMAGE ": the stored login for the repository %.80s " SCOPE_NOT_GRANTED,
-                       repository);
-    return 0;
+    if (!inherits_login(c, spec->task->container) &&
+        (history.own || registry_login_of_image(store_cluster(c->store), image) == NULL))
+        return 0;
+    scope_lack(c, GRANT_REPOSITORY, repository);
+    return err_set(e, ERR_PERMISSION,
+                   IMAGE ": the stored login for the repository %.80s " SCOPE_NOT_GRANTED,
+                   repository);
 }

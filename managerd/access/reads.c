@@ -4,6 +4,9 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "managerd/store/file_versions.h"
+#include "managerd/store/route_claims.h"
+#include "managerd/store/volume_use.h"
 #include "proto/control.pb-c.h"
 #include "proto/file_versions.pb-c.h"
 #include "proto/health.pb-c.h"
@@ -35,6 +38,89 @@ bool access_shows(const struct access *who, const struct store *s, const Protobu
             return true;
     }
     return access_sees(who, s, object);
+}
+
+static bool spec_uses(const Skep__ServiceSpec *spec, const ProtobufCMessage *object)
+{
+    Skep__Kind kind = object_kind(object);
+
+    for (size_t i = 0; kind == KIND(NETWORK) && i < spec->task->n_networks; i++) {
+        if (strcmp(spec->task->networks[i]->target, object_id(object)) == 0)
+            return true;
+    }
+    for (size_t i = 0; i < file_use_count(spec); i++) {
+        struct file_use use = file_use_at(spec, i);
+
+        if (use.kind == kind && strcmp(*use.name, object_name(object)) == 0)
+            return true;
+    }
+    return kind == KIND(SECRET) && route_claims_uses_secret(spec, object_name(object));
+}
+
+static bool is_attached(const struct access *who, const struct store *s,
+                        const ProtobufCMessage *object)
+{
+    for (const ProtobufCMessage *o = store_first(s, KIND(SERVICE)); o != NULL;
+         o = store_next(s, o)) {
+        if (access_sees(who, s, o) && spec_uses(((const Skep__Service *)o)->spec, object))
+            return true;
+    }
+    return false;
+}
+
+/* Fills a new network, secret or config with what identifies the stored one. */
+#define OUTLINE(a, outline, object, type)                                                          \
+    do {                                                                                           \
+        (outline)->id = arena_strdup(a, object_id(object));                                        \
+        (outline)->meta = ((__typeof__(outline))(object))->meta;                                   \
+        (outline)->spec = MESSAGE_NEW(a, type);                                                    \
+        (outline)->spec->annotations = MESSAGE_NEW(a, annotations);                                \
+        (outline)->spec->annotations->name = arena_strdup(a, object_name(object));                 \
+    } while (0)
+
+const ProtobufCMessage *access_outline(const struct access *who, const struct store *s,
+                                       struct arena *a, const ProtobufCMessage *object)
+{
+    Skep__Kind kind = object_kind(object);
+
+    if ((kind != KIND(NETWORK) && !kind_is_file(kind)) || !is_attached(who, s, object))
+        return NULL;
+    if (kind == KIND(SECRET)) {
+        Skep__Secret *secret = MESSAGE_NEW(a, secret);
+
+        OUTLINE(a, secret, object, secret_spec);
+        return &secret->base;
+    }
+    if (kind == KIND(CONFIG)) {
+        Skep__Config *config = MESSAGE_NEW(a, config);
+
+        OUTLINE(a, config, object, config_spec);
+        return &config->base;
+    }
+    const Skep__NetworkSpec *spec = ((const Skep__Network *)object)->spec;
+    Skep__Network *network = MESSAGE_NEW(a, network);
+
+    OUTLINE(a, network, object, network_spec);
+    network->spec->scope = spec->scope;
+    network->spec->driver = MESSAGE_NEW(a, driver);
+    if (spec->driver != NULL)
+        network->spec->driver->name = spec->driver->name;
+    return &network->base;
+}
+
+const ProtobufCMessage *access_find_hidden(const struct access *who, const struct store *s,
+                                           Skep__Kind kind, const char *ref)
+{
+    const ProtobufCMessage *object = NULL;
+
+    if (kind == KIND(VOLUME))
+        object = (const ProtobufCMessage *)volume_first_named(s, ref);
+    else if (kind_is_file(kind))
+        object = file_current(s, kind, ref);
+    if (object == NULL &&
+        (!kind_valid((int)kind) || store_resolve(s, kind, ref, &object, NULL) < 0))
+        return NULL;
+    return access_shows(who, s, object) ? NULL : object;
 }
 
 static bool shows_id(const struct access_call *call, Skep__Kind kind, const char *id)

@@ -8,6 +8,13 @@
 /* Tells whether reads show an object. Besides what access_sees(), that is the ingress network,
  * which published services refer to. */
 bool access_shows(const struct access *who, const struct store *s, const ProtobufCMessage *object);
+/* Returns only the id and the name of a hidden network, secret or config that one of the caller's
+ * services uses, so that its project can name it. Returns NULL for other objects. */
+const ProtobufCMessage *access_outline(const struct access *who, const struct store *s,
+                                       struct arena *a, const ProtobufCMessage *object);
+/* Returns the object of this name or id if it is hidden from the caller, and else NULL. */
+const ProtobufCMessage *access_find_hidden(const struct access *who, const struct store *s,
+                                           Skep__Kind kind, const char *ref);
 /* Returns the part of a cluster that the caller may see. Its keys must be removed already. */
 const Skep__Cluster *access_cluster_view(const struct access *who, struct arena *a,
                                          const Skep__Cluster *cluster);

@@ -1,5 +1,6 @@
 /* Checks the networks, secrets, configs and services that a deployer's service names. An object
- * without a stack may stay where an admin has put it: that is how Compose's `external` is used. */
+ * from outside its stacks may stay where an admin has put it: that is how Compose's `external` is
+ * used. */
 #include <string.h>
 
 #include "common/message.h"
@@ -17,8 +18,7 @@ static int check_owner(const struct scope *c, const char *path, const ProtobufCM
 {
     if (object == NULL)
         return scope_refuse(path, "an object that does not exist", e);
-    if (scope_has(c, object) ||
-        (stays && access_stack_label(object_annotations(object))[0] == '\0'))
+    if (stays || scope_has(c, object))
         return 0;
     return err_set(e, ERR_PERMISSION,
                    "%s: the %s %.64s does not belong to this stack; remove it, or have an admin "

@@ -21,6 +21,15 @@ int scope_refuse(const char *path, const char *what, struct err *e)
                    what);
 }
 
+void scope_lack(const struct scope *c, enum grant kind, const char *value)
+{
+    enum { MISSING_MAX = 256, VALUE_BYTES_MAX = 1024 }; /* more could not be granted */
+
+    if (c->missing != NULL && *grant_list(c->missing, kind).count < MISSING_MAX &&
+        strlen(value) <= VALUE_BYTES_MAX)
+        grants_add(c->arena, c->missing, kind, value);
+}
+
 bool scope_word_is_in(const char *word, const char *list)
 {
     size_t wanted = strlen(word);
@@ -82,26 +91,30 @@ static size_t prefix_size(const char *stack, const char *name)
     return size >= BIND_STACK_CHARS && name[BIND_STACK_CHARS] == '_' ? BIND_STACK_CHARS : 0;
 }
 
-static bool is_rival(const struct scope *c, const char *stack, const char *name, size_t own_size)
+bool scope_is_named_after(const char *stack, const char *name)
 {
-    size_t size = prefix_size(stack, name);
-
-    return size >= own_size && size == strlen(stack) && !scope_has_stack(c, stack);
+    return prefix_size(stack, name) > 0;
 }
 
-/* Tells whether a stack that has objects, or is granted to anyone, fits the name at least as well.
- */
-static bool has_rival(const struct scope *c, const char *name, size_t own_size)
+/* Tells whether the name fits another stack with at least as many characters. */
+static bool is_rival(const struct scope *c, const char *stack, const struct claim *claim)
+{
+    size_t size = claim->fit(stack, claim->name);
+
+    return size >= claim->own_size && size == strlen(stack) && !scope_has_stack(c, stack);
+}
+
+bool scope_has_rival(const struct scope *c, const struct claim *claim)
 {
     static const Skep__Kind kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_VOLUME,
                                         SKEP__KIND__KIND_NETWORK, SKEP__KIND__KIND_SECRET,
-                                        SKEP__KIND__KIND_CONFIG };
+                                        SKEP__KIND__KIND_CONFIG,  SKEP__KIND__KIND_IMAGE };
     const Skep__Cluster *cluster = store_cluster(c->store);
 
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         for (const ProtobufCMessage *o = store_first(c->store, kinds[i]); o != NULL;
              o = store_next(c->store, o)) {
-            if (is_rival(c, access_stack_of(c->store, o), name, own_size))
+            if (is_rival(c, access_stack_of(c->store, o), claim))
                 return true;
         }
     }
@@ -109,7 +122,7 @@ static bool has_rival(const struct scope *c, const char *name, size_t own_size)
         const Skep__Grants *grants = cluster->users[i]->deployer;
 
         for (size_t k = 0; grants != NULL && k < grants->n_stacks; k++) {
-            if (is_rival(c, grants->stacks[k], name, own_size))
+            if (is_rival(c, grants->stacks[k], claim))
                 return true;
         }
     }
@@ -125,7 +138,7 @@ int scope_check_name(const struct scope *c, const char *stack, const char *name,
                        "the name %.64s must begin with %.40s_; rename it, or have an admin deploy "
                        "it first",
                        name, stack);
-    if (has_rival(c, name, size))
+    if (scope_has_rival(c, &(struct claim){ name, size, prefix_size }))
         return err_set(e, ERR_PERMISSION,
                        "the name %.64s is reserved for another stack; rename it, or have an admin "
                        "deploy it first",

@@ -69,6 +69,21 @@ static void offer(Skep__AuditListResponse *list, const Skep__AuditListRequest *r
         list->records[list->n_records++] = r;
 }
 
+/* Returns how many of the newest records fit one answer. All do, unless thousands have grants. */
+static size_t count_fitting(const Skep__AuditListResponse *list)
+{
+    enum { ANSWER_BYTES_MAX = (4 << 20) - 4096, FRAME_BYTES = 3 };
+    size_t bytes = 0, count = 0;
+
+    for (; count < list->n_records; count++) {
+        bytes += FRAME_BYTES +
+                 skep__audit_record__get_packed_size(list->records[list->n_records - 1 - count]);
+        if (bytes > ANSWER_BYTES_MAX)
+            break;
+    }
+    return count;
+}
+
 Skep__AuditListResponse *attempts_list_with_stored(const struct attempts *t, const struct store *s,
                                                    const Skep__AuditListRequest *request,
                                                    struct arena *a)
@@ -93,9 +108,11 @@ Skep__AuditListResponse *attempts_list_with_stored(const struct attempts *t, con
     }
     while (next < t->count)
         offer(list, request, t->records[next++]);
-    if (request->limit != 0 && list->n_records > request->limit) {
-        list->records += list->n_records - request->limit;
-        list->n_records = request->limit;
-    }
+    size_t kept = count_fitting(list);
+
+    if (request->limit != 0)
+        kept = MIN(kept, (size_t)request->limit);
+    list->records += list->n_records - kept;
+    list->n_records = kept;
     return list;
 }

@@ -7,12 +7,14 @@
 #include "common/message.h"
 #include "common/model/engine_route.h"
 #include "common/model/compose_rules.h"
+#include "common/model/grants.h"
 #include "managerd/store/volume_use.h"
 #include "proto/ca.pb-c.h"
 #include "proto/control.pb-c.h"
 #include "proto/file_versions.pb-c.h"
 
 enum { NAME_BYTES_MAX = 64, ACTION_BYTES_MAX = 32, OBJECT_BYTES_MAX = 100 };
+enum { RIGHTS_BYTES_MAX = 1024 };
 
 /* ---- requests ---- */
 
@@ -112,6 +114,10 @@ static void take_variant(Skep__AuditRecord *r, const ProtobufCMessage *request)
             r->detail = (char *)"rollback";
     } else if (type == &skep__service_run_request__descriptor) {
         r->detail = (char *)(((const Skep__ServiceRunRequest *)request)->stop ? "stop" : "start");
+    } else if (type == &skep__file_version_put_request__descriptor) {
+        /* Scripts know the action as "file update". */
+        r->detail = (char *)(kind_of(request) == SKEP__KIND__KIND_SECRET ? "secret update"
+                                                                         : "config update");
     } else if (type == &skep__backup_configure_request__descriptor &&
                ((const Skep__BackupConfigureRequest *)request)->remove) {
         r->detail = (char *)"remove";
@@ -140,6 +146,48 @@ void audit_record_request(Skep__AuditRecord *r, const struct store *s,
         r->stack = stack;
     if (part->descriptor == &skep__annotations__descriptor)
         take_stack(r, (const Skep__Annotations *)part);
+}
+
+/* A renewal keeps the stored grants, whatever its request lists. */
+static const Skep__Grants *grants_after(const struct store *s,
+                                        const Skep__GuestCertificateRequest *request)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+
+    for (size_t i = 0; request->renew && cluster != NULL && i < cluster->n_users; i++) {
+        if (strcmp(cluster->users[i]->name, request->name) == 0)
+            return cluster->users[i]->deployer;
+    }
+    return request->deployer;
+}
+
+void audit_record_rights(Skep__AuditRecord *r, struct arena *a, const struct store *s,
+                         const ProtobufCMessage *request)
+{
+    const Skep__Grants *grants = NULL;
+    bool read_only = false;
+
+    if (request->descriptor == &skep__guest_certificate_request__descriptor) {
+        const Skep__GuestCertificateRequest *guest = (const Skep__GuestCertificateRequest *)request;
+
+        if (guest->n_server_names > 0)
+            return;
+        if (guest->renew)
+            r->action = (char *)"user renew";
+        grants = grants_after(s, guest);
+        read_only = guest->read_only;
+        r->detail = (char *)(guest->revoke_former ? " --revoke" : "");
+    } else if (request->descriptor == &skep__user_update_request__descriptor &&
+               ((const Skep__UserUpdateRequest *)request)->grants != NULL) {
+        grants = ((const Skep__UserUpdateRequest *)request)->grants;
+    } else {
+        return;
+    }
+    /* The request is not validated yet, and may come from a user whom it will be refused. */
+    bool fits = grants == NULL || skep__grants__get_packed_size(grants) <= GRANTS_BYTES_MAX;
+
+    r->detail = arena_printf(a, "--role %s%s%s", grants_role_name(grants, read_only), r->detail,
+                             fits ? grants_as_options(a, grants) : "");
 }
 
 /* ---- calls to engines ---- */
@@ -253,6 +301,8 @@ Skep__AuditRecord *audit_record_copy(struct arena *a, const Skep__AuditRecord *r
     copy->action = printable(a, r->action, ACTION_BYTES_MAX);
     copy->object = printable(a, r->object, OBJECT_BYTES_MAX);
     copy->stack = printable(a, r->stack, NAME_BYTES_MAX);
-    copy->detail = printable(a, r->detail, NAME_BYTES_MAX);
+    bool has_rights = strncmp(r->action, "user ", strlen("user ")) == 0;
+
+    copy->detail = printable(a, r->detail, has_rights ? RIGHTS_BYTES_MAX : NAME_BYTES_MAX);
     return copy;
 }

@@ -9,6 +9,9 @@
 /* Sets the object, the stack and the detail. The store must not have the request's change yet. */
 void audit_record_request(Skep__AuditRecord *r, const struct store *s,
                           const ProtobufCMessage *request);
+/* Sets the detail to the role and the grants, if the request gives a user any. */
+void audit_record_rights(Skep__AuditRecord *r, struct arena *a, const struct store *s,
+                         const ProtobufCMessage *request);
 /* Sets the action and the object of a call to an engine. *ret_container gets the container that it
  * names, or "". Returns false if the call only reads, or continues one that was recorded. */
 bool audit_record_exchange(Skep__AuditRecord *r, struct arena *a,
@@ -16,7 +19,7 @@ bool audit_record_exchange(Skep__AuditRecord *r, struct arena *a,
 /* Makes the task the record's object. */
 void audit_record_task(Skep__AuditRecord *r, struct arena *a, const struct store *s,
                        const Skep__Task *task);
-/* Returns a copy whose texts are printable, and so short that the whole log fits one answer. */
+/* Returns a copy whose texts are printable, and short. */
 Skep__AuditRecord *audit_record_copy(struct arena *a, const Skep__AuditRecord *r);
 
 #endif

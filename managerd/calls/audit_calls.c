@@ -8,13 +8,15 @@
 #include "common/hash.h"
 #include "common/log.h"
 #include "common/message.h"
-#include "managerd/access/access.h"
+#include "managerd/access/reads.h"
 #include "managerd/audit/attempts.h"
 #include "managerd/audit/record.h"
 #include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/store/audit_log.h"
+#include "proto/plan.pb-c.h"
 
 #define RESULT(name) SKEP__AUDIT_RECORD__RESULT__##name
 
@@ -226,6 +228,7 @@ static Skep__AuditRecord *describe(struct calls *calls, struct incoming *in, con
         audit_record_request(&r, s, in->request);
     else if (!describe_exchange(in, s, refused, &r))
         return NULL;
+    audit_record_rights(&r, &in->arena, s, in->request);
     if (strcmp(in->author, r.user) != 0)
         r.detail = arena_printf(&in->arena, "%s%sfor %s", r.detail, r.detail[0] != '\0' ? " " : "",
                                 in->author);
@@ -241,11 +244,23 @@ static bool acts_by_transaction(Skep__Method method)
            method == SKEP__METHOD__METHOD_BACKUP_RESTORE;
 }
 
+/* Tells whether a call only asks what a change would do. `node what-if` is a command of its own. */
+static bool is_dry_run(const struct incoming *in)
+{
+    if (in->method != SKEP__METHOD__METHOD_PLAN || in->request == NULL)
+        return false;
+    const Skep__PlanRequest *plan = (const Skep__PlanRequest *)in->request;
+
+    return !plan->rehearsal && (plan->n_lost_nodes == 0 || plan->omits_loss);
+}
+
 static void on_answer(void *ctx, struct incoming *in, int rc)
 {
     struct calls *calls = ctx;
     Skep__AuditRecord *r = in->audit;
 
+    if (is_dry_run(in))
+        return;
     if (rc == -ERR_PERMISSION) {
         keep_attempt(calls, r != NULL ? r : describe(calls, in, NULL, true), RESULT(REFUSED));
         return;
@@ -279,7 +294,16 @@ void audit_begin(struct incoming *in, const char *action)
 void audit_refuse(struct incoming *in, const char *action)
 {
     in->on_answer = NULL;
-    keep_attempt(calls_of(in), describe(calls_of(in), in, action, true), RESULT(REFUSED));
+    if (!is_dry_run(in))
+        keep_attempt(calls_of(in), describe(calls_of(in), in, action, true), RESULT(REFUSED));
+}
+
+void audit_refuse_change(struct incoming *in, Skep__Method method, const ProtobufCMessage *request)
+{
+    Skep__AuditRecord *r = describe(calls_of(in), in, access_row_find(method)->action, true);
+
+    audit_record_request(r, replica_store(calls_of(in)->replica), request);
+    keep_attempt(calls_of(in), audit_record_copy(&in->arena, r), RESULT(REFUSED));
 }
 
 void audit_attach(struct incoming *in, struct store_tx *tx)
@@ -344,6 +368,41 @@ void audit_report_call(struct incoming *in)
             (void)attempts_add(&calls->audit->attempts, r); /* its sender has logged it */
     }
     incoming_reply(in, NULL);
+}
+
+void audit_check_call(struct incoming *in)
+{
+    const Skep__AccessCheckRequest *req = (const Skep__AccessCheckRequest *)in->request;
+    const struct access_row *row = access_row_find((Skep__Method)req->method);
+    const struct store *s = replica_store(calls_of(in)->replica);
+    Skep__Kind kind = req->kind < (uint32_t)kind_count() ? req->kind : SKEP__KIND__KIND_NONE;
+    struct access who;
+    struct err e = { 0 };
+    int rc = calls_rights(calls_of(in), &in->caller, &who, &e);
+
+    if (rc < 0 || row == NULL) {
+        incoming_fail(in, rc < 0 ? rc : err_set(&e, ERR_UNSUPPORTED, "method: unknown"), &e);
+        return;
+    }
+    /* The join tokens have no method: they are the hidden part of the cluster object. */
+    bool for_tokens = kind == SKEP__KIND__KIND_CLUSTER;
+    const ProtobufCMessage *hidden = access_find_hidden(&who, s, kind, req->ref);
+
+    rc = access_check_role(&who, row->method, &e);
+    if (rc < 0 || hidden != NULL ||
+        (req->stack[0] != '\0' && !access_has_stack(&who, req->stack))) {
+        Skep__AuditRecord *r =
+            describe(calls_of(in), in, for_tokens ? "swarm join-token" : row->action, true);
+
+        if (hidden != NULL && r->stack[0] == '\0')
+            r->stack = (char *)access_stack_of(s, hidden);
+        keep_attempt(calls_of(in), audit_record_copy(&in->arena, r), RESULT(REFUSED));
+    }
+    in->on_answer = NULL;
+    if (rc < 0)
+        incoming_fail(in, rc, &e);
+    else
+        incoming_reply(in, NULL);
 }
 
 void audit_calls_init(struct calls *calls)

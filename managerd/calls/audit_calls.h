@@ -12,10 +12,13 @@
 void audit_begin(struct incoming *in, const char *action);
 /* Records that the call is refused, whichever error its caller gets. action may be NULL. */
 void audit_refuse(struct incoming *in, const char *action);
+/* Records that a change inside the call, which is a rehearsal, is refused. */
+void audit_refuse_change(struct incoming *in, Skep__Method method, const ProtobufCMessage *request);
 /* Puts the call's record into the transaction that makes its change. */
 void audit_attach(struct incoming *in, struct store_tx *tx);
 
 void audit_list_call(struct incoming *in);
+void audit_check_call(struct incoming *in);
 void audit_report_call(struct incoming *in);
 
 void audit_calls_init(struct calls *calls);

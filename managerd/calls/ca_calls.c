@@ -18,7 +18,7 @@
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
 #include "managerd/calls/internal.h"
-#include "managerd/control/control.h"
+#include "managerd/control/user.h"
 #include "managerd/roles/roles.h"
 #include "managerd/store/spec.h"
 #include "proto/ca.pb-c.h"
@@ -556,9 +556,11 @@ void renew_call(struct incoming *in)
 
 /* Dates a user's certificate after those that were revoked under the same name: endpoints of the
  * Docker API refuse older ones. */
-static void make_younger(struct issue_job *j, const Skep__User *old)
+static void make_younger(struct issue_job *j, const Skep__User *old, bool revokes_former)
 {
-    int64_t next_ns = old != NULL ? old->refused_until + 1000000000 : 0;
+    if (old == NULL)
+        return;
+    int64_t next_ns = MAX(old->refused_until, revokes_former ? old->created_at : 0) + 1000000000;
 
     if (next_ns <= j->now_ns || next_ns - j->now_ns >= X509_BACKDATE_NS)
         return;
@@ -582,7 +584,9 @@ static void note_user(struct issue_job *j, const Skep__GuestCertificateRequest *
     user.deployer = req->deployer;
     user.created_at = j->now_ns;
     user.expires_at = j->identity.not_after_ns;
-    int rc = control_user_certified(&env, &user, tx, &e);
+    const struct user_issue issue = { &user, req->renew, req->revoke_former };
+    int rc = control_user_issue(&env, &issue, tx, &e);
+
     calls->users_refused += rc == -ERR_TOO_BIG;
     audit_attach(in, tx);
     if (rc < 0)
@@ -617,7 +621,8 @@ void guest_certificate_call(struct incoming *in)
                                     .names = req->server_names,
                                     .name_count = req->n_server_names };
     if (req->n_server_names == 0)
-        make_younger(j, access_user_find(replica_store(calls_of(in)->replica), j->guest.name));
+        make_younger(j, access_user_find(replica_store(calls_of(in)->replica), j->guest.name),
+                     req->revoke_former);
     if (j->external && in->certificate == NULL)
         sign_first(j, guest_certificate_call);
     else if (req->n_server_names > 0)

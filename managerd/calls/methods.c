@@ -75,6 +75,7 @@ static const struct method methods[] = {
     { M(ROUTE_TRAFFIC),      OPERATORS, LEADER_FORWARD,  &skep__route_traffic_request__descriptor,      route_traffic_call },
     { M(ROUTE_LIST),         OPERATORS, LEADER_FORWARD,  &skep__route_list_request__descriptor,         route_list_call },
     { M(RECEIVER_TEST),      OPERATORS, LEADER_FORWARD,  &skep__receiver_test_request__descriptor,      receiver_test_call },
+    { M(ACCESS_CHECK),       OPERATORS, LEADER_FORWARD,  &skep__access_check_request__descriptor,       audit_check_call },
     { M(AUDIT_LIST),         OPERATORS, LEADER_FORWARD,  &skep__audit_list_request__descriptor,         audit_list_call },
     { M(AUDIT_REPORT),       OPERATORS, LEADER_FORWARD,  &skep__audit_report__descriptor,               audit_report_call },
     { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },

@@ -10,6 +10,7 @@
 #include "common/random.h"
 #include "common/worker.h"
 #include "managerd/local/zone_file.h"
+#include "managerd/calls/audit_calls.h"
 #include "managerd/calls/internal.h"
 #include "managerd/plan/dry_run.h"
 
@@ -96,12 +97,25 @@ static void run_job(void *arg)
 
 static void start_next(struct calls *calls);
 
+/* The command that rehearses ends at its first refusal, so no real change would record it. */
+static void record_refusal(const struct plan_job *job)
+{
+    for (size_t i = 0; i < job->answer.n_results; i++) {
+        if (job->answer.results[i]->code == ERR_PERMISSION) {
+            audit_refuse_change(job->in, job->changes[i].method->method, job->changes[i].request);
+            return;
+        }
+    }
+}
+
 static void on_done(void *ctx, void *arg)
 {
     struct calls *calls = ctx;
     struct plan_job *job = arg;
 
     DL_DELETE(calls->plans, job);
+    if (job->in != NULL && job->rc == 0 && ((const Skep__PlanRequest *)job->in->request)->rehearsal)
+        record_refusal(job);
     if (job->in != NULL && job->rc < 0)
         incoming_fail(job->in, job->rc, &job->err);
     else if (job->in != NULL)

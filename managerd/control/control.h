@@ -174,9 +174,6 @@ control_change_fn control_token_create, control_token_revoke;
 control_change_fn control_user_update, control_user_remove;
 /* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */
 void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
-/* Records a certificate that is about to be issued. -ERR_TOO_BIG at CONTROL_USERS_MAX users. */
-int control_user_certified(const struct control_env *env, const Skep__User *new,
-                           struct store_tx *tx, struct err *e) MUST_CHECK;
 /* volume.c */
 control_change_fn control_volume_release, control_volume_prune, control_volume_remove;
 /* Fills in the services whose volume policy is fresh only because of their age. */

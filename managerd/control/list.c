@@ -80,6 +80,8 @@ int control_object_get(const struct control_env *env, const ProtobufCMessage *re
             return rc;
     }
     if (!access_shows(env->who, env->core->store, object))
+        object = access_outline(env->who, env->core->store, env->arena, object);
+    if (object == NULL)
         return err_set(e, ERR_NOT_FOUND, "%s %s not found", object_kind_str(req->kind), req->ref);
     answer->object = control_redacted(env, object);
     *ret_answer = &answer->base;

@@ -1,13 +1,22 @@
 /* Records the users of the cluster: who has certificates, and whose are revoked. An
  * issued certificate cannot be changed, so endpoints compare its time of issue. */
+#include "managerd/control/user.h"
+
 #include <string.h>
 
-#include "managerd/control/control.h"
+#include "common/model/grants.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 
 /* Certificates are taken for that much longer than they say (TLS_CLOCK_SKEW_NS). */
 #define CERTIFICATE_SKEW_NS (INT64_C(3600) * 1000000000)
+/* An expired user can be renewed for so long, and nobody gets other rights under its name. */
+#define EXPIRED_KEPT_NS (INT64_C(365) * 24 * 3600 * 1000000000)
+
+static bool is_removed(const Skep__User *u)
+{
+    return u->created_at <= u->refused_until;
+}
 
 /* Tells whether a record is still needed. One that a rotation has ended (control_users_end())
  * serves endpoints of older versions until they have the new root, and then gives way to others. */
@@ -18,7 +27,23 @@ static bool is_needed(const struct control_env *env, const Skep__Cluster *cluste
         return true;
     if (u->expires_at == u->refused_until && cluster->n_users >= CONTROL_USERS_MAX)
         return false;
-    return u->expires_at + CERTIFICATE_SKEW_NS > env->core->wall_ns;
+    return u->expires_at + (is_removed(u) ? CERTIFICATE_SKEW_NS : EXPIRED_KEPT_NS) >
+           env->core->wall_ns;
+}
+
+/* Drops the user that expired first, if none of its certificates is accepted any more. */
+static void make_room(const struct control_env *env, Skep__User **users, size_t *count)
+{
+    size_t first = 0;
+
+    for (size_t i = 1; i < *count; i++) {
+        if (is_removed(users[first]) ||
+            (!is_removed(users[i]) && users[i]->expires_at < users[first]->expires_at))
+            first = i;
+    }
+    if (!is_removed(users[first]) &&
+        users[first]->expires_at + CERTIFICATE_SKEW_NS <= env->core->wall_ns)
+        users[first] = users[--*count];
 }
 
 static int check_level(const struct control_env *env, struct err *e)
@@ -33,7 +58,7 @@ static int check_level(const struct control_env *env, struct err *e)
                    LEVEL_2, level);
 }
 
-/* Stores user, replacing any of the same name. Drops users whose last certificate has expired. */
+/* Stores user, replacing any of the same name. Drops the records that are not needed. */
 static int put(const struct control_env *env, Skep__User *user, struct store_tx *tx, struct err *e)
 {
     const Skep__Cluster *old = store_cluster(env->core->store);
@@ -46,6 +71,8 @@ static int put(const struct control_env *env, Skep__User *user, struct store_tx 
             cluster.users[kept++] = old->users[i];
     }
     if (kept >= CONTROL_USERS_MAX)
+        make_room(env, cluster.users, &kept);
+    if (kept >= CONTROL_USERS_MAX)
         return err_set(
             e, ERR_TOO_BIG,
             "%d users have certificates that are valid or were taken back; 'ctl swarm ca "
@@ -57,34 +84,60 @@ static int put(const struct control_env *env, Skep__User *user, struct store_tx 
     return 0;
 }
 
-int control_user_certified(const struct control_env *env, const Skep__User *new,
-                           struct store_tx *tx, struct err *e)
+/* All certificates of a name have the rights of its record, so another role would either widen the
+ * former ones or leave them wider than it says. Only an expired admin has none to lose. */
+static int check_same_user(const struct control_env *env, const Skep__User *old,
+                           const Skep__User *new, struct err *e)
 {
-    const Skep__User *old = access_user_find(env->core->store, new->name);
-    Skep__User *user = ARENA_NEW(env->arena, Skep__User);
+    const char *role = grants_role_name(old->deployer, old->read_only);
+    bool expired_admin = old->expires_at < env->core->wall_ns && strcmp(role, "admin") == 0;
+
+    if (strcmp(role, grants_role_name(new->deployer, new->read_only)) != 0 && !expired_admin)
+        return err_set(e, ERR_EXISTS,
+                       "user %.64s exists with another role, %s; 'ctl user renew' keeps that role, "
+                       "and for a new one, remove the user first with 'ctl user rm'",
+                       new->name, role);
+    const Skep__Grants *more =
+        old->deployer != NULL ? grants_beyond(env->arena, new->deployer, old->deployer) : NULL;
+
+    if (more != NULL)
+        return err_set(e, ERR_EXISTS,
+                       "user %.64s exists without%.60s; add grants with 'ctl user update --add', "
+                       "or keep them with 'ctl user renew'",
+                       new->name, grants_as_options(env->arena, more));
+    return 0;
+}
+
+int control_user_issue(const struct control_env *env, const struct user_issue *issue,
+                       struct store_tx *tx, struct err *e)
+{
+    const Skep__User *old = access_user_find(env->core->store, issue->user->name);
+    Skep__User *user = arena_dup(env->arena, issue->user, sizeof(*user));
+    bool exists = old != NULL && !is_removed(old);
 
     if (check_level(env, e) < 0)
         return -ERR_PRECONDITION;
-    if (new->deployer != NULL && control_validate_grants(new->deployer, e) < 0)
+    if (issue->renews && !exists)
+        return err_set(e, ERR_NOT_FOUND, "no such user: %.64s", user->name);
+    if (issue->renews && user->deployer != NULL && old->deployer != NULL)
+        user->deployer = old->deployer;
+    if (user->deployer != NULL && control_validate_grants(user->deployer, e) < 0)
         return -ERR_INVALID;
-    *user = *new;
+    if (exists && check_same_user(env, old, user, e) < 0)
+        return -ERR_EXISTS;
     /* A new user's rights must not pass to earlier certificates of the name, such as those that
      * a restored state has no record of. Certificates are dated in whole seconds. */
-    user->refused_until = new->created_at - new->created_at % 1000000000 - 1;
-    if (old != NULL) {
-        bool removed = old->created_at <= old->refused_until;
-        bool valid = !removed && old->expires_at >= env->core->wall_ns;
-
-        if (valid && (old->deployer == NULL) != (new->deployer == NULL))
-            return err_set(
-                e, ERR_EXISTS,
-                "user %.64s exists with another role; remove it first with 'ctl user rm'",
-                new->name);
-        if (valid || removed)
+    user->refused_until = user->created_at - user->created_at % 1000000000 - 1;
+    if (exists && issue->revokes_former) {
+        if (user->refused_until < old->created_at)
+            return err_set(e, ERR_PRECONDITION,
+                           "the former credential is dated after the leader's clock; correct that "
+                           "clock, or use 'ctl user rm'");
+    } else if (old != NULL) {
+        if (!exists || old->expires_at >= env->core->wall_ns)
             user->refused_until = old->refused_until;
-        user->created_at = MAX(old->created_at, new->created_at);
-        user->expires_at = MAX(old->expires_at, new->expires_at);
-        user->read_only = new->read_only && (!valid || old->read_only);
+        user->created_at = MAX(old->created_at, user->created_at);
+        user->expires_at = MAX(old->expires_at, user->expires_at);
     }
     return put(env, user, tx, e);
 }
@@ -115,7 +168,7 @@ int control_user_remove(const struct control_env *env, const ProtobufCMessage *r
         return err_set(e, ERR_NOT_FOUND, "no cluster yet");
     if (check_level(env, e) < 0)
         return -ERR_PRECONDITION;
-    if (old == NULL || old->created_at <= old->refused_until)
+    if (old == NULL || is_removed(old))
         return err_set(e, ERR_NOT_FOUND, "no such user: %.64s", req->name);
     *user = *old;
     /* Revokes the certificate even if this leader's clock is behind that of the signer. */
@@ -130,7 +183,7 @@ int control_user_update(const struct control_env *env, const ProtobufCMessage *r
     const Skep__UserUpdateRequest *req = (const Skep__UserUpdateRequest *)request;
     const Skep__User *old = access_user_find(env->core->store, req->name);
 
-    if (old == NULL || old->created_at <= old->refused_until)
+    if (old == NULL || is_removed(old))
         return err_set(e, ERR_NOT_FOUND, "no such user: %.64s", req->name);
     if (old->deployer == NULL)
         return err_set(

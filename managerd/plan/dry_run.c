@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "managerd/access/access.h"
 #include "managerd/access/changes.h"
+#include "managerd/access/missing.h"
 #include "managerd/plan/data_check.h"
 #include "managerd/plan/loss.h"
 #include "managerd/plan/outcome.h"
@@ -74,7 +75,8 @@ static int fit_level(const struct store *s, struct store_tx *tx, const char *rea
 }
 
 static Skep__PlanChangeResult *make_change(struct sandbox *b, const struct dry_run_change *change,
-                                           const struct dry_run *run, struct arena *a)
+                                           const struct dry_run *run, struct arena *a,
+                                           struct access_missing *missing)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
     struct core_env core = sandbox_env(b);
@@ -91,6 +93,8 @@ static Skep__PlanChangeResult *make_change(struct sandbox *b, const struct dry_r
         rc = change->method->change(&env, change->request, tx, &subject, &e);
     if (rc == 0)
         rc = access_check_transaction(core.store, run->grants, tx, &e);
+    if (rc < 0)
+        access_missing_add(missing, core.store, change->request, tx);
     if (rc == 0)
         rc = fit_level(core.store, tx, run->level_reason, &e);
     if (rc == 0 && store_tx_action_count(tx) > 0)
@@ -124,13 +128,17 @@ static int fit_answer(Skep__PlanResponse *answer, struct err *e)
 static int make_changes(const struct dry_run *run, struct sandbox *b, struct outcome *o,
                         struct arena *a, Skep__PlanResponse *ret)
 {
+    struct access_missing missing = { .grants = run->grants, .arena = a };
+
     ret->results = arena_array(a, run->change_count + 1, sizeof(Skep__PlanChangeResult *));
     while (ret->n_results < run->change_count && !sandbox_must_stop(b)) {
-        Skep__PlanChangeResult *result = make_change(b, &run->changes[ret->n_results], run, a);
+        Skep__PlanChangeResult *result =
+            make_change(b, &run->changes[ret->n_results], run, a, &missing);
 
         outcome_include(o, result->object_id);
         ret->results[ret->n_results++] = result;
     }
+    ret->missing_grants = missing.lacking;
     return ret->n_results == run->change_count ? 0 : -ERR_TIMEOUT;
 }
 

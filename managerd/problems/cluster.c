@@ -42,10 +42,14 @@ void find_in_credentials(struct scan *s, const void *object)
         int64_t notice_ns = MIN(USER_LIFE_MIN_NS, (u->expires_at - u->created_at) / 10);
 
         s->id = s->name = u->name;
-        if (u->created_at > u->refused_until && left_ns > 0 && left_ns < notice_ns)
-            scan_report(s, PROBLEM_USER_EXPIRING, "has a certificate that expires soon",
-                        "It expires %s. Issue a new one with 'ctl user create'",
-                        scan_when(s, u->expires_at));
+        /* The warning outlasts the expiry, but ends for a user whom nobody renews. */
+        if (u->created_at <= u->refused_until || left_ns >= notice_ns || left_ns <= -notice_ns)
+            continue;
+        scan_report(s, PROBLEM_USER_EXPIRING,
+                    left_ns > 0 ? "has a certificate that expires soon"
+                                : "has a certificate that has expired",
+                    "It %s %s. Issue a new one with 'ctl user renew %s'",
+                    left_ns > 0 ? "expires" : "expired", scan_when(s, u->expires_at), u->name);
     }
     for (size_t i = 0; i < cluster->n_registry_logins; i++) {
         const Skep__RegistryLogin *login = cluster->registry_logins[i];

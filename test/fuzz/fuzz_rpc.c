@@ -194,6 +194,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__audit_list_request__descriptor,
     &skep__audit_list_response__descriptor,
     &skep__audit_report__descriptor,
+    &skep__access_check_request__descriptor,
     &skep__route_renew_request__descriptor,
     &skep__user_update_request__descriptor,
     &skep__backup_remove_request__descriptor,

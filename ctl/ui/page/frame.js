@@ -26,7 +26,9 @@ export function drawFrame(section) {
   patch(byId('connection'),
     outage ? badge('bad', 'Not live') : badge(state.loaded ? 'ok' : 'busy', state.loaded ? 'Live' : 'Connecting'),
     state.loaded && h('span', null, state.write ? 'Read and write' : 'Read-only'));
-  patch(byId('banner'), outage && notice('bad',
+  patch(byId('banner'), report.Role === 'deployer' && h('p', { key: 'role', class: 'muted small' },
+    'As a deployer, you may not see other stacks, backups, or the problems of hosts and of the cluster.'),
+  outage && notice('bad',
     h('strong', null, outage.title), ' ',
     state.loaded && `This page shows what it last knew, as of ${clock(outage.since)}.`,
     h('div', { class: 'small' }, outage.detail)));

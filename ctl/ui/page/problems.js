@@ -10,8 +10,8 @@ import { capitalize } from './format.js';
 export const TONES = /** @type {const} */ ({ notice: 'busy', warning: 'warn', critical: 'bad' });
 const STALE_MS = 20000;
 
-/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, at: number}} */
-export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], NoBackups: false, at: 0 };
+/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number}} */
+export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0 };
 
 export async function loadProblems() {
   try {
@@ -19,6 +19,11 @@ export async function loadProblems() {
   } catch (error) {
     Object.assign(report, { at: 0, Unchecked: [errorText(error)] });
   }
+}
+
+/** Chooses the words for something that is absent: a deployer may only be unable to see it. @param {string} text @param {string} forDeployer */
+export function absent(text, forDeployer) {
+  return report.Role === 'deployer' ? forDeployer : text;
 }
 
 export function isStale() {

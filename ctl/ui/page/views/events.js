@@ -3,6 +3,7 @@
 import { errorText, stream } from '../api.js';
 import { h, patch } from '../dom.js';
 import { capitalize, clock, imageName, number, shortId } from '../format.js';
+import { absent } from '../problems.js';
 import { state } from '../state.js';
 import { badge, empty, filterBox, href, matches, notice, pageHead, showMore } from '../widgets.js';
 import { muted, PAGE_ROWS, records } from './records.js';
@@ -122,7 +123,7 @@ export function mount(root) {
       h('div', { class: 'card events', key: 'list' },
         rows.length > 0 && records(['Time', 'Event', 'Object', 'Details'], rows.slice(0, limit).map(eventRow)),
         rows.length === 0 && (loaded
-          ? empty(filter || type ? 'No event matches the filter' : 'There are no recent events', 'New events appear here as they happen.')
+          ? empty(filter || type ? 'No event matches the filter' : absent('There are no recent events', 'Your stacks have no recent events'), 'New events appear here as they happen.')
           : empty(error || state.outage ? 'The events cannot be read now' : 'Loading the events…')),
         showMore(limit, rows.length, () => { limit += PAGE_ROWS; update(); })));
   }

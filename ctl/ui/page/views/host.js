@@ -3,7 +3,7 @@
 import { nodeActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, compareNames, number, plural } from '../format.js';
-import { findingsOf, sentence } from '../problems.js';
+import { absent, findingsOf, sentence } from '../problems.js';
 import { state, tasksOfNode } from '../state.js';
 import { nodeName, nodeStatus, taskReason, taskStatus } from '../status.js';
 import { badge, card, empty, facts, href, listControls, matches, notice, pageHead, table, tag, timeAgo } from '../widgets.js';
@@ -100,7 +100,7 @@ export function mount(root, { id }) {
         list.box('Filter tasks'))),
       tasks.length > 0
         ? table(['Task', 'State', 'Changed', 'ID'], list.shown(tasks).map(taskRow))
-        : empty(list.text() ? 'No task matches the filter' : 'This host has no tasks'),
+        : empty(list.text() ? 'No task matches the filter' : absent('This host has no tasks', 'This host has no tasks of your stacks')),
       list.more(tasks));
   }
 

@@ -4,6 +4,7 @@ import { errorText, postJson } from '../api.js';
 import { h, patch } from '../dom.js';
 import { capitalize, compareNames, plural, shortId } from '../format.js';
 import { failingPaths } from '../health.js';
+import { absent } from '../problems.js';
 import { state } from '../state.js';
 import { nodeName } from '../status.js';
 import { badge, card, empty, filterBox, matches, notice, pageHead, showMore, tag, timeAgo } from '../widgets.js';
@@ -117,7 +118,7 @@ function statusOf(network, users, problems) {
   if (problems > 0) return badge('bad', plural(problems, 'problem'));
   if (network.fullness > 0) return badge('warn', `Over ${network.fullness} % full`);
   if (network.warning) return badge('warn', 'Warning');
-  return users > 0 ? badge('ok', 'In use') : badge('idle', 'No services');
+  return users > 0 ? badge('ok', 'In use') : badge('idle', absent('No services', 'None of your services'));
 }
 
 /** @param {Network} network @param {Service[]} users @param {Problem[]} all */
@@ -169,7 +170,7 @@ export function mount(root) {
       pageHead('Networks', { subtitle: 'The networks of the cluster, and whether packets pass between its hosts.', actions: box }),
       checkCard(problems, problemLimit, () => { problemLimit += PAGE_ROWS; update(); }),
       card(plural(networks.length, 'network'),
-        networks.length === 0 ? empty(filter ? 'No network matches the filter' : 'There are no networks')
+        networks.length === 0 ? empty(filter ? 'No network matches the filter' : absent('There are no networks', 'Your stacks have no networks'))
           : records(HEADINGS, networks.slice(0, limit).map((network) => networkRow(network, usersOf(network), all))),
         showMore(limit, networks.length, () => { limit += PAGE_ROWS; update(); })));
   }

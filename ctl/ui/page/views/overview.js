@@ -3,7 +3,7 @@
 import { h, patch } from '../dom.js';
 import { ago, capitalize, compareNames, number, plural } from '../format.js';
 import { health } from '../health.js';
-import { TONES, isStale, report } from '../problems.js';
+import { TONES, absent, isStale, report } from '../problems.js';
 import { state } from '../state.js';
 import {
   SEVERITY, isProblem, isRolling, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
@@ -39,7 +39,7 @@ function verdict(busy) {
   if (worst) return [TONES[worst.Severity], `${plural(total, 'problem needs', 'problems need')} attention`, unchecked];
   if (!report.Healthy) return ['warn', 'Not everything was checked', unchecked];
   if (busy > 0) return ['ok', 'No problems', `${plural(busy, 'service is', 'services are')} starting, updating or running a job.`];
-  return ['ok', 'Everything is healthy', state.services.size > 0 ? '' : 'There are no services yet.'];
+  return ['ok', absent('Everything is healthy', 'Your stacks are healthy'), state.services.size > 0 ? '' : absent('There are no services yet.', 'They have no services yet.')];
 }
 
 /** Drains, moves and updates that are under way. @returns {Generator<{kind: string, name: string, what: string, detail: string, link: string}>} */
@@ -139,7 +139,7 @@ function totals(nodes, statuses) {
 
 /** @param {Task[]} tasks @param {string} link where all of them are listed */
 function tiles(tasks, link) {
-  if (tasks.length === 0) return h('p', { class: 'no-tiles muted small' }, 'No tasks');
+  if (tasks.length === 0) return h('p', { class: 'no-tiles muted small' }, absent('No tasks', 'No tasks of your stacks'));
   const shown = tasks.length > TILES_PER_HOST ? TILES_PER_HOST - 1 : tasks.length;
   return h('div', { class: 'tiles' }, describeTasks(tasks).slice(0, shown).map(tile),
     tasks.length > shown && h('a', { key: 'more', class: 'tile idle', href: link, tabindex: -1 }, `+ ${number(tasks.length - shown)} more`));

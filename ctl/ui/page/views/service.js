@@ -3,6 +3,7 @@
 import { serviceActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, imageName, number, plural, shortId } from '../format.js';
+import { absent } from '../problems.js';
 import { state, tasksOfService } from '../state.js';
 import { finishedReplicas, isJob, serviceStatus } from '../status.js';
 import { badge, card, empty, facts, href, meter, notice, pageHead, tabs, tag, timeAgo } from '../widgets.js';
@@ -133,7 +134,7 @@ export function mount(root, { id: ref, tab = '', task = '' }) {
         return;
       }
       patch(root, pageHead('Service not found', { crumbs: [['Services', href('services')]] }),
-        h('div', { class: 'card' }, empty('There is no such service', 'It may have been removed.')));
+        h('div', { class: 'card' }, empty(absent('There is no such service', 'Your stacks have no such service'), absent('It may have been removed.', 'It may have been removed, or you may not see it.'))));
     },
     close: () => view?.close(),
   };

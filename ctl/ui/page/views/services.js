@@ -2,7 +2,7 @@
 
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
-import { sentence } from '../problems.js';
+import { absent, sentence } from '../problems.js';
 import { state } from '../state.js';
 import { SEVERITY, finishedReplicas, isJob, isProblem, isRolling, serviceReason, serviceStatus, updatedReplicas } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, meter, pageHead, table, tag } from '../widgets.js';
@@ -91,7 +91,7 @@ export function mount(root) {
   /** @param {Entry[]} all @param {Map<string, Entry[]>} stacks */
   function content(all, stacks) {
     if (all.length === 0) {
-      return empty('There are no services yet', 'Deploy a Compose file, and its services appear here.', 'ctl stack deploy -c compose.yml NAME');
+      return empty(absent('There are no services yet', 'Your stacks have no services yet'), 'Deploy a Compose file, and its services appear here.', 'ctl stack deploy -c compose.yml NAME');
     }
     const found = all.filter(({ service, text }) => !list.text() ||
       matches(list.text(), service.name, service.stack, imageName(service.image), service.mode, text, ...service.ports.map(portText)));

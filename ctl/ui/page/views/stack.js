@@ -3,6 +3,7 @@
 import { stackActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
+import { absent } from '../problems.js';
 import { state } from '../state.js';
 import { SEVERITY, finishedReplicas, serviceReason, serviceStatus } from '../status.js';
 import { badge, card, empty, href, pageHead, showMore, table } from '../widgets.js';
@@ -72,7 +73,7 @@ export function mount(root, { name, tab = '' }) {
       panel?.close();
       panel = null;
       patch(root, pageHead('Stack not found', { crumbs }),
-        h('div', { class: 'card' }, empty('There is no such stack', 'It may have been removed.')));
+        h('div', { class: 'card' }, empty(absent('There is no such stack', 'You have no such stack'), absent('It may have been removed.', 'It may have been removed, or you may not see it.'))));
       return;
     }
     panel ??= newPanel();

@@ -3,7 +3,7 @@
 import { failoverAction } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
-import { findingsOf, sentence } from '../problems.js';
+import { absent, findingsOf, sentence } from '../problems.js';
 import { state } from '../state.js';
 import { movePhase } from '../status.js';
 import { badge, empty, filterBox, matches, notice, pageHead, showMore, timeAgo } from '../widgets.js';
@@ -88,7 +88,7 @@ export function mount(root) {
       pageHead('Volumes', { subtitle: 'The local volumes of services, and the hosts that hold their data.', actions: box }),
       all.length > 0 && summary(all),
       h('div', { class: 'card', key: 'list' },
-        all.length === 0 && empty('There are no volumes', 'A volume appears here when a service has mounted it.',
+        all.length === 0 && empty(absent('There are no volumes', 'Your stacks have no volumes'), 'A volume appears here when a service has mounted it.',
           'ctl service update --mount-add source=data,target=/data SERVICE'),
         all.length > 0 && rows.length === 0 && empty('No volume matches the filter'),
         rows.length > 0 && records(HEADINGS, rows.slice(0, limit).map(rowView)),

@@ -6,7 +6,7 @@
 #include "ctl/api/http/revocations.h"
 #include "managerd/access/reads.h"
 #include "managerd/calls/rights.h"
-#include "managerd/control/control.h"
+#include "managerd/control/user.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 #include "proto/problems.pb-c.h"
@@ -144,7 +144,7 @@ static int certify(Skep__Grants *grants, bool read_only)
     user->read_only = read_only;
     user->created_at = core.wall_ns + S / 2;
     user->expires_at = user->created_at + 100 * S;
-    int rc = control_user_certified(&env, user, f.tx, &e);
+    int rc = control_user_issue(&env, &(struct user_issue){ .user = user }, f.tx, &e);
 
     return rc < 0 ? rc : fixture_apply(&f, NULL, NULL);
 }
@@ -174,9 +174,10 @@ TEST(a_certificate_never_gets_more_than_its_role)
     ck_assert_int_eq(certify(NULL, true), 0);
     ck_assert_int_eq(role_of(1000, ACCESS_ADMIN), ACCESS_VIEWER);
     core.wall_ns += S;
-    ck_assert_int_eq(certify(NULL, false), 0);
+    ck_assert_int_eq(certify(NULL, false), -ERR_EXISTS);
+    ck_assert_int_eq(certify(NULL, true), 0);
     ck_assert_int_eq(role_of(1000, ACCESS_VIEWER), ACCESS_VIEWER);
-    ck_assert_int_eq(role_of(1001, ACCESS_ADMIN), ACCESS_ADMIN);
+    ck_assert_int_eq(role_of(1001, ACCESS_ADMIN), ACCESS_VIEWER);
     ck_assert_int_eq(role_of(1001, ACCESS_DEPLOYER), -ERR_UNAUTHENTICATED);
     /* After a restore, and on a follower that lags, certificates exist that the store lacks. */
     ck_assert_int_eq(role_of(999, ACCESS_ADMIN), -ERR_UNAUTHENTICATED);
@@ -210,13 +211,14 @@ TEST(a_recreated_name_does_not_revive_its_certificates)
     ck_assert_int_eq(role_of(1001, ACCESS_ADMIN), ACCESS_ADMIN);
 }
 
-TEST(an_expired_user_has_no_rights_and_frees_its_name)
+TEST(an_expired_user_has_no_rights_until_it_is_renewed)
 {
     ck_assert_int_eq(certify(grants_of("shop"), false), 0);
     core.wall_ns += 101 * S;
     ck_assert_int_eq(role_of(1000, ACCESS_DEPLOYER), -ERR_UNAUTHENTICATED);
-    ck_assert_int_eq(certify(NULL, false), 0);
-    ck_assert_int_eq(role_of(1000, ACCESS_ADMIN), -ERR_UNAUTHENTICATED);
+    ck_assert_int_eq(certify(grants_of("shop"), false), 0);
+    ck_assert_int_eq(role_of(1000, ACCESS_DEPLOYER), -ERR_UNAUTHENTICATED);
+    ck_assert_int_eq(role_of(1101, ACCESS_DEPLOYER), ACCESS_DEPLOYER);
 }
 
 TEST(a_rotation_ends_all_rights)

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/grants.h"
 #include "managerd/access/changes.h"
+#include "managerd/access/reads.h"
 #include "managerd/access/specs.h"
 #include "managerd/plan/dry_run.h"
 #include "managerd/store/levels.h"
@@ -526,4 +528,63 @@ TEST(a_plan_is_checked_and_shows_only_the_stack)
     run.lost_count = 1;
     REFUSED(dry_run(&run, &f.arena, &plan, &e), "loss of nodes");
     store_snapshot_free(snapshot);
+}
+
+TEST(a_plan_lists_all_missing_grants)
+{
+    const struct dry_run_change changes[] = {
+        { dry_run_method(METHOD(SERVICE_CREATE)),
+          &creation("shop_a",
+                    C "privileged=true" BIND "/etc/it's" PORT "9000"
+                      " https.routes[0]=a.example.net:80 https.routes[1]=b.example.net:80")
+               ->base,
+          "" },
+        { dry_run_method(METHOD(SERVICE_CREATE)),
+          &creation("shop_b",
+                    C "image=team/private" PORT "9001 endpoint.ports[0].protocol=PROTOCOL_UDP")
+               ->base,
+          "" },
+        { dry_run_method(METHOD(SERVICE_CREATE)),
+          &creation("new_c", NETWORK "absent" PORT "9002")->base, "" },
+    };
+    struct store_snapshot *snapshot = store_snapshot_take(f.s);
+    const struct dry_run run = { .sandbox = { snapshot, f.wall_ns, 1, never_stop, NULL, NULL },
+                                 .changes = changes,
+                                 .change_count = ARRAY_LEN(changes),
+                                 .grants = deployer };
+    Skep__PlanResponse plan;
+
+    ALLOWED(dry_run(&run, &f.arena, &plan, &e));
+    ck_assert_str_eq(
+        grants_as_options(&f.arena, plan.missing_grants),
+        " --stack new --domain a.example.net --domain b.example.net --port 9000 --port "
+        "9001/udp --port 9002 --path '/etc/it'\\''s' --repository docker.io/team/private");
+    store_snapshot_free(snapshot);
+}
+
+TEST(an_object_of_another_stack_stays_only_as_it_was_attached)
+{
+#define SHARED NETWORK "blog_one" SECRET "blog_one" VOLUME "media" MOUNT "read_only=true"
+    add_volume("media", "stack=blog");
+    ALLOWED(create(admin, "blog_api", VOLUME "media"));
+    ALLOWED(create(admin, "shop_web", SHARED));
+    ALLOWED(update(deployer, SHARED C "env[0]=A=1"));
+    REFUSED(update(deployer, VOLUME "media"), "volume media");
+    REFUSED(update(deployer, SHARED " task.networks[0].aliases[0]=blog"), "network blog_one");
+    REFUSED(create(deployer, "shop_b", NETWORK "blog_one"), "network blog_one");
+    REFUSED(create(deployer, "shop_b", VOLUME "media" MOUNT "read_only=true"), "volume media");
+}
+
+TEST(an_attached_config_shows_only_its_name)
+{
+    const struct access who = { ACCESS_DEPLOYER, "ci", deployer };
+    const ProtobufCMessage *config =
+        access_find_hidden(&who, f.s, SKEP__KIND__KIND_CONFIG, "blog_one");
+
+    ck_assert_ptr_null(access_outline(&who, f.s, &f.arena, config));
+    ALLOWED(create(admin, "shop_web", C "configs[0].config_name=blog_one"));
+    const Skep__Config *shown = (const Skep__Config *)access_outline(&who, f.s, &f.arena, config);
+
+    ck_assert_str_eq(shown->spec->annotations->name, "blog_one");
+    ck_assert_uint_eq(shown->spec->data.len + shown->spec->annotations->n_labels, 0);
 }

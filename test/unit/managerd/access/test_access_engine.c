@@ -219,9 +219,10 @@ TEST(a_deployer_records_only_its_own_names)
         int rc;
         const char *name, *stack;
     } images[] = {
-        { YES, "shop-web", "shop" }, { YES, "shop-new", "shop" }, { YES, "given", "shop" },
-        { NO, "shop-new", "" },      { NO, "blog-web", "blog" },  { NO, "postgres", "shop" },
-        { NO, "shop-x-db", "shop" }, { NO, "shop-used", "shop" }, { NO, "shop-a/b", "shop" },
+        { YES, "shop-web", "shop" },  { YES, "shop-new", "shop" },  { YES, "given", "shop" },
+        { NO, "shop-new", "" },       { NO, "blog-web", "blog" },   { NO, "postgres", "shop" },
+        { NO, "shop-x-db", "shop" },  { NO, "shop-used", "shop" },  { NO, "shop-a/b", "shop" },
+        { NO, "shop-x-new", "shop" }, { NO, "shop_x-new", "shop" }, { YES, "shop-xy", "shop" },
     };
 
     begin();

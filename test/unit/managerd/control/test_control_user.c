@@ -2,7 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "managerd/control/control.h"
+#include "common/model/grants.h"
+#include "common/message.h"
+#include "managerd/control/user.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
@@ -31,7 +33,8 @@ static void teardown(void)
     fixture_deinit(&f);
 }
 
-static int certify(const char *name, bool read_only)
+/* A deployer has the stack shop and the port; other users have none. */
+static int issue(const char *name, bool read_only, const char *port, struct user_issue how)
 {
     Skep__User u = SKEP__USER__INIT;
 
@@ -39,8 +42,21 @@ static int certify(const char *name, bool read_only)
     u.read_only = read_only;
     u.created_at = core.wall_ns;
     u.expires_at = core.wall_ns + DAY * S;
-    int rc = control_user_certified(&env, &u, f.tx, &e);
+    if (port != NULL) {
+        u.deployer = MESSAGE_NEW(&f.arena, grants);
+        grants_add(&f.arena, u.deployer, GRANT_STACK, "shop");
+        grants_add(&f.arena, u.deployer, GRANT_PORT, port);
+    }
+    how.user = &u;
+    int rc = control_user_issue(&env, &how, f.tx, &e);
     return rc < 0 ? rc : fixture_apply(&f, NULL, NULL);
+}
+
+static const struct user_issue creation = { 0 }, renewal = { .renews = true };
+
+static int certify(const char *name, bool read_only)
+{
+    return issue(name, read_only, NULL, creation);
 }
 
 static int take_back(const char *name)
@@ -93,6 +109,54 @@ TEST(they_are_forgotten_with_their_last_certificate)
     ck_assert_ptr_null(access_user_find(f.s, "ann"));
 }
 
+TEST(creating_a_user_again_widens_nothing)
+{
+    ck_assert_int_eq(certify("ann", false), 0);
+    ck_assert_int_eq(certify("vic", true), 0);
+    ck_assert_int_eq(issue("ci", false, "80", creation), 0);
+    ck_assert_int_eq(certify("ann", true), -ERR_EXISTS);
+    for (int expired = 0; expired < 2; expired++) {
+        ck_assert_int_eq(certify("vic", false), -ERR_EXISTS);
+        ck_assert_int_eq(issue("vic", false, "80", creation), -ERR_EXISTS);
+        ck_assert_int_eq(certify("ci", false), -ERR_EXISTS);
+        ck_assert_int_eq(certify("ci", true), -ERR_EXISTS);
+        ck_assert_int_eq(issue("ci", false, "81", creation), -ERR_EXISTS);
+        ck_assert_ptr_nonnull(strstr(e.message, "--port 81"));
+        core.wall_ns += 30 * DAY * S;
+        ck_assert_int_eq(certify("other", false), 0);
+    }
+    ck_assert_int_eq(issue("ci", false, "80", creation), 0);
+    ck_assert_int_eq(certify("ann", true), 0);
+    ck_assert_int_gt(access_user_find(f.s, "ann")->refused_until, 1000 * S);
+}
+
+TEST(a_renewal_keeps_the_rights_and_revokes_on_request)
+{
+    ck_assert_int_eq(issue("ci", false, "80", renewal), -ERR_NOT_FOUND);
+    ck_assert_int_eq(issue("ci", false, "80", creation), 0);
+    core.wall_ns += 5 * S;
+    ck_assert_int_eq(issue("ci", false, NULL, renewal), -ERR_EXISTS);
+    ck_assert_int_eq(issue("ci", false, "81", renewal), 0);
+    ck_assert_str_eq(access_user_find(f.s, "ci")->deployer->ports[0], "80");
+    ck_assert_int_lt(access_user_find(f.s, "ci")->refused_until, 1000 * S);
+    core.wall_ns += S;
+    ck_assert_int_eq(issue("ci", false, "80", (struct user_issue){ NULL, true, true }), 0);
+    ck_assert_int_eq(access_user_find(f.s, "ci")->refused_until, 1006 * S - 1);
+    ck_assert_int_eq(take_back("ci"), 0);
+    ck_assert_int_eq(issue("ci", false, "80", renewal), -ERR_NOT_FOUND);
+}
+
+TEST(an_expired_user_is_kept_for_a_year)
+{
+    ck_assert_int_eq(certify("ann", false), 0);
+    core.wall_ns += 365 * DAY * S;
+    ck_assert_int_eq(certify("bob", false), 0);
+    ck_assert_ptr_nonnull(access_user_find(f.s, "ann"));
+    core.wall_ns += 2 * DAY * S;
+    ck_assert_int_eq(certify("bob", false), 0);
+    ck_assert_ptr_null(access_user_find(f.s, "ann"));
+}
+
 static void rotate(void)
 {
     static Skep__RootCa next = SKEP__ROOT_CA__INIT;
@@ -137,6 +201,9 @@ TEST(there_is_a_limit)
     ck_assert_int_eq(certify("u5", false), 0);
     ck_assert_int_eq(certify("one", false), -ERR_TOO_BIG);
     ck_assert_int_eq(take_back("u5"), 0);
+    core.wall_ns += 2 * DAY * S; /* expired users give way */
+    ck_assert_int_eq(certify("two", false), 0);
+    ck_assert_int_eq(certify("three", false), 0);
     rotate();
     end_rotation();
     ck_assert_int_eq(certify("one", false), 0);

@@ -90,6 +90,8 @@ static const struct row {
     { "", .receiver = "type=json" },
     { "", .cluster = USER "1010h users[0].refused_until=2h" },
     { "", .cluster = USER "1200h" },
+    { "user-expiring:ci", .cluster = USER "990h" },
+    { "", .cluster = USER "800h" },
     { "login-not-renewed:hub",
       .cluster = "registry_logins[0].registry=hub registry_logins[0].error=oops" },
     { "node-down:m2! volume-unavailable:data!", .node = DOWN, .unreachable = 2,
