@@ -41,9 +41,13 @@ int route_users_read(struct arena *a, ProtobufCBinaryData text, Skep__ProxyServi
     char *rest = arena_strdup(a, decoded);
 
     for (size_t number = 1; rest != NULL; number++) {
-        char *line = strsep(&rest, "\n");
+        size_t length = strcspn(rest, "\r\n");
+        char *line = rest;
 
-        if (saved_text_clean(a, line, strlen(line), &line, NULL) < 0)
+        rest = line[length] == '\0' ? NULL : line + length + 1;
+        if (strncmp(line + length, "\r\n", 2) == 0)
+            rest++;
+        if (saved_text_clean(a, line, length, &line, NULL) < 0)
             return refuse_line(number, e);
         if (line[0] == '\0' || line[0] == '#')
             continue;

@@ -65,6 +65,7 @@ static void add_user(Skep__ProxyService *s, const char *name, const char *hash)
 static void setup(void)
 {
     SKIP_UNLESS(available, "needs root, haproxy and nodejs");
+    block_writes(false);
     proxy_rig_clear(&rig);
     web = proxy_rig_service(&rig, "a.test:8000,a.test/old:8000,*.w.test:8000", 1);
     other = proxy_rig_service(&rig, "b.test:8000", 2);
@@ -72,14 +73,8 @@ static void setup(void)
     (void)proxy_rig_certificate(&rig, "*.w.test,b.test,a.test");
 }
 
-static void teardown(void)
-{
-    if (available)
-        block_writes(false);
-}
-
 FILE_FIXTURE(start_rig, end_rig);
-FIXTURE(setup, teardown);
+FIXTURE(setup, NULL);
 
 static const char *get(const char *url)
 {

@@ -458,7 +458,7 @@ TEST(users_are_checked_without_being_quoted)
     }
     REFUSED(put_secret("users", "ann:" HASH "\nann:" HASH), "line 2 repeats");
     ck_assert_uint_eq(fetch(NULL, 0).services[0]->n_users, 1);
-    OK(put_secret("users", "\xef\xbb\xbf# staff\nann:" HASH " \r\n \nbob:$2y$05$" BCRYPT "\n"));
+    OK(put_secret("users", "\xef\xbb\xbf# staff\rann:" HASH " \r\n \nbob:$2y$05$" BCRYPT "\n"));
     ck_assert_uint_eq(fetch(NULL, 0).services[0]->n_users, 2);
     ck_assert_str_eq(fetch(NULL, 0).services[0]->users[0]->hash, HASH);
 }
