@@ -17,9 +17,9 @@ function answer(request, response) {
     response.write('first event\n');
     return;
   }
-  if (request.url === '/crash') {
+  if (request.url === '/crash' || request.url === '/junk') {
     crashes++;
-    request.resume().on('end', () => socket.destroy());
+    request.resume().on('end', () => socket.end(request.url === '/junk' ? 'junk\r\n\r\n' : ''));
     return;
   }
   if (request.url === '/crashes') {

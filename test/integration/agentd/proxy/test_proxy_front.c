@@ -277,19 +277,25 @@ TEST(hundreds_of_headers_pass)
 
 /* ---- crashes ---- */
 
+static void post_once(const char *url, bool http1)
+{
+    CURL *client = curl_easy_init();
+
+    (void)REQUEST("https://a.test/crashes");
+    for (int i = 0; i < 2; i++) /* both connections are then reused */
+        HAS(REQUEST("https://a.test", .http1 = http1, .client = client), "task=");
+    const char *response = REQUEST(url, .http1 = http1, .client = client, .body = "x");
+
+    curl_easy_cleanup(client);
+    HAS(REQUEST("https://a.test/crashes"), "crashes=1\n");
+    HAS(response, " 502 ");
+}
+
 TEST(a_crash_does_not_make_the_client_repeat_a_post)
 {
     apply();
     for (int http1 = 0; http1 < 2; http1++) {
-        CURL *client = curl_easy_init();
-
-        for (int i = 0; i < 2; i++) /* both connections are then reused */
-            HAS(REQUEST("https://a.test", .http1 = http1, .client = client), "task=");
-        const char *response =
-            REQUEST("https://a.test/crash", .http1 = http1, .client = client, .body = "x");
-
-        curl_easy_cleanup(client);
-        HAS(REQUEST("https://a.test/crashes"), "crashes=1\n");
-        HAS(response, " 502 ");
+        post_once("https://a.test/crash", http1);
+        post_once("https://a.test/junk", http1);
     }
 }

@@ -203,12 +203,26 @@ TEST(a_task_s_faults_have_reasons)
         answer_with(listener, method, "", 502, "task-closed");
         answer_with(listener, method, refusal, 403, "");
         answer_with(listener, method, NULL, 0, "client-gave-up");
-        /* The rule of repetition.c cannot tell this from no answer. */
-        answer_with(listener, method, "SSH-2.0\r\n\r\n", 502, post ? "task-closed" : "not-http");
+        answer_with(listener, method, "SSH-2.0\r\n\r\n", 502, "not-http");
     }
     (void)close(listener);
     (void)REQUEST("https://a.test/closed");
     NEXT_IS("127.0.0.1 GET a.test/closed 503 [a.test/closed] [127.0.1.1 known] connection-refused");
+}
+
+TEST(a_crash_is_logged_although_the_client_may_repeat_a_get)
+{
+    (void)REQUEST("https://a.test/crash");
+    (void)REQUEST("https://a.test/last");
+    NEXT_IS("127.0.0.1 GET a.test/crash 502 [a.test] [127.0.1.1 known] task-closed");
+}
+
+TEST(health_checks_are_not_logged)
+{
+    ck_assert_ptr_nonnull(strstr(REQUEST("http://a.test" PROXY_HEALTH_PATH), " 200 "));
+    ck_assert_ptr_nonnull(strstr(REQUEST("https://a.test" PROXY_HEALTH_PATH), " 200 "));
+    (void)REQUEST("https://a.test/last");
+    NEXT_IS("127.0.0.1 GET a.test/last 200 [a.test] [127.0.1.1 known] ");
 }
 
 TEST(an_old_worker_logs_its_own_requests_and_then_ends)
