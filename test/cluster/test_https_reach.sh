@@ -26,11 +26,14 @@ serves_until_replaced() {
     return 1
 }
 
-for name in {web,two,dead}.test; do lab acme dns "$name" m1 w1; done
+for name in {web,two,dead,never}.test; do lab acme dns "$name" m1 w1; done
 # shellcheck disable=SC2016 # the container expands it
 check "a service with a route" serve web 'httpd -p 9999 -h /etc; sleep ${SLOW:-0}; exec httpd -f -p ${AT:-80} -h /etc' \
     --https web.test:80 --update-order start-first --update-monitor 1s --constraint node.hostname==w1
 check "a service that publishes a port" serve plain 'exec httpd -f -h /etc' --publish 8080:80 --constraint node.hostname==m1
+check "a service whose routed port never opens" serve never 'exec httpd -f -h /etc' --https never.test:81 --publish 8081:80
+eventually 30 "its published port answers" request -f http://10.77.0.11:8081/hostname
+check "while its task waits" tasks_show never '^Starting'
 
 cat >"$files/compose.yaml" <<'YAML'
 services:
@@ -70,4 +73,6 @@ eventually 30 "ps says why its task waits" tasks_show web '^Starting.*port 80 is
 says "and so does why" 'port 80 is open only at localhost' why web
 eventually 60 "the update fails at its deadline" update_is web paused
 same "while the old task serves" "$old" "$(request -f https://web.test/hostname)"
+eventually 60 "the task that never listens has come to run" tasks_show never '^Running.*nothing listens on the routed port 81'
+same "and was never replaced" 1 "$(ctl service ps -q never | wc -l)"
 finish
