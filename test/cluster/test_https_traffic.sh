@@ -1,7 +1,7 @@
 #!/bin/bash
 # The counts of a route's requests reach the metrics, the page, `service why` and the list of problems.
 # lab: own
-# seconds: 100
+# seconds: 70
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
@@ -36,6 +36,20 @@ check "and starts again" lab start w1 agentd
 lab settle
 check "more requests go through its host" send 8 w1 https://web.test/
 eventually 30 "the count goes on" has_answered 50
+
+check "the leader stops" lab stop m1 managerd
+check "requests go on meanwhile" send 7 w1 https://web.test/
+check "the leader starts again" lab start m1 managerd
+lab settle
+eventually 30 "it counts from zero, and gets what it has missed" has_answered 7
+
+request --rate 20/s 'https://web.test/?[1-500]' >/dev/null 2>&1 &
+load=$!
+check "the only replica is replaced under load" ctl service update --no-resolve-image --force --quiet web
+check "and the service is scaled to 0" ctl service scale web=0
+wait "$load"
+check "so requests have failed" test "$(metric 'skep_route_requests_total{route="web.test",service="web",status="5xx"}')" -ge 10
+says_not "but that was never a problem" requests-failing ctl status --format json
 
 check "requests go to the task that speaks TLS" send 20 w1 https://tls.test/
 eventually 30 "service why counts the failures" fails_with '20 of the last 20 requests' ctl service why tls
