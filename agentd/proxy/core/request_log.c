@@ -218,7 +218,7 @@ static void add(struct request_log *log, const struct proxy_request *from, uint3
     char *end = r->texts;
 
     for (size_t i = 0; i < TEXTS; i++)
-        end = stpcpy(end, texts[i]) + 1;
+        end = mempcpy(end, texts[i], strlen(texts[i]) + 1);
     *(log->newest != NULL ? &log->newest->newer : &log->oldest) = r;
     *(g->first != NULL ? &g->last->next_of_group : &g->first) = r;
     log->newest = g->last = r;
