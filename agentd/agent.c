@@ -48,9 +48,21 @@ void agent_stop(struct agent *ag)
     membership_stop_loop(ag->membership);
 }
 
+enum { POLL_MS = 100 };
+
+/* systemd would end the proxy at once, and cut the requests that it passes to other hosts. */
+static void stop_after_proxy(void *ctx, uint64_t now_ms)
+{
+    struct agent *ag = ctx;
+
+    if (routes_shut_down(ag->routes))
+        agent_stop(ag);
+    else
+        loop_timer_set(ag->loop, &ag->shutdown_timer, now_ms + POLL_MS, stop_after_proxy, ag);
+}
+
 static void shutdown_fired(void *ctx, uint64_t now_ms)
 {
-    enum { POLL_MS = 100 };
     struct agent *ag = ctx;
     const struct shutdown_facts facts = { .now_ms = now_ms,
                                           .has_leader = link_is_live(ag->link),
@@ -66,7 +78,7 @@ static void shutdown_fired(void *ctx, uint64_t now_ms)
     if (step == SHUTDOWN_GIVE_UP)
         log_warn("agentd.shutdown", "error=\"the tasks have not ended in time\"");
     if (step == SHUTDOWN_DONE || step == SHUTDOWN_GIVE_UP)
-        agent_stop(ag);
+        stop_after_proxy(ag, now_ms);
     else
         loop_timer_set(ag->loop, &ag->shutdown_timer, now_ms + POLL_MS, shutdown_fired, ag);
 }

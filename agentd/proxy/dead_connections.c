@@ -38,13 +38,17 @@ static int ask_kernel(uint16_t type, uint16_t flags, const struct inet_diag_sock
     return TAKE_FD(fd);
 }
 
-static int end_if_dead(const struct nlmsghdr *message, void *ctx)
+static bool is_from(const struct inet_diag_msg *connection, const struct ip *source)
 {
-    const struct ip *source = ctx;
+    return memcmp(connection->id.idiag_src, source->bytes, sizeof(struct in_addr)) == 0;
+}
+
+static int end_if_dead(const struct nlmsghdr *message, void *source)
+{
     const struct inet_diag_msg *connection = mnl_nlmsg_get_payload(message);
 
-    if (memcmp(connection->id.idiag_src, source->bytes, sizeof(struct in_addr)) != 0 ||
-        connection->idiag_wqueue == 0 || connection->idiag_retrans < RETRANSMISSIONS_MAX)
+    if (!is_from(connection, source) || connection->idiag_wqueue == 0 ||
+        connection->idiag_retrans < RETRANSMISSIONS_MAX)
         return MNL_CB_OK;
     if (connection->idiag_rqueue > 0) /* a slow client has yet to read this */
         return MNL_CB_OK;
@@ -53,7 +57,7 @@ static int end_if_dead(const struct nlmsghdr *message, void *ctx)
     return fd >= 0 ? MNL_CB_OK : MNL_CB_ERROR;
 }
 
-void proxy_end_dead_connections(const struct ip *source)
+static void visit_connections(mnl_cb_t visit, void *ctx)
 {
     const struct inet_diag_sockid any = { 0 };
     _Alignas(struct nlmsghdr) char answer[ANSWER_BYTES];
@@ -62,7 +66,33 @@ void proxy_end_dead_connections(const struct ip *source)
     if (fd < 0)
         return;
     for (ssize_t size; (size = recv(fd, answer, sizeof(answer), MSG_DONTWAIT)) > 0;) {
-        if (mnl_cb_run(answer, (size_t)size, 0, 0, end_if_dead, (void *)source) != MNL_CB_OK)
+        if (mnl_cb_run(answer, (size_t)size, 0, 0, visit, ctx) != MNL_CB_OK)
             return;
     }
+}
+
+void proxy_end_dead_connections(const struct ip *source)
+{
+    visit_connections(end_if_dead, (void *)source);
+}
+
+struct search {
+    const struct ip *source;
+    bool found;
+};
+
+static int look_for_source(const struct nlmsghdr *message, void *ctx)
+{
+    struct search *s = ctx;
+
+    s->found = is_from(mnl_nlmsg_get_payload(message), s->source);
+    return s->found ? MNL_CB_STOP : MNL_CB_OK;
+}
+
+bool proxy_has_connections(const struct ip *source)
+{
+    struct search s = { .source = source };
+
+    visit_connections(look_for_source, &s);
+    return s.found;
 }

@@ -1,4 +1,5 @@
-/* Ends HAProxy's connections to hosts that have lost their power or network. */
+/* Finds HAProxy's connections to tasks, and ends those to hosts that have lost their power or
+ * network. */
 #ifndef SKEP_AGENTD_PROXY_DEAD_CONNECTIONS_H
 #define SKEP_AGENTD_PROXY_DEAD_CONNECTIONS_H
 
@@ -7,5 +8,7 @@
 /* Ends the connections from this address whose data stays unacknowledged. Does nothing on a kernel
  * without CONFIG_INET_DIAG_DESTROY. Any thread. */
 void proxy_end_dead_connections(const struct ip *source);
+/* Tells whether there is a connection from this address. Any thread. */
+bool proxy_has_connections(const struct ip *source);
 
 #endif

@@ -21,7 +21,8 @@ enum {
     RELOAD_AGAIN_MS = 1000,
     RELOAD_AFTER_FAILURE_MS = 10 * 1000,
     WAIT_MS_MAX = 20 * 1000,
-    SOFT_STOP_MS = 2000,
+    SOFT_STOP_MS = 2000, /* after the last connection to a task */
+    SOFT_STOP_MS_MAX = 30 * 1000,
     OBSTACLE_CONFIRM_MS = 250,
 };
 
@@ -295,8 +296,9 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
     return PROXY_SERVING;
 }
 
-/* A master that waits for idle clients would keep the next one from starting, so the soft stop is
- * short, and the pass sees it through. */
+/* A master that waits for idle clients would keep the next one from starting, so the soft stop
+ * lasts only while requests are under way, and the pass sees it through. A client may repeat a
+ * request that is cut, through another host. */
 static enum proxy_outcome stop(struct proxy_driver *d, struct arena *a)
 {
     enum { STEP_MS = 50 };
@@ -309,7 +311,10 @@ static enum proxy_outcome stop(struct proxy_driver *d, struct arena *a)
         return PROXY_IDLE;
     log_info("proxy.stop", "pid=%d", master);
     (void)kill(master, SIGUSR1);
-    for (int ms = 0; ms < SOFT_STOP_MS && !atomic_load(&d->haproxy.canceled); ms += STEP_MS) {
+    for (int ms = 0, end_ms = SOFT_STOP_MS; ms < end_ms && !atomic_load(&d->haproxy.canceled);
+         ms += STEP_MS) {
+        if (proxy_has_connections(&d->backends.source))
+            end_ms = MIN(ms + SOFT_STOP_MS, SOFT_STOP_MS_MAX);
         (void)poll(NULL, 0, STEP_MS);
         if (kill(master, 0) < 0)
             return PROXY_IDLE;

@@ -266,6 +266,11 @@ bool proxy_settled(const struct proxy *p)
     return !loop_timer_armed(&p->settle_timer);
 }
 
+bool proxy_has_stopped(const struct proxy *p)
+{
+    return !p->has_routes && !p->routes_changed && !p->passing;
+}
+
 Skep__ProxyHealth *proxy_health(const struct proxy *p, struct arena *a)
 {
     return p->has_routes ? (Skep__ProxyHealth *)message_clone_arena(a, &p->health->base) : NULL;

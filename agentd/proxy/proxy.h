@@ -42,6 +42,8 @@ void proxy_set_backends(struct proxy *p, const struct ip *source,
                         const struct proxy_backend *backends, size_t count);
 /* Returns false while the last backends have yet to take effect, but for at most 2 s. */
 bool proxy_settled(const struct proxy *p);
+/* Tells whether there are no routes, and HAProxy has finished its requests and ended. */
+bool proxy_has_stopped(const struct proxy *p);
 
 /* Returns NULL while the host has no routes. */
 Skep__ProxyHealth *proxy_health(const struct proxy *p, struct arena *a);

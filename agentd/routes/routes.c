@@ -21,7 +21,7 @@ struct routes {
     uint64_t announced;      /* the digest in the last answer to NETWORKS */
     bool cleared;            /* the proxy knows that there are no routes */
     uint64_t tables_version; /* of the proxy's backends; 0 = it has none */
-    bool confirmation_waits;
+    bool confirmation_waits, shut_down;
     struct loop_timer fetch_timer;
     bool fetching;
     uint32_t attempts;
@@ -168,9 +168,16 @@ void routes_clear(struct routes *r)
     (void)proxy_set_routes(r->proxy, NULL);
 }
 
+bool routes_shut_down(struct routes *r)
+{
+    r->shut_down = true;
+    routes_clear(r);
+    return proxy_has_stopped(r->proxy);
+}
+
 bool routes_apply(struct routes *r, const Skep__NetworksResponse *resp)
 {
-    if (resp->routes_digest == 0) {
+    if (resp->routes_digest == 0 || r->shut_down) {
         routes_clear(r);
     } else if (resp->routes_digest != r->announced) {
         r->announced = resp->routes_digest;

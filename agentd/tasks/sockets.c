@@ -1,43 +1,50 @@
 #include "agentd/tasks/sockets.h"
 
-#include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"
-#include "common/model/ports.h"
 #include "common/model/route.h"
 
-enum { LINES_MAX = 8192 }; /* of one table of sockets */
+enum { LINES_MAX = 8192 }; /* of one table, in a search for listening sockets */
 
-/* Classifies an address as /proc/net prints it: in words of 32 bits, in the host's byte order. */
-static uint8_t reach_of(const char *address)
+/* These are the words of a line in a table. */
+enum { ADDRESS = 1, PORT, PEER_ADDRESS, PEER_PORT, STATE, WORDS };
+
+/* Reads an address as /proc/net prints it: in words of 32 bits, in the host's byte order. */
+static struct ip address_of(const char *text)
 {
-    uint32_t words[4] = { 0 };
-    size_t count = strlen(address) == 32 ? 4 : 1;
+    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff };
+    struct ip ip = { .family = strlen(text) == 32 ? IP_V6 : IP_V4 };
 
-    for (size_t i = 0; i < count; i++) {
-        char word[9] = "";
+    for (size_t i = 0; i < (ip.family == IP_V6 ? 4 : 1); i++) {
+        char digits[9] = "";
 
-        (void)snprintf(word, sizeof(word), "%.8s", address + 8 * i);
-        words[i] = ntohl((uint32_t)strtoul(word, NULL, 16));
+        (void)snprintf(digits, sizeof(digits), "%.8s", text + 8 * i);
+        uint32_t word = (uint32_t)strtoul(digits, NULL, 16);
+
+        memcpy(ip.bytes + 4 * i, &word, sizeof(word));
     }
-    uint32_t last = words[count - 1];
-    bool short_form = count == 4 && words[0] == 0 && words[1] == 0;
+    if (ip.family == IP_V4 || memcmp(ip.bytes, mapped, sizeof(mapped)) != 0)
+        return ip;
+    struct ip inner = { .family = IP_V4 };
 
-    if (count == 4 && !(short_form && words[2] == 0xffff))
-        return short_form && words[2] == 0 && last == 1 ? ON_LOOPBACK : ON_OTHERS;
-    if (last == INADDR_LOOPBACK + 10) /* the engine's name server, on 127.0.0.11 */
-        return 0;
-    return last >> 24 == IN_LOOPBACKNET ? ON_LOOPBACK : ON_OTHERS;
+    memcpy(inner.bytes, ip.bytes + sizeof(mapped), 4);
+    return inner;
 }
 
-/* Returns false if the table could not be read to its end. */
-static bool read_table(int32_t pid, const char *name, uint8_t ports[PORT_COUNT])
+static uint16_t number_of(const char *word)
 {
-    enum { ADDRESS = 1, PORT = 2, STATE = 5 };
+    return (uint16_t)strtoul(word, NULL, 16);
+}
+
+/* Passes the sockets to visit() until it returns false. Returns false if the table could not be
+ * read so far. */
+static bool read_table(int32_t pid, const char *name, size_t lines_max,
+                       bool (*visit)(void *ctx, char **words), void *ctx)
+{
     char line[512];
     size_t lines = 0;
 
@@ -46,31 +53,48 @@ static bool read_table(int32_t pid, const char *name, uint8_t ports[PORT_COUNT])
 
     if (f == NULL)
         return name[3] == '6'; /* a host may have no IPv6 */
-    while (++lines < LINES_MAX && fgets(line, sizeof(line), f) != NULL) {
-        char *words[STATE + 1], *rest = NULL;
+    while (++lines < lines_max && fgets(line, sizeof(line), f) != NULL) {
+        char *words[WORDS], *rest = NULL;
 
         for (size_t i = 0; i < ARRAY_LEN(words); i++)
             words[i] = strtok_r(i == 0 ? line : NULL, " :", &rest);
-        if (lines == 1 || words[STATE] == NULL)
-            continue;
-        if (name[0] == 't' && strtoul(words[STATE], NULL, 16) != TCP_LISTEN)
-            break; /* the kernel lists the listening sockets first */
-        ports[strtoul(words[PORT], NULL, 16) % PORT_COUNT] |= reach_of(words[ADDRESS]);
+        if (lines > 1 && words[STATE] != NULL && !visit(ctx, words))
+            break;
     }
     (void)fclose(f);
-    return lines < LINES_MAX;
+    return lines < lines_max;
+}
+
+/* ---- listening sockets ---- */
+
+static bool note_bound(void *ctx, char **words)
+{
+    static const struct ip engine_resolver = { .family = IP_V4, .bytes = { 127, 0, 0, 11 } };
+    const struct ip address = address_of(words[ADDRESS]);
+    uint8_t *ports = ctx;
+
+    if (!ip_equal(&address, &engine_resolver))
+        ports[number_of(words[PORT])] |= ip_is_loopback(&address) ? ON_LOOPBACK : ON_OTHERS;
+    return true;
+}
+
+/* The kernel lists the listening sockets first. */
+static bool note_listening(void *ctx, char **words)
+{
+    return number_of(words[STATE]) == TCP_LISTEN && note_bound(ctx, words);
 }
 
 bool sockets_read_tcp(struct sockets *s, int32_t pid)
 {
     memset(s, 0, sizeof(*s));
-    return read_table(pid, "tcp", s->tcp) && read_table(pid, "tcp6", s->tcp);
+    return read_table(pid, "tcp", LINES_MAX, note_listening, s->tcp) &&
+           read_table(pid, "tcp6", LINES_MAX, note_listening, s->tcp);
 }
 
 bool sockets_read(struct sockets *s, int32_t pid)
 {
-    return sockets_read_tcp(s, pid) && read_table(pid, "udp", s->udp) &&
-           read_table(pid, "udp6", s->udp);
+    return sockets_read_tcp(s, pid) && read_table(pid, "udp", LINES_MAX, note_bound, s->udp) &&
+           read_table(pid, "udp6", LINES_MAX, note_bound, s->udp);
 }
 
 uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port)
@@ -107,4 +131,36 @@ size_t sockets_expected(struct arena *a, const Skep__ServiceSpec *spec,
     }
     *ret_ports = ports;
     return count;
+}
+
+/* ---- connections ---- */
+
+struct client_search {
+    const struct sockets_clients *clients;
+    bool found;
+};
+
+/* In FIN_WAIT1 the server has closed, but the end of its response may be unsent. */
+static bool look_for_client(void *ctx, char **words)
+{
+    struct client_search *s = ctx;
+    const struct ip peer = address_of(words[PEER_ADDRESS]);
+    uint16_t state = number_of(words[STATE]);
+
+    s->found = (state == TCP_ESTABLISHED || state == TCP_SYN_RECV || state == TCP_FIN_WAIT1) &&
+               port_set_has(&s->clients->server_ports, SKEP__PROTOCOL__PROTOCOL_TCP,
+                            number_of(words[PORT])) &&
+               number_of(words[PEER_PORT]) >= s->clients->port_min &&
+               ip_net_has(&s->clients->subnet, &peer);
+    return !s->found;
+}
+
+bool sockets_have_client(int32_t pid, const struct sockets_clients *clients)
+{
+    struct client_search s = { .clients = clients };
+    const char *const tables[] = { "tcp", "tcp6" };
+
+    for (size_t i = 0; !s.found && i < ARRAY_LEN(tables); i++)
+        (void)read_table(pid, tables[i], SIZE_MAX, look_for_client, &s);
+    return s.found;
 }

@@ -1,4 +1,4 @@
-/* Reads from /proc on which ports something listens in a process's network namespace. That takes
+/* Reads from /proc the sockets of a process's network namespace. That takes
  * some milliseconds, so the loop thread does it for only a few tasks at a time. */
 #ifndef SKEP_AGENTD_TASKS_SOCKETS_H
 #define SKEP_AGENTD_TASKS_SOCKETS_H
@@ -6,6 +6,8 @@
 #include <stdbool.h>
 
 #include "common/arena.h"
+#include "common/ip.h"
+#include "common/model/ports.h"
 #include "proto/specs.pb-c.h"
 
 enum { PORT_COUNT = 65536 };
@@ -24,5 +26,14 @@ uint8_t sockets_reach(const struct sockets *s, const Skep__PortConfig *port);
 /* Lists the ports on which a task must listen: the published ones, then those of its routes. */
 size_t sockets_expected(struct arena *a, const Skep__ServiceSpec *spec,
                         const Skep__PortConfig **ret_ports);
+
+struct sockets_clients {
+    struct ip_net subnet;
+    uint16_t port_min;
+    struct port_set server_ports;
+};
+
+/* Tells whether such a client has a TCP connection on which it may still wait for data. */
+bool sockets_have_client(int32_t pid, const struct sockets_clients *clients);
 
 #endif

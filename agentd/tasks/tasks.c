@@ -7,6 +7,7 @@
 
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/core/networks.h"
+#include "agentd/tasks/requests.h"
 #include "agentd/session/core/plain.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -172,6 +173,8 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
 
     task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
     fence_track(t->o.fence, en);
+    if (task_asks_for_requests(&en->task, ev->now_ms))
+        en->task.has_requests = requests_are_open(t->o.networks, en);
     step(t, &en->task, *ev, &fx);
     note_start(t, en);
     fence_track(t->o.fence, en);

@@ -2,6 +2,7 @@
 
 #include "common/message.h"
 #include "common/model/service_ports.h"
+#include "common/text.h"
 
 bool service_is_job(const Skep__ServiceSpec *spec)
 {
@@ -57,6 +58,26 @@ bool service_specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
     return a->task != NULL && b->task != NULL && body_equal(a->task, b->task) &&
            service_same_ports(a, b);
+}
+
+static int64_t grace_ns(const Skep__ServiceSpec *spec)
+{
+    static const int64_t engine_default_ns = 10 * TEXT_NS_PER_S;
+
+    if (spec == NULL || spec->task == NULL || spec->task->container == NULL ||
+        spec->task->container->stop_grace_period < 0)
+        return engine_default_ns;
+    return MIN(spec->task->container->stop_grace_period, INT64_MAX / 16);
+}
+
+int64_t service_request_wait_ns(const Skep__ServiceSpec *spec)
+{
+    return spec != NULL && spec->https != NULL && spec->https->n_routes > 0 ? grace_ns(spec) : 0;
+}
+
+int64_t service_stop_limit_ns(const Skep__ServiceSpec *spec)
+{
+    return service_request_wait_ns(spec) + grace_ns(spec);
 }
 
 Skep__UpdateStatus__State service_update_state(const Skep__Service *s)

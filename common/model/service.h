@@ -20,6 +20,12 @@ bool service_may_complete(const Skep__ServiceSpec *spec);
  * replicas or update settings replaces no task by itself. */
 bool service_specs_agree(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 
+/* Returns how long a task's stop signal may wait for the proxies' requests: its grace period if it
+ * has routes, and otherwise 0. `spec` may be NULL. */
+int64_t service_request_wait_ns(const Skep__ServiceSpec *spec);
+/* Returns that time and the grace period together. Several such times can be added safely. */
+int64_t service_stop_limit_ns(const Skep__ServiceSpec *spec);
+
 /* Returns NONE for a service that was never updated. */
 Skep__UpdateStatus__State service_update_state(const Skep__Service *s);
 /* Tells whether an update or a rollback is under way: neither paused nor over. */

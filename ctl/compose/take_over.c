@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/level.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/ending.h"
@@ -208,10 +209,9 @@ static int end_services(struct ctl *c, struct objects services, enum ending how,
     struct stop_limits limits = { .kill_ms = UINT64_MAX, .give_up_ms = STOP_MS };
 
     for (size_t i = 0; i < services.count; i++) {
-        const Skep__ContainerSpec *k = services.items[i]->service->spec->task->container;
+        int64_t ns = service_stop_limit_ns(services.items[i]->service->spec);
 
-        limits.give_up_ms =
-            MAX(limits.give_up_ms, STOP_MS + (uint64_t)(k->stop_grace_period / TEXT_NS_PER_MS));
+        limits.give_up_ms = MAX(limits.give_up_ms, STOP_MS + (uint64_t)(ns / TEXT_NS_PER_MS));
     }
     return compose_end_services(c, services, how, &limits, e);
 }

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "ctl/client/engine.h"
 #include "ctl/compose/addresses.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/compose/stop_timeout.h"
 #include "ctl/compose/ties.h"
 #include "ctl/ops/promote.h"
 #include "ctl/show/progress.h"
@@ -18,7 +18,6 @@ enum {
     LOOK_MS = 250,
     SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
-    LINGER_MS = 1000,
     LAST_LINES = 20,
     REASON_BYTES = 400,
 };
@@ -47,15 +46,8 @@ struct watched {
     char said[REASON_BYTES];
 };
 
-struct stopping {
-    struct stopping *next;
-    const char *task_id;
-    uint64_t since_ms;
-    bool killed;
-};
-
 struct waiter {
-    struct stopping *stopping;
+    struct stop_timeout timeout;
     struct ctl *c;
     const struct wait_options *o;
     struct watched *all;
@@ -69,12 +61,6 @@ struct waiter {
     struct addresses addresses;
     int exit_code;
 };
-
-/* A timeout counts from the stop signal, which comes only when the task has left the balancers. */
-static uint64_t with_linger(uint64_t kill_ms)
-{
-    return kill_ms == 0 || kill_ms == UINT64_MAX ? kill_ms : kill_ms + LINGER_MS;
-}
 
 /* ---- looking ---- */
 
@@ -195,28 +181,6 @@ static void weigh_service(const struct waiter *w, struct watched *x, const struc
     }
 }
 
-static void kill_task(struct ctl *c, struct arena *a, const Skep__Task *t);
-
-static void kill_if_late(struct waiter *w, const Skep__Task *t)
-{
-    uint64_t now_ms = client_now_ms(w->c->client);
-    struct stopping *s = w->stopping;
-
-    if (task_is_wanted(t) || !task_is_on_node(t))
-        return;
-    while (s != NULL && strcmp(s->task_id, t->id) != 0)
-        s = s->next;
-    if (s == NULL) {
-        s = ARENA_NEW(&w->c->arena, struct stopping);
-        *s = (struct stopping){ w->stopping, arena_strdup(&w->c->arena, t->id), now_ms, false };
-        w->stopping = s;
-    }
-    if (!s->killed && now_ms - s->since_ms >= with_linger(w->o->kill_ms)) {
-        s->killed = true;
-        kill_task(w->c, w->scratch, t);
-    }
-}
-
 static int judge_services(struct waiter *w, struct context *c, struct err *e)
 {
     for (struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
@@ -225,7 +189,7 @@ static int judge_services(struct waiter *w, struct context *c, struct err *e)
         if (s.service == NULL && !w->started)
             return err_set(e, ERR_NOT_FOUND, "service %s was removed", service_name(x->deployed));
         for (size_t i = 0; w->o->kills && i < s.task_count; i++)
-            kill_if_late(w, s.tasks[i]);
+            stop_timeout_enforce(w->c, w->scratch, &w->timeout, x->deployed->spec, s.tasks[i]);
         x->now = s.service;
         x->verdict = s.verdict;
         x->phase = PHASE_COMPLETED;
@@ -512,7 +476,7 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
 
 int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code, struct err *e)
 {
-    struct waiter w = { .c = c, .o = o, .calm_since = UINT64_MAX };
+    struct waiter w = { .c = c, .o = o, .timeout.kill_ms = o->kill_ms, .calm_since = UINT64_MAX };
     struct watch watch = { .look = look_at_start, .ctx = &w };
 
     w.progress_ms = client_now_ms(c->client);
@@ -550,39 +514,17 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
 
 /* ---- stopping ---- */
 
-static void kill_task(struct ctl *c, struct arena *a, const Skep__Task *t)
-{
-    const Skep__ContainerStatus *k = t->status->container;
-    struct err e = { 0 };
-
-    if (k == NULL || k->container_id[0] == '\0')
-        return;
-    const struct engine_request r = {
-        .node = t->node_id,
-        .method = "POST",
-        .path = arena_printf(a, "/containers/%s/kill", engine_quote(a, k->container_id)),
-        .limit_ms = STALL_MS,
-    };
-
-    /* Other errors mean that the container has just ended by itself. */
-    if (engine_json(c->client, &r, NULL, &e) == -ERR_PERMISSION)
-        (void)fprintf(c->err, "--timeout has no effect on task %s: %s\n", t->id, e.message);
-}
-
 struct stopper {
     struct ctl *c;
     const struct objects *services;
-    const struct stop_limits *limits;
+    struct stop_timeout timeout;
     struct tracker tracker;
-    struct strings killed;
-    uint64_t began_ms;
 };
 
 static int look_at_stop(struct watch *watch, struct context *scratch, struct err *e)
 {
     struct stopper *w = watch->ctx;
     int rc = tracker_read(&w->tracker, scratch, LOOK_MS, e);
-    bool kills = client_now_ms(scratch->client) - w->began_ms >= with_linger(w->limits->kill_ms);
 
     watch->done = rc == 0;
     for (size_t i = 0; rc == 0 && i < w->services->count; i++) {
@@ -602,10 +544,7 @@ static int look_at_stop(struct watch *watch, struct context *scratch, struct err
                                "task %s has not stopped within --wait-timeout; it continues to "
                                "stop in the background",
                                t->id);
-            if (kills && !task_is_wanted(t) && !strings_has(&w->killed, t->id)) {
-                strings_add(&w->c->arena, &w->killed, arena_strdup(&w->c->arena, t->id));
-                kill_task(w->c, scratch->arena, t);
-            }
+            stop_timeout_enforce(w->c, scratch->arena, &w->timeout, stopped->spec, t);
         }
     }
     return rc;
@@ -621,11 +560,11 @@ int wait_stopped(struct ctl *c, const struct objects *services, uint64_t kill_ms
 int wait_stopped_within(struct ctl *c, const struct objects *services,
                         const struct stop_limits *limits, struct err *e)
 {
-    struct stopper w = { c, services, limits, .began_ms = client_now_ms(c->client) };
+    struct stopper w = { c, services, .timeout.kill_ms = limits->kill_ms };
     struct watch watch = { .look = look_at_stop, .ctx = &w };
 
     if (limits->give_up_ms != UINT64_MAX)
-        watch.deadline_ms = w.began_ms + limits->give_up_ms;
+        watch.deadline_ms = client_now_ms(c->client) + limits->give_up_ms;
     for (size_t i = 0; i < services->count; i++)
         strings_add(&c->arena, &w.tracker.service_ids, services->items[i]->service->id);
     int rc = watch_run(ctl_context(c), &watch, e);

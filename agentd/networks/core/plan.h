@@ -18,6 +18,11 @@ enum { PLAN_ENCRYPTED_VXLAN = 2, PLAN_ENCRYPTED_PORTS = 3 };
 
 /* Connections of the host from this address lead into the ingress network, while it is proxied. */
 #define PLAN_PROXY_SOURCE ((struct ip){ .family = IP_V4, .bytes = { 169, 254, 7, 10 } })
+/* So do those from this one, which carry WebSockets. */
+#define PLAN_TUNNEL_SOURCE ((struct ip){ .family = IP_V4, .bytes = { 169, 254, 7, 11 } })
+/* A task sees both as the node's address: WebSockets with lower ports than this, and requests with
+ * the others. A task's stop waits only for requests, because a WebSocket does not end by itself. */
+enum { PLAN_REQUEST_PORT_MIN = 32768 };
 
 enum plan_state { PLAN_STARTING, PLAN_UP, PLAN_DRAINING };
 

@@ -118,13 +118,17 @@ static void want_proxy_path(struct objects *want, int device, const struct ip *r
                                  .device = device,
                                  .via = *router,
                                  .table = NAMES_PROXY_TABLE };
-    const struct rule rule = { .preference = NAMES_PROXY_PREFERENCE,
-                               .source = PLAN_PROXY_SOURCE,
-                               .table = NAMES_PROXY_TABLE };
+    const struct ip sources[] = { PLAN_PROXY_SOURCE, PLAN_TUNNEL_SOURCE };
 
-    objects_add_address(want, device, &rule.source, 32);
     objects_add_route(want, &route);
-    objects_add_rule(want, &rule);
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
+        const struct rule rule = { .preference = NAMES_PROXY_PREFERENCE,
+                                   .source = sources[i],
+                                   .table = NAMES_PROXY_TABLE };
+
+        objects_add_address(want, device, &rule.source, 32);
+        objects_add_rule(want, &rule);
+    }
 }
 
 static int compare_links(struct egress *x, struct differences *d, struct err *e)

@@ -171,18 +171,22 @@ static const char *silence_rules(const struct net_plan *p, char ret[SILENCE_RULE
     return "";
 }
 
-enum { PROXY_RULE_BYTES = 64 + 2 * IP_CHARS };
+enum { PROXY_RULE_BYTES = 2 * (80 + 2 * IP_CHARS) };
 
-/* Writes the rule that gives the connections of the host's proxy this node's address, to which
+/* Writes the rules that give the connections of the host's proxy this node's address, to which
  * every other router has a route. */
 static const char *proxy_rule(const struct net_plan *p, char ret[PROXY_RULE_BYTES])
 {
-    char source[IP_CHARS + 1], self[IP_CHARS + 1];
+    char requests[IP_CHARS + 1], tunnels[IP_CHARS + 1], self[IP_CHARS + 1];
 
     if (!p->proxied || p->self_address.family != IP_V4)
         return "";
-    (void)snprintf(ret, PROXY_RULE_BYTES, "iifname \"" NAMES_UP "\" ip saddr %s snat to %s\n",
-                   ip_format(&PLAN_PROXY_SOURCE, source), ip_format(&p->self_address, self));
+    (void)ip_format(&p->self_address, self);
+    (void)snprintf(ret, PROXY_RULE_BYTES,
+                   "iifname \"" NAMES_UP "\" ip saddr %s meta l4proto tcp snat to %s:%d-65535\n"
+                   "iifname \"" NAMES_UP "\" ip saddr %s meta l4proto tcp snat to %s:1024-%d\n",
+                   ip_format(&PLAN_PROXY_SOURCE, requests), self, PLAN_REQUEST_PORT_MIN,
+                   ip_format(&PLAN_TUNNEL_SOURCE, tunnels), self, PLAN_REQUEST_PORT_MIN - 1);
     return ret;
 }
 

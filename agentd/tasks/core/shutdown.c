@@ -1,12 +1,12 @@
 #include "agentd/tasks/core/shutdown.h"
 
 #include "common/model/host_shutdown.h"
+#include "common/model/service.h"
 #include "common/text.h"
 
 enum {
-    LEADER_MS = 5000,            /* outlasts an election */
-    ENGINE_GRACE_MS = 10 * 1000, /* the engine's default */
-    KILL_MS = 15 * 1000,         /* beyond the grace period */
+    LEADER_MS = 5000,    /* outlasts an election */
+    KILL_MS = 15 * 1000, /* beyond the grace period */
 };
 
 struct shutdown shutdown_begin(uint64_t now_ms)
@@ -24,10 +24,7 @@ static uint64_t grace_ms(const struct task_entry *en)
 {
     const Skep__ServiceSpec *spec = en->assignment != NULL ? en->assignment->spec : NULL;
 
-    if (spec == NULL || spec->task == NULL || spec->task->container == NULL ||
-        spec->task->container->stop_grace_period < 0)
-        return ENGINE_GRACE_MS;
-    return (uint64_t)(spec->task->container->stop_grace_period / TEXT_NS_PER_MS);
+    return (uint64_t)(service_stop_limit_ns(spec) / TEXT_NS_PER_MS);
 }
 
 enum shutdown_step shutdown_next(struct shutdown *s, const struct task_table *table,

@@ -10,7 +10,7 @@
 
 struct shutdown {
     uint64_t began_ms, contact_ms;
-    uint64_t grace_ms;   /* the longest of its tasks */
+    uint64_t grace_ms;   /* the longest of its tasks, with their wait for requests */
     uint64_t stopped_ms; /* when the agent began to stop the tasks itself; 0 = it has not */
 };
 

@@ -9,6 +9,8 @@
 #include "common/backoff.h"
 #include "common/mem.h"
 #include "common/model/reason.h"
+#include "common/model/service.h"
+#include "common/text.h"
 
 #define UNHEALTHY_TEXT "dockerexec: unhealthy container" /* scripts look for swarm's words */
 
@@ -105,6 +107,7 @@ void task_configure(struct task *t, const Skep__TaskAssignment *a)
                      spec->resources->reservations != NULL &&
                      spec->resources->reservations->n_generic > 0;
     task_health_init(&t->health, a);
+    t->request_wait_ms = (uint64_t)(service_request_wait_ns(a->spec) / TEXT_NS_PER_MS);
     /* A container's label fixes its named resources, which another task may have by now. */
     t->inherits = !t->create_late && a->task->former_container_id[0] != '\0' &&
                   strcmp(a->task->former_node_id, a->task->node_id) == 0;
@@ -217,13 +220,19 @@ static bool is_last_resort(const struct task *t)
            !task_is_unready(t);
 }
 
+/* An unhealthy task with routes leaves the proxies before it is stopped, as any other does. */
+static bool is_withdrawn(const struct task *t)
+{
+    return t->unhealthy && t->request_wait_ms > 0 && t->state == SKEP__TASK_STATE__TASK_RUNNING;
+}
+
 void task_reported_flags(const struct task *t, Skep__TaskStatus *status)
 {
     bool lives = !task_is_terminal(t->state);
 
     status->unhealthy = lives && (t->health.failing || t->health.frozen);
-    status->unready =
-        task_is_unready(t) || (status->unhealthy && t->state == SKEP__TASK_STATE__TASK_RUNNING);
+    status->unready = task_is_unready(t) || is_withdrawn(t) ||
+                      (status->unhealthy && t->state == SKEP__TASK_STATE__TASK_RUNNING);
     status->last_resort = is_last_resort(t);
 }
 
@@ -440,19 +449,30 @@ static enum task_op task_next_op(struct task *t)
     return op;
 }
 
+bool task_asks_for_requests(const struct task *t, uint64_t now_ms)
+{
+    return now_ms >= t->stop_at_ms && now_ms < t->requests_until_ms;
+}
+
 /* Delays the stop signal of a task that served requests. The balancers give it no new connections
  * any more, but the latest ones may still be in their handshake, and a server that closes its
  * listening socket resets those. DEVIATION: Swarm waits 2 s, which includes the time for its
- * gossip. */
+ * gossip. A routed task also finishes the proxies' requests, because many servers exit at once. */
 static enum task_op linger(struct task *t, enum task_op op, uint64_t now_ms)
 {
-    if (op != TASK_OP_STOP || !t->networks || t->unhealthy || t->lease == TASK_LEASE_EXPIRED ||
-        t->state != SKEP__TASK_STATE__TASK_RUNNING)
+    if (op != TASK_OP_STOP || !t->networks || (t->unhealthy && !is_withdrawn(t)) ||
+        t->lease == TASK_LEASE_EXPIRED || t->state != SKEP__TASK_STATE__TASK_RUNNING)
         return op;
-    if (t->stop_at_ms == 0)
+    if (t->stop_at_ms == 0) {
         t->stop_at_ms = now_ms + TASK_LINGER_MS;
-    if (now_ms >= t->stop_at_ms)
+        t->requests_until_ms = t->stop_at_ms + t->request_wait_ms;
+    }
+    if (task_asks_for_requests(t, now_ms) && t->has_requests)
+        t->stop_at_ms = MIN(now_ms + TASK_REQUESTS_MS, t->requests_until_ms);
+    if (now_ms >= t->stop_at_ms) {
+        t->requests_until_ms = 0;
         return op;
+    }
     t->retry_at_ms = t->stop_at_ms;
     return TASK_OP_NONE;
 }
@@ -510,7 +530,7 @@ static void start_without_leader(struct task *t, uint64_t now_ms)
     t->engine_lost = end.evicted; /* the old exit stays an eviction if the start gets lost */
     t->attached = t->unhealthy = t->stop_failed = t->evicted = false;
     t->health.failing = t->health.unproven = false;
-    t->stop_at_ms = t->ended_ms = 0;
+    t->stop_at_ms = t->requests_until_ms = t->ended_ms = 0;
 }
 
 /* Notes when the task became ready or ended, and asks for a timer if it may start by itself. */
@@ -736,6 +756,7 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     ASSERT(task_invariants(t));
     memcpy(error_before, t->error, sizeof(error_before));
     bool was_unready = task_is_unready(t), was_last_resort = is_last_resort(t);
+    bool was_withdrawn = is_withdrawn(t);
     bool news = take_check(t, ev);
 
     on_event(t, ev);
@@ -752,7 +773,8 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
     }
     plan_own_start(t, before, ev->now_ms);
     fx.gone = t->unassigned && t->removed;
-    news = news || was_unready != task_is_unready(t) || was_last_resort != is_last_resort(t);
+    news = news || was_unready != task_is_unready(t) || was_last_resort != is_last_resort(t) ||
+           was_withdrawn != is_withdrawn(t);
     fx.report =
         !t->unassigned && (news || t->state != before || strcmp(t->error, error_before) != 0);
     if (!t->unassigned && awaits_health(t) && !t->start_reported)

@@ -31,8 +31,9 @@
 enum {
     TASK_RETRY_MS_MIN = 1000, /* first wait after an error that may pass; doubles */
     TASK_RETRY_MS_MAX = 30 * 1000,
-    TASK_LINGER_MS = 1000, /* between leaving the balancers and the stop signal */
-    TASK_LEADER_MS = 1000, /* how often a restart that is due checks whether there is a leader */
+    TASK_LINGER_MS = 1000,  /* between leaving the balancers and the stop signal */
+    TASK_REQUESTS_MS = 250, /* between two looks at the requests of a task that is to stop */
+    TASK_LEADER_MS = 1000,  /* how often a restart that is due checks whether there is a leader */
     TASK_ERROR_BYTES_MAX = 240,
 };
 
@@ -105,19 +106,22 @@ struct task {
     char error[TASK_ERROR_BYTES_MAX]; /* "" if all is well */
     Skep__Reason reason;              /* of the error, while there is one */
     struct container_facts container;
-    enum task_op op;      /* in flight */
-    uint64_t retry_at_ms; /* no operation before; 0 = none. The shell sends TIMER then */
-    uint64_t stop_at_ms;  /* no stop signal before; 0 = no stop was due yet */
-    uint32_t retries;     /* of the present step */
-    bool pulled;          /* the image is there */
-    bool networks;        /* it has overlay networks; set by the owner after task_init() */
-    bool attached;        /* the gate was opened, now or before this agent's start */
-    bool for_networks;    /* retry_at_ms waits for networks */
-    bool cut_short;       /* it was not started since the host booted; set as `networks` */
-    bool place_taken;     /* task_table_place_taken(), set by the owner before every step */
-    bool leaderless;      /* the agent has no session; set like place_taken */
-    bool host_stops;      /* as in its table; set like place_taken */
-    bool waits_for_delay; /* as in its assignment; set like place_taken */
+    enum task_op op;            /* in flight */
+    uint64_t retry_at_ms;       /* no operation before; 0 = none. The shell sends TIMER then */
+    uint64_t stop_at_ms;        /* no stop signal before; 0 = no stop was due yet */
+    uint64_t request_wait_ms;   /* service_request_wait_ns() */
+    uint64_t requests_until_ms; /* the stop signal waits for requests until then; 0 = it does not */
+    bool has_requests;          /* set by the owner before a step, if task_asks_for_requests() */
+    uint32_t retries;           /* of the present step */
+    bool pulled;                /* the image is there */
+    bool networks;              /* it has overlay networks; set by the owner after task_init() */
+    bool attached;              /* the gate was opened, now or before this agent's start */
+    bool for_networks;          /* retry_at_ms waits for networks */
+    bool cut_short;             /* it was not started since the host booted; set as `networks` */
+    bool place_taken;           /* task_table_place_taken(), set by the owner before every step */
+    bool leaderless;            /* the agent has no session; set like place_taken */
+    bool host_stops;            /* as in its table; set like place_taken */
+    bool waits_for_delay;       /* as in its assignment; set like place_taken */
     bool create_late;     /* the container needs resources that its predecessor may still have */
     bool engine_lost;     /* the engine went away, and the container was not seen running since */
     bool evicted;         /* it was ended from outside */
@@ -155,6 +159,8 @@ void task_inherit(struct task *t, uint64_t start_stamp, int64_t wall_ns);
 
 void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx);
 
+/* Tells whether the next step needs to know if a proxy has a request on the task. */
+bool task_asks_for_requests(const struct task *t, uint64_t now_ms);
 /* Tells whether the task's readiness checks, or the looks at its routed ports, should run now. */
 bool task_needs_checks(const struct task *t);
 /* Tells whether the task has not ended, and its readiness check keeps it out of service. */

@@ -44,8 +44,7 @@ static bool ended_late(const struct pass *p, const struct rollout *r, const Skep
  * resources; a task left by the previous update gets the full time again. */
 static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *t)
 {
-    int64_t wait =
-        MAX(r->config->monitor, UNPLACED_NS) + p->service->spec->task->container->stop_grace_period;
+    int64_t wait = MAX(r->config->monitor, UNPLACED_NS) + service_stop_limit_ns(p->service->spec);
     const Skep__UpdateStatus *status = p->service->update_status;
 
     if (task_is_assigned(t) || !task_is_wanted(t))

@@ -24,7 +24,7 @@ static int64_t health_wait(const Skep__HealthConfig *h)
 int64_t deadline_of(const struct pass *p, const Skep__UpdateConfig *config)
 {
     const Skep__ContainerSpec *c = p->service->spec->task->container;
-    int64_t ns = DEFAULT_NS + MIN(c->stop_grace_period, ADDEND_MAX_NS);
+    int64_t ns = DEFAULT_NS + service_stop_limit_ns(p->service->spec);
 
     if (config->progress_deadline != 0)
         return config->progress_deadline;

@@ -133,13 +133,15 @@ bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t
         return true;
     if (!pass_elapsed(p, t->meta->created_at, restart_delay_of(p, t)))
         return false;
+    int64_t wait_ns = STOP_WAIT_NS + service_request_wait_ns(p->service->spec);
+
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *old = s->tasks[i];
 
         /* The old task may have been told to stop long after t was created: after a slow pull. */
         if (old->attempt < t->attempt && still_stopping(p, old) &&
-            !(pass_waited(p, t->meta->created_at, STOP_WAIT_NS) &&
-              pass_waited(p, old->meta->updated_at, STOP_WAIT_NS)))
+            !(pass_waited(p, t->meta->created_at, wait_ns) &&
+              pass_waited(p, old->meta->updated_at, wait_ns)))
             return false;
     }
     return true;

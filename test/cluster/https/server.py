@@ -11,6 +11,7 @@ import socket
 import ssl
 import sys
 import threading
+import time
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -52,8 +53,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
             headers = {name.lower(): ",".join(self.headers.get_all(name)) for name in self.headers}
             self.respond(200, path=self.path, **headers)
 
+    def work(self, number, milliseconds):
+        """Notes in the file RUNS that the request has begun, and takes its time."""
+        with open(os.environ["RUNS"], "a") as runs:
+            runs.write(f"{number}\n")
+        time.sleep(int(milliseconds) / 1000)
+
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
+        if self.path.startswith("/work/"):
+            self.work(*self.path.split("/")[2:])
         self.respond(200, sha256=hashlib.sha256(body).hexdigest())
 
 
