@@ -88,6 +88,7 @@ void agent_shut_down(struct agent *ag)
     log_info("agentd.shutdown", "next=\"stopping this host's tasks\"");
     ag->shutdown = shutdown_begin(loop_now_ms(ag->loop));
     description_set_shutting_down(ag->description);
+    routes_announce_shutdown(ag->routes);
     shutdown_fired(ag, loop_now_ms(ag->loop));
 }
 

@@ -43,12 +43,13 @@ static bool is_from(const struct inet_diag_msg *connection, const struct ip *sou
     return memcmp(connection->id.idiag_src, source->bytes, sizeof(struct in_addr)) == 0;
 }
 
-static int end_if_dead(const struct nlmsghdr *message, void *source)
+static int end_if_dead(const struct nlmsghdr *message, void *ctx)
 {
+    const struct proxy_sources *sources = ctx;
     const struct inet_diag_msg *connection = mnl_nlmsg_get_payload(message);
 
-    if (!is_from(connection, source) || connection->idiag_wqueue == 0 ||
-        connection->idiag_retrans < RETRANSMISSIONS_MAX)
+    if (!(is_from(connection, &sources->requests) || is_from(connection, &sources->tunnels)) ||
+        connection->idiag_wqueue == 0 || connection->idiag_retrans < RETRANSMISSIONS_MAX)
         return MNL_CB_OK;
     if (connection->idiag_rqueue > 0) /* a slow client has yet to read this */
         return MNL_CB_OK;
@@ -71,9 +72,9 @@ static void visit_connections(mnl_cb_t visit, void *ctx)
     }
 }
 
-void proxy_end_dead_connections(const struct ip *source)
+void proxy_end_dead_connections(const struct proxy_sources *sources)
 {
-    visit_connections(end_if_dead, (void *)source);
+    visit_connections(end_if_dead, (void *)sources);
 }
 
 struct search {

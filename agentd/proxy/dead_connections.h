@@ -3,11 +3,11 @@
 #ifndef SKEP_AGENTD_PROXY_DEAD_CONNECTIONS_H
 #define SKEP_AGENTD_PROXY_DEAD_CONNECTIONS_H
 
-#include "common/ip.h"
+#include "agentd/proxy/core/backend.h"
 
-/* Ends the connections from this address whose data stays unacknowledged. Does nothing on a kernel
- * without CONFIG_INET_DIAG_DESTROY. Any thread. */
-void proxy_end_dead_connections(const struct ip *source);
+/* Ends the connections from these addresses whose data stays unacknowledged. Does nothing on a
+ * kernel without CONFIG_INET_DIAG_DESTROY. Any thread. */
+void proxy_end_dead_connections(const struct proxy_sources *sources);
 /* Tells whether there is a connection from this address. Any thread. */
 bool proxy_has_connections(const struct ip *source);
 

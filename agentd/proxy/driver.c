@@ -75,7 +75,7 @@ static void generate(struct proxy_driver *d)
                                  .backends = d->backends.list,
                                  .backend_count = d->backends.count };
     const struct proxy_host host = { .folder = d->haproxy.folder,
-                                     .source = d->backends.source,
+                                     .sources = d->backends.sources,
                                      .ipv6 = haproxy_host_has_ipv6() };
 
     arena_reset(&d->arena);
@@ -256,6 +256,18 @@ static void guard(struct proxy_driver *d)
         log_warn("proxy.closed", "services=%zu", d->closure.unguarded_count);
 }
 
+/* A former agent may have begun a shutdown that never came, so each worker is told either way. */
+static void update_health_address(struct proxy_driver *d, struct arena *a)
+{
+    if (d->worker_pid == 0 || (d->told_pid == d->worker_pid && d->told_leaving == d->leaving))
+        return;
+    if (haproxy_ask(&d->haproxy, a, PROXY_ADMIN_SOCKET,
+                    d->leaving ? PROXY_HEALTH_FAIL_COMMAND : PROXY_HEALTH_PASS_COMMAND)[0] == '\0')
+        return;
+    d->told_pid = d->worker_pid;
+    d->told_leaving = d->leaving;
+}
+
 static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
 {
     if (d->haproxy.folder[0] != '/' || strpbrk(d->haproxy.folder, "',$\r\n") != NULL)
@@ -267,6 +279,7 @@ static enum proxy_outcome serve(struct proxy_driver *d, struct arena *a)
     bool has_servers = worker.pid != 0 && update_servers(d, a, &worker);
 
     d->worker_pid = worker.pid;
+    update_health_address(d, a);
     if (worker.pid == 0 && d->obstacle[0] != '\0') {
         /* Without its file, HAProxy is not started again and again in vain. */
         if (!haproxy_runs(&d->haproxy))
@@ -313,7 +326,7 @@ static enum proxy_outcome stop(struct proxy_driver *d, struct arena *a)
     (void)kill(master, SIGUSR1);
     for (int ms = 0, end_ms = SOFT_STOP_MS; ms < end_ms && !atomic_load(&d->haproxy.canceled);
          ms += STEP_MS) {
-        if (proxy_has_connections(&d->backends.source))
+        if (proxy_has_connections(&d->backends.sources.requests))
             end_ms = MIN(ms + SOFT_STOP_MS, SOFT_STOP_MS_MAX);
         (void)poll(NULL, 0, STEP_MS);
         if (kill(master, 0) < 0)
@@ -349,7 +362,7 @@ void proxy_driver_pass(struct proxy_driver *d)
         d->outcome = PROXY_IDLE;
     guard(d);
     if (d->outcome != PROXY_IDLE)
-        proxy_end_dead_connections(&d->backends.source);
+        proxy_end_dead_connections(&d->backends.sources);
     if (d->outcome == PROXY_SERVING || d->obstacle[0] != '\0')
         d->waiting_since_ms = 0;
 }

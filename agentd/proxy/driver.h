@@ -8,7 +8,7 @@
 
 struct proxy_backends {
     struct arena arena;
-    struct ip source;
+    struct proxy_sources sources;
     struct proxy_backend *list; /* NULL = they are not known */
     size_t count;
 };
@@ -35,6 +35,10 @@ struct proxy_driver {
     uint64_t former_reload_count; /* the master's, before it was asked for reloaded_digest */
     bool all_open;                /* the worker has confirmed that no route is closed */
 
+    bool leaving; /* the host shuts down */
+    bool told_leaving;
+    int told_pid; /* of the worker that has told_leaving */
+
     /* These are the results of the last pass. */
     enum proxy_outcome outcome;
     struct err error;
@@ -42,7 +46,7 @@ struct proxy_driver {
     struct arena closure_arena;
     struct proxy_closure closure; /* after a failure */
     bool closure_holds;           /* no worker serves its closed routes */
-    int worker_pid; /* of the worker that answered, or 0 */
+    int worker_pid;               /* of the worker that answered, or 0 */
 };
 
 /* Takes over a result of proxy_certificates_merge(), or NULL. */

@@ -30,7 +30,7 @@ struct proxy {
     bool has_routes;
 
     /* These wait for the next pass. */
-    bool routes_changed;
+    bool routes_changed, leaving;
     Skep__RoutesResponse *next_routes;
     struct proxy_backends next_backends;
 
@@ -125,7 +125,7 @@ static void end_pass(void *ctx, void *job)
 {
     struct proxy *p = ctx;
     const struct proxy_driver *d = &p->driver;
-    bool outdated = p->routes_changed || p->next_backends.list != NULL;
+    bool outdated = p->routes_changed || p->next_backends.list != NULL || p->leaving != d->leaving;
 
     (void)job;
     p->passing = false;
@@ -154,6 +154,7 @@ static void start_pass(void *ctx, uint64_t now_ms)
     if (!p->has_routes)
         request_feed_release(p->feed);
     request_feed_begin_pass(p->feed);
+    p->driver.leaving = p->leaving;
     p->passing = true;
     ASSERT(worker_submit(p->worker, run_pass, end_pass, p, p) == 0);
 }
@@ -227,12 +228,14 @@ static uint64_t hash_backend(const struct proxy_backend *b, uint64_t hash)
     return hash_u64(b->draining, hash);
 }
 
-void proxy_set_backends(struct proxy *p, const struct ip *source,
+void proxy_set_backends(struct proxy *p, const struct proxy_sources *sources,
                         const struct proxy_backend *backends, size_t count)
 {
-    struct proxy_backends next = { .source = source != NULL ? *source : (struct ip){ 0 },
-                                   .count = count };
-    uint64_t hash = hash_bytes(&next.source, sizeof(next.source), count + 1);
+    struct proxy_backends next = { .count = count };
+
+    if (sources != NULL)
+        next.sources = *sources;
+    uint64_t hash = hash_bytes(&next.sources, sizeof(next.sources), count + 1);
 
     for (size_t i = 0; i < count; i++) {
         hash = hash_backend(&backends[i], hash);
@@ -257,6 +260,12 @@ void proxy_set_backends(struct proxy *p, const struct ip *source,
     p->next_backends = next;
     p->backends_hash = hash;
     unsettle(p);
+}
+
+void proxy_announce_shutdown(struct proxy *p)
+{
+    p->leaving = true;
+    plan_pass(p, 0);
 }
 
 /* ---- state ---- */

@@ -36,12 +36,13 @@ uint64_t proxy_routes_digest(const struct proxy *p);
 /* Lists the digests for RoutesRequest.certificates. */
 size_t proxy_certificates(const struct proxy *p, struct arena *a, uint64_t **ret_digests);
 
-/* Copies the complete list of backends. HAProxy connects to them from `source`; with NULL, the
- * kernel chooses. Setting the same again is cheap. */
-void proxy_set_backends(struct proxy *p, const struct ip *source,
+/* Copies the complete list of backends. `sources` may be NULL. Setting the same again is cheap. */
+void proxy_set_backends(struct proxy *p, const struct proxy_sources *sources,
                         const struct proxy_backend *backends, size_t count);
 /* Returns false while the last backends have yet to take effect, but for at most 2 s. */
 bool proxy_settled(const struct proxy *p);
+/* Makes the health address fail, so that outer balancers turn to other hosts. */
+void proxy_announce_shutdown(struct proxy *p);
 /* Tells whether there are no routes, and HAProxy has finished its requests and ended. */
 bool proxy_has_stopped(const struct proxy *p);
 

@@ -13,6 +13,8 @@
 
 enum { FETCH_CALL_MS = 30 * 1000, BACKOFF_MS_FIRST = 100, BACKOFF_MS_MAX = 5000 };
 
+#define SOURCES ((struct proxy_sources){ PLAN_PROXY_SOURCE, PLAN_TUNNEL_SOURCE })
+
 struct routes {
     struct routes_options o;
     struct inbox *inbox;
@@ -154,7 +156,7 @@ void routes_follow_tables(struct routes *r)
     size_t count = backends_from_tables(t, r->o.ids->node.s, &a, &backends);
 
     r->tables_version = tables_version(t);
-    proxy_set_backends(r->proxy, &PLAN_PROXY_SOURCE, backends, count);
+    proxy_set_backends(r->proxy, &SOURCES, backends, count);
 }
 
 void routes_clear(struct routes *r)
@@ -164,8 +166,13 @@ void routes_clear(struct routes *r)
     r->cleared = true;
     r->announced = 0;
     r->tables_version = 0;
-    proxy_set_backends(r->proxy, &PLAN_PROXY_SOURCE, NULL, 0);
+    proxy_set_backends(r->proxy, &SOURCES, NULL, 0);
     (void)proxy_set_routes(r->proxy, NULL);
+}
+
+void routes_announce_shutdown(struct routes *r)
+{
+    proxy_announce_shutdown(r->proxy);
 }
 
 bool routes_shut_down(struct routes *r)

@@ -28,6 +28,7 @@ bool routes_apply(struct routes *r, const Skep__NetworksResponse *resp);
 void routes_follow_tables(struct routes *r);
 /* Stops the proxy and removes its keys, because the host is in no cluster. */
 void routes_clear(struct routes *r);
+void routes_announce_shutdown(struct routes *r);
 /* Stops the proxy for good, because the host shuts down. Call it until it returns true. */
 bool routes_shut_down(struct routes *r);
 /* Returns NULL while the host has no routes. */

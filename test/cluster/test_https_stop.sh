@@ -1,6 +1,7 @@
 #!/bin/bash
 # A routed task finishes the proxies' requests before its stop signal, and no stop makes a request run twice.
 # lab: -m 1 -w 1 --acme
+# seconds: 100
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"

@@ -168,11 +168,12 @@ void proxy_rig_turn(struct proxy_rig *r)
 
 const Skep__ProxyHealth *proxy_rig_apply(struct proxy_rig *r)
 {
-    static const struct ip source = { IP_V4, { 127, 0, 2, 1 } };
+    static const struct proxy_sources sources = { { IP_V4, { 127, 0, 2, 1 } },
+                                                  { IP_V4, { 127, 0, 2, 2 } } };
     static uint64_t last_digest;
 
     r->routes.digest = ++last_digest;
-    proxy_set_backends(r->proxy, &source, r->backends, r->backend_count);
+    proxy_set_backends(r->proxy, &sources, r->backends, r->backend_count);
     ASSERT(proxy_set_routes(r->proxy, &r->routes));
     for (;;) {
         proxy_rig_turn(r);

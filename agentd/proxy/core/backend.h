@@ -17,4 +17,9 @@ struct proxy_backend {
     size_t closed_port_count;
 };
 
+/* HAProxy connects to tasks from these addresses. Without them, the kernel chooses. */
+struct proxy_sources {
+    struct ip requests, tunnels; /* WebSockets are tunnels */
+};
+
 #endif

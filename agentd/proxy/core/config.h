@@ -17,11 +17,12 @@
 #define PROXY_HEALTH_FAIL_COMMAND "experimental-mode on; set var " PROXY_LEAVING " bool(1)"
 #define PROXY_HEALTH_PASS_COMMAND "experimental-mode on; set var " PROXY_LEAVING " bool(0)"
 
-enum { PROXY_LISTS_MAX = 16, PROXY_PROTOCOLS = 2 };
+enum { PROXY_LISTS_MAX = 16, PROXY_PROTOCOLS = 3 };
 
-/* Each pool is one of HAProxy's backends for HTTP/1.1, and another for gRPC. */
+/* Each pool is one of HAProxy's backends for HTTP/1.1, one for gRPC, and one for tunnels. */
 struct proxy_protocol {
     const char *suffix, *server_options, *alpn;
+    bool tunnels;
 };
 extern const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS];
 
@@ -31,7 +32,7 @@ const char *proxy_server_arguments(struct arena *a, const char *server,
 
 struct proxy_host {
     const char *folder; /* an absolute path without quotes, commas or line ends */
-    struct ip source;   /* or none */
+    struct proxy_sources sources;
     bool ipv6;
 };
 

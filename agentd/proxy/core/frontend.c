@@ -171,6 +171,8 @@ static void write_forwarding(struct proxy_writer *w)
                   "  http-request add-header x-forwarded-port %%[var(txn.port,443)]\n"
                   "  http-request add-header x-forwarded-proto https\n"
                   "  use_backend %%[var(txn.pool,successor)]-grpc if grpc\n"
+                  "  use_backend %%[var(txn.pool)]-tunnel if { req.fhdr(upgrade) -m found }"
+                  " METH_GET !{ var(txn.pool,successor) -m str successor redirect refused }\n"
                   "  use_backend %%[var(txn.pool,successor)]\n"
                   "  default_backend unknown\n");
 }

@@ -3,12 +3,14 @@
 
 #include "agentd/proxy/core/writer.h"
 
-/* HAProxy 2.6 gives a server that is added at run time no defaults for idle connections. */
-#define IDLE_OPTIONS "pool-max-conn -1 pool-purge-delay 1s"
+/* HAProxy 2.6 gives a server that is added at run time no defaults for idle connections. It closes
+ * half of the unneeded ones after each delay, and a stopping task waits for the last. */
+#define IDLE_OPTIONS "pool-max-conn -1 pool-purge-delay 250ms"
 
 const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS] = {
-    { "", IDLE_OPTIONS, "http/1.1" },
-    { "-grpc", IDLE_OPTIONS " proto h2", "h2" },
+    { "", IDLE_OPTIONS, "http/1.1", false },
+    { "-grpc", IDLE_OPTIONS " proto h2", "h2", false },
+    { "-tunnel", "pool-max-conn 0", "http/1.1", true },
 };
 
 /* A task's certificate is usually self-signed, so there is nothing to verify it against. */
@@ -52,12 +54,15 @@ void proxy_write_fixed_backends(struct proxy_writer *w)
 }
 
 /* The rules of access stand in the backend, so that no way to the tasks leads around them. */
-static void write_backend_rules(struct proxy_writer *w, const struct proxy_service *s)
+static void write_backend_rules(struct proxy_writer *w, const struct proxy_service *s,
+                                const struct proxy_protocol *protocol)
 {
-    char source[IP_CHARS + 1];
+    const struct ip *source =
+        protocol->tunnels ? &w->host->sources.tunnels : &w->host->sources.requests;
+    char text[IP_CHARS + 1];
 
-    if (w->host->source.family == IP_V4)
-        PUT(&w->text, "  source %s\n", ip_format(&w->host->source, source));
+    if (source->family == IP_V4)
+        PUT(&w->text, "  source %s\n", ip_format(source, text));
     for (size_t i = 0; i < s->allowed_count; i++)
         PUT(&w->text, "  acl allowed var(txn.client) -m ip %s\n", s->allowed[i]);
     if (s->allowed_count > 0)
@@ -75,7 +80,7 @@ void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, 
     for (const struct proxy_pool *pool = s->pools; pool != NULL; pool = pool->next) {
         for (size_t p = 0; p < PROXY_PROTOCOLS; p++) {
             PUT(&w->text, "backend %s%s\n", pool->name, proxy_protocols[p].suffix);
-            write_backend_rules(w, s);
+            write_backend_rules(w, s, &proxy_protocols[p]);
             proxy_write_repetition_rules(w);
             proxy_write_options(w, s, pool);
             for (size_t i = 0; with_servers && i < pool->server_count; i++)

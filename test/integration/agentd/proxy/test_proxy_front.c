@@ -224,25 +224,27 @@ TEST(the_temporary_certificate_lets_a_challenge_through)
 
 /* ---- health ---- */
 
-static void command(const char *line)
+static void await_health(const char *status)
 {
-    struct haproxy h = { .folder = TEXT("%s/proxy", rig.dir) };
-
-    (void)haproxy_ask(&h, &rig.arena, PROXY_ADMIN_SOCKET, line);
+    while (strstr(REQUEST("http://a.test" PROXY_HEALTH_PATH), status) == NULL)
+        proxy_rig_turn(&rig);
 }
 
-TEST(the_health_address_answers_for_any_name_until_it_is_switched_off)
+TEST(the_health_address_answers_for_any_name_until_the_host_shuts_down)
 {
     trust_balancers(false);
     HAS(exchange("HEAD " PROXY_HEALTH_PATH " HTTP/1.0\r\n\r\n"), " 200 ");
     HAS(FORWARDED("http://192.0.2.200" PROXY_HEALTH_PATH, XFF "unknown"), " 200 ");
     HAS(FORWARDED("https://inner.test" PROXY_HEALTH_PATH, NULL), "HTTP/2 200");
     HAS(REQUEST("https://a.test" PROXY_HEALTH_PATH "y"), "task=");
-    command(PROXY_HEALTH_FAIL_COMMAND);
-    HAS(REQUEST("http://a.test" PROXY_HEALTH_PATH), " 503 ");
+    proxy_announce_shutdown(rig.proxy);
+    await_health(" 503 ");
     HAS(REQUEST("https://a.test"), "task=");
-    command(PROXY_HEALTH_PASS_COMMAND);
-    HAS(REQUEST("http://a.test" PROXY_HEALTH_PATH), " 200 ");
+
+    proxy_free(rig.proxy); /* the shutdown does not come, and the agent starts again */
+    rig.proxy = proxy_new(&rig.options, NULL);
+    (void)proxy_rig_apply(&rig);
+    await_health(" 200 ");
 
     trust_balancers(true);
     HAS(exchange("PROXY UNKNOWN\r\nGET " PROXY_HEALTH_PATH " HTTP/1.0\r\n\r\n"), " 200 ");
