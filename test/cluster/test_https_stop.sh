@@ -68,4 +68,28 @@ check "a long one" update --stop-grace-period 10m app
 post removed 5 m1 --http2
 check "the service is removed" ctl service rm app
 ran_once 200 removed
+
+cat >"$files/compose.yaml" <<EOF
+name: shop
+services:
+  app:
+    image: busybox
+    pull_policy: never
+    command: [/usr/bin/python3, /app/server.py]
+    environment: {RUNS: /files/runs}
+    volumes: ['/usr:/usr:ro', '$here/https:/app:ro', '$files:/files']
+    stop_grace_period: 10m
+    x-skep: {https: 'app.test:8000'}
+EOF
+compose() { ctl compose -f "$files/compose.yaml" "$@"; }
+check "a project" compose up -d
+eventually 20 "it is served" all_serve m1 https://app.test
+post composed 4 m1 --http2
+check "it restarts" compose restart
+ran_once 200 composed
+eventually 20 "it is served again" all_serve m1 https://app.test
+post cut 600 m1 --http2
+check "--timeout shortens the wait" compose stop --timeout 2
+ran_once 502 cut
+says "the program had its stop signal, and was not killed" 'Exited \(0\)' compose ps -a
 finish
