@@ -93,6 +93,14 @@ TEST(an_unhealthy_task_leaves_the_proxies_first)
     ck_assert_uint_eq(signal_ms(3900), 4000);
 }
 
+TEST(a_starting_task_that_gets_requests_finishes_them)
+{
+    t.state = SKEP__TASK_STATE__TASK_STARTING;
+    t.health.compose = t.health.unproven = true;
+    step(shut_down);
+    ck_assert_uint_eq(signal_ms(3900), 4000);
+}
+
 TEST(an_expired_lease_waits_for_no_request)
 {
     step(shut_down);
