@@ -104,5 +104,7 @@ const char *route_option_of_level_6(const Skep__HttpsSpec *https)
         return "--https-strip-prefix";
     if (https->task_tls)
         return "--https-task-tls";
+    if (https->hide_password)
+        return "--https-hide-password";
     return https->n_headers > 0 ? "--https-header" : NULL;
 }

@@ -582,6 +582,8 @@ const struct field https_fields[] = {
                       "Stop setting or removing the header with this name")),
     FIELD("TaskTLS", "task_tls", .x_skep = "https_task_tls", .pretty = " TLS to tasks:\t",
           OPTION("https-task-tls", FLAG_BOOL, "Connect to the routed ports by TLS, without verifying the tasks' certificates")),
+    FIELD("HidePassword", "hide_password", .x_skep = "https_hide_password", .pretty = " Hide password:\t",
+          OPTION("https-hide-password", FLAG_BOOL, "Keep the password of --https-basic-auth from the tasks")),
     { 0 },
 };
 

@@ -52,7 +52,8 @@ static const struct {
     { "Schedule", "expression time_zone overlap missed deadline history" },
     { "Dependency", "service condition optional" },
     { "HttpsSpec",
-      "routes redirects certificate basic_auth allow sticky strip_prefix headers task_tls" },
+      "routes redirects certificate basic_auth allow sticky strip_prefix headers task_tls "
+      "hide_password" },
     { "BackupSpec", "before dump schedule volumes" },
     { "NetworkSpec", "annotations driver ipv6 internal attachable ipam scope" },
     { "IpamConfig", "subnet range gateway reserved" },

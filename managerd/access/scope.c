@@ -151,11 +151,11 @@ int scope_check_name(const struct scope *c, const char *stack, const char *name,
 static bool is_reserved(const char *key)
 {
     static const char *const prefixes[] = { "io.skep.", "com.docker.swarm." };
-    static const char allowed[] =
-        LABEL_CONTAINER_NAME " " BINDS_LABEL_NODE " " BINDS_LABEL_HOSTNAME " " BINDS_LABEL_DIR
-                             " " SCOPE_ROUTE_LABELS " " SCOPE_SECRET_LABELS " io.skep.https-allow"
-                             " io.skep.https-sticky io.skep.https-strip-prefix "
-                             "io.skep.https-header io.skep.https-task-tls";
+    static const char allowed[] = LABEL_CONTAINER_NAME
+        " " BINDS_LABEL_NODE " " BINDS_LABEL_HOSTNAME " " BINDS_LABEL_DIR " " SCOPE_ROUTE_LABELS
+        " " SCOPE_SECRET_LABELS " io.skep.https-allow"
+        " io.skep.https-sticky io.skep.https-strip-prefix "
+        "io.skep.https-header io.skep.https-task-tls io.skep.https-hide-password";
 
     for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
         if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)

@@ -473,6 +473,7 @@ static const struct level_rule rules[] = {
     { FIELD(https_spec, "strip_prefix"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "--https-strip-prefix" },
     { FIELD(https_spec, "headers"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "--https-header" },
     { FIELD(https_spec, "task_tls"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "--https-task-tls" },
+    { FIELD(https_spec, "hide_password"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "--https-hide-password" },
     { FIELD(https_settings, "acme_directory"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { FIELD(https_settings, "acme_dns_hook"), .level = LEVEL_5, .below = LEVEL_KEEP },
     { FIELD(https_settings, "trusted_proxies"), .level = LEVEL_5, .below = LEVEL_KEEP },

@@ -1,5 +1,5 @@
-/* Writes the rules for sticky sessions, stripped prefixes and response headers. They stand in
- * backends, so that they cost the requests of other services nothing. */
+/* Writes the rules for sticky sessions, stripped prefixes, hidden passwords and response headers.
+ * They stand in backends, so that they cost the requests of other services nothing. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -169,5 +169,8 @@ void proxy_write_options(struct proxy_writer *w, const struct proxy_service *s,
         write_cookie(w, s, pool);
     if (s->strips_prefix)
         write_stripping(w, pool);
+    /* Without a password of the route, the header belongs to the application. */
+    if (s->hides_password && s->needs_password)
+        PUT(&w->text, "  http-request del-header authorization\n");
     write_headers(w, s, "");
 }

@@ -92,6 +92,7 @@ static const char *read_options(struct arena *a, const Skep__HttpsSpec *https,
     s->header_count = https->n_headers;
     s->sticky = https->sticky;
     s->strips_prefix = https->strip_prefix;
+    s->hides_password = https->hide_password;
     return NULL;
 }
 

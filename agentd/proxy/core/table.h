@@ -40,7 +40,7 @@ struct proxy_service {
     size_t user_count;
     const char **allowed;
     size_t allowed_count;
-    bool sticky, strips_prefix;
+    bool sticky, strips_prefix, hides_password;
     struct route_header *headers; /* only their values need quoting */
     size_t header_count;
     struct proxy_pool *pools;

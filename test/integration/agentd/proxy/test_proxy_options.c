@@ -241,6 +241,24 @@ TEST(stripping_opens_no_way_around_a_guard)
 
 /* ---- headers ---- */
 
+TEST(a_hidden_password_is_checked_and_reaches_no_task)
+{
+    Skep__ProxyService *locked = proxy_rig_service(&rig, "a.test:8000", 1);
+
+    require_password(locked);
+    locked->https->hide_password = true;
+    proxy_rig_service(&rig, "b.test:8000", 2)->https->hide_password = true;
+    apply();
+    HAS(REQUEST("https://a.test"), " 401 ");
+    HAS(REQUEST("https://a.test", .user = "ann:wrong"), " 401 ");
+    const char *answer = REQUEST("https://a.test", .user = "ann:secret");
+
+    HAS(answer, " 200 ");
+    LACKS(answer, "authorization=");
+    /* Without a password of the route, the header belongs to the application. */
+    HAS(REQUEST("https://b.test", .user = "ann:secret"), "authorization=Basic YW5u");
+}
+
 TEST(headers_arrive_unchanged_and_replace_those_of_the_task)
 {
     Skep__HttpsSpec *https = proxy_rig_service(&rig, "a.test:8000", 1)->https;

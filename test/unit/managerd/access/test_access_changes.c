@@ -305,6 +305,8 @@ static const char *const ordinary[] = {
     "https.routes[0]=a.shop.example.org:80" LABEL(1, "io.skep.https", "a.shop.example.org:80"),
     "https.routes[0]=a.shop.example.org:80 https.sticky=true https.strip_prefix=true "
     "https.task_tls=true https.headers[0]=a:b" LABEL(1, "io.skep.https-header", "a:b"),
+    "https.routes[0]=a.shop.example.org:80 https.hide_password=true" LABEL(
+        1, "io.skep.https-hide-password", "true"),
 };
 
 TEST_LOOP(an_ordinary_service_passes, 0, ARRAY_LEN(ordinary))

@@ -602,7 +602,8 @@ TEST(each_task_keeps_its_own_choice_of_tls_during_an_update)
 }
 
 static const char *const newer_options[] = { "https.sticky=true", "https.strip_prefix=true",
-                                             "https.headers[0]=a:b", "https.task_tls=true" };
+                                             "https.headers[0]=a:b", "https.task_tls=true",
+                                             "https.hide_password=true" };
 
 TEST_LOOP(an_older_agent_never_ignores_an_option, 0, ARRAY_LEN(newer_options))
 {
