@@ -256,8 +256,10 @@ static const char *meant_first(const char *word)
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
         const char *second = second_word(cmd->name);
 
-        /* Compose repeats the verbs of other groups, and applies only to a project. */
-        if (cmd->hidden || strncmp(cmd->name, "compose ", strlen("compose ")) == 0)
+        /* Compose repeats the verbs of other groups, and applies only to a project. Who types
+         * `logs` wants a container's output, as in Docker. */
+        if (cmd->hidden || strncmp(cmd->name, "compose ", strlen("compose ")) == 0 ||
+            strcmp(cmd->name, "route logs") == 0)
             continue;
         if (second != NULL && strcmp(second, word) == 0) {
             found = cmd;
