@@ -52,7 +52,7 @@ static bool is_removed(const Skep__User *u)
     return u->created_at <= u->refused_until;
 }
 
-/* *ret is NULL if there is no such user. */
+/* *ret is NULL if the name has no record. That of a removed user stays for a while. */
 static int find_user(struct ctl *c, const char *name, const Skep__User **ret, struct err *e)
 {
     Skep__Cluster *cluster = NULL;
@@ -62,7 +62,7 @@ static int find_user(struct ctl *c, const char *name, const Skep__User **ret, st
         return rc;
     *ret = NULL;
     for (size_t i = 0; i < cluster->n_users; i++) {
-        if (strcmp(cluster->users[i]->name, name) == 0 && !is_removed(cluster->users[i]))
+        if (strcmp(cluster->users[i]->name, name) == 0)
             *ret = cluster->users[i];
     }
     return 0;
@@ -172,7 +172,16 @@ static void tell_of_former(struct ctl *c, const struct certificate_options *o,
 
     if (former == NULL)
         return;
-    if (former->expires_at <= c->now_ns)
+    const char *was = grants_role_name(former->deployer, former->read_only);
+    const char *is = grants_role_name(o->deployer, o->read_only);
+
+    if (strcmp(was, is) != 0)
+        (void)fprintf(c->err,
+                      "The user has the role %s; a former user of this name had the role %s.\n", is,
+                      was);
+    else if (is_removed(former))
+        return;
+    else if (former->expires_at <= c->now_ns)
         (void)fprintf(c->err, "The former credential has expired.\n");
     else if (o->revokes_former)
         (void)fprintf(c->err, "The former credential is revoked.\n");
@@ -181,6 +190,22 @@ static void tell_of_former(struct ctl *c, const struct certificate_options *o,
                       "The former credential stays valid until %.10s; 'ctl user renew --revoke' "
                       "ends earlier ones at once.\n",
                       text_format_time(time, former->expires_at));
+}
+
+/* The advice always has a role, because `user create` makes an admin without one. */
+static int refuse_renewal(struct ctl *c, const char *name, const Skep__User *removed)
+{
+    if (removed == NULL)
+        return ctl_fail(c,
+                        "no such user: %.64s; make one with 'ctl user create --role ROLE', which "
+                        "makes an admin if you give no role",
+                        name);
+    (void)ctl_fail(c, "no such user: %.64s; it was removed, or the root CA was replaced", name);
+    (void)fprintf(c->err,
+                  "To make it again with its former rights:\n  ctl user create %s --role %s%s\n",
+                  removed->name, grants_role_name(removed->deployer, removed->read_only),
+                  grants_as_options(&c->arena, removed->deployer));
+    return CMD_EXIT_FAILED;
 }
 
 static int make_credential(struct ctl *c, struct certificate_options *o)
@@ -199,8 +224,8 @@ static int make_credential(struct ctl *c, struct certificate_options *o)
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    if (o->renews && former == NULL)
-        return ctl_fail(c, "no such user: %.64s; 'ctl user create' makes one", o->name);
+    if (o->renews && (former == NULL || is_removed(former)))
+        return refuse_renewal(c, o->name, former);
     if (o->renews) { /* an older leader ignores `renews`, and takes these */
         o->read_only = former->read_only;
         o->deployer = former->deployer;
@@ -208,8 +233,12 @@ static int make_credential(struct ctl *c, struct certificate_options *o)
     bool replaces = o->renews && is_folder_of(c, path, o->name) && access(path, W_OK) == 0;
 
     /* The folder comes first, because issuing a certificate also sets the user's rights. */
-    if (!replaces && mkdir(path, 0700) < 0)
-        return ctl_error(c, err_errno(&e, errno, "make the folder %.150s", path), &e);
+    if (!replaces && mkdir(path, 0700) < 0) {
+        const char *advice = errno == EEXIST ? "; choose another with -o" : "";
+
+        (void)err_errno(&e, errno, "make the folder %.150s", path);
+        return ctl_fail(c, "%s%s", e.message, advice);
+    }
     rc = issue(c, o, path, &e);
     if (rc == 0) {
         tell_of_former(c, o, former);
@@ -249,7 +278,7 @@ static int update_one(struct ctl *c, const char *name, void *ctx, struct err *e)
         return rc;
     body.name = arena_strdup(&c->arena, name);
     body.grants = MESSAGE_NEW(&c->arena, grants); /* the manager refuses whoever is no deployer */
-    if (user != NULL && user->deployer != NULL)
+    if (user != NULL && !is_removed(user) && user->deployer != NULL)
         body.grants = user->deployer;
     if (!read_grants(c, body.grants, flags_bool(c->flags, "add")))
         return err_set(e, ERR_INVALID, "give --stack, --domain, --port, --path or --repository");
@@ -292,6 +321,7 @@ static json_t *row(struct ctl *c, const Skep__User *u)
     const Skep__Grants *g = u->deployer != NULL ? u->deployer : MESSAGE_NEW(&c->arena, grants);
     const char *access = u->read_only ? "read" : "all";
     bool expired = u->expires_at <= c->now_ns;
+    bool marks = expired && !flags_given(c->flags, "format"); /* scripts read a date here */
     const char *stacks = joined(c, g->n_stacks, g->stacks);
     char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
 
@@ -300,8 +330,7 @@ static json_t *row(struct ctl *c, const Skep__User *u)
     json_t *o = json_pack(
         "{sssssssoso}", "ID", u->name, "Name", u->name, "Access", access, "CreatedAt",
         json_sprintf("%s ago", text_format_age(age, c->now_ns - u->created_at)), "ExpiresAt",
-        json_sprintf("%.10s%s", text_format_time(time, u->expires_at),
-                     expired ? " (expired)" : ""));
+        json_sprintf("%.10s%s", text_format_time(time, u->expires_at), marks ? " (expired)" : ""));
 
     (void)json_object_set_new(o, "Role", json_string(grants_role_name(u->deployer, u->read_only)));
     (void)json_object_set_new(o, "Status", json_string(expired ? "expired" : "valid"));
