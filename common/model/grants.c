@@ -67,12 +67,14 @@ static const char *quoted(struct arena *a, const char *value)
     char *text = arena_alloc(a, 4 * strlen(value) + 1);
 
     for (const char *at = value; *at != '\0'; at++) {
-        if (*at == '\'') {
+        if (*at == '\'' || *at == '\\') { /* fish reads a backslash between single quotes too */
             text[size++] = '\'';
             text[size++] = '\\';
+            text[size++] = *at;
             text[size++] = '\'';
+        } else {
+            text[size++] = (char)((unsigned char)*at < ' ' || *at == '\x7f' ? '?' : *at);
         }
-        text[size++] = (char)((unsigned char)*at < ' ' || *at == '\x7f' ? '?' : *at);
     }
     return arena_printf(a, "'%.*s'", (int)size, text);
 }

@@ -158,19 +158,31 @@ static int check_part(const Skep__Mount *m, const char *pattern, struct err *e)
                    m->target);
 }
 
-/* Tells whether an admin has attached the volume in this way. Only an admin can have chosen a name
- * that does not begin with that of the stack. */
+/* Only an admin can have chosen a name that does not begin with that of the stack. */
+static bool can_be_shared(const Skep__ServiceSpec *spec, const Skep__Mount *m)
+{
+    return strstr(m->source, "{{") == NULL &&
+           !scope_is_named_after(access_stack_label(spec->annotations), m->source);
+}
+
+/* Tells whether an admin has attached the volume in this way, and shares it. */
 static bool attachment_stays(const struct scope *c, const Skep__Mount *m)
 {
-    if (c->old == NULL || strstr(m->source, "{{") != NULL)
-        return false;
-    const char *stack = access_stack_label(c->old->annotations);
-
-    for (size_t i = 0; i < c->old->task->container->n_mounts; i++) {
+    for (size_t i = 0; c->shares && i < c->old->task->container->n_mounts; i++) {
         if (message_equal(&c->old->task->container->mounts[i]->base, &m->base))
-            return !scope_is_named_after(stack, m->source);
+            return can_be_shared(c->old, m);
     }
     return false;
+}
+
+static int refuse_foreign(const Skep__ServiceSpec *spec, const Skep__Mount *m, const char *why,
+                          struct err *e)
+{
+    if (!can_be_shared(spec, m))
+        return refuse_volume(m->source, why, e);
+    return err_set(e, ERR_PERMISSION,
+                   MOUNTS ": the volume %.80s %s; have an admin deploy it" SCOPE_SHARE_ADVICE,
+                   m->source, why);
 }
 
 /* A task may run on any node, so every volume of the name counts. */
@@ -201,10 +213,10 @@ static int check_named_volume(const struct scope *c, const Skep__ServiceSpec *sp
         if (scope_has_stack(c, owner))
             owned = true;
         else if (!stays && (owner[0] != '\0' || !by.own))
-            return refuse_volume(m->source, "does not belong to this stack", e);
+            return refuse_foreign(spec, m, "does not belong to this stack", e);
     }
     if (by.others && !(owned && by.own) && !stays)
-        return refuse_volume(m->source, "is mounted outside this stack", e);
+        return refuse_foreign(spec, m, "is mounted outside this stack", e);
     if (by.own || (owned && strchr(pattern, '*') == NULL))
         return 0;
     int rc = scope_check_name(c, access_stack_label(spec->annotations), pattern, e);

@@ -1,6 +1,7 @@
 /* Checks the networks, secrets, configs and services that a deployer's service names. An object
- * from outside its stacks may stay where an admin has put it: that is how Compose's `external` is
- * used. */
+ * without a stack may stay where an admin has put it: that is how Compose's `external` is used. One
+ * of another stack may stay only if the admin has said so, because the deployer's code can read it.
+ */
 #include <string.h>
 
 #include "common/message.h"
@@ -18,12 +19,16 @@ static int check_owner(const struct scope *c, const char *path, const ProtobufCM
 {
     if (object == NULL)
         return scope_refuse(path, "an object that does not exist", e);
-    if (stays || scope_has(c, object))
+    bool has_owner = access_stack_label(object_annotations(object))[0] != '\0';
+    bool can_be_shared = has_owner && object_kind(object) != SKEP__KIND__KIND_SERVICE;
+
+    if (scope_has(c, object) || (stays && (!has_owner || c->shares)))
         return 0;
     return err_set(e, ERR_PERMISSION,
                    "%s: the %s %.64s does not belong to this stack; remove it, or have an admin "
-                   "deploy it",
-                   path, object_kind_str(object_kind(object)), object_name(object));
+                   "deploy it%s",
+                   path, object_kind_str(object_kind(object)), object_name(object),
+                   can_be_shared ? SCOPE_SHARE_ADVICE : "");
 }
 
 /* ---- networks ---- */
@@ -84,12 +89,31 @@ int scope_check_networks(const struct scope *c, const Skep__ServiceSpec *spec, s
 
 /* ---- secrets and configs ---- */
 
-static bool file_stays(const struct scope *c, struct file_use use)
+static const ProtobufCMessage *target_at(const Skep__ServiceSpec *spec, size_t index)
 {
-    for (size_t i = 0; i < file_use_count(c->old); i++) {
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    return (const ProtobufCMessage *)(index < c->n_secrets
+                                          ? c->secrets[index]->file
+                                          : c->configs[index - c->n_secrets]->file);
+}
+
+/* Another stack's file must also keep its place and mode, and may not go back to an older version.
+ */
+static bool file_stays(const struct scope *c, const Skep__ServiceSpec *spec, size_t index,
+                       const ProtobufCMessage *current)
+{
+    struct file_use use = file_use_at(spec, index);
+
+    for (size_t i = 0; current != NULL && i < file_use_count(c->old); i++) {
         struct file_use was = file_use_at(c->old, i);
 
-        if (was.kind == use.kind && strcmp(*was.name, *use.name) == 0)
+        if (was.kind != use.kind || strcmp(*was.name, *use.name) != 0)
+            continue;
+        if (access_stack_label(object_annotations(current))[0] == '\0')
+            return true;
+        if (message_equal(target_at(c->old, i), target_at(spec, index)) &&
+            (strcmp(*use.id, *was.id) == 0 || strcmp(*use.id, object_id(current)) == 0))
             return true;
     }
     return false;
@@ -109,10 +133,10 @@ int scope_check_files(const struct scope *c, const Skep__ServiceSpec *spec, stru
 
     for (size_t i = 0; rc == 0 && i < file_use_count(spec); i++) {
         struct file_use use = file_use_at(spec, i);
-
         /* The current version decides, because the one with this id may not be stored yet. */
-        rc = check_owner(c, "task.container", file_current(c->store, use.kind, *use.name),
-                         file_stays(c, use), e);
+        const ProtobufCMessage *current = file_current(c->store, use.kind, *use.name);
+
+        rc = check_owner(c, "task.container", current, file_stays(c, spec, i, current), e);
     }
     if (rc == 0 && spec->https != NULL)
         rc = check_route_secret(c, spec->https->certificate, e);

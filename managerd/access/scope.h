@@ -6,6 +6,9 @@
 #include "common/model/grants.h"
 #include "managerd/access/access.h"
 
+/* With this label, an admin lets a service's deployers keep the objects of other stacks. */
+#define SCOPE_SHARE_LABEL "io.skep.shared-objects"
+#define SCOPE_SHARE_ADVICE " with the service label " SCOPE_SHARE_LABEL "=true"
 #define SCOPE_NOT_GRANTED "is not granted; an admin can grant it with 'ctl user update'"
 #define SCOPE_ROUTE_LABELS "io.skep.https io.skep.https-redirect"
 #define SCOPE_SECRET_LABELS "io.skep.https-certificate io.skep.https-basic-auth"
@@ -15,6 +18,7 @@ struct scope {
     const Skep__Grants *grants;
     struct arena *arena;
     const Skep__ServiceSpec *old; /* the spec whose references may stay, or NULL */
+    bool shares;                  /* so may those to the objects of other stacks */
     Skep__Grants *missing;        /* collects the grants that are lacking, or NULL */
 };
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/compose_rules.h"
 #include "managerd/access/fields.h"
 #include "managerd/access/scope.h"
 
@@ -10,11 +11,27 @@ static const char default_capabilities[] =
     "CAP_AUDIT_WRITE CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_MKNOD "
     "CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SETFCAP CAP_SETGID CAP_SETPCAP CAP_SETUID CAP_SYS_CHROOT";
 
+static bool has_share_label(const Skep__ServiceSpec *spec)
+{
+    const char *value = compose_label(spec, SCOPE_SHARE_LABEL);
+
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
+/* The copy that `compose run` makes shares nothing, because it would outlast a detachment. */
+static bool shares_objects(const Skep__ServiceSpec *spec, const Skep__ServiceSpec *old)
+{
+    return has_share_label(spec) && has_share_label(old) &&
+           strcmp(spec->annotations->name, old->annotations->name) == 0;
+}
+
 static int check_labels(const struct scope *c, const Skep__ServiceSpec *spec, struct err *e)
 {
     const Skep__ContainerSpec *container = spec->task->container;
     int rc = scope_check_annotations(c, spec->annotations, e);
 
+    if (rc == 0 && has_share_label(spec) && !has_share_label(c->old))
+        return scope_refuse("labels", SCOPE_SHARE_LABEL, e);
     for (size_t i = 0; rc == 0 && i < container->n_labels; i++)
         rc = scope_check_label("task.container.labels", container->labels[i],
                                access_stack_label(spec->annotations), e);
@@ -76,7 +93,9 @@ static int check_one(const struct store *s, const Skep__Grants *grants,
         scope_check_ports,    scope_check_routes,
     };
     CLEANUP_ARENA struct arena a = { 0 };
-    const struct scope c = { .store = s, .grants = grants, .arena = &a, .old = old };
+    const struct scope c = {
+        .store = s, .grants = grants, .arena = &a, .old = old, .shares = shares_objects(spec, old)
+    };
     int rc = access_check_fields(&spec->base, e);
 
     for (size_t i = 0; rc == 0 && i < ARRAY_LEN(checks); i++)

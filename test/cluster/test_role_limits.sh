@@ -19,6 +19,7 @@ refuses "a viewer is not made an admin" "another role" admin user create -o no v
 refuses "nor an admin a viewer" "another role" admin user create -o no --role viewer ada
 check "the same command works again" admin user create -o vic2 vic --role viewer
 eventually 20 "the expired user is listed" is_expired ci
+says "scripts get a plain date" '^ci [0-9-]+ expired$' ctl user ls --format '{{.Name}} {{.ExpiresAt}} {{.Status}}'
 refuses "its credential names the remedy" "user renew" as ci service ls
 refuses "it is not made an admin" "another role" admin user create -o no ci
 refuses "and gets no more grants" "without --port 80" admin user create -o no --stack shop --port 80 ci
@@ -52,6 +53,11 @@ EOF
 refuses "are not called absent" "may not see" as ci compose -p shop up -d
 same "and the attempt is recorded" "service create conf shop 1" "$(refusals ci)"
 check "an admin attaches them" admin compose -p shop up -d --pull never
+check "the deployer deploys them unchanged" as ci compose -p shop up -d --pull never
+sed -i 's/^  web:$/&\n    deploy: {labels: {io.skep.shared-objects: "true"}}/' "$dir/compose.yaml"
+check "a third deployer" admin user create eve --stack shop
+refuses "cannot share the other stack's volume by itself" "label io.skep.shared-objects=true" as eve compose -p shop up -d --pull never
+check "the admin shares it" admin compose -p shop up -d --pull never
 sed -i s/600/601/ "$dir/compose.yaml"
 check "the deployer updates the project" as ci compose -p shop up -d --pull never
 says "which has changed" 601 ctl service inspect --pretty shop_web
@@ -110,4 +116,11 @@ check "and ends" lab exec client kill "$(cat "$dir/pid")"
 same "only the revoked credential and the viewer's commands are recorded" $'list 1\nservice create blog blog 1\nswarm join-token 1' "$(refusals vic)"
 
 check "the stacks go" ctl stack rm shop blog bank
+
+echo "after a rotation"
+check "the root CA is replaced" ctl swarm ca --rotate --detach
+advice=$(admin user renew ci 2>&1 | grep '^  ctl user create')
+check "the admin pastes the advice of a renewal" lab exec m1 sh -c "$advice -o $dir/ci2"
+says "which keeps the rights" "^ci deployer shop$" ctl user ls --format '{{.Name}} {{.Role}} {{.Stacks}}'
+refuses "advice for an unknown name has a role" "create --role" admin user renew nobody
 finish

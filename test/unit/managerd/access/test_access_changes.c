@@ -564,17 +564,57 @@ TEST(a_plan_lists_all_missing_grants)
     store_snapshot_free(snapshot);
 }
 
-TEST(an_object_of_another_stack_stays_only_as_it_was_attached)
+#define SHARES LABEL(1, "io.skep.shared-objects", "true")
+#define MEDIA VOLUME "media" MOUNT "read_only=true"
+
+static const char *const of_blog[] = { NETWORK "blog_one", SECRET "blog_one",
+                                       C "configs[0].config_name=blog_one", MEDIA };
+
+TEST_LOOP(an_object_of_another_stack_stays_only_while_an_admin_shares_it, 0, ARRAY_LEN(of_blog))
 {
-#define SHARED NETWORK "blog_one" SECRET "blog_one" VOLUME "media" MOUNT "read_only=true"
+    const char *shared = arena_printf(&f.arena, SHARES "%s", of_blog[_i]);
+    const char *changed = arena_printf(&f.arena, "%s" C "env[0]=A=1", shared);
+
     add_volume("media", "stack=blog");
     ALLOWED(create(admin, "blog_api", VOLUME "media"));
+    ALLOWED(create(admin, "shop_web", of_blog[_i]));
+    REFUSED(enter("shop_web"), "io.skep.shared-objects=true");
+    REFUSED(update(deployer, changed), "only an admin may change");
+    ALLOWED(update(deployer, of_blog[_i]));
+
+    ALLOWED(update(admin, shared));
+    ALLOWED(update(deployer, changed));
+    REFUSED(update(deployer, of_blog[_i]), "does not belong");
+    REFUSED(create(deployer, "shop_b", of_blog[_i]), "does not belong");
+    REFUSED(create(deployer, "shop_b", SHARES), "io.skep.shared-objects");
+    REFUSED(create(deployer, "shop_web-run-1",
+                   arena_printf(&f.arena,
+                                "%s" LABEL(2, PROJECT_LABEL_SERVICE, "web")
+                                    LABEL(3, COMPOSE_LABEL_ONE_OFF, "True"),
+                                shared)),
+            "does not belong");
+
+    ALLOWED(update(admin, SHARES));
+    REFUSED(call(deployer, METHOD(SERVICE_UPDATE), "id=shop_web rollback=true"), "does not belong");
+}
+
+TEST(a_shared_object_stays_only_as_it_was_attached)
+{
+#define SHARED SHARES NETWORK "blog_one" SECRET "blog_one" MEDIA
+    add_volume("media", "stack=blog");
     ALLOWED(create(admin, "shop_web", SHARED));
     ALLOWED(update(deployer, SHARED C "env[0]=A=1"));
-    REFUSED(update(deployer, VOLUME "media"), "volume media");
+    REFUSED(update(deployer, SHARES VOLUME "media"), "volume media");
     REFUSED(update(deployer, SHARED " task.networks[0].aliases[0]=blog"), "network blog_one");
-    REFUSED(create(deployer, "shop_b", NETWORK "blog_one"), "network blog_one");
-    REFUSED(create(deployer, "shop_b", VOLUME "media" MOUNT "read_only=true"), "volume media");
+    REFUSED(update(deployer, SHARED C "secrets[0].file.name=other"), "secret blog_one");
+}
+
+TEST(a_pasted_grant_is_text_in_every_shell)
+{
+    Skep__Grants g = SKEP__GRANTS__INIT;
+
+    grants_add(&f.arena, &g, GRANT_PATH, "/$(a) `b`;\n\\'c");
+    ck_assert_str_eq(grants_as_options(&f.arena, &g), " --path '/$(a) `b`;?'\\\\''\\''c'");
 }
 
 TEST(an_attached_config_shows_only_its_name)
