@@ -1,5 +1,6 @@
 /* Handles calls for services' logs: `ctl service logs` opens a subscription and reads it, agents
  * ask which logs are wanted and publish them. managerd/logs decides which call gets what. */
+#include "common/hash.h"
 #include "managerd/access/reads.h"
 #include "managerd/calls/internal.h"
 #include "managerd/calls/rights.h"
@@ -18,39 +19,63 @@ static struct log_call log_call_of(struct incoming *in, const struct core_env *e
                               .until_ms = env->now_ms + MIN(wait_ms, (uint32_t)LOGS_WAIT_MS_MAX) };
 }
 
-static int limit_requests(struct incoming *in, struct err *e)
+/* Gives a scope (managerd/logs/broker.h) if the caller's role has limited the selector. */
+static int limit_requests(struct incoming *in, Skep__RequestSelector *selector, uint64_t *ret_scope,
+                          struct err *e)
 {
+    if (selector == NULL || selector->only_services)
+        return 0;
     struct access who;
     const struct access_call call = { .store = replica_store(calls_of(in)->replica),
                                       .who = &who,
                                       .arena = &in->arena };
     int rc = calls_rights(calls_of(in), &in->caller, &who, e);
 
+    if (rc < 0)
+        return rc;
+    access_limit_requests(&call, selector);
+    *ret_scope = selector->only_services ? 1 : 0;
+    for (size_t i = 0; i < selector->n_service_ids && selector->only_services; i++)
+        *ret_scope += hash_str(selector->service_ids[i], 0);
+    return 0;
+}
+
+static int renew_scope(struct incoming *in, const char *id, struct err *e)
+{
+    Skep__RequestSelector selector = SKEP__REQUEST_SELECTOR__INIT;
+    uint64_t scope = 0;
+
+    if (!log_broker_has_scope(calls_of(in)->logs, id))
+        return 0;
+    int rc = limit_requests(in, &selector, &scope, e);
+
     if (rc == 0)
-        access_limit_requests(&call, ((const Skep__LogsOpenRequest *)in->request)->requests);
+        log_broker_set_scope(calls_of(in)->logs, id, scope);
     return rc;
 }
 
 void logs_open_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
+    const Skep__LogsOpenRequest *req = (const Skep__LogsOpenRequest *)in->request;
     struct core_env env = replica_env(calls->replica);
     Skep__LogsOpenResponse answer = SKEP__LOGS_OPEN_RESPONSE__INIT;
+    uint64_t scope = 0;
     struct id id;
     struct err e = { 0 };
     bool has_share = rights_has_share(in);
     int rc = has_share ? log_broker_check_share(calls->logs, in->caller.user.name, &e) : 0;
 
     if (rc == 0)
-        rc = limit_requests(in, &e);
+        rc = limit_requests(in, req->requests, &scope, &e);
     if (rc == 0)
-        rc =
-            log_broker_open(calls->logs, &env, (const Skep__LogsOpenRequest *)in->request, &id, &e);
+        rc = log_broker_open(calls->logs, &env, req, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
     log_broker_set_reader(calls->logs, id.s, in->caller.user.name, has_share);
+    log_broker_set_scope(calls->logs, id.s, scope);
     answer.subscription_id = id.s;
     calls->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
@@ -70,9 +95,11 @@ void logs_read_call(struct incoming *in)
     if (in->caller.user.name[0] != '\0' &&
         !log_broker_has_reader(calls->logs, id, in->caller.user.name))
         id = ""; /* another's subscription looks like one that is over */
-    int rc = renews ? log_broker_renew(calls->logs, &env, id, &e)
-                    : log_broker_read(calls->logs, &c, id, &answer, &e);
+    int rc = renew_scope(in, id, &e);
 
+    if (rc == 0)
+        rc = renews ? log_broker_renew(calls->logs, &env, id, &e)
+                    : log_broker_read(calls->logs, &c, id, &answer, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (rc != LOGS_PARKED)

@@ -22,6 +22,7 @@ struct subscription {
     Skep__LogsOpenRequest *request; /* owned copy */
     char *reader;                   /* a user's name, or NULL */
     bool has_share;
+    uint64_t scope;
     size_t node_streams; /* that it keeps open on the node whose answer is being built */
     struct awaited *awaited;
     struct waiting_line *first, **last;
@@ -332,6 +333,27 @@ bool log_broker_has_reader(const struct log_broker *b, const char *id, const cha
     const struct subscription *s = find(b, id);
 
     return s != NULL && is_read_by(s, user);
+}
+
+void log_broker_set_scope(struct log_broker *b, const char *id, uint64_t scope)
+{
+    struct subscription *s = find(b, id);
+
+    if (s == NULL || !s->request->follow)
+        return;
+    if (s->scope == 0 || s->scope == scope) {
+        s->scope = scope;
+        return;
+    }
+    give_back(b, s->parked);
+    subscription_free(b, s);
+}
+
+bool log_broker_has_scope(const struct log_broker *b, const char *id)
+{
+    const struct subscription *s = find(b, id);
+
+    return s != NULL && s->scope != 0;
 }
 
 static bool finished(const struct subscription *s)

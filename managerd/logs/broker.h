@@ -47,6 +47,10 @@ int log_broker_check_share(struct log_broker *b, const char *user, struct err *e
  */
 void log_broker_set_reader(struct log_broker *b, const char *id, const char *user, bool has_share);
 bool log_broker_has_reader(const struct log_broker *b, const char *id, const char *user);
+/* A scope is a number other than 0 that stands for the services whose requests a reader follows.
+ * Another scope ends the subscription, so that its reader opens one for the present services. */
+void log_broker_set_scope(struct log_broker *b, const char *id, uint64_t scope);
+bool log_broker_has_scope(const struct log_broker *b, const char *id);
 /* A call of a reader or an agent. */
 struct log_call {
     const struct core_env *env;

@@ -9,14 +9,14 @@ dir=$(mktemp -d -p /tmp)
 trap 'rm -rf "$dir"; lab down' EXIT
 
 web() {
-    ctl service create --detach --no-resolve-image --name "$1_web" --label "com.docker.stack.namespace=$1" --https "$2" \
+    ctl service create --detach --no-resolve-image --name "${3:-$1_web}" --label "com.docker.stack.namespace=$1" --https "$2" \
         --stop-signal KILL busybox httpd -f -p 8000 -h /etc
 }
 get() { request -o /dev/null --connect-to "::$1:" "${@:2}"; }
 as_user() { lab exec m1 ctl --identity "$dir/$1" --host 10.77.0.11 "${@:2}"; }
 paths() { "$@" --format '{{.Path}}' | xargs; }
 shows() { [ "$(paths "${@:2}" | tee /dev/stderr)" = "$1" ]; }
-followed() { [ "$(xargs <"$dir/followed" | tee /dev/stderr)" = "$1" ]; }
+followed() { [ "$(xargs <"$dir/${2:-followed}" | tee /dev/stderr)" = "$1" ]; }
 
 check "two hosts and a certificate authority" lab up -m 1 -w 1 --acme || finish
 lab acme dns a.test m1 w1
@@ -46,6 +46,14 @@ says_not "and no others" 'a\.test|other\.test| 404 ' as_user ci route logs
 refuses "neither by their name" "no route that you can see" as_user ci route logs a.test
 refuses "nor by their service" "blog_web.*not found|no such service" as_user ci route logs blog_web
 says "the viewer sees all" 'other\.test/unrouted' as_user vic route logs
+
+lab exec m1 timeout 120 ctl --identity "$dir/ci" --host 10.77.0.11 route logs -f --tail 1 --format '{{.Path}}' >"$dir/own" &
+eventually 10 "the deployer follows its requests" followed /own own
+check "its stack gets another service" web bank c.test:8000 bank_new
+eventually 30 "whose route is loaded" answers '308 .*' --connect-to ::w1: http://c.test/new
+get w1 https://a.test/foreign
+get w1 http://b.test/last
+eventually 10 "and is followed too" followed '/own /new /last' own
 
 lab exec m1 timeout 120 ctl route logs -f --tail 1 --format '{{.Path}}' a.test/n >"$dir/followed" &
 eventually 10 "-f begins with the tail" followed /n/4
