@@ -36,6 +36,20 @@ static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *form
         spec->https = own.https;
 }
 
+static const char *bound_directory(const Skep__AcmeAccount *account)
+{
+    return account != NULL && account->binding != NULL ? account->binding->directory : NULL;
+}
+
+/* Some CAs accept a binding only once, so it stays with the key that may have used it. */
+static bool takes_former_account(const Skep__Cluster *cluster, const Skep__Cluster *former)
+{
+    const char *own = bound_directory(cluster->acme_account);
+    const char *other = bound_directory(former->acme_account);
+
+    return own == NULL ? former->acme_account != NULL : other != NULL && strcmp(own, other) == 0;
+}
+
 static void import_cluster(struct import *im, const void *object)
 {
     const Skep__Cluster *former = object;
@@ -45,7 +59,7 @@ static void import_cluster(struct import *im, const void *object)
                     sizeof(Skep__RegistryLogin *));
 
     take_settings(cluster->spec, former->spec);
-    if (former->acme_account != NULL)
+    if (takes_former_account(cluster, former))
         cluster->acme_account = former->acme_account;
     for (size_t i = 0; i < cluster->n_registry_logins; i++)
         logins[i] = cluster->registry_logins[i];

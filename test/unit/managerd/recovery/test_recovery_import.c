@@ -29,6 +29,23 @@ TEST(settings_come_back_under_the_new_ca)
     ck_assert_str_eq(backup_repository(now->s)->access->password, "p");
 }
 
+TEST_LOOP(a_binding_is_only_replaced_by_one_with_the_same_ca, 0, 3)
+{
+    static const char *const former[] = {
+        "acme_account.thumbprint=former",
+        "acme_account.thumbprint=former acme_account.binding.directory=https://other.test",
+        "acme_account.thumbprint=former acme_account.binding.directory=https://ca.test",
+    };
+
+    edit(&old, KIND(CLUSTER), "former", former[_i]);
+    edit(now, KIND(CLUSTER), store_cluster(now->s)->id,
+         "spec.https.acme_directory=https://ca.test acme_account.thumbprint=own "
+         "acme_account.binding.directory=https://ca.test");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_str_eq(store_cluster(now->s)->acme_account->thumbprint, _i == 2 ? "former" : "own");
+}
+
 TEST(a_rehearsal_has_no_receivers)
 {
     add(&old, MESSAGE_NEW(&old.arena, receiver), "id=h name=hook");
