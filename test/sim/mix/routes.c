@@ -97,6 +97,17 @@ static void pass_time(struct life *l, uint64_t ms, bool leader_fails)
         disks_change_leader(l->disks);
 }
 
+/* The leader may refuse, as for a name without a route or at its limit. */
+static void renew_early(struct life *l)
+{
+    Skep__RouteRenewRequest request = SKEP__ROUTE_RENEW_REQUEST__INIT;
+    const char *name = l->members[life_one_in(l, 2) ? WEB : API].name;
+
+    request.name = arena_printf(&l->arena, "%s.test", name);
+    life_tell(l, "route renew %s", request.name);
+    (void)world_change(&l->world, control_route_renew, &request.base);
+}
+
 static void have_bad_days(struct life *l)
 {
     bool leader_fails = life_one_in(l, 2);
@@ -106,8 +117,11 @@ static void have_bad_days(struct life *l)
         sim_ca_resolve(&l->ca, "10.9.9.9", ANSWER_OTHER);
     life_tell(l, "orders have outcome %d%s", l->ca.outcome,
               leader_fails ? ", and leaders fail" : "");
-    for (uint64_t ms = 20000; ms < CA_DAY_MS / 2; ms += ms / 2)
+    for (uint64_t ms = 20000; ms < CA_DAY_MS / 2; ms += ms / 2) {
+        if (l->ca.allows_early && life_one_in(l, 3))
+            renew_early(l);
         pass_time(l, ms, leader_fails);
+    }
     l->ca.outcome = ORDER_ISSUED;
     sim_ca_resolve(&l->ca, "10.0.0.1", ANSWER_RIGHT);
 }
@@ -121,6 +135,11 @@ void mix_pass_weeks(struct life *l)
     (void)world_service_run(&l->world, l->members[REPORT].name, true); /* it may not exist */
     mix_settle(l);
     l->ca.job_ms = 300;
+    l->ca.allows_early = life_one_in(l, 2);
+    if (l->ca.allows_early && life_one_in(l, 2)) {
+        life_tell(l, "the CA advises to renew every certificate at once");
+        l->ca.advice = (struct advice){ .start_ns = 1, .end_ns = 2 };
+    }
     sim_ca_skip(&l->ca, l->ca.lifetime_ms / 3 * 2);
     have_bad_days(l);
     for (uint64_t ms = 0; ms < l->ca.lifetime_ms + 3 * CA_DAY_MS; ms += CA_DAY_MS / 2)

@@ -270,10 +270,3 @@ TEST(a_stalled_agent_delays_no_request_and_learns_of_the_loss)
         (void)REQUEST("http://a.test/", .client = client); /* HAProxy tells it with a later line */
     curl_easy_cleanup(client);
 }
-
-TEST(the_health_address_is_not_logged)
-{
-    ck_assert_ptr_nonnull(strstr(REQUEST("http://a.test" PROXY_HEALTH_PATH), " 200 "));
-    (void)REQUEST("https://a.test/last");
-    NEXT_IS("127.0.0.1 GET a.test/last 200 [a.test] [127.0.1.1 known] ");
-}

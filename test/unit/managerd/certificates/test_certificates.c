@@ -37,15 +37,20 @@ static void up(const char *name)
                   w.e.message);
 }
 
-static void setup(void)
+static void begin_at(uint32_t level)
 {
     world_init(&w, 1);
-    world_raise_level(&w, LEVEL_NEWEST);
+    world_raise_level(&w, level);
     world_use_allocator(&w);
     world_node_add(&w, "n1");
     change(store_node(w.store, "n1"), "status.address=" NODE);
     sim_ca_init(&ca, &w);
     up("web");
+}
+
+static void setup(void)
+{
+    begin_at(LEVEL_NEWEST);
 }
 
 static void teardown(void)
@@ -567,6 +572,23 @@ TEST(windows_in_the_past_renew_at_once_but_within_the_limits)
     }
     EXPECT_ROUTE(READY, 4);
     ck_assert_uint_le(ca.writes, 12);
+}
+
+TEST(level_5_has_only_regular_renewals_and_advice_counts_after_it)
+{
+    teardown();
+    begin_at(LEVEL_5);
+    advise_days(-2, -1);
+    after(0);
+    pass_hours(7);
+    EXPECT_ROUTE(READY, 1);
+    after(60 * CA_DAY_MS);
+    EXPECT_ROUTE(READY, 2);
+    ck_assert_uint_eq(ca.questions, 0);
+    ck_assert_uint_eq(ca.writes, 4);
+    world_raise_level(&w, LEVEL_6);
+    pass_hours(1);
+    ck_assert_uint_gt(ca.orders, 2);
 }
 
 static const struct {
