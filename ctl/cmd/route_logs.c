@@ -30,12 +30,14 @@ struct object {
     int64_t stamp;      /* of a node's last line; it sends lines again after an interruption */
     int64_t kept_since; /* as the node has said */
     bool listed;
+    bool may_need_tls; /* the service lacks that option, and has shown no answer */
     struct object *next_node;
 };
 
 struct line {
     Skep__LoggedRequest *request;
-    const char *host, *service, *task;
+    const char *host, *task;
+    struct object *service;
     int64_t stamp;
     uint64_t arrived_ms;
 };
@@ -71,12 +73,16 @@ static struct object *object_of(struct route_logs *l, Skep__Kind kind, const cha
     map_add(&l->objects, hash_str(id, 0), o);
     if (!id_valid(id) || object_get(ctl_context(l->c), kind, id, &found, NULL) < 0)
         return o;
-    if (found->object_case == SKEP__OBJECT__OBJECT_NODE)
+    if (found->object_case == SKEP__OBJECT__OBJECT_NODE) {
         o->name = node_name(found->node);
-    else if (found->object_case == SKEP__OBJECT__OBJECT_SERVICE)
+    } else if (found->object_case == SKEP__OBJECT__OBJECT_SERVICE) {
+        const Skep__ServiceSpec *spec = found->service->spec;
+
         o->name = service_name(found->service);
-    else if (found->object_case == SKEP__OBJECT__OBJECT_TASK && found->task->slot != 0)
+        o->may_need_tls = spec != NULL && spec->https != NULL && !spec->https->task_tls;
+    } else if (found->object_case == SKEP__OBJECT__OBJECT_TASK && found->task->slot != 0) {
         o->name = arena_printf(a, "%" PRIu64 ".%s", found->task->slot, o->name);
+    }
     return o;
 }
 
@@ -111,7 +117,7 @@ static const char *task_text(struct arena *a, const struct line *line)
 {
     if (line->task[0] == '\0')
         return line->request->task_address;
-    return arena_printf(a, "%s.%s", line->service, line->task);
+    return arena_printf(a, "%s.%s", line->service->name, line->task);
 }
 
 static void print_plain(struct ctl *c, const struct line *line)
@@ -136,7 +142,7 @@ static json_t *line_json(struct arena *a, const struct line *line)
     return json_pack("{ss ss ss ss ss ss sI sI ss ss ss ss ss ss}", "Time", time_text(a, r->time),
                      "Node", line->host, "Client", r->client, "Method", r->method, "Name", r->name,
                      "Path", r->path, "Status", (json_int_t)r->status, "DurationMs",
-                     (json_int_t)r->duration_ms, "Route", r->route, "Service", line->service,
+                     (json_int_t)r->duration_ms, "Route", r->route, "Service", line->service->name,
                      "Task", task_text(a, line), "TaskID", r->task_id, "Reason",
                      proxy_reason_code(r->reason), "Error", proxy_reason_text(r->reason));
 }
@@ -167,6 +173,21 @@ static void forget_lines(struct route_logs *l, size_t count)
     memmove(l->lines, l->lines + count, l->count * sizeof(*l->lines));
 }
 
+/* A task that expects TLS looks like one that crashes, except that it never answers. */
+static void suggest_tls(struct ctl *c, const struct line *line)
+{
+    const Skep__LoggedRequest *r = line->request;
+    struct object *service = line->service;
+
+    if ((r->reason != PROXY_REASON(TASK_CLOSED) && r->reason != PROXY_REASON(NOT_HTTP)) ||
+        !service->may_need_tls)
+        return;
+    service->may_need_tls = false;
+    (void)fprintf(c->err,
+                  "note: if %s speaks TLS, it needs --https-task-tls (x-skep: https_task_tls)\n",
+                  terminal_line(&c->arena, service->name));
+}
+
 /* Returns an exit status. */
 static int print_lines(struct route_logs *l, size_t count)
 {
@@ -174,9 +195,11 @@ static int print_lines(struct route_logs *l, size_t count)
 
     for (size_t i = 0; i < count && status == 0; i++)
         status = print_line(l->c, &l->lines[i]);
-    forget_lines(l, count);
     if (status == 0 && (fflush(l->c->out) != 0 || ferror(l->c->out) != 0))
-        return ctl_fail(l->c, "cannot write the output");
+        status = ctl_fail(l->c, "cannot write the output");
+    for (size_t i = 0; i < count && status == 0; i++)
+        suggest_tls(l->c, &l->lines[i]);
+    forget_lines(l, count);
     return status;
 }
 
@@ -255,6 +278,10 @@ static void take_message(struct route_logs *l, const Skep__LogMessage *m, int64_
         message_free(data);
         return;
     }
+    struct object *service = object_of(l, SKEP__KIND__KIND_SERVICE, m->service_id);
+
+    if (r->reason == PROXY_REASON(NONE) && r->task_address[0] != '\0')
+        service->may_need_tls = false;
     if (l->count == l->room) {
         l->room = 2 * l->room + 1;
         l->lines = xrealloc_array(l->lines, l->room, sizeof(*l->lines));
@@ -262,7 +289,7 @@ static void take_message(struct route_logs *l, const Skep__LogMessage *m, int64_
     l->lines[l->count++] = (struct line){
         .request = r,
         .host = node->name,
-        .service = object_of(l, SKEP__KIND__KIND_SERVICE, m->service_id)->name,
+        .service = service,
         .task = object_of(l, SKEP__KIND__KIND_TASK, r->task_id)->name,
         .stamp = m->timestamp,
         .arrived_ms = client_now_ms(l->c->client),

@@ -7,8 +7,8 @@
 . "$here/lib/https.sh"
 trap 'lab down' EXIT
 
-# send COUNT HOST URL
-send() { request --http1.1 --connect-to "::$2:" "$3?[1-$1]" >/dev/null; }
+# send COUNT HOST URL [OPTION...]
+send() { request --http1.1 --connect-to "::$2:" "${@:4}" "$3?[1-$1]" >/dev/null; }
 metric() { ctl metrics | awk -v name="$1" 'index($1, name) == 1 { print $2 }'; }
 answered() { metric 'skep_route_requests_total{route="web.test",service="web",status="2xx"}'; }
 has_answered() { answered | tee /dev/stderr | grep -x "$1"; }
@@ -51,9 +51,11 @@ wait "$load"
 check "so requests have failed" test "$(metric 'skep_route_requests_total{route="web.test",service="web",status="5xx"}')" -ge 10
 says_not "but that was never a problem" requests-failing ctl status --format json
 
-check "requests go to the task that speaks TLS" send 20 w1 https://tls.test/
+check "POSTs go to the task that speaks TLS" send 20 w1 https://tls.test/ --data x
 eventually 30 "service why counts the failures" fails_with '20 of the last 20 requests' ctl service why tls
 refuses "and names the remedy" 'ctl service update --https-task-tls tls' ctl service why tls
+says "so does the log" 'if tls speaks TLS.*--https-task-tls' ctl route logs --tail 1 tls
+says_not "but not for other failures" TLS ctl route logs web
 eventually 40 "they are a problem" problem_is_listed
 page=$(lab ui m1 --listen 127.0.0.1:0)
 says "the page gets them" '"route": *"tls.test", *"failing": *true' graph "$(ctl service inspect --format '{{.ID}}' tls)"
