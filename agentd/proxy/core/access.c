@@ -213,6 +213,29 @@ static void close_taker(const struct map *m, const struct route *guarded)
         l->closed = true;
 }
 
+static bool was_open(const struct map *m, const struct line *l)
+{
+    for (size_t i = 0; i < m->rule_count; i++) {
+        if (rest_after(m->rules[i], l->owner) != NULL)
+            return false;
+    }
+    return strcmp(l->backend, PROXY_CLOSED_BACKEND) != 0;
+}
+
+/* The worker refuses the other spellings of a path only if it knows the path as guarded. */
+static void close_route_above(const struct map *m, const struct route *guarded)
+{
+    const char *slash = strrchr(guarded->path, '/');
+
+    if (slash == NULL)
+        return;
+    struct line *l = find_taker(
+        m, guarded->name, arena_printf(m->a, "%.*s", (int)(slash - guarded->path), guarded->path));
+
+    if (l != NULL)
+        l->closed = true;
+}
+
 static void add_unguarded(struct proxy_closure *c, const char *id)
 {
     if (!text_list_has(c->unguarded, c->unguarded_count, id))
@@ -250,6 +273,8 @@ static void judge_lines(const struct map *m, const struct proxy_table *t, struct
             continue;
         if (own[i] == NULL)
             close_taker(m, &r->route);
+        else if (own[i]->closed && was_open(m, own[i]))
+            close_route_above(m, &r->route);
         if (own[i] == NULL || strcmp(own[i]->owner, r->service->id) != 0)
             add_unguarded(c, r->service->id);
     }

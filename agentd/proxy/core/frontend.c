@@ -146,7 +146,7 @@ static void write_spelling_check(struct proxy_writer *w)
         "  http-request set-var(txn.guard) var(txn.name),concat(,txn.plain),map_beg(%s,open)"
         " if readable\n"
         "  http-request deny deny_status 400 if readable !{ var(txn.guard) -m str open }"
-        " !{ var(txn.guard),strcmp(txn.pool) eq 0 }\n",
+        " !{ var(txn.guard),strcmp(txn.pool) eq 0 } !{ var(txn.pool) -m str refused }\n",
         proxy_add_list(w, "guards", buf_str(&map)));
 }
 

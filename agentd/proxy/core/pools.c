@@ -40,6 +40,7 @@ void proxy_write_fixed_backends(struct proxy_writer *w)
         "backend unknown\n"
         "  http-request deny deny_status 404\n"
         "backend refused\n"
+        "backend refused-grpc\n"
         "backend redirect\n"
         "  http-request set-var(txn.target) var(txn.name),map_str(%s)\n"
         "  http-request redirect prefix https://%%[var(txn.target)] code 308\n",

@@ -177,6 +177,45 @@ TEST_LOOP(a_rule_that_is_not_loaded_closes_its_route_until_the_repair, 0, CHANGE
     HAS(get(url), SERVED);
 }
 
+TEST(a_closed_route_answers_alike_in_every_protocol)
+{
+    static const char *const headers[] = { "Upgrade: websocket", "Content-Type: application/grpc" };
+
+    serve();
+    block_writes(true);
+    (void)tighten(NEW_PASSWORD);
+    fail_to_load();
+    for (size_t i = 0; i < ARRAY_LEN(headers); i++) {
+        const struct proxy_request request = {
+            .url = "https://a.test",
+            .http1 = true,
+            .headers = { "Connection: upgrade", headers[i],
+                         "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==" }
+        };
+
+        HAS(proxy_rig_request(&rig.arena, &request), CLOSED);
+    }
+}
+
+TEST(a_first_guard_of_a_path_closes_the_route_that_takes_its_other_spellings)
+{
+    Skep__ProxyService *admin = proxy_rig_service(&rig, "a.test/admin:8000", 3);
+
+    serve();
+    block_writes(true);
+    add_user(admin, "user", HASH_OF_SECRET);
+    fail_to_load();
+    HAS(get("https://a.test//admin"), CLOSED);
+    block_writes(false);
+    serve();
+    /* The worker refuses those spellings by now. */
+    block_writes(true);
+    admin->users[0]->hash = (char *)OTHER_HASH;
+    fail_to_load();
+    HAS(get("https://a.test/admin"), CLOSED);
+    HAS(get("https://a.test"), SERVED);
+}
+
 TEST(wider_rules_close_nothing)
 {
     SET_LIST(web->https, allow, "127.0.0.0/24");
