@@ -17,6 +17,9 @@ function answer(request, response) {
     response.write('first event\n');
     return;
   }
+  if (request.url === '/silent') {
+    return;
+  }
   if (request.url === '/crash' || request.url === '/junk') {
     crashes++;
     request.resume().on('end', () => socket.end(request.url === '/junk' ? 'junk\r\n\r\n' : ''));
@@ -53,8 +56,9 @@ function echo(request, socket) {
 
   socket.on('error', () => socket.destroy());
   socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\n');
+  socket.write(`X-Request: task=${socket.localAddress} from=${socket.remoteAddress} url=${request.url}\r\n`);
   socket.write(`Upgrade: ${request.headers.upgrade}\r\nSec-WebSocket-Accept: ${accept}\r\n\r\n`);
-  if (request.headers.upgrade === 'websocket') {
+  if (request.headers.upgrade === 'websocket' && !request.headers['x-close']) {
     socket.pipe(socket);
   } else {
     socket.end();

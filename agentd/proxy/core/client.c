@@ -14,13 +14,16 @@ enum { TRUSTED_HOPS_MAX = 4 };
 /* A balancer that passes TCP on lets a client claim HTTPS. That only spares this client the
  * redirect, since nothing else depends on the scheme. Such a balancer also passes the client's own
  * X-Forwarded-For on, so that counts for nothing if the protocol names no source (LOCAL, UNKNOWN).
- */
+ * A source that it names is a client even if it is trusted. The header says so, also to the worker
+ * that gets the request from an old one. */
 static void write_proxy_protocol(struct proxy_writer *w, const char *trusted)
 {
     PUT(&w->text,
         "  tcp-request connection set-var(sess.balancer) src if { src -f %s }\n"
         "  tcp-request connection expect-proxy layer4 if { src -f %s }\n"
         "  acl balanced var(sess.balancer) -m found\n"
+        "  http-request set-header x-forwarded-for %%[src]"
+        " if balanced outer !{ req.fhdr_cnt(x-forwarded-for) gt 0 }\n"
         "  http-request del-header x-forwarded-for if balanced { src,strcmp(sess.balancer) eq 0 }\n"
         "  http-request set-var(txn.outer_scheme) req.hdr(x-forwarded-proto,-1) if balanced\n"
         "  http-request set-var(txn.outer_scheme) str(https) if balanced { dst_port 443 }\n",

@@ -95,7 +95,7 @@ static void write_defaults(struct proxy_writer *w)
                   "  timeout http-request 30s\n"
                   "  timeout http-keep-alive 75s\n"
                   "  timeout client 1h\n"
-                  "  timeout server 1h\n"
+                  "  timeout server 1h\n" /* exceeds the delay in repetition.c */
                   "  timeout tunnel 24h\n"
                   "  timeout client-fin 30s\n");
 }

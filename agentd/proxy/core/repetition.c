@@ -24,11 +24,11 @@ void proxy_write_repetition_script(struct proxy_writer *w)
 /* GET and HEAD may be repeated, which hides a crash from their clients. HAProxy logs no such
  * invitation, and 2.6 repeats it for ever in HTTP/2. There the script gives it, so that the log
  * shows a task that never answers.
- * The delay is HAProxy's longest, so that only a response or the connection's end concludes it. In
- * a defaults section, HAProxy would skip the rule after it has waited. */
+ * The delay ends before "timeout server" can, because the script would take that for a crash. In a
+ * defaults section, HAProxy would skip the rule after it has waited. */
 void proxy_write_repetition_rules(struct proxy_writer *w)
 {
-    PUT(&w->text, "  tcp-response inspect-delay 24d\n"
+    PUT(&w->text, "  tcp-response inspect-delay 59m\n"
                   ".if version_before(3.0)\n"
                   "  tcp-response content lua.no_answer unless METH_GET { fc_http_major 1 } || { "
                   "status gt 0 }\n"

@@ -7,7 +7,9 @@
 #include <unistd.h>
 
 #include "agentd/proxy/core/config.h"
+#include "agentd/proxy/files.h"
 #include "agentd/proxy/haproxy.h"
+#include "common/buf.h"
 #include "common/clock.h"
 #include "common/tls/acme_keys.h"
 #include "test/lib/proxy_rig.h"
@@ -174,6 +176,13 @@ TEST(the_proxy_protocol_gives_the_scheme_and_the_nearest_hop)
     HAS(REQUEST("http://a.test", .headers = { "X-Forwarded-Proto: https" }), " 308 ");
 }
 
+/* A cloud's balancers change their addresses, so the trusted subnet often has clients in it. */
+TEST(the_proxy_protocol_may_name_a_client_in_the_trusted_subnet)
+{
+    trust_balancers(true);
+    HAS(proxied("10.0.0.1", 443, "inner.test", ""), "for=10.0.0.1\n");
+}
+
 /* ---- names ---- */
 
 TEST(the_task_learns_the_port)
@@ -299,5 +308,44 @@ TEST(a_crash_does_not_make_the_client_repeat_a_post)
     for (int http1 = 0; http1 < 2; http1++) {
         post_once("https://a.test/crash", http1);
         post_once("https://a.test/junk", http1);
+    }
+}
+
+/* Both parts have the same length. */
+static void replace_all(char *text, const char *part, const char *other)
+{
+    ck_assert_ptr_nonnull(strstr(text, part));
+    while ((text = strstr(text, part)) != NULL)
+        text = mempcpy(text, other, strlen(part));
+}
+
+/* The digest stays the same, so the agent leaves that worker alone until the routes change. */
+static void shorten_the_hour_of_silence(void)
+{
+    struct haproxy h = { .folder = TEXT("%s/proxy", rig.dir) };
+    char *config = TEXT("%s", proxy_files_read(&rig.arena, h.folder, "haproxy.cfg"));
+    int worker = proxy_rig_processes(&rig).worker;
+
+    replace_all(config, "timeout server 1h", "timeout server 2s");
+    replace_all(config, "inspect-delay 59m", "inspect-delay 01s");
+    ck_assert_int_eq(buf_replace_file(h.folder, "haproxy.cfg", config, NULL), 0);
+    (void)haproxy_ask(&h, &rig.arena, HAPROXY_MASTER_SOCKET, "reload");
+    for (int now = 0; now == 0 || now == worker; now = proxy_rig_processes(&rig).worker)
+        proxy_rig_turn(&rig);
+}
+
+TEST(a_silent_task_is_not_taken_for_a_crashed_one)
+{
+    (void)proxy_rig_service(&rig, "only-here.test:8000", 3);
+    apply();
+    shorten_the_hour_of_silence();
+    for (int i = 0; i < 4; i++) {
+        CURL *client = curl_easy_init();
+
+        HAS(REQUEST("https://a.test", .http1 = i % 2, .client = client), "task=");
+        HAS(REQUEST("https://a.test/silent", .http1 = i % 2, .client = client,
+                    .body = i < 2 ? "x" : NULL),
+            " 504 ");
+        curl_easy_cleanup(client);
     }
 }

@@ -74,6 +74,21 @@ static void require_password(Skep__ProxyService *s)
     s->n_users = 1;
 }
 
+/* Asks for a WebSocket that the task ends at once, and tells whether the answer has the text. */
+static bool upgrade_gets(const char *name, const char *path, const char *header, const char *text)
+{
+    CURL *client = proxy_rig_connect("https://a.test");
+    const char *request = arena_printf(
+        &rig.arena,
+        "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: upgrade, close\r\nUpgrade: websocket\r\n"
+        "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nX-Close: 1\r\n%s\r\n\r\n",
+        path, name, header);
+    bool came = proxy_rig_exchange(client, request, text);
+
+    curl_easy_cleanup(client);
+    return came;
+}
+
 /* ---- sticky sessions ---- */
 
 /* Returns the header with which a client sends the response's cookie back. */
@@ -135,6 +150,23 @@ TEST(a_session_stays_with_its_task_until_that_leaves)
         ck_assert_str_ne(cookie_of(response), first);
     }
     stays_with(second, "task=127.0.1.2");
+}
+
+/* Socket.IO polls first, and only the same task knows the session when its WebSocket comes. */
+TEST(a_websocket_follows_the_session_of_its_requests)
+{
+    Skep__ProxyService *web = proxy_rig_service(&rig, "a.test:8000", 1);
+
+    web->https->sticky = true;
+    apply();
+    (void)proxy_rig_task(&rig, web, 2);
+    apply_without_reload();
+    for (int i = 0; i < 4; i++) {
+        const char *task = i < 2 ? "task=127.0.1.1" : "task=127.0.1.2";
+
+        ck_assert(upgrade_gets("a.test", "/", session_with(task),
+                               arena_printf(&rig.arena, "%s from=127.0.2.2", task)));
+    }
 }
 
 TEST(a_session_leaves_a_task_that_refuses_connections)
@@ -237,6 +269,24 @@ TEST(stripping_opens_no_way_around_a_guard)
     HAS(REQUEST("https://a.test/v3/admin"), " url=/admin ");
     /* Applications read the user's name from this header. */
     HAS(REQUEST("https://a.test/v1/admin", .user = "ann:secret"), "authorization=Basic YW5u");
+}
+
+TEST(a_websocket_meets_the_rules_of_requests)
+{
+    static const char login[] = "Authorization: Basic YW5uOnNlY3JldA==";
+    Skep__ProxyService *web = proxy_rig_service(&rig, "a.test/api:8000", 1);
+    Skep__ProxyService *inner = proxy_rig_service(&rig, "b.test:8000", 2);
+
+    require_password(web);
+    web->https->strip_prefix = true;
+    SET_LIST(web->https, headers, HSTS);
+    SET_LIST(inner->https, allow, "192.0.2.1");
+    apply();
+    ck_assert(upgrade_gets("a.test", "/api/x", "Accept: */*", " 401 "));
+    ck_assert(upgrade_gets("a.test", "/api/x", login, " from=127.0.2.2 url=/x\r"));
+    ck_assert(upgrade_gets("a.test", "/api/x", login, HSTS));
+    ck_assert(upgrade_gets("a.test", "/x", login, " 404 "));
+    ck_assert(upgrade_gets("b.test", "/", login, " 403 "));
 }
 
 /* ---- headers ---- */
