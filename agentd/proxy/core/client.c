@@ -31,13 +31,15 @@ static void write_proxy_protocol(struct proxy_writer *w, const char *trusted)
 }
 
 /* The client is the last address in X-Forwarded-For that is no trusted proxy, or else the first.
+ * A trusted source without that header is a client itself, unless it speaks the PROXY protocol.
  * A client's open quote would hide the addresses that proxies append. */
 static void write_hops(struct proxy_writer *w)
 {
     PUT(&w->text,
-        "  http-request deny deny_status 400 if outer { req.fhdr(x-forwarded-for) -m sub '\"' }\n"
-        "  http-request set-var(" PROXY_NO_CLIENT ") bool(1)"
-        " if outer !{ req.fhdr_cnt(x-forwarded-for) gt 0 }\n");
+        "  http-request deny deny_status 400 if outer { req.fhdr(x-forwarded-for) -m sub '\"' }\n");
+    if (w->table->proxy_protocol)
+        PUT(&w->text, "  http-request set-var(" PROXY_NO_CLIENT ") bool(1)"
+                      " if outer !{ req.fhdr_cnt(x-forwarded-for) gt 0 }\n");
     for (int hop = 1; hop <= TRUSTED_HOPS_MAX; hop++)
         PUT(&w->text,
             "  http-request set-var(txn.hop) 'req.hdr(x-forwarded-for,-%d),%s' if outer\n", hop,

@@ -10,7 +10,7 @@
 #define TEXT_INIT BUF_INIT(SIZE_MAX / 4)
 #define PUT(text, ...) ASSERT(buf_printf((text), __VA_ARGS__) == 0)
 
-/* Is set if a trusted proxy has named no client, so that txn.client is that proxy. */
+/* Is set if the PROXY protocol has named no client, so that txn.client is the balancer. */
 #define PROXY_NO_CLIENT "txn.no_client"
 
 struct proxy_writer {

@@ -149,13 +149,15 @@ TEST(an_unreadable_address_is_refused)
     }
 }
 
-TEST(no_list_admits_a_balancer_that_names_no_client)
+TEST(a_direct_client_in_a_trusted_subnet_is_judged_by_its_own_address)
 {
     trust_balancers(false);
-    HAS(FORWARDED("https://inner.test", NULL), " 403 ");
-    HAS(FORWARDED("https://a.test", NULL), "for=" BALANCER "\n");
+    HAS(FORWARDED("https://inner.test", NULL), "for=" BALANCER "\n");
     HAS(FORWARDED("http://inner.test" CHALLENGE, NULL), THUMBPRINT);
+}
 
+TEST(no_list_admits_a_proxy_protocol_that_names_no_client)
+{
     trust_balancers(true);
     HAS(proxied(NULL, 0, "inner.test", "X-Forwarded-Proto: https\r\n" XFF "10.0.0.1\r\n"), " 403 ");
     HAS(proxied(NULL, 0, "a.test", "X-Forwarded-Proto: https\r\n" XFF "10.0.0.1\r\n"),
