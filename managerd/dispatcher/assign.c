@@ -251,7 +251,6 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
 
     as->task = (Skep__Task *)t;
     as->waits_for_delay = waits_for_delay(an->env->store, t);
-    assignment_require_ports(an->env->store, revision->spec, an->arena, as);
     if (store_count(an->env->store, SKEP__KIND__KIND_VOLUME) > 0)
         add_volumes(an, as);
     const char *login = logins_for_task(an->env->store, t);

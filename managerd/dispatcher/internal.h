@@ -322,9 +322,6 @@ void route_table_clear(struct route_table *t);
 /* Sets the routes in an endpoint's record, and tells whether they changed. service may be NULL. */
 bool endpoint_set_routes(struct endpoint *ep, const Skep__Service *service);
 bool task_same_closed_ports(const Skep__Task *a, const Skep__Task *b);
-/* Sets the required_ports of an assignment whose task has this spec. */
-void assignment_require_ports(const struct store *s, const Skep__ServiceSpec *spec, struct arena *a,
-                              Skep__TaskAssignment *as);
 
 /* drain.c */
 /* Sessions are listed one by one. With as many on the lists of all holds together, further ones

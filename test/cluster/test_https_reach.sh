@@ -1,7 +1,7 @@
 #!/bin/bash
 # A routed task gets requests only once its port is open, and other tasks do not reach it over the ingress network.
 # lab: -m 1 -w 1 --acme
-# seconds: 80
+# seconds: 90
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
@@ -26,7 +26,7 @@ serves_until_replaced() {
     return 1
 }
 
-for name in {web,two,dead,never}.test; do lab acme dns "$name" m1 w1; done
+for name in {web,two,dead,never,lock}.test; do lab acme dns "$name" m1 w1; done
 # shellcheck disable=SC2016 # the container expands it
 check "a service with a route" serve web 'httpd -p 9999 -h /etc; sleep ${SLOW:-0}; exec httpd -f -p ${AT:-80} -h /etc' \
     --https web.test:80 --update-order start-first --update-monitor 1s --constraint node.hostname==w1
@@ -34,6 +34,10 @@ check "a service that publishes a port" serve plain 'exec httpd -f -h /etc' --pu
 check "a service whose routed port never opens" serve never 'exec httpd -f -h /etc' --https never.test:81 --publish 8081:80
 eventually 30 "its published port answers" request -f http://10.77.0.11:8081/hostname
 check "while its task waits" tasks_show never '^Starting'
+check "a server that listens only while it has a lock" ctl service create -q --no-resolve-image --name lock --https lock.test:80 \
+    --update-order start-first --update-monitor 1s --mount "type=bind,src=$files,dst=/shared" busybox sh -c \
+    'until mkdir /shared/lock; do sleep 1; done; trap "rmdir /shared/lock; exit" TERM; httpd -f -h /etc & wait'
+check "is updated" update --force lock
 
 cat >"$files/compose.yaml" <<'YAML'
 services:
@@ -75,4 +79,6 @@ eventually 60 "the update fails at its deadline" update_is web paused
 same "while the old task serves" "$old" "$(request -f https://web.test/hostname)"
 eventually 60 "the task that never listens has come to run" tasks_show never '^Running.*nothing listens on the routed port 81'
 same "and was never replaced" 1 "$(ctl service ps -q never | wc -l)"
+eventually 30 "the server with the lock has been replaced" update_is lock completed
+eventually 30 "and serves" all_serve 'm1 w1' https://lock.test/hostname
 finish

@@ -43,7 +43,6 @@ void listening_init(struct listening *l, const Skep__TaskAssignment *a)
         if (routes[i].redirect == NULL && mask_of(l, &port, 1) == 0)
             l->ports[l->count++] = routes[i].port;
     }
-    l->required = mask_of(l, a->required_ports, a->n_required_ports);
     if (l->count == 0 || reported == NULL || reported->container == NULL ||
         (reported->state != SKEP__TASK_STATE__TASK_RUNNING && reported->n_closed_ports == 0))
         return;
@@ -98,8 +97,8 @@ uint32_t listening_interval_ms(const struct listening *l)
 
 bool listening_holds(const struct listening *l)
 {
-    if (l->closed == 0 || (l->closed & l->required) != 0)
-        return l->closed != 0;
+    if (l->closed == 0)
+        return false;
     if (l->opened_ms != 0)
         return l->looked_ms - l->opened_ms < LISTENING_OTHERS_MS;
     return l->looked_ms - l->began_ms < LISTENING_FIRST_MS;
@@ -107,11 +106,9 @@ bool listening_holds(const struct listening *l)
 
 bool listening_explain(const struct listening *l, char *ret_text, size_t size)
 {
-    uint64_t awaited = l->closed & l->required;
-
     if (!l->explained)
         return false;
-    size_t i = (size_t)__builtin_ctzll(awaited != 0 ? awaited : l->closed);
+    size_t i = (size_t)__builtin_ctzll(l->closed);
 
     if ((l->local & bit(i)) != 0)
         plain_format(ret_text, size,

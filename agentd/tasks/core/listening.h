@@ -20,8 +20,7 @@ enum {
 struct listening {
     uint16_t ports[LISTENING_PORTS_MAX];
     uint32_t count;
-    int32_t pid;       /* of the process that the masks describe; 0 = none yet */
-    uint64_t required; /* as in the assignment; the wait for these has no end */
+    int32_t pid; /* of the process that the masks describe; 0 = none yet */
     uint64_t closed;
     uint64_t local;               /* closed, but open on a loopback address */
     uint64_t began_ms, opened_ms; /* of the first look, and the first that found a port open */

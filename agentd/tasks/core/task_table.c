@@ -455,8 +455,6 @@ static void apply_tasks(struct task_table *r, const Skep__AssignmentsResponse *r
             whole = *resp->tasks[i];
         whole.task = resp->tasks[i]->task;
         whole.waits_for_delay = resp->tasks[i]->waits_for_delay;
-        whole.n_required_ports = resp->tasks[i]->n_required_ports;
-        whole.required_ports = resp->tasks[i]->required_ports;
         whole.n_volumes = resp->tasks[i]->n_volumes;
         whole.volumes = resp->tasks[i]->volumes;
         whole.as_before = false;

@@ -14,13 +14,7 @@ static const struct container_facts rerun = { .phase = CONTAINER_RUNNING, .id = 
 
 static struct arena arena;
 static struct task_entry en;
-static uint32_t required_port;
 static uint64_t now_ms = 1000;
-
-static void setup(void)
-{
-    required_port = 0;
-}
 
 static void teardown(void)
 {
@@ -48,8 +42,6 @@ static void adopt(const char *spec, Skep__TaskStatus *known, const struct contai
     en.assignment->task = MESSAGE_NEW(&arena, task);
     en.assignment->task->status = known;
     en.assignment->spec = spec_service(&arena, "web", spec);
-    en.assignment->n_required_ports = required_port != 0;
-    en.assignment->required_ports = &required_port;
     task_init(&en.task, known, CONTAINER_UNKNOWN, "c1");
     task_configure(&en.task, en.assignment);
     (void)feed((struct task_event){ .type = TASK_EV_DESIRED, .desired = STATE(RUNNING) });
@@ -92,7 +84,7 @@ static Skep__TaskStatus *expect(Skep__TaskState state, size_t closed, const char
     return s;
 }
 
-FIXTURE(setup, teardown);
+FIXTURE(NULL, teardown);
 
 TEST(a_task_runs_when_its_ports_are_open_and_is_not_looked_at_again)
 {
@@ -126,11 +118,10 @@ TEST(a_task_that_listens_only_at_localhost_runs_and_says_so)
            "not ready: the routed port 80 is open only at localhost; listen on 0.0.0.0");
 }
 
-TEST(the_wait_for_a_port_that_the_predecessor_serves_has_no_end)
+TEST(the_wait_goes_on_after_a_restart_of_the_agent)
 {
-    required_port = 81;
     start();
-    (void)look(P80, 0, HOUR_S);
+    (void)look(P80, 0, 5);
     Skep__TaskStatus *s =
         expect(STATE(STARTING), 1, "not ready: nothing listens on the routed port 81");
 

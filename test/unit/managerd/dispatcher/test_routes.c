@@ -8,7 +8,6 @@
 #include "common/rpc/rpc.h"
 #include "managerd/control/rollback.h"
 #include "managerd/control/turns.h"
-#include "managerd/dispatcher/internal.h"
 #include "managerd/dispatcher/routes.h"
 #include "managerd/store/routes.h"
 #include "test/lib/openssl_pki.h"
@@ -544,39 +543,17 @@ TEST_LOOP(old_tasks_serve_a_renamed_route_while_a_new_port_is_on_trial, 0, 2)
     ck_assert_uint_eq(serving(80), 3);
 }
 
-/* Returns the ports that a successor of the only task must open, as in "81 82 ". */
-static const char *required_ports(const char *routes)
+TEST(the_proxies_learn_of_a_closed_port)
 {
-    Skep__Task next = *(const Skep__Task *)store_first(world.store, SKEP__KIND__KIND_TASK);
-    Skep__TaskAssignment as = SKEP__TASK_ASSIGNMENT__INIT;
-    const char *text = "";
-
-    next.status = MESSAGE_NEW(&arena, task_status);
-    as.task = &next;
-    assignment_require_ports(world.store, spec_service(&arena, "web", routes), &arena, &as);
-    for (size_t i = 0; i < as.n_required_ports; i++)
-        text = arena_printf(&arena, "%s%u ", text, as.required_ports[i]);
-    return text;
-}
-
-TEST(a_successor_must_open_the_ports_of_the_routes_that_work)
-{
-    const char *next = ROUTE "a.test:90 https.routes[1]=b.test:81 https.routes[2]=c.test:82";
-
     OK(create("web", A "https.routes[1]=b.test:81"));
     settle();
-    edit(store_node(world.store, "a"), "description.feature_level=6");
-    ck_assert_str_eq(required_ports(next), "90 81 ");
     edit(store_first(world.store, SKEP__KIND__KIND_TASK), "status.closed_ports[0]=81");
-    ck_assert_str_eq(required_ports(next), "90 ");
     settle();
     const Skep__Task *t = (const Skep__Task *)store_first(world.store, SKEP__KIND__KIND_TASK);
     const Skep__NetworkRecord *r =
         net_mirror_find(&world.agents[0].mirror, SKEP__NETWORK_RECORD_KIND__RECORD_ENDPOINT, t->id);
 
     ck_assert_uint_eq(r->endpoint->n_closed_ports, 1);
-    edit(store_node(world.store, "a"), "description.feature_level=5");
-    ck_assert_str_eq(required_ports(next), "");
 }
 
 TEST(each_task_keeps_its_own_choice_of_tls_during_an_update)
