@@ -5,8 +5,9 @@
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/buf.h"
 #include "common/model/registry_name.h"
-#include "common/saved_file.h"
+#include "common/saved_text.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
@@ -45,13 +46,18 @@ static int check_options(struct ctl *c, struct err *e)
 
 static int read_password(struct ctl *c, const char **ret, struct err *e)
 {
+    CLEANUP_BUF struct buf input = BUF_INIT(PASSWORD_BYTES_MAX);
     char *password = NULL;
 
     if (flags_bool(c->flags, "password-stdin")) {
-        int rc = saved_file_read(&c->arena, "-", &password, e);
+        const char *text = "";
+        int rc = buf_read_all(&input, STDIN_FILENO, e);
 
+        if (rc == 0)
+            rc = saved_text_decode(&c->arena, input.data, input.size, &text, e);
         if (rc < 0)
             return err_wrap(e, rc, "read the password");
+        password = arena_strdup(&c->arena, text);
     } else if (isatty(STDIN_FILENO)) {
         password = arena_alloc(&c->arena, PASSWORD_BYTES_MAX);
         if (!read_secret_line(c, "Password: ", password, PASSWORD_BYTES_MAX))
@@ -60,10 +66,14 @@ static int read_password(struct ctl *c, const char **ret, struct err *e)
         return err_set(e, ERR_INVALID,
                        "cannot ask for the password without a terminal; use --password-stdin");
     }
-    if (strlen(password) > PASSWORD_BYTES_MAX)
-        return err_set(e, ERR_TOO_BIG, "the password is longer than %d bytes", PASSWORD_BYTES_MAX);
+    size_t size = strlen(password);
+
+    /* Only the last line ending goes: spaces may be part of the password. */
+    size -= size > 0 && password[size - 1] == '\n';
+    size -= size > 0 && password[size - 1] == '\r';
+    password[size] = '\0';
     *ret = password;
-    return password[0] != '\0' ? 0 : err_set(e, ERR_INVALID, "the password is empty");
+    return size > 0 ? 0 : err_set(e, ERR_INVALID, "the password is empty");
 }
 
 /* Returns the credentials as the Engine API's AuthConfig, which the caller owns. */
@@ -101,17 +111,47 @@ static const char *json_text(struct arena *a, const json_t *value)
     return copy;
 }
 
+/* Returns the password without the white space that an editor may have added, or NULL if it has
+ * none. */
+static const char *trimmed_password(struct arena *a, const json_t *credentials)
+{
+    const char *given = json_string_value(json_object_get(credentials, "password"));
+    char *trimmed = NULL;
+
+    if (given == NULL || saved_text_clean(a, given, strlen(given), &trimmed, NULL) < 0)
+        return NULL;
+    return trimmed[0] != '\0' && strcmp(trimmed, given) != 0 ? trimmed : NULL;
+}
+
+static struct local_engine_answer try_login(struct arena *a, const json_t *credentials)
+{
+    const struct local_engine_request r = { .path = "/auth", .body = json_text(a, credentials) };
+
+    return local_engine_call(a, &r);
+}
+
+static void warn_of_spaces(struct ctl *c, const json_t *credentials)
+{
+    if (trimmed_password(&c->arena, credentials) != NULL)
+        (void)fprintf(c->err, "Warning: the password is stored with white space around it or at "
+                              "the end of a line; if that is no part of it, remove it and log in "
+                              "again.\n");
+}
+
 /* Tries the credentials, so that a typing error cannot replace a login that works. As with `docker
  * login`, an identity token from the registry takes the place of the password. */
 static int verify(struct ctl *c, json_t *credentials, struct err *e)
 {
-    const struct local_engine_request r = { .path = "/auth",
-                                            .body = json_text(&c->arena, credentials) };
-    const struct local_engine_answer answer = local_engine_call(&c->arena, &r);
+    struct local_engine_answer answer = try_login(&c->arena, credentials);
+    const char *trimmed = trimmed_password(&c->arena, credentials);
 
+    if (answer.error != NULL && trimmed != NULL &&
+        json_object_set_new(credentials, "password", json_string(trimmed)) == 0)
+        answer = try_login(&c->arena, credentials);
     if (answer.no_engine) {
         (void)fprintf(c->err, "Warning: the credentials were not verified, because no Docker "
                               "engine answers on this host.\n");
+        warn_of_spaces(c, credentials);
         return 0;
     }
     if (answer.error != NULL) {
@@ -137,6 +177,8 @@ static int fill_credentials(struct ctl *c, Skep__RegistryLoginRequest *body, str
 
     if (rc == 0 && !flags_bool(c->flags, "no-verify"))
         rc = verify(c, credentials, e);
+    else if (rc == 0)
+        warn_of_spaces(c, credentials);
     if (rc == 0) {
         const char *text = json_text(&c->arena, credentials);
         const char *username = json_string_value(json_object_get(credentials, "username"));

@@ -56,7 +56,7 @@ static int swarm_unlock_key(struct ctl *c)
 }
 
 /* Reads no further than the first line that is not empty, because a pipe may stay open. */
-static bool read_saved_line(bool terminal, char *ret, size_t size)
+static bool read_saved_line(char *ret, size_t size)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     CLEANUP_BUF struct buf input = BUF_INIT(4 * size); /* has room for UTF-16 */
@@ -73,7 +73,7 @@ static bool read_saved_line(bool terminal, char *ret, size_t size)
             return false;
         if (saved_text_clean(&a, input.data, input.size, &text, NULL) < 0)
             return false;
-        more = more && !terminal && text[0] == '\0';
+        more = more && text[0] == '\0';
     }
     (void)snprintf(ret, size, "%.*s", (int)strcspn(text, "\n"), text);
     return input.size > 0;
@@ -82,20 +82,20 @@ static bool read_saved_line(bool terminal, char *ret, size_t size)
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size)
 {
     struct termios before, silent;
-    bool terminal = isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &before) == 0;
 
-    if (terminal) {
-        (void)fprintf(c->err, "%s", prompt);
-        (void)fflush(c->err);
-        silent = before;
-        silent.c_lflag &= ~(tcflag_t)ECHO;
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent); /* else it is shown */
-    }
-    bool ok = read_saved_line(terminal, ret, (size_t)size);
-    if (terminal) {
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
-        (void)fprintf(c->err, "\n");
-    }
+    if (!isatty(STDIN_FILENO) || tcgetattr(STDIN_FILENO, &before) != 0)
+        return read_saved_line(ret, (size_t)size);
+    (void)fprintf(c->err, "%s", prompt);
+    (void)fflush(c->err);
+    silent = before;
+    silent.c_lflag &= ~(tcflag_t)ECHO;
+    (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent); /* else it is shown */
+    bool ok = fgets(ret, size, stdin) != NULL;
+
+    (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+    (void)fprintf(c->err, "\n");
+    if (ok) /* a typed password keeps its spaces */
+        ret[strcspn(ret, "\r\n")] = '\0';
     return ok;
 }
 

@@ -71,6 +71,7 @@ check "a service waits for a login" private waiting
 eventually 30 "and is rejected" rejected waiting "$advice"
 refuses "a wrong password is refused" "not stored" keep wrong
 says_not "and not stored" "5001" ctl registry ls
+check "a saved file's final space does no harm" keep "'lab '"
 check "the cluster logs in" keep lab
 says "ls shows the login" "^$closed +lab " ctl registry ls
 eventually 60 "the service recovers" engines_run waiting 1

@@ -347,6 +347,12 @@ static int fake_start(void *ctx, const struct client_wire *w, struct client_flig
     } else if ((client_method(w->method)->flags & CALL_CHANGES) != 0 && k->conflicts > 0) {
         k->conflicts--;
         refuse(f, ERR_CONFLICT, "update out of sequence");
+    } else if (w->method == SKEP__METHOD__METHOD_ROUTE_LIST && k->routes != NULL) {
+        answer(f, k->routes);
+    } else if (w->method == SKEP__METHOD__METHOD_REGISTRY_LOGIN) {
+        k->login_auth =
+            arena_strdup(&k->arena, ((const Skep__RegistryLoginRequest *)w->body)->auth);
+        answer(f, &((Skep__InfoRequest)SKEP__INFO_REQUEST__INIT).base);
     } else if (w->method == SKEP__METHOD__METHOD_SERVICE_REMOVE ||
                w->method == SKEP__METHOD__METHOD_VOLUME_RELEASE) {
         answer(f, &((Skep__InfoRequest)SKEP__INFO_REQUEST__INIT).base);

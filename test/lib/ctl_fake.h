@@ -48,6 +48,7 @@ struct fake {
     const Skep__NetworkCheckResponse *check;   /* the answer to network check */
     const Skep__ClusterHealthResponse *health;
     const ProtobufCMessage *problems;      /* NULL: it is too old to list them */
+    const ProtobufCMessage *routes;        /* the list of routes */
     const ProtobufCMessage *backup_answer; /* to all calls of `ctl backup`; NULL: they fail */
     const void *sent_backup;
     const Skep__LogsReadResponse *logs;
@@ -59,6 +60,7 @@ struct fake {
     const Skep__EventsResponse *events; /* the answer to the first question for events */
     const Skep__EventsRequest *events_asked;
     const char *joined_with; /* the token of swarm join */
+    const char *login_auth;  /* the credentials of registry login */
     uint64_t sent_version;
     bool sent_rollback;
     struct client_flight *held[FAKE_HELD_MAX];
