@@ -204,7 +204,7 @@ static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
 
 static int await_rules(struct ctl *c, const struct deployment *d)
 {
-    return d->scales ? 0 : rules_wait(c, (const Skep__Service *const *)d->made, d->made_count);
+    return d->scales ? 0 : rules_wait_deployed(c, d);
 }
 
 static int run_up(struct ctl *c, struct up *u)

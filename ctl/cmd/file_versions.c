@@ -1,7 +1,6 @@
 /* Implements update and versions for both secrets and configs. */
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/message.h"
 #include "common/model/legacy_text.h"
@@ -173,12 +172,6 @@ static void tell_outcome(const struct rotation *r, const Skep__FileVersionListRe
     }
 }
 
-static bool routes_use_secret(const Skep__Service *s, const void *name)
-{
-    return strcasecmp(s->spec->https->basic_auth, name) == 0 ||
-           strcasecmp(s->spec->https->certificate, name) == 0;
-}
-
 static int file_update(struct ctl *c)
 {
     CLEANUP_BUF struct buf data = BUF_INIT(FILE_DATA_BYTES_MAX);
@@ -214,7 +207,7 @@ static int file_update(struct ctl *c)
 
     if (status != 0 || r.kind != SKEP__KIND__KIND_SECRET)
         return status;
-    return rules_wait_among_all(c, routes_use_secret, r.name);
+    return rules_wait_among_all(c, rules_use_secret, r.name);
 }
 
 /* ---- versions ---- */

@@ -119,7 +119,7 @@ static int stack_deploy(struct ctl *c)
     }
     progress_print_notices(c, &notices);
     if (!flags_bool(c->flags, "detach"))
-        status |= rules_wait(c, (const Skep__Service *const *)d.made, d.made_count);
+        status |= rules_wait_deployed(c, &d);
     return status;
 }
 

@@ -435,7 +435,7 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
         w.status = ctl_error(c, rc == WATCH_TIMED_OUT ? watch.outage : rc, &e);
     }
     if (rc == 0 && w.status == 0 && o->awaits_rules && w.last_seen != NULL) {
-        w.status = rules_wait(c, &(const Skep__Service *){ w.last_seen }, 1);
+        w.status = rules_wait(c, w.last_seen);
         w.outcome = w.status != 0 ? OUTCOME_FAILED : w.outcome;
     }
     report_outcome(c, w.last_seen,

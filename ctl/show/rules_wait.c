@@ -1,10 +1,13 @@
 #include "ctl/show/rules_wait.h"
 
 #include <string.h>
+#include <strings.h>
 
+#include "common/message.h"
 #include "common/model/route.h"
 #include "ctl/ops/routes.h"
 #include "ctl/show/terminal.h"
+#include "ctl/stack/deployment.h"
 #include "ctl/watch/watch.h"
 
 /* An agent gives HAProxy 20 s for a reload, and a dead host takes a while to count as down. */
@@ -14,9 +17,11 @@ struct wait {
     struct ctl *c;
     const Skep__Service **services;
     size_t count;
+    bool changed; /* the command may have changed their rules */
     bool looked;
     struct strings loading; /* the hosts that were behind at every look */
     struct strings faults, faulty_nodes;
+    struct strings unsure; /* hosts whose fault need not concern an unchanged service */
 };
 
 static bool has_lost_route(struct arena *a, const Skep__Service *s)
@@ -50,6 +55,10 @@ static void take_fault(struct wait *w, const Skep__RuleFault *f)
 {
     struct arena *a = &w->c->arena;
 
+    if (f->service_id[0] == '\0' && !w->changed) {
+        strings_add(a, &w->unsure, arena_strdup(a, terminal_line(a, f->node)));
+        return;
+    }
     for (size_t i = 0; i < w->count; i++) {
         if (f->service_id[0] != '\0' && strcmp(f->service_id, w->services[i]->id) != 0)
             continue;
@@ -98,7 +107,14 @@ static int conclude(struct wait *w)
                         "the change is stored, but not in effect on %.80s; repair the cause above, "
                         "and the proxy follows by itself ('ctl route ls' shows when)",
                         strings_join(&c->arena, &w->faulty_nodes, ", "));
-    if (w->loading.count == 0)
+    for (size_t i = 0; !w->changed && i < w->loading.count; i++)
+        strings_add(&c->arena, &w->unsure, w->loading.items[i]);
+    if (w->unsure.count > 0)
+        (void)fprintf(c->err,
+                      "Warning: the proxy on %.80s may still apply former rules of the routes; "
+                      "look there with: journalctl -u skep-agentd\n",
+                      strings_join(&c->arena, &w->unsure, ", "));
+    if (w->loading.count == 0 || !w->changed)
         return 0;
     return ctl_fail(c,
                     "the change is stored, but %.80s did not confirm it within %d s, and may still "
@@ -106,9 +122,11 @@ static int conclude(struct wait *w)
                     strings_join(&c->arena, &w->loading, ", "), WAIT_S);
 }
 
-int rules_wait(struct ctl *c, const Skep__Service *const *services, size_t count)
+static int wait_for(struct ctl *c, const Skep__Service *const *services, size_t count, bool changed)
 {
-    struct wait w = { .c = c, .services = arena_array(&c->arena, count + 1, sizeof(void *)) };
+    struct wait w = { .c = c,
+                      .changed = changed,
+                      .services = arena_array(&c->arena, count + 1, sizeof(void *)) };
     struct watch watch = { .look = look, .ctx = &w, .pause_ms = LOOK_AGAIN_MS };
     struct err e = { 0 };
 
@@ -130,6 +148,38 @@ int rules_wait(struct ctl *c, const Skep__Service *const *services, size_t count
     return conclude(&w);
 }
 
+static bool has_changed(struct arena *a, const Skep__ServiceSpec *before, const Skep__Service *s)
+{
+    return has_rules(a, s) &&
+           (before == NULL || !message_equal((const ProtobufCMessage *)before->https,
+                                             (const ProtobufCMessage *)s->spec->https));
+}
+
+int rules_wait(struct ctl *c, const Skep__Service *service)
+{
+    return wait_for(c, &service, 1, has_changed(&c->arena, service->previous_spec, service));
+}
+
+int rules_wait_deployed(struct ctl *c, const struct deployment *d)
+{
+    bool changed = false;
+
+    for (size_t i = 0; i < d->made_count; i++) {
+        const Skep__Service *s = d->made[i], *before = deployment_find(d, service_name(s));
+
+        changed |= has_changed(&c->arena, before != NULL ? before->spec : NULL, s);
+        for (size_t k = 0; s->spec->https != NULL && k < d->new_secrets.count; k++)
+            changed |= rules_use_secret(s, d->new_secrets.items[k]);
+    }
+    return wait_for(c, (const Skep__Service *const *)d->made, d->made_count, changed);
+}
+
+bool rules_use_secret(const Skep__Service *s, const void *name)
+{
+    return strcasecmp(s->spec->https->basic_auth, name) == 0 ||
+           strcasecmp(s->spec->https->certificate, name) == 0;
+}
+
 int rules_wait_among_all(struct ctl *c, rules_concern_fn *concerns, const void *arg)
 {
     struct objects all = { 0 };
@@ -147,5 +197,5 @@ int rules_wait_among_all(struct ctl *c, rules_concern_fn *concerns, const void *
         if (s->spec->https != NULL && concerns(s, arg))
             chosen[count++] = s;
     }
-    return rules_wait(c, chosen, count);
+    return wait_for(c, chosen, count, true);
 }

@@ -188,10 +188,12 @@ static int update_file(struct deployment *d, const struct file_object *new, stru
         return file_object_update(ctl_context(c), new, e);
     }
     for (size_t i = 0; rc == 0 && i < list->n_versions; i++) {
-        if (strcmp(list->versions[i]->id, list->put_id) == 0)
-            (void)fprintf(c->out, "Updating %s %s (version %" PRIu64 ")\n",
-                          file_object_word(new->kind), by_name.id,
-                          list->versions[i]->version->number);
+        if (strcmp(list->versions[i]->id, list->put_id) != 0)
+            continue;
+        (void)fprintf(c->out, "Updating %s %s (version %" PRIu64 ")\n", file_object_word(new->kind),
+                      by_name.id, list->versions[i]->version->number);
+        if (new->kind == SKEP__KIND__KIND_SECRET)
+            strings_add(&c->arena, &d->new_secrets, by_name.id);
     }
     return rc;
 }

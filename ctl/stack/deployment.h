@@ -46,6 +46,7 @@ struct deployment {
     struct objects there;          /* the stack's services before */
     struct objects there_networks; /* the stack's networks before */
     struct images images;
+    struct strings new_secrets; /* the names of those that got a new version */
     size_t made_count;
     Skep__Service **made; /* as deployment_make_service() left them */
 };
