@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "test/sim/link/link.h"
 #include "test/sim/hosts.h"
 
 enum {
@@ -445,6 +446,7 @@ static void settle(struct sim *s)
 
 bool sim_run(struct sim *s, uint64_t events)
 {
+    link_set_random(&s->entropy); /* a new manager makes a key */
     s->workload_state = s->workload->create(s);
     sim_operator_bootstrap(s);
     recur(s, SIM_EV_FAULT, s->rates.fault_us);
