@@ -8,7 +8,6 @@
 #include "ctl/compose/up.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
-#include "ctl/show/rules_wait.h"
 
 enum { EXIT_INTERRUPTED = 130, LOGS_WAIT_MS = 250 };
 
@@ -202,9 +201,9 @@ static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
     return rc;
 }
 
-static int await_rules(struct ctl *c, const struct deployment *d)
+static int await_rules(const struct deployment *d)
 {
-    return d->scales ? 0 : rules_wait_deployed(c, d);
+    return d->scales ? 0 : deployment_await_rules(d);
 }
 
 static int run_up(struct ctl *c, struct up *u)
@@ -223,7 +222,7 @@ static int run_up(struct ctl *c, struct up *u)
     if (rc < 0 && (rc != -ERR_CANCELED || u->taking.phase != TAKE_OVER_BEGUN))
         return compose_error(c, rc, &e);
     /* An attached command goes on to follow the logs, so it cannot leave this to its end. */
-    int rules_status = rc == 0 && is_attached(c) ? await_rules(c, &u->deployment) : 0;
+    int rules_status = rc == 0 && is_attached(c) ? await_rules(&u->deployment) : 0;
 
     if (rc == 0)
         rc = u->no_start ? take_over_check(&u->taking, &e) : await(c, u, &status, &e);
@@ -236,7 +235,7 @@ static int run_up(struct ctl *c, struct up *u)
     if (rc == 0 && status == 0 && !is_attached(c) && !u->no_start && !u->deployment.scales)
         needed_hosts_tell(c, u->project.name, &u->nodes);
     if (rc == 0 && !is_attached(c))
-        rules_status = await_rules(c, &u->deployment);
+        rules_status = await_rules(&u->deployment);
     bool undoes = u->taking.phase != TAKE_OVER_NONE;
 
     if (rc == -ERR_CANCELED) {

@@ -5,7 +5,6 @@
 
 #include "ctl/parse/parse.h"
 #include "ctl/show/progress.h"
-#include "ctl/show/rules_wait.h"
 #include "ctl/stack/deployment.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/service.h"
@@ -119,7 +118,7 @@ static int stack_deploy(struct ctl *c)
     }
     progress_print_notices(c, &notices);
     if (!flags_bool(c->flags, "detach"))
-        status |= rules_wait_deployed(c, &d);
+        status |= deployment_await_rules(&d);
     return status;
 }
 

@@ -435,7 +435,9 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
         w.status = ctl_error(c, rc == WATCH_TIMED_OUT ? watch.outage : rc, &e);
     }
     if (rc == 0 && w.status == 0 && o->awaits_rules && w.last_seen != NULL) {
-        w.status = rules_wait(c, w.last_seen);
+        const Skep__Service *s = w.last_seen;
+
+        w.status = rules_wait(c, &s, 1, rules_have_changed(&c->arena, s->previous_spec, s));
         w.outcome = w.status != 0 ? OUTCOME_FAILED : w.outcome;
     }
     report_outcome(c, w.last_seen,

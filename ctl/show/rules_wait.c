@@ -7,7 +7,6 @@
 #include "common/model/route.h"
 #include "ctl/ops/routes.h"
 #include "ctl/show/terminal.h"
-#include "ctl/stack/deployment.h"
 #include "ctl/watch/watch.h"
 
 /* An agent gives HAProxy 20 s for a reload, and a dead host takes a while to count as down. */
@@ -122,7 +121,7 @@ static int conclude(struct wait *w)
                     strings_join(&c->arena, &w->loading, ", "), WAIT_S);
 }
 
-static int wait_for(struct ctl *c, const Skep__Service *const *services, size_t count, bool changed)
+int rules_wait(struct ctl *c, const Skep__Service *const *services, size_t count, bool changed)
 {
     struct wait w = { .c = c,
                       .changed = changed,
@@ -148,30 +147,11 @@ static int wait_for(struct ctl *c, const Skep__Service *const *services, size_t 
     return conclude(&w);
 }
 
-static bool has_changed(struct arena *a, const Skep__ServiceSpec *before, const Skep__Service *s)
+bool rules_have_changed(struct arena *a, const Skep__ServiceSpec *before, const Skep__Service *s)
 {
     return has_rules(a, s) &&
            (before == NULL || !message_equal((const ProtobufCMessage *)before->https,
                                              (const ProtobufCMessage *)s->spec->https));
-}
-
-int rules_wait(struct ctl *c, const Skep__Service *service)
-{
-    return wait_for(c, &service, 1, has_changed(&c->arena, service->previous_spec, service));
-}
-
-int rules_wait_deployed(struct ctl *c, const struct deployment *d)
-{
-    bool changed = false;
-
-    for (size_t i = 0; i < d->made_count; i++) {
-        const Skep__Service *s = d->made[i], *before = deployment_find(d, service_name(s));
-
-        changed |= has_changed(&c->arena, before != NULL ? before->spec : NULL, s);
-        for (size_t k = 0; s->spec->https != NULL && k < d->new_secrets.count; k++)
-            changed |= rules_use_secret(s, d->new_secrets.items[k]);
-    }
-    return wait_for(c, (const Skep__Service *const *)d->made, d->made_count, changed);
 }
 
 bool rules_use_secret(const Skep__Service *s, const void *name)
@@ -197,5 +177,5 @@ int rules_wait_among_all(struct ctl *c, rules_concern_fn *concerns, const void *
         if (s->spec->https != NULL && concerns(s, arg))
             chosen[count++] = s;
     }
-    return wait_for(c, chosen, count, true);
+    return rules_wait(c, chosen, count, true);
 }

@@ -12,6 +12,7 @@
 #include "ctl/ops/service.h"
 #include "ctl/parse/parse.h"
 #include "ctl/composefile/reader.h"
+#include "ctl/show/rules_wait.h"
 
 enum { CONFLICT_RETRIES = 10 };
 
@@ -350,4 +351,19 @@ int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep_
     if (rc == 0)
         LIST_ADD(&c->arena, d->made_count, d->made, *ret);
     return rc;
+}
+
+int deployment_await_rules(const struct deployment *d)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    bool changed = false;
+
+    for (size_t i = 0; i < d->made_count; i++) {
+        const Skep__Service *s = d->made[i], *before = deployment_find(d, service_name(s));
+
+        changed |= rules_have_changed(&c->arena, before != NULL ? before->spec : NULL, s);
+        for (size_t k = 0; s->spec->https != NULL && k < d->new_secrets.count; k++)
+            changed |= rules_use_secret(s, d->new_secrets.items[k]);
+    }
+    return rules_wait(c, (const Skep__Service *const *)d->made, d->made_count, changed);
 }

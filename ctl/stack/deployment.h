@@ -73,6 +73,8 @@ int deployment_make_service(struct deployment *d, Skep__ServiceSpec *spec, Skep_
 /* Fails if another command has changed or removed a service since this deployment made it. Of two
  * deployments whose changes are mixed, the one that ends last always finds such a service. */
 int deployment_check_rivals(const struct deployment *d, struct err *e) MUST_CHECK;
+/* Calls rules_wait() for the services that were made, and returns the exit status. */
+int deployment_await_rules(const struct deployment *d);
 
 /* Makes the writes of a deployment, with the copy that it is given. */
 typedef int deployment_fn(struct deployment *copy, const void *ctx, struct err *e);
