@@ -5,11 +5,10 @@
 #include "agentd/proxy/core/writer.h"
 
 /* HAProxy's own answer is right if the client has left, or if the task's connection is still open,
- * which means that its response is malformed. Without a reply, done() invites the repetition. */
+ * which means that its response is malformed. */
 static const char script[] =
     "core.register_action('no_answer', { 'tcp-res' }, function(txn)\n"
     "  if txn.res:may_recv() or not (txn.req:may_recv() or txn.req:is_full()) then return end\n"
-    "  if txn.sf:method() == 'GET' or txn.sf:method() == 'HEAD' then return txn:done() end\n"
     "  txn:done({ status = 502,\n"
     "    headers = { ['content-type'] = { 'text/html' }, ['cache-control'] = { 'no-cache' } },\n"
     "    body = '<html><body><h1>502 Bad Gateway</h1>\\n'\n"
@@ -21,18 +20,11 @@ void proxy_write_repetition_script(struct proxy_writer *w)
     PUT(&w->text, "  lua-load %s\n", proxy_add_list(w, "lua", script));
 }
 
-/* GET and HEAD may be repeated, which hides a crash from their clients. HAProxy logs no such
- * invitation, and 2.6 repeats it for ever in HTTP/2. There the script gives it, so that the log
- * shows a task that never answers.
+/* A GET is no exception: one that crashes its task would be repeated until no replica is left.
  * The delay ends before "timeout server" can, because the script would take that for a crash. In a
  * defaults section, HAProxy would skip the rule after it has waited. */
 void proxy_write_repetition_rules(struct proxy_writer *w)
 {
     PUT(&w->text, "  tcp-response inspect-delay 59m\n"
-                  ".if version_before(3.0)\n"
-                  "  tcp-response content lua.no_answer unless METH_GET { fc_http_major 1 } || { "
-                  "status gt 0 }\n"
-                  ".else\n"
-                  "  tcp-response content lua.no_answer unless METH_GET || { status gt 0 }\n"
-                  ".endif\n");
+                  "  tcp-response content lua.no_answer unless { status gt 0 }\n");
 }

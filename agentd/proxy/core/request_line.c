@@ -213,8 +213,6 @@ static bool read_ending(const char **text, struct ending *e, struct proxy_reques
         return false;
     e->cause = state.at[0];
     e->phase = state.at[1];
-    if (e->cause == 'L' && e->phase == 'H')
-        e->status = 502; /* also if repetition.c has invited the client to try again */
     bool has_answer = e->phase == '-' || e->phase == 'D' || e->phase == 'L';
 
     /* HAProxy makes up a status for a client that has left before the answer. */

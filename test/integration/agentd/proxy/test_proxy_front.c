@@ -290,26 +290,27 @@ TEST(hundreds_of_headers_pass)
 
 /* ---- crashes ---- */
 
-static void post_once(const char *url, bool http1)
+static void send_once(const char *url, const char *body, bool http1)
 {
     CURL *client = curl_easy_init();
 
     (void)REQUEST("https://a.test/crashes");
     for (int i = 0; i < 2; i++) /* both connections are then reused */
         HAS(REQUEST("https://a.test", .http1 = http1, .client = client), "task=");
-    const char *response = REQUEST(url, .http1 = http1, .client = client, .body = "x");
+    const char *response = REQUEST(url, .http1 = http1, .client = client, .body = body);
 
     curl_easy_cleanup(client);
     HAS(REQUEST("https://a.test/crashes"), "crashes=1\n");
     HAS(response, " 502 ");
 }
 
-TEST(a_crash_does_not_make_the_client_repeat_a_post)
+TEST(a_crash_does_not_make_the_client_repeat_its_request)
 {
     apply();
     for (int http1 = 0; http1 < 2; http1++) {
-        post_once("https://a.test/crash", http1);
-        post_once("https://a.test/junk", http1);
+        send_once("https://a.test/crash", "x", http1);
+        send_once("https://a.test/crash", NULL, http1);
+        send_once("https://a.test/junk", "x", http1);
     }
 }
 

@@ -210,7 +210,7 @@ TEST(a_task_s_faults_have_reasons)
     NEXT_IS("127.0.0.1 GET a.test/closed 503 [a.test/closed] [127.0.1.1 known] connection-refused");
 }
 
-TEST(a_crash_is_logged_although_the_client_may_repeat_a_get)
+TEST(a_crash_is_logged)
 {
     (void)REQUEST("https://a.test/crash");
     (void)REQUEST("https://a.test/last");
