@@ -246,7 +246,7 @@ struct request_feed *request_feed_new(const struct request_feed_options *o)
 
 void request_feed_free(struct request_feed *f)
 {
-    while (f->tap_count > 0)
-        close_tap(f->taps[0]);
+    for (size_t i = f->tap_count; i-- > 0;)
+        close_tap(f->taps[i]);
     free(f);
 }

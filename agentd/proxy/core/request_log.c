@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agentd/proxy/core/request_origin.h"
+#include "common/assert.h"
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/message.h"
@@ -132,6 +133,7 @@ static void drop_first(struct request_log *log, struct group *g)
 {
     struct record *r = g->first;
 
+    ASSERT(r != NULL);
     for (struct request_reader *reader = log->readers; reader != NULL; reader = reader->next) {
         if (reader->at != NULL && r->stamp >= reader->at->stamp && r->stamp <= reader->until &&
             selects(reader->m, r))

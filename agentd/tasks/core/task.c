@@ -460,8 +460,8 @@ bool task_asks_for_requests(const struct task *t, uint64_t now_ms)
  * gossip. A routed task also finishes the proxies' requests, because many servers exit at once. */
 static enum task_op linger(struct task *t, enum task_op op, uint64_t now_ms)
 {
-    bool served = t->state == SKEP__TASK_STATE__TASK_RUNNING ||
-                  (t->request_wait_ms > 0 && is_last_resort(t));
+    bool served =
+        t->state == SKEP__TASK_STATE__TASK_RUNNING || (t->request_wait_ms > 0 && is_last_resort(t));
 
     if (op != TASK_OP_STOP || !t->networks || !served || (t->unhealthy && !is_withdrawn(t)) ||
         t->lease == TASK_LEASE_EXPIRED)

@@ -244,7 +244,7 @@ TEST(renewal_information_is_read)
 TEST(other_answers_give_no_window)
 {
     const char *const answers[] = {
-        "404 1\n" WINDOW,
+        ("404 1\n" WINDOW),
         "200 soon\n<html>",
         "200 -5\n[]",
         "200 1\n{\"suggestedWindow\": {\"start\": 1, \"end\": \"9999-01-01T00:00:00Z\"}}",
