@@ -27,8 +27,7 @@ struct reach_target {
 
     /* These are set for REACH_NAME. */
     const char *name;
-    struct ip vip;     /* must be in the answer; family 0: any address will do */
-    bool finds_itself; /* the answer must have the asker's own address instead */
+    struct ip expected; /* must be in the answer; family 0: any address will do */
 };
 
 struct reach_plan {

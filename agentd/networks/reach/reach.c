@@ -86,7 +86,7 @@ static void send_query(struct attempt *at)
 
 static const char *judge_answer(struct attempt *at, const struct dns_lookup *answer)
 {
-    const struct ip *wanted = at->target->finds_itself ? &at->target->from : &at->target->vip;
+    const struct ip *wanted = &at->target->expected;
     char text[IP_CHARS + 1];
 
     if (answer->rcode == DNS_REFUSED || answer->rcode == DNS_NXDOMAIN)
@@ -95,7 +95,7 @@ static const char *judge_answer(struct attempt *at, const struct dns_lookup *ans
         return "the server has failed";
     if (answer->count == 0)
         return "the answer has no address";
-    if (at->target->vip.family == 0 || answer->incomplete)
+    if (wanted->family == 0 || answer->incomplete)
         return NULL;
     for (size_t i = 0; i < answer->count; i++) {
         if (ip_equal(&answer->addresses[i], wanted))

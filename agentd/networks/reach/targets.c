@@ -50,6 +50,34 @@ static bool container_address(const Skep__NetworkEndpoint *ep, const char *netwo
            tables_address(ep->networks, ep->n_networks, network_id, IP_V4, ret);
 }
 
+static bool service_address(const struct planner *p, const char *network_id, struct ip *ret)
+{
+    return tables_single_address(p->o->tables, p->service, network_id, ret) ||
+           tables_vip(p->service, network_id, ret);
+}
+
+/* Returns the address that a task must get from its name server in a network, or none if any will
+ * do. All name servers of a Compose project's task answer from its first network that has the
+ * service (agentd/networks/dns/answer.c), and there the task finds itself. */
+static struct ip expected_answer(const struct planner *p, const struct task_entry *asker,
+                                 const char *network_id)
+{
+    const Skep__NetworkEndpoint *ep = tables_endpoint(p->o->tables, asker->id);
+    struct ip ip = { 0 };
+
+    if (!ep->finds_itself)
+        return service_address(p, network_id, &ip) ? ip : (struct ip){ 0 };
+    for (size_t i = 0; i < ep->n_networks; i++) {
+        const char *id = ep->networks[i]->network_id;
+        const Skep__NetworkHead *head = tables_network(p->o->tables, id);
+
+        if (head != NULL && !head->ingress && service_address(p, id, &ip) &&
+            (!is_own(p, asker) || container_address(ep, id, &ip)))
+            return ip;
+    }
+    return (struct ip){ 0 };
+}
+
 /* Chooses a task of this host in the network, if possible one of the service itself. */
 static bool choose_asker(const struct planner *p, const char *network_id, struct reach_target *t)
 {
@@ -67,7 +95,7 @@ static bool choose_asker(const struct planner *p, const char *network_id, struct
     }
     if (chosen == NULL)
         return false;
-    t->finds_itself = is_own(p, chosen) && tables_endpoint(p->o->tables, chosen->id)->finds_itself;
+    t->expected = expected_answer(p, chosen, network_id);
     t->pid = chosen->task.container.pid;
     t->asker = arena_strdup(p->a, chosen->assignment->service_name);
     return true;
@@ -102,16 +130,14 @@ static void add_network(struct planner *p, const char *id)
         p->plan->incomplete = true;
         return;
     }
-    bool has_vip = tables_single_address(p->o->tables, p->service, id, &t.vip) ||
-                   tables_vip(p->service, id, &t.vip);
-
     t.network = arena_strdup(p->a, head->name);
     t.name = arena_strdup(p->a, p->service->name);
     p->plan->targets[p->plan->count++] = t;
 
+    bool has_vip = service_address(p, id, &t.to);
+
     t.kind = REACH_ADDRESS;
     t.port = p->o->port;
-    t.to = t.vip;
     t.tries = has_vip ? MIN(p->up_count, (size_t)REACH_TRIES_MAX) : 1;
     if (t.port != 0 && (has_vip || container_address(p->first_up, id, &t.to)))
         p->plan->targets[p->plan->count++] = t;

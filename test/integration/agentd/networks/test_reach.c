@@ -307,6 +307,34 @@ TEST(a_task_of_a_compose_project_finds_its_own_address)
     loop_unwatch_fd(options.loop, server);
 }
 
+/* Each name server of such a task answers from its first network that has the service. */
+static const struct {
+    const char *asker, *address, *result;
+} first_network_cases[] = {
+    { "1", "10.4.0.5", "\"Tried\":1,\"Failed\":0" },
+    { "2", "10.4.0.2", "\"Tried\":1,\"Failed\":0" },
+    { "1", "10.4.0.9", "wrong address 10.4.0.9" },
+};
+
+TEST_LOOP(a_project_finds_the_address_in_its_first_network, 0, ARRAY_LEN(first_network_cases))
+{
+    CLEANUP_CLOSE int server = serve(task_ns, SOCK_DGRAM, "10.5.0.1", 53);
+    struct name_case c = { .rcode = DNS_NOERROR, .address = first_network_cases[_i].address };
+    const char *asker = first_network_cases[_i].asker;
+
+    given(arena_printf(&arena,
+                       NETWORK "network n0 own 10.4.0.0/24\n" WEB " n0=10.4.0.2/24\n"
+                               "endpoint t0 web.2 s1 w1 UP n0=10.4.0.6/24 n1=10.5.0.6/24\n"
+                               "endpoint t1 x.1 s%s m1 UP n0=10.4.0.5/24 n1=10.5.0.5/24 "
+                               "finds_itself\n",
+                       asker));
+    (void)run_task("t1", arena_printf(&arena, "s%s", asker), "x");
+    options.port = 0;
+    ck_assert_int_eq(loop_watch_fd(options.loop, server, EPOLLIN, on_query, &c), 0);
+    expect_answer(first_network_cases[_i].result);
+    loop_unwatch_fd(options.loop, server);
+}
+
 static void expect_one_empty_connection(int server)
 {
     CLEANUP_CLOSE int fd = accept(server, NULL, NULL);
