@@ -4,8 +4,10 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/text.h"
+#include "managerd/access/access.h"
 #include "managerd/backups/identity.h"
 #include "managerd/backups/settings.h"
+#include "managerd/control/control.h"
 #include "managerd/recovery/internal.h"
 #include "managerd/store/encryption.h"
 #include "managerd/store/file_versions.h"
@@ -50,6 +52,36 @@ static bool takes_former_account(const Skep__Cluster *cluster, const Skep__Clust
     return own == NULL ? former->acme_account != NULL : other != NULL && strcmp(own, other) == 0;
 }
 
+/* Users come back expired, because their credentials are from another CA. A renewal then keeps
+ * their rights, and nobody creates an admin under a viewer's name by mistake. */
+static void take_users(struct import *im, Skep__Cluster *cluster, const Skep__Cluster *former)
+{
+    Skep__User **users =
+        arena_array(im->arena, cluster->n_users + former->n_users + 1, sizeof(Skep__User *));
+
+    for (size_t i = 0; i < cluster->n_users; i++)
+        users[i] = cluster->users[i];
+    cluster->users = users;
+    for (size_t i = 0; i < former->n_users; i++) {
+        Skep__User *u = arena_dup(im->arena, former->users[i], sizeof(*u));
+
+        if (u->created_at <= u->refused_until)
+            continue;
+        if (access_user_find(im->trial, u->name) != NULL) {
+            import_note(im, "user %s exists or was removed here, and stays as it is", u->name);
+        } else if (cluster->n_users >= CONTROL_USERS_MAX) {
+            import_note(im, "user %s does not come back, because the list is full", u->name);
+        } else {
+            u->expires_at = MIN(u->expires_at, im->env->wall_ns);
+            users[cluster->n_users++] = u;
+            import_note(im,
+                        "user %s needs a new certificate, because this cluster has another CA; "
+                        "'ctl user renew %s' makes one with the former rights",
+                        u->name, u->name);
+        }
+    }
+}
+
 static void import_cluster(struct import *im, const void *object)
 {
     const Skep__Cluster *former = object;
@@ -68,15 +100,11 @@ static void import_cluster(struct import *im, const void *object)
         if (registry_login_find(cluster, former->registry_logins[i]->registry) == NULL)
             logins[cluster->n_registry_logins++] = former->registry_logins[i];
     }
-    import_put(im, cluster);
-
     import_note(im, "earlier revisions of services, logs, join tokens and the hosts' files in "
                     "/etc/skep do not come back");
-    for (size_t i = 0; i < former->n_users; i++) {
-        if (former->users[i]->refused_until < former->users[i]->created_at)
-            import_note(im, "user %s needs a new certificate, because this cluster has another CA",
-                        former->users[i]->name);
-    }
+    take_users(im, cluster, former);
+    import_put(im, cluster);
+
     if (former->spec->autolock && !cluster->spec->autolock)
         import_note(
             im, "the former cluster was locked; lock this one with 'ctl swarm update --autolock'");

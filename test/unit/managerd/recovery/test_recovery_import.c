@@ -22,11 +22,30 @@ TEST(settings_come_back_under_the_new_ca)
     ck_assert_str_eq(c->root_ca->digest, "present");
     ck_assert_str_eq(c->acme_account->thumbprint, "t");
     ck_assert(c->spec->task_history_limit == 9 && !c->spec->autolock);
-    ck_assert(c->n_registry_logins == 1 && c->n_users == 0 && has_note("User ci"));
+    ck_assert(c->n_registry_logins == 1 && has_note("User ci"));
     ck_assert_uint_eq(store_count(now->s, KIND(NODE)), 1);
     ck_assert_uint_eq(store_count(now->s, KIND(CERTIFICATE)), 1);
     ck_assert_uint_eq(store_count(now->s, KIND(RECEIVER)), 1);
     ck_assert_str_eq(backup_repository(now->s)->access->password, "p");
+}
+
+TEST(users_come_back_expired_with_their_rights)
+{
+    edit(&old, KIND(CLUSTER), "former",
+         "users[0].name=ci users[0].created_at=1 users[0].expires_at=9000000000000000000 "
+         "users[0].deployer.stacks[0]=shop users[1].name=gone users[1].created_at=1 "
+         "users[1].refused_until=2 users[2].name=both users[2].created_at=1");
+    edit(now, KIND(CLUSTER), store_cluster(now->s)->id,
+         "users[0].name=both users[0].created_at=1 users[0].read_only=true");
+    back_up(NULL);
+    recover_fully(NULL);
+    const Skep__Cluster *c = store_cluster(now->s);
+
+    ck_assert_uint_eq(c->n_users, 2);
+    ck_assert(c->users[0]->read_only);
+    ck_assert_str_eq(c->users[1]->deployer->stacks[0], "shop");
+    ck_assert_int_lt(c->users[1]->expires_at, INT64_C(9000000000000000000));
+    ck_assert(has_note("'ctl user renew ci'") && has_note("User both exists"));
 }
 
 TEST_LOOP(a_binding_is_only_replaced_by_one_with_the_same_ca, 0, 3)
