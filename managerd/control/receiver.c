@@ -92,6 +92,8 @@ static int check_server(const char *url, struct err *e)
 
 static int check_url(const char *url, bool is_mail, struct err *e)
 {
+    if (matches(url, "[\"'<`]*"))
+        return err_set(e, ERR_INVALID, "give the URL without quotes or brackets around it");
     if (!consists_of(url, NAME_CHARS "~:/?#[]@!$&'()*+,;=%", URL_BYTES_MAX))
         return err_set(
             e, ERR_INVALID,

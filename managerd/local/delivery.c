@@ -16,6 +16,7 @@
 
 /* healthchecks.io says this, with status 200, for a check that it does not have. */
 #define UNKNOWN_CHECK "OK (not found)"
+#define RECIPIENT_STEP "recipient"
 
 enum { DELIVERY_MS_MAX = 15 * 1000, ANSWER_BYTES_MAX = 64 << 10 };
 
@@ -25,6 +26,8 @@ struct delivery {
     size_t sent_bytes, answer_bytes;
     char answer[sizeof(UNKNOWN_CHECK)]; /* the beginning of its body */
     struct curl_slist *list;            /* headers or recipients */
+    const char *step;                   /* what a mail server was sent last, or NULL */
+    size_t recipient_count;             /* that it was sent */
     struct err error;
     pthread_t thread;
     bool has_thread;
@@ -111,6 +114,25 @@ static size_t on_upload(char *mem, size_t size, size_t count, void *ctx)
     return bytes;
 }
 
+/* Follows the commands to a mail server, of which libcurl tells in no other way. */
+static int on_trace(CURL *c, curl_infotype type, char *mem, size_t size, void *ctx)
+{
+    static const char *const steps[][2] = { { "AUTH", "the login; check user and password" },
+                                            { "MAIL", "the sender; check --from" },
+                                            { "RCPT", RECIPIENT_STEP },
+                                            { "DATA", "the message; its log says why" } };
+    struct delivery *d = ctx;
+
+    (void)c;
+    for (size_t i = 0; type == CURLINFO_HEADER_OUT && i < ARRAY_LEN(steps); i++) {
+        if (size < strlen(steps[i][0]) || memcmp(mem, steps[i][0], strlen(steps[i][0])) != 0)
+            continue;
+        d->step = steps[i][1];
+        d->recipient_count += strcmp(d->step, RECIPIENT_STEP) == 0;
+    }
+    return 0;
+}
+
 /* libcurl follows no redirects unless it is told to. */
 static bool set_transport(CURL *c, struct delivery *d)
 {
@@ -145,6 +167,9 @@ static bool set_mail(CURL *c, struct delivery *d)
            curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, verify ? 2L : 0L) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_MAIL_FROM, d->to->mail_from) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_MAIL_RCPT, d->list) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_DEBUGFUNCTION, on_trace) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_DEBUGDATA, d) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_VERBOSE, 1L) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_UPLOAD, 1L) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_READFUNCTION, on_upload) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_READDATA, d) == CURLE_OK;
@@ -161,6 +186,33 @@ static bool set_http(CURL *c, struct delivery *d)
                                                       : "Content-Type: application/json");
     return curl_easy_setopt(c, CURLOPT_HTTPHEADER, d->list) == CURLE_OK &&
            curl_easy_setopt(c, CURLOPT_POSTFIELDS, d->body) == CURLE_OK;
+}
+
+static const char *http_advice(long status)
+{
+    if (status / 100 == 3)
+        return ", a redirect; add the receiver with the address that it leads to";
+    if (status == 401 || status == 403)
+        return "; check the token or password in the URL";
+    if (status == 404 || status == 410)
+        return ", so it does not know this address; add the receiver with the present one";
+    return "";
+}
+
+/* The server's own words are left out, because they may repeat the URL or a password. */
+static void explain_refusal(struct delivery *d, bool is_mail, long status)
+{
+#define ANSWERED "the server answered with status %ld"
+    if (d->step == NULL)
+        (void)err_set(&d->error, ERR_PRECONDITION, ANSWERED "%s", status,
+                      is_mail ? "" : http_advice(status));
+    else if (strcmp(d->step, RECIPIENT_STEP) == 0)
+        (void)err_set(&d->error, ERR_PRECONDITION,
+                      ANSWERED " to recipient number %zu; check that --to, and whether the server "
+                               "relays mail from the managers without a login",
+                      status, d->recipient_count);
+    else
+        (void)err_set(&d->error, ERR_PRECONDITION, ANSWERED " to %s", status, d->step);
 }
 
 static void *deliver(void *ctx)
@@ -182,7 +234,7 @@ static void *deliver(void *ctx)
         (void)err_set(&d->error, ERR_PRECONDITION,
                       "the server offers no TLS, so the password was not sent");
     else if (!accepted && status >= (is_mail ? 400 : 300))
-        (void)err_set(&d->error, ERR_PRECONDITION, "the server answered with status %ld", status);
+        explain_refusal(d, is_mail, status);
     else if (!accepted)
         (void)err_set(&d->error, ERR_PRECONDITION, "%s", curl_easy_strerror(code));
     else if (receiver_type(d->to) == RECEIVER_HEARTBEAT && strcmp(d->answer, UNKNOWN_CHECK) == 0)

@@ -275,6 +275,50 @@ TEST(no_delivery_runs_at_exit)
     (void)close(server);
 }
 
+static const struct {
+    const char *scheme;
+    const char *answers[6]; /* each but a mail server's first follows a request */
+    const char *error;
+} refusals[] = {
+    { "smtp",
+      { "220 a\r\n", "250 a\r\n", "250 a\r\n", "250 a\r\n", "554 5.7.1 hush\r\n" },
+      "status 554 to recipient number 2" },
+    { "smtp", { "220 a\r\n", "250 a\r\n", "550 hush\r\n" }, "status 550 to the sender" },
+    { "http", { "HTTP/1.0 302 hush\r\n\r\n" }, "status 302, a redirect" },
+    { "http", { "HTTP/1.0 404 hush\r\n\r\n" }, "does not know this address" },
+};
+
+TEST_LOOP(a_refusal_names_its_step_but_not_the_answer, 0, ARRAY_LEN(refusals))
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof(at);
+    CLEANUP_CLOSE int server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_mail = strcmp(refusals[_i].scheme, "smtp") == 0;
+    char request[1024];
+
+    ck_assert(bind(server, (struct sockaddr *)&at, size) == 0 && listen(server, 1) == 0 &&
+              getsockname(server, (struct sockaddr *)&at, &size) == 0);
+    spec_set_all(&w.stored->base, &f.arena,
+                 is_mail ? "type=mail mail_from=a@b.test mail_to[0]=c@b.test mail_to[1]=d@b.test"
+                         : "type=heartbeat");
+    w.stored->url =
+        arena_printf(&f.arena, "%s://127.0.0.1:%d", refusals[_i].scheme, ntohs(at.sin_port));
+    struct delivery *d = delivery_start(w.stored, "text");
+    int peer = accept4(server, NULL, NULL, SOCK_CLOEXEC);
+
+    for (const char *const *a = refusals[_i].answers; *a != NULL; a++) {
+        if (!is_mail || a != refusals[_i].answers)
+            ck_assert_int_gt(recv(peer, request, sizeof(request), 0), 0);
+        ck_assert_int_gt(send(peer, *a, strlen(*a), MSG_NOSIGNAL), 0);
+    }
+    (void)close(peer);
+    while (delivery_result(d) == NULL)
+        (void)usleep(1000);
+    ck_assert_msg(strstr(delivery_result(d), refusals[_i].error) != NULL, "%s", delivery_result(d));
+    ck_assert_ptr_null(strstr(delivery_result(d), "hush"));
+    delivery_free(d);
+}
+
 #define MAIL " mail_from=a@b.test mail_to[0]=c@b.test"
 static const struct {
     const char *fields, *type, *error;
@@ -298,6 +342,8 @@ static const struct {
     { "url=https://[hush]/", .error = "host" },
     { "url=https://a@b:hush@b.test", .error = "%40" },
     { "url=https://api.telegram.org/bothush/sendMessage", .error = "chat_id" },
+    { "url='https://b.test/hush'", .error = "quotes" },
+    { "url=<https://b.test/hush>", .error = "quotes" },
     { "url=file:///hush", .error = "must begin" },
     { "url=https://b.test type=hush", .error = "--type" },
     { "url=https://b.test after=0s", .error = "--after" },
