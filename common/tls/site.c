@@ -12,6 +12,7 @@ enum { RSA_BITS_MIN = 2048, EC_BITS_MIN = 224 };
 
 /* A new certificate may come from a CA whose clock is ahead. */
 #define CLOCK_SKEW_NS (INT64_C(300) * 1000000000)
+#define ACCEPTED_KEYS "RSA with at least %d bits, or EC on P-256, P-384 or P-521"
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789*._-"
 
 /* Extensions such as name constraints are for the site's clients to apply. */
@@ -30,6 +31,13 @@ static int read_blocks(struct arena *a, const void *pem, size_t size, struct pem
     return pem_read(a, pem, size, ret_first, e);
 }
 
+static bool has_unknown_algorithm(int rc)
+{
+    int high = -(-rc & 0x7f80); /* mbedTLS adds a lower layer's code to it */
+
+    return high == MBEDTLS_ERR_PK_UNKNOWN_PK_ALG || high == MBEDTLS_ERR_X509_UNKNOWN_SIG_ALG;
+}
+
 static int parse_chain(struct arena *a, const struct pem_block *blocks, mbedtls_x509_crt *crt,
                        struct err *e)
 {
@@ -46,6 +54,11 @@ static int parse_chain(struct arena *a, const struct pem_block *blocks, mbedtls_
                                    crt, (const unsigned char *)der, size, 1, skip_extension, NULL);
 
         count++;
+        if (has_unknown_algorithm(rc))
+            return err_set(e, ERR_INVALID,
+                           "its certificate number %zu has a key or signature of another type, "
+                           "such as Ed25519; use " ACCEPTED_KEYS,
+                           count, RSA_BITS_MIN);
         if (rc != 0)
             return mbed_err(e, ERR_INVALID, rc, "its certificate number %zu cannot be read", count);
     }
@@ -87,9 +100,7 @@ static int check_key(const struct pem_block *blocks, const mbedtls_x509_crt *crt
     if (rc < 0)
         return rc;
     if (!is_accepted(&key))
-        return err_set(e, ERR_INVALID,
-                       "its key must be RSA with at least %d bits, or EC on P-256, P-384 or P-521",
-                       RSA_BITS_MIN);
+        return err_set(e, ERR_INVALID, "its key must be " ACCEPTED_KEYS, RSA_BITS_MIN);
     if (mbed_is_key_pair(&crt->pk, &key))
         return 0;
     if (next_key(first->next) != NULL)

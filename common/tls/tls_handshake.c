@@ -43,6 +43,16 @@ static uint32_t fault_of(int rc, uint32_t earlier_faults)
     return rc < 0 && earlier_faults == 0 ? MBEDTLS_X509_BADCERT_OTHER : 0;
 }
 
+static const char *advice_for_other_root(const struct tls_credentials *own)
+{
+    struct tls_user user;
+
+    if (own->check != TLS_CHECK_CLUSTER || !own->has_chain ||
+        x509_crt_user(&own->chain, &user, NULL) < 0)
+        return "";
+    return "; if the cluster has a new CA, ask an admin for a new credential";
+}
+
 /* Adds the faults of one certificate to *flags. mbedTLS's own opinion about time is replaced by
  * ours, which allows for clock skew. */
 static void judge(struct tls_state *s, const mbedtls_x509_crt *crt, int depth, uint32_t *flags)
@@ -55,7 +65,8 @@ static void judge(struct tls_state *s, const mbedtls_x509_crt *crt, int depth, u
     if (depth > CHAIN_DEPTH_MAX)
         *flags |= MBEDTLS_X509_BADCERT_OTHER;
     if (*flags & MBEDTLS_X509_BADCERT_NOT_TRUSTED) /* said of the last that was found */
-        (void)err_set(why, ERR_UNAUTHENTICATED, "its certificate is not signed by our root CA");
+        (void)err_set(why, ERR_UNAUTHENTICATED, "its certificate is not signed by our root CA%s",
+                      advice_for_other_root(s->credentials));
     if (depth == 0 && why->code == 0)
         *flags |= fault_of(tls_check_leaf(s, crt, &identity, why), *flags);
 }
@@ -156,7 +167,9 @@ static void explain_alert(struct tls_state *s, int alert)
     const char *text = alert_text(alert);
 
     if (text != NULL)
-        (void)err_set(&s->conn.peer.why, ERR_UNAUTHENTICATED, "%s", text);
+        (void)err_set(
+            &s->conn.peer.why, ERR_UNAUTHENTICATED, "%s%s", text,
+            alert == MBEDTLS_SSL_ALERT_MSG_UNKNOWN_CA ? advice_for_other_root(s->credentials) : "");
     else
         (void)err_set(&s->conn.peer.why, ERR_UNAVAILABLE, "TLS handshake refused (alert %d)",
                       alert);

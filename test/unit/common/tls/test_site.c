@@ -1,4 +1,5 @@
 /* Reads web sites' certificates that OpenSSL has made. */
+#include <openssl/pem.h>
 #include <string.h>
 
 #include "common/tls/site.h"
@@ -72,6 +73,31 @@ TEST(incomplete_and_weak_files_are_refused)
     REFUSED(read_joined(weak.key, own.key, own.certificate), "2048");
     REFUSED(read_joined(make(openssl_key_new(NULL), NULL).key, own.key, own.certificate),
             "several private keys");
+}
+
+TEST(an_ed25519_key_is_refused_with_the_accepted_types)
+{
+    struct parts own = make(openssl_key_new(NULL), "DNS:a.test");
+    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+    EVP_PKEY *signer = openssl_key_new(NULL);
+    X509_NAME *name = openssl_name_new("CN=site", V_ASN1_UTF8STRING);
+    X509 *x = openssl_certificate_new(&(struct openssl_certificate){
+        .subject = name, .issuer = name, .key = key, .issuer_key = signer });
+
+    for (int self_signed = 0; self_signed < 2; self_signed++) {
+        BIO *out = BIO_new(BIO_s_mem());
+        char *pem = NULL;
+
+        ck_assert(!self_signed || X509_sign(x, key, NULL) > 0);
+        ck_assert(PEM_write_bio_X509(out, x) == 1 && BIO_write(out, "", 1) == 1);
+        (void)BIO_get_mem_data(out, &pem);
+        REFUSED(read_joined(own.key, pem, ""), "P-256");
+        BIO_free(out);
+    }
+    X509_free(x);
+    X509_NAME_free(name);
+    EVP_PKEY_free(signer);
+    EVP_PKEY_free(key);
 }
 
 /* Returns the text with this in place of each line break. */
