@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/model/grants.h"
-#include "common/text_list.h"
 #include "ctl/client/role.h"
 
 #define OTHER_STACKS "what is outside its stacks"
@@ -116,6 +115,8 @@ static char *first_argument(struct ctl *c)
 
 static char *named_stack(struct ctl *c)
 {
+    if (c->project_name != NULL)
+        return arena_strdup(&c->arena, c->project_name);
     if (flags_exists(c->flags, "project-name"))
         return arena_strdup(&c->arena, flags_string(c->flags, "project-name"));
     return strncmp(c->cmd->name, "stack ", strlen("stack ")) == 0 ? first_argument(c) : (char *)"";
@@ -143,19 +144,6 @@ int roles_before_command(struct ctl *c, struct err *e)
     return rc == -ERR_PERMISSION ? rc : 0; /* older managers do not know the call */
 }
 
-/* Tells whether the command has looked into a stack that is not granted. */
-static bool met_other_stack(struct ctl *c, const struct role *role)
-{
-    Skep__Cluster *cluster = NULL;
-
-    if (!role->user.deployer || role->stack[0] == '\0' ||
-        cluster_get(ctl_context(c), &cluster, NULL) < 0 || cluster->n_users != 1)
-        return false;
-    const Skep__Grants *own = cluster->users[0]->deployer;
-
-    return own != NULL && !text_list_has(own->stacks, own->n_stacks, role->stack);
-}
-
 static void report_attempt(struct ctl *c, const struct change *change, bool failed,
                            bool other_stack)
 {
@@ -176,14 +164,24 @@ static void report_attempt(struct ctl *c, const struct change *change, bool fail
     (void)rc;
 }
 
+void roles_warn_unchanged(struct ctl *c, const char *stack)
+{
+    (void)fprintf(c->err, "Warning: the stack %s is not granted, so nothing in it was changed.\n",
+                  stack);
+}
+
 void roles_after_command(struct ctl *c, int status)
 {
     if (role_limited(c->client) == NULL)
         return;
     const struct role *role = client_role(c->client);
     const struct change *change = find_change(c);
-    bool failed = status != 0, missed = role->missed, other_stack = met_other_stack(c, role);
+    bool failed = status != 0, missed = role->missed;
+    bool other_stack = role_lacks_stack(ctl_context(c), role->stack);
 
+    /* `stack rm` warns for each of its stacks. */
+    if (other_stack && !failed && change != NULL && !is_among(c, ",stack rm,stack remove,"))
+        roles_warn_unchanged(c, role->stack);
     if (failed && role->missing != NULL)
         (void)fprintf(c->err,
                       "An admin can add all missing grants with:\n  ctl user update %s --add%s\n",

@@ -5,6 +5,7 @@
 
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "common/text_list.h"
 #include "proto/plan.pb-c.h"
 
 const char *role_limited(struct client *c)
@@ -17,6 +18,18 @@ const char *role_limited(struct client *c)
 bool role_is_deployer(struct client *c)
 {
     return c != NULL && client_role(c)->user.deployer;
+}
+
+bool role_lacks_stack(struct context *c, const char *stack)
+{
+    Skep__Cluster *cluster = NULL;
+
+    if (!role_is_deployer(c->client) || stack[0] == '\0' || cluster_get(c, &cluster, NULL) < 0 ||
+        cluster->n_users != 1)
+        return false;
+    const Skep__Grants *own = cluster->users[0]->deployer;
+
+    return own != NULL && !text_list_has(own->stacks, own->n_stacks, stack);
 }
 
 void role_note_miss(struct client *c, Skep__Kind kind, const char *ref)

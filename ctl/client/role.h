@@ -22,6 +22,8 @@ struct role *client_role(struct client *c);
 /* Returns "viewer" or "deployer", or NULL for a client that sees everything. c may be NULL. */
 const char *role_limited(struct client *c);
 bool role_is_deployer(struct client *c);
+/* Tells whether the client is a deployer who is not granted the stack. It asks the managers. */
+bool role_lacks_stack(struct context *c, const char *stack);
 
 void role_note_miss(struct client *c, Skep__Kind kind, const char *ref);
 /* Notes that a list with this filter, which may be NULL, was empty. */

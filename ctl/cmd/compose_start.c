@@ -1,6 +1,7 @@
 /* Implements `compose start` and `restart`. Services start after those that they depend on. */
 #include <string.h>
 
+#include "ctl/client/role.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/checkout.h"
 #include "ctl/compose/deployed.h"
@@ -111,6 +112,10 @@ static int start_services(struct ctl *c, const struct deployed *d, bool restart,
                                     .timeout_s = flags_u64(c->flags, "wait-timeout") };
     int exit_code = 0;
 
+    if (services.count == 0 && role_lacks_stack(ctl_context(c), d->name))
+        return err_set(e, ERR_NOT_FOUND,
+                       "project %s is not granted; an admin can grant it with 'ctl user update'",
+                       d->name);
     if (services.count == 0)
         return err_set(e, ERR_NOT_FOUND,
                        "project %s has no such services yet; 'ctl compose up' creates them",

@@ -17,11 +17,15 @@
 
 /* ---- text ---- */
 
-static void print_https(FILE *out, const Skep__HttpsSettings *s)
+static void print_https(FILE *out, const Skep__HttpsSettings *s, const Skep__Cluster *cluster)
 {
+    const Skep__AcmeAccount *account = cluster != NULL ? cluster->acme_account : NULL;
+
     (void)fprintf(out, "  HTTPS:\n");
     if (s->acme_directory[0] != '\0')
         (void)fprintf(out, "   ACME Directory: %s\n", s->acme_directory);
+    if (account != NULL && account->binding != NULL)
+        (void)fprintf(out, "   ACME Account Binding: stored for %s\n", account->binding->directory);
     if (s->acme_dns_hook[0] != '\0')
         (void)fprintf(out, "   ACME DNS Hook: %s\n", s->acme_dns_hook);
     for (size_t i = 0; i < s->n_trusted_proxies; i++)
@@ -52,7 +56,7 @@ static const char *member_status(struct ctl *c, const Skep__InfoResponse *info,
                         text_format_ago(age, m->last_contact_ms * TEXT_NS_PER_MS), lacks);
 }
 
-static void print_settings(FILE *out, const Skep__ClusterSpec *s)
+static void print_settings(FILE *out, const Skep__ClusterSpec *s, const Skep__Cluster *cluster)
 {
     char text[TEXT_SHORT_MAX];
 
@@ -77,7 +81,7 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s)
     if (s->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         (void)fprintf(out, "  Volume Policy: %s\n", text_volume_policy(s->volume_policy));
     if (s->https != NULL)
-        print_https(out, s->https);
+        print_https(out, s->https, cluster);
     (void)fprintf(out, "  Autolock Managers: %s\n", s->autolock ? "true" : "false");
 }
 
@@ -124,7 +128,7 @@ static void print_info(struct ctl *c, const Skep__InfoResponse *info)
         (void)fprintf(out, "  Quorum: %s\n  Raft Term: %" PRIu64 "\n  Raft Index: %" PRIu64 "\n",
                       info->quorum ? "yes" : "no", info->raft_term, info->raft_index);
         if (info->cluster != NULL)
-            print_settings(out, info->cluster);
+            print_settings(out, info->cluster, info->swarm);
         print_rotation(out, info->root_rotation);
         (void)fprintf(out, "  Feature Level: %" PRIu32 "\n", info_cluster_level(info));
         if (info->feature_level_waits[0] != '\0')

@@ -33,7 +33,11 @@ static const char *name_in(struct arena *a, const char *text)
 {
     if (strncmp(text, "https://", strlen("https://")) == 0)
         text += strlen("https://");
-    char *name = arena_printf(a, "%.*s", (int)strcspn(text, "/:"), text);
+    size_t size = strcspn(text, "/:");
+
+    if (size > 0 && text[size - 1] == '.')
+        size--;
+    char *name = arena_printf(a, "%.*s", (int)size, text);
 
     for (char *at = name; *at != '\0'; at++)
         *at = (char)tolower((unsigned char)*at);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "ctl/client/role.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/objects.h"
@@ -86,7 +87,8 @@ static int stack_services(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (services.count > 0)
         return services_print(c, &services);
-    (void)fprintf(c->err, "Nothing found in stack: %s\n", stack);
+    if (!role_lacks_stack(ctl_context(c), stack))
+        (void)fprintf(c->err, "Nothing found in stack: %s\n", stack);
     return 0;
 }
 

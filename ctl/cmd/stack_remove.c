@@ -2,6 +2,8 @@
  * data. */
 #include <string.h>
 
+#include "ctl/cli/roles.h"
+#include "ctl/client/role.h"
 #include "ctl/parse/parse.h"
 #include "ctl/stack/objects.h"
 #include "ctl/cmd/cmd.h"
@@ -65,7 +67,9 @@ static int remove_stack(struct ctl *c, const char *stack, void *ctx, struct err 
     }
     if (rc < 0)
         return rc;
-    if (count == 0)
+    if (count == 0 && role_lacks_stack(ctl_context(c), stack))
+        roles_warn_unchanged(c, stack);
+    else if (count == 0)
         (void)fprintf(c->err, "Nothing found in stack: %s\n", stack);
     for (size_t i = 0; i < ARRAY_LEN(order); i++) {
         for (size_t k = 0; k < lists[i].count; k++) {

@@ -121,12 +121,22 @@ static const char *rights_text(struct ctl *c, const struct certificate_options *
     return o->read_only ? "see the cluster's objects" : "do in the cluster what root may";
 }
 
+/* A date says too little about the next two days. */
+static const char *expiry_text(struct ctl *c, int64_t at_ns)
+{
+    char *text = arena_alloc(&c->arena, TEXT_TIME_MAX);
+
+    (void)text_format_time(text, at_ns - at_ns % TEXT_NS_PER_S);
+    if (at_ns - c->now_ns > TEXT_NS_PER_S * 48 * 3600)
+        text[strlen("2000-01-01")] = '\0';
+    return text;
+}
+
 static int issue(struct ctl *c, const struct certificate_options *o, const char *path,
                  struct err *e)
 {
     struct issued_certificate g;
     Skep__InfoResponse *info = NULL;
-    char time[TEXT_TIME_MAX];
     int rc = manager_info(ctl_context(c), &info, e);
 
     issued_certificate_init(&g);
@@ -147,9 +157,9 @@ static int issue(struct ctl *c, const struct certificate_options *o, const char 
                       "export DOCKER_HOST=tcp://%s:%d DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=%s\n",
                       info->hostname, API_PORT, whole != NULL ? whole : path);
         (void)fprintf(c->err,
-                      "The certificate is valid until %.10s. Whoever has the folder may %s.\n"
+                      "The certificate is valid until %s. Whoever has the folder may %s.\n"
                       "For ctl, set " CREDENTIAL_VARIABLE " to the line in %s/credential.\n",
-                      text_format_time(time, g.expires_at_ns), rights_text(c, o), path);
+                      expiry_text(c, g.expires_at_ns), rights_text(c, o), path);
     }
     issued_certificate_deinit(&g);
     return rc;
@@ -168,13 +178,19 @@ static bool is_folder_of(struct ctl *c, const char *path, const char *name)
 static void tell_of_former(struct ctl *c, const struct certificate_options *o,
                            const Skep__User *former)
 {
-    char time[TEXT_TIME_MAX];
-
     if (former == NULL)
         return;
+    const Skep__Grants *lost = former->deployer != NULL && o->deployer != NULL
+                                   ? grants_beyond(&c->arena, former->deployer, o->deployer)
+                                   : NULL;
     const char *was = grants_role_name(former->deployer, former->read_only);
     const char *is = grants_role_name(o->deployer, o->read_only);
 
+    if (lost != NULL && !is_removed(former))
+        (void)fprintf(c->err,
+                      "All credentials of the user have lost grants. To give them back: ctl user "
+                      "update %s --add%s\n",
+                      o->name, grants_as_options(&c->arena, lost));
     if (strcmp(was, is) != 0)
         (void)fprintf(c->err,
                       "The user has the role %s; a former user of this name had the role %s.\n", is,
@@ -187,9 +203,9 @@ static void tell_of_former(struct ctl *c, const struct certificate_options *o,
         (void)fprintf(c->err, "The former credential is revoked.\n");
     else
         (void)fprintf(c->err,
-                      "The former credential stays valid until %.10s; 'ctl user renew --revoke' "
+                      "The former credential stays valid until %s; 'ctl user renew --revoke' "
                       "ends earlier ones at once.\n",
-                      text_format_time(time, former->expires_at));
+                      expiry_text(c, former->expires_at));
 }
 
 /* The advice always has a role, because `user create` makes an admin without one. */
@@ -206,6 +222,22 @@ static int refuse_renewal(struct ctl *c, const char *name, const Skep__User *rem
                   removed->name, grants_role_name(removed->deployer, removed->read_only),
                   grants_as_options(&c->arena, removed->deployer));
     return CMD_EXIT_FAILED;
+}
+
+static const char *advice_for_folder(struct ctl *c, const struct certificate_options *o,
+                                     const char *path, bool user_exists)
+{
+    bool is_own = is_folder_of(c, path, o->name);
+
+    if (o->renews && !is_own)
+        return arena_printf(
+            &c->arena, "; it holds no credential of user %s, so choose another with -o", o->name);
+    if (!o->renews && is_own && user_exists)
+        return arena_printf(&c->arena,
+                            "; choose another with -o, or replace its credential with 'ctl user "
+                            "renew %s'",
+                            o->name);
+    return "; choose another with -o";
 }
 
 static int make_credential(struct ctl *c, struct certificate_options *o)
@@ -234,10 +266,11 @@ static int make_credential(struct ctl *c, struct certificate_options *o)
 
     /* The folder comes first, because issuing a certificate also sets the user's rights. */
     if (!replaces && mkdir(path, 0700) < 0) {
-        const char *advice = errno == EEXIST ? "; choose another with -o" : "";
+        bool is_taken = errno == EEXIST, user_exists = former != NULL && !is_removed(former);
 
         (void)err_errno(&e, errno, "make the folder %.150s", path);
-        return ctl_fail(c, "%s%s", e.message, advice);
+        return ctl_fail(c, "%s%s", e.message,
+                        is_taken ? advice_for_folder(c, o, path, user_exists) : "");
     }
     rc = issue(c, o, path, &e);
     if (rc == 0) {

@@ -120,9 +120,11 @@ int project_load(struct ctl *c, const struct project_options *o, struct project 
             l.arena, &p.variables,
             arena_printf(l.arena, "%s=%s", l.variables.items[i]->key, l.variables.items[i]->value));
     rc = loader_finish(&l, !o->quiet, e);
-    if (rc == 0)
-        *ret = p;
-    return rc;
+    if (rc < 0)
+        return rc;
+    c->project_name = p.name;
+    *ret = p;
+    return 0;
 }
 
 const char *project_name(const struct project_options *o)

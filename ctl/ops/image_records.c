@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/model/image_name.h"
+#include "ctl/client/role.h"
 
 static int compare_records(const void *a, const void *b)
 {
@@ -106,7 +107,10 @@ int images_list(struct context *c, struct image_inventory *ret, struct err *e)
     struct image_nodes nodes = { 0 };
     int rc = image_records_list(c, ret, e);
 
-    if (rc == 0)
+    /* Each engine would refuse a deployer, and the audit log would have that. */
+    if (rc == 0 && role_is_deployer(c->client))
+        (void)fprintf(c->warnings, "Warning: a deployer may not see which nodes hold an image\n");
+    else if (rc == 0)
         rc = image_nodes_list(c, NULL, &nodes, e);
     for (size_t i = 0; rc == 0 && i < nodes.count; i++) {
         const struct engine_request q = { .node = nodes.items[i]->id,

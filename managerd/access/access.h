@@ -67,6 +67,9 @@ struct access_row {
 const struct access_row *access_row_find(Skep__Method method);
 /* Checks the role alone, which needs no current state. */
 int access_check_role(const struct access *who, Skep__Method method, struct err *e) MUST_CHECK;
+/* The same for one of the commands that share a method. action: its name; NULL: the method's. */
+int access_check_action(const struct access *who, Skep__Method method, const char *action,
+                        struct err *e) MUST_CHECK;
 /* Checks the role and the request. The manager that answers a call does so before the handler
  * runs, and for a change of managerd/control just before the transaction is built. */
 int access_check(const struct access_call *call, struct err *e) MUST_CHECK;

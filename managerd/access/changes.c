@@ -85,6 +85,17 @@ static int check_routed_name(const struct scope *c, const char *name, struct err
         "a deployer may renew only the names that 'ctl route ls' shows it; ask an admin");
 }
 
+/* The stack comes before validation, which would report a conflict with that stack's own routes or
+ * ports. The transaction is checked in full. */
+static int check_new_service(const struct scope *c, const Skep__ServiceSpec *spec, struct err *e)
+{
+    const char *stack = spec != NULL ? access_stack_label(spec->annotations) : "";
+
+    if (stack[0] == '\0' || scope_has_stack(c, stack))
+        return 0;
+    return scope_check_annotations(c, spec->annotations, e);
+}
+
 int access_check_request(const struct store *s, const Skep__Grants *grants,
                          const ProtobufCMessage *request, struct err *e)
 {
@@ -125,9 +136,10 @@ int access_check_request(const struct store *s, const Skep__Grants *grants,
                    : refuse_change(e);
     if (type == &skep__image_put_request__descriptor)
         return access_check_image(s, grants, ((const Skep__ImagePutRequest *)request)->image, e);
+    if (type == &skep__service_create_request__descriptor)
+        return check_new_service(&c, ((const Skep__ServiceCreateRequest *)request)->spec, e);
     if (scope_word_is_in(type->short_name,
-                         "ServiceCreateRequest NetworkCreateRequest SecretCreateRequest "
-                         "ConfigCreateRequest"))
+                         "NetworkCreateRequest SecretCreateRequest ConfigCreateRequest"))
         return 0;
     return refuse_change(e);
 }

@@ -151,7 +151,8 @@ const struct access_row *access_row_find(Skep__Method method)
     return NULL;
 }
 
-int access_check_role(const struct access *who, Skep__Method method, struct err *e)
+int access_check_action(const struct access *who, Skep__Method method, const char *action,
+                        struct err *e)
 {
     const struct access_row *row = access_row_find(method);
     bool is_user = who->name[0] != '\0';
@@ -161,11 +162,18 @@ int access_check_role(const struct access *who, Skep__Method method, struct err 
     /* The table of handlers says what nodes and the local socket may call. */
     if ((row->roles & who->role) != 0 || (!is_user && who->role == ACCESS_ADMIN))
         return 0;
+    if (action == NULL)
+        action = row->action;
     if (!is_user)
-        return err_set(e, ERR_PERMISSION, "read-only access does not allow '%s'", row->action);
+        return err_set(e, ERR_PERMISSION, "read-only access does not allow '%s'", action);
     return err_set(e, ERR_PERMISSION, "user %.64s has the role %s, which does not allow '%s'; %s",
-                   who->name, access_role_name(who->role), row->action,
+                   who->name, access_role_name(who->role), action,
                    row->roles == NO_USER ? "only nodes call it" : "ask an admin");
+}
+
+int access_check_role(const struct access *who, Skep__Method method, struct err *e)
+{
+    return access_check_action(who, method, NULL, e);
 }
 
 int access_check(const struct access_call *call, struct err *e)

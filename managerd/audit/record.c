@@ -258,6 +258,11 @@ bool audit_record_exchange(Skep__AuditRecord *r, struct arena *a,
     r->detail = named[0] == '\0' ? call
                                  : arena_printf(a, "%s /containers/ID%s", request->method,
                                                 path + strlen("/containers/") + strlen(named));
+    /* A copy begins with this read, which has a record only if it is refused. */
+    if (fnmatch("HEAD /containers/*/archive", call, 0) == 0) {
+        r->action = (char *)"cp";
+        r->detail = (char *)"";
+    }
     for (size_t i = 0; i < ARRAY_LEN(engine_calls); i++) {
         if (fnmatch(engine_calls[i].pattern, call, 0) != 0)
             continue;

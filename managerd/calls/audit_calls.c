@@ -370,6 +370,15 @@ void audit_report_call(struct incoming *in)
     incoming_reply(in, NULL);
 }
 
+/* Names the commands that ask about a method, where the method's own name would mislead. */
+static const char *checked_action(const struct access_row *row)
+{
+    if (row->method == SKEP__METHOD__METHOD_GUEST_CERTIFICATE)
+        return "user renew";
+    return row->method == SKEP__METHOD__METHOD_EXCHANGE_OPEN ? "compose exec, cp or kill"
+                                                             : row->action;
+}
+
 void audit_check_call(struct incoming *in)
 {
     const Skep__AccessCheckRequest *req = (const Skep__AccessCheckRequest *)in->request;
@@ -388,12 +397,18 @@ void audit_check_call(struct incoming *in)
     bool for_tokens = kind == SKEP__KIND__KIND_CLUSTER;
     const ProtobufCMessage *hidden = access_find_hidden(&who, s, kind, req->ref);
 
-    rc = access_check_role(&who, row->method, &e);
+    const char *action = checked_action(row);
+
+    rc = access_check_action(&who, row->method, action, &e);
     if (rc < 0 || hidden != NULL ||
         (req->stack[0] != '\0' && !access_has_stack(&who, req->stack))) {
         Skep__AuditRecord *r =
-            describe(calls_of(in), in, for_tokens ? "swarm join-token" : row->action, true);
+            describe(calls_of(in), in, for_tokens ? "swarm join-token" : action, true);
 
+        /* A service's action must not make its network or file look like a service. */
+        if (hidden != NULL && kind != SKEP__KIND__KIND_SERVICE &&
+            strncmp(action, "service ", strlen("service ")) == 0)
+            r->object = arena_printf(&in->arena, "%s/%s", object_kind_str(kind), r->object);
         if (hidden != NULL && r->stack[0] == '\0')
             r->stack = (char *)access_stack_of(s, hidden);
         keep_attempt(calls_of(in), audit_record_copy(&in->arena, r), RESULT(REFUSED));

@@ -77,6 +77,9 @@ static int answer_rights(const struct control_work *w, struct access *who, struc
     }
     int rc = calls_rights(calls_of(w->in), &w->in->caller, who, e);
 
+    /* An empty answer shows no object, and its subject may be of no stack, as a certificate is. */
+    if (w->method->answer == NULL)
+        return rc;
     for (int kind = 1; rc == 0 && access_is_deployer(who) && kind < kind_count(); kind++) {
         const ProtobufCMessage *subject = store_get(s, (Skep__Kind)kind, w->subject.id.s);
 

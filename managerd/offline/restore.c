@@ -235,7 +235,10 @@ static int restore(struct restore *r, struct err *e)
         "Cluster %s restored at version %" PRIu64 ", generation %" PRIu64 ".\n"
         "This host is its only manager, node %s at %s.\n"
         "Start managerd now. Former managers come back as workers. What this host ran as another\n"
-        "node is stopped, and runs again where there is room.\n",
+        "node is stopped, and runs again where there is room.\n"
+        "Users and join tokens are as in the backup. Check 'ctl user ls', and revoke again what "
+        "was\n"
+        "revoked since; newer credentials do not work.\n",
         r->header.cluster_id.s, r->header.version, r->generation, r->node.s, r->advertise);
     return 0;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/message.h"
 #include "common/assert.h"
 #include "common/mem.h"
 
@@ -120,6 +121,18 @@ static Skep__RootCa *root_redacted(struct arena *a, Skep__RootCa *root)
     return copy;
 }
 
+/* Keeps only the fact that a binding is stored, and for which CA. */
+static Skep__AcmeAccount *account_redacted(struct arena *a, const Skep__AcmeAccount *account)
+{
+    if (account == NULL || account->binding == NULL)
+        return NULL;
+    Skep__AcmeAccount *copy = MESSAGE_NEW(a, acme_account);
+
+    copy->binding = MESSAGE_NEW(a, acme_binding);
+    copy->binding->directory = account->binding->directory;
+    return copy;
+}
+
 static const void *redact_cluster(struct arena *a, const void *object)
 {
     const Skep__Cluster *cluster = object;
@@ -128,7 +141,7 @@ static const void *redact_cluster(struct arena *a, const void *object)
     copy->unlock_key = (ProtobufCBinaryData){ 0 };
     copy->n_former_addresses = 0; /* large, and of use to the allocator only */
     copy->former_addresses = NULL;
-    copy->acme_account = NULL;
+    copy->acme_account = account_redacted(a, cluster->acme_account);
     copy->root_ca = root_redacted(a, cluster->root_ca);
     copy->next_root_ca = root_redacted(a, cluster->next_root_ca);
     copy->registry_logins =

@@ -51,7 +51,7 @@ configs: {conf: {external: true}}
 volumes: {media: {external: true}}
 EOF
 refuses "are not called absent" "may not see" as ci compose -p shop up -d
-same "and the attempt is recorded" "service create conf shop 1" "$(refusals ci)"
+same "and the attempt is recorded" "service create config/conf shop 1" "$(refusals ci)"
 check "an admin attaches them" admin compose -p shop up -d --pull never
 check "the deployer deploys them unchanged" as ci compose -p shop up -d --pull never
 sed -i 's/^  web:$/&\n    deploy: {labels: {io.skep.shared-objects: "true"}}/' "$dir/compose.yaml"
@@ -67,7 +67,7 @@ check "the project goes" as ci compose -p shop down
 check "an admin deploys it as a stack" admin stack deploy -d --resolve-image never -c compose.yaml shop
 sed -i s/601/602/ "$dir/compose.yaml"
 check "the deployer updates the stack" as ci stack deploy -d --resolve-image never -c compose.yaml shop
-same "with no further refusal" "service create conf shop 1" "$(refusals ci)"
+same "with no further refusal" "service create config/conf shop 1" "$(refusals ci)"
 
 echo "missing grants"
 check "another deployer" admin user create dev --stack other

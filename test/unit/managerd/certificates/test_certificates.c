@@ -628,9 +628,11 @@ TEST(a_binding_is_hidden_and_belongs_to_its_directory)
     ck_assert_str_eq(store_cluster(w.store)->acme_account->thumbprint, "thumbprint");
     ck_assert_str_eq(record_settings(&arena, w.store).binding->key_id, "customer");
     const struct control_env env = { .arena = &arena };
+    const Skep__AcmeAccount *shown =
+        control_redacted(&env, &store_cluster(w.store)->base)->cluster->acme_account;
 
-    ck_assert_ptr_null(
-        control_redacted(&env, &store_cluster(w.store)->base)->cluster->acme_account);
+    ck_assert(shown != NULL && shown->key_pem.len == 0 && shown->binding->key.len == 0);
+    ck_assert_str_eq(shown->binding->key_id, "");
     change(store_cluster(w.store), "spec.https.acme_directory=https://other.test");
     ck_assert_ptr_null(record_settings(&arena, w.store).binding);
 }
