@@ -411,17 +411,38 @@ static enum update_verdict judge_update(const Skep__Service *s)
     return service_in_rollback(s) ? UPDATE_ROLLING_BACK : UPDATE_ROLLING;
 }
 
-static struct cause cause_of_update(const struct verdict *v, const Skep__UpdateStatus *u)
+/* The message names the task that has ended the update. A later failure stands for it only if it
+ * is one of the same version. */
+static const Skep__Task *culprit_of_update(struct judge *j, const Skep__UpdateStatus *u)
 {
+    const Skep__Task *last = j->v.last_failure;
+
+    if (last == NULL || changed_at(last) < u->started_at)
+        return NULL;
+    for (size_t i = 0; i < j->in->task_count; i++) {
+        const Skep__Task *t = j->in->tasks[i];
+
+        if (strstr(u->message, t->id) == NULL)
+            continue;
+        if (t->spec_version == last->spec_version)
+            return last;
+        return task_failed(t) ? t : NULL;
+    }
+    return j->v.update == UPDATE_FAILED && is_outdated(j, last) ? NULL : last;
+}
+
+static struct cause cause_of_update(struct judge *j, const Skep__UpdateStatus *u)
+{
+    const struct verdict *v = &j->v;
+
     if (v->update == UPDATE_NONE)
         return cause_of(REASON(NONE), "", 0);
     Skep__Reason reason = update_reason(u);
     struct cause cause = cause_of(reason != REASON(NONE) ? reason : REASON(UPDATING), u->message,
                                   MAX(u->started_at, u->completed_at));
-    bool failed = v->update == UPDATE_FAILED || v->update == UPDATE_ROLLED_BACK;
 
-    if (failed && v->last_failure != NULL && changed_at(v->last_failure) >= u->started_at)
-        cause.task = v->last_failure;
+    if (v->update == UPDATE_FAILED || v->update == UPDATE_ROLLED_BACK)
+        cause.task = culprit_of_update(j, u);
     return cause;
 }
 
@@ -520,7 +541,7 @@ struct verdict verdict_of(struct arena *a, const struct verdict_input *in)
     gather_replicas(&j);
     sum_replicas(&j.v, s->spec);
     j.v.update = judge_update(s);
-    j.v.update_cause = cause_of_update(&j.v, s->update_status);
+    j.v.update_cause = cause_of_update(&j, s->update_status);
     j.v.schedule_cause = cause_of(REASON(NONE), "", 0);
     if (s->spec->schedule != NULL && s->schedule_status != NULL)
         judge_schedule(&j, s->schedule_status);

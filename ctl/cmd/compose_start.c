@@ -1,6 +1,7 @@
 /* Implements `compose start` and `restart`. Services start after those that they depend on. */
 #include <string.h>
 
+#include "common/model/service.h"
 #include "ctl/client/role.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/checkout.h"
@@ -20,6 +21,11 @@ static int send_update(struct ctl *c, Skep__Object *o, bool restart, struct err 
     body.spec_version = o->service->meta->spec_version;
     body.keep_registry_auth = true;
     body.restart = restart;
+    if (restart && service_update_has_failed(o->service))
+        (void)fprintf(c->err,
+                      "Warning: the update of %s is paused, so this restart tries the version that "
+                      "failed again; to leave it, run 'ctl compose up' with corrected files\n",
+                      service_name(o->service));
     if (restart) {
         body.spec->task->force_update++;
         (void)fprintf(c->out, "Restarting service %s\n", service_name(o->service));

@@ -402,6 +402,14 @@ static int select_service(struct route_logs *l, const char *ref, struct err *e)
     Skep__Service *s = NULL;
     int rc = service_get(ctl_context(l->c), ref, &s, e);
 
+    if (rc == -ERR_NOT_FOUND) {
+        const char *text = arena_strdup(&l->c->arena, err_message(e, rc));
+
+        return err_set(e, ERR_NOT_FOUND,
+                       "%.120s; a project's service is named PROJECT_SERVICE, and `ctl route ls` "
+                       "lists those with routes",
+                       text);
+    }
     if (rc < 0)
         return rc;
     l->selector.only_services = true;

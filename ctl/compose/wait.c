@@ -58,6 +58,7 @@ struct waiter {
     uint64_t calm_since;
     uint64_t progress_ms, stall_ms;
     bool started; /* all services have run */
+    bool told_of_ports;
     struct addresses addresses;
     int exit_code;
 };
@@ -443,6 +444,26 @@ static int print_logs(struct waiter *w, struct err *e)
     return rc;
 }
 
+/* A task runs once the wait for its routed ports is over, so its address alone would mislead. */
+static void tell_closed_ports(struct waiter *w)
+{
+    w->told_of_ports = true;
+    (void)fflush(w->c->out);
+    for (const struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
+        for (size_t i = 0; x->now != NULL && i < x->verdict.replica_count; i++) {
+            const Skep__Task *t = x->verdict.replicas[i].task;
+
+            if (task_has_ended(t) || t->status == NULL || t->status->n_closed_ports == 0)
+                continue;
+            (void)fprintf(w->c->err, "Warning: %s runs, but cannot answer its route: %s\n",
+                          compose_name(x->now->spec),
+                          task_error(t)[0] != '\0' ? terminal_line(w->scratch, task_error(t))
+                                                   : "a routed port is not open yet");
+            break;
+        }
+    }
+}
+
 static int look_at_start(struct watch *watch, struct context *scratch, struct err *e)
 {
     struct waiter *w = watch->ctx;
@@ -465,6 +486,8 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
         rc = w->o->on_look(w->o->ctx, w->started, e);
     if (w->started && !w->addresses.done)
         addresses_print(&w->addresses, scratch);
+    if (w->started && w->addresses.done && !w->told_of_ports)
+        tell_closed_ports(w);
     if (w->started && w->addresses.done && !attached)
         watch->done = true;
     if (w->started) { /* the deadline is only for the start */

@@ -214,6 +214,9 @@ static void add_update(struct why_answer *w, const struct verdict *v)
     const char *name = service_name(w->f->service), *text = v->update_cause.text;
     const char *stack = compose_label(w->f->service->spec, STACK_LABEL);
 
+    /* The answer describes only the last failure in full. */
+    if (v->update_cause.task != NULL && v->update_cause.task != v->last_failure)
+        text = arena_printf(w->a, "%s: %s", text, why_end_of(v->update_cause.task));
     if (v->update == UPDATE_ROLLED_BACK)
         w->caveat = "its last update was rolled back";
     if (v->update == UPDATE_CANARY)

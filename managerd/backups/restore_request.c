@@ -87,6 +87,7 @@ static int drop_targets_without_backup(struct planner *p, struct err *e)
 {
     const Skep__BackupRestoreRequest *req = p->q->request;
     bool of_volume = req->volume[0] != '\0';
+    bool stateless = !of_volume && p->target_count == 0;
     size_t kept = 0;
 
     for (size_t i = 0; i < p->target_count; i++) {
@@ -103,6 +104,11 @@ static int drop_targets_without_backup(struct planner *p, struct err *e)
         return 0;
     if (p->gaps.count > 0)
         return refuse_for_gap(p, p->gaps.items[0], e);
+    if (stateless)
+        return err_set(e, ERR_NOT_FOUND,
+                       "stack %.100s has no volume or folder to restore; for its earlier settings, "
+                       "see 'ctl stack rollback --help'",
+                       req->stack);
     return err_set(e, ERR_NOT_FOUND, "%s %.100s has no %sbackup; 'ctl backup ls' lists the backups",
                    of_volume ? "volume" : "the data of stack", of_volume ? req->volume : req->stack,
                    req->at != 0 || req->run_id[0] != '\0' ? "such " : "");

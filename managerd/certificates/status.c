@@ -118,10 +118,15 @@ static void judge_proxies(struct listing *l)
         if (node == NULL || node->description == NULL)
             continue;
         const char *fault = proxy_fault(node, proxy);
+        /* The host does not tell which routes it has loaded, or whether HAProxy still runs. */
+        bool has_served = proxy != NULL && proxy->digest != 0 && proxy->failed_digest != 0;
 
         if (fault[0] != '\0')
-            l->proxy_error = arena_printf(l->arena, "the proxy on %s fails: %s",
-                                          object_name(&node->base), fault);
+            l->proxy_error = arena_printf(
+                l->arena, "the proxy on %s %s: %s", object_name(&node->base),
+                has_served ? "cannot load changes, but may still serve this route as before"
+                           : "fails",
+                fault);
         if (l->facts->digest != 0 && (proxy == NULL || proxy->digest != l->facts->digest))
             l->loading = true;
     }

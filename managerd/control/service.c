@@ -24,6 +24,7 @@
 #include "managerd/store/revisions.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/restores.h"
+#include "managerd/store/routes.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/writer.h"
 
@@ -80,6 +81,18 @@ static void warn_of_start_first(const struct control_env *env, const Skep__Servi
             "service %s is updated stop-first, not start-first: it is the only writer of its data, "
             "so two of its tasks must not run at once",
             service->spec->annotations->name);
+}
+
+/* A file that lacks a guard removes it, which its author may not have meant. */
+static void warn_of_opening(const struct control_env *env, const Skep__ServiceSpec *old,
+                            const Skep__ServiceSpec *spec, struct control_subject *subject)
+{
+    if (routes_lose_protection(old, spec) && subject->warning_count < CONTROL_WARNINGS_MAX)
+        subject->warnings[subject->warning_count++] = arena_printf(
+            env->arena,
+            "the routes of service %s lose their password or their allowed addresses; if that is "
+            "a mistake, set them again, in the service's file if it has one",
+            spec->annotations->name);
 }
 
 static void warn_of_bypass(const struct control_env *env, const Skep__ServiceSpec *spec,
@@ -626,6 +639,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     warn_of_new_volume(env, old, &service, subject);
     if (req->rollback)
         rollback_warn(env, old->spec, service.spec, subject);
+    else
+        warn_of_opening(env, old->spec, service.spec, subject);
     order_warn(env, service.spec, subject);
     if (service_is_job(service.spec)) {
         service.job_iteration += service.spec->schedule == NULL; /* runs have their own numbers */

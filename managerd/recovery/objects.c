@@ -14,6 +14,7 @@
 #include "managerd/store/receivers.h"
 #include "managerd/store/registry_logins.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/routes.h"
 
 /* ---- the cluster ---- */
 
@@ -328,6 +329,18 @@ static void import_file(struct import *im, const void *former)
                     object_kind_str(object_kind(former)), object_name(former));
 }
 
+/* What was withdrawn since the backup is unknown, because the services are gone. */
+static void note_former_guards(struct import *im)
+{
+    for (size_t i = 0; !im->only_data && i < im->service_count; i++) {
+        if (!routes_in_spec(im->services[i].spec))
+            continue;
+        import_note(im, "restored HTTPS routes have the passwords and allowed addresses of the "
+                        "backup; if you have set or changed any since, do that again");
+        return;
+    }
+}
+
 /* ---- the table ---- */
 
 /* Every kind has a row, in the order of the import. Volumes come before their services, so that a
@@ -358,6 +371,7 @@ static const struct {
 void import_objects(struct import *im)
 {
     ASSERT((int)ARRAY_LEN(kinds) == kind_count() - 1);
+    note_former_guards(im);
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         if (kinds[i].import == NULL || !(kinds[i].of_stacks || import_is_whole(im)))
             continue;

@@ -262,6 +262,10 @@ static Skep__Task *task_of(struct arena *a, const struct situation_task *from, s
     t->status->unhealthy = from->unhealthy;
     t->status->unready = from->unhealthy || from->unready;
     t->status->ready_failure = text_of(a, from->unready ? "connection refused" : "");
+    if (from->port_closed) {
+        t->status->closed_ports = arena_dup(a, &(uint32_t){ 8000 }, sizeof(uint32_t));
+        t->status->n_closed_ports = 1;
+    }
     return t;
 }
 

@@ -23,7 +23,7 @@ struct situation_task { /* the tasks of a slot are listed oldest first */
     Skep__Reason reason; /* as stored; without one, the task is as an older release wrote it */
     uint64_t restarts;
     enum situation_node node;
-    bool old_spec, evicted, unhealthy, unready;
+    bool old_spec, evicted, unhealthy, unready, port_closed;
     bool long_ago; /* it has been in this state for an hour, instead of a second */
 };
 

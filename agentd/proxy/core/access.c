@@ -236,6 +236,22 @@ static void close_route_above(const struct map *m, const struct route *guarded)
         l->closed = true;
 }
 
+/* The service above a guarded path may strip other prefixes too, and serve it below each. */
+static void close_aliases(const struct map *m, const struct proxy_table *t, size_t index)
+{
+    const char *name = t->routes[index].route.name;
+    size_t first = index, end = index;
+
+    while (first > 0 && strcmp(t->routes[first - 1].route.name, name) == 0)
+        first--;
+    while (end < t->route_count && strcmp(t->routes[end].route.name, name) == 0)
+        end++;
+    const char **path = proxy_stripped_aliases(m->a, &t->routes[first], end - first, index - first);
+
+    for (; *path != NULL; path++)
+        close_taker(m, &(struct route){ .name = name, .path = *path });
+}
+
 static void add_unguarded(struct proxy_closure *c, const char *id)
 {
     if (!text_list_has(c->unguarded, c->unguarded_count, id))
@@ -271,10 +287,14 @@ static void judge_lines(const struct map *m, const struct proxy_table *t, struct
 
         if (r->route.redirect != NULL || !proxy_is_guarded(r->service))
             continue;
+        bool was_unguarded = own[i] == NULL || (own[i]->closed && was_open(m, own[i]));
+
         if (own[i] == NULL)
             close_taker(m, &r->route);
-        else if (own[i]->closed && was_open(m, own[i]))
+        else if (was_unguarded)
             close_route_above(m, &r->route);
+        if (was_unguarded)
+            close_aliases(m, t, i);
         if (own[i] == NULL || strcmp(own[i]->owner, r->service->id) != 0)
             add_unguarded(c, r->service->id);
     }

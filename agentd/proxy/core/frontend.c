@@ -39,6 +39,22 @@ static void write_handover(struct proxy_writer *w)
     PUT(&w->text, "  http-request allow if { stopping } secure\n");
 }
 
+/* The leader's first check of a name may come before the account does. It must not reach a task. */
+static void write_challenges(struct proxy_writer *w, const char *names)
+{
+    if (w->table->thumbprint[0] == '\0')
+        PUT(&w->text, "  http-request deny deny_status 404");
+    else
+        PUT(&w->text,
+            "  http-request return status 200 content-type text/plain"
+            " lf-string %%[path,field(4,/)].%s",
+            w->table->thumbprint);
+    PUT(&w->text,
+        " if { path_beg /.well-known/acme-challenge/ }"
+        " { path_reg '^/[^/]+/[^/]+/[A-Za-z0-9_-]{1,256}$' } { var(txn.name) -m str -f %s }\n",
+        proxy_add_list(w, "managed", names));
+}
+
 /* Applications build links from the Host header, and NAME:1@OTHER would lead those to OTHER. */
 static void write_names(struct proxy_writer *w)
 {
@@ -68,12 +84,8 @@ static void write_names(struct proxy_writer *w)
         "  http-request deny deny_status 404 if !named || !{ path_beg / }\n"
         "  http-request deny deny_status 400 if { var(txn.port) -m reg [^0-9] }\n",
         map, map);
-    if (w->table->thumbprint[0] != '\0')
-        PUT(&w->text,
-            "  http-request return status 200 content-type text/plain"
-            " lf-string %%[path,field(4,/)].%s if { path_beg /.well-known/acme-challenge/ }"
-            " { path_reg '^/[^/]+/[^/]+/[A-Za-z0-9_-]{1,256}$' } { var(txn.name) -m str -f %s }\n",
-            w->table->thumbprint, proxy_add_list(w, "managed", buf_str(&managed)));
+    if (managed.size > 0)
+        write_challenges(w, buf_str(&managed));
     PUT(&w->text, "  http-request redirect prefix https://%%[var(txn.host)] code 308 if !secure\n");
 }
 

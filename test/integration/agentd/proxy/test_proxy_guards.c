@@ -216,6 +216,34 @@ TEST(a_first_guard_of_a_path_closes_the_route_that_takes_its_other_spellings)
     HAS(get("https://a.test"), SERVED);
 }
 
+TEST_LOOP(a_first_guard_of_a_path_closes_the_other_prefixes_that_are_stripped, 0, 2)
+{
+    const char *route = "c.test/v1/admin:8000";
+    Skep__ProxyService *admin = _i == 0 ? proxy_rig_service(&rig, route, 3) : NULL;
+
+    SET_LIST(web->https, routes, "a.test:8000,c.test/v1:8000,c.test/v2:8000");
+    web->https->strip_prefix = true;
+    (void)proxy_rig_certificate(&rig, "c.test");
+    serve();
+    HAS(get("https://c.test/v2/admin"), SERVED);
+    block_writes(true);
+    add_user(admin != NULL ? admin : proxy_rig_service(&rig, route, 3), "user", HASH_OF_SECRET);
+    fail_to_load();
+    HAS(get("https://c.test/v2/admin"), CLOSED);
+    HAS(get("https://a.test"), SERVED);
+    block_writes(false);
+    serve();
+    HAS(get("https://c.test/v2"), SERVED);
+}
+
+TEST(a_challenge_reaches_no_task_before_the_host_knows_the_account)
+{
+    rig.routes.thumbprint = (char *)"";
+    serve();
+    HAS(get("http://a.test/.well-known/acme-challenge/token"), " 404 ");
+    HAS(get("https://a.test/.well-known/acme-challenge/token"), " 404 ");
+}
+
 TEST(wider_rules_close_nothing)
 {
     SET_LIST(web->https, allow, "127.0.0.0/24");

@@ -192,6 +192,7 @@ static const struct {
     { UP_MIGRATION, OUTCOME_TIMED_OUT, "web: starting", { WITH(AS_ONE_SHOT, 1, UNHEALTHY) } },
     { UP_MIGRATION, OUTCOME_FAILED, "did not complete", { WITH(AS_ONE_SHOT, 1, CRASHED(1)) } },
     { UP_MIGRATION, OUTCOME_FAILED, "cannot start", { WITH(AS_ONE_SHOT, 1, CRASHED(1, .long_ago = true)) } },
+    { UP, OUTCOME_CONVERGED, "Warning: web runs, but cannot answer its route: localhost", { WITH(AS_SERVER, 2, RUNS(1), RUNS(2, "localhost", .port_closed = true)) } },
     { UP, OUTCOME_CONVERGED, "runs, but is unhealthy", { WITH(AS_SERVER, 1, UNHEALTHY) } },
     { UP_NEEDS_HEALTH, OUTCOME_FAILED, "it keeps running", { WITH(AS_SERVER, 1, UNHEALTHY) } },
     { UP, OUTCOME_TIMED_OUT, "starting, unhealthy", { WITH(AS_SERVER, 1, UNHEALTHY), U(UPDATING) } },
@@ -223,4 +224,18 @@ TEST(a_new_placement_is_awaited_until_the_update_ends)
     ck_assert(!situation_verdict(&a, o).converged);
     o->service->update_status->state = U(COMPLETED);
     ck_assert(situation_verdict(&a, o).converged);
+}
+
+TEST(a_paused_update_keeps_its_cause_when_an_old_task_fails_later)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation s = { WITH(AS_SERVER, 2, CRASHED(1), CRASHED(2, .old_spec = true)),
+                                 U(PAUSED) };
+    struct situation_objects *o = situation_build(&a, &s);
+
+    o->service->update_status->message =
+        arena_printf(&a, "update paused due to failure of task %s", o->tasks[0]->id);
+    ck_assert_ptr_eq(situation_verdict(&a, o).update_cause.task, o->tasks[0]);
+    o->tasks[0]->id[0] = '-'; /* the named task has left the history */
+    ck_assert_ptr_null(situation_verdict(&a, o).update_cause.task);
 }

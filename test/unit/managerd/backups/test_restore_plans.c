@@ -156,6 +156,14 @@ TEST(data_is_found_by_its_owner_unless_another_service_has_it)
     contains(plan("volume=data"), "has no backup");
 }
 
+TEST(a_stack_without_data_is_not_said_to_lack_a_backup)
+{
+    begin_at(LEVEL_6);
+    add_service("web", "");
+    add_snapshot(VOLUME("other"));
+    contains(plan("stack=shop"), "no volume or folder");
+}
+
 TEST(a_folder_is_restored_by_its_path_only_for_a_service)
 {
     begin_at(LEVEL_6);

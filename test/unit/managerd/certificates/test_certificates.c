@@ -117,6 +117,18 @@ TEST_LOOP(a_host_has_the_rules_or_lacks_them_or_has_yet_to_try, 0, ARRAY_LEN(hos
         ck_assert_str_eq(list.faults[0]->service_id, hosts[_i].faulty);
 }
 
+TEST(a_route_that_a_failed_host_has_not_closed_may_still_be_served)
+{
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct route_facts facts = { w.store, w.wall_ns, &health, 7 };
+
+    spec_set_all(&health.base, &arena, "nodes[0].node_id=n1 nodes[0].proxy.error=full");
+    health.nodes[0]->proxy->failed_digest = 7;
+    ck_assert_ptr_nonnull(strstr(route_status_list(&arena, &facts).routes[0]->error, "fails"));
+    health.nodes[0]->proxy->digest = 6;
+    ck_assert_ptr_nonnull(strstr(route_status_list(&arena, &facts).routes[0]->error, "may still"));
+}
+
 #define EXPECT_ROUTE(name, order_count)                                                            \
     do {                                                                                           \
         ck_assert_int_eq(first_route(1)->state, ROUTE_STATE(name));                                \

@@ -355,6 +355,25 @@ TEST_LOOP(a_manual_rollback_that_opens_a_route_warns, 0, ARRAY_LEN(access_rules)
     ck_assert_uint_eq(subject.warning_count, 1);
 }
 
+TEST_LOOP(a_deployment_that_opens_a_route_warns, 0, ARRAY_LEN(access_rules))
+{
+    Skep__ServiceUpdateRequest request = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+    struct control_subject subject = { .warning_count = 0 };
+
+    OK(put_secret("users", "ann:" HASH));
+    OK(create("web", arena_printf(&arena, A "%s", access_rules[_i])));
+    struct core_env core = world_env(&world);
+    const struct control_env env = { .core = &core, .arena = &arena };
+
+    request.id = (char *)"web";
+    request.spec = spec_service(&arena, "web", A);
+    request.only_changes = true;
+    OK(control_service_update(&env, &request.base, world.tx, &subject, &world.e));
+    store_tx_clear(world.tx);
+    ck_assert_uint_eq(subject.warning_count, 1);
+    ck_assert_ptr_nonnull(strstr(subject.warnings[0], "lose their password"));
+}
+
 TEST(a_plan_is_checked_and_shows_no_key)
 {
     struct world_plan plan = { .count = 0 };

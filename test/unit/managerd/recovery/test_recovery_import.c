@@ -75,6 +75,14 @@ TEST(a_rehearsal_has_no_receivers)
     ck_assert_uint_eq(store_count(now->s, KIND(RECEIVER)), 0);
 }
 
+TEST_LOOP(restored_routes_are_said_to_have_their_former_guards, 0, 2)
+{
+    add_service(&old, "web", _i == 1 ? "https.routes[0]=a.test:80" : "");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_int_eq(has_note("passwords and allowed addresses"), _i);
+}
+
 TEST(services_wait_for_their_data)
 {
     add_two_databases();
