@@ -182,7 +182,11 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     add_causes(w, &c, why_add(w, step_names[step], worst->status, passed));
     if (!decides)
         return;
+    const char *said = arena_printf(w->a, "%s: ", step_verdicts[step]);
+
     w->verdict = fix != NULL ? fix : worst->cause;
+    if (strncmp(w->verdict, said, strlen(said)) == 0) /* a task's error may begin alike */
+        w->verdict += strlen(said);
     if (w->f->task != NULL)
         w->verdict = arena_printf(w->a, "it is %s: %s", step_verdicts[step], w->verdict);
     else if (slots->count == 1)

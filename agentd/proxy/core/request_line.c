@@ -181,6 +181,9 @@ static Skep__ProxyReason reason_of(const struct ending *e)
     /* Either side may end a WebSocket at any time. */
     if (e->cause == '-' || (e->status == 101 && (e->cause == 'C' || e->cause == 'S')))
         return PROXY_REASON(NONE);
+    /* A client stops its upload when the task has refused it. */
+    if (e->cause == 'C' && e->phase == 'D' && e->status >= 400 && e->status < 500)
+        return PROXY_REASON(NONE);
     if (e->cause == 'L' && e->status == 502)
         return PROXY_REASON(TASK_CLOSED); /* the answer of repetition.c */
     switch (e->cause) {

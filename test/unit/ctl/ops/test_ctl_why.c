@@ -125,6 +125,17 @@ TEST_LOOP(each_state_has_a_verdict, 0, ARRAY_LEN(states))
     expect(states[_i].status, states[_i].text);
 }
 
+TEST(a_closed_port_is_called_not_ready_once)
+{
+    static uint32_t port = 8000;
+
+    task = add_task(1, S(STARTING), "not ready: nothing listens");
+    task->status->reason = REASON(NOT_READY);
+    task->status->closed_ports = &port;
+    task->status->n_closed_ports = 1;
+    expect("waiting", "its task is not ready: nothing listens");
+}
+
 TEST(health_readiness_and_a_lost_node)
 {
     task = add_task(1, S(STARTING), "");
