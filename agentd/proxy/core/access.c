@@ -316,7 +316,7 @@ struct proxy_closure proxy_close_routes(struct arena *a, const char *map,
 
         c.entries[i] = (struct proxy_entry){ l->key, backend };
         memset(text + l->at, ' ', l->width);
-        memcpy(text + l->at, backend, MIN(strlen(backend), l->width));
+        memcpy(text + l->at, backend, strnlen(backend, l->width));
     }
     return c;
 }
