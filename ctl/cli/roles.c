@@ -166,8 +166,16 @@ static void report_attempt(struct ctl *c, const struct change *change, bool fail
 
 void roles_warn_unchanged(struct ctl *c, const char *stack)
 {
+    struct role *role = client_role(c->client);
+    const struct change *change = find_change(c);
+
+    if (stack != role->stack)
+        (void)snprintf(role->stack, sizeof(role->stack), "%s", stack);
     (void)fprintf(c->err, "Warning: the stack %s is not granted, so nothing in it was changed.\n",
                   stack);
+    if (change != NULL)
+        report_attempt(c, change, false, true);
+    role->recorded = true;
 }
 
 void roles_after_command(struct ctl *c, int status)
@@ -179,8 +187,7 @@ void roles_after_command(struct ctl *c, int status)
     bool failed = status != 0, missed = role->missed;
     bool other_stack = role_lacks_stack(ctl_context(c), role->stack);
 
-    /* `stack rm` warns for each of its stacks. */
-    if (other_stack && !failed && change != NULL && !is_among(c, ",stack rm,stack remove,"))
+    if (other_stack && !failed && change != NULL && !role->recorded)
         roles_warn_unchanged(c, role->stack);
     if (failed && role->missing != NULL)
         (void)fprintf(c->err,

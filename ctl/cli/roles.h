@@ -8,7 +8,7 @@
 
 /* Call it when c->client has been opened. -ERR_PERMISSION: the role does not allow the command. */
 int roles_before_command(struct ctl *c, struct err *e) MUST_CHECK;
-/* Says that a command has left a stack alone, because it is not granted. */
+/* Tells the user and the audit log that a command has left a stack that is not granted alone. */
 void roles_warn_unchanged(struct ctl *c, const char *stack);
 void roles_after_command(struct ctl *c, int status);
 

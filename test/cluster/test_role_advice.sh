@@ -34,7 +34,9 @@ echo "another stack"
 says "stack rm says that nothing was done" "bank is not granted" as ci stack rm bank
 says_not "and does not call it empty" "Nothing found" as ci stack rm bank
 says "also before a granted stack" "bank is not granted" as ci stack rm bank other shop
-says_not "nor does a list" "Nothing found" as ci stack services bank
+says "and each such stack has a record" "^service remove other" refusals ci
+says_not "a list does not call it empty" "Nothing found" as ci stack services bank
+says "down says so too" "bank is not granted" as ci compose -p bank down
 refuses "restart gives the reason" "project bank is not granted" as ci compose -p bank restart
 refuses "a deployment is refused for the stack, not for its route" "stack bank is not granted" \
     as ci service create -d --no-resolve-image --name bank_new --label com.docker.stack.namespace=bank --https bank.test:80 busybox
