@@ -7,7 +7,8 @@
 #include "common/arena.h"
 #include "proto/access.pb-c.h"
 
-enum { GRANTS_BYTES_MAX = 8192 }; /* packed */
+enum { GRANTS_BYTES_MAX = 8192 };  /* packed */
+enum { CLUSTER_USERS_MAX = 1000 }; /* with valid or revoked certificates */
 
 enum grant { GRANT_STACK, GRANT_DOMAIN, GRANT_PORT, GRANT_PATH, GRANT_REPOSITORY, GRANT_KINDS };
 

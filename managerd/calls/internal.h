@@ -62,7 +62,7 @@ struct calls {
     struct problems problems;
     struct loop_timer problems_timer;
     uint64_t problems_pause_ms; /* no check begins before this time */
-    uint64_t users_refused;     /* certificates for users beyond CONTROL_USERS_MAX */
+    uint64_t users_refused;     /* certificates for users beyond CLUSTER_USERS_MAX */
 
     struct traffic traffic;
 

@@ -25,7 +25,6 @@ enum {
     CONTROL_WARNINGS_MAX = 16,
     /* Limit of removed nodes with valid certificates: about a third of an object's maximum size. */
     CONTROL_REMOVED_NODES_MAX = 8192,
-    CONTROL_USERS_MAX = 1000, /* users with valid or revoked certificates */
 };
 
 /* A manager's status that only the leader's Raft state has. */

@@ -25,7 +25,7 @@ static bool is_needed(const struct control_env *env, const Skep__Cluster *cluste
 {
     if (u->expires_at == u->refused_until && cluster->next_root_ca != NULL)
         return true;
-    if (u->expires_at == u->refused_until && cluster->n_users >= CONTROL_USERS_MAX)
+    if (u->expires_at == u->refused_until && cluster->n_users >= CLUSTER_USERS_MAX)
         return false;
     return u->expires_at + (is_removed(u) ? CERTIFICATE_SKEW_NS : EXPIRED_KEPT_NS) >
            env->core->wall_ns;
@@ -70,14 +70,14 @@ static int put(const struct control_env *env, Skep__User *user, struct store_tx 
         if (is_needed(env, old, old->users[i]) && strcmp(old->users[i]->name, user->name) != 0)
             cluster.users[kept++] = old->users[i];
     }
-    if (kept >= CONTROL_USERS_MAX)
+    if (kept >= CLUSTER_USERS_MAX)
         make_room(env, cluster.users, &kept);
-    if (kept >= CONTROL_USERS_MAX)
+    if (kept >= CLUSTER_USERS_MAX)
         return err_set(
             e, ERR_TOO_BIG,
             "%d users have certificates that are valid or were taken back; 'ctl swarm ca "
             "--rotate' ends all certificates",
-            CONTROL_USERS_MAX);
+            CLUSTER_USERS_MAX);
     cluster.users[kept++] = user;
     cluster.n_users = kept;
     store_tx_update(tx, &cluster.base, old->meta->version, 0);

@@ -12,7 +12,7 @@ struct user_issue {
 };
 
 /* -ERR_EXISTS: the user exists with another role or fewer grants. -ERR_TOO_BIG: there are
- * CONTROL_USERS_MAX users. */
+ * CLUSTER_USERS_MAX users. */
 int control_user_issue(const struct control_env *env, const struct user_issue *issue,
                        struct store_tx *tx, struct err *e) MUST_CHECK;
 

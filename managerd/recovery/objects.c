@@ -3,11 +3,10 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/grants.h"
 #include "common/text.h"
-#include "managerd/access/access.h"
 #include "managerd/backups/identity.h"
 #include "managerd/backups/settings.h"
-#include "managerd/control/control.h"
 #include "managerd/recovery/internal.h"
 #include "managerd/store/encryption.h"
 #include "managerd/store/file_versions.h"
@@ -53,6 +52,15 @@ static bool takes_former_account(const Skep__Cluster *cluster, const Skep__Clust
     return own == NULL ? former->acme_account != NULL : other != NULL && strcmp(own, other) == 0;
 }
 
+static bool has_user(const Skep__Cluster *cluster, const char *name)
+{
+    for (size_t i = 0; i < cluster->n_users; i++) {
+        if (strcmp(cluster->users[i]->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Users come back expired, because their credentials are from another CA. A renewal then keeps
  * their rights, and nobody creates an admin under a viewer's name by mistake. */
 static void take_users(struct import *im, Skep__Cluster *cluster, const Skep__Cluster *former)
@@ -68,9 +76,9 @@ static void take_users(struct import *im, Skep__Cluster *cluster, const Skep__Cl
 
         if (u->created_at <= u->refused_until)
             continue;
-        if (access_user_find(im->trial, u->name) != NULL) {
+        if (has_user(cluster, u->name)) {
             import_note(im, "user %s exists or was removed here, and stays as it is", u->name);
-        } else if (cluster->n_users >= CONTROL_USERS_MAX) {
+        } else if (cluster->n_users >= CLUSTER_USERS_MAX) {
             import_note(im, "user %s does not come back, because the list is full", u->name);
         } else {
             u->expires_at = MIN(u->expires_at, im->env->wall_ns);

@@ -194,7 +194,7 @@ TEST(there_is_a_limit)
 {
     char name[16];
 
-    for (int i = 0; i < CONTROL_USERS_MAX; i++) {
+    for (int i = 0; i < CLUSTER_USERS_MAX; i++) {
         (void)snprintf(name, sizeof(name), "u%d", i);
         ck_assert_int_eq(certify(name, false), 0);
     }
