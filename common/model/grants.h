@@ -7,6 +7,9 @@
 #include "common/arena.h"
 #include "proto/access.pb-c.h"
 
+/* With this label, an admin lets a service's deployers keep the objects of other stacks. */
+#define GRANTS_SHARE_LABEL "io.skep.shared-objects"
+
 enum { GRANTS_BYTES_MAX = 8192 };  /* packed */
 enum { CLUSTER_USERS_MAX = 1000 }; /* with valid or revoked certificates */
 

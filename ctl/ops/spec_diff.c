@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/grants.h"
 #include "common/model/image_name.h"
 #include "common/message.h"
 #include "common/text.h"
@@ -474,6 +475,8 @@ static const char *summary_part(struct arena *a, const struct spec_change *chang
 
 bool spec_change_is_bookkeeping(const struct spec_change *c)
 {
+    if (strcmp(c->item, GRANTS_SHARE_LABEL) == 0) /* it gives rights, so a plan must show it */
+        return false;
     return strncmp(c->item, "com.docker.", strlen("com.docker.")) == 0 ||
            strncmp(c->item, "io.skep.", strlen("io.skep.")) == 0;
 }

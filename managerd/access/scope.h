@@ -6,9 +6,7 @@
 #include "common/model/grants.h"
 #include "managerd/access/access.h"
 
-/* With this label, an admin lets a service's deployers keep the objects of other stacks. */
-#define SCOPE_SHARE_LABEL "io.skep.shared-objects"
-#define SCOPE_SHARE_ADVICE " with the service label " SCOPE_SHARE_LABEL "=true"
+#define SCOPE_SHARE_ADVICE " with the service label " GRANTS_SHARE_LABEL "=true"
 #define SCOPE_NOT_GRANTED "is not granted; an admin can grant it with 'ctl user update'"
 #define SCOPE_ROUTE_LABELS "io.skep.https io.skep.https-redirect"
 #define SCOPE_SECRET_LABELS "io.skep.https-certificate io.skep.https-basic-auth"

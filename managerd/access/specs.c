@@ -13,7 +13,7 @@ static const char default_capabilities[] =
 
 static bool has_share_label(const Skep__ServiceSpec *spec)
 {
-    const char *value = compose_label(spec, SCOPE_SHARE_LABEL);
+    const char *value = compose_label(spec, GRANTS_SHARE_LABEL);
 
     return value != NULL && strcmp(value, "true") == 0;
 }
@@ -31,7 +31,7 @@ static int check_labels(const struct scope *c, const Skep__ServiceSpec *spec, st
     int rc = scope_check_annotations(c, spec->annotations, e);
 
     if (rc == 0 && has_share_label(spec) && !has_share_label(c->old))
-        return scope_refuse("labels", SCOPE_SHARE_LABEL, e);
+        return scope_refuse("labels", GRANTS_SHARE_LABEL, e);
     for (size_t i = 0; rc == 0 && i < container->n_labels; i++)
         rc = scope_check_label("task.container.labels", container->labels[i],
                                access_stack_label(spec->annotations), e);

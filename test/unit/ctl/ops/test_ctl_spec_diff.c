@@ -92,6 +92,19 @@ TEST(names_and_summary)
     json_decref(names);
 }
 
+/* An admin must see in a plan that a file gives other stacks' objects to deployers. */
+TEST(the_label_that_shares_objects_is_shown)
+{
+    struct spec_diff diff = spec_diff(
+        &arena, spec_of("'User':'a'", "", ""),
+        spec_of("'User':'b'", "", ",'Labels':{'io.skep.shared-objects':'true','io.skep.x':'y'}"),
+        NULL);
+    const char *summary = spec_diff_summary(&arena, &diff);
+
+    ck_assert_msg(strstr(summary, "io.skep.shared-objects") != NULL, "%s", summary);
+    ck_assert_msg(strstr(summary, "io.skep.x") == NULL, "%s", summary);
+}
+
 TEST(a_new_build_of_an_image)
 {
     char *old = arena_printf(&arena, "'Image':'skep.internal/%s:latest@sha256:%064d'",
