@@ -18,6 +18,7 @@
 #include "proto/problems.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
+#include "proto/requests.pb-c.h"
 #include "proto/traffic.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 #include "proto/volume_steps.pb-c.h"
@@ -201,6 +202,8 @@ static const ProtobufCMessageDescriptor *const types[] = {
     &skep__traffic_report_request__descriptor,
     &skep__route_traffic_request__descriptor,
     &skep__route_traffic_response__descriptor,
+    &skep__traffic_report_response__descriptor,
+    &skep__logged_request__descriptor,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
