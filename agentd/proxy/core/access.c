@@ -223,17 +223,16 @@ static bool was_open(const struct map *m, const struct line *l)
 }
 
 /* The worker refuses the other spellings of a path only if it knows the path as guarded. */
-static void close_route_above(const struct map *m, const struct route *guarded)
+static void close_routes_above(const struct map *m, const struct route *guarded)
 {
-    const char *slash = strrchr(guarded->path, '/');
+    for (const char *slash = strchr(guarded->path, '/'); slash != NULL;
+         slash = strchr(slash + 1, '/')) {
+        const char *above = arena_printf(m->a, "%.*s", (int)(slash - guarded->path), guarded->path);
+        struct line *l = find_taker(m, guarded->name, above);
 
-    if (slash == NULL)
-        return;
-    struct line *l = find_taker(
-        m, guarded->name, arena_printf(m->a, "%.*s", (int)(slash - guarded->path), guarded->path));
-
-    if (l != NULL)
-        l->closed = true;
+        if (l != NULL)
+            l->closed = true;
+    }
 }
 
 /* The service above a guarded path may strip other prefixes too, and serve it below each. */
@@ -291,10 +290,10 @@ static void judge_lines(const struct map *m, const struct proxy_table *t, struct
 
         if (own[i] == NULL)
             close_taker(m, &r->route);
-        else if (was_unguarded)
-            close_route_above(m, &r->route);
-        if (was_unguarded)
+        if (was_unguarded) {
+            close_routes_above(m, &r->route);
             close_aliases(m, t, i);
+        }
         if (own[i] == NULL || strcmp(own[i]->owner, r->service->id) != 0)
             add_unguarded(c, r->service->id);
     }

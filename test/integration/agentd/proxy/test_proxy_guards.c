@@ -216,6 +216,19 @@ TEST(a_first_guard_of_a_path_closes_the_route_that_takes_its_other_spellings)
     HAS(get("https://a.test"), SERVED);
 }
 
+TEST(a_first_guard_closes_every_route_above_its_path)
+{
+    (void)proxy_rig_service(&rig, "a.test/a:8000", 2);
+    Skep__ProxyService *admin = proxy_rig_service(&rig, "a.test/a/b:8000", 3);
+
+    serve();
+    block_writes(true);
+    add_user(admin, "user", HASH_OF_SECRET);
+    fail_to_load();
+    HAS(get("https://a.test//a/b"), CLOSED);
+    HAS(get("https://a.test/a//b"), CLOSED);
+}
+
 TEST_LOOP(a_first_guard_of_a_path_closes_the_other_prefixes_that_are_stripped, 0, 2)
 {
     const char *route = "c.test/v1/admin:8000";
