@@ -43,7 +43,7 @@ sub cell {
 
 sub table {
     my ($head, @rows) = @_;
-    return join '', map { '| ' . join(' | ', @$_) . " |\n" } $head, [ ('---') x @$head ], @rows;
+    return join '', map { ref ? '| ' . join(' | ', @$_) . " |\n" : $_ } $head, '|---' x @$head . "|\n", @rows;
 }
 
 # ---- metrics ----
@@ -103,7 +103,7 @@ sub events_section {
     my ($path, $logged) = @_;
     my $text = read_file($path);
     my ($title) = $text =~ /^title: (.+)$/m or die "$path: the line 'title: ...' is missing\n";
-    my (%meanings, @rows, @routine);
+    my (%meanings, %rows);
     for (grep { !/^(#|title: |$)/ } split /\n/, $text) {
         my ($name, $meaning) = /^(\S+)\s+(\S.*\.)$/ or die "$path: expected an event and a sentence: $_\n";
         push @problems, "$path: $name has two rows" if $meanings{$name};
@@ -112,11 +112,13 @@ sub events_section {
     }
     for my $name (sort keys %$logged) {
         push @problems, "$path: add a row for the event $name" unless $meanings{$name};
-        my $levels = join ', ', grep { $logged->{$name}{$_} } @LEVELS;
-        push @rows, "- `$name` ($levels): " . ($meanings{$name} // '') . "\n" if $levels =~ /^(error|warn)/;
-        push @routine, $name if $levels =~ /^info/;
+        my @levels = grep { $logged->{$name}{$_} } @LEVELS;
+        my $others = @levels > 1 ? ' (also ' . join(', ', @levels[ 1 .. $#levels ]) . ')' : '';
+        $rows{ $levels[0] } .= "- `$name`$others: " . ($meanings{$name} // '') . "\n";
     }
-    return join '', "\n## $title\n", @rows, "\n[Routine events](../../$path): ", quoted(@routine), ".\n";
+    my %titles = (error => 'Errors', warn => 'Warnings');
+    return join '', "\n## $title\n", (map {"### $titles{$_}\n$rows{$_}\n"} grep { $rows{$_} } qw(error warn)),
+        "[$path](../../$path) also explains the routine events.\n";
 }
 
 # ---- commands and configuration ----
@@ -218,7 +220,9 @@ sub compose_keys_page {
     for my $fate (@in_stacks) {
         $fate->[1] = quoted(sort grep { $service{$_} =~ $fate->[1] } keys %service);
     }
-    my @refusals = map { [ "`$_`", cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) ] } sort keys %refused;
+    my %keys_of;
+    push @{ $keys_of{ cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) } }, $_ for sort keys %refused;
+    my @refusals = sort { $a->[0] cmp $b->[0] } map { [ quoted(@{ $keys_of{$_} }), $_ ] } keys %keys_of;
     my @settings = map { "`$_`" . (tr/_/-/r eq $extensions{$_} ? '' : " (a list of `--$extensions{$_}`)") } sort keys %extensions;
     return <<"END";
 # Compose keys
@@ -266,15 +270,21 @@ for my $path (sort @sources) {
 }
 push @problems, "$0: found no metrics of managerd or of the API server" unless @manager_metrics && @api_metrics;
 
-sub metrics_table {
-    return table([qw(Metric Type Labels Meaning)], sort { $a->[0] =~ tr{`}{}dr cmp $b->[0] =~ tr{`}{}dr } @_);
+sub metrics_list {
+    my $list = '';
+    for (sort { $a->[0] =~ tr{`}{}dr cmp $b->[0] =~ tr{`}{}dr } @_) {
+        my ($name, $type, $labels, $help) = @$_;
+        my $usual = $name =~ /_total`$/ ? 'counter' : 'gauge';
+        $list .= "- $name" . ($type eq $usual ? '' : " ($type)") . ($labels ? " by $labels" : '') . ": $help\n";
+    }
+    return $list;
 }
 
 my %pages = ('compose-keys' => compose_keys_page());
 @pages{qw(commands configuration)} = (commands_page($build), configuration_page($build)) if defined $build;
 $pages{metrics} = <<"END";
 # Metrics
-Metrics are in the Prometheus text format. agentd exports none.
+Metrics are in the Prometheus text format. agentd exports none. Names that end with `_total` are counters, and the others are gauges unless marked.
 
 ## managerd
 `ctl metrics` prints the metrics of one manager. After `systemctl enable --now skep-metrics.socket`, the manager also serves
@@ -288,11 +298,11 @@ more tasks than that. [deploy/monitoring](../../deploy/monitoring/README.md) has
 Only the leader reports `skep_route_*` too, for about 1500 [routes](https.md#counts-and-latencies). A new leader counts from 0, so
 use `sum by (route) (rate(...))` over all managers.
 
-${\ metrics_table(@manager_metrics)}
+${\ metrics_list(@manager_metrics)}
 ## API server
 `GET /metrics` on a [Docker API](docker-api.md) endpoint returns the metrics of that endpoint.
 
-${\ metrics_table(@api_metrics)}
+${\ metrics_list(@api_metrics)}
 END
 $pages{'log-events'} = <<'END' . join '', map { events_section($_, $events{$_}) } sort keys %events;
 # Log events
@@ -302,7 +312,7 @@ spaces or quotes are quoted. The field `next` says what the daemon does next, an
 `journalctl -p warning` shows only warnings and errors.
 
 After an `error`, an operator must act. With `warn`, something is degraded, and the daemon retries or continues without it. Routine events have
-the level `info`, and single steps appear only with `--log-level debug`. The linked tables describe both.
+the level `info`, and single steps appear only with `--log-level debug`.
 END
 
 for my $name (@problems ? () : sort keys %pages) {
