@@ -5,12 +5,13 @@
 #include "ctl/cmd/cmd.h"
 
 /* clang-format off */
-/* The help shows the commands in this order. */
+/* The help of a group shows its commands in this order. ctl/cli/help.c arranges `ctl --help`. */
 #define COMMANDS(X) \
     X(swarm_init) X(swarm_join) X(swarm_join_token) X(swarm_leave) X(swarm_renew) X(swarm_unlock) \
         X(swarm_unlock_key) X(swarm_update) X(swarm_ca) \
     X(backup_configure) X(backup_run) X(backup_ls) X(backup_check) X(backup_restore) X(backup_accept) X(backup_rm) \
-    X(cluster_create) X(cluster_add) X(cluster_backup) X(cluster_upgrade) \
+        X(backup_export) X(backup_import) X(backup_export_state) \
+    X(cluster_create) X(cluster_add) X(cluster_update) X(cluster_upgrade) \
     X(context_create) X(context_ls) X(context_inspect) X(context_use) X(context_rm) X(dial_stdio) \
     X(image_ls) X(image_push) X(image_prune) \
     X(network_create) X(network_ls) X(network_inspect) X(network_rm) X(network_prune) X(network_check) \
@@ -19,7 +20,7 @@
     X(node_ls) X(node_ps) X(node_inspect) X(node_update) X(node_promote) X(node_demote) X(node_rm) \
         X(node_what_if) \
     X(service_create) X(service_ls) X(service_ps) X(service_inspect) X(service_update) X(service_rollback) \
-        X(service_promote) X(service_why) X(service_rebalance) X(service_history) X(service_diff) X(service_run) \
+        X(service_promote) X(service_rebalance) X(service_history) X(service_diff) X(service_run) \
         X(service_scale) X(service_stop) X(service_start) X(service_rm) X(service_logs) \
     X(stack_deploy) X(stack_ls) X(stack_ps) X(stack_services) X(stack_history) X(stack_diff) X(stack_rollback) \
         X(stack_rm) X(stack_remove) X(stack_config) \
@@ -29,16 +30,20 @@
         X(compose_stats) X(compose_events) X(compose_port) X(compose_push) X(compose_images) X(compose_volumes) \
         X(compose_ls) X(compose_version) X(compose_attach) X(compose_bridge) X(compose_commit) X(compose_export) \
         X(compose_pause) X(compose_publish) X(compose_unpause) X(compose_watch) \
-    X(task_inspect) X(task_why) \
+    X(task_inspect) \
     X(cp) X(exec) X(run) X(stats) X(top) \
     X(notify_add) X(notify_ls) X(notify_rm) X(notify_test) \
     X(registry_login) X(registry_logout) X(registry_ls) \
     X(route_logs) X(route_ls) X(route_renew) \
     X(token_create) X(token_ls) X(token_revoke) \
     X(user_create) X(user_ls) X(user_renew) X(user_rm) X(user_update) \
-    X(volume_backup) X(volume_failover) X(volume_move) X(volume_restore) X(volume_ls) X(volume_inspect) \
+    X(volume_failover) X(volume_move) X(volume_ls) X(volume_inspect) \
         X(volume_prune) X(volume_release) X(volume_rm) \
-    X(inspect) X(status) X(info) X(events) X(audit) X(import) X(api) X(ui) X(metrics) X(version) X(completion) X(generate_man)
+    X(inspect) X(status) X(why) X(info) X(events) X(audit) X(import) X(api) X(ui) X(metrics) X(version) X(completion) \
+        X(generate_man) \
+    FORMER_NAMES(X)
+/* These are hidden, and run the code of the command that has replaced them. */
+#define FORMER_NAMES(X) X(cluster_backup) X(service_why) X(task_why) X(volume_backup) X(volume_restore)
 
 #define DECLARE(name) extern const struct cmd command_##name;
 #define ADDRESS(name) &command_##name,
@@ -56,7 +61,7 @@ const struct cmd command_generate_man = {
 
 static const struct cmd_group groups[] = {
     { "backup", "Manage the backups of the cluster and its data" },
-    { "cluster", "Create, upgrade and save the cluster" },
+    { "cluster", "Create, configure and upgrade the cluster" },
     { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
     { "context", "Manage the saved addresses of clusters" },

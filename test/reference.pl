@@ -223,7 +223,9 @@ sub compose_keys_page {
     my %keys_of;
     push @{ $keys_of{ cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) } }, $_ for sort keys %refused;
     my @refusals = sort { $a->[0] cmp $b->[0] } map { [ quoted(@{ $keys_of{$_} }), $_ ] } keys %keys_of;
-    my @settings = map { "`$_`" . (tr/_/-/r eq $extensions{$_} ? '' : " (a list of `--$extensions{$_}`)") } sort keys %extensions;
+    my @settings = map {
+        "`$_`" . (tr/_/-/r eq $extensions{$_} ? '' : ' (' . (/s$/ ? 'a list of ' : '') . "`--$extensions{$_}`)")
+    } sort keys %extensions;
     return <<"END";
 # Compose keys
 `ctl compose` reads these keys. Some [mean more on a cluster](compose.md#what-keys-mean-on-a-cluster), and some of their

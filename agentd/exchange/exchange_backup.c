@@ -1,4 +1,4 @@
-/* Serves `ctl volume backup` and `restore`: streams an archive between an exchange and skep-tar.
+/* Serves `ctl backup export` and `import`: streams an archive between an exchange and skep-tar.
  *
  * A backup archives a consistent copy of the volume, so a slow client does not prolong the pause.
  * A restore fills an empty copy, which becomes the volume only when the archive has proved whole.

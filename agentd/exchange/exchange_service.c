@@ -1,4 +1,4 @@
-/* Tells `ctl service why` what this host knows of a service: on which ports its tasks listen, and
+/* Tells `ctl why` what this host knows of a service: on which ports its tasks listen, and
  * what the name server and the balancer have for it. It also starts the tests of
  * agentd/networks/reach. common/rpc/exchange_local.h describes the answers. */
 #include <arpa/inet.h>

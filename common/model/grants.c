@@ -13,7 +13,7 @@ struct grant_list grant_list(const Skep__Grants *g, enum grant kind)
         [GRANT_DOMAIN] = { "domain", &lists->n_domains, &lists->domains },
         [GRANT_PORT] = { "port", &lists->n_ports, &lists->ports },
         [GRANT_PATH] = { "path", &lists->n_paths, &lists->paths },
-        [GRANT_REPOSITORY] = { "repository", &lists->n_repositories, &lists->repositories },
+        [GRANT_REPOSITORY] = { "image-repository", &lists->n_repositories, &lists->repositories },
     };
 
     return all[kind];

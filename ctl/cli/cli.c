@@ -195,6 +195,42 @@ static bool args_wrong(const struct ctl *c, char *mem, size_t size)
     return true;
 }
 
+static int copy_option(struct flags *flags, const struct flag *from, const char *to, struct err *e)
+{
+    int rc = 0;
+
+    if (from->kind == FLAG_BOOL)
+        return flags_bool(flags, from->name) ? flags_set(flags, to, "true", e) : 0;
+    if (from->kind != FLAG_LIST)
+        return flags_set(flags, to, flags_string(flags, from->name), e);
+    for (size_t i = 0; rc == 0 && i < flags_list_count(flags, from->name); i++)
+        rc = flags_set(flags, to, flags_list_at(flags, from->name, i), e);
+    return rc;
+}
+
+/* Passes the values of options that were given by a former name on to the present name, which is
+ * the only one that commands read. A command that had the former name keeps it as a hidden option.
+ */
+static int pass_on_former_options(struct ctl *c, struct err *e)
+{
+    static const struct {
+        const char *former, *name;
+    } renamed[] = {
+        { "plan", "dry-run" },
+        { "repository", "image-repository" },
+        { "schedule-timezone", "time-zone" },
+    };
+    int rc = 0;
+
+    for (const struct flag *f = c->cmd->flags; f->name != NULL; f++) {
+        for (size_t i = 0; f->hidden && rc == 0 && i < ARRAY_LEN(renamed); i++) {
+            if (strcmp(f->name, renamed[i].former) == 0 && flags_given(c->flags, f->name))
+                rc = copy_option(c->flags, f, renamed[i].name, e);
+        }
+    }
+    return rc;
+}
+
 static int run_cmd(struct ctl *c, int count, char *const args[])
 {
     struct err e = { 0 };
@@ -203,7 +239,8 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
     if (c->cmd->order == CMD_UNPARSED)
         return cmd_run(c);
     if (flags_parse(c->flags, count, args,
-                    c->cmd->order == CMD_ARGS_LAST ? FLAGS_ARGS_LAST : FLAGS_MIXED, &e) < 0)
+                    c->cmd->order == CMD_ARGS_LAST ? FLAGS_ARGS_LAST : FLAGS_MIXED, &e) < 0 ||
+        pass_on_former_options(c, &e) < 0)
         return ctl_usage_error(c, FLAGS_EXIT_USAGE, "%s", e.message);
     if (flags_bool(c->flags, "help")) {
         cmd_print_help(c, c->out, c->cmd);

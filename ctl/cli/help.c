@@ -1,10 +1,40 @@
-/* --help, from the command table, in docker's layout. */
+/* Prints --help from the command table, in docker's layout, with the commands arranged by task. */
 #include <string.h>
 
+#include "common/assert.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cli/service_help.h"
 
-enum { COLUMNS_DEFAULT = 80 };
+enum { COLUMNS_DEFAULT = 80, SECTION_ENTRIES_MAX = 12 };
+
+/* An entry names a command or a group. Every group and every command of one word needs one, which a
+ * unit test checks. The help of a group lists its commands that have an entry under the same title.
+ */
+struct section {
+    const char *title;
+    const char *entries[SECTION_ENTRIES_MAX];
+};
+
+/* clang-format off */
+static const struct section daily = {
+    "Daily Commands",
+    { "status", "why", "compose up", "compose ps", "compose logs", "compose down", "service ls", "service logs",
+      "service update", "service rollback", "exec", "node ls" },
+};
+static const struct section tasks[] = {
+    { "Application Commands", { "compose", "stack", "service", "run", "secret", "config", "image", "registry" } },
+    { "Diagnosis Commands", { "ui", "events", "stats", "top", "inspect", "task", "notify" } },
+    { "Data Commands", { "volume", "backup", "cp" } },
+    { "Network Commands", { "network", "route" } },
+    { "Cluster Commands", { "cluster", "node", "swarm", "info", "version" } },
+    { "Access Commands", { "context", "user", "token", "audit" } },
+};
+static const struct section expert = {
+    "Expert Commands",
+    { "backup export-state", "swarm ca", "swarm renew", "import", "metrics", "completion" },
+};
+static const struct section systemd = { "systemd's Commands", { "api" } };
+/* clang-format on */
 
 static size_t help_columns(const struct ctl *c)
 {
@@ -31,16 +61,57 @@ void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd)
         flags_print_options(out, "Global Options", cmd_group_flags(cmd->name), help_columns(c));
 }
 
+static bool in_section(const struct section *s, const char *name)
+{
+    for (size_t i = 0; i < SECTION_ENTRIES_MAX && s->entries[i] != NULL; i++) {
+        if (strcmp(s->entries[i], name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Prints the commands of a group that are in a section; with NULL, those that are in none. */
+static void print_group_section(FILE *out, const char *group, const struct section *s)
+{
+    size_t count = 0;
+
+    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
+        const struct section *own = in_section(&daily, cmd->name)    ? &daily
+                                    : in_section(&expert, cmd->name) ? &expert
+                                                                     : NULL;
+
+        if (cmd->hidden || !in_group(cmd, group) || own != s)
+            continue;
+        if (count++ == 0)
+            (void)fprintf(out, "\n%s:\n", s != NULL ? s->title : "Commands");
+        (void)fprintf(out, "  %-12s %s\n", cmd->name + strlen(group) + 1, cmd->summary);
+    }
+}
+
+static void print_section(FILE *out, const struct section *s)
+{
+    (void)fprintf(out, "\n%s:\n", s->title);
+    for (size_t i = 0; i < SECTION_ENTRIES_MAX && s->entries[i] != NULL; i++) {
+        const char *name = s->entries[i], *summary = cmd_group_summary(name);
+
+        for (const struct cmd *cmd = cmd_table(); summary == NULL; cmd++) {
+            ASSERT(cmd->name != NULL);
+            if (strcmp(cmd->name, name) == 0)
+                summary = cmd->summary;
+        }
+        (void)fprintf(out, "  %-19s %s\n", name, summary);
+    }
+}
+
 void cmd_print_group_help(struct ctl *c, FILE *out, const char *group)
 {
     const struct flag *flags = cmd_group_flags(group);
 
-    (void)fprintf(out, "Usage:  ctl %s%s COMMAND\n\n%s\n\nCommands:\n", group,
-                  flags != NULL ? " [OPTIONS]" : "", cmd_group_summary(group));
-    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        if (!cmd->hidden && in_group(cmd, group))
-            (void)fprintf(out, "  %-11s %s\n", cmd->name + strlen(group) + 1, cmd->summary);
-    }
+    (void)fprintf(out, "Usage:  ctl %s%s COMMAND\n\n%s\n", group, flags != NULL ? " [OPTIONS]" : "",
+                  cmd_group_summary(group));
+    print_group_section(out, group, &daily);
+    print_group_section(out, group, NULL);
+    print_group_section(out, group, &expert);
     if (flags != NULL)
         flags_print_options(out, "Options", flags, help_columns(c));
     (void)fprintf(out, "\nRun 'ctl %s COMMAND --help' for more information on a command.\n", group);
@@ -48,24 +119,12 @@ void cmd_print_group_help(struct ctl *c, FILE *out, const char *group)
 
 void cmd_print_main_help(struct ctl *c, FILE *out)
 {
-    const char *last = "";
-
-    (void)fprintf(out, "Usage:  ctl [OPTIONS] COMMAND\n\nOperate a Skep cluster\n\n"
-                       "Management Commands:\n");
-    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        char *word = arena_strdup(&c->arena, cmd->name);
-
-        word[strcspn(word, " ")] = '\0';
-        if (cmd->hidden || strcmp(word, last) == 0 || cmd_group_summary(word) == NULL)
-            continue;
-        (void)fprintf(out, "  %-11s %s\n", word, cmd_group_summary(word));
-        last = word;
-    }
-    (void)fprintf(out, "\nCommands:\n");
-    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        if (!cmd->hidden && strchr(cmd->name, ' ') == NULL)
-            (void)fprintf(out, "  %-11s %s\n", cmd->name, cmd->summary);
-    }
+    (void)fprintf(out, "Usage:  ctl [OPTIONS] COMMAND\n\nOperate a Skep cluster\n");
+    print_section(out, &daily);
+    for (size_t i = 0; i < ARRAY_LEN(tasks); i++)
+        print_section(out, &tasks[i]);
+    print_section(out, &expert);
+    print_section(out, &systemd);
     flags_print_options(out, "Global Options", cmd_global_flags(), help_columns(c));
     (void)fprintf(out, "\nRun 'ctl COMMAND --help' for more information on a command.\n");
 }

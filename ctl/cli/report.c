@@ -116,7 +116,7 @@ static void suggest_why(struct ctl *c, const Skep__Service *s, enum outcome outc
 {
     if (c->err_terminal != NULL && s != NULL && outcome >= OUTCOME_PAUSED &&
         outcome <= OUTCOME_FAILED)
-        (void)fprintf(c->err, "Run 'ctl service why %s' to see the cause.\n", service_name(s));
+        (void)fprintf(c->err, "Run 'ctl why %s' to see the cause.\n", service_name(s));
 }
 
 void report_outcome(struct ctl *c, const Skep__Service *s, enum outcome outcome)

@@ -18,7 +18,7 @@ static const struct {
     { "Health and Readiness Options", "*@(health|ready)*" },
     { "Start and Stop Options", "@(depends-on|restart|stop-)*" },
     { "Update and Rollback Options", "@(update|rollback)-*" },
-    { "Job and Schedule Options", "@(schedule*|max-concurrent)" },
+    { "Job and Schedule Options", "@(schedule*|time-zone|max-concurrent)" },
     { "Device and Privilege Options",
       "@(cap-|cgroup|device|gpus|ipc|pid|privileged|runtime|security-|sysctl|userns|uts)*" },
     { "Registry Options", "@(no-resolve-image|with-registry-auth)" },

@@ -1,4 +1,4 @@
-/* Implements `cluster backup`. */
+/* Implements `backup export-state`. */
 #include <string.h>
 
 #include "common/recovery/backup_file.h"
@@ -82,13 +82,23 @@ static int cluster_backup(struct ctl *c)
 }
 
 /* clang-format off */
-const struct cmd command_cluster_backup = {
-    .name = "cluster backup", .run = cluster_backup, ARGS(1, 1, "FILE"), .complete = "file",
+static const struct flag export_flags[] = {
+    BOOL("stale", 0, "Save what this manager has, without asking a majority (when there is none)"),
+    END,
+};
+
+const struct cmd command_backup_export_state = {
+    .name = "backup export-state", .run = cluster_backup, ARGS(1, 1, "FILE"), .complete = "file",
     .summary = "Save the cluster's state to a file (it holds the root CA's key)",
     .details = "The file holds every object of the cluster as it was at one moment, with secrets, join tokens and the "
                "root CA's private key: whoever has it can act as any node. It is made readable by its owner only, and "
                "replaces an older one only when it is complete. FILE - is standard output, for who encrypts it on its "
                "way. managerd restore FILE makes a new first manager from it.",
-    OPTIONS(BOOL("stale", 0, "Save what this manager has, without asking a majority (when there is none)")),
+    .flags = export_flags,
+};
+
+const struct cmd command_cluster_backup = {
+    .name = "cluster backup", .run = cluster_backup, ARGS(1, 1, "FILE"), .complete = "file",
+    .summary = "The former name of 'ctl backup export-state'", .hidden = true, .flags = export_flags,
 };
 /* clang-format on */

@@ -167,7 +167,7 @@ static void tell_outcome(const struct rotation *r, const Skep__FileVersionListRe
         if (failed_before(r, r->target->users[i]))
             (void)fprintf(r->c->err,
                           "Service %s was failing before, so its failure does not undo this "
-                          "version; see 'ctl service why %s'\n",
+                          "version; see 'ctl why %s'\n",
                           name, name);
     }
 }

@@ -157,8 +157,9 @@ static int open_saved_context(struct provision *p, struct err *e)
         return err_set(
             e, ERR_PRECONDITION,
             "this command needs a context from 'ctl cluster create'; without one, %s",
-            p->upgrades ? "install the package in the order that 'ctl cluster upgrade --plan' shows"
-                        : "use 'ctl swarm join'");
+            p->upgrades
+                ? "install the package in the order that 'ctl cluster upgrade --dry-run' shows"
+                : "use 'ctl swarm join'");
     int rc = contexts_load(p->arena, name, &former, e);
 
     if (rc == 0)

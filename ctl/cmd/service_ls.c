@@ -266,7 +266,7 @@ const struct cmd command_service_ls = {
 const struct cmd command_service_ps = {
     .name = "service ps", .run = service_ps, ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
     .summary = "List the tasks of one or more services",
-    .details = "Filters: id, name, node, desired-state. 'ctl service why' explains why tasks do not run.",
+    .details = "Filters: id, name, node, desired-state. 'ctl why' explains why tasks do not run.",
     OPTIONS(FLAGS_PS),
 };
 

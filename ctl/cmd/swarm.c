@@ -1,4 +1,4 @@
-/* Implements swarm init, join, join-token, leave, renew and update. */
+/* Implements swarm init, join, join-token, leave, renew and update, and cluster update. */
 #include <string.h>
 #include <unistd.h>
 
@@ -155,7 +155,7 @@ static int swarm_init(struct ctl *c)
     body.force_new_cluster = flags_bool(c->flags, "force-new-cluster");
     if (body.force_new_cluster && flags_given(c->flags, "encrypt-networks"))
         return ctl_fail(c, "--force-new-cluster keeps the networks as they are; use "
-                           "'ctl swarm update --encrypt-networks' afterwards");
+                           "'ctl cluster update --encrypt-networks' afterwards");
     if (body.force_new_cluster && flags_given(c->flags, "external-ca"))
         return ctl_fail(c, "--force-new-cluster keeps the external CAs; change them afterwards "
                            "with 'ctl swarm update'");
@@ -603,29 +603,60 @@ const struct cmd command_swarm_renew = {
     OPTIONS(OPT("duration", FLAG_DURATION, "1h", "How long expired certificates are accepted; 0s ends it")),
 };
 
+static const struct flag update_flags[] = {
+    STR("acme-directory", 0, "url", NULL, "Directory of the CA that issues the routes' certificates (\"\" for Let's Encrypt)", NULL),
+    STR("acme-dns-hook", 0, "name", NULL, "Program on the managers that answers DNS challenges (\"\" for HTTP challenges)", NULL),
+    STR("acme-eab-file", 0, "file", NULL, "File with the CA's external account binding as KEYID:KEY, or \"-\" for standard input (\"\" for none)", "@file"),
+    FLAG_AUTOLOCK,
+    FLAG_CERT_EXPIRY,
+    FLAG_HEARTBEAT,
+    FLAG_ENCRYPT_NETWORKS,
+    FLAG_EXTERNAL_CA,
+    FLAG_FAST_FAILOVER,
+    FLAG_FEATURE_LEVEL,
+    BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
+    LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
+    STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
+    LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
+    FLAG_MAX_SNAPSHOTS,
+    FLAGS_CLUSTER,
+    FLAG_VOLUME_POLICY,
+    END,
+};
+static struct flag swarm_update_flags[ARRAY_LEN(update_flags)], cluster_update_flags[ARRAY_LEN(update_flags)];
+
 const struct cmd command_swarm_update = {
-    .name = "swarm update", .run = swarm_update,
+    .name = "swarm update", .run = swarm_update, .flags = swarm_update_flags,
     .summary = "Update the swarm",
+    .details = "Changes the settings that Docker Swarm has too. 'ctl cluster update' changes Skep's own settings.",
+};
+
+const struct cmd command_cluster_update = {
+    .name = "cluster update", .run = swarm_update, .flags = cluster_update_flags,
+    .summary = "Change Skep's own settings; 'ctl swarm update' has Docker's",
     .details = "The feature level says what the managers may store. It rises by itself once all managers run a "
                "version that knows the next one ('ctl info' shows it, and what it waits for), and never falls. Until "
                "then every manager can go back to the version before. So to try an upgrade, set --feature-level to "
                "the present one first, and auto in the end.",
-    OPTIONS(STR("acme-directory", 0, "url", NULL, "Directory of the CA that issues the routes' certificates (\"\" for Let's Encrypt)", NULL),
-            STR("acme-dns-hook", 0, "name", NULL, "Program on the managers that answers DNS challenges (\"\" for HTTP challenges)", NULL),
-            STR("acme-eab-file", 0, "file", NULL, "File with the CA's external account binding as KEYID:KEY, or \"-\" for standard input (\"\" for none)", "@file"),
-            FLAG_AUTOLOCK,
-            FLAG_CERT_EXPIRY,
-            FLAG_HEARTBEAT,
-            FLAG_ENCRYPT_NETWORKS,
-            FLAG_EXTERNAL_CA,
-            FLAG_FAST_FAILOVER,
-            FLAG_FEATURE_LEVEL,
-            BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
-            LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
-            STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
-            LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
-            FLAG_MAX_SNAPSHOTS,
-            FLAGS_CLUSTER,
-            FLAG_VOLUME_POLICY),
 };
 /* clang-format on */
+
+/* Both commands accept every setting, because scripts give Skep's own to `swarm update`. Each lists
+ * only its share. */
+__attribute__((constructor)) static void list_update_flags(void)
+{
+    static const char *const dockers[] = {
+        "autolock",      "cert-expiry",       "dispatcher-heartbeat", "external-ca",
+        "max-snapshots", "snapshot-interval", "task-history-limit",
+    };
+
+    for (size_t i = 0; update_flags[i].name != NULL; i++) {
+        bool is_dockers = false;
+
+        for (size_t k = 0; k < ARRAY_LEN(dockers); k++)
+            is_dockers |= strcmp(dockers[k], update_flags[i].name) == 0;
+        swarm_update_flags[i] = cluster_update_flags[i] = update_flags[i];
+        swarm_update_flags[i].hidden = !is_dockers;
+        cluster_update_flags[i].hidden = is_dockers;
+    }
+}

@@ -1,6 +1,6 @@
-/* Implements `cluster upgrade --plan`: prints the order in which the hosts get a new package, and
- * what blocks the upgrade. Managers come first, one by one, the leader last; then the other hosts
- * in batches of a tenth. The playbook (deploy/ansible) follows this plan. */
+/* Implements `cluster upgrade --dry-run`: prints the order in which the hosts get a new package,
+ * and what blocks the upgrade. Managers come first, one by one, the leader last; then the other
+ * hosts in batches of a tenth. The playbook (deploy/ansible) follows this plan. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -192,7 +192,7 @@ static bool disk_or_backup_missing(struct ctl *c, const Skep__InfoResponse *info
         backup = MAX(backup, figure(text, "skep_backup_timestamp_seconds"));
     }
     if (backup >= 0 && (double)c->now_ns / 1e9 - backup > BACKUP_AGE_S_MAX)
-        bad = in_the_way(c, "no backup of the last 24 hours: ctl cluster backup FILE");
+        bad = in_the_way(c, "no backup of the last 24 hours: ctl backup export-state FILE");
     return bad;
 }
 
@@ -213,7 +213,7 @@ static int cluster_upgrade(struct ctl *c)
     struct objects nodes;
     struct err e = { 0 };
 
-    if (!flags_bool(c->flags, "plan"))
+    if (!flags_bool(c->flags, "dry-run"))
         return provision_upgrade(c);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
@@ -230,18 +230,19 @@ static int cluster_upgrade(struct ctl *c)
 
 /* clang-format off */
 const struct cmd command_cluster_upgrade = {
-    .name = "cluster upgrade", .run = cluster_upgrade,
+    .name = "cluster upgrade", .run = cluster_upgrade, .own_dry_run = true,
     .summary = "Upgrade the cluster's hosts, or show how to",
     .details = "Installs the version of this ctl, or --package, on the hosts of a context that 'cluster create' saved. "
                "Their daemons restart one host at a time.\n\n"
-               "--plan changes nothing, and needs no context. "
+               "--dry-run changes nothing, and needs no context. "
                "Hosts with the same step may be upgraded together. Containers go on meanwhile, and old and new "
                "versions work together for as long as it takes. Exits with 1 when something stands in the way, and "
                "names it. The package restarts the daemons itself. New features that the whole cluster must know are "
                "there when the last manager runs the new version (ctl info shows the feature level); until then every "
                "host can go one version back.",
-    OPTIONS(FLAG_FORMAT(""),
+    OPTIONS(BOOL("dry-run", 0, "Show the order in which hosts get the new package, and what stands in the way"),
+            FLAG_FORMAT(""),
             FLAG_PACKAGE,
-            BOOL("plan", 0, "Show the order in which hosts get the new package, and what stands in the way")),
+            HIDDEN("plan", FLAG_BOOL)),
 };
 /* clang-format on */

@@ -88,8 +88,9 @@ static int read_role(struct ctl *c, struct certificate_options *o, struct err *e
     if (read_only && !o->read_only)
         return err_set(e, ERR_INVALID, "--read-only conflicts with --role %s", role);
     if (has_grants && o->deployer == NULL)
-        return err_set(e, ERR_INVALID,
-                       "--stack, --domain, --port, --path and --repository need --role deployer");
+        return err_set(
+            e, ERR_INVALID,
+            "--stack, --domain, --port, --path and --image-repository need --role deployer");
     if (o->deployer != NULL && grants->n_stacks == 0)
         return err_set(e, ERR_INVALID, "a deployer needs at least one --stack");
     return 0;
@@ -314,7 +315,8 @@ static int update_one(struct ctl *c, const char *name, void *ctx, struct err *e)
     if (user != NULL && !is_removed(user) && user->deployer != NULL)
         body.grants = user->deployer;
     if (!read_grants(c, body.grants, flags_bool(c->flags, "add")))
-        return err_set(e, ERR_INVALID, "give --stack, --domain, --port, --path or --repository");
+        return err_set(e, ERR_INVALID,
+                       "give --stack, --domain, --port, --path or --image-repository");
     rc = context_send(ctl_context(c), METHOD(USER_UPDATE), &body.base, NULL, e);
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", name);
@@ -427,7 +429,7 @@ static int user_rm(struct ctl *c)
 #define FLAG_FOLDER STR("output", 'o', "dir", NULL, "The folder to make (default: NAME, here)", "@dir")
 #define FLAG_PATH LIST("path", 0, "path", "Folder of the hosts that a deployer may mount", NULL)
 #define FLAG_PORT LIST("port", 0, "port", "Port that a deployer may publish, such as 8080, 8000-8010 or 53/udp", NULL)
-#define FLAG_REPOSITORY LIST("repository", 0, "name", "Repository that a deployer may pull with the cluster's registry logins", NULL)
+#define FLAG_REPOSITORY LIST("image-repository", 0, "name", "Image repository that a deployer may pull with the cluster's registry logins", NULL)
 #define FLAG_STACK LIST("stack", 0, "name", "Stack or Compose project that a deployer may deploy", NULL)
 
 const struct cmd command_user_create = {
@@ -441,11 +443,12 @@ const struct cmd command_user_create = {
                "For a user that exists, another role and further grants are refused.",
     OPTIONS(FLAG_DOMAIN,
             FLAG_EXPIRES,
+            FLAG_REPOSITORY,
             FLAG_FOLDER,
             FLAG_PATH,
             FLAG_PORT,
             BOOL("read-only", 0, "The same as --role viewer"),
-            FLAG_REPOSITORY,
+            HIDDEN("repository", FLAG_LIST),
             STR("role", 0, NULL, NULL, "\"admin\", \"viewer\" or \"deployer\" (default: deployer with --stack, and else admin)",
                 "admin|viewer|deployer"),
             FLAG_STACK),
@@ -465,7 +468,7 @@ const struct cmd command_user_update = {
     .details = "Each option that is given replaces that list, and \"\" empties it. The other lists stay, and the "
                "deployer's credentials remain valid.",
     OPTIONS(BOOL("add", 0, "Add to the lists instead of replacing them"),
-            FLAG_DOMAIN, FLAG_PATH, FLAG_PORT, FLAG_REPOSITORY, FLAG_STACK),
+            FLAG_DOMAIN, FLAG_REPOSITORY, FLAG_PATH, FLAG_PORT, HIDDEN("repository", FLAG_LIST), FLAG_STACK),
 };
 
 const struct cmd command_user_ls = {

@@ -1,4 +1,4 @@
-/* Implements `ctl volume backup` and `ctl volume restore`. Each asks the leader whether it may go
+/* Implements `ctl backup export` and `ctl backup import`. Each asks the leader whether it may go
  * ahead, streams the archive through an exchange with the node's agent, and records the result. */
 #include <errno.h>
 #include <fcntl.h>
@@ -258,25 +258,45 @@ static int volume_restore(struct ctl *c)
 }
 
 /* clang-format off */
-const struct cmd command_volume_backup = {
-    .name = "volume backup", .run = volume_backup, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
+static const struct flag export_flags[] = {
+    STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
+    STR("from", 0, "copy", NULL, "Back up the copy with this ID, or on this node, in place of the volume", "@node"),
+    STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL),
+    END,
+};
+
+const struct cmd command_backup_export = {
+    .name = "backup export", .run = volume_backup, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
     .summary = "Write a volume's data to a tar archive",
     .details = "The archive shows the volume at one moment, as after a power cut. The volume's node copies it while "
                "its tasks run, and pauses them only for the last difference, so it needs room for that copy. FILE "
                "appears only when it is complete. With - the archive goes to standard output; use `set -o pipefail` "
                "to notice a failure in a pipe.",
-    OPTIONS(STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
-            STR("from", 0, "copy", NULL, "Back up the copy with this ID, or on this node, in place of the volume", "@node"),
-            STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL)),
+    .flags = export_flags,
+};
+
+const struct cmd command_volume_backup = {
+    .name = "volume backup", .run = volume_backup, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
+    .summary = "The former name of 'ctl backup export'", .hidden = true, .flags = export_flags,
+};
+
+static const struct flag import_flags[] = {
+    STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
+    BOOL("replace", 0, "Give the restored data to the tasks of an existing volume; its present data is kept"),
+    END,
+};
+
+const struct cmd command_backup_import = {
+    .name = "backup import", .run = volume_restore, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
+    .summary = "Create a volume from an archive of `ctl backup export`",
+    .details = "The volume appears only when the whole archive has been verified, and tasks that mount it are then "
+               "placed on its node. Existing data is never overwritten: with --replace, the other node keeps its "
+               "volume until `ctl volume rm`.",
+    .flags = import_flags,
 };
 
 const struct cmd command_volume_restore = {
     .name = "volume restore", .run = volume_restore, ARGS(2, 2, "VOLUME FILE|-"), .complete = "volume",
-    .summary = "Create a volume from an archive of `ctl volume backup`",
-    .details = "The volume appears only when the whole archive has been verified, and tasks that mount it are then "
-               "placed on its node. Existing data is never overwritten: with --replace, the other node keeps its "
-               "volume until `ctl volume rm`.",
-    OPTIONS(STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
-            BOOL("replace", 0, "Give the restored data to the tasks of an existing volume; its present data is kept")),
+    .summary = "The former name of 'ctl backup import'", .hidden = true, .flags = import_flags,
 };
 /* clang-format on */

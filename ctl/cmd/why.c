@@ -1,8 +1,9 @@
-/* Implements `service why` and `task why`. */
+/* Implements `why`, and its former names `service why` and `task why`. */
 #include <string.h>
 
 #include "common/json_member.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/task.h"
 #include "ctl/ops/why.h"
 #include "ctl/show/output.h"
 
@@ -68,6 +69,54 @@ static int run(struct ctl *c,
     return status;
 }
 
+/* Reports that nothing has this name. In a Compose project people know a service by its short name,
+ * so the error names the first service that ends with it. */
+static int not_found(struct context *c, const char *ref, struct err *e)
+{
+    int size = (int)strcspn(ref, ".");
+    const char *ending = arena_printf(c->arena, "_%.*s", size, ref);
+    const char *meant = NULL;
+    struct objects services;
+    size_t count = 0;
+    int rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < services.count; i++) {
+        const char *name = service_name(services.items[i]->service);
+        size_t at = strlen(name) - MIN(strlen(name), strlen(ending));
+
+        if (strcmp(name + at, ending) == 0 && count++ == 0)
+            meant = name;
+    }
+    if (count == 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "no such service or task: %.100s; 'ctl service ls' lists the services", ref);
+    return err_set(e, ERR_NOT_FOUND,
+                   "no such service or task: %.40s; the name begins with the project or stack, %s "
+                   "'ctl why %s%.30s'",
+                   ref, count == 1 ? "so run" : "and several have one, as in", meant, ref + size);
+}
+
+static int why_either(struct context *c, const char *ref, bool connect, json_t **ret, struct err *e)
+{
+    Skep__Service *service = NULL;
+    Skep__Task *task = NULL;
+    int rc = service_get(c, ref, &service, e);
+
+    if (rc != -ERR_NOT_FOUND)
+        return rc < 0 ? rc : why_service(c, service->id, connect, ret, e);
+    rc = task_get(c, ref, &task, e);
+    if (rc != -ERR_NOT_FOUND)
+        return rc < 0 ? rc : why_task(c, ref, connect, ret, e);
+    return not_found(c, ref, e);
+}
+
+static int why(struct ctl *c)
+{
+    return run(c, why_either);
+}
+
 static int service_why(struct ctl *c)
 {
     return run(c, why_service);
@@ -79,28 +128,29 @@ static int task_why(struct ctl *c)
 }
 
 /* clang-format off */
-#define WHY_HELP                                                                                   \
-    "Prints a verdict, and then each step from placement to the published ports. The exit status " \
-    "is 0 if it works, 2 if it has a problem or is stopped, 3 if it is still waiting, and 1 if "   \
-    "the command itself failed."
-
 static const struct flag why_flags[] = {
     STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
     BOOL("no-connect", 0, "Do not look up the name or connect to the ports"),
     END,
 };
 
+const struct cmd command_why = {
+    .name = "why", .run = why, ARGS(1, 1, "SERVICE|TASK"), .complete = "service",
+    .summary = "Explain whether a service or a task works, and why not",
+    .details = "Prints a verdict, and then each step from placement to the published ports. The exit status is 0 if it "
+               "works, 2 if it has a problem or is stopped, 3 if it is still waiting, and 1 if the command itself failed.\n\n"
+               "A service of a Compose project or a stack is named PROJECT_SERVICE. " TASKS " If the argument fits both a "
+               "service and a task, it means the service; give the task's whole ID then.",
+    .flags = why_flags,
+};
+
 const struct cmd command_service_why = {
     .name = "service why", .run = service_why, ARGS(1, 1, "SERVICE"), .complete = "service",
-    .summary = "Explain whether a service works, and why not",
-    .details = WHY_HELP,
-    .flags = why_flags,
+    .summary = "The former name of 'ctl why', for services only", .hidden = true, .flags = why_flags,
 };
 
 const struct cmd command_task_why = {
     .name = "task why", .run = task_why, ARGS(1, 1, "TASK"), .complete = "task",
-    .summary = "Explain whether a task works, and why not",
-    .details = WHY_HELP " " TASKS,
-    .flags = why_flags,
+    .summary = "The former name of 'ctl why', for tasks only", .hidden = true, .flags = why_flags,
 };
 /* clang-format on */

@@ -302,7 +302,7 @@ static void tell(const struct seeding *s, const struct stored *it, const char *n
     /* The advice must not overwrite the checkout. */
     const char *to = strcmp(it->mounted_key, ".") == 0 ? "./fetched" : it->mounted_key;
     const char *how =
-        s->one_off ? arena_printf(&c->arena, "ctl volume backup %s FILE.tar", it->volume)
+        s->one_off ? arena_printf(&c->arena, "ctl backup export %s FILE.tar", it->volume)
                    : arena_printf(&c->arena, "ctl compose cp %s:%s%s %s", compose_name(it->user),
                                   it->target, it->mounts_file ? "" : "/.", to);
 

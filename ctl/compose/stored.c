@@ -299,8 +299,8 @@ static void tell_how_to_rename(const struct storage *st, const struct stored *s,
     /* If the former path is still mounted, the new one replaces only a part or a reader of it. */
     if (holder_of(st, old->key) == NULL)
         (void)fprintf(st->p->ctl->err,
-                      "To give %s the data of %s, run:\n  ctl compose stop\n  ctl volume backup %s "
-                      "- | ctl volume restore %s - --node %s\n",
+                      "To give %s the data of %s, run:\n  ctl compose stop\n  ctl backup export %s "
+                      "- | ctl backup import %s - --node %s\n",
                       s->key, old->key, old->volume,
                       folder_volume_name(arena_of(st), st->p->name, s->key, is_file),
                       v->holder->hostname);

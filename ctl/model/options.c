@@ -57,8 +57,12 @@ static int compare_flags(const void *a, const void *b)
 
 void fields_list_flags(const struct field *fields, bool update, struct flag *ret, size_t max)
 {
-    struct flag *end = add_flags(fields, update, ret, ret + max);
+    struct flag *end = add_flags(fields, update, ret, ret + max - 1);
 
+    if (fields == service_spec_fields) /* ctl/cli/cli.c passes its value on to --time-zone */
+        *end++ = (struct flag){
+            .name = "schedule-timezone", .kind = FLAG_STRING, .help = "", .hidden = true
+        };
     qsort(ret, (size_t)(end - ret), sizeof(*ret), compare_flags);
     *end = (struct flag){ 0 };
 }

@@ -537,7 +537,7 @@ static const struct field schedule_fields[] = {
     FIELD("Expression", "expression", .x_skep = "schedule",
           OPTION("schedule", FLAG_STRING, "When a service in cron mode runs (e.g. \"0 3 * * *\" or \"@daily\")")),
     FIELD("TimeZone", "time_zone", .x_skep = "schedule_timezone",
-          OPTION("schedule-timezone", FLAG_STRING, "Time zone of the schedule (e.g. \"Europe/Berlin\") (default \"UTC\")")),
+          OPTION("time-zone", FLAG_STRING, "Time zone of the schedule (e.g. \"Europe/Berlin\") (default \"UTC\")")),
     FIELD("Overlap", "overlap", .words = words_overlaps, .flag.choices = "skip|queue|replace|allow", .x_skep = "schedule_overlap",
           OPTION("schedule-overlap", FLAG_STRING,
                  "Action when the previous run has not ended (\"skip\", \"queue\", \"replace\", \"allow\") (default \"skip\")")),

@@ -133,10 +133,10 @@ static const struct field encryption_fields[] = {
     { 0 },
 };
 static const struct field https_settings_fields[] = {
-    INTERNAL_FIELD("acme_directory", "only `ctl swarm update` sets it"),
-    INTERNAL_FIELD("acme_dns_hook", "only `ctl swarm update` sets it"),
-    INTERNAL_FIELD("trusted_proxies", "only `ctl swarm update` sets it"),
-    INTERNAL_FIELD("proxy_protocol", "only `ctl swarm update` sets it"),
+    INTERNAL_FIELD("acme_directory", "only `ctl cluster update` sets it"),
+    INTERNAL_FIELD("acme_dns_hook", "only `ctl cluster update` sets it"),
+    INTERNAL_FIELD("trusted_proxies", "only `ctl cluster update` sets it"),
+    INTERNAL_FIELD("proxy_protocol", "only `ctl cluster update` sets it"),
     { 0 },
 };
 #define SECTION(key, rows) FIELD(key, NULL, .fields = (rows), .flags = FIELD_ALWAYS, .type = "s")
@@ -151,12 +151,12 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("address_pools", "Docker shows it beside the spec, as DefaultAddrPool"),
     INTERNAL_FIELD("subnet_size", "Docker shows it beside the spec, as SubnetSize"),
     INTERNAL_FIELD("data_path_port", "Docker shows it beside the spec, as DataPathPort"),
-    INTERNAL_FIELD("feature_level_max", "only `ctl swarm update` sets it"),
+    INTERNAL_FIELD("feature_level_max", "only `ctl cluster update` sets it"),
     INTERNAL_FIELD("strategy", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("encrypt_networks", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
-    FIELD("", "https", .fields = https_settings_fields, .internal = "only `ctl swarm update` sets it"),
+    FIELD("", "https", .fields = https_settings_fields, .internal = "only `ctl cluster update` sets it"),
     { 0 },
 };
 /* clang-format on */

@@ -441,7 +441,7 @@ static void add_gaps(struct why_answer *w, bool published)
         why_append(w, w->unchecked, "the name and the ports on %s",
                    why_count(w->a, up - f->report_count, "more node"));
     if (!f->connect) {
-        why_append(w, w->unchecked, "queries and connections: 'ctl service why %s' makes them",
+        why_append(w, w->unchecked, "queries and connections: 'ctl why %s' makes them",
                    service_name(f->service));
         return;
     }

@@ -73,7 +73,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Service {{ $labels.service }} runs too few replicas. Run `ctl service why {{ $labels.service }}`.
+          summary: Service {{ $labels.service }} runs too few replicas. Run `ctl why {{ $labels.service }}`.
 
       - alert: SkepUpdatePaused
         expr: max by (service, stack) (skep_service_update{state=~"paused|rollback_paused"})
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: >-
             The last backup of volume {{ $labels.volume }} is {{ $value | humanizeDuration }} old.
-            Run `ctl volume backup {{ $labels.volume }} FILE`.
+            Run `ctl backup export {{ $labels.volume }} FILE`.
 
       - alert: SkepStandbyTooOld
         expr: >-

@@ -84,7 +84,7 @@ int uacme_check_programs(const struct uacme_order *o, struct err *e)
         rc = check_hook(o, e);
     else if (o->job.name[0] == '*')
         rc = err_set(e, ERR_PRECONDITION,
-                     "a wildcard needs a DNS hook; run 'ctl swarm update --acme-dns-hook NAME'");
+                     "a wildcard needs a DNS hook; run 'ctl cluster update --acme-dns-hook NAME'");
     return rc < 0 ? err_because(e, REASON(ORDER_FAILED), rc) : 0;
 }
 
@@ -242,7 +242,7 @@ static int register_account(struct run *r, struct err *e)
     buf_clear(&r->output); /* it advises an option of uacme */
     return err_set(e, ERR_PRECONDITION,
                    "the certificate authority needs an external account binding; give it with "
-                   "'ctl swarm update --acme-eab-file FILE', where FILE holds KEYID:KEY");
+                   "'ctl cluster update --acme-eab-file FILE', where FILE holds KEYID:KEY");
 }
 
 /* ---- an order that uacme has given up ---- */

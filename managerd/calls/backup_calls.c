@@ -1,6 +1,6 @@
-/* Sends the store in pieces, for `ctl cluster backup`. A backup is a snapshot of the store at one
- * version. The worker thread packs the next piece when the reader asks for it, and the last piece
- * is kept in case its answer was lost. A backup that is not read for a minute is dropped. */
+/* Sends the store in pieces, for `ctl backup export-state`. A backup is a snapshot of the store at
+ * one version. The worker thread packs the next piece when the reader asks for it, and the last
+ * piece is kept in case its answer was lost. A backup that is not read for a minute is dropped. */
 #include <string.h>
 
 #include "common/clock.h"

@@ -276,7 +276,7 @@ int https_check_service(const struct control_env *env, const Skep__Service *old,
     if (wildcard != NULL && !has_dns_hook(store_cluster(s)))
         return err_set(e, ERR_PRECONDITION,
                        "https: the wildcard %.80s needs an own certificate (--https-certificate) "
-                       "or a DNS hook (ctl swarm update --acme-dns-hook)",
+                       "or a DNS hook (ctl cluster update --acme-dns-hook)",
                        wildcard);
     if (https->basic_auth[0] != '\0' && check_users(routes_secret(s, https->basic_auth), e) < 0)
         return err_wrap(e, -ERR_INVALID, "https.basic_auth: secret %s", https->basic_auth);

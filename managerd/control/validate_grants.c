@@ -69,7 +69,7 @@ int control_validate_grants(const Skep__Grants *g, struct err *e)
         { "domain", g->domains, g->n_domains, is_domain, "shop.example.com or *.example.com" },
         { "port", g->ports, g->n_ports, is_ports, "8080, 8000-8010 or 53/udp" },
         { "path", g->paths, g->n_paths, is_path, "an absolute path without '..'" },
-        { "repository", g->repositories, g->n_repositories, is_repository, "REGISTRY/PATH" },
+        { "image-repository", g->repositories, g->n_repositories, is_repository, "REGISTRY/PATH" },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {

@@ -55,7 +55,7 @@ static Skep__Problem *public_copy(const Skep__Problem *p)
     copy.name = clean_copy(&arena, p->name, NAME_BYTES_MAX);
     copy.summary = clean_copy(&arena, p->summary, NAME_BYTES_MAX);
     if (strcmp(p->kind, "service") == 0)
-        copy.detail = arena_printf(&arena, "See 'ctl service why %s'.", copy.name);
+        copy.detail = arena_printf(&arena, "See 'ctl why %s'.", copy.name);
     else if (strcmp(p->kind, "registry") == 0)
         copy.detail = arena_strdup(&arena, "See 'ctl registry ls'.");
     else if (strcmp(p->code, "volume-backup-old") == 0)

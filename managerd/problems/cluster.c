@@ -26,9 +26,9 @@ void find_in_cluster(struct scan *s, const void *object)
                                : arena_printf(s->arena, "The last one was made %s",
                                               scan_when(s, backup->taken_at));
 
-        scan_report(s, PROBLEM_CLUSTER_BACKUP_OLD, "has no recent backup",
-                    "%s. Run 'ctl backup configure', or 'ctl cluster backup FILE' on a manager",
-                    last);
+        scan_report(
+            s, PROBLEM_CLUSTER_BACKUP_OLD, "has no recent backup",
+            "%s. Run 'ctl backup configure', or 'ctl backup export-state FILE' on a manager", last);
     }
 }
 

@@ -64,7 +64,7 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
         text = arena_printf(s->arena, "%s: %s", text, task_error(t));
     if (t != NULL && t->node_id[0] != '\0')
         text = arena_printf(s->arena, "%s (on %s)", text, scan_node_name(s, t->node_id));
-    Skep__Problem *p = scan_report(s, code, summary, "%s. See 'ctl service why %s'", text, s->name);
+    Skep__Problem *p = scan_report(s, code, summary, "%s. See 'ctl why %s'", text, s->name);
 
     p->started_at = cause->since_ns;
     return p;

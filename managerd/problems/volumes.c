@@ -124,7 +124,7 @@ static void find_in_left(struct scan *s, const Skep__Volume *v)
             volume_settings_of(s->store, now).policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
             continue;
         scan_report(s, PROBLEM_VOLUME_LEFT, "has files that its service lacks",
-                    "It seemed empty when %s was lost. 'ctl volume backup %s@%s FILE' saves the "
+                    "It seemed empty when %s was lost. 'ctl backup export %s@%s FILE' saves the "
                     "files, and ends this warning",
                     v->holder->hostname, s->name, v->holder->hostname);
         return;
@@ -157,6 +157,6 @@ void find_in_volume(struct scan *s, const void *object)
     if (backup_repository(s->store) == NULL && settings.in_use && v->backed_up_at > 0 &&
         s->now_ns - v->backed_up_at > BACKUP_AGE_MAX_NS)
         scan_report(s, PROBLEM_VOLUME_BACKUP_OLD, "has no recent backup",
-                    "The last one was made %s. Run 'ctl volume backup %s FILE'",
+                    "The last one was made %s. Run 'ctl backup export %s FILE'",
                     scan_when(s, v->backed_up_at), s->name);
 }

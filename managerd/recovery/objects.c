@@ -119,7 +119,7 @@ static void import_cluster(struct import *im, const void *object)
             im, "the former cluster was locked; lock this one with 'ctl swarm update --autolock'");
     if (former->spec->encrypt_networks && !cluster->spec->encrypt_networks)
         import_note(im, "the former cluster encrypted all networks, but this one does not; see "
-                        "--encrypt-networks of 'ctl swarm update'");
+                        "--encrypt-networks of 'ctl cluster update'");
     if (former->spec->n_external_cas > cluster->spec->n_external_cas)
         import_note(im, "this cluster does not use the former external CAs");
     if (former->spec->https != NULL &&

@@ -55,7 +55,7 @@ int operation_upload_state(struct operation *op)
 
     if (!pack(op, &file))
         return err_set(&op->result.error, ERR_TOO_BIG,
-                       "the cluster's state is larger than %d MiB; use `ctl cluster backup`",
+                       "the cluster's state is larger than %d MiB; use `ctl backup export-state`",
                        STATE_BYTES_MAX >> 20);
     snapshot->size_bytes = file.size;
     const char *const *args = restic_join_args(

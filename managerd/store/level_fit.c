@@ -191,7 +191,7 @@ void level_explain(const struct store *s, const struct level_member *members, si
                        who->name);
     else if (max != 0 && max < next)
         (void)snprintf(ret_text, size,
-                       "held back; 'ctl swarm update --feature-level auto' ends it");
+                       "held back; 'ctl cluster update --feature-level auto' ends it");
     else
         (void)snprintf(ret_text, size, "it rises by itself in a moment");
 }

@@ -103,7 +103,7 @@ static void add_backups(struct ways *w)
     else if (file_at != 0)
         add(w, file_at,
             arena_printf(w->arena,
-                         "restore the file from %s with 'ctl volume restore --replace --node %s %s "
+                         "restore the file from %s with 'ctl backup import --replace --node %s %s "
                          "FILE'",
                          when(w, file_at), volume_is_missing(v) ? v->holder->hostname : "NODE",
                          volume_name(v)));

@@ -232,12 +232,12 @@ step_bad_update() {
 }
 
 step_why() {
-    explains() { ctl service why reports | grep 'no node has label zone=b'; }
+    explains() { ctl why reports | grep 'no node has label zone=b'; }
     say "A service that cannot be placed"
     run ctl service create --detach --no-resolve-image --name reports --constraint node.labels.zone==b busybox:latest sleep 1d
     within 20 explains
-    show ctl service why reports
-    ctl service why reports >"$orders/output" 2>&1
+    show ctl why reports
+    ctl why reports >"$orders/output" 2>&1
     output
     quietly ctl service rm reports
     result "the answer names the nearest fix"

@@ -99,7 +99,7 @@ static int foreign(const struct unpacker *u, struct err *e)
     if (u->buffered == 0)
         return err_set(e, ERR_INVALID, "the archive is empty");
     return err_set(e, ERR_INVALID,
-                   "the archive was not made by 'ctl volume backup'; if it is compressed or "
+                   "the archive was not made by 'ctl backup export'; if it is compressed or "
                    "encrypted, decode it first");
 }
 

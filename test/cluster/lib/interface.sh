@@ -5,7 +5,7 @@
 # commands [PREFIX]: every command, also those that have others below them.
 commands() {
     local word
-    for word in $(ctl_here ${1:-} --help | sed -n '/Commands:$/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'); do
+    for word in $(ctl_here ${1:-} --help | sed -n '/Commands:$/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p' | sort -u); do
         echo "${1:-}${1:+ }$word"
         ctl_here ${1:-} "$word" --help | grep -q 'Commands:$' && commands "${1:-}${1:+ }$word"
     done
@@ -79,13 +79,29 @@ interface_objects_gone() {
     lab docker m1 volume rm -f face
 } >/dev/null 2>&1
 
-interface_facts() {
-    local command kind
-    while read -r command; do
+# command_facts: the commands and options that the help lists, and their former names that ctl still accepts.
+command_facts() {
+    local command listed former present fact
+    listed=$(while read -r command; do
         echo "command $command"
         # shellcheck disable=SC2086
         flags "$command" ctl_here $command
-    done < <(commands)
+    done < <(commands))
+    echo "$listed"
+    while IFS='|' read -r former present; do
+        while read -r fact; do
+            # shellcheck disable=SC2086
+            case $fact in
+            command*) ctl_here $former --help | grep -q "^Usage:  ctl $former " ;;
+            flag*) ctl_here ${fact#flag }=1 --help >/dev/null ;;
+            esac && echo "$fact"
+        done < <(sed -nE "s/^(command|flag|default) $present( |\$)/\1 $former\2/p" <<<"$listed")
+    done < <(grep -v '^#' "$(dirname "${BASH_SOURCE[0]}")/../../data/interface/renamed.txt")
+}
+
+interface_facts() {
+    local kind
+    command_facts
     flags ctl ctl_here
     flags managerd "$SKEP_BUILD/managerd"
     flags agentd "$SKEP_BUILD/agentd"

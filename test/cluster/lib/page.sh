@@ -41,7 +41,7 @@ show() {
     local title="$1# ${2%%$'\n'*}"
     case $2 in
     '') ;;
-    "ctl "*" ls"* | "ctl metrics"* | "ctl node rm"* | "ctl service why"* | *--plan | "curl -sS http"*)
+    "ctl "*" ls"* | "ctl metrics"* | "ctl node rm"* | "ctl why"* | "ctl service why"* | *--plan | *"upgrade --dry-run" | "curl -sS http"*)
         eventually 30 "$title" prints "$@"
         ;;
     *) check "$title" prints "$@" ;;

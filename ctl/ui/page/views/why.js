@@ -1,4 +1,4 @@
-// The answer of `ctl service why`.
+// The answer of `ctl why`.
 
 import { h } from '../dom.js';
 import { ago, capitalize } from '../format.js';

@@ -78,7 +78,7 @@ TEST(bash_expands_no_name)
 TEST(bash_asks_for_volumes_and_compose_services)
 {
     assert_bash_prints("ctl() { echo \"$1.$2\"; }\n"
-                       "try ctl volume backup ''\n"
+                       "try ctl backup export ''\n"
                        "try ctl compose logs -f ''\n"
                        "try ctl compose exec ''\n"
                        "try ctl compose ls ''\n",

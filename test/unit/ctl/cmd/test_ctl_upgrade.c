@@ -1,4 +1,4 @@
-/* cluster upgrade --plan: the order of hosts, and what stands in the way. ctl/cmd/upgrade.c */
+/* cluster upgrade --dry-run: the order of hosts, and what stands in the way. ctl/cmd/upgrade.c */
 #include <string.h>
 
 #include "ctl/cli/cli.h"
@@ -70,8 +70,8 @@ FIXTURE(setup, teardown);
 
 TEST(managers_first_the_leader_last_then_batches)
 {
-    struct result r =
-        RUN(&k, "cluster", "upgrade", "--plan", "--format", "{{.Step}} {{.Hostname}} {{.Version}}");
+    struct result r = RUN(&k, "cluster", "upgrade", "--dry-run", "--format",
+                          "{{.Step}} {{.Hostname}} {{.Version}}");
 
     ck_assert_str_eq(r.err, "");
     ck_assert_int_eq(r.status, 0);
@@ -108,6 +108,6 @@ TEST(installs_nothing)
     struct result r = RUN(&k, "cluster", "upgrade");
 
     ck_assert_int_eq(r.status, CMD_EXIT_FAILED);
-    ck_assert_ptr_nonnull(strstr(r.err, "--plan"));
+    ck_assert_ptr_nonnull(strstr(r.err, "--dry-run"));
     result_free(&r);
 }

@@ -407,7 +407,7 @@ TEST_LOOP(queries_and_connections, 0, ARRAY_LEN(results))
     join_network();
     (void)add_task(1, S(RUNNING), "");
     agent_says("{\"Known\":true,\"Up\":1,\"Tasks\":[{\"ID\":\"t0\"}]}");
-    expect("ok", "queries and connections: 'ctl service why web' makes them");
+    expect("ok", "queries and connections: 'ctl why web' makes them");
     facts.connect = true;
     report.reached = json_loads(
         arena_printf(

@@ -560,7 +560,7 @@ TEST(a_plan_lists_all_missing_grants)
     ck_assert_str_eq(
         grants_as_options(&f.arena, plan.missing_grants),
         " --stack new --domain a.example.net --domain b.example.net --port 9000 --port "
-        "9001/udp --port 9002 --path '/etc/it'\\''s' --repository docker.io/team/private");
+        "9001/udp --port 9002 --path '/etc/it'\\''s' --image-repository docker.io/team/private");
     store_snapshot_free(snapshot);
 }
 

@@ -383,7 +383,7 @@ static const struct raise_case raise_cases[] = {
       { 2, 2, 2 },
       1,
       0,
-      "held back; 'ctl swarm update --feature-level auto' ends it" },
+      "held back; 'ctl cluster update --feature-level auto' ends it" },
 };
 
 TEST_LOOP(it_rises_when_all_managers_are_ready, 0, ARRAY_LEN(raise_cases))

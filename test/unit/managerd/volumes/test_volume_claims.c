@@ -254,7 +254,7 @@ TEST_LOOP(wait_says_where_the_volume_is, 0, 3)
     ", or run 'ctl volume failover data@n1' to use the standby copy on n2 from " AT("2")
 #define USE_FILE                                                                                   \
     ", or restore the file from " AT(                                                              \
-        "4") " with 'ctl volume restore --replace --node NODE data FILE'"
+        "4") " with 'ctl backup import --replace --node NODE data FILE'"
 #define USE_EITHER                                                                                 \
     ", or restore the backup from " AT("4") ", which 'ctl backup ls' lists unless it is a file"
 #define RELEASE ", or run 'ctl volume release data@n1' to start without its data"

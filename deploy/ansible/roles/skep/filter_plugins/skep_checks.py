@@ -115,7 +115,7 @@ def host_problems(name: str, hosts: Hosts, ports: list[str]) -> dict[str, str]:
 def problems(hosts: Hosts, planned: Plan, skipped: list[str]) -> list[str]:
     found = []
     if planned["unmet"]:
-        found.append("The hosts already form a cluster that does not encrypt its networks. Run ctl swarm update "
+        found.append("The hosts already form a cluster that does not encrypt its networks. Run ctl cluster update "
                      "--encrypt-networks on a manager, or leave out --encrypt-networks and skep_encrypt_networks.")
     for name, host in hosts.items():
         ports = planned["ports"][name]

@@ -39,7 +39,7 @@
   ansible.builtin.debug:
     msg: >-
       The address of {{ skep_plan.exposed | join(', ') }} is public, but the cluster does not encrypt its networks.
-      See --encrypt-networks in ctl swarm update --help.
+      See --encrypt-networks in ctl cluster update --help.
   when: skep_plan.exposed | length > 0
   run_once: true
 
