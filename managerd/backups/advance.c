@@ -1,9 +1,12 @@
 /* Takes a backup through PREPARE, its UPLOADs, COMPLETE and PRUNE, and a check through PREPARE,
- * CHECK and VERIFY. Each pass derives the phase from the stored steps. */
+ * CHECK and VERIFY. Each pass continues at the first stored step that is open; states.h lists the
+ * transitions of a step. The run ends when no step is open, when one other than an upload has
+ * failed, when it is cancelled, and when the repository is removed. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/hash.h"
 #include "common/model/bind_rules.h"
 #include "common/model/node.h"
@@ -16,22 +19,33 @@
 
 #define PATIENCE_NS (BACKUP_PATIENCE_MS * TEXT_NS_PER_MS)
 
-/* Why an item cannot be uploaded now, and how long its step waits for that to change. */
-struct obstacle {
-    const char *text; /* NULL: there is none */
-    int64_t patience_ns;
+/* Whether an item can be uploaded now. If not, it says why, and how long the step waits. */
+struct readiness {
+    enum { READY, BLOCKED } state;
+    const char *text;
+    int64_t timeout_ns;
+};
+
+/* What becomes of an open step other than an upload. */
+struct decision {
+    enum { PROCEED, SKIP_SILENTLY, SKIP_AND_EXPLAIN } action;
+    const char *text; /* for SKIP_AND_EXPLAIN */
+};
+
+struct outcome {
+    enum run_state state;
+    const char *error; /* for RUN_FAILED */
 };
 
 static void begin(const struct backup_pass *p, Skep__BackupStep *step)
 {
-    step->state = STATE(RUNNING);
+    backup_step_enter_because(step, STEP_RUNNING, "");
     step->started_at = p->env->wall_ns;
-    step->error = (char *)"";
 }
 
-static bool is_upload(const Skep__BackupStep *step, Skep__BackupStep__State state)
+static bool is_upload(const Skep__BackupStep *step, enum step_state state)
 {
-    return step->action == ACTION(UPLOAD) && step->state == state;
+    return step->action == ACTION(UPLOAD) && backup_step_state(step) == state;
 }
 
 static const struct backup_item *item_of(const struct backup_pass *p, const Skep__BackupStep *step)
@@ -72,30 +86,35 @@ static bool is_half_restored(const struct store *s, const struct backup_item *it
     return false;
 }
 
-static struct obstacle find_obstacle(const struct backup_pass *p, const struct backup_item *it)
+static struct readiness blocked(const char *text, int64_t timeout_ns)
+{
+    return (struct readiness){ BLOCKED, text, timeout_ns };
+}
+
+static struct readiness readiness_of(const struct backup_pass *p, const struct backup_item *it)
 {
     const Skep__Node *node = store_node(p->env->store, it->node_id);
-    const char *text = backup_node_obstacle(p->arena, node);
     const Skep__Volume *v = it->volume;
 
     if (it->item->type == ITEM(STATE))
-        return (struct obstacle){ NULL, 0 };
+        return (struct readiness){ .state = READY };
     if (it->node_id[0] == '\0' && it->item->type == ITEM(DUMP))
-        return (struct obstacle){ "the service has no running task for its dump", PATIENCE_NS };
+        return blocked("the service has no running task for its dump", PATIENCE_NS);
     if (it->node_id[0] == '\0')
-        return (struct obstacle){ "the nodes that keep it are down or too old for backups",
-                                  PATIENCE_NS };
-    if (text != NULL)
-        return (struct obstacle){ text, node == NULL || node_is_ready(node) ? 0 : PATIENCE_NS };
+        return blocked("the nodes that keep it are down or too old for backups", PATIENCE_NS);
+    if (backup_node_state(node) != BACKUP_NODE_USABLE)
+        return blocked(backup_node_blocker(p->arena, node),
+                       node == NULL || node_is_ready(node) ? 0 : PATIENCE_NS);
     if (is_being_restored(p, it->item))
-        return (struct obstacle){ "it is being restored", HOUR_NS };
+        return blocked("it is being restored", HOUR_NS);
     if (is_half_restored(p->env->store, it))
-        return (struct obstacle){ "it is not completely restored; run the restore again", 0 };
+        return blocked("it is not completely restored; run the restore again", 0);
     if (v != NULL && volume_holds_tasks(v))
-        return (struct obstacle){ "it is being moved", HOUR_NS };
+        return blocked("it is being moved", HOUR_NS);
     if (v != NULL && volume_is_missing(v))
-        text = arena_printf(p->arena, "it %s %s", volume_loss_text(v->loss), v->holder->hostname);
-    return (struct obstacle){ text, 0 };
+        return blocked(
+            arena_printf(p->arena, "it %s %s", volume_loss_text(v->loss), v->holder->hostname), 0);
+    return (struct readiness){ .state = READY };
 }
 
 /* A node sets data aside when it has moved or is restored, so an upload may have read only a part
@@ -105,7 +124,7 @@ static void repeat_displaced(struct backup_pass *p, Skep__BackupStep *step)
     const struct backup_item *it = item_of(p, step);
 
     if (it == NULL)
-        backup_interrupt(p, step, STATE(SKIPPED), "");
+        backup_interrupt(p, step, STEP_SKIPPED, "");
     else if (is_being_restored(p, it->item) ||
              (it->volume != NULL &&
               (strcmp(it->node_id, step->node_id) != 0 || volume_is_missing(it->volume))))
@@ -148,17 +167,19 @@ static char *source_of(const struct backup_pass *p, const struct backup_item *it
     return sum != 0 ? arena_printf(p->arena, "%016" PRIx64, sum) : (char *)"";
 }
 
-/* Points a waiting upload at where its item is now. While something keeps it from starting, it has
- * that as its error, and started_at tells since when. */
+/* Points an upload that has not begun at where its item is now, and blocks or unblocks it. While it
+ * is blocked, started_at tells since when. */
 static void locate(struct backup_pass *p, Skep__BackupStep *step)
 {
     const struct backup_item *it = item_of(p, step);
+    const enum step_state state = backup_step_state(step);
 
+    ASSERT(state == STEP_WAITING || state == STEP_BLOCKED);
     if (it == NULL || it->stopped) {
-        backup_interrupt(p, step, STATE(SKIPPED), it != NULL ? "the service is stopped" : "");
+        backup_interrupt(p, step, STEP_SKIPPED, it != NULL ? "the service is stopped" : "");
         return;
     }
-    struct obstacle obstacle = find_obstacle(p, it);
+    const struct readiness readiness = readiness_of(p, it);
 
     step->snapshot->item = it->item;
     if (step->snapshot->sequence != 0)
@@ -167,28 +188,36 @@ static void locate(struct backup_pass *p, Skep__BackupStep *step)
     step->volume_id = it->volume != NULL ? it->volume->id : (char *)"";
     step->service_ids = it->service_ids;
     step->n_service_ids = it->service_count;
-    if (obstacle.text != NULL && step->error[0] == '\0')
-        step->started_at = p->env->wall_ns;
-    step->error = (char *)(obstacle.text != NULL ? obstacle.text : "");
-    if (obstacle.text != NULL && has_waited(p->env, step->started_at, obstacle.patience_ns))
-        step->state = STATE(FAILED);
+    switch (readiness.state) {
+    case READY:
+        if (state == STEP_BLOCKED)
+            backup_step_enter_because(step, STEP_WAITING, "");
+        break;
+    case BLOCKED:
+        if (state == STEP_WAITING)
+            step->started_at = p->env->wall_ns;
+        backup_step_enter_because(step, STEP_BLOCKED, readiness.text);
+        if (has_waited(p->env, step->started_at, readiness.timeout_ns))
+            backup_step_enter(step, STEP_FAILED);
+        break;
+    }
 }
 
-static void begin_group(struct backup_pass *p, const Skep__BackupStep *first)
+static void begin_group(struct backup_pass *p, Skep__BackupStep *first)
 {
+    ASSERT(is_upload(first, STEP_WAITING));
     for (size_t i = 0; i < p->run->n_steps; i++) {
         const Skep__BackupStep *step = p->run->steps[i];
 
-        if (is_upload(step, STATE(RUNNING)) && strcmp(step->node_id, first->node_id) == 0)
+        if (is_upload(step, STEP_RUNNING) && strcmp(step->node_id, first->node_id) == 0)
             return;
-        if (is_upload(step, STATE(WAITING)) && step->error[0] != '\0' &&
-            strcmp(step->group, first->group) == 0)
+        if (is_upload(step, STEP_BLOCKED) && strcmp(step->group, first->group) == 0)
             return;
     }
     for (size_t i = 0; i < p->run->n_steps; i++) {
         Skep__BackupStep *step = p->run->steps[i];
 
-        if (is_upload(step, STATE(WAITING)) && strcmp(step->group, first->group) == 0)
+        if (is_upload(step, STEP_WAITING) && strcmp(step->group, first->group) == 0)
             begin(p, step);
     }
 }
@@ -203,21 +232,16 @@ static void fail_rest_of_group(struct backup_pass *p, Skep__BackupStep *failed)
     for (size_t i = 0; i < p->run->n_steps; i++) {
         Skep__BackupStep *step = p->run->steps[i];
 
-        if ((is_upload(step, STATE(DONE)) || is_upload(step, STATE(WAITING))) &&
+        if ((is_upload(step, STEP_DONE) || is_upload(step, STEP_WAITING) ||
+             is_upload(step, STEP_BLOCKED)) &&
             strcmp(step->group, failed->group) == 0)
-            backup_interrupt(p, step, STATE(FAILED),
+            backup_interrupt(p, step, STEP_FAILED,
                              arena_printf(p->arena, "it is backed up together with %s: %s",
                                           failed->snapshot->item->name, failed->error));
     }
 }
 
-static void begin_if_ready(struct backup_pass *p, Skep__BackupStep *step)
-{
-    if (step->error[0] == '\0')
-        begin_group(p, step);
-}
-
-static void each_upload(struct backup_pass *p, Skep__BackupStep__State state,
+static void each_upload(struct backup_pass *p, enum step_state state,
                         void (*visit)(struct backup_pass *p, Skep__BackupStep *step))
 {
     for (size_t i = 0; i < p->run->n_steps; i++) {
@@ -226,12 +250,24 @@ static void each_upload(struct backup_pass *p, Skep__BackupStep__State state,
     }
 }
 
+static void advance_uploads(struct backup_pass *p)
+{
+    for (size_t i = 0; i < p->run->n_steps; i++) {
+        Skep__BackupStep *step = p->run->steps[i];
+
+        if (is_upload(step, STEP_WAITING) || is_upload(step, STEP_BLOCKED))
+            locate(p, step);
+    }
+    each_upload(p, STEP_FAILED, fail_rest_of_group);
+    each_upload(p, STEP_WAITING, begin_group);
+}
+
 /* ---- the other steps ---- */
 
 static bool has_uploaded(const Skep__BackupRun *run)
 {
     for (size_t i = 0; i < run->n_steps; i++) {
-        if (is_upload(run->steps[i], STATE(DONE)))
+        if (is_upload(run->steps[i], STEP_DONE))
             return true;
     }
     return false;
@@ -246,98 +282,140 @@ static bool may_have_unlocked_upload(const struct backup_pass *p)
     return backup_interrupted_hosts(p->arena, p->env->store, p->run, &hosts) > 0;
 }
 
-/* Returns NULL if the step is to run, and else the reason to show, which may be "". */
-static const char *reason_to_skip(const struct backup_pass *p, const Skep__BackupStep *step)
+static struct decision decide(const struct backup_pass *p, const Skep__BackupStep *step)
 {
     if (step->action != ACTION(COMPLETE) && step->action != ACTION(PRUNE))
-        return NULL;
+        return (struct decision){ .action = PROCEED };
     if (!has_uploaded(p->run))
-        return "";
+        return (struct decision){ .action = SKIP_SILENTLY };
     if (step->action == ACTION(COMPLETE))
-        return NULL;
+        return (struct decision){ .action = PROCEED };
     if (strcmp(p->repository->keep, BACKUP_KEEP_ALL) == 0 || p->all.truncated)
-        return "";
+        return (struct decision){ .action = SKIP_SILENTLY };
     /* An operator waits for a manual run, and may be about to need the older backups. */
     if (!p->run->scheduled && strcmp(p->repository->schedule, BACKUP_SCHEDULE_OFF) != 0)
-        return "";
+        return (struct decision){ .action = SKIP_SILENTLY };
     if (p->repository->check_error[0] != '\0')
-        return "no backup is removed until 'ctl backup check' succeeds";
+        return (struct decision){ SKIP_AND_EXPLAIN,
+                                  "no backup is removed until 'ctl backup check' succeeds" };
     if (step->started_at == 0 && may_have_unlocked_upload(p))
-        return "an interrupted host may still be uploading";
-    return restore_under_way(p->env->store) != NULL ? "a restore is under way" : NULL;
+        return (struct decision){ SKIP_AND_EXPLAIN, "an interrupted host may still be uploading" };
+    if (restore_under_way(p->env->store) != NULL)
+        return (struct decision){ SKIP_AND_EXPLAIN, "a restore is under way" };
+    return (struct decision){ .action = PROCEED };
 }
 
 static void advance_step(struct backup_pass *p, Skep__BackupStep *step)
 {
-    const char *reason = reason_to_skip(p, step);
-
+    ASSERT(backup_step_is_open(step));
     if (step->action == ACTION(UPLOAD)) {
-        each_upload(p, STATE(WAITING), locate);
-        each_upload(p, STATE(FAILED), fail_rest_of_group);
-        each_upload(p, STATE(WAITING), begin_if_ready);
-    } else if (reason != NULL) {
-        backup_interrupt(p, step, STATE(SKIPPED), reason);
-    } else if (step->state == STATE(WAITING) && restore_under_way(p->env->store) == NULL) {
-        begin(p, step); /* its exclusive lock would be in the way of a restore */
+        advance_uploads(p);
+        return;
+    }
+    const struct decision decision = decide(p, step);
+
+    switch (decision.action) {
+    case SKIP_SILENTLY:
+        backup_interrupt(p, step, STEP_SKIPPED, "");
+        break;
+    case SKIP_AND_EXPLAIN:
+        backup_interrupt(p, step, STEP_SKIPPED, decision.text);
+        break;
+    case PROCEED:
+        /* The step waits for the end of a restore, because its exclusive lock would be in the way.
+         */
+        if (backup_step_state(step) == STEP_WAITING && restore_under_way(p->env->store) == NULL)
+            begin(p, step);
+        break;
     }
 }
 
 /* ---- the run ---- */
 
-static const char *first_error(const struct backup_pass *p)
+static struct outcome failure(const char *error)
+{
+    return (struct outcome){ RUN_FAILED, error };
+}
+
+/* Judges a run that has been through all its steps. */
+static struct outcome final_outcome(const struct backup_pass *p)
 {
     for (size_t i = 0; i < p->run->n_steps; i++) {
         const Skep__BackupStep *step = p->run->steps[i];
 
-        if (step->state == STATE(FAILED) && step->snapshot != NULL)
-            return arena_printf(p->arena, "cannot back up %s: %s", step->snapshot->item->name,
-                                step->error);
+        if (backup_step_state(step) == STEP_FAILED && step->snapshot != NULL)
+            return failure(arena_printf(p->arena, "cannot back up %s: %s",
+                                        step->snapshot->item->name, step->error));
     }
     if (p->all.truncated && p->run->type == RUN(BACKUP))
-        return arena_printf(p->arena,
-                            "only %zu of the volumes, folders, dumps and images fit into a backup; "
-                            "leave some out with --backup-schedule off",
-                            p->all.count);
-    return "";
+        return failure(
+            arena_printf(p->arena,
+                         "only %zu of the volumes, folders, dumps and images fit into a backup; "
+                         "leave some out with --backup-schedule off",
+                         p->all.count));
+    return (struct outcome){ .state = RUN_SUCCEEDED };
 }
 
-/* Returns the run's error, or NULL while it goes on. */
-static const char *advance_steps(struct backup_pass *p)
+static struct outcome advance_steps(struct backup_pass *p)
 {
-    each_upload(p, STATE(RUNNING), repeat_displaced);
+    if (p->repository == NULL)
+        return failure("the repository was removed");
+    each_upload(p, STEP_RUNNING, repeat_displaced);
     backup_take_results(p);
     if (p->run->cancelled)
-        return "the run was cancelled";
+        return failure("the run was cancelled");
     for (size_t i = 0; i < p->run->n_steps; i++) {
         Skep__BackupStep *step = p->run->steps[i];
 
-        if (step->action == ACTION(COMPLETE) && step->state == STATE(WAITING))
-            each_upload(p, STATE(FAILED), fail_rest_of_group);
+        if (step->action == ACTION(COMPLETE) && backup_step_state(step) == STEP_WAITING)
+            each_upload(p, STEP_FAILED, fail_rest_of_group);
         if (backup_step_is_open(step))
             advance_step(p, step);
-        if (backup_step_is_open(step))
-            return NULL;
-        if (step->state == STATE(FAILED) && step->action == ACTION(VERIFY))
-            return arena_printf(p->arena, "cannot verify %s: %s", step->snapshot->item->name,
-                                step->error);
-        if (step->state == STATE(FAILED) && step->action != ACTION(UPLOAD))
-            return step->error;
+        switch (backup_step_state(step)) {
+        case STEP_WAITING:
+        case STEP_BLOCKED:
+        case STEP_RUNNING:
+            return (struct outcome){ .state = RUN_UNDER_WAY };
+        case STEP_FAILED:
+            if (step->action == ACTION(VERIFY))
+                return failure(arena_printf(p->arena, "cannot verify %s: %s",
+                                            step->snapshot->item->name, step->error));
+            if (step->action != ACTION(UPLOAD))
+                return failure(step->error);
+            break;
+        case STEP_DONE:
+        case STEP_SKIPPED:
+            break;
+        }
     }
-    return first_error(p);
+    return final_outcome(p);
 }
 
-void backup_advance(struct backup_pass *p)
+static void end_run(struct backup_pass *p, const char *error)
 {
-    const char *error = p->repository != NULL ? advance_steps(p) : "the repository was removed";
-
-    if (error == NULL)
-        return;
     for (size_t i = 0; i < p->run->n_steps; i++) {
         if (backup_step_is_open(p->run->steps[i]))
-            backup_interrupt(p, p->run->steps[i], STATE(SKIPPED), "");
+            backup_interrupt(p, p->run->steps[i], STEP_SKIPPED, "");
     }
     p->run->error = (char *)error;
     p->run->ended_at = p->env->wall_ns;
     if (p->repository != NULL)
         backup_records_end(p);
+}
+
+void backup_advance(struct backup_pass *p)
+{
+    ASSERT(backup_run_state(p->run) == RUN_UNDER_WAY);
+    const struct outcome outcome = advance_steps(p);
+
+    switch (outcome.state) {
+    case RUN_UNDER_WAY:
+        break;
+    case RUN_SUCCEEDED:
+        end_run(p, "");
+        break;
+    case RUN_FAILED:
+        end_run(p, outcome.error);
+        break;
+    }
 }

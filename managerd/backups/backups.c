@@ -19,7 +19,8 @@ static void forget_old_runs(const struct backup_pass *p)
 
         for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;)
             newer += other->type == run->type && other->meta->version > run->meta->version;
-        if (run->ended_at != 0 && newer >= BACKUP_RUNS_KEPT && !restore_decides_start(s, run))
+        if (backup_run_state(run) != RUN_UNDER_WAY && newer >= BACKUP_RUNS_KEPT &&
+            !restore_decides_start(s, run))
             store_tx_remove(p->tx, SKEP__KIND__KIND_BACKUP_RUN, run->id, run->meta->version);
     }
 }
@@ -47,7 +48,7 @@ static uint64_t look(struct backup_pass *p)
     backup_records_load(p);
     /* One run changes per transaction, because two may want to change the same volume. */
     for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
-        if (run->ended_at == 0 && store_tx_action_count(p->tx) == 0)
+        if (backup_run_state(run) == RUN_UNDER_WAY && store_tx_action_count(p->tx) == 0)
             advance_run(p, run);
     }
     forget_old_runs(p);

@@ -9,6 +9,7 @@
 #include "managerd/backups/items.h"
 #include "managerd/backups/restore_data.h"
 #include "managerd/backups/settings.h"
+#include "managerd/backups/states.h"
 
 #define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
 #define STATE(name) SKEP__BACKUP_STEP__STATE__##name
@@ -22,10 +23,23 @@ enum {
     BACKUP_PATIENCE_MS = 30 * 1000, /* for a node that is down, or a task that does not run */
 };
 
+/* A job ends once: by its node's report, or when its node is lost. Another attempt is another job.
+ */
+enum listed_job_state { LISTED_RUNNING, LISTED_ENDED };
+
+/* Whether a node can run jobs, or why not. */
+enum backup_node_state {
+    BACKUP_NODE_USABLE,
+    BACKUP_NODE_REMOVED,
+    BACKUP_NODE_DOWN,
+    BACKUP_NODE_TOO_OLD
+};
+
 /* What this leader knows of a RUNNING step. */
 struct listed_job {
     struct id id, node;
-    Skep__BackupJobStatus *status; /* NULL until it has ended */
+    enum listed_job_state state;
+    Skep__BackupJobStatus *status; /* LISTED_ENDED: how it has ended */
     uint64_t running_ms;           /* when it last had not ended, and its node was up */
     bool inherited;                /* a former leader was running it */
     bool wanted;
@@ -54,11 +68,6 @@ struct backup_pass {
 static inline bool backup_task_runs(const Skep__Task *t)
 {
     return t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
-}
-
-static inline bool backup_step_is_open(const Skep__BackupStep *step)
-{
-    return step->state == STATE(WAITING) || step->state == STATE(RUNNING);
 }
 
 /* Iterates over the stored runs, beginning with after == NULL. */
@@ -95,8 +104,10 @@ void backup_records_end(struct backup_pass *p);
 
 /* ---- jobs.c ---- */
 
-/* Returns why a node, which may be NULL, can run no job now. Returns NULL if it can. */
-const char *backup_node_obstacle(struct arena *a, const Skep__Node *node);
+/* The node may be NULL. */
+enum backup_node_state backup_node_state(const Skep__Node *node);
+/* Says why a node that is not usable can run no job. */
+const char *backup_node_blocker(struct arena *a, const Skep__Node *node);
 /* Makes the jobs follow the stored steps, and fails those whose nodes are lost. */
 void backup_jobs_follow(struct backups_core *b, const struct core_env *env);
 void backup_jobs_clear(struct backups_core *b);
@@ -112,7 +123,7 @@ struct listed_job *backup_job_of(const struct backups_core *b, const Skep__Backu
 /* Ends or repeats the steps of p->run whose jobs have ended. */
 void backup_take_results(struct backup_pass *p);
 /* Gives a step another state, although its restic may still run. */
-void backup_interrupt(struct backup_pass *p, Skep__BackupStep *step, Skep__BackupStep__State state,
+void backup_interrupt(struct backup_pass *p, Skep__BackupStep *step, enum step_state to,
                       const char *error);
 /* Makes the running uploads of a group wait for their next attempt. */
 void backup_repeat_group(struct backup_pass *p, const char *group);

@@ -237,7 +237,7 @@ static const char *image_node(const struct finder *f, const Skep__Image *image)
         const Skep__Node *node = (const Skep__Node *)o;
 
         is_kept |= !node_is_down(node) && image_is_kept_by(f->store, image, node);
-        if (!node_is_ready(node) || backup_node_obstacle(f->arena, node) != NULL)
+        if (!node_is_ready(node) || backup_node_state(node) != BACKUP_NODE_USABLE)
             continue;
         if (text_list_has(image->keepers, image->n_keepers, node->id))
             return node->id;

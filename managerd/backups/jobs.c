@@ -1,6 +1,7 @@
 /* Derives the nodes' jobs from the stored steps, and keeps what the nodes report. */
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
 #include "common/model/node.h"
@@ -19,24 +20,37 @@ enum {
     ACTIVATE_PATIENCE_MS = 10 * 60 * 1000,
 };
 
-const char *backup_node_obstacle(struct arena *a, const Skep__Node *node)
+enum backup_node_state backup_node_state(const Skep__Node *node)
 {
     if (node == NULL)
-        return "its node was removed";
+        return BACKUP_NODE_REMOVED;
     if (node_is_down(node))
+        return BACKUP_NODE_DOWN;
+    return level_of_node(node) < LEVEL_5 ? BACKUP_NODE_TOO_OLD : BACKUP_NODE_USABLE;
+}
+
+const char *backup_node_blocker(struct arena *a, const Skep__Node *node)
+{
+    switch (backup_node_state(node)) {
+    case BACKUP_NODE_REMOVED:
+        return "its node was removed";
+    case BACKUP_NODE_DOWN:
         return arena_printf(a, "node %s is down", object_name(&node->base));
-    if (level_of_node(node) < LEVEL_5)
+    case BACKUP_NODE_TOO_OLD:
         return arena_printf(a, "the agent of node %s is too old for backups; upgrade it",
                             object_name(&node->base));
-    return NULL;
+    case BACKUP_NODE_USABLE:
+        break;
+    }
+    UNREACHABLE();
 }
 
 /* ---- the table ---- */
 
 static bool has_job(const Skep__BackupRun *run, const Skep__BackupStep *step)
 {
-    return run->ended_at == 0 && step->state == STATE(RUNNING) && step->action != ACTION(STOP) &&
-           step->action != ACTION(START);
+    return backup_run_state(run) == RUN_UNDER_WAY && backup_step_state(step) == STEP_RUNNING &&
+           step->action != ACTION(STOP) && step->action != ACTION(START);
 }
 
 /* Every leader computes the same id, so an election interrupts no node. */
@@ -77,23 +91,31 @@ bool backups_core_next_changed(struct backups_core *b, struct id *ret_node)
     return true;
 }
 
+static void end_job(struct listed_job *job, const Skep__BackupJobStatus *status)
+{
+    ASSERT(job->state == LISTED_RUNNING);
+    ASSERT(status->state == STATE(DONE) || status->state == STATE(FAILED));
+    job->state = LISTED_ENDED;
+    job->status = (Skep__BackupJobStatus *)message_clone(&status->base);
+}
+
 static void watch_node(struct listed_job *job, const struct core_env *env,
                        const Skep__BackupStep *step)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const Skep__Node *node = store_node(env->store, step->node_id);
-    const char *obstacle = step->node_id[0] != '\0' ? backup_node_obstacle(&a, node) : NULL;
+    bool runs_on_leader = step->node_id[0] == '\0';
     uint64_t patience_ms =
         step->action == ACTION(ACTIVATE) ? ACTIVATE_PATIENCE_MS : BACKUP_PATIENCE_MS;
     Skep__BackupJobStatus lost = SKEP__BACKUP_JOB_STATUS__INIT;
 
-    if (obstacle == NULL) {
+    if (runs_on_leader || backup_node_state(node) == BACKUP_NODE_USABLE) {
         job->running_ms = env->now_ms;
     } else if (node == NULL || env->now_ms >= lag_due_ms(env->lag, (int64_t)job->running_ms,
                                                          patience_ms, env->now_ms)) {
         lost.state = STATE(FAILED);
-        lost.error = (char *)obstacle;
-        job->status = (Skep__BackupJobStatus *)message_clone(&lost.base);
+        lost.error = (char *)backup_node_blocker(&a, node);
+        end_job(job, &lost);
     }
 }
 
@@ -134,7 +156,7 @@ void backup_jobs_follow(struct backups_core *b, const struct core_env *env)
                 note_change(b, &job->node);
             }
             job->wanted = true;
-            if (job->status == NULL)
+            if (job->state == LISTED_RUNNING)
                 watch_node(job, env, run->steps[i]);
         }
     }
@@ -164,14 +186,14 @@ bool backups_core_report(struct backups_core *b, const char *node_id,
     struct listed_job *job = NULL;
 
     HASH_FIND_STR(b->jobs, status->id, job);
-    if (job == NULL || job->status != NULL || strcmp(job->node.s, node_id) != 0 ||
+    if (job == NULL || job->state != LISTED_RUNNING || strcmp(job->node.s, node_id) != 0 ||
         (status->state != STATE(DONE) && status->state != STATE(FAILED)))
         return false;
     clean.error = clean_text(&a, status->error, ERROR_BYTES_MAX);
     clean.aside = clean_text(&a, status->aside, ASIDE_BYTES_MAX);
     if (clean.state == STATE(FAILED) && clean.error[0] == '\0')
         clean.error = (char *)"the node gave no reason";
-    job->status = (Skep__BackupJobStatus *)message_clone(&clean.base);
+    end_job(job, &clean);
     b->due = true;
     return true;
 }
@@ -300,7 +322,7 @@ size_t backups_core_jobs(const struct backups_core *b, const struct store *s, co
 
     *ret = arena_array(a, HASH_COUNT(b->jobs), sizeof(Skep__BackupJob *));
     for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
-        if (run->ended_at != 0 || (repository == NULL && run->access == NULL))
+        if (backup_run_state(run) != RUN_UNDER_WAY || (repository == NULL && run->access == NULL))
             continue;
         for (size_t i = 0; i < run->n_steps; i++) {
             const struct listed_job *listed = backup_job_of(b, run, i);

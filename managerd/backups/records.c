@@ -128,7 +128,7 @@ static void end_check(struct backup_pass *p)
     p->repository->checked_at = p->env->wall_ns;
     if (!p->run->cancelled)
         p->repository->check_error = p->run->error;
-    if (record != NULL && p->run->error[0] == '\0')
+    if (record != NULL && backup_run_state(p->run) == RUN_SUCCEEDED)
         record->checked_at = p->env->wall_ns;
 }
 

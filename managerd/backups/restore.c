@@ -1,9 +1,17 @@
 /* Takes a restore through its phases. Each pass derives the phase from the stored steps, so a new
- * leader continues where the former one stopped. */
+ * leader continues where the former one stopped. states.h lists the transitions of a step.
+ *
+ *   FETCHING   -> ACTIVATING   all data is fetched or given up, and some is to take its place
+ *   FETCHING   -> FINISHING    there are only images, or all data is given up
+ *   ACTIVATING -> FINISHING    each activation has ended or is given up
+ *   FINISHING  -> ENDED        the data is recorded or discarded, and the services are started or
+ * held
+ */
 #include "managerd/backups/restore.h"
 
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
 #include "common/model/task.h"
@@ -12,6 +20,19 @@
 #include "managerd/backups/internal.h"
 #include "managerd/store/volume_identity.h"
 #include "managerd/store/volume_use.h"
+
+enum phase {
+    FETCHING,   /* the nodes put the data beside the present data, while the services run */
+    ACTIVATING, /* the services are stopped, and the fetched data takes its place */
+    FINISHING,
+    ENDED,
+};
+
+static const bool transitions[ENDED + 1][ENDED + 1] = {
+    [FETCHING] = { [ACTIVATING] = true, [FINISHING] = true },
+    [ACTIVATING] = { [FINISHING] = true },
+    [FINISHING] = { [ENDED] = true },
+};
 
 struct pass {
     const struct core_env *env;
@@ -89,13 +110,13 @@ static Skep__BackupStep *data_step(const struct pass *p, Skep__BackupStep__Actio
 /* Tells whether an action is in a state for data that succeeds or fails together with that of
  * `like`. NULL stands for all data. */
 static bool has_step(const struct pass *p, const Skep__BackupStep *like,
-                     Skep__BackupStep__Action action, Skep__BackupStep__State state)
+                     Skep__BackupStep__Action action, enum step_state state)
 {
     bool all = like == NULL || p->run->type == SKEP__BACKUP_RUN__TYPE__RESTORE;
     const Skep__BackupStep *step;
 
     for (size_t at = 0; (step = next_step(p, action, &at)) != NULL;) {
-        if (step->state == state && (all || strcmp(step->group, like->group) == 0))
+        if (backup_step_state(step) == state && (all || strcmp(step->group, like->group) == 0))
             return true;
     }
     return false;
@@ -103,19 +124,36 @@ static bool has_step(const struct pass *p, const Skep__BackupStep *like,
 
 static bool has_open(const struct pass *p, Skep__BackupStep__Action action)
 {
-    return has_step(p, NULL, action, STATE(WAITING)) || has_step(p, NULL, action, STATE(RUNNING));
+    return has_step(p, NULL, action, STEP_WAITING) || has_step(p, NULL, action, STEP_RUNNING);
+}
+
+static enum phase phase_of(const struct pass *p)
+{
+    if (backup_run_state(p->run) != RUN_UNDER_WAY)
+        return ENDED;
+    if (has_open(p, ACTION(FETCH)))
+        return FETCHING;
+    return has_open(p, ACTION(ACTIVATE)) ? ACTIVATING : FINISHING;
+}
+
+/* Returns the phase that the steps show after a change in the phase `from`. */
+static enum phase phase_after(const struct pass *p, enum phase from)
+{
+    enum phase to = phase_of(p);
+
+    ASSERT(to == from || transitions[from][to]);
+    return to;
 }
 
 static void begin(const struct pass *p, Skep__BackupStep *step)
 {
-    step->state = STATE(RUNNING);
+    backup_step_enter(step, STEP_RUNNING);
     step->started_at = p->env->wall_ns;
 }
 
 static void fail(Skep__BackupStep *step, const char *error)
 {
-    step->state = STATE(FAILED);
-    step->error = (char *)error;
+    backup_step_enter_because(step, STEP_FAILED, error);
 }
 
 static void add_note(struct pass *p, const char *note)
@@ -186,31 +224,28 @@ Skep__BackupRun *restore_new_run(const struct core_env *env, struct arena *a,
 /* Once a part of a group is being activated, only going on makes the group consistent again. */
 static bool must_go_on(const struct pass *p, const Skep__BackupStep *step)
 {
-    return has_step(p, step, ACTION(ACTIVATE), STATE(RUNNING)) ||
-           has_step(p, step, ACTION(ACTIVATE), STATE(DONE));
+    return has_step(p, step, ACTION(ACTIVATE), STEP_RUNNING) ||
+           has_step(p, step, ACTION(ACTIVATE), STEP_DONE);
 }
 
-/* Returns why the data cannot take its place, or NULL. */
-static const char *find_obstacle(const struct pass *p, const Skep__BackupStep *step)
+/* Fails a waiting activation if its data cannot take its place. */
+static void fail_if_blocked(const struct pass *p, Skep__BackupStep *step)
 {
     const Skep__Volume *v = restore_volume_of(p->env->store, step);
     const Skep__Node *node = store_node(p->env->store, step->node_id);
 
-    if (node == NULL)
-        return "its node was removed";
-    /* A job gives its node the time for a reboot. */
-    if (node_is_down(node) && !has_open(p, ACTION(FETCH)) && !must_go_on(p, step))
-        return arena_printf(p->arena, "node %s is down", object_name(&node->base));
-    if (v != NULL && v->operation != NULL &&
-        v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
-        return "the volume is being moved; restore it when that has ended";
-    return NULL;
+    /* A node that is down during a job gets the time for a reboot. */
+    if (node == NULL || (node_is_down(node) && !has_open(p, ACTION(FETCH)) && !must_go_on(p, step)))
+        fail(step, backup_node_blocker(p->arena, node));
+    else if (v != NULL && v->operation != NULL &&
+             v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        fail(step, "the volume is being moved; restore it when that has ended");
 }
 
 static bool is_given_up(const struct pass *p, const Skep__BackupStep *step)
 {
-    if (has_step(p, step, ACTION(FETCH), STATE(FAILED)) ||
-        has_step(p, step, ACTION(ACTIVATE), STATE(FAILED)))
+    if (has_step(p, step, ACTION(FETCH), STEP_FAILED) ||
+        has_step(p, step, ACTION(ACTIVATE), STEP_FAILED))
         return true;
     return p->run->cancelled && !must_go_on(p, step);
 }
@@ -220,21 +255,20 @@ static void advance_fetches(struct pass *p)
     Skep__BackupStep *step;
 
     for (size_t at = 0; (step = next_step(p, ACTION(ACTIVATE), &at)) != NULL;) {
-        const char *obstacle = step->state == STATE(WAITING) ? find_obstacle(p, step) : NULL;
-
-        if (obstacle != NULL && !is_given_up(p, step))
-            fail(step, obstacle);
+        if (backup_step_state(step) == STEP_WAITING && !is_given_up(p, step))
+            fail_if_blocked(p, step);
     }
     for (size_t at = 0; (step = next_step(p, ACTION(ACTIVATE), &at)) != NULL;) {
-        if (step->state == STATE(WAITING) && is_given_up(p, step))
-            step->state = STATE(SKIPPED);
-        if (step->state == STATE(DONE) && store_node(p->env->store, step->node_id) == NULL)
+        if (backup_step_state(step) == STEP_WAITING && is_given_up(p, step))
+            backup_step_enter(step, STEP_SKIPPED);
+        if (backup_step_state(step) == STEP_DONE &&
+            store_node(p->env->store, step->node_id) == NULL)
             fail(step, "its node was removed");
     }
     for (size_t at = 0; (step = next_step(p, ACTION(FETCH), &at)) != NULL;) {
         if (backup_step_is_open(step) && is_given_up(p, step))
-            step->state = STATE(SKIPPED);
-        else if (step->state == STATE(WAITING))
+            backup_step_enter(step, STEP_SKIPPED);
+        else if (backup_step_state(step) == STEP_WAITING)
             begin(p, step);
     }
 }
@@ -290,7 +324,7 @@ static bool stop_services(struct pass *p)
     bool at_rest = true;
 
     for (size_t at = 0; (step = next_step(p, ACTION(ACTIVATE), &at)) != NULL;) {
-        if (step->state == STATE(SKIPPED) || step->state == STATE(FAILED))
+        if (backup_step_state(step) == STEP_SKIPPED || backup_step_state(step) == STEP_FAILED)
             continue;
         if (find_users(p, step))
             at_rest = false;
@@ -320,7 +354,8 @@ static void end_stops(struct pass *p)
 
     for (size_t at = 0; (step = next_step(p, ACTION(STOP), &at)) != NULL;) {
         if (backup_step_is_open(step))
-            step->state = step->state == STATE(RUNNING) ? STATE(DONE) : STATE(SKIPPED);
+            backup_step_enter(step,
+                              backup_step_state(step) == STEP_RUNNING ? STEP_DONE : STEP_SKIPPED);
     }
 }
 
@@ -330,7 +365,8 @@ static void begin_activations(struct pass *p)
     Skep__BackupStep *step;
 
     for (size_t at = 0; (step = next_step(p, ACTION(ACTIVATE), &at)) != NULL;) {
-        if (step->state != STATE(WAITING) || has_step(p, step, ACTION(ACTIVATE), STATE(RUNNING)))
+        if (backup_step_state(step) != STEP_WAITING ||
+            has_step(p, step, ACTION(ACTIVATE), STEP_RUNNING))
             continue;
         const struct id aside = id_from_prng(p->env->prng);
 
@@ -364,16 +400,19 @@ static void settle_data(struct pass *p)
     Skep__BackupStep *step;
 
     for (size_t at = 0; (step = next_step(p, ACTION(DISCARD), &at)) != NULL;) {
-        if (step->state != STATE(WAITING) || store_tx_full(p->tx))
+        if (backup_step_state(step) != STEP_WAITING || store_tx_full(p->tx))
             continue;
         Skep__BackupStep *activation = data_step(p, ACTION(ACTIVATE), step->copy_id);
 
-        step->state = STATE(SKIPPED);
-        if (activation != NULL && activation->state == STATE(DONE) &&
-            step->snapshot->item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME)
+        if (activation != NULL && backup_step_state(activation) == STEP_DONE &&
+            step->snapshot->item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME) {
+            backup_step_enter(step, STEP_SKIPPED);
             record(p, activation);
-        else if (!node_is_down(store_node(p->env->store, step->node_id)))
+        } else if (node_is_down(store_node(p->env->store, step->node_id))) {
+            backup_step_enter(step, STEP_SKIPPED);
+        } else {
             begin(p, step);
+        }
     }
 }
 
@@ -383,8 +422,8 @@ static bool may_have_changed(const struct pass *p, const Skep__BackupStep *activ
 {
     const Skep__Volume *v = restore_volume_of(p->env->store, activation);
 
-    if (activation->state != STATE(FAILED) || activation->started_at == 0)
-        return activation->state == STATE(DONE);
+    if (backup_step_state(activation) != STEP_FAILED || activation->started_at == 0)
+        return backup_step_state(activation) == STEP_DONE;
     return v == NULL || volume_mark_of(v).identity[0] == '\0';
 }
 
@@ -402,7 +441,7 @@ static bool may_start(const struct pass *p, const char *id)
         if ((step->action != ACTION(FETCH) && step->action != ACTION(ACTIVATE)) ||
             (!whole_run && !names_service(step, id)))
             continue;
-        if (step->state != STATE(DONE))
+        if (backup_step_state(step) != STEP_DONE)
             all_new = false;
         if (step->action == ACTION(ACTIVATE) && may_have_changed(p, step))
             all_old = false;
@@ -435,7 +474,7 @@ static bool stays_stopped(const struct pass *p, const char *name)
         return false;
     for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;) {
         if (names_service(step, service->id))
-            return step->state == STATE(FAILED) || !may_start(p, service->id);
+            return backup_step_state(step) == STEP_FAILED || !may_start(p, service->id);
     }
     return false;
 }
@@ -487,10 +526,10 @@ static void start_services(struct pass *p)
         const Skep__Service *service = store_service(p->env->store, step->service_ids[0]);
 
         if (service == NULL || service->run_state != SKEP__RUN_STATE__RUN_STOPPED) {
-            step->state = STATE(SKIPPED);
+            backup_step_enter(step, STEP_SKIPPED);
         } else if (may_start(p, service->id)) {
             set_run_state(p, service, SKEP__RUN_STATE__RUN_ACTIVE);
-            step->state = STATE(DONE);
+            backup_step_enter(step, STEP_DONE);
         } else {
             fail(step, arena_printf(p->arena,
                                     "service %s stays stopped, because its data is not completely "
@@ -509,7 +548,8 @@ static bool record_leftovers(struct pass *p)
     for (size_t at = 0; (step = next_step(p, ACTION(DISCARD), &at)) != NULL;) {
         const Skep__BackupStep *activation = data_step(p, ACTION(ACTIVATE), step->copy_id);
 
-        if (step->state == STATE(DONE) || activation == NULL || activation->state == STATE(DONE))
+        if (backup_step_state(step) == STEP_DONE || activation == NULL ||
+            backup_step_state(activation) == STEP_DONE)
             continue;
         if (store_tx_full(p->tx))
             return false;
@@ -522,15 +562,15 @@ static void end_run(struct pass *p)
 {
     Skep__BackupRun *run = p->run;
 
-    bool is_cut_short = run->cancelled && (has_step(p, NULL, ACTION(ACTIVATE), STATE(SKIPPED)) ||
-                                           has_step(p, NULL, ACTION(FETCH), STATE(SKIPPED)));
+    bool is_cut_short = run->cancelled && (has_step(p, NULL, ACTION(ACTIVATE), STEP_SKIPPED) ||
+                                           has_step(p, NULL, ACTION(FETCH), STEP_SKIPPED));
 
     run->ended_at = p->env->wall_ns;
     for (size_t i = 0; i < run->n_steps && run->error[0] == '\0'; i++) {
         const Skep__BackupStep *step = run->steps[i];
 
         /* What was known to be lacking from the start does not explain a cancelled run. */
-        if (step->state == STATE(FAILED) && step->snapshot != NULL &&
+        if (backup_step_state(step) == STEP_FAILED && step->snapshot != NULL &&
             (!is_cut_short || step->copy_id[0] != '\0'))
             run->error =
                 arena_printf(p->arena, "cannot %s %s: %s",
@@ -550,22 +590,40 @@ static void end_run(struct pass *p)
                     "cancelled.");
 }
 
+static void finish(struct pass *p)
+{
+    end_stops(p);
+    if (restore_hostnames(p->env->store, p->arena, p->run, p->tx))
+        return;
+    settle_data(p);
+    start_services(p);
+    if (!has_open(p, ACTION(DISCARD)) && !has_open(p, ACTION(START)) && record_leftovers(p))
+        end_run(p);
+}
+
 void restore_advance(const struct core_env *env, struct arena *a, Skep__BackupRun *run,
                      struct store_tx *tx)
 {
     struct pass p = { .env = env, .arena = a, .run = run, .tx = tx };
+    enum phase phase = phase_of(&p);
 
-    advance_fetches(&p);
-    if (has_open(&p, ACTION(FETCH)))
-        return;
-    if (has_open(&p, ACTION(ACTIVATE)) && !stop_services(&p))
-        return;
-    end_stops(&p);
-    begin_activations(&p);
-    if (has_open(&p, ACTION(ACTIVATE)) || restore_hostnames(env->store, a, run, tx))
-        return;
-    settle_data(&p);
-    start_services(&p);
-    if (!has_open(&p, ACTION(DISCARD)) && !has_open(&p, ACTION(START)) && record_leftovers(&p))
-        end_run(&p);
+    ASSERT(phase != ENDED);
+    advance_fetches(&p); /* in every phase, because it also gives up what cannot be activated */
+    phase = phase_after(&p, phase);
+    switch (phase) {
+    case FETCHING:
+        break;
+    case ACTIVATING:
+        if (stop_services(&p)) {
+            end_stops(&p);
+            begin_activations(&p);
+        }
+        break;
+    case FINISHING:
+        finish(&p);
+        break;
+    case ENDED:
+        UNREACHABLE();
+    }
+    (void)phase_after(&p, phase);
 }

@@ -236,7 +236,7 @@ static void review_repetition(struct planner *p)
         if (run->type >= RUN(RESTORE) && (last == NULL || run->meta->version > last->meta->version))
             last = run;
     }
-    if (last != NULL && last->type == RUN(RECOVERY) && last->error[0] != '\0' &&
+    if (last != NULL && last->type == RUN(RECOVERY) && backup_run_state(last) == RUN_FAILED &&
         p->q->request->stack[0] != '\0' && last->steps[0]->snapshot != NULL &&
         same(last->steps[0]->snapshot->item->stack, p->q->request->stack))
         warn(p, "All services of the stack have been started since it was brought back. This "

@@ -1,6 +1,7 @@
 /* Turns the statuses of ended jobs into the states of their steps, or into further attempts. */
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/backoff.h"
 #include "managerd/backups/internal.h"
 
@@ -24,18 +25,17 @@ static void suspect_lock(struct backup_pass *p, const char *node_id)
     }
 }
 
-void backup_interrupt(struct backup_pass *p, Skep__BackupStep *step, Skep__BackupStep__State state,
+void backup_interrupt(struct backup_pass *p, Skep__BackupStep *step, enum step_state to,
                       const char *error)
 {
-    if (step->state == STATE(RUNNING))
+    if (backup_step_state(step) == STEP_RUNNING)
         suspect_lock(p, step->node_id);
-    step->state = state;
-    step->error = (char *)error;
+    backup_step_enter_because(step, to, error);
 }
 
 static bool is_running_upload(const Skep__BackupStep *step, const char *group)
 {
-    return step->action == ACTION(UPLOAD) && step->state == STATE(RUNNING) &&
+    return step->action == ACTION(UPLOAD) && backup_step_state(step) == STEP_RUNNING &&
            strcmp(step->group, group) == 0;
 }
 
@@ -45,7 +45,7 @@ void backup_repeat_group(struct backup_pass *p, const char *group)
         Skep__BackupStep *step = p->run->steps[i];
 
         if (is_running_upload(step, group)) {
-            backup_interrupt(p, step, STATE(WAITING), "");
+            backup_interrupt(p, step, STEP_WAITING, "");
             step->attempts++;
         }
     }
@@ -87,18 +87,18 @@ static void end_upload(struct backup_pass *p, Skep__BackupStep *step,
 
     if (status->absent && step->n_service_ids == 0 && record != NULL) {
         record->node_id = (char *)""; /* which ends its backups */
-        step->state = STATE(SKIPPED);
-        step->error = (char *)"no service uses it, and it was removed";
+        backup_step_enter_because(step, STEP_SKIPPED, "no service uses it, and it was removed");
     } else if (status->state == STATE(FAILED)) {
         /* A node that reports a failure has no restic left. If it counted as interrupted, an item
          * that fails every night would prevent every prune. */
-        if (backup_node_obstacle(p->arena, store_node(p->env->store, step->node_id)) == NULL)
-            step->state = STATE(FAILED);
-        backup_interrupt(p, step, STATE(FAILED), status->error);
+        if (backup_node_state(store_node(p->env->store, step->node_id)) == BACKUP_NODE_USABLE)
+            backup_step_enter_because(step, STEP_FAILED, status->error);
+        else
+            backup_interrupt(p, step, STEP_FAILED, status->error);
     } else if (status->n_snapshots != 1 || !is_snapshot_id(status->snapshots[0]->id)) {
-        backup_interrupt(p, step, STATE(FAILED), "the node has reported no valid snapshot");
+        backup_interrupt(p, step, STEP_FAILED, "the node has reported no valid snapshot");
     } else {
-        step->state = STATE(DONE);
+        backup_step_enter(step, STEP_DONE);
         step->snapshot->id = status->snapshots[0]->id;
         step->snapshot->size_bytes = status->snapshots[0]->size_bytes;
         step->added_bytes = status->added_bytes;
@@ -118,7 +118,7 @@ static void take_group(struct backup_pass *p, const char *group)
             continue;
         const struct listed_job *job = backup_job_of(p->core, run, i);
 
-        if (job->status == NULL ||
+        if (job->state == LISTED_RUNNING ||
             (wants_retry(run->steps[i], job) && !retry_is_due(p, run->steps[i], job)))
             return;
         retry |= wants_retry(run->steps[i], job);
@@ -136,7 +136,7 @@ static void take_complete_ids(struct backup_pass *p, const Skep__BackupJobStatus
     for (size_t i = 0; i < p->run->n_steps; i++) {
         Skep__BackupStep *step = p->run->steps[i];
 
-        if (step->action != ACTION(UPLOAD) || step->state != STATE(DONE))
+        if (step->action != ACTION(UPLOAD) || backup_step_state(step) != STEP_DONE)
             continue;
         step->snapshot->id = (char *)"";
         for (size_t k = 0; k < status->n_snapshots; k++) {
@@ -147,7 +147,7 @@ static void take_complete_ids(struct backup_pass *p, const Skep__BackupJobStatus
                 backup_record_former(p, status->snapshots[k], status->formers[k]);
         }
         if (step->snapshot->id[0] == '\0')
-            backup_interrupt(p, step, STATE(FAILED),
+            backup_interrupt(p, step, STEP_FAILED,
                              "the leader does not find the uploaded snapshot in the repository");
     }
     backup_records_complete(p);
@@ -166,7 +166,8 @@ static void number_uploads(struct backup_pass *p, uint64_t sequence)
 static void suspect_uploads(struct backup_pass *p, const Skep__BackupRun *run)
 {
     for (size_t i = 0; i < run->n_steps; i++) {
-        if (run->steps[i]->action == ACTION(UPLOAD) && run->steps[i]->state != STATE(SKIPPED))
+        if (run->steps[i]->action == ACTION(UPLOAD) &&
+            backup_step_state(run->steps[i]) != STEP_SKIPPED)
             suspect_lock(p, run->steps[i]->node_id);
     }
 }
@@ -186,6 +187,7 @@ static void take_step(struct backup_pass *p, Skep__BackupStep *step, const struc
 {
     const Skep__BackupJobStatus *status = job->status;
 
+    ASSERT(job->state == LISTED_ENDED && backup_step_state(step) == STEP_RUNNING);
     if (wants_retry(step, job) && !retry_is_due(p, step, job))
         return;
     /* A lock that PREPARE has failed on is somebody else's. */
@@ -198,14 +200,14 @@ static void take_step(struct backup_pass *p, Skep__BackupStep *step, const struc
         step->attempts++;
         return;
     }
-    step->state = status->state;
-    if (step->state == STATE(DONE) && step->action == ACTION(ACTIVATE)) {
+    backup_step_enter(step, status->state == STATE(DONE) ? STEP_DONE : STEP_FAILED);
+    if (backup_step_state(step) == STEP_DONE && step->action == ACTION(ACTIVATE)) {
         step->aside = status->aside;
         step->snapshot->source = folder_source(p, status);
     }
-    if (step->state == STATE(DONE) && step->action == ACTION(COMPLETE))
+    if (backup_step_state(step) == STEP_DONE && step->action == ACTION(COMPLETE))
         take_complete_ids(p, status);
-    if (step->state == STATE(DONE) && step->action == ACTION(PREPARE)) {
+    if (backup_step_state(step) == STEP_DONE && step->action == ACTION(PREPARE)) {
         number_uploads(p, status->sequence);
         for (size_t i = 0; i < status->n_missing_paths; i++)
             backup_record_missing(p, status->missing_paths[i]);
@@ -221,13 +223,13 @@ void backup_take_results(struct backup_pass *p)
         if (job == NULL)
             continue;
         if (p->repository == NULL && p->run->access == NULL) {
-            backup_interrupt(p, step, STATE(FAILED), "the cluster has no repository any more");
+            backup_interrupt(p, step, STEP_FAILED, "the cluster has no repository any more");
         } else if (job->inherited) {
             suspect_lock(p, "");
             step->attempts++;
         } else if (step->action == ACTION(UPLOAD)) {
             take_group(p, step->group);
-        } else if (job->status != NULL) {
+        } else if (job->state == LISTED_ENDED) {
             take_step(p, step, job);
         }
     }

@@ -112,7 +112,7 @@ static void new_check(struct backup_pass *p)
         const struct backup_item *it = &p->all.items[i];
 
         if (it->item->type == ITEM(IMAGE) || it->record->snapshot_id[0] == '\0' ||
-            backup_node_obstacle(p->arena, store_node(p->env->store, it->node_id)) != NULL)
+            backup_node_state(store_node(p->env->store, it->node_id)) != BACKUP_NODE_USABLE)
             continue;
         if (sample == NULL || it->record->checked_at < sample->record->checked_at)
             sample = it;
@@ -249,7 +249,7 @@ static int check_may_start(const struct backup_pass *p, const Skep__BackupRunReq
                        "this cluster is a rehearsal, and adds and removes no backups; run the "
                        "command in the real cluster");
     for (const Skep__BackupRun *run = NULL; (run = backup_next_run(p->env->store, run)) != NULL;) {
-        if (run->ended_at == 0)
+        if (backup_run_state(run) == RUN_UNDER_WAY)
             return err_set(e, ERR_PRECONDITION,
                            "a backup, check or restore is under way (%.12s); wait for it, or end "
                            "it with 'ctl backup run --cancel'",

@@ -50,7 +50,8 @@ static struct check_verdict judge_address(struct arena *a, const struct store *s
                                           const struct checked_address *failed)
 {
     const struct owner owner = find_owner(s, &failed->ip);
-    struct check_verdict v = { .reason = REASON(DNS_WRONG), .doubtful = owner.may_forward };
+    struct check_verdict v = { .outcome = owner.may_forward ? CHECK_DOUBTFUL : CHECK_FAILED,
+                               .reason = REASON(DNS_WRONG) };
     const char *type = failed->ip.family == IP_V4 ? "A" : "AAAA";
     char address[IP_CHARS + 1];
 
@@ -100,11 +101,12 @@ static struct check_verdict judge_address(struct arena *a, const struct store *s
 struct check_verdict check_judge(struct arena *a, const struct store *s,
                                  const struct check_result *r)
 {
-    struct check_verdict worst = { 0 };
+    struct check_verdict worst = { .outcome = CHECK_PASSED };
     bool any_right = false;
 
     if (r->error.code != 0)
-        return (struct check_verdict){ .error = arena_strdup(a, r->error.message),
+        return (struct check_verdict){ .outcome = CHECK_FAILED,
+                                       .error = arena_strdup(a, r->error.message),
                                        .reason = r->error.reason };
     for (size_t i = 0; i < r->address_count; i++)
         any_right |= r->addresses[i].answer == ANSWER_RIGHT;
@@ -116,9 +118,9 @@ struct check_verdict check_judge(struct arena *a, const struct store *s,
             continue;
         struct check_verdict v = judge_address(a, s, address);
 
-        if (!v.doubtful)
+        if (v.outcome == CHECK_FAILED)
             return v;
-        if (worst.error == NULL)
+        if (worst.outcome == CHECK_PASSED)
             worst = v;
     }
     return worst;

@@ -24,10 +24,16 @@ struct check_result {
     size_t address_count;
 };
 
+enum check_outcome {
+    CHECK_PASSED,
+    CHECK_DOUBTFUL, /* it has failed, but the CA may reach what the leader does not */
+    CHECK_FAILED,
+};
+
 struct check_verdict {
-    const char *error; /* NULL: the check has passed */
+    enum check_outcome outcome;
+    const char *error; /* this and the reason are set unless the check has passed */
     Skep__Reason reason;
-    bool doubtful; /* the CA may reach what the leader does not */
 };
 
 struct check_verdict check_judge(struct arena *a, const struct store *s,

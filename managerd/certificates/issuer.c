@@ -23,7 +23,27 @@ enum {
     REPORT_PAUSE_MS_MAX = 6 * 3600 * 1000,
 };
 
+/* The steps towards a name's certificate. They are not stored, so a new leader begins at IDLE.
+ *
+ *   IDLE      -> CHECKING    an order is due, and the CA's limits allow it
+ *   CHECKING  -> CHECKED     the check has passed, or has failed for so long that the CA is to
+ * judge CHECKING  -> IDLE        the check has failed, or the settings have changed CHECKED   ->
+ * RESERVING   there is room for an order, and its record is proposed CHECKED   -> IDLE        other
+ * orders have used the CA's limit up RESERVING -> RESERVED    the record is stored, so the order
+ * counts even if this leader fails RESERVING -> IDLE        the proposal was refused RESERVED  ->
+ * ORDERING    the order's job starts ORDERING  -> IDLE        the job has ended
+ *
+ * A name without a running job also returns to IDLE when its route goes or the settings change. */
 enum step { IDLE, CHECKING, CHECKED, RESERVING, RESERVED, ORDERING };
+
+static const bool transitions[ORDERING + 1][ORDERING + 1] = {
+    [IDLE] = { [CHECKING] = true },
+    [CHECKING] = { [CHECKED] = true, [IDLE] = true },
+    [CHECKED] = { [RESERVING] = true, [IDLE] = true },
+    [RESERVING] = { [RESERVED] = true, [IDLE] = true },
+    [RESERVED] = { [ORDERING] = true, [IDLE] = true },
+    [ORDERING] = { [IDLE] = true },
+};
 
 struct name {
     char *text;
@@ -160,6 +180,39 @@ void issuer_free(struct issuer *is)
     free(is);
 }
 
+/* ---- the steps ---- */
+
+/* Returns the count of the limited places that a name takes in a step, or NULL if it takes none. */
+static size_t *places_of(struct issuer *is, enum step step)
+{
+    switch (step) {
+    case CHECKING:
+        return &is->checks;
+    case RESERVING:
+    case RESERVED:
+    case ORDERING:
+        return &is->orders;
+    case IDLE:
+    case CHECKED:
+        return NULL;
+    }
+    UNREACHABLE();
+}
+
+static void enter(struct issuer *is, struct name *n, enum step to)
+{
+    size_t *left = places_of(is, n->step), *taken = places_of(is, to);
+
+    ASSERT(transitions[n->step][to]);
+    ASSERT(left == NULL || *left > 0);
+    if (left != NULL)
+        (*left)--;
+    if (taken != NULL)
+        (*taken)++;
+    n->step = to;
+    ASSERT(is->checks <= ISSUER_CHECKS_MAX && is->orders <= ISSUER_ORDERS_MAX);
+}
+
 /* ---- a run ---- */
 
 static void wake_at(const struct pass *p, uint64_t at_ms)
@@ -257,18 +310,54 @@ static void check_if_due(const struct pass *p, struct name *n, const Skep__Certi
     if (p->env->now_ms < n->failed.retry_ms) {
         wake_at(p, n->failed.retry_ms);
     } else if (p->issuer->checks < checks_max) {
-        p->issuer->checks++;
-        n->step = CHECKING;
+        enter(p->issuer, n, CHECKING);
         start_job(p, n, c, JOB_CHECK);
     }
 }
 
 static void start_over(struct issuer *is, struct name *n)
 {
-    if (n->step >= RESERVING)
-        is->orders--;
-    n->step = IDLE;
+    ASSERT(n->step != CHECKING);
+    if (n->step != IDLE)
+        enter(is, n, IDLE);
     n->failed = (struct failed_checks){ 0 };
+}
+
+/* Takes the next step of a routed name that has no running job, and nothing left to store. */
+static void take_step(const struct pass *p, struct name *n, Skep__Certificate *c)
+{
+    ASSERT(n->routed && n->unsaved == NULL);
+    switch (n->step) {
+    case IDLE:
+        if (n->retry && record_retry_ns(c) < c->attempt_at) {
+            c->attempt_at = record_retry_ns(c);
+            propose_record(p, n, *c);
+        } else {
+            ask_if_due(p, n, c);
+            check_if_due(p, n, c);
+        }
+        break;
+    case CHECKED:
+        if (!quota_allows(p, n, c)) {
+            start_over(p->issuer, n);
+        } else if (p->issuer->orders < ISSUER_ORDERS_MAX) {
+            quota_add_order(p->quota, n->text, c);
+            record_begin_order(c, !n->failed.any, p->env->wall_ns);
+            propose_record(p, n, *c);
+            enter(p->issuer, n, RESERVING);
+        }
+        break;
+    case RESERVING: /* issuer_on_result() ends it */
+        break;
+    case RESERVED:
+        n->retry = false;
+        enter(p->issuer, n, ORDERING);
+        start_job(p, n, c, JOB_ORDER);
+        break;
+    case CHECKING:
+    case ORDERING:
+        UNREACHABLE();
+    }
 }
 
 static void advance(const struct pass *p, struct name *n)
@@ -287,30 +376,12 @@ static void advance(const struct pass *p, struct name *n)
     if (n->step == IDLE)
         n->requested_at = c.requested_at;
     n->settings = settings;
-    if (n->unsaved != NULL) {
+    if (n->unsaved != NULL)
         propose_record(p, n, *n->unsaved);
-    } else if (!n->routed) {
-        if (stored != NULL && has_come(p, record_kept_until_ns(stored)))
-            store_tx_remove(p->tx, SKEP__KIND__KIND_CERTIFICATE, stored->id, stored->meta->version);
-    } else if (n->step == IDLE && n->retry && record_retry_ns(&c) < c.attempt_at) {
-        c.attempt_at = record_retry_ns(&c);
-        propose_record(p, n, c);
-    } else if (n->step == IDLE) {
-        ask_if_due(p, n, &c);
-        check_if_due(p, n, &c);
-    } else if (n->step == CHECKED && !quota_allows(p, n, &c)) {
-        start_over(p->issuer, n);
-    } else if (n->step == CHECKED && p->issuer->orders < ISSUER_ORDERS_MAX) {
-        quota_add_order(p->quota, n->text, &c);
-        record_begin_order(&c, !n->failed.any, p->env->wall_ns);
-        propose_record(p, n, c);
-        p->issuer->orders++;
-        n->step = RESERVING;
-    } else if (n->step == RESERVED) {
-        n->retry = false;
-        n->step = ORDERING;
-        start_job(p, n, &c, JOB_ORDER);
-    }
+    else if (n->routed)
+        take_step(p, n, &c);
+    else if (stored != NULL && has_come(p, record_kept_until_ns(stored)))
+        store_tx_remove(p->tx, SKEP__KIND__KIND_CERTIFICATE, stored->id, stored->meta->version);
 }
 
 static void advance_all(const struct pass *p)
@@ -380,7 +451,7 @@ void issuer_on_result(struct issuer *is, int rc)
         if (n->step == RESERVING && rc < 0)
             start_over(is, n);
         else if (n->step == RESERVING)
-            n->step = RESERVED;
+            enter(is, n, RESERVED);
         else if (n->proposed && rc == 0)
             message_free((ProtobufCMessage *)TAKE_PTR(n->unsaved));
         n->proposed = false;
@@ -404,6 +475,29 @@ static void report_check(struct name *n, const struct core_env *env, Skep__Certi
     n->unsaved = (Skep__Certificate *)message_clone(&c.base);
 }
 
+/* Notes a failed check, and returns the name's next step. */
+static enum step take_failed_check(struct name *n, const struct core_env *env,
+                                   const Skep__Certificate *c, const struct check_result *r,
+                                   const struct check_verdict *v)
+{
+    if (!n->failed.any)
+        n->failed = (struct failed_checks){ .any = true, .since_ms = env->now_ms };
+    uint64_t failing_ms = env->now_ms - n->failed.since_ms;
+
+    n->failed.retry_ms = env->now_ms + MIN(RECHECK_MS_MIN + failing_ms / 8, (uint64_t)SLEEP_MS_MAX);
+    bool unchecked =
+        v->reason != REASON(ORDER_FAILED) &&
+        record_allows_unchecked(c, v->outcome == CHECK_DOUBTFUL, n->retry, env->wall_ns);
+
+    if (unchecked && failing_ms >= UNCHECKED_AFTER_MS)
+        return CHECKED;
+    /* `route renew` would take an error for the result, although the order is still to come. */
+    if (r->error.code != 0 ||
+        (failing_ms >= PROXY_START_MS && !(unchecked && c->requested_at != 0)))
+        report_check(n, env, *c, v);
+    return IDLE;
+}
+
 void issuer_on_check(struct issuer *is, const struct core_env *env, const char *name,
                      const struct check_result *r)
 {
@@ -414,30 +508,21 @@ void issuer_on_check(struct issuer *is, const struct core_env *env, const char *
     const struct check_verdict v = check_judge(&a, env->store, r);
 
     ASSERT(n->step == CHECKING);
-    is->checks--;
     is->due_ms = 0;
-    n->step = IDLE;
-    if (n->settings != hash_str(settings.both, 0))
-        return;
-    if (v.error == NULL) {
-        n->failed = (struct failed_checks){ 0 };
-        n->step = CHECKED;
+    if (n->settings != hash_str(settings.both, 0)) {
+        enter(is, n, IDLE);
         return;
     }
-    if (!n->failed.any)
-        n->failed = (struct failed_checks){ .any = true, .since_ms = env->now_ms };
-    uint64_t failing_ms = env->now_ms - n->failed.since_ms;
-
-    n->failed.retry_ms = env->now_ms + MIN(RECHECK_MS_MIN + failing_ms / 8, (uint64_t)SLEEP_MS_MAX);
-    bool unchecked = v.reason != REASON(ORDER_FAILED) &&
-                     record_allows_unchecked(&c, v.doubtful, n->retry, env->wall_ns);
-
-    /* `route renew` would take an error for the result, although the order is still to come. */
-    if (unchecked && failing_ms >= UNCHECKED_AFTER_MS)
-        n->step = CHECKED;
-    else if (r->error.code != 0 ||
-             (failing_ms >= PROXY_START_MS && !(unchecked && c.requested_at != 0)))
-        report_check(n, env, c, &v);
+    switch (v.outcome) {
+    case CHECK_PASSED:
+        n->failed = (struct failed_checks){ 0 };
+        enter(is, n, CHECKED);
+        break;
+    case CHECK_DOUBTFUL:
+    case CHECK_FAILED:
+        enter(is, n, take_failed_check(n, env, &c, r, &v));
+        break;
+    }
 }
 
 void issuer_on_order(struct issuer *is, const struct core_env *env, const char *name,
