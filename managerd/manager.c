@@ -13,11 +13,10 @@
 #include "common/random.h"
 #include "common/rpc/rpc_unread.h"
 #include "common/worker.h"
-#include "managerd/acme/acme.h"
-#include "managerd/calls/calls.h"
+#include "managerd/calls/methods.h"
 #include "managerd/host/host.h"
+#include "managerd/parts.h"
 #include "managerd/peers/peers.h"
-#include "managerd/renewal/renewal.h"
 #include "managerd/replica/replica.h"
 
 enum {
@@ -35,7 +34,7 @@ struct manager {
     struct loop *loop;
     struct loop_timer tick_timer;
     struct inbox *inbox;
-    struct worker *worker, *plan_worker, *external_worker;
+    struct worker *worker;
     struct rpc *rpc;
     struct rpc_server *local;
     int lock_fd;         /* of run_dir */
@@ -46,8 +45,6 @@ struct manager {
     struct peers *peers;
     struct host *host;
     struct calls *calls;
-    struct renewal *renewal;
-    struct acme *acme;
 };
 
 /* ---- events of the parts ---- */
@@ -63,7 +60,7 @@ static void on_snapshot(void *ctx)
 {
     const struct manager *m = ctx;
 
-    calls_on_snapshot(m->calls);
+    CALLS_EACH_PART(m->calls, on_snapshot, m->calls);
 }
 
 static void on_leading(void *ctx)
@@ -77,17 +74,14 @@ static void on_leader_event(void *ctx, const struct store_event *ev)
 {
     const struct manager *m = ctx;
 
-    calls_on_leader_event(m->calls, ev);
-    renewal_on_leader_event(m->renewal, ev);
-    acme_on_leader_event(m->acme, ev);
+    CALLS_EACH_PART(m->calls, on_event, m->calls, ev);
 }
 
 static void on_step_down(void *ctx)
 {
     const struct manager *m = ctx;
 
-    calls_on_step_down(m->calls);
-    acme_on_step_down(m->acme);
+    CALLS_EACH_PART(m->calls, on_step_down, m->calls);
 }
 
 static uint64_t unread_ms(void *ctx)
@@ -131,14 +125,14 @@ static void on_leader(void *ctx)
 {
     const struct manager *m = ctx;
 
-    calls_on_leader(m->calls);
+    CALLS_EACH_PART(m->calls, on_leader, m->calls);
 }
 
 static void on_deactivate(void *ctx)
 {
     const struct manager *m = ctx;
 
-    calls_drop(m->calls);
+    CALLS_EACH_PART(m->calls, drop, m->calls);
 }
 
 static void on_fatal(void *ctx, const struct err *e)
@@ -185,11 +179,9 @@ static void before_sleep(void *ctx, uint64_t now_ms)
     struct manager *m = ctx;
 
     (void)now_ms; /* each part reads the loop's time */
-    calls_run_changes(m->calls);
-    renewal_run(m->renewal);
-    acme_run(m->acme);
+    CALLS_EACH_PART(m->calls, run, m->calls);
     replica_run(m->replica);
-    calls_run_answers(m->calls);
+    CALLS_EACH_PART(m->calls, answer, m->calls);
 }
 
 /* Hands leadership over before the process ends, so that the followers need not wait for an
@@ -243,7 +235,8 @@ static void make_parts(struct manager *m)
 {
     const struct manager_options *o = &m->options;
 
-    m->replica = replica_new(&(struct replica_options){ .loop = m->loop,
+    m->replica = replica_new(&(struct replica_options){ .parts = manager_parts,
+                                                        .loop = m->loop,
                                                         .state_dir = o->state_dir,
                                                         .election_ms = o->election_ms,
                                                         .seed = random_u64(),
@@ -259,17 +252,14 @@ static void make_parts(struct manager *m)
                                              .peers = m->peers,
                                              .events = &host_events,
                                              .ctx = m });
-    m->renewal = renewal_new(m->loop, m->replica, o->credential_helper_dir);
-    m->acme = acme_new(m->loop, m->replica, o->run_dir);
-    m->calls = calls_new(&(struct calls_setup){ .state_dir = o->state_dir,
-                                                .election_ms = o->election_ms,
-                                                .loop = m->loop,
-                                                .worker = m->worker,
-                                                .plan_worker = m->plan_worker,
-                                                .external_worker = m->external_worker,
-                                                .replica = m->replica,
-                                                .peers = m->peers,
-                                                .host = m->host });
+    m->calls = calls_new(&(struct calls){ .parts = manager_parts,
+                                          .options = o,
+                                          .loop = m->loop,
+                                          .inbox = m->inbox,
+                                          .worker = m->worker,
+                                          .replica = m->replica,
+                                          .peers = m->peers,
+                                          .host = m->host });
 }
 
 static int start(struct manager *m, struct err *e)
@@ -286,17 +276,13 @@ static int start(struct manager *m, struct err *e)
     m->worker = worker_new("worker", m->inbox, JOBS_MAX, e);
     if (m->worker == NULL)
         return -ERR_IO;
-    m->plan_worker = worker_new("plan", m->inbox, 2, e); /* one ends as the next begins */
-    if (m->plan_worker == NULL)
-        return -ERR_IO;
-    m->external_worker = worker_new("external-ca", m->inbox, JOBS_MAX, e);
-    if (m->external_worker == NULL)
-        return -ERR_IO;
     m->rpc = rpc_new(m->loop, e);
     if (m->rpc == NULL || rpc_unread_start(m->rpc, e) < 0)
         return -ERR_IO;
     make_parts(m);
-    rc = listen_local(m, e);
+    rc = calls_start(m->calls, e);
+    if (rc == 0)
+        rc = listen_local(m, e);
     if (rc < 0)
         return rc;
     rc = host_start(m->host, e);
@@ -332,22 +318,20 @@ void manager_free(struct manager *m)
     if (m->replica != NULL) { /* make_parts() has run */
         replica_stop(m->replica);
         host_stop(m->host);
-        calls_drop(m->calls);
+        CALLS_EACH_PART(m->calls, drop, m->calls);
         rpc_server_free(m->local);
         peers_close(m->peers);
     }
     /* These still run callbacks of the parts, so the parts are freed afterwards. */
     worker_free(m->worker);
-    worker_free(m->plan_worker);
-    worker_free(m->external_worker);
+    if (m->calls != NULL)
+        CALLS_EACH_PART(m->calls, stop, m->calls);
     rpc_free(TAKE_PTR(m->rpc));
     inbox_free(m->inbox);
     calls_free(m->calls);
     host_free(m->host);
     peers_destroy(m->peers);
     replica_free(m->replica);
-    renewal_free(m->renewal);
-    acme_free(m->acme);
     mem_cleanup_close(&m->lock_fd);
     free(m);
 }

@@ -2,7 +2,8 @@
  * and calls only parts that are listed below it. Events go up through callbacks, which manager.c
  * connects.
  *
- *   calls/calls.h      handles every RPC
+ *   parts.h            lists the subjects, with their cores, RPCs and hooks
+ *   calls/methods.h    dispatches every RPC
  *   host/host.h        carries out this host's part in the cluster, as membership/ decides it
  *   peers/peers.h      keeps the connections to other managers
  *   replica/replica.h  applies the replicated store, and runs the cores that change it on the

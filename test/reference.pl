@@ -66,6 +66,12 @@ sub labels_in {
     return join ', ', map { "`$_`" . (@{ $values{$_} } ? ' (' . join(', ', @{ $values{$_} }) . ')' : '') } @names;
 }
 
+# Returns the code of the parts' put_limits hooks, which add samples to one family.
+sub limits_of_parts {
+    local (@ARGV, $/) = sort glob 'managerd/*/*.c managerd/*/*/*.c';
+    return join '', map { /^static void put_limits\(struct calls [^{]*\{(.*?)\n\}/ms } <<>>;
+}
+
 # Returns a row for each metric in a file: a literal name that is followed by its help text.
 sub metrics_in {
     my ($path, $text) = @_;
@@ -77,6 +83,7 @@ sub metrics_in {
         if ($call =~ /^(family|histograms)$/) {
             # Its samples are written before the next metric or the function's end, possibly by another function.
             my ($code) = substr($text, pos $text) =~ /^(.*?)(?:\n\}|exposition_\w+\([^,]+,\s*"skep_)/s;
+            $code .= limits_of_parts() if $code =~ /\bput_limits\b/;
             $labels = labels_in($code) || labels_in(join '', map { $bodies{$_} // '' } $code =~ /(\w+)\(/g);
             push @problems, "$path: cannot find the labels of the metric $name" unless $labels;
         }

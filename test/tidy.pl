@@ -98,7 +98,7 @@ sub check_layers {
         finding($file, $n, "$from does not use $to");
     } elsif ($to eq $from && !below($file, $inc)) {
         finding($file, $n, "its folder does not use that of $inc (\%floor in test/tidy.pl)");
-    } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!\1\.h$)} && index($file, "managerd/$1/") != 0) {
+    } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!(\1|part|methods)\.h$)} && index($file, "managerd/$1/") != 0) {
         finding($file, $n, "$inc is private to its folder");
     } elsif ($file =~ m{^ctl/(api|ui)/} && $inc =~ m{^ctl/(cli|cmd|composefile|show|spec|stack)/}) {
         finding($file, $n, "the API server uses no code of the command line, not $inc");

@@ -1,4 +1,4 @@
-/* Decides what a caller may do and see. Pure. One table (table.c) has a row for each method, and a
+/* Decides what a caller may do and see. Pure. proto/methods.h has a row for each method, and a
  * method without a row is refused. Rights are read from the store for every decision, so a change
  * of a user applies to calls that are already waiting. */
 #ifndef SKEP_MANAGERD_ACCESS_ACCESS_H

@@ -14,34 +14,12 @@
 #include "managerd/store/routes.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_use.h"
-#include "proto/control.pb-c.h"
-#include "proto/file_versions.pb-c.h"
+#include "proto/methods.h"
 
 /* A larger subnet could use up the cluster's address pool. */
 enum { SUBNET_V4_PREFIX_MIN = 16, SUBNET_V6_PREFIX_MIN = 48 };
 
 /* ---- requests ---- */
-
-/* The requests that name an existing object, and the field in which they do. */
-static const struct {
-    const ProtobufCMessageDescriptor *request;
-    Skep__Kind kind;
-    const char *field;
-} targets[] = {
-    { &skep__service_update_request__descriptor, SKEP__KIND__KIND_SERVICE, "id" },
-    { &skep__service_remove_request__descriptor, SKEP__KIND__KIND_SERVICE, "ref" },
-    { &skep__service_run_request__descriptor, SKEP__KIND__KIND_SERVICE, "ref" },
-    { &skep__service_trigger_request__descriptor, SKEP__KIND__KIND_SERVICE, "ref" },
-    { &skep__service_promote_request__descriptor, SKEP__KIND__KIND_SERVICE, "ref" },
-    { &skep__service_rebalance_request__descriptor, SKEP__KIND__KIND_SERVICE, "ref" },
-    { &skep__network_remove_request__descriptor, SKEP__KIND__KIND_NETWORK, "ref" },
-    { &skep__secret_update_request__descriptor, SKEP__KIND__KIND_SECRET, "id" },
-    { &skep__secret_remove_request__descriptor, SKEP__KIND__KIND_SECRET, "ref" },
-    { &skep__config_update_request__descriptor, SKEP__KIND__KIND_CONFIG, "id" },
-    { &skep__config_remove_request__descriptor, SKEP__KIND__KIND_CONFIG, "ref" },
-    { &skep__volume_release_request__descriptor, SKEP__KIND__KIND_VOLUME, "ref" },
-    { &skep__volume_remove_request__descriptor, SKEP__KIND__KIND_VOLUME, "ref" },
-};
 
 static int refuse_change(struct err *e)
 {
@@ -70,8 +48,9 @@ static int check_target(const struct scope *c, Skep__Kind kind, const char *ref,
     return err_set(e, ERR_NOT_FOUND, "%s %s not found", object_kind_str(kind), ref);
 }
 
-static int check_routed_name(const struct scope *c, const char *name, struct err *e)
+static int may_route_renew(const struct scope *c, const void *request, struct err *e)
 {
+    const char *name = ((const Skep__RouteRenewRequest *)request)->name;
     CLEANUP_ARENA struct arena a = { 0 };
     struct routed_name *names;
     size_t count = routes_names(&a, c->store, &names);
@@ -87,8 +66,9 @@ static int check_routed_name(const struct scope *c, const char *name, struct err
 
 /* The stack comes before validation, which would report a conflict with that stack's own routes or
  * ports. The transaction is checked in full. */
-static int check_new_service(const struct scope *c, const Skep__ServiceSpec *spec, struct err *e)
+static int may_new_service(const struct scope *c, const void *request, struct err *e)
 {
+    const Skep__ServiceSpec *spec = ((const Skep__ServiceCreateRequest *)request)->spec;
     const char *stack = spec != NULL ? access_stack_label(spec->annotations) : "";
 
     if (stack[0] == '\0' || scope_has_stack(c, stack))
@@ -96,51 +76,80 @@ static int check_new_service(const struct scope *c, const Skep__ServiceSpec *spe
     return scope_check_annotations(c, spec->annotations, e);
 }
 
+/* Only the transaction is checked. */
+static int may_new_object(const struct scope *c, const void *request, struct err *e)
+{
+    (void)c, (void)request, (void)e;
+    return 0;
+}
+
+static int may_file_version(const struct scope *c, const void *request, struct err *e)
+{
+    const Skep__FileVersionPutRequest *put = request;
+
+    return kind_is_file(put->kind) ? check_target(c, put->kind, put->ref, e) : refuse_change(e);
+}
+
+static int may_stack_rollback(const struct scope *c, const void *request, struct err *e)
+{
+    const char *stack = ((const Skep__StackRollbackRequest *)request)->stack;
+
+    return scope_has_stack(c, stack) ? 0 : err_set(e, ERR_NOT_FOUND, "stack %s not found", stack);
+}
+
+static int may_volume_restore(const struct scope *c, const void *request, struct err *e)
+{
+    const Skep__VolumeRestoreRequest *restore = request;
+
+    return scope_has_folder(c, restore->name) ? 0 : refuse_change(e);
+}
+
+static int may_image_put(const struct scope *c, const void *request, struct err *e)
+{
+    const Skep__ImagePutRequest *put = request;
+
+    return access_check_image(c->store, c->grants, put->image, e);
+}
+
+#define LIMIT_ROLE .check = NULL
+#define LIMIT_SEES(x) .check = NULL
+#define LIMIT_OWNS(KIND, name) .kind = SKEP__KIND__KIND_##KIND, .field = #name
+#define LIMIT_MAY(x) .check = may_##x
+#define ROW(name, request, answer, flags, who, where, roles, limit, ...)                           \
+    { .type = request, LIMIT_##limit },
+static const struct limit {
+    const ProtobufCMessageDescriptor *type;
+    Skep__Kind kind;
+    const char *field; /* names an existing object of that kind */
+    int (*check)(const struct scope *c, const void *request, struct err *e);
+} limits[] = { ALL_METHODS(ROW) };
+
+static int check_owner(const struct scope *c, const struct limit *limit,
+                       const ProtobufCMessage *request, struct err *e)
+{
+    const ProtobufCFieldDescriptor *f =
+        protobuf_c_message_descriptor_get_field_by_name(limit->type, limit->field);
+
+    if (message_field_count(request, f) == 0)
+        return check_target(c, limit->kind, "", e);
+    char **ref = message_field_at((ProtobufCMessage *)request, f, 0);
+
+    return check_target(c, limit->kind, *ref, e);
+}
+
 int access_check_request(const struct store *s, const Skep__Grants *grants,
                          const ProtobufCMessage *request, struct err *e)
 {
     const struct scope c = { .store = s, .grants = grants };
-    const ProtobufCMessageDescriptor *type = request->descriptor;
 
     if (grants == NULL)
         return 0;
-    for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
-        if (targets[i].request != type)
-            continue;
-        const ProtobufCFieldDescriptor *f =
-            protobuf_c_message_descriptor_get_field_by_name(type, targets[i].field);
-
-        if (message_field_count(request, f) == 0)
-            return check_target(&c, targets[i].kind, "", e);
-        char **ref = message_field_at((ProtobufCMessage *)request, f, 0);
-
-        return check_target(&c, targets[i].kind, *ref, e);
+    for (const struct limit *limit = limits; limit < limits + ARRAY_LEN(limits); limit++) {
+        if (limit->type == request->descriptor && limit->field != NULL)
+            return check_owner(&c, limit, request, e);
+        if (limit->type == request->descriptor && limit->check != NULL)
+            return limit->check(&c, request, e);
     }
-    if (type == &skep__file_version_put_request__descriptor) {
-        const Skep__FileVersionPutRequest *put = (const Skep__FileVersionPutRequest *)request;
-
-        return kind_is_file(put->kind) ? check_target(&c, put->kind, put->ref, e)
-                                       : refuse_change(e);
-    }
-    if (type == &skep__stack_rollback_request__descriptor) {
-        const char *stack = ((const Skep__StackRollbackRequest *)request)->stack;
-
-        return scope_has_stack(&c, stack) ? 0
-                                          : err_set(e, ERR_NOT_FOUND, "stack %s not found", stack);
-    }
-    if (type == &skep__route_renew_request__descriptor)
-        return check_routed_name(&c, ((const Skep__RouteRenewRequest *)request)->name, e);
-    if (type == &skep__volume_restore_request__descriptor)
-        return scope_has_folder(&c, ((const Skep__VolumeRestoreRequest *)request)->name)
-                   ? 0
-                   : refuse_change(e);
-    if (type == &skep__image_put_request__descriptor)
-        return access_check_image(s, grants, ((const Skep__ImagePutRequest *)request)->image, e);
-    if (type == &skep__service_create_request__descriptor)
-        return check_new_service(&c, ((const Skep__ServiceCreateRequest *)request)->spec, e);
-    if (scope_word_is_in(type->short_name,
-                         "NetworkCreateRequest SecretCreateRequest ConfigCreateRequest"))
-        return 0;
     return refuse_change(e);
 }
 
@@ -259,7 +268,7 @@ static int check_write(const struct scope *c, const Skep__Object *wrapped, struc
 
     if (kind == SKEP__KIND__KIND_IMAGE) /* images.h has checked the request */
         return 0;
-    if (kind == SKEP__KIND__KIND_CERTIFICATE) /* check_routed_name() has checked the request */
+    if (kind == SKEP__KIND__KIND_CERTIFICATE) /* may_route_renew() has checked the request */
         return 0;
     if (kind == SKEP__KIND__KIND_VOLUME)
         return scope_has(c, old) || scope_has_folder(c, object_name(object))

@@ -8,8 +8,7 @@
 #include "managerd/store/store.h"
 
 /* Checks a request before its control_change_fn runs. Another stack's object is -ERR_NOT_FOUND.
- * A deployer may send the changes of services, networks, secrets and configs, FILE_VERSION_PUT,
- * STACK_ROLLBACK, VOLUME_RELEASE, VOLUME_REMOVE and IMAGE_PUT. */
+ * A deployer may send only the requests whose row in proto/methods.h has OWNS() or MAY(). */
 int access_check_request(const struct store *s, const Skep__Grants *grants,
                          const ProtobufCMessage *request, struct err *e) MUST_CHECK;
 /* Checks the transaction that the control_change_fn has built from the same store. */

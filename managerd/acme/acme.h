@@ -9,7 +9,7 @@
 struct acme;
 /* Borrows the loop and the replica. */
 struct acme *acme_new(struct loop *loop, struct replica *replica, const char *run_dir);
-/* No proposal may wait any more, so the replica is freed first. acme may be NULL. */
+/* No proposal may wait any more. acme may be NULL. */
 void acme_free(struct acme *acme);
 void acme_on_leader_event(struct acme *acme, const struct store_event *ev);
 /* Cancels the orders, whose results could not be stored. */

@@ -8,11 +8,13 @@
 #include "common/tls/tls.h"
 #include "managerd/ca/ca.h"
 #include "managerd/calls/clone_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/control/validate.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/dispatcher/images.h"
 #include "managerd/dispatcher/routes.h"
+#include "managerd/host/host.h"
+#include "managerd/local/address.h"
 #include "managerd/scheduler/scheduler.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
@@ -110,8 +112,8 @@ static bool root_changed(const struct incoming *in, const struct core_env *env,
 
     if (node == NULL || node->manager != NULL || held == NULL)
         return false;
-    replica_note_roots(calls_of(in)->replica, node->id, held);
-    return ca_renewal_due(replica_ca(calls_of(in)->replica), env, held);
+    host_note_roots(calls_of(in)->host, node->id, held);
+    return ca_renewal_due(host_ca(calls_of(in)->host), env, held);
 }
 
 /* ---- leaving ---- */
@@ -220,10 +222,8 @@ void assignments_call(struct incoming *in)
     int rc =
         dispatcher_assignments(replica_dispatcher(calls_of(in)->replica), &a.c, req, &answer, &e);
 
-    if (rc == 0) {
-        volume_steps_attach(in, &answer);
-        backup_jobs_attach(in, &answer);
-    }
+    if (rc == 0)
+        CALLS_EACH_PART(calls_of(in), assign, in, &answer);
     finish(in, rc, &answer.base, &e);
 }
 
@@ -332,6 +332,17 @@ static void on_answers_left(void *ctx, uint64_t now_ms)
     (void)ctx, (void)now_ms;
 }
 
+/* Makes answers due for the nodes to which other parts have given other work. */
+static void announce_work(struct calls *calls)
+{
+    struct id node;
+
+    for (const struct part *const *p = calls->parts; *p != NULL; p++) {
+        while ((*p)->next_changed != NULL && (*p)->next_changed(calls, &node))
+            dispatcher_nudge(replica_dispatcher(calls->replica), node.s);
+    }
+}
+
 void agent_calls_run(struct calls *calls)
 {
     struct core_env env = replica_env(calls->replica);
@@ -339,14 +350,14 @@ void agent_calls_run(struct calls *calls)
         replica_overloaded(calls->replica) ? OVERLOADED_ANSWERS_PER_TURN : ANSWERS_PER_TURN;
     struct dispatcher_due due;
 
-    volume_steps_announce(calls);
-    backup_jobs_announce(calls);
+    announce_work(calls);
     dispatcher_gather(replica_dispatcher(calls->replica), replica_in_batch(calls->replica));
     for (int i = 0;; i++) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
         if (i == answers_max) { /* yield: other managers wait for Raft messages */
-            loop_timer_set(calls->loop, &calls->answers_timer, env.now_ms, on_answers_left, calls);
+            loop_timer_set(calls->loop, &tasks_of(calls)->answers_timer, env.now_ms,
+                           on_answers_left, calls);
             return;
         }
         if (!dispatcher_next_call(replica_dispatcher(calls->replica), &env, &arena, &due))
@@ -359,10 +370,8 @@ void agent_calls_run(struct calls *calls)
             (void)err_set(&e, ERR_STALE, "session invalid: register again");
             incoming_fail(in, due.rc, &e);
         } else {
-            if (due.kind == DISPATCHER_ASSIGNMENTS) {
-                volume_steps_attach(in, &due.assignments);
-                backup_jobs_attach(in, &due.assignments);
-            }
+            if (due.kind == DISPATCHER_ASSIGNMENTS)
+                CALLS_EACH_PART(calls_of(in), assign, in, &due.assignments);
             incoming_reply(in, due_answer(&due));
         }
     }
@@ -374,33 +383,34 @@ static void redirect_some(void *ctx, uint64_t now_ms)
 {
     struct calls *calls = ctx;
 
-    for (int i = 0; i < ANSWERS_PER_TURN && calls->redirected != NULL; i++) {
-        struct incoming *in = calls->redirected;
+    for (int i = 0; i < ANSWERS_PER_TURN && tasks_of(calls)->redirected != NULL; i++) {
+        struct incoming *in = tasks_of(calls)->redirected;
 
-        calls->redirected = in->next;
+        tasks_of(calls)->redirected = in->next;
         rpc_reply_not_leader(in->call, replica_leader_address(calls->replica));
         incoming_free(in);
     }
-    if (calls->redirected != NULL)
-        loop_timer_set(calls->loop, &calls->redirected_timer, now_ms, redirect_some, calls);
+    if (tasks_of(calls)->redirected != NULL)
+        loop_timer_set(calls->loop, &tasks_of(calls)->redirected_timer, now_ms, redirect_some,
+                       calls);
 }
 
 void agent_calls_redirect(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
 
-    in->next = calls->redirected;
-    calls->redirected = in;
-    if (!loop_timer_armed(&calls->redirected_timer))
-        loop_timer_set(calls->loop, &calls->redirected_timer, loop_now_ms(calls->loop),
+    in->next = tasks_of(calls)->redirected;
+    tasks_of(calls)->redirected = in;
+    if (!loop_timer_armed(&tasks_of(calls)->redirected_timer))
+        loop_timer_set(calls->loop, &tasks_of(calls)->redirected_timer, loop_now_ms(calls->loop),
                        redirect_some, calls);
 }
 
 void agent_calls_redirect_all(struct calls *calls)
 {
-    while (calls->redirected != NULL)
+    while (tasks_of(calls)->redirected != NULL)
         redirect_some(calls, loop_now_ms(calls->loop));
-    loop_timer_cancel(calls->loop, &calls->redirected_timer);
+    loop_timer_cancel(calls->loop, &tasks_of(calls)->redirected_timer);
 }
 
 void agent_calls_drop(struct calls *calls)

@@ -1,6 +1,6 @@
 /* Handles agents' calls about containers that users run with `docker run` in attachable networks.
  * The leader keeps a task for each, so that it gets addresses and a name. */
-#include "managerd/calls/internal.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/dispatcher.h"
 
 static struct dispatcher_call call_of(struct incoming *in, struct core_env *env)

@@ -11,10 +11,12 @@
 #include "managerd/access/reads.h"
 #include "managerd/audit/attempts.h"
 #include "managerd/audit/record.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/access_part.h"
+#include "managerd/calls/no_leader.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
 #include "managerd/exchange/exchanges.h"
+#include "managerd/peers/peers.h"
 #include "managerd/store/audit_log.h"
 #include "proto/plan.pb-c.h"
 
@@ -43,7 +45,7 @@ static void drop_first(struct audit *audit)
 
 static void enqueue(struct calls *calls, const Skep__AuditRecord *r)
 {
-    struct audit *audit = calls->audit;
+    struct audit *audit = access_of(calls)->audit;
     /* A flood of refusals leaves room for what was done. */
     size_t room = r->result == RESULT(DONE) ? WAITING_MAX : WAITING_MAX / 4;
 
@@ -59,7 +61,7 @@ static void enqueue(struct calls *calls, const Skep__AuditRecord *r)
 static void on_sent(void *ctx, int rc, const struct err *e)
 {
     struct calls *calls = ctx;
-    struct audit *audit = calls->audit;
+    struct audit *audit = access_of(calls)->audit;
     uint64_t now_ms = loop_now_ms(calls->loop);
 
     (void)e; /* every failure is retried */
@@ -109,7 +111,7 @@ static void report(struct calls *calls, Skep__AuditRecord *r)
 
 void audit_calls_run(struct calls *calls)
 {
-    struct audit *audit = calls->audit;
+    struct audit *audit = access_of(calls)->audit;
     bool is_member = replica_raft(calls->replica) != NULL;
     bool leading = replica_leading(calls->replica);
 
@@ -145,8 +147,8 @@ static void keep_attempt(struct calls *calls, Skep__AuditRecord *r,
 {
     r->result = result;
     r->at = clock_wall_ns();
-    if (attempts_add(&calls->audit->attempts, r) ||
-        refusal_may_log(&calls->audit->flood_logged_ms, loop_now_ms(calls->loop)))
+    if (attempts_add(&access_of(calls)->audit->attempts, r) ||
+        refusal_may_log(&access_of(calls)->audit->flood_logged_ms, loop_now_ms(calls->loop)))
         write_journal(r, result == RESULT(REFUSED) ? "refused" : "failed");
     if (!replica_leading(calls->replica))
         enqueue(calls, r);
@@ -236,12 +238,10 @@ static Skep__AuditRecord *describe(struct calls *calls, struct incoming *in, con
 }
 
 /* Such a call succeeds without a transaction only if it is repeated or has nothing to do. */
-static bool acts_by_transaction(Skep__Method method)
+static bool acts_by_transaction(const struct incoming *in)
 {
-    const struct control_method *control = control_method_find(method);
-
-    return (control != NULL && control->change != NULL) ||
-           method == SKEP__METHOD__METHOD_BACKUP_RESTORE;
+    return calls_method(calls_of(in), in->method)->control.change != NULL ||
+           in->method == SKEP__METHOD__METHOD_BACKUP_RESTORE;
 }
 
 /* Tells whether a call only asks what a change would do. `node what-if` is a command of its own. */
@@ -275,7 +275,7 @@ static void on_answer(void *ctx, struct incoming *in, int rc)
     } else if (rc < 0) {
         r->detail = (char *)err_message(NULL, rc); /* the full message may quote a value */
         keep_attempt(calls, r, RESULT(FAILED));
-    } else if (!acts_by_transaction(in->method)) {
+    } else if (!acts_by_transaction(in)) {
         r->at = clock_wall_ns();
         write_journal(r, "done");
         enqueue(calls, r);
@@ -329,7 +329,7 @@ static void on_read_ready(void *ctx, int rc, uint64_t index)
         return;
     }
     const Skep__AuditListResponse *list =
-        attempts_list_with_stored(&calls->audit->attempts, replica_store(calls->replica),
+        attempts_list_with_stored(&access_of(calls)->audit->attempts, replica_store(calls->replica),
                                   (const Skep__AuditListRequest *)in->request, &in->arena);
 
     incoming_reply(in, &list->base);
@@ -365,7 +365,8 @@ void audit_report_call(struct incoming *in)
         else if (r->result == RESULT(DONE))
             enqueue(calls, r);
         else
-            (void)attempts_add(&calls->audit->attempts, r); /* its sender has logged it */
+            (void)attempts_add(&access_of(calls)->audit->attempts,
+                               r); /* its sender has logged it */
     }
     incoming_reply(in, NULL);
 }
@@ -422,13 +423,13 @@ void audit_check_call(struct incoming *in)
 
 void audit_calls_init(struct calls *calls)
 {
-    calls->audit = xcalloc(1, sizeof(*calls->audit));
+    access_of(calls)->audit = xcalloc(1, sizeof(*access_of(calls)->audit));
 }
 
 void audit_calls_free(struct calls *calls)
 {
-    attempts_clear(&calls->audit->attempts);
-    while (calls->audit->count > 0)
-        drop_first(calls->audit);
-    free(calls->audit);
+    attempts_clear(&access_of(calls)->audit->attempts);
+    while (access_of(calls)->audit->count > 0)
+        drop_first(access_of(calls)->audit);
+    free(access_of(calls)->audit);
 }

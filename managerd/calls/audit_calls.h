@@ -6,6 +6,7 @@
 
 #include "managerd/calls/calls.h"
 #include "managerd/incoming.h"
+#include "managerd/store/store.h"
 
 /* Begins the record of a decoded call that this manager answers. With a NULL action, only
  * an answer with -ERR_PERMISSION is recorded. */
@@ -16,10 +17,6 @@ void audit_refuse(struct incoming *in, const char *action);
 void audit_refuse_change(struct incoming *in, Skep__Method method, const ProtobufCMessage *request);
 /* Puts the call's record into the transaction that makes its change. */
 void audit_attach(struct incoming *in, struct store_tx *tx);
-
-void audit_list_call(struct incoming *in);
-void audit_check_call(struct incoming *in);
-void audit_report_call(struct incoming *in);
 
 void audit_calls_init(struct calls *calls);
 /* Passes waiting records on to the store, or to the leader. */

@@ -5,7 +5,9 @@
 
 #include "common/clock.h"
 #include "common/worker.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/backups_part.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/host/host.h"
 #include "managerd/local/state.h"
 #include "managerd/store/store.h"
 #include "proto/control.pb-c.h"
@@ -64,7 +66,7 @@ static void on_due(void *ctx, uint64_t now_ms)
     uint64_t next_ms = UINT64_MAX;
 
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup **b = &calls->backups->all[i];
+        struct backup **b = &backups_of(calls)->backups->all[i];
 
         if (*b != NULL && !(*b)->packing && (*b)->due_ms <= now_ms)
             drop(b);
@@ -72,17 +74,17 @@ static void on_due(void *ctx, uint64_t now_ms)
             next_ms = MIN(next_ms, MAX((*b)->due_ms, now_ms + 1));
     }
     if (next_ms != UINT64_MAX)
-        loop_timer_set(calls->loop, &calls->backups->timer, next_ms, on_due, calls);
+        loop_timer_set(calls->loop, &backups_of(calls)->backups->timer, next_ms, on_due, calls);
 }
 
 void backup_calls_drop(struct calls *calls)
 {
-    if (calls->backups == NULL)
+    if (backups_of(calls)->backups == NULL)
         return;
-    loop_timer_cancel(calls->loop, &calls->backups->timer);
+    loop_timer_cancel(calls->loop, &backups_of(calls)->backups->timer);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
-        drop(&calls->backups->all[i]);
-    free(TAKE_PTR(calls->backups));
+        drop(&backups_of(calls)->backups->all[i]);
+    free(TAKE_PTR(backups_of(calls)->backups));
 }
 
 /* Finds a free place, or frees that of a backup which was read to its end or abandoned. Returns
@@ -92,10 +94,10 @@ static struct backup **find_place(struct calls *calls)
     uint64_t abandoned_ms = loop_now_ms(calls->loop) + BACKUP_IDLE_MS - BACKUP_ABANDONED_MS;
     struct backup **over = NULL;
 
-    if (calls->backups == NULL)
-        calls->backups = xcalloc(1, sizeof(*calls->backups));
+    if (backups_of(calls)->backups == NULL)
+        backups_of(calls)->backups = xcalloc(1, sizeof(*backups_of(calls)->backups));
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup **b = &calls->backups->all[i];
+        struct backup **b = &backups_of(calls)->backups->all[i];
 
         if (*b == NULL)
             return b;
@@ -110,8 +112,8 @@ static struct backup **find_place(struct calls *calls)
 
 static struct backup *find(struct calls *calls, const char *id)
 {
-    for (size_t i = 0; calls->backups != NULL && i < BACKUPS_MAX; i++) {
-        struct backup *b = calls->backups->all[i];
+    for (size_t i = 0; backups_of(calls)->backups != NULL && i < BACKUPS_MAX; i++) {
+        struct backup *b = backups_of(calls)->backups->all[i];
 
         if (b != NULL && strcmp(b->id.s, id) == 0)
             return b;
@@ -147,7 +149,7 @@ static void run_pack(void *arg)
     b->size = store_snapshot_next(b->snapshot, b->piece, BACKUP_PIECE_BYTES);
     b->done = b->size < BACKUP_PIECE_BYTES;
     if (b->done)
-        state_save_backup_time(b->calls->state_dir, b->cluster_id.s, b->created_ns);
+        state_save_backup_time(b->calls->options->state_dir, b->cluster_id.s, b->created_ns);
 }
 
 static void on_packed(void *ctx, void *arg)

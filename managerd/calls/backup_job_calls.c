@@ -1,6 +1,7 @@
 /* Connects the backups' core with the agents, whose jobs travel with their assignments. */
 #include "managerd/backups/backups.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/backups_part.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/dispatcher.h"
 
 void backup_jobs_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
@@ -11,12 +12,9 @@ void backup_jobs_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
                                               in->caller.node_id, &in->arena, &answer->backup_jobs);
 }
 
-void backup_jobs_announce(struct calls *calls)
+bool backup_jobs_next_changed(struct calls *calls, struct id *ret_node)
 {
-    struct id node;
-
-    while (backups_core_next_changed(replica_backups(calls->replica), &node))
-        dispatcher_nudge(replica_dispatcher(calls->replica), node.s);
+    return backups_core_next_changed(replica_backups(calls->replica), ret_node);
 }
 
 void backup_report_call(struct incoming *in)

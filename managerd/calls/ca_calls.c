@@ -6,6 +6,10 @@
 #include <utlist.h>
 
 #include "common/clock.h"
+#include "managerd/calls/cluster_part.h"
+#include "managerd/calls/requests_part.h"
+#include "managerd/host/host.h"
+#include "managerd/local/address.h"
 #include "managerd/store/host_name.h"
 #include "common/log.h"
 #include "common/thread.h"
@@ -17,7 +21,6 @@
 #include "managerd/ca/rotation.h"
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/external_calls.h"
-#include "managerd/calls/internal.h"
 #include "managerd/control/user.h"
 #include "managerd/roles/roles.h"
 #include "managerd/store/spec.h"
@@ -47,7 +50,7 @@ struct issue_job {
 
 static void job_free(struct issue_job *j)
 {
-    j->calls->issue_count--;
+    cluster_of(j->calls)->issue_count--;
     ca_issuer_deinit(&j->ca);
     buf_deinit(&j->pem);
     free(j);
@@ -137,7 +140,7 @@ static void on_signed(void *ctx, void *arg)
     struct issue_job *j = arg;
 
     (void)ctx; /* the job knows its manager */
-    DL_DELETE(calls_of(j->in)->signing, j);
+    DL_DELETE(cluster_of(calls_of(j->in))->signing, j);
     if (j->in->call == NULL) { /* ca_calls_drop() has answered */
         incoming_free(j->in);
         job_free(j);
@@ -186,7 +189,7 @@ static void send_to_worker(struct issue_job *j)
         job_fail(j, -ERR_BUSY, &busy);
         return;
     }
-    DL_APPEND(calls_of(j->in)->signing, j);
+    DL_APPEND(cluster_of(calls_of(j->in))->signing, j);
 }
 
 /* Signs the certificate now that the node or user is committed. */
@@ -219,7 +222,7 @@ void ca_calls_drop(struct calls *calls)
                            .message = "this manager is leaving or stopping" };
     struct issue_job *j;
 
-    DL_FOREACH(calls->signing, j)
+    DL_FOREACH(cluster_of(calls)->signing, j)
     {
         if (j->in->call != NULL)
             call_fail(TAKE_PTR(j->in->call), -ERR_UNAVAILABLE, &e);
@@ -233,7 +236,7 @@ static struct issue_job *job_new(struct incoming *in, const char *node_id, Skep_
     const Skep__Cluster *cluster = store_cluster(replica_store(calls->replica));
     struct issue_job *j = xcalloc(1, sizeof(*j));
 
-    calls->issue_count++;
+    cluster_of(calls)->issue_count++;
     j->calls = calls;
     j->in = in;
     j->node_id = id_from_str(node_id);
@@ -350,7 +353,7 @@ static void refuse_enrol(struct incoming *in, int rc, const struct err *e)
 {
     struct calls *calls = calls_of(in);
 
-    if (refusal_may_log(&calls->enrol_logged_ms, loop_now_ms(calls->loop)))
+    if (refusal_may_log(&cluster_of(calls)->enrol_logged_ms, loop_now_ms(calls->loop)))
         log_warn("ca.enrol_refused", "from=%s error=\"%s\"", in->caller.address, e->message);
     incoming_fail(in, rc, e);
 }
@@ -389,7 +392,7 @@ static int admit(struct incoming *in, Skep__NodeRole role, const struct ca_limit
         return 0;
     }
     address_host(in->caller.address, host);
-    int rc = ca_check_places(replica_ca(calls->replica), &env, host, &gone, e);
+    int rc = ca_check_places(host_ca(calls->host), &env, host, &gone, e);
 
     if (rc < 0)
         return rc;
@@ -486,7 +489,7 @@ static int enrol_externally(struct incoming *in, Skep__NodeRole role, struct err
  * on a starved leader that its caller gives up. */
 static int check_backlog(const struct calls *calls, struct err *e)
 {
-    if (calls->issue_count >= SIGNING_BACKLOG_MAX)
+    if (cluster_of(calls)->issue_count >= SIGNING_BACKLOG_MAX)
         return err_set(e, ERR_BUSY, "too many certificates are being signed; try again");
     return 0;
 }
@@ -501,7 +504,7 @@ void enrol_call(struct incoming *in)
     int rc = check_backlog(calls, &e);
 
     if (rc == 0)
-        rc = ca_check_enrol(replica_ca(calls->replica), &env, in->caller.address, &req, &role, &e);
+        rc = ca_check_enrol(host_ca(calls->host), &env, in->caller.address, &req, &role, &e);
     if (rc == 0 && role == SKEP__NODE_ROLE__ROLE_MANAGER)
         rc = roles_check_address(env.store, raft_node_config(replica_raft(calls->replica)),
                                  req.manager_address, &e);
@@ -539,9 +542,9 @@ void renew_call(struct incoming *in)
     int rc = check_backlog(calls, &e);
 
     if (rc == 0)
-        rc = ca_check_renew(replica_ca(calls->replica), &env, in->caller.node_id, req, &role, &e);
+        rc = ca_check_renew(host_ca(calls->host), &env, in->caller.node_id, req, &role, &e);
     if (rc < 0) {
-        if (refusal_may_log(&calls->renewal_logged_ms, loop_now_ms(calls->loop)))
+        if (refusal_may_log(&cluster_of(calls)->renewal_logged_ms, loop_now_ms(calls->loop)))
             log_warn("ca.renew_refused", "node=%s error=\"%s\"", in->caller.node_id, e.message);
         incoming_fail(in, rc, &e);
         return;
@@ -587,7 +590,7 @@ static void note_user(struct issue_job *j, const Skep__GuestCertificateRequest *
     const struct user_issue issue = { &user, req->renew, req->revoke_former };
     int rc = control_user_issue(&env, &issue, tx, &e);
 
-    calls->users_refused += rc == -ERR_TOO_BIG;
+    cluster_of(calls)->users_refused += rc == -ERR_TOO_BIG;
     audit_attach(in, tx);
     if (rc < 0)
         job_fail(j, rc, &e);
@@ -635,7 +638,7 @@ void guest_certificate_call(struct incoming *in)
 
 void certificate_roots_call(struct incoming *in)
 {
-    replica_note_roots(calls_of(in)->replica, in->caller.node_id,
-                       (const Skep__CertificateRoots *)in->request);
+    host_note_roots(calls_of(in)->host, in->caller.node_id,
+                    (const Skep__CertificateRoots *)in->request);
     incoming_reply(in, NULL);
 }

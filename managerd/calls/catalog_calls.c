@@ -6,7 +6,7 @@
 #include "managerd/backups/listing.h"
 #include "managerd/backups/settings.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/backups_part.h"
 #include "managerd/repository/repository.h"
 
 enum { CONFLICTS_MAX = 8, LIST_BYTES_MAX = RPC_MESSAGE_BYTES_MAX / 2 };
@@ -66,8 +66,8 @@ void backup_list_call(struct incoming *in)
     if (access == NULL && stored == NULL)
         incoming_fail(in, repository_refuse_unconfigured(&e), &e);
     else
-        repository_list(calls_of(in)->repository, access != NULL ? access : stored->access,
-                        on_listed, in);
+        repository_list(backups_of(calls_of(in))->repository,
+                        access != NULL ? access : stored->access, on_listed, in);
 }
 
 /* ---- removing ---- */
@@ -155,6 +155,6 @@ void backup_remove_call(struct incoming *in)
     else if (c->request->keep)
         record(c);
     else
-        repository_remove(calls_of(in)->repository, backup_former_job(&in->arena, s, c->request),
-                          c->request, on_removed, c);
+        repository_remove(backups_of(calls_of(in))->repository,
+                          backup_former_job(&in->arena, s, c->request), c->request, on_removed, c);
 }

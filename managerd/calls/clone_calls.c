@@ -2,7 +2,9 @@
 
 #include "common/log.h"
 #include "common/message.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/clones.h"
+#include "managerd/local/address.h"
 #include "managerd/store/machines.h"
 
 /* No call waits for the result: the caller was refused or admitted by what is stored already. */

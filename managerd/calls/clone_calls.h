@@ -2,7 +2,7 @@
 #ifndef SKEP_MANAGERD_CALLS_CLONE_CALLS_H
 #define SKEP_MANAGERD_CALLS_CLONE_CALLS_H
 
-#include "managerd/calls/internal.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/dispatcher.h"
 
 /* Stores what a registration with the result rc has shown. */

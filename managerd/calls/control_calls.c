@@ -9,11 +9,12 @@
 #include "managerd/access/reads.h"
 #include "managerd/access/changes.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/external_calls.h"
-#include "managerd/calls/internal.h"
 #include "managerd/calls/next_root.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/calls/requests_part.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
+#include "managerd/host/host.h"
 
 /* A read or change that waits for Raft. */
 struct control_work {
@@ -139,8 +140,8 @@ static bool caller_has_gone(const struct incoming *in)
 /* Answers the lists that wait. They can be long, so an overloaded leader makes one in each turn. */
 static void answer_lists(struct calls *calls)
 {
-    for (struct control_work *w; (w = calls->lists) != NULL;) {
-        DL_DELETE(calls->lists, w);
+    for (struct control_work *w; (w = requests_of(calls)->lists) != NULL;) {
+        DL_DELETE(requests_of(calls)->lists, w);
         if (caller_has_gone(w->in)) {
             work_fail(w, -ERR_CANCELED, NULL);
             continue;
@@ -156,7 +157,7 @@ static void answer_read(struct control_work *w)
     struct calls *calls = calls_of(w->in);
 
     if (w->in->method == SKEP__METHOD__METHOD_OBJECT_LIST && replica_overloaded(calls->replica))
-        DL_APPEND(calls->lists, w);
+        DL_APPEND(requests_of(calls)->lists, w);
     else
         work_answer(w);
 }
@@ -181,7 +182,7 @@ static void on_applied(void *ctx, int rc, const struct err *e)
     struct store_result result;
     struct err why = *e;
 
-    control_turns_leave(&calls_of(w->in)->turns, &w->turn);
+    control_turns_leave(&requests_of(calls_of(w->in))->turns, &w->turn);
     if (rc == 0) {
         /* A repeated request arrived before the first attempt was applied: the first one made the
          * object. */
@@ -246,31 +247,13 @@ static int make_root(struct incoming *in, struct control_env *env, struct err *e
     return next_root_make(&next, &in->arena, env->next_root_ca, e);
 }
 
-/* Tells whether a method handles a failure, or removes something by updating an object. */
-static bool is_essential(Skep__Method method)
-{
-    static const Skep__Method methods[] = {
-        SKEP__METHOD__METHOD_NODE_UPDATE,     SKEP__METHOD__METHOD_VOLUME_MOVE,
-        SKEP__METHOD__METHOD_VOLUME_FAILOVER, SKEP__METHOD__METHOD_VOLUME_RELEASE,
-        SKEP__METHOD__METHOD_VOLUME_PRUNE,    SKEP__METHOD__METHOD_VOLUME_REMOVE,
-        SKEP__METHOD__METHOD_IMAGE_PRUNE,     SKEP__METHOD__METHOD_USER_REMOVE,
-        SKEP__METHOD__METHOD_TOKEN_REVOKE,    SKEP__METHOD__METHOD_REGISTRY_LOGOUT,
-        SKEP__METHOD__METHOD_RECEIVER_REMOVE,
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
-        if (methods[i] == method)
-            return true;
-    }
-    return false;
-}
-
 static void propose(struct control_work *w, struct store_tx *tx)
 {
     struct replica *replica = calls_of(w->in)->replica;
     const uint8_t *request_id = w->in->has_request_id ? w->in->request_id : NULL;
 
-    if (is_essential(w->method->method) || store_tx_removes(tx)) {
+    if ((calls_method(calls_of(w->in), w->in->method)->flags & CALL_ESSENTIAL) != 0 ||
+        store_tx_removes(tx)) {
         replica_hurry(replica);
         replica_propose_essential(replica, tx, request_id, on_applied, w);
     } else {
@@ -306,7 +289,7 @@ static void change_in_turn(struct control_work *w)
     if (rc == 0)
         rc = replica_fit_level(calls->replica, tx, &e);
     if (rc < 0 || store_tx_action_count(tx) == 0)
-        control_turns_leave(&calls->turns, &w->turn);
+        control_turns_leave(&requests_of(calls)->turns, &w->turn);
     else
         audit_attach(in, tx);
     if (rc < 0)
@@ -320,8 +303,8 @@ static void change_in_turn(struct control_work *w)
 
 static void change(struct control_work *w)
 {
-    if (control_turns_enter_request(&calls_of(w->in)->turns, &w->turn, w->method->method,
-                                    w->in->request))
+    if (control_turns_enter_request(&requests_of(calls_of(w->in))->turns, &w->turn,
+                                    w->method->method, w->in->request))
         change_in_turn(w);
 }
 
@@ -354,7 +337,7 @@ void control_take_turn(struct incoming *in, void (*run)(struct incoming *in))
 
     w->in = in;
     w->run = run;
-    if (control_turns_enter(&calls_of(in)->turns, &w->turn, in->method)) {
+    if (control_turns_enter(&requests_of(calls_of(in))->turns, &w->turn, in->method)) {
         free(w);
         run(in);
     }
@@ -364,7 +347,7 @@ void control_end_turn(const struct incoming *in)
 {
     const struct control_turn turn = { .method = in->method };
 
-    control_turns_leave(&calls_of(in)->turns, &turn);
+    control_turns_leave(&requests_of(calls_of(in))->turns, &turn);
 }
 
 static void drop_late(struct calls *calls)
@@ -372,12 +355,13 @@ static void drop_late(struct calls *calls)
     struct err e = { 0 };
 
     (void)err_set(&e, ERR_TIMEOUT, "changes that came before do not get through; nothing was done");
-    while (calls->turns.first != NULL) {
-        struct control_work *w = CONTAINER_OF(calls->turns.first, struct control_work, turn);
+    while (requests_of(calls)->turns.first != NULL) {
+        struct control_work *w =
+            CONTAINER_OF(requests_of(calls)->turns.first, struct control_work, turn);
 
         if (w->in->call == NULL || rpc_call_deadline_ms(w->in->call) > loop_now_ms(calls->loop))
             return;
-        (void)control_turns_drop(&calls->turns);
+        (void)control_turns_drop(&requests_of(calls)->turns);
         work_fail(w, -ERR_TIMEOUT, &e);
     }
 }
@@ -388,7 +372,7 @@ void control_changes_run(struct calls *calls)
 
     answer_lists(calls);
     drop_late(calls);
-    while ((turn = control_turns_next(&calls->turns)) != NULL) {
+    while ((turn = control_turns_next(&requests_of(calls)->turns)) != NULL) {
         struct control_work *w = CONTAINER_OF(turn, struct control_work, turn);
         const struct control_turn entered = *turn;
 
@@ -398,7 +382,7 @@ void control_changes_run(struct calls *calls)
             continue;
         }
         if (answered_before(w)) /* a repeated request whose first attempt was applied meanwhile */
-            control_turns_leave(&calls->turns, &entered);
+            control_turns_leave(&requests_of(calls)->turns, &entered);
         else
             change_in_turn(w);
     }
@@ -410,10 +394,10 @@ void control_changes_drop(struct calls *calls)
     struct control_turn *turn;
 
     (void)err_set(&e, ERR_UNAVAILABLE, "this manager leaves the cluster; nothing was changed");
-    while ((turn = control_turns_drop(&calls->turns)) != NULL)
+    while ((turn = control_turns_drop(&requests_of(calls)->turns)) != NULL)
         work_fail(CONTAINER_OF(turn, struct control_work, turn), -ERR_UNAVAILABLE, &e);
-    for (struct control_work *w; (w = calls->lists) != NULL;) {
-        DL_DELETE(calls->lists, w);
+    for (struct control_work *w; (w = requests_of(calls)->lists) != NULL;) {
+        DL_DELETE(requests_of(calls)->lists, w);
         work_fail(w, -ERR_UNAVAILABLE, &e);
     }
 }
@@ -442,12 +426,12 @@ bool control_answers_now(const struct incoming *in)
     return false;
 }
 
-static void begin_work(struct incoming *in)
+void control_call(struct incoming *in)
 {
     struct control_work *w = xcalloc(1, sizeof(*w));
 
     w->in = in;
-    w->method = control_method_find(in->method);
+    w->method = &calls_method(calls_of(in), in->method)->control;
     if (w->method->change != NULL && answered_before(w))
         return;
     if (w->method->change != NULL)
@@ -456,19 +440,6 @@ static void begin_work(struct incoming *in)
         answer_read(w);
     else
         raft_node_read(replica_raft(calls_of(in)->replica), on_read_ready, w);
-}
-
-void control_call(struct incoming *in)
-{
-    struct store_result result;
-
-    /* A repeated update gets its first result, whatever the external CAs would say now. */
-    if (in->method == SKEP__METHOD__METHOD_CLUSTER_UPDATE &&
-        !(in->has_request_id &&
-          store_find_result(replica_store(calls_of(in)->replica), in->request_id, &result)))
-        external_check_update(in, begin_work);
-    else
-        begin_work(in);
 }
 
 /* ---- watches ---- */
@@ -541,13 +512,13 @@ static int check_room_to_wait(struct incoming *in, struct err *e)
     const char *user = in->caller.user.name;
     size_t own = 0;
 
-    if (calls->watch_count >= WATCHES_MAX)
+    if (requests_of(calls)->watch_count >= WATCHES_MAX)
         return err_set(e, ERR_BUSY, "more than %d watches; try again later", WATCHES_MAX);
     if (!rights_has_share(in))
         return 0;
-    for (const struct pending_watch *w = calls->watches; w != NULL; w = w->next)
+    for (const struct pending_watch *w = requests_of(calls)->watches; w != NULL; w = w->next)
         own += strcmp(w->in->caller.user.name, user) == 0;
-    if (share_has_room(own, calls->watch_count, WATCHES_MAX))
+    if (share_has_room(own, requests_of(calls)->watch_count, WATCHES_MAX))
         return 0;
     return err_set(e, ERR_BUSY,
                    "user %.64s has %zu watches open, and the rest is kept for others; end some",
@@ -565,7 +536,7 @@ void control_watch_call(struct incoming *in)
     if (watch_try(in, wait_ms == 0))
         return;
     if (check_room_to_wait(in, &e) < 0) {
-        calls->watches_refused++;
+        requests_of(calls)->watches_refused++;
         incoming_fail(in, -ERR_BUSY, &e);
         return;
     }
@@ -574,44 +545,44 @@ void control_watch_call(struct incoming *in)
 
     w->in = in;
     w->until_ms = MIN(now + MIN(wait_ms, (uint32_t)CONTROL_WATCH_WAIT_MS_MAX), deadline);
-    w->next = calls->watches;
-    calls->watches = w;
-    calls->watch_count++;
-    calls->watch_due_ms = MIN(calls->watch_due_ms, w->until_ms);
+    w->next = requests_of(calls)->watches;
+    requests_of(calls)->watches = w;
+    requests_of(calls)->watch_count++;
+    requests_of(calls)->watch_due_ms = MIN(requests_of(calls)->watch_due_ms, w->until_ms);
 }
 
 void control_watches_run(struct calls *calls)
 {
     uint64_t now = loop_now_ms(calls->loop), version = store_version(replica_store(calls->replica));
-    struct pending_watch **at = &calls->watches;
+    struct pending_watch **at = &requests_of(calls)->watches;
 
-    if (version == calls->watched_version && now < calls->watch_due_ms)
+    if (version == requests_of(calls)->watched_version && now < requests_of(calls)->watch_due_ms)
         return;
-    calls->watched_version = version;
-    calls->watch_due_ms = UINT64_MAX;
+    requests_of(calls)->watched_version = version;
+    requests_of(calls)->watch_due_ms = UINT64_MAX;
     while (*at != NULL) {
         struct pending_watch *w = *at;
 
         if (watch_try(w->in, now >= w->until_ms || caller_has_gone(w->in))) {
             *at = w->next;
-            calls->watch_count--;
+            requests_of(calls)->watch_count--;
             free(w);
             continue;
         }
-        calls->watch_due_ms = MIN(calls->watch_due_ms, w->until_ms);
+        requests_of(calls)->watch_due_ms = MIN(requests_of(calls)->watch_due_ms, w->until_ms);
         at = &w->next;
     }
 }
 
 void control_watches_drop(struct calls *calls)
 {
-    while (calls->watches != NULL) {
-        struct pending_watch *w = calls->watches;
+    while (requests_of(calls)->watches != NULL) {
+        struct pending_watch *w = requests_of(calls)->watches;
         Skep__WatchResponse watch = SKEP__WATCH_RESPONSE__INIT;
         Skep__EventsResponse events = SKEP__EVENTS_RESPONSE__INIT;
 
-        calls->watches = w->next;
-        calls->watch_count--;
+        requests_of(calls)->watches = w->next;
+        requests_of(calls)->watch_count--;
         watch.resync = events.missed = true;
         watch.version = events.version = store_version(replica_store(calls->replica));
         incoming_reply(w->in, is_events(w->in) ? &events.base : &watch.base);

@@ -5,10 +5,13 @@
 
 #include "managerd/access/engine.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/rights.h"
+#include "managerd/calls/streams_part.h"
 #include "managerd/control/registry.h"
 #include "managerd/exchange/exchanges.h"
+#include "managerd/host/host.h"
 #include "managerd/logs/broker.h"
+#include "managerd/peers/peers.h"
 
 enum { INVITE_CALL_MS = 2000 };
 
@@ -21,7 +24,7 @@ static bool is_gone(void *call)
 
 void exchange_calls_init(struct calls *calls)
 {
-    calls->exchanges = exchanges_new(is_gone);
+    streams_of(calls)->exchanges = exchanges_new(is_gone);
 }
 
 static struct exchange_call call_of(struct incoming *in, const struct core_env *env)
@@ -81,7 +84,7 @@ void exchange_open_call(struct incoming *in)
         rc = registry_lookup_request(&(struct control_env){ .core = &env, .arena = &in->arena },
                                      to.node, req.lookup_image, &req.request, &e);
     if (rc == 0)
-        rc = exchanges_open(calls->exchanges, &c, &req, &to, &id, &e);
+        rc = exchanges_open(streams_of(calls)->exchanges, &c, &req, &to, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
@@ -109,7 +112,7 @@ void exchange_keepalive_call(struct incoming *in)
     struct err e = { 0 };
 
     parked(in,
-           exchanges_attend(calls_of(in)->exchanges, &c,
+           exchanges_attend(streams_of(calls_of(in))->exchanges, &c,
                             (const Skep__ExchangeAttendRequest *)in->request, &e),
            &e);
 }
@@ -121,7 +124,7 @@ void exchange_read_call(struct incoming *in)
     struct err e = { 0 };
 
     parked(in,
-           exchanges_read(calls_of(in)->exchanges, &c,
+           exchanges_read(streams_of(calls_of(in))->exchanges, &c,
                           (const Skep__ExchangeReadRequest *)in->request, &e),
            &e);
 }
@@ -133,7 +136,7 @@ void exchange_write_call(struct incoming *in)
     struct err e = { 0 };
 
     parked(in,
-           exchanges_write(calls_of(in)->exchanges, &c,
+           exchanges_write(streams_of(calls_of(in))->exchanges, &c,
                            (const Skep__ExchangeWriteRequest *)in->request, &e),
            &e);
 }
@@ -144,7 +147,8 @@ void exchange_close_call(struct incoming *in)
     struct exchange_call c = call_of(in, &env);
     Skep__ExchangeCloseResponse answer = SKEP__EXCHANGE_CLOSE_RESPONSE__INIT;
 
-    exchanges_close(calls_of(in)->exchanges, &c, (const Skep__ExchangeCloseRequest *)in->request);
+    exchanges_close(streams_of(calls_of(in))->exchanges, &c,
+                    (const Skep__ExchangeCloseRequest *)in->request);
     incoming_reply(in, &answer.base);
 }
 
@@ -158,7 +162,7 @@ void exchange_invite_call(struct incoming *in)
     const struct raft_member *from = replica_member(calls->replica, in->caller.node_id);
     struct err e = { 0 };
     int rc = from != NULL
-                 ? log_broker_invite(calls->logs, req->node_id,
+                 ? log_broker_invite(streams_of(calls)->logs, req->node_id,
                                      replica_member_address(calls->replica, from), &e)
                  : err_set(&e, ERR_NOT_FOUND, "the manager that asks is not known to the leader");
 
@@ -166,7 +170,7 @@ void exchange_invite_call(struct incoming *in)
         incoming_fail(in, rc, &e);
         return;
     }
-    calls->logs_due_ms = 0;
+    streams_of(calls)->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }
 
@@ -184,7 +188,7 @@ static void on_invited(void *ctx, int rc, const Skep__Response *response, const 
     if (rc == -ERR_UNSUPPORTED) {
         (void)err_set(&why, ERR_UNAVAILABLE,
                       "the leader is too old for calls to engines; upgrade all managers");
-        exchanges_refuse(i->calls->exchanges, i->node_id.s, &why);
+        exchanges_refuse(streams_of(i->calls)->exchanges, i->node_id.s, &why);
     }
     /* Other errors may be temporary: the agent is invited again until the exchange times out. */
     (void)e;
@@ -204,9 +208,9 @@ static void invite(struct calls *calls, const struct id *node_id)
             replica_member(calls->replica, host_identity(calls->host)->tls.node.s);
 
         if (self != NULL &&
-            log_broker_invite(calls->logs, node_id->s, replica_member_address(calls->replica, self),
-                              NULL) == 0)
-            calls->logs_due_ms = 0;
+            log_broker_invite(streams_of(calls)->logs, node_id->s,
+                              replica_member_address(calls->replica, self), NULL) == 0)
+            streams_of(calls)->logs_due_ms = 0;
         return;
     }
     struct rpc_client *client = leader[0] != '\0' ? peers_client(calls->peers, leader, NULL) : NULL;
@@ -229,12 +233,12 @@ void exchange_calls_run(struct calls *calls)
 
     if (host_membership(calls->host)->phase != MEMBERSHIP_ACTIVE)
         return;
-    while (exchanges_next_invite(calls->exchanges, &env, &node_id))
+    while (exchanges_next_invite(streams_of(calls)->exchanges, &env, &node_id))
         invite(calls, &node_id);
     for (;;) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
-        if (!exchanges_next_call(calls->exchanges, &env, &arena, &due))
+        if (!exchanges_next_call(streams_of(calls)->exchanges, &env, &arena, &due))
             return;
         if (due.rc < 0)
             incoming_fail(due.call, due.rc, &due.why);
@@ -249,6 +253,6 @@ void exchange_calls_drop(struct calls *calls)
     struct incoming *in;
 
     (void)err_set(&e, ERR_UNAVAILABLE, "this manager takes no part any more");
-    while ((in = exchanges_take_call(calls->exchanges)) != NULL)
+    while ((in = exchanges_take_call(streams_of(calls)->exchanges)) != NULL)
         incoming_fail(in, -ERR_UNAVAILABLE, &e);
 }

@@ -8,7 +8,9 @@
 #include "common/message.h"
 #include "common/worker.h"
 #include "managerd/ca/external.h"
+#include "managerd/calls/cluster_part.h"
 #include "managerd/calls/next_root.h"
+#include "managerd/host/host.h"
 #include "managerd/local/external_ca.h"
 #include "proto/control.pb-c.h"
 
@@ -48,7 +50,7 @@ static int keep_certificate(struct external_job *j)
     struct external_certificate *c = ARENA_NEW(&j->in->arena, struct external_certificate);
     int64_t not_before_ns;
 
-    calls_of(j->in)->external_first = j->ca.first;
+    cluster_of(calls_of(j->in))->external_first = j->ca.first;
     c->identity = j->issue.identity;
     c->now_ns = j->issue.now_ns;
     c->pem = arena_strdup(&j->in->arena, buf_str(&j->pem));
@@ -60,7 +62,7 @@ static void job_fail(struct external_job *j)
 {
     struct calls *calls = calls_of(j->in);
 
-    if (refusal_may_log(&calls->external_logged_ms, loop_now_ms(calls->loop)))
+    if (refusal_may_log(&cluster_of(calls)->external_logged_ms, loop_now_ms(calls->loop)))
         log_warn("ca.external_failed", "error=\"%s\"", j->err.message);
     if (j->in->method == SKEP__METHOD__METHOD_ENROL) { /* this code makes the host try again */
         j->err.code = ERR_UNAVAILABLE;
@@ -74,7 +76,7 @@ static void on_done(void *ctx, void *arg)
     struct calls *calls = ctx;
     struct external_job *j = arg;
 
-    DL_DELETE2(calls->external_jobs, j, prev_job, next_job);
+    DL_DELETE2(cluster_of(calls)->external_jobs, j, prev_job, next_job);
     if (j->rc == 0 && !replica_leading(calls->replica))
         j->rc = err_set(&j->err, ERR_UNAVAILABLE, "the leader has changed; try again");
     if (j->rc == 0 && j->issue.csr_pem != NULL)
@@ -106,7 +108,7 @@ static struct external_job *job_new(struct incoming *in, const Skep__ClusterSpec
                                   .issuer = &j->issuer,
                                   .client_pem = j->client_pem,
                                   .until_ms = external_ca_deadline(),
-                                  .first = calls->external_first };
+                                  .first = cluster_of(calls)->external_first };
     j->issue.identity.cluster = id_from_str(cluster->id);
     buf_init(&j->pem, X509_PEM_BYTES_MAX);
     return j;
@@ -116,8 +118,8 @@ static void job_submit(struct external_job *j)
 {
     struct calls *calls = calls_of(j->in);
 
-    if (worker_submit(calls->external_worker, job_run, on_done, calls, j) == 0) {
-        DL_APPEND2(calls->external_jobs, j, prev_job, next_job);
+    if (worker_submit(cluster_of(calls)->external_worker, job_run, on_done, calls, j) == 0) {
+        DL_APPEND2(cluster_of(calls)->external_jobs, j, prev_job, next_job);
         return;
     }
     j->rc = err_set(&j->err, ERR_BUSY, "too many requests wait for the external CA; try again");
@@ -221,7 +223,7 @@ void external_calls_drop(struct calls *calls)
     const struct err e = { .code = ERR_UNAVAILABLE,
                            .message = "this manager is leaving or stopping" };
 
-    for (struct external_job *j = calls->external_jobs; j != NULL; j = j->next_job) {
+    for (struct external_job *j = cluster_of(calls)->external_jobs; j != NULL; j = j->next_job) {
         if (j->in->call != NULL)
             call_fail(TAKE_PTR(j->in->call), -ERR_UNAVAILABLE, &e);
     }
@@ -229,10 +231,10 @@ void external_calls_drop(struct calls *calls)
 
 void external_calls_free(struct calls *calls)
 {
-    while (calls->external_jobs != NULL) {
-        struct external_job *j = calls->external_jobs;
+    while (cluster_of(calls)->external_jobs != NULL) {
+        struct external_job *j = cluster_of(calls)->external_jobs;
 
-        calls->external_jobs = j->next_job;
+        cluster_of(calls)->external_jobs = j->next_job;
         incoming_free(j->in);
         job_free(j);
     }

@@ -4,7 +4,7 @@
 #define SKEP_MANAGERD_CALLS_EXTERNAL_CALLS_H
 
 #include "common/tls/x509.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/cluster_part.h"
 
 /* A verified certificate from an external CA, in the arena of its request. */
 struct external_certificate {

@@ -1,11 +1,11 @@
-/* Handles METHOD_CLUSTER_HEALTH and METHOD_ROUTE_LIST. */
+/* Handles METHOD_CLUSTER_HEALTH. */
 #include "common/tls/x509.h"
 #include "managerd/backups/settings.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/health_part.h"
 #include "managerd/calls/rights.h"
-#include "managerd/certificates/status.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/dispatcher.h"
-#include "managerd/dispatcher/routes.h"
+#include "managerd/host/host.h"
 #include "managerd/local/state.h"
 #include "managerd/store/volume_use.h"
 
@@ -13,7 +13,7 @@ int64_t health_backup_time(const struct calls *calls, const char *cluster_id)
 {
     const struct store *s = calls->replica != NULL ? replica_store(calls->replica) : NULL;
     const Skep__BackupRepository *r = s != NULL ? backup_repository(s) : NULL;
-    int64_t newest_ns = state_backup_time(calls->state_dir, cluster_id);
+    int64_t newest_ns = state_backup_time(calls->options->state_dir, cluster_id);
 
     for (size_t i = 0; r != NULL && i < r->n_records; i++) {
         const Skep__BackupRecord *record = r->records[i];
@@ -85,24 +85,5 @@ void cluster_health_call(struct incoming *in)
 
     health_gather(calls, &in->arena, &answer);
     add_standbys(replica_store(calls->replica), &in->arena, &answer);
-    rights_reply(in, &answer.base);
-}
-
-void route_list_call(struct incoming *in)
-{
-    struct replica *replica = calls_of(in)->replica;
-    const struct core_env env = replica_env(replica);
-    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
-    const struct route_facts facts = {
-        .store = env.store,
-        .now_ns = env.wall_ns,
-        .health = &health,
-        .digest = dispatcher_routes_digest(replica_dispatcher(replica), env.store),
-    };
-
-    dispatcher_health(replica_dispatcher(replica), &in->arena, &health);
-    Skep__RouteListResponse answer = route_status_list(&in->arena, &facts);
-
-    route_status_add_faults(&in->arena, &facts, &answer);
     rights_reply(in, &answer.base);
 }

@@ -1,6 +1,8 @@
 /* Answers agents that look for a node which has an image, and passes the grant on to that node. */
 #include "common/model/image_name.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/images_part.h"
+#include "managerd/calls/streams_part.h"
+#include "managerd/calls/volumes_part.h"
 #include "managerd/logs/broker.h"
 #include "managerd/volumes/mover.h"
 
@@ -19,7 +21,7 @@ void image_source_call(struct incoming *in)
     Skep__ImageGrant order = SKEP__IMAGE_GRANT__INIT;
     Skep__ImageSourceResponse answer;
     struct err e = { 0 };
-    int rc = image_sources_ask(&calls->image_sources, &c, req, &answer, &e);
+    int rc = image_sources_ask(&images_of(calls)->image_sources, &c, req, &answer, &e);
 
     if (rc < 0) {
         incoming_fail(in, rc, &e);
@@ -27,12 +29,12 @@ void image_source_call(struct incoming *in)
     }
     order.grant = answer.grant;
     order.image = req->image;
-    if (order.grant != NULL && !log_broker_grant(calls->logs, &order)) {
+    if (order.grant != NULL && !log_broker_grant(streams_of(calls)->logs, &order)) {
         /* The source has not found this leader yet. A registry is quicker than waiting for it. */
         answer.grant = NULL;
         answer.wait = image_name_is_cluster(req->image);
     } else if (order.grant != NULL) {
-        calls->logs_due_ms = 0;
+        streams_of(calls)->logs_due_ms = 0;
     }
     incoming_reply(in, &answer.base);
 }

@@ -10,9 +10,12 @@
 #include "common/ip.h"
 #include "common/text.h"
 #include "managerd/ca/rotation.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/calls/requests_part.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
+#include "managerd/host/host.h"
+#include "managerd/local/address.h"
 #include "managerd/local/state.h"
 #include "proto/dispatcher.pb-c.h"
 
@@ -63,7 +66,7 @@ static void fill_member(struct calls *calls, const struct raft_member *member,
     if (!out->voter) /* a learner does not count as reachable yet */
         out->reachability = SKEP__REACHABILITY__REACHABILITY_UNKNOWN;
     else if (!fenced && out->last_contact_ms >= 0 &&
-             out->last_contact_ms < 2 * (int64_t)calls->election_ms)
+             out->last_contact_ms < 2 * (int64_t)calls->options->election_ms)
         out->reachability = SKEP__REACHABILITY__REACHABILITY_REACHABLE;
     else if (out->leader || status->leader == RAFT_NONE || status->state == RAFT_LEADER)
         out->reachability = SKEP__REACHABILITY__REACHABILITY_UNREACHABLE;
@@ -138,7 +141,7 @@ static void fill_raft(struct calls *calls, Skep__InfoResponse *out, struct arena
     if (status.state == RAFT_LEADER) /* only the leader hears from all managers */
         level_explain(replica_store(calls->replica), levels, count, waits, sizeof(waits));
     out->feature_level_waits = arena_strdup(a, waits);
-    control_volume_info(replica_store(calls->replica), a, out);
+    CALLS_EACH_PART(calls, fill_info, replica_store(calls->replica), a, out);
     out->raft_term = status.term;
     out->unlock_key_version = raft_node_unlock_version(replica_raft(calls->replica));
     out->raft_index = status.applied_index;
@@ -247,7 +250,7 @@ static void fill_managers(struct calls *calls, Skep__InfoResponse *out, struct a
 {
     struct identity *id = NULL;
 
-    if (identity_load(calls->state_dir, &id, NULL) < 0)
+    if (identity_load(calls->options->state_dir, &id, NULL) < 0)
         return;
     out->manager_addresses = arena_array(a, id->manager_count, sizeof(char *));
     for (size_t i = 0; i < id->manager_count; i++)
@@ -324,7 +327,7 @@ static void answer_info(struct incoming *in, const char *refused)
     if (answer.is_manager) {
         fill_raft(calls, &answer, &in->arena);
         fill_cluster(calls, &answer, &in->arena);
-        backup.taken_at = state_backup_time(calls->state_dir, answer.cluster_id);
+        backup.taken_at = state_backup_time(calls->options->state_dir, answer.cluster_id);
         answer.backup = &backup;
         if (store_differs(replica_store(calls->replica)) != 0)
             answer.error = (char *)MANAGER_DIFFERS;
@@ -408,7 +411,7 @@ void info_call(struct incoming *in)
     if (host_identity(calls->host) == NULL ||
         host_membership(calls->host)->phase != MEMBERSHIP_OUT ||
         host_check_identity(calls->host, NULL) < 0 ||
-        identity_load(calls->state_dir, &id, NULL) < 0) {
+        identity_load(calls->options->state_dir, &id, NULL) < 0) {
         answer_info(in, "");
         return;
     }

@@ -1,5 +1,5 @@
 /* Handles the lists of local volumes that agents send. managerd/dispatcher/inventory.c decides. */
-#include "managerd/calls/internal.h"
+#include "managerd/calls/volumes_part.h"
 #include "managerd/dispatcher/inventory.h"
 
 struct inventory_call {

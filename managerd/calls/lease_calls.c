@@ -1,5 +1,6 @@
 /* Handles agents' requests to renew the leases of tasks with --stop-after-disconnect. */
-#include "managerd/calls/internal.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/leases.h"
 
 static void on_read_ready(void *ctx, int rc, uint64_t index)

@@ -2,8 +2,9 @@
  * ask which logs are wanted and publish them. managerd/logs decides which call gets what. */
 #include "common/hash.h"
 #include "managerd/access/reads.h"
-#include "managerd/calls/internal.h"
 #include "managerd/calls/rights.h"
+#include "managerd/calls/streams_part.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/logs/broker.h"
 
@@ -45,12 +46,12 @@ static int renew_scope(struct incoming *in, const char *id, struct err *e)
     Skep__RequestSelector selector = SKEP__REQUEST_SELECTOR__INIT;
     uint64_t scope = 0;
 
-    if (!log_broker_has_scope(calls_of(in)->logs, id))
+    if (!log_broker_has_scope(streams_of(calls_of(in))->logs, id))
         return 0;
     int rc = limit_requests(in, &selector, &scope, e);
 
     if (rc == 0)
-        log_broker_set_scope(calls_of(in)->logs, id, scope);
+        log_broker_set_scope(streams_of(calls_of(in))->logs, id, scope);
     return rc;
 }
 
@@ -64,20 +65,21 @@ void logs_open_call(struct incoming *in)
     struct id id;
     struct err e = { 0 };
     bool has_share = rights_has_share(in);
-    int rc = has_share ? log_broker_check_share(calls->logs, in->caller.user.name, &e) : 0;
+    int rc =
+        has_share ? log_broker_check_share(streams_of(calls)->logs, in->caller.user.name, &e) : 0;
 
     if (rc == 0)
         rc = limit_requests(in, req->requests, &scope, &e);
     if (rc == 0)
-        rc = log_broker_open(calls->logs, &env, req, &id, &e);
+        rc = log_broker_open(streams_of(calls)->logs, &env, req, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    log_broker_set_reader(calls->logs, id.s, in->caller.user.name, has_share);
-    log_broker_set_scope(calls->logs, id.s, scope);
+    log_broker_set_reader(streams_of(calls)->logs, id.s, in->caller.user.name, has_share);
+    log_broker_set_scope(streams_of(calls)->logs, id.s, scope);
     answer.subscription_id = id.s;
-    calls->logs_due_ms = 0;
+    streams_of(calls)->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }
 
@@ -93,13 +95,13 @@ void logs_read_call(struct incoming *in)
     const char *id = renews ? req->renew_id : req->subscription_id;
 
     if (in->caller.user.name[0] != '\0' &&
-        !log_broker_has_reader(calls->logs, id, in->caller.user.name))
+        !log_broker_has_reader(streams_of(calls)->logs, id, in->caller.user.name))
         id = ""; /* another's subscription looks like one that is over */
     int rc = renew_scope(in, id, &e);
 
     if (rc == 0)
-        rc = renews ? log_broker_renew(calls->logs, &env, id, &e)
-                    : log_broker_read(calls->logs, &c, id, &answer, &e);
+        rc = renews ? log_broker_renew(streams_of(calls)->logs, &env, id, &e)
+                    : log_broker_read(streams_of(calls)->logs, &c, id, &answer, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (rc != LOGS_PARKED)
@@ -125,7 +127,7 @@ void log_subscriptions_call(struct incoming *in)
     int rc = check_session(in, req->session_id, &e);
 
     if (rc == 0)
-        rc = log_broker_listen(calls->logs, &c, req->since, &answer, &e);
+        rc = log_broker_listen(streams_of(calls)->logs, &c, req->since, &answer, &e);
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (rc != LOGS_PARKED)
@@ -143,12 +145,12 @@ void log_publish_call(struct incoming *in)
     int rc = check_session(in, req->session_id, &e);
 
     if (rc == 0)
-        rc = log_broker_publish(calls->logs, &c, req, &answer, &e);
+        rc = log_broker_publish(streams_of(calls)->logs, &c, req, &answer, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
     }
-    calls->logs_due_ms = 0;
+    streams_of(calls)->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }
 
@@ -166,15 +168,15 @@ void log_calls_run(struct calls *calls)
     struct log_due due;
     void *displaced;
 
-    if (!replica_leading(calls->replica) || env.now_ms < calls->logs_due_ms)
+    if (!replica_leading(calls->replica) || env.now_ms < streams_of(calls)->logs_due_ms)
         return;
-    calls->logs_due_ms = env.now_ms + LOGS_SCAN_MS;
-    while (log_broker_take_returned(calls->logs, &displaced))
+    streams_of(calls)->logs_due_ms = env.now_ms + LOGS_SCAN_MS;
+    while (log_broker_take_returned(streams_of(calls)->logs, &displaced))
         fail_stale(displaced);
     for (;;) {
         CLEANUP_ARENA struct arena arena = { 0 };
 
-        if (!log_broker_next_call(calls->logs, &env, &arena, &due))
+        if (!log_broker_next_call(streams_of(calls)->logs, &env, &arena, &due))
             return;
         rights_reply(due.call, due.is_read ? &due.read.base : &due.subscriptions.base);
     }
@@ -184,12 +186,12 @@ void log_calls_drop(struct calls *calls)
 {
     struct incoming *in;
 
-    while ((in = log_broker_take_call(calls->logs)) != NULL) {
+    while ((in = log_broker_take_call(streams_of(calls)->logs)) != NULL) {
         if (in->method == SKEP__METHOD__METHOD_LOG_SUBSCRIPTIONS) {
             agent_calls_redirect(in);
         } else {
             fail_stale(in);
         }
     }
-    log_broker_clear(calls->logs);
+    log_broker_clear(streams_of(calls)->logs);
 }

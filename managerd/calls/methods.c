@@ -1,8 +1,10 @@
 /* Receives every RPC: finds out who calls, checks whether they may, decodes the request, and runs
  * its handler here or sends the call to the leader.
  *
- * Each method is one row of the table. Followers forward operators' calls to the leader, with the
- * caller's identity. They redirect agents, which then call the leader themselves. */
+ * Each method is one row of proto/methods.h. Followers forward operators' calls to the leader, with
+ * the caller's identity. They redirect agents, which then call the leader themselves. */
+#include "managerd/calls/methods.h"
+
 #include <string.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -10,132 +12,26 @@
 #include "common/log.h"
 #include "common/tls/tls.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/clone_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/calls/requests_part.h"
 #include "managerd/calls/rights.h"
-#include "managerd/control/control.h"
+#include "managerd/host/host.h"
+#include "managerd/local/address.h"
+#include "managerd/peers/peers.h"
 #include "managerd/roles/roles.h"
 #include "managerd/store/levels.h"
-#include "proto/ca.pb-c.h"
-#include "proto/dispatcher.pb-c.h"
-#include "proto/exchange.pb-c.h"
-#include "proto/plan.pb-c.h"
-#include "proto/raft_control.pb-c.h"
-#include "proto/why.pb-c.h"
 
-enum who { LOCAL = 1, OPERATOR = 2, MANAGERS = 4, AGENTS = 8, ANYONE = 16 };
-enum where { HERE, LEADER_FORWARD, LEADER_REDIRECT };
-
-struct method {
-    Skep__Method method;
-    unsigned who; /* bits of enum who */
-    enum where where;
-    const ProtobufCMessageDescriptor *request; /* NULL: the handler decodes the body */
-    handler_fn *handler;
-};
-
-/* Methods that lower parts handle. */
-#define DELEGATE(handler, function, part)                                                          \
-    static void handler(struct incoming *in)                                                       \
-    {                                                                                              \
-        function(calls_of(in)->part, in);                                                          \
-    }
-DELEGATE(swarm_init_call, host_init_call, host)
-DELEGATE(swarm_join_call, host_join_call, host)
-DELEGATE(swarm_leave_call, host_leave_call, host)
-DELEGATE(swarm_unlock_call, host_unlock_call, host)
-DELEGATE(swarm_renew_call, host_renew_call, host)
-DELEGATE(certificate_recover_call, host_recover_call, host)
-DELEGATE(raft_call, replica_message_call, replica)
-DELEGATE(raft_snapshot_call, replica_snapshot_call, replica)
-DELEGATE(raft_join_call, replica_join_call, replica)
-DELEGATE(raft_leave_call, replica_leave_call, replica)
-DELEGATE(ticket_secrets_call, peers_ticket_secrets_call, peers)
-
-/* clang-format off */
 #define M(name) SKEP__METHOD__METHOD_##name
-#define OPERATORS (LOCAL | OPERATOR)
-static const struct method methods[] = {
-    { M(WATCH),              OPERATORS, HERE,            &skep__watch_request__descriptor,              control_watch_call },
-    { M(EVENTS),             OPERATORS, HERE,            &skep__events_request__descriptor,             control_watch_call },
-    { M(INFO),               OPERATORS, HERE,            &skep__info_request__descriptor,               info_call },
-    { M(METRICS),            OPERATORS, HERE,            &skep__metrics_request__descriptor,            metrics_call },
-    { M(CLUSTER_BACKUP),     OPERATORS, HERE,            &skep__cluster_backup_request__descriptor,     cluster_backup_call },
-    { M(LOGS_OPEN),          OPERATORS, LEADER_FORWARD,  &skep__logs_open_request__descriptor,          logs_open_call },
-    { M(LOGS_READ),          OPERATORS, LEADER_FORWARD,  &skep__logs_read_request__descriptor,          logs_read_call },
-    { M(NETWORK_CHECK),      OPERATORS, LEADER_FORWARD,  &skep__network_check_request__descriptor,      network_check_call },
-    { M(PLAN),               OPERATORS, LEADER_FORWARD,  &skep__plan_request__descriptor,               plan_call },
-    { M(PLACEMENT_EXPLAIN),  OPERATORS, LEADER_FORWARD,  &skep__placement_explain_request__descriptor,  placement_explain_call },
-    { M(CLUSTER_HEALTH),     OPERATORS, LEADER_FORWARD,  &skep__cluster_health_request__descriptor,     cluster_health_call },
-    { M(PROBLEM_LIST),       OPERATORS, LEADER_FORWARD,  &skep__problem_list_request__descriptor,       problem_list_call },
-    { M(BACKUP_CONFIGURE),   OPERATORS, LEADER_FORWARD,  &skep__backup_configure_request__descriptor,   backup_configure_call },
-    { M(BACKUP_LIST),        OPERATORS, LEADER_FORWARD,  &skep__backup_list_request__descriptor,        backup_list_call },
-    { M(BACKUP_REMOVE),      OPERATORS, LEADER_FORWARD,  &skep__backup_remove_request__descriptor,      backup_remove_call },
-    { M(BACKUP_RESTORE),     OPERATORS, LEADER_FORWARD,  &skep__backup_restore_request__descriptor,     backup_restore_call },
-    { M(ROUTE_TRAFFIC),      OPERATORS, LEADER_FORWARD,  &skep__route_traffic_request__descriptor,      route_traffic_call },
-    { M(ROUTE_LIST),         OPERATORS, LEADER_FORWARD,  &skep__route_list_request__descriptor,         route_list_call },
-    { M(RECEIVER_TEST),      OPERATORS, LEADER_FORWARD,  &skep__receiver_test_request__descriptor,      receiver_test_call },
-    { M(ACCESS_CHECK),       OPERATORS, LEADER_FORWARD,  &skep__access_check_request__descriptor,       audit_check_call },
-    { M(AUDIT_LIST),         OPERATORS, LEADER_FORWARD,  &skep__audit_list_request__descriptor,         audit_list_call },
-    { M(AUDIT_REPORT),       OPERATORS, LEADER_FORWARD,  &skep__audit_report__descriptor,               audit_report_call },
-    { M(SWARM_INIT),         LOCAL,     HERE,            &skep__swarm_init_request__descriptor,         swarm_init_call },
-    { M(SWARM_JOIN),         LOCAL,     HERE,            &skep__swarm_join_request__descriptor,         swarm_join_call },
-    { M(SWARM_LEAVE),        LOCAL,     HERE,            &skep__swarm_leave_request__descriptor,        swarm_leave_call },
-    { M(SWARM_UNLOCK),       LOCAL,     HERE,            &skep__swarm_unlock_request__descriptor,       swarm_unlock_call },
-    { M(SWARM_RENEW),        LOCAL,     HERE,            &skep__swarm_renew_request__descriptor,        swarm_renew_call },
-    { M(SESSION),            AGENTS,    LEADER_REDIRECT, &skep__session_request__descriptor,            session_call },
-    { M(HEARTBEAT),          AGENTS,    LEADER_REDIRECT, &skep__heartbeat_request__descriptor,          heartbeat_call },
-    { M(ASSIGNMENTS),        AGENTS,    LEADER_REDIRECT, &skep__assignments_request__descriptor,        assignments_call },
-    { M(NETWORKS),           AGENTS,    LEADER_REDIRECT, &skep__networks_request__descriptor,           networks_call },
-    { M(TRAFFIC_REPORT),     AGENTS,    LEADER_REDIRECT, &skep__traffic_report_request__descriptor,     traffic_report_call },
-    { M(ROUTES),             AGENTS,    LEADER_REDIRECT, &skep__routes_request__descriptor,             routes_call },
-    { M(TASK_STATUS),        AGENTS,    LEADER_REDIRECT, &skep__task_status_request__descriptor,        report_call },
-    { M(NETWORK_CHECK_REPORT), AGENTS,  LEADER_REDIRECT, &skep__network_check_report__descriptor,       network_check_report_call },
-    { M(ATTACHABLE),         AGENTS,    LEADER_REDIRECT, &skep__attachable_request__descriptor,         attachable_call },
-    { M(ATTACH),             AGENTS,    LEADER_REDIRECT, &skep__attach_request__descriptor,             attach_call },
-    { M(TASK_LEASES),        AGENTS,    LEADER_REDIRECT, &skep__task_leases_request__descriptor,        task_leases_call },
-    { M(IMAGES_NEEDED),      AGENTS,    LEADER_REDIRECT, &skep__images_needed_request__descriptor,      images_needed_call },
-    { M(VOLUME_INVENTORY),   AGENTS,    LEADER_REDIRECT, &skep__volume_inventory_request__descriptor,   volume_inventory_call },
-    { M(IMAGE_SOURCE),       AGENTS,    LEADER_REDIRECT, &skep__image_source_request__descriptor,       image_source_call },
-    { M(LOG_SUBSCRIPTIONS),  AGENTS,    LEADER_REDIRECT, &skep__log_subscriptions_request__descriptor,  log_subscriptions_call },
-    { M(LOG_PUBLISH),        AGENTS,    LEADER_REDIRECT, &skep__log_publish_request__descriptor,        log_publish_call },
-    { M(CERTIFICATE_RENEW),  AGENTS,    LEADER_FORWARD,  &skep__certificate_renew_request__descriptor,  renew_call },
-    { M(CERTIFICATE_ROOTS),  MANAGERS,  LEADER_FORWARD,  &skep__certificate_roots__descriptor,          certificate_roots_call },
-    { M(GUEST_CERTIFICATE),  OPERATORS, LEADER_FORWARD,  &skep__guest_certificate_request__descriptor,  guest_certificate_call },
-    { M(EXCHANGE_OPEN),      OPERATORS, HERE,            &skep__exchange_open_request__descriptor,      exchange_open_call },
-    { M(EXCHANGE_ATTEND),    OPERATORS | AGENTS, HERE,   &skep__exchange_attend_request__descriptor,    exchange_keepalive_call },
-    { M(EXCHANGE_READ),      OPERATORS | AGENTS, HERE,   &skep__exchange_read_request__descriptor,      exchange_read_call },
-    { M(EXCHANGE_WRITE),     OPERATORS | AGENTS, HERE,   &skep__exchange_write_request__descriptor,     exchange_write_call },
-    { M(EXCHANGE_CLOSE),     OPERATORS | AGENTS, HERE,   &skep__exchange_close_request__descriptor,     exchange_close_call },
-    { M(EXCHANGE_INVITE),    MANAGERS,  LEADER_REDIRECT, &skep__exchange_invite_request__descriptor,    exchange_invite_call },
-    { M(VOLUME_PROGRESS),    OPERATORS, LEADER_FORWARD,  &skep__volume_progress_request__descriptor,    volume_progress_call },
-    { M(VOLUME_STEP_REPORT), AGENTS,    LEADER_REDIRECT, &skep__volume_step_report__descriptor,         volume_step_report_call },
-    { M(BACKUP_REPORT),      AGENTS,    LEADER_REDIRECT, &skep__backup_report__descriptor,              backup_report_call },
-    { M(RAFT),               MANAGERS,  HERE,            NULL,                                          raft_call },
-    { M(RAFT_SNAPSHOT),      MANAGERS,  HERE,            NULL,                                          raft_snapshot_call },
-    { M(RAFT_JOIN),          MANAGERS,  LEADER_FORWARD,  &skep__raft_join_request__descriptor,          raft_join_call },
-    { M(RAFT_LEAVE),         MANAGERS,  LEADER_FORWARD,  &skep__raft_leave_request__descriptor,         raft_leave_call },
-    { M(TICKET_SECRETS),     MANAGERS,  HERE,            &skep__ticket_secrets__descriptor,             ticket_secrets_call },
-    { M(ROOT_CA),            ANYONE,    HERE,            &skep__root_ca_request__descriptor,            root_ca_call },
-    { M(ENROL),              ANYONE,    LEADER_FORWARD,  &skep__enrol_request__descriptor,              enrol_call },
-    { M(CERTIFICATE_RECOVER), ANYONE,   HERE,            &skep__certificate_recover_request__descriptor, certificate_recover_call },
-};
-/* clang-format on */
 
-/* Finds a method in the table above, or among those of managerd/control. */
-static bool method_find(Skep__Method method, struct method *ret)
+static bool is_raft(const struct method *method)
 {
-    for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
-        if (methods[i].method == method) {
-            *ret = methods[i];
-            return true;
-        }
-    }
-    const struct control_method *control = control_method_find(method);
+    return method->control.method == M(RAFT) || method->control.method == M(RAFT_SNAPSHOT);
+}
 
-    if (control != NULL)
-        *ret = (struct method){ method, OPERATORS, LEADER_FORWARD, control->request, control_call };
-    return control != NULL;
+static bool answers_here(const struct incoming *in, const struct method *method)
+{
+    return method->where == WHERE_HERE ||
+           (method->answers_here != NULL && method->answers_here(in));
 }
 
 /* ---- who ---- */
@@ -161,8 +57,8 @@ static bool is_still_manager(const struct calls *calls, const struct method *met
     const Skep__Node *node = store_node(replica_store(calls->replica), c->node_id);
 
     if (node == NULL) /* a new node: common/rpc refuses the calls of removed ones */
-        return method->handler == raft_call || method->handler == raft_snapshot_call ||
-               (!replica_leading(calls->replica) && (method->who & OPERATOR) == 0);
+        return is_raft(method) ||
+               (!replica_leading(calls->replica) && (method->who & WHO_REMOTE_OPERATOR) == 0);
     const struct roles_claim claim = { node, c->issued_ns };
 
     return roles_still_manager(&claim, raft_node_config(replica_raft(calls->replica)),
@@ -172,7 +68,7 @@ static bool is_still_manager(const struct calls *calls, const struct method *met
 static void check_still_manager(const struct calls *calls, const struct method *method,
                                 struct caller *c)
 {
-    if (c->manager && method->where != LEADER_REDIRECT && replica_raft(calls->replica) != NULL &&
+    if (c->manager && method->where != WHERE_REDIRECT && replica_raft(calls->replica) != NULL &&
         store_cluster(replica_store(calls->replica)) != NULL)
         c->manager = is_still_manager(calls, method, c);
 }
@@ -228,7 +124,7 @@ static int check_forwarded(const struct method *method, struct caller *c, const 
     }
     if (!was_forwarded(f->req) && (c->local || c->manager))
         return rights_take_user(c, f->req->on_behalf_of, e);
-    if (f->enrol_port || method->where != LEADER_FORWARD)
+    if (f->enrol_port || method->where != WHERE_FORWARD)
         return err_set(e, ERR_PERMISSION, "on_behalf_of: this call is not forwarded");
     /* The sender was promoted and this manager does not know yet, or was demoted and does not know
      * itself. The client tries again. */
@@ -240,19 +136,19 @@ static int check_forwarded(const struct method *method, struct caller *c, const 
 static int check_allowed(const struct method *method, const struct caller *c, bool enrol_port,
                          struct err *e)
 {
-    unsigned who = enrol_port ? ANYONE : 0;
+    unsigned who = enrol_port ? WHO_ANYONE : 0;
 
     if (!enrol_port && c->local)
-        who = LOCAL | ANYONE;
+        who = WHO_LOCAL | WHO_ANYONE;
     else if (!enrol_port && rights_apply_to(c))
-        who = OPERATOR;
+        who = WHO_REMOTE_OPERATOR;
     else if (!enrol_port && c->node_id[0] != '\0')
-        who = AGENTS | (c->manager ? OPERATOR | MANAGERS : 0);
+        who = WHO_AGENTS | (c->manager ? WHO_REMOTE_OPERATOR | WHO_MANAGERS : 0);
     else if (!enrol_port)
-        who = ANYONE; /* forwarded from another manager's enrolment port */
+        who = WHO_ANYONE; /* forwarded from another manager's enrolment port */
     if ((method->who & who) != 0)
         return 0;
-    if (method->who == LOCAL)
+    if (method->who == WHO_LOCAL)
         return err_set(e, ERR_PERMISSION, "this call changes a host and works only on that host");
     if (rights_apply_to(c))
         return err_set(e, ERR_PERMISSION, "a user's certificate does not allow this call");
@@ -270,9 +166,8 @@ static void refuse(struct incoming *in, int rc, const struct err *e)
 }
 
 /* Checks the rights for a call that this manager answers. */
-static int check_rights(struct incoming *in, struct err *e)
+static int check_rights(struct incoming *in, const struct method *method, struct err *e)
 {
-    const struct control_method *control = control_method_find(in->method);
     struct access who;
 
     /* A host that is no active manager knows no users. It tells only of itself, and whoever unlocks
@@ -280,7 +175,7 @@ static int check_rights(struct incoming *in, struct err *e)
     if ((in->method == M(INFO) || in->method == M(SWARM_UNLOCK)) && in->caller.local &&
         host_membership(calls_of(in)->host)->phase != MEMBERSHIP_ACTIVE)
         in->caller.user.name[0] = '\0';
-    if (control == NULL || control->change == NULL)
+    if (method->control.change == NULL)
         return calls_check_rights(in, &who, e);
     /* A change is checked in its turn. A repeated removal would not find its object here. */
     int rc = calls_rights(calls_of(in), &in->caller, &who, e);
@@ -291,7 +186,7 @@ static int check_rights(struct incoming *in, struct err *e)
 static void answer_here(struct incoming *in, const struct method *method)
 {
     struct err e = { 0 };
-    int rc = check_rights(in, &e);
+    int rc = check_rights(in, method, &e);
 
     if (rc < 0) {
         refuse(in, rc, &e);
@@ -301,7 +196,10 @@ static void answer_here(struct incoming *in, const struct method *method)
 
     if (row->roles != 0)
         audit_begin(in, row->audited ? row->action : NULL);
-    method->handler(in);
+    if (method->handler != NULL)
+        method->handler(in);
+    else
+        control_call(in);
 }
 
 /* ---- forwarding ---- */
@@ -324,7 +222,7 @@ static void on_forwarded(void *ctx, int rc, const Skep__Response *response, cons
         free(f);
         return;
     }
-    DL_DELETE(calls_of(in)->forwarded, f);
+    DL_DELETE(requests_of(calls_of(in))->forwarded, f);
     free(f);
     if (response == NULL && replica_raft(calls_of(in)->replica) != NULL &&
         replica_leader_address(calls_of(in)->replica)[0] == '\0')
@@ -341,13 +239,13 @@ void calls_on_leader(struct calls *calls)
     const char *leader = replica_leader_address(calls->replica);
     struct forwarded *f, *next;
 
-    DL_FOREACH_SAFE(calls->forwarded, f, next)
+    DL_FOREACH_SAFE(requests_of(calls)->forwarded, f, next)
     {
         struct err e = { 0 };
 
         if (strcmp(f->leader, leader) == 0)
             continue;
-        DL_DELETE(calls->forwarded, f);
+        DL_DELETE(requests_of(calls)->forwarded, f);
         (void)err_set(&e, ERR_UNAVAILABLE, "managers are changing; try again");
         incoming_fail(f->in, -ERR_UNAVAILABLE, &e);
         f->in = NULL; /* on_forwarded() frees f */
@@ -377,7 +275,7 @@ static void forward(struct incoming *in, const Skep__Request *req)
         return;
     }
     if (peers_check_forward(calls->peers, leader, in->method, &e) < 0) {
-        calls->forwarded_refused++;
+        requests_of(calls)->forwarded_refused++;
         incoming_fail(in, -ERR_BUSY, &e);
         return;
     }
@@ -400,7 +298,7 @@ static void forward(struct incoming *in, const Skep__Request *req)
     }
     f->in = in;
     (void)snprintf(f->leader, sizeof(f->leader), "%s", leader);
-    DL_APPEND(calls->forwarded, f);
+    DL_APPEND(requests_of(calls)->forwarded, f);
 }
 
 /* ---- entry ---- */
@@ -418,11 +316,11 @@ static int check_envelope(struct calls *calls, const Skep__Request *req, struct 
 /* Refuses methods that need an active manager when this host is none; e says what it is instead. */
 static int check_active(struct calls *calls, const struct method *method, struct err *e)
 {
-    if (host_membership(calls->host)->phase == MEMBERSHIP_ACTIVE || method->handler == info_call ||
-        method->handler == metrics_call || method->who == LOCAL)
+    if (host_membership(calls->host)->phase == MEMBERSHIP_ACTIVE ||
+        method->control.method == M(INFO) || method->control.method == M(METRICS) ||
+        method->who == WHO_LOCAL)
         return 0;
-    if (replica_raft(calls->replica) != NULL &&
-        (method->handler == raft_call || method->handler == raft_snapshot_call))
+    if (replica_raft(calls->replica) != NULL && is_raft(method))
         return 0; /* a joining manager learns by these that it is a member */
     if (host_membership(calls->host)->phase == MEMBERSHIP_JOINING)
         return err_set(e, ERR_UNAVAILABLE,
@@ -455,10 +353,9 @@ static bool sent_to_leader(struct incoming *in, const struct method *method,
 {
     struct calls *calls = calls_of(in);
 
-    if (method->where == HERE || replica_leading(calls->replica) || control_answers_now(in) ||
-        problem_answers_now(in))
+    if (replica_leading(calls->replica) || answers_here(in, method))
         return false;
-    if (method->where == LEADER_FORWARD) {
+    if (method->where == WHERE_FORWARD) {
         forward(in, req);
         return true;
     }
@@ -479,11 +376,11 @@ static bool follower_would_refuse(struct incoming *in, const struct method *meth
 
     if (host_membership(calls->host)->phase != MEMBERSHIP_ACTIVE || replica_leading(calls->replica))
         return false;
-    if (in->method == M(EXCHANGE_OPEN))
-        return exchange_would_refuse(in);
+    if (method->would_refuse != NULL)
+        return method->would_refuse(in);
     if (!rights_apply_to(&in->caller))
         return false;
-    if (method->where == HERE || control_answers_now(in))
+    if (answers_here(in, method))
         return calls_check_rights(in, &who, &e) < 0;
     return calls_rights(calls, &in->caller, &who, &e) < 0;
 }
@@ -497,7 +394,7 @@ static void route(struct incoming *in, const struct method *method, const Skep__
 
 struct postponed {
     struct incoming *in;
-    struct method method;
+    const struct method *method;
     const Skep__Request *req; /* valid until the answer */
 };
 
@@ -511,17 +408,17 @@ static void on_caught_up(void *ctx, int rc, uint64_t index)
     if (rc == -ERR_CANCELED)
         rc = err_set(&e, ERR_UNAVAILABLE, "managers are changing; try again");
     else
-        rc = check_active(calls_of(p.in), &p.method, &e);
+        rc = check_active(calls_of(p.in), p.method, &e);
     if (rc < 0)
         incoming_fail(p.in, rc, &e);
     else
-        route(p.in, &p.method, p.req);
+        route(p.in, p.method, p.req);
 }
 
 static void route_after_catching_up(struct incoming *in, const struct method *method,
                                     const Skep__Request *req)
 {
-    const struct postponed p = { in, *method, req };
+    const struct postponed p = { in, method, req };
 
     raft_node_read(replica_raft(calls_of(in)->replica), on_caught_up,
                    arena_dup(&in->arena, &p, sizeof(p)));
@@ -548,13 +445,22 @@ static void take_origin(struct incoming *in, const Skep__Origin *origin)
     }
 }
 
+static int check_node_call(struct incoming *in, struct err *e)
+{
+    int rc = 0;
+
+    for (const struct part *const *p = calls_of(in)->parts; rc == 0 && *p != NULL; p++)
+        rc = (*p)->check_node_call != NULL ? (*p)->check_node_call(in, e) : 0;
+    return rc;
+}
+
 static void dispatch(struct incoming *in, const struct method *method, const Skep__Request *req)
 {
     struct err e = { 0 };
     int rc = check_active(calls_of(in), method, &e);
 
-    if (rc == 0 && method->request != NULL)
-        rc = rpc_decode(&req->body, method->request, &in->request, &e);
+    if (rc == 0 && method->control.request != NULL)
+        rc = rpc_decode(&req->body, method->control.request, &in->request, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
         return;
@@ -566,7 +472,7 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
     take_origin(in, req->origin);
     if (!was_forwarded(req))
         rights_scope_request_id(in);
-    rc = (method->who & OPERATORS) == 0 ? clone_calls_check(in, &e) : 0;
+    rc = (method->who & WHO_OPERATORS) == 0 ? check_node_call(in, &e) : 0;
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else if (follower_would_refuse(in, method))
@@ -578,8 +484,7 @@ static void dispatch(struct incoming *in, const struct method *method, const Ske
 static void on_request(struct calls *calls, struct rpc_call *call, const struct rpc_peer *peer,
                        const Skep__Request *req, bool enrol_port)
 {
-    struct method found;
-    const struct method *method = method_find(req->method, &found) ? &found : NULL;
+    const struct method *method = calls_method(calls, req->method);
     struct incoming *in;
     struct caller caller;
     struct err e = { 0 };
@@ -609,7 +514,7 @@ static void on_request(struct calls *calls, struct rpc_call *call, const struct 
     in->caller = caller;
     in->method = req->method;
     if (rc < 0) {
-        if (refusal_may_log(&calls->call_logged_ms, loop_now_ms(calls->loop)))
+        if (refusal_may_log(&requests_of(calls)->call_logged_ms, loop_now_ms(calls->loop)))
             log_warn("call.refused", "method=%d from=%s node=%s error=\"%s\"", (int)req->method,
                      caller.address, caller.node_id, e.message);
         if (rights_apply_to(&caller))

@@ -1,25 +1,18 @@
 /* Writes metrics for Prometheus: this manager's counters, Raft's state, and counts of the store's
- * objects. Works without a quorum, and leaves single services and nodes to object_metrics.c. */
+ * objects. Works without a quorum. Each part adds its own, and object_metrics.c those of single
+ * services and nodes. */
 #include <ctype.h>
 #include <string.h>
 
 #include "common/log.h"
 #include "common/tls/x509.h"
-#include "managerd/backups/settings.h"
-#include "managerd/ca/ca.h"
 #include "managerd/calls/exposition.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/health_part.h"
 #include "managerd/calls/object_metrics.h"
-#include "managerd/calls/route_metrics.h"
-#include "managerd/certificates/status.h"
-#include "managerd/dispatcher/dispatcher.h"
-#include "managerd/dispatcher/load.h"
-#include "managerd/exchange/exchanges.h"
+#include "managerd/host/host.h"
 #include "managerd/local/state.h"
-#include "managerd/logs/broker.h"
+#include "managerd/peers/peers.h"
 #include "managerd/store/spec.h"
-#include "managerd/store/volume_use.h"
-#include "managerd/volumes/plan.h"
 
 /* ---- this process ---- */
 
@@ -60,12 +53,6 @@ static void put_manager(struct exposition *x, const struct calls *calls)
                      log_dropped_count());
     exposition_value(x, "skep_store_differs", "1 if this manager's data differs from the leader's.",
                      store_differs(replica_store(calls->replica)) != 0);
-    exposition_value(
-        x, "skep_leader_lag_seconds",
-        "How long agents' calls and reports wait for the leader. It is 0 on a follower.",
-        (double)dispatcher_load(replica_dispatcher(calls->replica)).lag_ms / 1000);
-    exposition_value(x, "skep_agent_sessions", "Open agent sessions. Only the leader has any.",
-                     dispatcher_session_count(replica_dispatcher(calls->replica)));
 }
 
 static void put_rpc(struct exposition *x, const struct calls *calls)
@@ -107,61 +94,16 @@ static void put_handshakes(struct exposition *x, const struct calls *calls)
     exposition_sample(x, (double)s.resumed, "kind", "resumed", NULL);
 }
 
-static void put_refusals(struct exposition *x, const struct calls *calls)
-{
-    struct ca_counters c;
-
-    ca_counters(replica_ca(calls->replica), &c);
-    exposition_family(x, "skep_certificates_refused_total",
-                      "Requests for certificates that were refused: too many, with a wrong "
-                      "token, or beyond the limit of nodes.");
-    exposition_sample(x, c.rate, "reason", "rate", NULL);
-    exposition_sample(x, c.token, "reason", "token", NULL);
-    exposition_sample(x, c.places, "reason", "nodes", NULL);
-}
-
 /* Writes how often each limit refused, dropped or cut something. */
-static void put_limits(struct exposition *x, const struct calls *calls)
+static void put_limits(struct exposition *x, struct calls *calls)
 {
-    struct log_broker_limits logs;
-    struct dispatcher_limits agents;
-    struct ca_counters ca;
-    struct exchange_stats exchanges;
     struct rpc_server_stats rpc, enrol;
 
     host_listener_stats(calls->host, &rpc, &enrol);
-    log_broker_limits(calls->logs, &logs);
-    exchanges_stats(calls->exchanges, &exchanges);
-    dispatcher_limits(replica_dispatcher(calls->replica), &agents);
-    ca_counters(replica_ca(calls->replica), &ca);
     exposition_family(x, "skep_limit_reached_total",
                       "Number of times that each limit was reached.");
-    exposition_sample(x, logs.lines, "limit", "log_lines", NULL);
-    exposition_sample(x, logs.reasons, "limit", "log_reason", NULL);
-    exposition_sample(x, logs.readers, "limit", "log_readers", NULL);
-    exposition_sample(x, calls->watches_refused, "limit", "watches", NULL);
-    exposition_sample(x, ca.replaced, "limit", "silent_nodes", NULL);
     exposition_sample(x, rpc.over_share, "limit", "memory_per_node", NULL);
-    exposition_sample(x, agents.descriptions, "limit", "node_descriptions", NULL);
-    exposition_sample(x, agents.texts, "limit", "status_texts", NULL);
-    exposition_sample(x, exchanges.refused, "limit", "exchanges", NULL);
-    exposition_sample(x, calls->users_refused, "limit", "users", NULL);
-    exposition_sample(x, calls->forwarded_refused, "limit", "forwarded_calls", NULL);
-}
-
-static void put_exchanges(struct exposition *x, const struct calls *calls)
-{
-    struct exchange_stats s;
-
-    exchanges_stats(calls->exchanges, &s);
-    exposition_value(x, "skep_exchanges",
-                     "Open streams that this manager proxies to nodes' Docker engines.", s.count);
-    exposition_value(x, "skep_exchange_bytes", "Bytes buffered in proxied streams.",
-                     (double)s.bytes);
-    exposition_value(x, "skep_exchanges_total", "Proxied streams opened.", (double)s.opened);
-    exposition_value(x, "skep_exchanges_deserted_total",
-                     "Proxied streams closed because the node or the client was gone.",
-                     (double)s.deserted);
+    CALLS_EACH_PART(calls, put_limits, calls, x);
 }
 
 /* ---- Raft ---- */
@@ -304,63 +246,10 @@ static void put_states(struct exposition *x, const struct store *s,
     }
 }
 
-static const Skep__Volume *next_volume(const struct store *s, const Skep__Volume *v)
-{
-    return (const Skep__Volume *)(v == NULL ? store_first(s, SKEP__KIND__KIND_VOLUME)
-                                            : store_next(s, &v->base));
-}
-
-/* A name and a hostname may both repeat, so only the id makes the labels unique. */
-static void put_volume_time(struct exposition *x, const Skep__Volume *v, int64_t ns)
-{
-    exposition_sample(x, (double)ns / 1e9, "id", v->id, "volume", volume_name(v), "node",
-                      v->holder->hostname, NULL);
-}
-
-static void put_volumes(struct exposition *x, const struct store *s)
-{
-    size_t moving = 0;
-
-    exposition_family(x, "skep_volume_backup_timestamp_seconds",
-                      "Time of a claimed volume's last backup, or 0 if there was none.");
-    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
-        if (v->n_claims > 0)
-            put_volume_time(x, v, v->backed_up_at);
-        moving += volume_moving(v) != NULL;
-    }
-    exposition_family(x, "skep_volume_standby_timestamp_seconds",
-                      "Time of the data in a volume's standby copy, or 0 if the copy is missing.");
-    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
-        if (volume_settings_of(s, v).standby_ns > 0)
-            put_volume_time(x, v, volume_standby(v) != NULL ? volume_standby(v)->taken_at : 0);
-    }
-    exposition_family(x, "skep_volume_standby_interval_seconds",
-                      "Configured time between refreshes of a volume's standby copy.");
-    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
-        int64_t interval_ns = volume_settings_of(s, v).standby_ns;
-
-        if (interval_ns > 0)
-            put_volume_time(x, v, interval_ns);
-    }
-    exposition_value(x, "skep_volumes_moving", "Volumes with a move or a failover under way.",
-                     (double)moving);
-}
-
-static void put_backups(struct exposition *x, const Skep__BackupRepository *r)
-{
-    exposition_value(x, "skep_backup_configured", "1 if the cluster has a backup repository.",
-                     r != NULL);
-    exposition_value(x, "skep_backup_check_timestamp_seconds",
-                     "Time of the repository's last check, or 0 if there was none.",
-                     r != NULL ? (double)r->checked_at / 1e9 : 0);
-}
-
 static void put_store(struct exposition *x, const struct store *s)
 {
     put_objects(x, s);
     put_nodes(x, s);
-    put_volumes(x, s);
-    put_backups(x, backup_repository(s));
     exposition_value(x, "skep_removed_nodes",
                      "Removed nodes whose certificates have not expired yet.",
                      store_cluster(s) != NULL ? store_cluster(s)->n_removed_nodes : 0);
@@ -368,18 +257,6 @@ static void put_store(struct exposition *x, const struct store *s)
     put_states(x, s, store_task_count);
     exposition_family(x, "skep_tasks_desired", "Tasks by desired state.");
     put_states(x, s, store_desired_count);
-}
-
-/* The routes come last, and get the room that is left in the answer. */
-static void put_routes(struct exposition *x, struct calls *calls, struct arena *a)
-{
-    const size_t answer_bytes = RPC_MESSAGE_BYTES_MAX - (64 << 10), used = (size_t)ftell(x->out);
-    const Skep__ClusterHealthResponse no_hosts = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
-    const struct core_env env = replica_env(calls->replica);
-    const Skep__RouteListResponse list = route_status_list(
-        a, &(struct route_facts){ .store = env.store, .now_ns = env.wall_ns, .health = &no_hosts });
-
-    route_metrics_write(x, &list, &calls->traffic, answer_bytes - MIN(used, answer_bytes));
 }
 
 void metrics_call(struct incoming *in)
@@ -396,9 +273,7 @@ void metrics_call(struct incoming *in)
     put_manager(&x, calls);
     put_rpc(&x, calls);
     put_handshakes(&x, calls);
-    put_refusals(&x, calls);
     put_limits(&x, calls);
-    put_exchanges(&x, calls);
     if (replica_raft(calls->replica) != NULL) {
         raft_node_stats(replica_raft(calls->replica), &stats);
         put_raft(&x, calls, &stats);
@@ -408,11 +283,10 @@ void metrics_call(struct incoming *in)
         if (status.state == RAFT_LEADER)
             object_metrics_write(&x, replica_store(calls->replica), &limits,
                                  replica_env(calls->replica).wall_ns);
-        if (replica_leading(calls->replica)) {
+        if (replica_leading(calls->replica))
             object_metrics_write_problems(&x, problem_calls_list(calls));
-            put_routes(&x, calls, &in->arena);
-        }
     }
+    CALLS_EACH_PART(calls, put_metrics, calls, &x);
     (void)fclose(x.out);
     answer.text = text;
     incoming_reply(in, &answer.base);

@@ -1,9 +1,11 @@
-/* Explains why this manager has no leader: which managers are missing since when, and what to do.
- */
+#include "managerd/calls/no_leader.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#include "managerd/calls/internal.h"
+#include "managerd/host/host.h"
+#include "managerd/peers/peers.h"
+#include "managerd/replica/replica.h"
 
 enum { REFUSAL_FRESH_MS = 30000 }; /* refusals are repeated with every election */
 

@@ -4,7 +4,9 @@
 
 #include "common/log.h"
 #include "managerd/backups/settings.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/health_part.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/host/host.h"
 #include "managerd/local/delivery.h"
 #include "managerd/notify/forms.h"
 #include "managerd/store/receivers.h"
@@ -35,7 +37,7 @@ static const Skep__Receiver *receiver_of(const struct calls *calls, const struct
 
 static struct channel *channel_of(struct calls *calls, const Skep__Receiver *r)
 {
-    for (struct channel *ch = calls->channels; ch != NULL; ch = ch->next) {
+    for (struct channel *ch = health_of(calls)->channels; ch != NULL; ch = ch->next) {
         if (strcmp(ch->id.s, r->id) == 0)
             return ch;
     }
@@ -46,8 +48,8 @@ static struct channel *channel_of(struct calls *calls, const Skep__Receiver *r)
     blank.dropped = 0;
     outbox_init(&ch->without_leader.outbox, &blank);
     ch->id = id_from_str(r->id);
-    ch->next = calls->channels;
-    calls->channels = ch;
+    ch->next = health_of(calls)->channels;
+    health_of(calls)->channels = ch;
     return ch;
 }
 
@@ -104,8 +106,8 @@ static bool is_unchecked(const void *facts, const Skep__Problem *p)
 
 void notify_calls_observe(struct calls *calls, const struct problem_facts *facts)
 {
-    const struct observation seen = { calls->problems.list, loop_now_ms(calls->loop), is_unchecked,
-                                      facts };
+    const struct observation seen = { health_of(calls)->problems.list, loop_now_ms(calls->loop),
+                                      is_unchecked, facts };
 
     for (const Skep__Receiver *r = NULL; (r = receiver_next(facts->store, r)) != NULL;) {
         struct outbox *o = leader_outbox(calls, r);
@@ -141,7 +143,7 @@ static void observe_leadership(struct calls *calls, struct arena *a)
     list.now = replica_env(calls->replica).wall_ns;
     list.open = &no_leader;
     list.n_open = no_leader != NULL;
-    for (struct channel *ch = calls->channels; ch != NULL; ch = ch->next) {
+    for (struct channel *ch = health_of(calls)->channels; ch != NULL; ch = ch->next) {
         if (!ch->without_leader.outbox.is_heartbeat)
             outbox_observe(&ch->without_leader.outbox, &seen);
     }
@@ -184,13 +186,13 @@ static void on_stored(void *ctx, int rc, const struct err *e)
     struct calls *calls = ctx;
 
     (void)e; /* the outbox still differs from the store, so it is proposed again */
-    calls->notify_store_ms = rc < 0 ? loop_now_ms(calls->loop) + STORE_RETRY_MS : 0;
-    loop_timer_set(calls->loop, &calls->notify_timer, 0, on_tick, calls);
+    health_of(calls)->notify_store_ms = rc < 0 ? loop_now_ms(calls->loop) + STORE_RETRY_MS : 0;
+    loop_timer_set(calls->loop, &health_of(calls)->notify_timer, 0, on_tick, calls);
 }
 
 static void store_outbox(struct calls *calls, const Skep__Receiver *r, const struct outbox *o)
 {
-    if (loop_now_ms(calls->loop) < calls->notify_store_ms)
+    if (loop_now_ms(calls->loop) < health_of(calls)->notify_store_ms)
         return;
     CLEANUP_ARENA struct arena arena = { 0 };
     const Skep__Receiver *record = outbox_record(o, r, &arena);
@@ -200,7 +202,7 @@ static void store_outbox(struct calls *calls, const Skep__Receiver *r, const str
     struct store_tx *tx = store_tx_new();
 
     store_tx_update(tx, &record->base, r->meta->version, 0);
-    calls->notify_store_ms = CORE_NEVER;
+    health_of(calls)->notify_store_ms = CORE_NEVER;
     replica_propose_essential(calls->replica, tx, NULL, on_stored, calls);
     store_tx_free(tx);
 }
@@ -229,7 +231,7 @@ static void on_tick(void *ctx, uint64_t now_ms)
     CLEANUP_ARENA struct arena arena = { 0 };
     struct calls *calls = ctx;
 
-    for (struct channel **link = &calls->channels; *link != NULL;) {
+    for (struct channel **link = &health_of(calls)->channels; *link != NULL;) {
         if (receiver_of(calls, *link) == NULL)
             remove_channel(link);
         else
@@ -241,23 +243,24 @@ static void on_tick(void *ctx, uint64_t now_ms)
     for (const Skep__Receiver *r = NULL;
          (r = receiver_next(replica_store(calls->replica), r)) != NULL;) {
         if (run_channel(calls, r))
-            loop_timer_set(calls->loop, &calls->notify_timer, now_ms + POLL_MS, on_tick, calls);
+            loop_timer_set(calls->loop, &health_of(calls)->notify_timer, now_ms + POLL_MS, on_tick,
+                           calls);
     }
 }
 
 void notify_calls_run(struct calls *calls)
 {
-    if (!loop_timer_armed(&calls->notify_timer) &&
+    if (!loop_timer_armed(&health_of(calls)->notify_timer) &&
         store_count(replica_store(calls->replica), SKEP__KIND__KIND_RECEIVER) > 0)
-        loop_timer_set(calls->loop, &calls->notify_timer, loop_now_ms(calls->loop) + TICK_MS,
-                       on_tick, calls);
+        loop_timer_set(calls->loop, &health_of(calls)->notify_timer,
+                       loop_now_ms(calls->loop) + TICK_MS, on_tick, calls);
 }
 
 void notify_calls_drop(struct calls *calls)
 {
-    loop_timer_cancel(calls->loop, &calls->notify_timer);
-    while (calls->channels != NULL)
-        remove_channel(&calls->channels);
+    loop_timer_cancel(calls->loop, &health_of(calls)->notify_timer);
+    while (health_of(calls)->channels != NULL)
+        remove_channel(&health_of(calls)->channels);
 }
 
 void notify_calls_free(struct calls *calls)
@@ -293,5 +296,5 @@ void receiver_test_call(struct incoming *in)
     }
     ch->test_call = in;
     ch->test = start(calls, r, (struct news){ 0 });
-    loop_timer_set(calls->loop, &calls->notify_timer, 0, on_tick, calls);
+    loop_timer_set(calls->loop, &health_of(calls)->notify_timer, 0, on_tick, calls);
 }

@@ -9,9 +9,11 @@
 #include "common/message.h"
 #include "common/random.h"
 #include "common/worker.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/calls/plans_part.h"
+#include "managerd/calls/rights.h"
 #include "managerd/local/zone_file.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
 #include "managerd/plan/dry_run.h"
 
 enum {
@@ -52,7 +54,7 @@ static void job_free(struct plan_job *job)
 
 static void job_fail(struct plan_job *job, int rc, const struct err *e)
 {
-    DL_DELETE(job->calls->plans, job);
+    DL_DELETE(plans_of(job->calls)->plans, job);
     incoming_fail(job->in, rc, e);
     job_free(job);
 }
@@ -113,7 +115,7 @@ static void on_done(void *ctx, void *arg)
     struct calls *calls = ctx;
     struct plan_job *job = arg;
 
-    DL_DELETE(calls->plans, job);
+    DL_DELETE(plans_of(calls)->plans, job);
     if (job->in != NULL && job->rc == 0 && ((const Skep__PlanRequest *)job->in->request)->rehearsal)
         record_refusal(job);
     if (job->in != NULL && job->rc < 0)
@@ -144,15 +146,16 @@ static int start(struct plan_job *job, struct err *e)
                   sizeof(job->level_reason));
     job->client_lacks_https = job->in->level < LEVEL_5;
     job->snapshot = store_snapshot_take(s);
-    if (worker_submit(calls->plan_worker, run_job, on_done, calls, job) < 0)
+    if (worker_submit(plans_of(calls)->plan_worker, run_job, on_done, calls, job) < 0)
         return err_set(e, ERR_BUSY, "the leader is busy with other plans; try again");
     return 0;
 }
 
 static void start_next(struct calls *calls)
 {
-    while (calls->plans != NULL && calls->plans->confirmed && calls->plans->snapshot == NULL) {
-        struct plan_job *job = calls->plans;
+    while (plans_of(calls)->plans != NULL && plans_of(calls)->plans->confirmed &&
+           plans_of(calls)->plans->snapshot == NULL) {
+        struct plan_job *job = plans_of(calls)->plans;
         struct err e = { 0 };
         int rc = start(job, &e);
 
@@ -184,10 +187,11 @@ static void on_read_ready(void *ctx, int rc, uint64_t index)
 
 static int decode_change(struct plan_job *job, const Skep__PlanChange *change, struct err *e)
 {
-    const struct control_method *method = dry_run_method(change->method);
+    const struct method *row = calls_method(job->calls, change->method);
+    const struct control_method *method = row != NULL ? &row->control : NULL;
     ProtobufCMessage *request = NULL;
 
-    if (method == NULL)
+    if (!dry_run_allows(method))
         return err_set(e, ERR_INVALID, "method %d is not a change that can be planned",
                        (int)change->method);
     if (change->new_id[0] != '\0' && !id_valid(change->new_id))
@@ -235,8 +239,8 @@ void plan_call(struct incoming *in)
 
     job->calls = calls;
     job->in = in;
-    DL_COUNT(calls->plans, other, count);
-    DL_APPEND(calls->plans, job);
+    DL_COUNT(plans_of(calls)->plans, other, count);
+    DL_APPEND(plans_of(calls)->plans, job);
     int rc = count < PLANS_MAX
                  ? decode(job, &e)
                  : err_set(&e, ERR_BUSY, "%d plans are waiting already; try again", PLANS_MAX);
@@ -253,14 +257,14 @@ void plan_calls_drop(struct calls *calls)
                            .message = "this manager is leaving or stopping" };
     struct plan_job *job, *next;
 
-    DL_FOREACH_SAFE(calls->plans, job, next)
+    DL_FOREACH_SAFE(plans_of(calls)->plans, job, next)
     {
         if (job->in != NULL)
             incoming_fail(TAKE_PTR(job->in), -ERR_UNAVAILABLE, &e);
         atomic_store(&job->until_ms, 0);
         if (job->snapshot != NULL)
             continue; /* on_done() frees it */
-        DL_DELETE(calls->plans, job);
+        DL_DELETE(plans_of(calls)->plans, job);
         if (job->confirmed) /* else on_read_ready() frees it */
             job_free(job);
     }
@@ -268,6 +272,6 @@ void plan_calls_drop(struct calls *calls)
 
 void plan_calls_free(struct calls *calls)
 {
-    if (calls->plans != NULL) /* its thread has ended, and on_done() will not be called */
-        job_free(TAKE_PTR(calls->plans));
+    if (plans_of(calls)->plans != NULL) /* its thread has ended, and on_done() will not be called */
+        job_free(TAKE_PTR(plans_of(calls)->plans));
 }

@@ -2,9 +2,14 @@
  * handles METHOD_PROBLEM_LIST. */
 #include "common/clock.h"
 #include "common/message.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/health_part.h"
+#include "managerd/calls/https_part.h"
+#include "managerd/calls/no_leader.h"
+#include "managerd/calls/requests_part.h"
 #include "managerd/calls/rights.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/control/control.h"
+#include "managerd/host/host.h"
 
 enum { CHECK_INTERVAL_MS = 5000 };
 
@@ -61,9 +66,9 @@ static void check(struct calls *calls, struct problems *problems)
     if (replica_leading(calls->replica)) {
         raft_node_set_peers_short(replica_raft(calls->replica), problem_peers_are_short(&facts));
         health_gather(calls, &arena, &health);
-        facts.traffic = &calls->traffic;
+        facts.traffic = &https_of(calls)->traffic;
         facts.now_ms = loop_now_ms(calls->loop);
-        traffic_advance(&calls->traffic, facts.now_ms);
+        traffic_advance(&https_of(calls)->traffic, facts.now_ms);
         facts.load = dispatcher_load(replica_dispatcher(calls->replica));
     } else {
         calls_explain_no_leader(calls, &why);
@@ -79,17 +84,18 @@ static void check(struct calls *calls, struct problems *problems)
 
 const Skep__ProblemListResponse *problem_calls_list(struct calls *calls)
 {
-    struct problems *p = &calls->problems;
+    struct problems *p = &health_of(calls)->problems;
     uint64_t now_ms = loop_now_ms(calls->loop);
 
-    if (p->list == NULL || now_ms >= calls->problems_pause_ms) {
+    if (p->list == NULL || now_ms >= health_of(calls)->problems_pause_ms) {
         uint64_t began_ms = clock_now_ms();
 
         check(calls, p);
         size_t objects = p->tasks_judged + p->list->nodes + p->list->services +
                          store_count(replica_store(calls->replica), SKEP__KIND__KIND_VOLUME);
 
-        calls->problems_pause_ms = now_ms + problems_pause_ms(objects, clock_now_ms() - began_ms);
+        health_of(calls)->problems_pause_ms =
+            now_ms + problems_pause_ms(objects, clock_now_ms() - began_ms);
     }
     return p->list;
 }
@@ -102,16 +108,17 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
 void problem_calls_run(struct calls *calls)
 {
-    if (replica_leading(calls->replica) && !loop_timer_armed(&calls->problems_timer))
-        loop_timer_set(calls->loop, &calls->problems_timer,
-                       MAX(loop_now_ms(calls->loop), calls->problems_pause_ms) + CHECK_INTERVAL_MS,
+    if (replica_leading(calls->replica) && !loop_timer_armed(&health_of(calls)->problems_timer))
+        loop_timer_set(calls->loop, &health_of(calls)->problems_timer,
+                       MAX(loop_now_ms(calls->loop), health_of(calls)->problems_pause_ms) +
+                           CHECK_INTERVAL_MS,
                        on_timer, calls);
 }
 
 void problem_calls_drop(struct calls *calls)
 {
-    loop_timer_cancel(calls->loop, &calls->problems_timer);
-    problems_deinit(&calls->problems);
+    loop_timer_cancel(calls->loop, &health_of(calls)->problems_timer);
+    problems_deinit(&health_of(calls)->problems);
 }
 
 static bool knows_no_other_leader(const struct calls *calls)

@@ -3,7 +3,7 @@
 #include "common/message.h"
 #include "managerd/backups/settings.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/backups_part.h"
 #include "managerd/recovery/recovery.h"
 #include "managerd/repository/repository.h"
 
@@ -24,7 +24,7 @@ struct recovery_work {
 static void end_import(struct recovery_work *w)
 {
     if (w->imports)
-        w->calls->importing = false;
+        backups_of(w->calls)->importing = false;
     w->imports = false;
     recovery_free(TAKE_PTR(w->recovery));
 }
@@ -63,7 +63,8 @@ static replica_done_fn on_applied;
 
 static void read_state(struct recovery_work *w)
 {
-    repository_read_state(w->calls->repository, w->access, w->source.state->id, on_state, w);
+    repository_read_state(backups_of(w->calls)->repository, w->access, w->source.state->id,
+                          on_state, w);
 }
 
 static void propose(struct recovery_work *w)
@@ -134,7 +135,7 @@ static void on_state(void *ctx, const struct repository_result *result)
         return;
     }
     /* Another request may have got ahead while this one read the repository. */
-    if (w->calls->importing || !recovery_is_needed(env.store, w->source.request)) {
+    if (backups_of(w->calls)->importing || !recovery_is_needed(env.store, w->source.request)) {
         fail(w,
              err_set(&e, ERR_PRECONDITION,
                      "another command is creating services; look at them, and try again"),
@@ -148,7 +149,7 @@ static void on_state(void *ctx, const struct repository_result *result)
         return;
     }
     w->imports = true;
-    w->calls->importing = true;
+    backups_of(w->calls)->importing = true;
     const Skep__BackupRepository *repository = recovery_repository(w->recovery);
 
     if (repository == NULL) {
@@ -161,7 +162,7 @@ static void on_state(void *ctx, const struct repository_result *result)
         .has_manifests = backup_has_manifests(env.store),
     };
 
-    repository_open(w->calls->repository, repository->access, &o, on_opened, w);
+    repository_open(backups_of(w->calls)->repository, repository->access, &o, on_opened, w);
 }
 
 static void on_listed(void *ctx, const struct repository_result *result)
@@ -201,5 +202,5 @@ void recovery_call(struct incoming *in)
         request->access != NULL ? request->access : backup_repository(s)->access;
 
     w->access = (Skep__BackupAccess *)message_clone_arena(&in->arena, &access->base);
-    repository_list(w->calls->repository, w->access, on_listed, w);
+    repository_list(backups_of(w->calls)->repository, w->access, on_listed, w);
 }

@@ -5,7 +5,7 @@
 #include "managerd/backups/backups.h"
 #include "managerd/backups/settings.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/backups_part.h"
 #include "managerd/repository/repository.h"
 #include "managerd/store/kinds.h"
 
@@ -35,7 +35,8 @@ static void on_status(void *ctx, const Skep__BackupJobStatus *status)
 
 void repository_calls_init(struct calls *calls)
 {
-    calls->repository = repository_new(calls->loop, calls->state_dir, on_status, calls);
+    backups_of(calls)->repository =
+        repository_new(calls->loop, calls->options->state_dir, on_status, calls);
 }
 
 void repository_calls_run(struct calls *calls)
@@ -47,7 +48,7 @@ void repository_calls_run(struct calls *calls)
     Skep__BackupJob **jobs = NULL;
     size_t count = backups_core_jobs(replica_backups(calls->replica), store, "", &arena, &jobs);
 
-    repository_set_jobs(calls->repository, store, jobs, count);
+    repository_set_jobs(backups_of(calls)->repository, store, jobs, count);
 }
 
 /* ---- configuring ---- */
@@ -214,7 +215,7 @@ static void open_repository(struct change *c)
     }
     if (stored != NULL && strcmp(stored->access->password, access.password) != 0)
         o.former_password = stored->access->password;
-    repository_open(calls_of(c->in)->repository, &access, &o, on_opened, c);
+    repository_open(backups_of(calls_of(c->in))->repository, &access, &o, on_opened, c);
 }
 
 /* The change is also built before restic runs, so that a wrong request creates no repository. */

@@ -4,7 +4,7 @@
 #include "managerd/backups/restore.h"
 #include "managerd/backups/settings.h"
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/backups_part.h"
 #include "managerd/recovery/recovery.h"
 #include "managerd/repository/repository.h"
 #include "managerd/store/kinds.h"
@@ -46,7 +46,7 @@ static void on_stored(void *ctx, int rc, const struct err *e)
 {
     struct proposal *p = ctx;
 
-    calls_of(p->in)->importing = false;
+    backups_of(calls_of(p->in))->importing = false;
     if (rc < 0)
         incoming_fail(p->in, rc, e);
     else
@@ -62,7 +62,7 @@ static void propose(struct proposal *p, Skep__BackupRun *run)
     p->run_id = id_from_str(run->id);
     store_tx_create(tx, &run->base);
     audit_attach(in, tx);
-    calls_of(in)->importing = true;
+    backups_of(calls_of(in))->importing = true;
     replica_propose(calls_of(in)->replica, tx, in->has_request_id ? in->request_id : NULL,
                     on_stored, p);
     store_tx_free(tx);
@@ -82,7 +82,7 @@ static int check_ready(const struct incoming *in, struct err *e)
     if (request_of(in)->access == NULL && backup_repository(replica_store(calls->replica)) == NULL)
         return err_set(e, ERR_PRECONDITION,
                        "backups are not configured; to recover a cluster, give --repository");
-    if (calls->importing)
+    if (backups_of(calls)->importing)
         return err_set(e, ERR_PRECONDITION, "another restore is beginning; wait for its end");
     return 0;
 }
@@ -106,7 +106,7 @@ static void plan(struct proposal *p)
     else if (q.request->dry_run)
         incoming_reply(in, &run->base);
     else if (q.request->access != NULL && p->node_access == NULL)
-        repository_open(calls_of(in)->repository, q.request->access, &o, on_opened, p);
+        repository_open(backups_of(calls_of(in))->repository, q.request->access, &o, on_opened, p);
     else
         propose(p, run);
 }
@@ -165,6 +165,6 @@ void backup_restore_call(struct incoming *in)
     if (rc < 0)
         incoming_fail(in, rc, &e);
     else
-        repository_list(calls_of(in)->repository,
+        repository_list(backups_of(calls_of(in))->repository,
                         access != NULL ? access : backup_repository(s)->access, on_listed, p);
 }

@@ -6,7 +6,7 @@
 #include "common/clock.h"
 #include "common/tls/crypto.h"
 #include "managerd/access/reads.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/part.h"
 #include "managerd/store/levels.h"
 #include "proto/control.pb-c.h"
 

@@ -2,10 +2,18 @@
 #ifndef SKEP_MANAGERD_CALLS_RIGHTS_H
 #define SKEP_MANAGERD_CALLS_RIGHTS_H
 
+#include "managerd/access/access.h"
+#include "managerd/calls/calls.h"
 #include "managerd/incoming.h"
 
 /* A forwarded user always has an account, which tells it from one that an API server names. */
 #define RIGHTS_NO_ACCOUNT "-"
+
+/* Finds the rights that a caller has now. Fails once its user is removed or expired. */
+int calls_rights(const struct calls *calls, const struct caller *c, struct access *ret,
+                 struct err *e) MUST_CHECK;
+/* Does the same, and checks the request with access_check(). */
+int calls_check_rights(struct incoming *in, struct access *ret, struct err *e) MUST_CHECK;
 
 /* Tells whether a role limits the caller: it is a user, or has asked for read-only access. */
 bool rights_apply_to(const struct caller *c);

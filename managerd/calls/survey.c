@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/health_part.h"
+#include "managerd/peers/peers.h"
 #include "proto/control.pb-c.h"
 
 enum { SURVEY_INTERVAL_MS = 10000, SURVEY_RETRY_MS = 2000, SURVEY_DEADLINE_MS = 5000 };
@@ -79,7 +80,7 @@ const struct manager_survey *survey_manager(struct calls *calls, size_t index)
     const struct raft_member *member =
         &raft_node_config(replica_raft(calls->replica))->members[index];
     uint64_t leadership = replica_leadership(calls->replica);
-    struct manager_survey *s = &calls->surveys[index];
+    struct manager_survey *s = &health_of(calls)->surveys[index];
 
     if (s->raft_id != member->raft_id || s->leadership != leadership) {
         if (s->waiting > 0)

@@ -1,6 +1,7 @@
 /* Connects the mover (managerd/volumes) with agents and operators. An agent's steps travel in every
  * answer about its assignments, so an idle agent needs no further call. */
-#include "managerd/calls/internal.h"
+#include "managerd/calls/tasks_part.h"
+#include "managerd/calls/volumes_part.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
@@ -12,12 +13,9 @@ void volume_steps_attach(struct incoming *in, Skep__AssignmentsResponse *answer)
                                          &in->arena, &answer->volume_steps);
 }
 
-void volume_steps_announce(struct calls *calls)
+bool volume_steps_next_changed(struct calls *calls, struct id *ret_node)
 {
-    struct id node;
-
-    while (mover_next_changed(replica_mover(calls->replica), &node))
-        dispatcher_nudge(replica_dispatcher(calls->replica), node.s);
+    return mover_next_changed(replica_mover(calls->replica), ret_node);
 }
 
 void volume_step_report_call(struct incoming *in)

@@ -1,5 +1,5 @@
 /* Handles METHOD_PLACEMENT_EXPLAIN. */
-#include "managerd/calls/internal.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/scheduler/why.h"
 
 void placement_explain_call(struct incoming *in)

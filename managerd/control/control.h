@@ -10,11 +10,7 @@
 #include "common/arena.h"
 #include "managerd/access/access.h"
 #include "managerd/store/core.h"
-#include "proto/control.pb-c.h"
-#include "proto/file_versions.pb-c.h"
-#include "proto/registry.pb-c.h"
-#include "proto/rpc.pb-c.h"
-#include "proto/volume_moves.pb-c.h"
+#include "proto/methods.h"
 
 enum {
     CONTROL_LIST_OBJECTS_MAX = 2000,  /* per page */
@@ -71,8 +67,21 @@ struct control_method {
     control_answer_fn *answer; /* NULL: an empty answer */
 };
 
-/* NULL when the method is not one of the operators'. */
-const struct control_method *control_method_find(Skep__Method method);
+/* These take the handler of a row in proto/methods.h. The first gives its control_method's last two
+ * members, and the second declares them. */
+#define CONTROL_OF_CALL(...) NULL, NULL
+#define CONTROL_OF_READ(answer, ...) NULL, answer
+#define CONTROL_OF_CHANGE(change, ...) change, NULL
+#define CONTROL_OF_CHANGE_AND_READ(change, answer, ...) change, answer
+#define CONTROL_DECLARE_CALL(...)
+#define CONTROL_DECLARE_READ(answer, ...) control_answer_fn answer;
+#define CONTROL_DECLARE_CHANGE(change, ...) control_change_fn change;
+#define CONTROL_DECLARE_CHANGE_AND_READ(change, answer, ...)                                       \
+    control_change_fn change;                                                                      \
+    control_answer_fn answer;
+#define CONTROL_DECLARE(name, request, answer, flags, who, where, roles, limit, action, handler)   \
+    CONTROL_DECLARE_##handler
+ALL_METHODS(CONTROL_DECLARE)
 
 /* WATCH on a store. *ret_ready false: nothing that the request wants happened after its `since`; go
  * on later from ret->version. */
@@ -85,120 +94,22 @@ void control_events(const struct control_env *env, const Skep__EventsRequest *re
 
 /* ---- pieces, one file per object kind ---- */
 
-/* The methods: name, request, change, answer. Operators may call each, and the leader runs it. */
-/* clang-format off */
-#define CONTROL_METHODS(X) \
-    X(OBJECT_GET,     object_get,     NULL,                   control_object_get) \
-    X(OBJECT_LIST,    object_list,    NULL,                   control_object_list) \
-    X(SERVICE_CREATE, service_create, control_service_create, control_service_created) \
-    X(SERVICE_UPDATE, service_update, control_service_update, control_service_updated) \
-    X(SERVICE_PROMOTE, service_promote, control_service_promote, NULL) \
-    X(SERVICE_REBALANCE, service_rebalance, control_service_rebalance, NULL) \
-    X(SERVICE_REMOVE, service_remove, control_service_remove, NULL) \
-    X(SERVICE_RUN,    service_run,    control_service_run,    NULL) \
-    X(STACK_ROLLBACK, stack_rollback, control_stack_rollback, control_stack_rolled_back) \
-    X(SERVICE_TRIGGER, service_trigger, control_service_trigger, NULL) \
-    X(NODE_UPDATE,    node_update,    control_node_update,    control_node_updated) \
-    X(NODE_REMOVE,    node_remove,    control_node_remove,    NULL) \
-    X(USER_UPDATE,    user_update,    control_user_update,    NULL) \
-    X(USER_REMOVE,    user_remove,    control_user_remove,    NULL) \
-    X(REGISTRY_LOGIN, registry_login, control_registry_login, NULL) \
-    X(REGISTRY_LOGOUT, registry_logout, control_registry_logout, NULL) \
-    X(RECEIVER_ADD,   receiver_add,   control_receiver_add,   control_receiver_added) \
-    X(RECEIVER_REMOVE, receiver_remove, control_receiver_remove, NULL) \
-    X(ROUTE_RENEW,    route_renew,    control_route_renew,    NULL) \
-    X(TOKEN_CREATE,   token_create,   control_token_create,   NULL) \
-    X(TOKEN_REVOKE,   token_revoke,   control_token_revoke,   NULL) \
-    X(VOLUME_MOVE,    volume_move,    control_volume_move,    control_volume_moving) \
-    X(VOLUME_FAILOVER, volume_failover, control_volume_failover, control_volume_moving) \
-    X(VOLUME_RELEASE, volume_release, control_volume_release, NULL) \
-    X(VOLUME_PRUNE,   volume_prune,   control_volume_prune,   NULL) \
-    X(VOLUME_REMOVE,  volume_remove,  control_volume_remove,  NULL) \
-    X(CLUSTER_UPDATE, cluster_update, control_cluster_update, control_cluster_updated) \
-    X(UNLOCK_KEY,     unlock_key,     NULL,                   control_unlock_key) \
-    X(NETWORK_CREATE, network_create, control_network_create, control_network_created) \
-    X(NETWORK_REMOVE, network_remove, control_network_remove, NULL) \
-    X(IMAGE_PUT,      image_put,      control_image_put,      NULL) \
-    X(IMAGE_PRUNE,    image_prune,    control_image_prune,    control_image_pruned) \
-    X(VOLUME_BACKUP,  volume_backup,  control_volume_backup,  control_volume_backed_up) \
-    X(VOLUME_RESTORE, volume_restore, control_volume_restore, NULL) \
-    X(BACKUP_RUN,     backup_run,     control_backup_run,     control_backup_running) \
-    X(SECRET_CREATE,  secret_create,  control_secret_create,  control_secret_created) \
-    X(SECRET_UPDATE,  secret_update,  control_secret_update,  NULL) \
-    X(SECRET_REMOVE,  secret_remove,  control_secret_remove,  NULL) \
-    X(FILE_VERSION_PUT, file_version_put, control_file_version_put, control_file_version_stored) \
-    X(FILE_VERSION_LIST, file_version_list, NULL,             control_file_version_list) \
-    X(CONFIG_CREATE,  config_create,  control_config_create,  control_config_created) \
-    X(CONFIG_UPDATE,  config_update,  control_config_update,  NULL) \
-    X(CONFIG_REMOVE,  config_remove,  control_config_remove,  NULL)
-/* clang-format on */
-
-/* list.c */
-control_answer_fn control_object_get, control_object_list;
 /* service.c */
-control_change_fn control_service_create, control_service_update, control_service_remove;
-control_change_fn control_service_promote;
-control_change_fn control_service_run;
-control_answer_fn control_service_created, control_service_updated;
 /* Updates a service to a valid spec that differs only in a version of a secret or config. A job is
  * not run again. Returns the size of the service that it adds to tx. */
 size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
                               Skep__ServiceSpec *spec, bool stays_paused, struct store_tx *tx);
-/* rebalance.c */
-control_change_fn control_service_rebalance;
-/* rollback.c */
-control_change_fn control_stack_rollback;
-control_answer_fn control_stack_rolled_back;
 /* schedule.c */
-control_change_fn control_service_trigger;
 /* Checks the schedule of a spec, if it has one. */
 int control_check_schedule(const struct control_env *env, const Skep__ServiceSpec *spec,
                            struct err *e) MUST_CHECK;
-/* node.c */
-control_change_fn control_node_update, control_node_remove;
-control_answer_fn control_node_updated;
-/* volume_move.c */
-control_change_fn control_volume_move, control_volume_failover;
-control_answer_fn control_volume_moving;
-/* registry.c */
-control_change_fn control_registry_login, control_registry_logout;
-/* receiver.c */
-control_change_fn control_receiver_add, control_receiver_remove;
-control_answer_fn control_receiver_added;
-/* route_renew.c */
-control_change_fn control_route_renew;
-/* token.c */
-control_change_fn control_token_create, control_token_revoke;
 /* user.c */
-control_change_fn control_user_update, control_user_remove;
 /* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */
 void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
 /* volume.c */
-control_change_fn control_volume_release, control_volume_prune, control_volume_remove;
 /* Fills in the services whose volume policy is fresh only because of their age. */
 void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info);
-/* network.c */
-control_change_fn control_network_create, control_network_remove;
-control_answer_fn control_network_created;
-/* image.c */
-control_change_fn control_image_put, control_image_prune;
-control_answer_fn control_image_pruned;
-/* volume_backup.c */
-control_change_fn control_volume_backup, control_volume_restore;
-control_answer_fn control_volume_backed_up;
-/* backup_run.c */
-control_change_fn control_backup_run;
-control_answer_fn control_backup_running;
-/* secret.c */
-control_change_fn control_secret_create, control_secret_update, control_secret_remove;
-control_change_fn control_config_create, control_config_update, control_config_remove;
-control_answer_fn control_secret_created, control_config_created;
-/* file_versions.c */
-control_change_fn control_file_version_put;
-control_answer_fn control_file_version_stored, control_file_version_list;
 /* cluster.c */
-control_change_fn control_cluster_update;
-control_answer_fn control_cluster_updated, control_unlock_key;
 /* Returns Swarm's default cluster spec, allocated in a. */
 Skep__ClusterSpec *control_cluster_defaults(struct arena *a);
 

@@ -83,7 +83,7 @@ void certificate_tell_roots(struct host *host)
     if (!ca_roots_news(replica_store(host->replica), host->identity->tls.node.s, &roots))
         return;
     if (replica_leading(host->replica)) {
-        replica_note_roots(host->replica, host->identity->tls.node.s, &roots);
+        host_note_roots(host, host->identity->tls.node.s, &roots);
         return;
     }
     struct rpc_client *client = leader[0] != '\0' ? peers_client(host->peers, leader, NULL) : NULL;

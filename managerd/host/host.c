@@ -397,6 +397,7 @@ struct host *host_new(const struct host_setup *setup)
     host->state_dir = setup->options->state_dir;
     host->run_dir = setup->options->run_dir;
     host->raft_dir = xasprintf("%s/raft", host->state_dir);
+    host->ca = ca_policy_new();
     host->loop = setup->loop;
     host->inbox = setup->inbox;
     host->rpc = setup->rpc;
@@ -414,8 +415,14 @@ void host_free(struct host *host)
 {
     if (host == NULL)
         return;
+    ca_policy_free(host->ca);
     free(host->raft_dir);
     free(host);
+}
+
+struct ca_policy *host_ca(const struct host *host)
+{
+    return host->ca;
 }
 
 const struct membership *host_membership(const struct host *host)

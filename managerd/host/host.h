@@ -9,6 +9,7 @@
 #include "managerd/incoming.h"
 #include "managerd/membership/membership.h"
 #include "managerd/options.h"
+#include "proto/dispatcher.pb-c.h"
 
 struct host_events {
     rpc_handler_fn *on_request, *on_enrol_request; /* from the cluster and enrolment listeners */
@@ -66,6 +67,12 @@ void host_start_unattended(struct host *host);
 
 /* Passes on what peers_refusal_fn reports. */
 void host_on_peer_refusal(struct host *host, int rc, const char *address);
+
+/* Stores which root CAs a node trusts and which one issued its certificate, for the rotation of the
+ * root CA. */
+void host_note_roots(struct host *host, const char *node_id, const Skep__CertificateRoots *held);
+/* Returns what limits the requests for certificates. */
+struct ca_policy *host_ca(const struct host *host);
 
 const struct membership *host_membership(const struct host *host);
 /* Returns NULL when this host belongs to no cluster. */

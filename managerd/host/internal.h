@@ -14,6 +14,7 @@ struct host {
     struct manager_options options;
     const char *state_dir, *run_dir;
     char *raft_dir;
+    struct ca_policy *ca;
     struct loop *loop;
     struct inbox *inbox;
     struct rpc *rpc;

@@ -11,13 +11,10 @@
 #include "managerd/plan/outcome.h"
 #include "managerd/store/levels.h"
 
-const struct control_method *dry_run_method(Skep__Method method)
+bool dry_run_allows(const struct control_method *m)
 {
-    const struct control_method *m = control_method_find(method);
-
     /* A cluster update may need new keys, which pure code cannot make. */
-    return m != NULL && m->change != NULL && method != SKEP__METHOD__METHOD_CLUSTER_UPDATE ? m
-                                                                                           : NULL;
+    return m != NULL && m->change != NULL && m->method != SKEP__METHOD__METHOD_CLUSTER_UPDATE;
 }
 
 static bool creates(const struct store_tx *tx, const char *id)

@@ -13,7 +13,7 @@ enum {
 };
 
 struct dry_run_change {
-    const struct control_method *method; /* from dry_run_method() */
+    const struct control_method *method; /* one that dry_run_allows() */
     const ProtobufCMessage *request;
     const char *new_id; /* a valid id, or "" */
 };
@@ -31,8 +31,8 @@ struct dry_run {
     const Skep__Grants *grants; /* of a deployer; NULL for an admin */
 };
 
-/* Returns NULL when the method is no change that can be planned. */
-const struct control_method *dry_run_method(Skep__Method method);
+/* Tells whether a method is a change that can be planned. m may be NULL. */
+bool dry_run_allows(const struct control_method *m);
 
 /* Builds the answer in the arena. -ERR_TIMEOUT: it was stopped before all changes were validated.
  * -ERR_TOO_BIG: the answer would exceed DRY_RUN_ANSWER_BYTES_MAX. -ERR_NOT_FOUND: a lost node does

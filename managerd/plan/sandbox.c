@@ -17,7 +17,7 @@ enum {
 /* Ten years. A longer update delay could overflow the wall clock. */
 #define TIME_MS_MAX (UINT64_C(3650) * 24 * 3600 * 1000)
 
-/* In the order of managerd/replica/leader.c. */
+/* In the order of managerd/parts.c. */
 enum { ORCHESTRATOR, ALLOCATOR, SCHEDULER, MOVER, CORE_COUNT };
 
 struct core_slot {

@@ -9,7 +9,7 @@
 struct renewal;
 /* All arguments are borrowed. */
 struct renewal *renewal_new(struct loop *loop, struct replica *replica, const char *helper_dir);
-/* No proposal may wait any more, so the replica is freed first. r may be NULL. */
+/* No proposal may wait any more. r may be NULL. */
 void renewal_free(struct renewal *r);
 void renewal_on_leader_event(struct renewal *r, const struct store_event *ev);
 /* Does what is due. Called in every iteration of the loop. */

@@ -2,13 +2,13 @@
 #ifndef SKEP_MANAGERD_REPLICA_INTERNAL_H
 #define SKEP_MANAGERD_REPLICA_INTERNAL_H
 
+#include "managerd/calls/part.h"
 #include "managerd/local/address.h"
 #include "managerd/replica/replica.h"
 
-enum { LEADER_CORES_MAX = 8 };
-
 /* A core (managerd/store/core.h) and its transaction. */
 struct core_slot {
+    const struct part_core *kind;
     const struct core_ops *ops;
     void *core;
     struct store_tx *tx;
@@ -55,16 +55,8 @@ struct replica {
     uint64_t term;           /* of this leadership */
     uint64_t leadership;     /* a random id of this leadership */
     uint64_t hurry_until_ms; /* replica_hurry() */
-    struct scheduler *scheduler;
-    struct dispatcher *dispatcher;
-    struct ca_policy *ca;
-    struct core_slot cores[LEADER_CORES_MAX];
+    struct core_slot *cores;
     size_t core_count;
-    struct orchestrator *orchestrator;
-    struct allocator *allocator;
-    struct ca_rotation *rotation;
-    struct mover *mover;
-    struct backups_core *backups;
     struct silence *silence;                   /* measures the silence of other hosts' kernels */
     struct refusal *refusals, **refusals_last; /* of applied transactions, for their proposers */
     struct store_loader *loader;               /* while a snapshot is being installed */
@@ -76,16 +68,13 @@ struct replica {
 };
 
 /* leader.c */
-void leader_init(struct replica *replica);
+void leader_init(struct replica *replica, const struct part *const *parts);
 void leader_deinit(struct replica *replica);
 /* Passes a committed change to the cores, if this manager leads. */
 void leader_on_event(struct replica *replica, const struct store_event *ev);
 
 /* Forgets the store's refusals, whose proposers are gone (state_machine.c). */
 void refusals_clear(struct replica *replica);
-
-/* Logs a committed change when operators have to know of it (leader_log.c). */
-void leader_log_event(const struct store_event *ev);
 
 /* Raises the cluster's level when all managers are ready (levels.c). Called on the leader now and
  * then. */

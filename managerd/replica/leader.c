@@ -6,91 +6,71 @@
 #include "common/failpoint.h"
 #include "common/log.h"
 #include "common/random.h"
-#include "common/tls/acme_keys.h"
 #include "managerd/local/zone_file.h"
-#include "managerd/allocator/allocator.h"
-#include "managerd/backups/backups.h"
-#include "managerd/ca/rotation.h"
-#include "managerd/dispatcher/dispatcher.h"
-#include "managerd/dispatcher/load.h"
-#include "managerd/dispatcher/routes.h"
-#include "managerd/orchestrator/orchestrator.h"
 #include "managerd/replica/internal.h"
 #include "managerd/replica/silence.h"
-#include "managerd/scheduler/scheduler.h"
 #include "managerd/store/tx_limit.h"
-#include "managerd/volumes/mover.h"
 
 enum {
     CORE_RETRY_MS = 500,
     CORE_RETRY_MS_MAX = 2000,
     BIG_ACTIONS = 1024, /* a transaction this big is likely to be followed by more */
     LOAD_TASKS = 4096,  /* given to the cores of a new leader in one iteration of the event loop */
-    UNREPORTED_TASKS_MAX = 16384,
 };
 
-static void add_core(struct replica *replica, const struct core_ops *ops, void *core)
+static void add_cores(struct replica *replica, const struct part *part)
 {
-    ASSERT(replica->core_count < LEADER_CORES_MAX);
-    replica->cores[replica->core_count++] = (struct core_slot){
-        .ops = ops, .core = core, .tx = store_tx_new(), .wake_ms = CORE_NEVER, .replica = replica
-    };
+    for (const struct part_core *c = part->cores; c < part->cores + part->core_count; c++) {
+        replica->cores[replica->core_count++] = (struct core_slot){ .kind = c,
+                                                                    .ops = c->ops,
+                                                                    .core = c->create(),
+                                                                    .tx = store_tx_new(),
+                                                                    .wake_ms = CORE_NEVER,
+                                                                    .replica = replica };
+    }
 }
 
-void leader_init(struct replica *replica)
+void leader_init(struct replica *replica, const struct part *const *parts)
 {
+    size_t count = 0;
+
     replica->refusals_last = &replica->refusals;
     replica->load_tasks = LOAD_TASKS;
     replica->silence = silence_new();
-    replica->orchestrator = orchestrator_new();
-    replica->allocator = allocator_new();
-    replica->scheduler = scheduler_new();
-    replica->dispatcher = dispatcher_new();
-    dispatcher_set_temporary_site(replica->dispatcher,
-                                  acme_key_temporary_site(clock_wall_ns(), NULL));
-    replica->rotation = ca_rotation_new();
-    replica->mover = mover_new();
-    replica->backups = backups_core_new();
-    orchestrator_set_pace(replica->orchestrator, UNREPORTED_TASKS_MAX);
-    scheduler_listen(replica->scheduler);
-    /* Cores see a commit in this order: orchestrator (tasks), allocator (addresses), scheduler
-     * (nodes), dispatcher (agents). */
-    add_core(replica, &orchestrator_ops, replica->orchestrator);
-    add_core(replica, &allocator_ops, replica->allocator);
-    add_core(replica, &scheduler_ops, replica->scheduler);
-    add_core(replica, &dispatcher_ops, replica->dispatcher);
-    add_core(replica, &ca_rotation_ops, replica->rotation);
-    add_core(replica, &mover_ops, replica->mover);
-    add_core(replica, &backups_core_ops, replica->backups);
+    for (const struct part *const *p = parts; *p != NULL; p++)
+        count += (*p)->core_count;
+    replica->cores = xcalloc(count, sizeof(*replica->cores));
+    for (const struct part *const *p = parts; *p != NULL; p++) {
+        if ((*p)->core_count > 0)
+            add_cores(replica, *p);
+    }
 }
 
 void leader_deinit(struct replica *replica)
 {
     replica_step_down(replica);
-    for (size_t i = 0; i < replica->core_count; i++)
+    for (size_t i = 0; i < replica->core_count; i++) {
         store_tx_free(replica->cores[i].tx);
-    if (replica->core_count > 0) {
-        orchestrator_free(replica->orchestrator);
-        allocator_free(replica->allocator);
-        scheduler_free(replica->scheduler);
-        dispatcher_free(replica->dispatcher);
-        ca_rotation_free(replica->rotation);
-        mover_free(replica->mover);
-        backups_core_free(replica->backups);
+        replica->cores[i].kind->destroy(replica->cores[i].core);
     }
+    free(TAKE_PTR(replica->cores));
     replica->core_count = 0;
     silence_free(TAKE_PTR(replica->silence));
     store_loader_free(TAKE_PTR(replica->loader));
 }
 
+void *replica_core(const struct replica *replica, const struct core_ops *ops)
+{
+    for (size_t i = 0; i < replica->core_count; i++) {
+        if (replica->cores[i].ops == ops)
+            return replica->cores[i].core;
+    }
+    UNREACHABLE();
+}
+
 static uint64_t host_silent_ms(void *ctx, const char *address, uint64_t now_ms)
 {
     return silence_ms(ctx, address, now_ms);
-}
-
-static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
-{
-    return scheduler_misfit(ctx, service, node->id);
 }
 
 struct core_env replica_env(struct replica *replica)
@@ -103,17 +83,16 @@ struct core_env replica_env(struct replica *replica)
                             .random = random_bytes,
                             .load_zone = zone_file_load,
                             .host_silent_ms = host_silent_ms,
-                            .host_ctx = replica->silence,
-                            .matcher = scheduler_matcher(replica->scheduler),
-                            .misfit = misfit,
-                            .suggest = scheduler_suggest,
-                            .misfit_ctx = replica->scheduler };
+                            .host_ctx = replica->silence };
 
     if (replica->events->handshake_wait_ms != NULL)
         env.handshake_wait_ms = replica->events->handshake_wait_ms(replica->ctx);
-    /* No agent is served while the cores load, so that time must look like a pause. */
-    if (replica->leading)
-        env.lag = dispatcher_note_lag(replica->dispatcher, &env);
+    for (size_t i = 0; i < replica->core_count; i++) {
+        const struct core_slot *slot = &replica->cores[i];
+
+        if (slot->kind->fill_env != NULL)
+            slot->kind->fill_env(slot->core, &env, replica->leading);
+    }
     return env;
 }
 
@@ -228,7 +207,6 @@ void leader_on_event(struct replica *replica, const struct store_event *ev)
 {
     if (!replica->leading)
         return;
-    leader_log_event(ev);
     reserve_on_event(replica, ev);
     replica->events->on_leader_event(replica->ctx, ev);
     for (size_t i = 0; i < replica->core_count; i++) {
@@ -276,25 +254,19 @@ static void on_core_result(void *ctx, int rc, const struct err *e)
     free(r);
 }
 
-static struct core_slot *slot_of(struct replica *replica, const void *core)
+/* Lets one other core add to slot's transaction. */
+static void amend(struct replica *replica, struct core_slot *slot, const struct core_env *env)
 {
-    size_t i = 0;
+    for (size_t i = 0; i < replica->core_count; i++) {
+        struct core_slot *other = &replica->cores[i];
 
-    while (replica->cores[i].core != core)
-        i++;
-    return &replica->cores[i];
-}
-
-/* Lets the scheduler place the tasks that the orchestrator creates, in the same transaction. */
-static void place_early(struct replica *replica, struct core_slot *slot, const struct core_env *env)
-{
-    struct core_slot *scheduler = slot_of(replica, replica->scheduler);
-
-    if (slot->core != replica->orchestrator || scheduler->in_flight ||
-        !scheduler_place(replica->scheduler, env, slot->tx))
-        return;
-    slot->holds = scheduler;
-    scheduler->in_flight = true;
+        if (other->kind->amends == slot->ops && !other->in_flight &&
+            other->kind->amend(other->core, env, slot->tx)) {
+            slot->holds = other;
+            other->in_flight = true;
+            return;
+        }
+    }
 }
 
 /* Keeps transactions small after an overload, and lets them grow again with time. Making, sending
@@ -303,8 +275,7 @@ static size_t actions_max(const struct replica *replica, const struct core_slot 
 {
     enum { OVERLOADED_ACTIONS = 256, GROWTH_MS_PER_ACTION = 4 };
 
-    if (replica->overloaded_ms == 0 ||
-        (slot->core != replica->orchestrator && slot->core != replica->scheduler))
+    if (replica->overloaded_ms == 0 || !slot->kind->throttled)
         return STORE_TX_ACTIONS_MAX;
     return OVERLOADED_ACTIONS +
            (loop_now_ms(replica->loop) - replica->overloaded_ms) / GROWTH_MS_PER_ACTION;
@@ -319,12 +290,12 @@ static void run_core(struct replica *replica, struct core_slot *slot)
     slot->wake_ms = slot->ops->run(slot->core, &env, slot->tx);
     slot->full = store_tx_full(slot->tx) || store_tx_action_count(slot->tx) >= BIG_ACTIONS;
     slot->batch = slot->batch || slot->full;
-    store_tx_limit(slot->tx, STORE_TX_ACTIONS_MAX); /* leaves room for place_early() */
+    store_tx_limit(slot->tx, STORE_TX_ACTIONS_MAX); /* leaves room for amend() */
     if (store_tx_action_count(slot->tx) == 0) {
         slot->batch = false;
         return;
     }
-    place_early(replica, slot, &env);
+    amend(replica, slot, &env);
     struct core_result *r = xcalloc(1, sizeof(*r));
 
     r->slot = slot;
@@ -358,7 +329,7 @@ static void propose_check(struct replica *replica)
 bool replica_in_batch(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->core_count; i++) {
-        if (replica->cores[i].batch && replica->cores[i].core != replica->dispatcher)
+        if (replica->cores[i].batch && !replica->cores[i].kind->never_batches)
             return true;
     }
     return false;
@@ -370,7 +341,7 @@ void replica_run(struct replica *replica)
 
     if (replica_overloaded(replica))
         replica->overloaded_ms = now;
-    if (replica->cores_due) { /* a call gave the dispatcher work */
+    if (replica->cores_due) { /* a call gave a core work */
         replica->cores_due = false;
         for (size_t i = 0; i < replica->core_count; i++)
             replica->cores[i].wake_ms = MIN(replica->cores[i].wake_ms, now);

@@ -4,7 +4,6 @@
 
 #include "common/hash.h"
 #include "common/log.h"
-#include "managerd/dispatcher/dispatcher.h"
 #include "managerd/replica/internal.h"
 #include "managerd/roles/roles.h"
 
@@ -12,6 +11,17 @@ enum {
     MEMBERS_INTERVAL_MS = 250,
     TELL_MS_MAX = 10 * 1000, /* then a promotion goes on without agents that do not answer */
 };
+
+static bool are_agents_told(const struct replica *replica)
+{
+    for (size_t i = 0; i < replica->core_count; i++) {
+        const struct core_slot *slot = &replica->cores[i];
+
+        if (slot->kind->has_told_managers != NULL && !slot->kind->has_told_managers(slot->core))
+            return false;
+    }
+    return true;
+}
 
 static void on_member_changed(void *ctx, int rc, uint64_t index)
 {
@@ -133,8 +143,8 @@ static void on_members_timer(void *ctx, uint64_t now_ms)
         .election_ms = replica->election_ms,
         .wall_ns = replica_env(replica).wall_ns,
         .generation = raft_node_generation(replica->raft),
-        .agents_told = dispatcher_managers_told(replica->dispatcher) ||
-                       now_ms - replica->managers_changed_ms >= TELL_MS_MAX,
+        .agents_told =
+            are_agents_told(replica) || now_ms - replica->managers_changed_ms >= TELL_MS_MAX,
     };
     levels_follow(replica);
     if (!replica->member_change_in_flight)
@@ -158,8 +168,12 @@ void replica_on_config(struct replica *replica, const struct raft_config *config
         return;
     replica->managers_hash = hash;
     replica->managers_changed_ms = loop_now_ms(replica->loop);
-    if (replica->leading)
-        dispatcher_managers_changed(replica->dispatcher);
+    for (size_t i = 0; replica->leading && i < replica->core_count; i++) {
+        const struct core_slot *slot = &replica->cores[i];
+
+        if (slot->kind->on_managers_changed != NULL)
+            slot->kind->on_managers_changed(slot->core);
+    }
 }
 
 void replica_stop(struct replica *replica)

@@ -1,6 +1,5 @@
 #include "managerd/replica/replica.h"
 
-#include "managerd/ca/ca.h"
 #include "managerd/replica/internal.h"
 
 enum { OVERLOADED_UNREAD_MS = 1000 };
@@ -17,8 +16,7 @@ struct replica *replica_new(const struct replica_options *o)
     replica->advertise = "";
     prng_init(&replica->prng, o->seed);
     replica->store = store_new();
-    replica->ca = ca_policy_new();
-    leader_init(replica);
+    leader_init(replica, o->parts);
     return replica;
 }
 
@@ -27,7 +25,6 @@ void replica_free(struct replica *replica)
     if (replica == NULL)
         return;
     leader_deinit(replica);
-    ca_policy_free(replica->ca);
     store_free(replica->store);
     free(replica);
 }
@@ -100,29 +97,4 @@ bool replica_leading(const struct replica *replica)
 uint64_t replica_leadership(const struct replica *replica)
 {
     return replica->leadership;
-}
-
-struct scheduler *replica_scheduler(const struct replica *replica)
-{
-    return replica->scheduler;
-}
-
-struct backups_core *replica_backups(const struct replica *replica)
-{
-    return replica->backups;
-}
-
-struct mover *replica_mover(const struct replica *replica)
-{
-    return replica->mover;
-}
-
-struct dispatcher *replica_dispatcher(const struct replica *replica)
-{
-    return replica->dispatcher;
-}
-
-struct ca_policy *replica_ca(const struct replica *replica)
-{
-    return replica->ca;
 }

@@ -27,7 +27,9 @@ struct replica_events {
     uint64_t (*handshake_wait_ms)(void *ctx); /* likewise */
 };
 
-struct replica_options { /* everything is borrowed */
+struct part;
+struct replica_options {             /* everything is borrowed */
+    const struct part *const *parts; /* whose cores it runs; ends with NULL */
     struct loop *loop;
     const char *state_dir; /* for messages */
     uint32_t election_ms;
@@ -93,12 +95,8 @@ void replica_run(struct replica *replica);
 void replica_wake_cores(struct replica *replica);
 /* Tells whether thousands of tasks are on their way through the cores, in several transactions. */
 bool replica_in_batch(const struct replica *replica);
-/* Return the cores that calls talk to. */
-struct scheduler *replica_scheduler(const struct replica *replica);
-struct dispatcher *replica_dispatcher(const struct replica *replica);
-struct mover *replica_mover(const struct replica *replica);
-struct backups_core *replica_backups(const struct replica *replica);
-struct ca_policy *replica_ca(const struct replica *replica);
+/* Returns the core that a part has registered with these operations. */
+void *replica_core(const struct replica *replica, const struct core_ops *ops);
 /* Proposes tx under the current leadership. done gets raft_node_propose()'s result, or the store's
  * refusal with its message in e. */
 typedef void replica_done_fn(void *ctx, int rc, const struct err *e);
@@ -113,10 +111,6 @@ void replica_hurry(struct replica *replica);
 /* Makes tx fit for the cluster's feature level, or refuses it and names the managers that are too
  * old. */
 int replica_fit_level(const struct replica *replica, struct store_tx *tx, struct err *e) MUST_CHECK;
-/* Stores which root CAs a node trusts and which one issued its certificate, for the rotation of the
- * root CA. */
-void replica_note_roots(struct replica *replica, const char *node_id,
-                        const Skep__CertificateRoots *held);
 
 /* ---- the other managers ---- */
 

@@ -32,7 +32,7 @@ bool reserve_delays(const struct replica *replica, const struct core_slot *slot)
     uint64_t now_ms = loop_now_ms(replica->loop);
     struct raft_node_stats stats;
 
-    if (slot->core != replica->orchestrator || now_ms < replica->hurry_until_ms ||
+    if (!slot->kind->saves_reserve || now_ms < replica->hurry_until_ms ||
         now_ms >= slot->proposed_ms + SAVING_PAUSE_MS)
         return false;
     raft_node_stats(replica->raft, &stats);

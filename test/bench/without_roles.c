@@ -1,7 +1,6 @@
 /* Takes the checks of roles and the audit log out of a managerd, as the baseline of bench_roles.sh.
  * The linker puts these functions in the place of the real ones (module.mk). */
 #include "managerd/calls/audit_calls.h"
-#include "managerd/calls/internal.h"
 #include "managerd/calls/rights.h"
 
 __typeof__(audit_begin) skip_audit __asm__("__wrap_audit_begin");

@@ -42,8 +42,8 @@ fi
 # Every message that travels is decoded by fuzz_rpc.
 for message in $(sed -nE 's/^message (\w+(Request|Response|Report|Reply)) .*/\1/p' proto/*.proto); do
     name=$(sed -E 's/([a-z])([A-Z])/\1_\2/g' <<<"$message" | tr '[:upper:]' '[:lower:]')
-    grep -q "skep__${name}__descriptor" test/fuzz/fuzz_rpc.c && continue
-    echo "test/fuzz/fuzz_rpc.c does not know $message"
+    grep -q "PB($name)" proto/methods.h test/fuzz/fuzz_rpc.c && continue
+    echo "neither proto/methods.h nor test/fuzz/fuzz_rpc.c knows $message"
     echo "0 passed, 1 failed"
     exit 1
 done

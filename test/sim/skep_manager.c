@@ -6,8 +6,10 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "managerd/allocator/allocator.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/control/control.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/parts.h"
 #include "managerd/replica/internal.h"
 #include "managerd/scheduler/scheduler.h"
 #include "test/sim/hosts.h"
@@ -133,8 +135,10 @@ static void *manager_create(const struct sim *s)
         .unread_ms = unread_ms,
     };
     /* skep_manager_bind() sets the loop and the seed. */
-    struct replica *m = replica_new(&(struct replica_options){
-        .state_dir = "skep", .election_ms = ELECTION_MS, .events = &events });
+    struct replica *m = replica_new(&(struct replica_options){ .parts = manager_parts,
+                                                               .state_dir = "skep",
+                                                               .election_ms = ELECTION_MS,
+                                                               .events = &events });
 
     m->ctx = m;
     m->load_tasks = 3; /* so that faults also hit a leader that is still reading its tasks */
@@ -309,7 +313,7 @@ static void answer_due(struct sim *s, struct replica *m)
         CLEANUP_ARENA struct arena arena = { 0 };
         struct skep_call *c;
 
-        if (!dispatcher_next_call(m->dispatcher, &env, &arena, &due))
+        if (!dispatcher_next_call(replica_dispatcher(m), &env, &arena, &due))
             return;
         c = due.call;
         if (due.rc < 0)
@@ -352,10 +356,10 @@ static int open_call(struct replica *m, const struct dispatcher_call *c,
     Skep__SessionRequest *req = skep__session_request__unpack(NULL, p->size, p->bytes);
     Skep__SessionResponse *answer = arena_alloc(c->arena, sizeof(*answer));
     struct err e = { 0 };
-    int rc = dispatcher_open(m->dispatcher, c, req, answer, &e);
+    int rc = dispatcher_open(replica_dispatcher(m), c, req, answer, &e);
 
     if (rc == 0)
-        scheduler_hear(m->scheduler, c->node_id);
+        scheduler_hear(replica_scheduler(m), c->node_id);
     skep__session_request__free_unpacked(req, NULL);
     *ret_answer = &answer->base;
     return rc;
@@ -370,7 +374,7 @@ static int beat_call(struct replica *m, const struct dispatcher_call *c,
     int rc;
 
     skep__heartbeat_response__init(answer);
-    rc = dispatcher_beat(m->dispatcher, c, req, &answer->heartbeat_ms, &e);
+    rc = dispatcher_beat(replica_dispatcher(m), c, req, &answer->heartbeat_ms, &e);
     skep__heartbeat_request__free_unpacked(req, NULL);
     *ret_answer = &answer->base;
     return rc;
@@ -385,7 +389,7 @@ static int take_assignments_call(struct replica *m, struct dispatcher_call *c,
     int rc;
 
     c->until_ms = c->env->now_ms + req->wait_ms;
-    rc = dispatcher_assignments(m->dispatcher, c, req, answer, &e);
+    rc = dispatcher_assignments(replica_dispatcher(m), c, req, answer, &e);
     skep__assignments_request__free_unpacked(req, NULL);
     *ret_answer = &answer->base;
     return rc;
@@ -396,7 +400,7 @@ static int take_report_call(struct replica *m, const struct dispatcher_call *c,
 {
     Skep__TaskStatusRequest *req = skep__task_status_request__unpack(NULL, p->size, p->bytes);
     struct err e = { 0 };
-    int rc = dispatcher_report(m->dispatcher, c, req, &e);
+    int rc = dispatcher_report(replica_dispatcher(m), c, req, &e);
 
     skep__task_status_request__free_unpacked(req, NULL);
     return rc < 0 ? rc : DISPATCHER_PARKED;
@@ -477,7 +481,7 @@ static void on_step_down(void *ctx)
     struct sim_full *f = sim_full_current();
     struct skep_call *c;
 
-    while ((c = dispatcher_take_call(m->dispatcher)) != NULL) {
+    while ((c = dispatcher_take_call(replica_dispatcher(m))) != NULL) {
         if (f != NULL && !f->dying)
             respond(f->s, c, -ERR_NOT_LEADER, NULL);
         free(c);

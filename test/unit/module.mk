@@ -24,6 +24,7 @@ $(B)/obj/test/unit/%.o $(B)/obj/test/integration/%.o: CFLAGS += -O0 -U_FORTIFY_S
 # Answers of calls arrive at the test instead of a client.
 $(B)/unit/test_raft_calls: LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail
 $(B)/unit/test_leader: LDFLAGS += -Wl,--wrap=incoming_fail
+$(B)/unit/test_parts: LDFLAGS += -Wl,--wrap=call_fail
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
 # HAProxy appears to miss a command, and to check its files slowly.

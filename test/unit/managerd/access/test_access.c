@@ -12,6 +12,7 @@
 #include "proto/problems.pb-c.h"
 #include "proto/traffic.pb-c.h"
 #include "proto/why.pb-c.h"
+#include "test/lib/control_methods.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 

@@ -11,6 +11,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/mover.h"
+#include "test/lib/control_methods.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -506,9 +507,10 @@ TEST(a_plan_is_checked_and_shows_only_the_stack)
 {
     ALLOWED(create(admin, "blog_api", "depends_on[0].service=shop_web"));
     const struct dry_run_change changes[] = {
-        { dry_run_method(METHOD(SERVICE_CREATE)), &creation("shop_web", "")->base, "" },
-        { dry_run_method(METHOD(SERVICE_CREATE)), &creation("shop_etc", BIND "/etc")->base, "" },
-        { dry_run_method(METHOD(SERVICE_REMOVE)),
+        { control_method_find(METHOD(SERVICE_CREATE)), &creation("shop_web", "")->base, "" },
+        { control_method_find(METHOD(SERVICE_CREATE)), &creation("shop_etc", BIND "/etc")->base,
+          "" },
+        { control_method_find(METHOD(SERVICE_REMOVE)),
           request_of(METHOD(SERVICE_REMOVE), "ref=blog_web"), "" },
     };
     struct store_snapshot *snapshot = store_snapshot_take(f.s);
@@ -535,18 +537,18 @@ TEST(a_plan_is_checked_and_shows_only_the_stack)
 TEST(a_plan_lists_all_missing_grants)
 {
     const struct dry_run_change changes[] = {
-        { dry_run_method(METHOD(SERVICE_CREATE)),
+        { control_method_find(METHOD(SERVICE_CREATE)),
           &creation("shop_a",
                     C "privileged=true" BIND "/etc/it's" PORT "9000"
                       " https.routes[0]=a.example.net:80 https.routes[1]=b.example.net:80")
                ->base,
           "" },
-        { dry_run_method(METHOD(SERVICE_CREATE)),
+        { control_method_find(METHOD(SERVICE_CREATE)),
           &creation("shop_b",
                     C "image=team/private" PORT "9001 endpoint.ports[0].protocol=PROTOCOL_UDP")
                ->base,
           "" },
-        { dry_run_method(METHOD(SERVICE_CREATE)),
+        { control_method_find(METHOD(SERVICE_CREATE)),
           &creation("new_c", NETWORK "absent" PORT "9002")->base, "" },
     };
     struct store_snapshot *snapshot = store_snapshot_take(f.s);

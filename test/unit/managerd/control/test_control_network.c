@@ -6,6 +6,7 @@
 #include "managerd/allocator/allocator.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
+#include "test/lib/control_methods.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"

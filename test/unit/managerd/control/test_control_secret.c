@@ -6,6 +6,7 @@
 
 #include "common/message.h"
 #include "managerd/control/control.h"
+#include "test/lib/control_methods.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/host/swarm.h"
+#include "managerd/parts.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
@@ -53,8 +54,8 @@ TEST_LOOP(a_certificate_that_arrives_just_after_a_reading_is_read_too, 0, 2)
     struct host_setup s = { .options = &options, .loop = loop_new(&e), .events = &events };
 
     s.rpc = rpc_new(s.loop, &e);
-    s.replica = replica_new(
-        &(struct replica_options){ .loop = s.loop, .state_dir = dir, .events = &replica_events });
+    s.replica = replica_new(&(struct replica_options){
+        .parts = manager_parts, .loop = s.loop, .state_dir = dir, .events = &replica_events });
     s.peers = peers_create(s.loop, s.rpc, s.replica, NULL, NULL);
     struct host *host = host_new(&s);
 

@@ -5,6 +5,7 @@
 #include "common/model/level.h"
 #include "managerd/plan/outcome.h"
 #include "managerd/store/revisions.h"
+#include "test/lib/control_methods.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_plan.h"
@@ -154,10 +155,10 @@ TEST(an_answer_that_no_call_could_carry_is_refused)
 
 TEST(only_changes_can_be_planned)
 {
-    ck_assert_ptr_nonnull(dry_run_method(SKEP__METHOD__METHOD_NODE_UPDATE));
-    ck_assert_ptr_null(dry_run_method(SKEP__METHOD__METHOD_UNLOCK_KEY));
-    ck_assert_ptr_null(dry_run_method(SKEP__METHOD__METHOD_CLUSTER_UPDATE));
-    ck_assert_ptr_null(dry_run_method(SKEP__METHOD__METHOD_PLAN));
+    ck_assert(dry_run_allows(control_method_find(SKEP__METHOD__METHOD_NODE_UPDATE)));
+    ck_assert(!dry_run_allows(control_method_find(SKEP__METHOD__METHOD_UNLOCK_KEY)));
+    ck_assert(!dry_run_allows(control_method_find(SKEP__METHOD__METHOD_CLUSTER_UPDATE)));
+    ck_assert(!dry_run_allows(control_method_find(SKEP__METHOD__METHOD_PLAN)));
 }
 
 /* Otherwise the time for the plan of a stack would grow with the square of its size. */

@@ -9,9 +9,13 @@
 #include "common/model/token.h"
 #include "common/worker.h"
 #include "managerd/allocator/allocator.h"
-#include "managerd/calls/internal.h"
+#include "managerd/calls/cluster_part.h"
+#include "managerd/calls/requests_part.h"
+#include "managerd/calls/tasks_part.h"
 #include "managerd/control/control.h"
+#include "managerd/host/host.h"
 #include "managerd/orchestrator/orchestrator.h"
+#include "managerd/parts.h"
 #include "managerd/replica/internal.h"
 #include "managerd/scheduler/scheduler.h"
 #include "proto/ca.pb-c.h"
@@ -132,8 +136,12 @@ static void setup(void)
     directory = xasprintf("%s/raft", base);
     loop = loop_new(NULL);
     inbox = inbox_new(loop, RAFT_NODE_INBOX_MAX, NULL);
-    replica = replica_new(&(struct replica_options){
-        .loop = loop, .state_dir = base, .election_ms = 1000, .seed = 1, .events = &events });
+    replica = replica_new(&(struct replica_options){ .parts = manager_parts,
+                                                     .loop = loop,
+                                                     .state_dir = base,
+                                                     .election_ms = 1000,
+                                                     .seed = 1,
+                                                     .events = &events });
     loop_set_before_sleep(loop, run_cores, NULL);
     leaderships = 0;
     unread_ms = 0;
@@ -148,7 +156,7 @@ static void setup(void)
     store_tx_create(f.tx, &cluster->base);
     store_tx_create(f.tx, &fixture_node(&f, "n1", "n1")->base);
     commit();
-    scheduler_hear(replica->scheduler, "n1");
+    scheduler_hear(replica_scheduler(replica), "n1");
 }
 
 static void teardown(void)
@@ -198,7 +206,8 @@ TEST(a_new_leader_reads_its_tasks_in_portions)
     }
     ck_assert_int_eq(iterations, 9);
     ck_assert_int_eq(leaderships, 2);
-    ck_assert_msg(allocator_audit(replica->allocator, replica->store, &e) == 0, "%s", e.message);
+    ck_assert_msg(allocator_audit(replica_core(replica, &allocator_ops), replica->store, &e) == 0,
+                  "%s", e.message);
 }
 
 TEST(an_overloaded_leader_makes_tasks_in_small_transactions)
@@ -211,6 +220,30 @@ TEST(an_overloaded_leader_makes_tasks_in_small_transactions)
         ck_assert_uint_lt(store_tx_action_count(replica->cores[0].tx), REPLICAS / 2);
         iterate();
     }
+}
+
+static struct calls *new_calls(struct worker *worker)
+{
+    static const struct part *const parts[] = { &requests_part, &cluster_part, NULL };
+    static const struct manager_options options = {
+        .state_dir = "", .run_dir = "", .listen = "", .advertise = ""
+    };
+    struct host *host =
+        host_new(&(struct host_setup){ .options = &options, .loop = loop, .replica = replica });
+
+    return calls_new(&(struct calls){ .parts = parts,
+                                      .options = &options,
+                                      .loop = loop,
+                                      .worker = worker,
+                                      .replica = replica,
+                                      .host = host });
+}
+
+static void free_calls(struct calls *calls)
+{
+    replica_set_address(replica, "");
+    host_free(calls->host);
+    calls_free(calls);
 }
 
 static void ask_for_lists(struct calls *calls, int count)
@@ -233,26 +266,27 @@ static int turns_to_answer_lists(struct calls *calls)
 {
     int turns = 0;
 
-    for (; calls->lists != NULL; turns++)
+    for (; requests_of(calls)->lists != NULL; turns++)
         control_changes_run(calls);
     return turns;
 }
 
 TEST(an_overloaded_leader_answers_one_list_in_each_turn)
 {
-    struct calls calls = { .loop = loop, .replica = replica };
+    struct calls *calls = new_calls(NULL);
 
-    ask_for_lists(&calls, 3);
-    ck_assert_int_eq(turns_to_answer_lists(&calls), 0);
+    ask_for_lists(calls, 3);
+    ck_assert_int_eq(turns_to_answer_lists(calls), 0);
     unread_ms = 5000;
-    ask_for_lists(&calls, 3);
-    ck_assert_int_eq(turns_to_answer_lists(&calls), 3);
-    ask_for_lists(&calls, 1);
-    control_changes_drop(&calls);
-    ck_assert_int_eq(turns_to_answer_lists(&calls), 0);
-    ask_for_lists(&calls, 3);
+    ask_for_lists(calls, 3);
+    ck_assert_int_eq(turns_to_answer_lists(calls), 3);
+    ask_for_lists(calls, 1);
+    control_changes_drop(calls);
+    ck_assert_int_eq(turns_to_answer_lists(calls), 0);
+    ask_for_lists(calls, 3);
     unread_ms = 0;
-    ck_assert_int_eq(turns_to_answer_lists(&calls), 1);
+    ck_assert_int_eq(turns_to_answer_lists(calls), 1);
+    free_calls(calls);
 }
 
 TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
@@ -271,7 +305,7 @@ TEST(a_leader_that_is_deposed_while_it_reads_does_not_lead)
 
 TEST(agents_that_never_report_only_slow_new_tasks_down)
 {
-    orchestrator_set_pace(replica->orchestrator, 10);
+    orchestrator_set_pace(replica_core(replica, &orchestrator_ops), 10);
     create_service(100);
     while (tasks_in(SKEP__TASK_STATE__TASK_ASSIGNED) < 100)
         iterate();
@@ -386,27 +420,26 @@ TEST(requests_for_certificates_are_bounded_until_they_are_signed)
     const Skep__CertificateRenewRequest renewal = SKEP__CERTIFICATE_RENEW_REQUEST__INIT;
     struct loop *signatures = loop_new(NULL); /* lets the test decide when they arrive */
     struct inbox *results = inbox_new(signatures, 2 * SIGNING_BACKLOG, NULL);
-    struct calls calls = { .loop = loop,
-                           .replica = replica,
-                           .worker = worker_new("sign", results, 2 * SIGNING_BACKLOG, NULL) };
+    struct calls *calls = new_calls(worker_new("sign", results, 2 * SIGNING_BACKLOG, NULL));
 
     busy_count = 0;
     for (int i = 0; i <= SIGNING_BACKLOG; i++)
-        call(&calls, enrol_call, &join.base);
+        call(calls, enrol_call, &join.base);
     ck_assert_uint_eq(busy_count, 1);
     await_nodes(1 + SIGNING_BACKLOG);
-    call(&calls, enrol_call, &join.base);
-    call(&calls, renew_call, &renewal.base);
+    call(calls, enrol_call, &join.base);
+    call(calls, renew_call, &renewal.base);
     ck_assert_uint_eq(busy_count, 3);
 
-    worker_drain(calls.worker);
+    worker_drain(calls->worker);
     ck_assert_int_eq(loop_run_once(signatures, 0, NULL), 0);
-    call(&calls, enrol_call, &join.base);
+    call(calls, enrol_call, &join.base);
     ck_assert_uint_eq(busy_count, 3);
     await_nodes(2 + SIGNING_BACKLOG);
-    while (calls.signing != NULL)
+    while (cluster_of(calls)->signing != NULL)
         ck_assert_int_eq(loop_run_once(signatures, 5, NULL), 0);
-    worker_free(calls.worker);
+    worker_free(calls->worker);
+    free_calls(calls);
     inbox_free(results);
     loop_free(signatures);
 }

@@ -2,7 +2,7 @@
 #include "common/log.h"
 #include "managerd/ca/ca.h"
 #include "managerd/ca/rotation.h"
-#include "managerd/replica/internal.h"
+#include "managerd/host/internal.h"
 
 static void on_roots_stored(void *ctx, int rc, const struct err *e)
 {
@@ -11,16 +11,16 @@ static void on_roots_stored(void *ctx, int rc, const struct err *e)
         log_debug("ca.roots", "error=\"%s\" next=\"the node says it again\"", err_message(e, rc));
 }
 
-void replica_note_roots(struct replica *replica, const char *node_id,
-                        const Skep__CertificateRoots *held)
+void host_note_roots(struct host *host, const char *node_id, const Skep__CertificateRoots *held)
 {
+    struct replica *replica = host->replica;
     struct core_env env = replica_env(replica);
 
-    if (!ca_roots_news(replica->store, node_id, held) || !ca_may_ask(replica->ca, &env, node_id))
+    if (!ca_roots_news(env.store, node_id, held) || !ca_may_ask(host->ca, &env, node_id))
         return; /* the node will send it again */
     struct store_tx *tx = store_tx_new();
 
-    ca_roots_fill(replica->store, node_id, held, tx);
+    ca_roots_fill(env.store, node_id, held, tx);
     if (store_tx_action_count(tx) > 0)
         replica_propose_essential(replica, tx, NULL, on_roots_stored, replica);
     store_tx_free(tx);
