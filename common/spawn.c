@@ -8,8 +8,13 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <poll.h>
+#include <sys/syscall.h>
 
-enum { FDS = SPAWN_STREAMS + 1 };
+#include "common/clock.h"
+#include "common/fd.h"
+
+enum { FDS = SPAWN_STREAMS + 1, READ_BYTES = 64 << 10, WITHOUT_PIDFD_MS = 20 };
 
 /* What the child gets. */
 struct start {
@@ -18,6 +23,7 @@ struct start {
     int close_from;
     sigset_t reset, none;
     char *const *argv, *const *env;
+    void (*function)(const void *ctx); /* runs instead of a program; may be NULL */
 };
 
 /* Returns a copy of the child's end with a number that no dup2() in the child overwrites, or -1. */
@@ -111,6 +117,10 @@ static int start_prepared(const struct start *t, pid_t *ret_pid)
         spawn_require(t->fds[i] < 0 || dup2(t->fds[i], i) == i, "pass a descriptor");
     if (!t->s->shares_inherited)
         closefrom(t->close_from);
+    if (t->function != NULL) {
+        t->function(t->s->ctx);
+        _exit(0);
+    }
     t->s->prepare(t->s->ctx);
     for (int number = 1; number < NSIG; number++) {
         if (sigismember(&t->reset, number) == 1)
@@ -128,9 +138,11 @@ static void close_all(const int *fds, size_t count)
         mem_cleanup_close(&fds[i]);
 }
 
-int spawn_start(const struct spawn *s, struct child *ret, struct err *e)
+static int start(const struct spawn *s, void (*function)(const void *ctx), struct child *ret,
+                 struct err *e)
 {
     struct start t = { .s = s,
+                       .function = function,
                        .fds = { -1, -1, -1, -1 },
                        .close_from = s->extra_fd != NULL ? FDS : SPAWN_STREAMS,
                        .argv = (char *const *)s->argv,
@@ -140,22 +152,40 @@ int spawn_start(const struct spawn *s, struct child *ret, struct err *e)
 
     choose_signals(&t);
     for (int i = 0; i < t.close_from && error == 0; i++) {
-        if (i < SPAWN_STREAMS && s->streams[i] == SPAWN_SAME)
+        if (i < SPAWN_STREAMS &&
+            (s->streams[i] == SPAWN_SAME || s->streams[i] == SPAWN_WITH_ERRORS))
             continue;
         t.fds[i] = open_stream(s, i, &c);
         error = t.fds[i] < 0 ? errno : 0;
     }
+    if (error == 0 && s->streams[STDOUT_FILENO] == SPAWN_WITH_ERRORS) {
+        t.fds[STDOUT_FILENO] = fcntl(t.fds[STDERR_FILENO], F_DUPFD_CLOEXEC, FDS);
+        error = t.fds[STDOUT_FILENO] < 0 ? errno : 0;
+    }
     if (error == 0 && s->input != NULL)
         error = write_input(s->input, &c);
     if (error == 0)
-        error = s->prepare != NULL ? start_prepared(&t, &c.pid) : start_directly(&t, &c.pid);
+        error = s->prepare != NULL || function != NULL ? start_prepared(&t, &c.pid)
+                                                       : start_directly(&t, &c.pid);
     close_all(t.fds, FDS);
     if (error != 0) {
         close_all(c.pipes, SPAWN_STREAMS);
-        return err_errno(e, error, "cannot run %.150s", s->argv[0]);
+        return err_errno(e, error, "cannot run %.150s",
+                         function != NULL ? "a process" : s->argv[0]);
     }
     *ret = c;
     return 0;
+}
+
+int spawn_start(const struct spawn *s, struct child *ret, struct err *e)
+{
+    return start(s, NULL, ret, e);
+}
+
+int spawn_function(const struct spawn *s, void (*run)(const void *ctx), struct child *ret,
+                   struct err *e)
+{
+    return start(s, run, ret, e);
 }
 
 bool spawn_has_ended(const struct child *c, bool wait)
@@ -190,6 +220,93 @@ int spawn_wait(struct child *c)
     c->signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
     c->status = c->signal != 0 ? 128 + c->signal : WEXITSTATUS(status);
     return c->status;
+}
+
+/* ---- running a program to its end ---- */
+
+/* Reads once, and closes the pipe at its end. Returns 1 if there were bytes, 0 or -ERR_*. */
+static int take_data(const struct spawn_watch *w, struct child *c, int stream, struct err *e)
+{
+    struct buf *to = stream == STDOUT_FILENO ? w->output : w->errors;
+    char data[READ_BYTES];
+    ssize_t size = fd_read(c->pipes[stream], data, sizeof(data));
+    int rc = 0;
+
+    if (size <= 0) {
+        if (size == 0 || errno != EAGAIN)
+            (void)close(TAKE_FD(c->pipes[stream]));
+        return 0;
+    }
+    if (to == NULL)
+        rc = w->on_data(w->ctx, stream, data, (size_t)size, e);
+    else if (buf_append(to, data, (size_t)size) < 0)
+        rc = err_set(e, ERR_TOO_BIG, "the program printed more than %zu bytes", to->size_max);
+    explicit_bzero(data, (size_t)size); /* programs print credentials */
+    return rc < 0 ? rc : 1;
+}
+
+static int watch(const struct spawn_watch *w, bool own_group, struct child *c, struct err *e)
+{
+    CLEANUP_CLOSE int pid_fd = (int)syscall(SYS_pidfd_open, c->pid, 0);
+
+    for (;;) {
+        bool ended = spawn_has_ended(c, false);
+        uint64_t now_ms = clock_now_ms();
+        uint64_t wait_ms = pid_fd < 0 && !ended ? WITHOUT_PIDFD_MS : INT_MAX;
+        struct pollfd fds[] = { { w->cancel_fd != NULL ? *w->cancel_fd : -1, POLLIN, 0 },
+                                [STDOUT_FILENO] = { c->pipes[STDOUT_FILENO], POLLIN, 0 },
+                                [STDERR_FILENO] = { c->pipes[STDERR_FILENO], POLLIN, 0 },
+                                { ended ? -1 : pid_fd, POLLIN, 0 } };
+
+        if (ended && (own_group || (fds[STDOUT_FILENO].fd < 0 && fds[STDERR_FILENO].fd < 0)))
+            return 0;
+        if (w->deadline_ms != 0 && now_ms >= w->deadline_ms)
+            return err_set(e, ERR_TIMEOUT, "the program did not finish in time");
+        if (w->deadline_ms != 0)
+            wait_ms = MIN(wait_ms, w->deadline_ms - now_ms);
+        if (poll(fds, ARRAY_LEN(fds), (int)wait_ms) <= 0)
+            continue;
+        if (fds[0].revents != 0)
+            return err_set(e, ERR_CANCELED, "the work was canceled");
+        for (int stream = STDOUT_FILENO; stream <= STDERR_FILENO; stream++) {
+            int rc = fds[stream].revents != 0 ? take_data(w, c, stream, e) : 0;
+
+            if (rc < 0)
+                return rc;
+        }
+    }
+}
+
+/* Reads what a killed group has left in a pipe. A process that has left the group may hold it. */
+static int take_rest(const struct spawn_watch *w, struct child *c, int stream, struct err *e)
+{
+    int rc = c->pipes[stream] >= 0;
+
+    if (rc > 0 && !w->awaits_group)
+        (void)fcntl(c->pipes[stream], F_SETFL, O_NONBLOCK); /* cannot fail for a pipe */
+    while (rc > 0)
+        rc = take_data(w, c, stream, e);
+    return rc;
+}
+
+int spawn_run(const struct spawn *s, const struct spawn_watch *w, struct child *ret, struct err *e)
+{
+    *ret = (struct child){ 0 };
+    int rc = spawn_start(s, ret, e);
+
+    if (rc < 0)
+        return rc;
+    rc = watch(w, s->own_group, ret, e);
+    if (rc < 0 || s->own_group)
+        spawn_kill(ret, w->stop_signal != 0 ? w->stop_signal : SIGKILL);
+    for (int stream = STDOUT_FILENO; stream <= STDERR_FILENO; stream++) {
+        if (rc == 0)
+            rc = take_rest(w, ret, stream, e);
+        else if (w->awaits_group)
+            (void)take_rest(w, ret, stream, NULL); /* the first error counts */
+    }
+    (void)spawn_wait(ret);
+    return rc;
 }
 
 char *spawn_find(const char *name, struct err *e)

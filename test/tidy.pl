@@ -35,7 +35,15 @@ my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'comm
 
 # The product has one way to do each of these. Tests may have their own.
 my %only_in_product = (
-    (map { $_ => 'common/spawn.c' } qw(fork _Fork clone daemon popen posix_spawn posix_spawnp)),
+    (map { $_ => 'common/spawn.c' } qw(fork _Fork clone daemon popen posix_spawn posix_spawnp waitpid waitid wait4)),
+    # spawn_run() waits for a program. restic has no deadline, but is watched for progress and asked to end.
+    spawn_has_ended => 'common/spawn.h common/spawn.c common/restic/restic.c',
+    # A piece of work is a job of common/job.h. The other threads serve a queue or a connection, or have no loop to report to.
+    thread_start => join(' ', qw(common/job.c common/thread.c common/thread.h common/worker.c common/restic/restic.c
+        common/rpc/rpc_dial.c common/rpc/rpc_handshakes.c common/rpc/rpc_keepalive.c agentd/transfer/transfer.c
+        agentd/volumes/copy/fetch.c ctl/api/http/revocations.c ctl/api/http/tls_terminator.c ctl/client/exchange_hub.c)),
+    pthread_create => join(' ', qw(common/thread.c ctl/api/http/hangup.c ctl/api/http/splice.c ctl/api/http/tls_socket.c
+        ctl/api/swarm/events.c ctl/client/log_reader.c ctl/cmd/session.c ctl/ui/watcher.c)),
     MHD_start_daemon => 'ctl/api/http/daemon.c',
 );
 
@@ -225,7 +233,7 @@ sub check_calls {
             my $call = $1;
             finding($file, $i + 1, "$call(): $banned{$call}") if $banned{$call};
             my $home = $only{$call} // ($file =~ m{^test/} ? undef : $only_in_product{$call});
-            finding($file, $i + 1, "$call() belongs in $home") if $home && $home ne $file;
+            finding($file, $i + 1, "$call() belongs in $home") if $home && !grep { $_ eq $file } split / /, $home;
         }
         finding($file, $i + 1, "typedef struct") if $code[$i] =~ /\btypedef\s+struct\b/;
         finding($file, $i + 1, "a pure core has no static variable")

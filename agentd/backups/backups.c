@@ -2,16 +2,14 @@
  * what only the loop thread may do. */
 #include "agentd/backups/internal.h"
 
-#include <errno.h>
 #include <semaphore.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <utlist.h>
 
 #include "common/message.h"
-#include "common/thread.h"
+#include "common/job.h"
 
-enum { POLL_MS = 20, DOWNLOADS_MAX = 2, THREADS_MAX = 16, ENGINE_WAIT_MS = 60 * 1000 };
+enum { ENGINE_CHECK_MS = 20, DOWNLOADS_MAX = 2, THREADS_MAX = 16, ENGINE_WAIT_MS = 60 * 1000 };
 
 #define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
 
@@ -25,13 +23,13 @@ struct entry {
 struct backup_thread {
     struct backup_thread *next;
     struct backup_job *first;
-    pthread_t id;
-    int cancel_fd;
+    struct backups *b;
+    struct job *work; /* for the loop */
+    struct job *self; /* the same for the thread, which may run before `work` is set */
     struct engine_paths engine_paths;
-    atomic_bool ended, closing;
+    atomic_bool closing;
 
     /* What the thread asks of the loop. */
-    atomic_bool asks;
     const struct volumes_request *request; /* NULL: it wants the image */
     struct volumes_job *volumes_job;
     struct sharing_wait *image_wait;
@@ -46,13 +44,16 @@ struct backups {
     struct loop_timer timer;
 };
 
+static void serve(void *ctx);
+static void on_timer(void *ctx, uint64_t now_ms);
+
 /* ---- on a job's thread ---- */
 
 static int ask(struct backup_thread *t, const struct volumes_request *request, struct err *e)
 {
     if (!t->closing) {
         t->request = request;
-        t->asks = true;
+        job_post(t->self, serve);
         while (sem_wait(&t->answered) < 0)
             continue;
     }
@@ -82,7 +83,7 @@ int backup_fetch_image(struct backup_job *job, struct err *e)
 
 int backup_cancel_fd(const struct backup_job *job)
 {
-    return job->thread->cancel_fd;
+    return job_cancel_fd(job->thread->self);
 }
 
 static bool is_upload(const struct backup_job *job)
@@ -90,20 +91,19 @@ static bool is_upload(const struct backup_job *job)
     return job->spec->step->action == ACTION(UPLOAD);
 }
 
-static void *thread_main(void *arg)
+static void thread_main(void *arg, struct job *self)
 {
     struct backup_thread *t = arg;
     struct err e = { 0 };
     bool uploads = is_upload(t->first);
 
+    t->self = self;
     for (struct backup_job *job = t->first; job != NULL; job = job->next)
         job->engine_paths = &t->engine_paths;
     if (uploads)
         backup_upload(t->first);
     else
         backup_end(t->first, backup_restore(t->first, &e), &e);
-    t->ended = true;
-    return NULL;
 }
 
 /* ---- serving the threads ---- */
@@ -132,7 +132,7 @@ static void on_image(void *ctx, int rc, const struct err *why)
 }
 
 /* A job of the volumes is not canceled, because half an activation leaves a volume without data. */
-static void serve(struct backups *b, struct backup_thread *t)
+static void cancel_image(struct backup_thread *t)
 {
     struct err e = { 0 };
 
@@ -140,8 +140,13 @@ static void serve(struct backups *b, struct backup_thread *t)
         sharing_cancel(t->image_wait);
         on_image(t, backup_check(t->first, &e), &e);
     }
-    if (!atomic_exchange(&t->asks, false))
-        return;
+}
+
+static void serve(void *ctx)
+{
+    struct backup_thread *t = ctx;
+    struct backups *b = t->b;
+
     if (t->request != NULL) {
         struct volumes_request q = *t->request;
 
@@ -150,8 +155,9 @@ static void serve(struct backups *b, struct backup_thread *t)
         t->volumes_job = volumes_start(b->o.volumes, &q);
     } else if (sharing_covers(b->o.sharing, t->first->item->name)) {
         t->image_wait = sharing_fetch(b->o.sharing, t->first->item->name, on_image, t);
+        cancel_image(t);
     } else {
-        on_image(t, 0, &e);
+        on_image(t, 0, NULL);
     }
 }
 
@@ -162,10 +168,19 @@ static void thread_free(struct backups *b, struct backup_thread *t)
         CONTAINER_OF(job, struct entry, job)->ended = true;
     }
     LL_DELETE(b->threads, t);
-    mem_cleanup_close(&t->cancel_fd);
     engine_paths_deinit(&t->engine_paths);
     (void)sem_destroy(&t->answered);
     free(t);
+}
+
+static void on_ended(void *ctx)
+{
+    struct backup_thread *t = ctx;
+    struct backups *b = t->b;
+
+    thread_free(b, t);
+    loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
+    b->o.on_status(b->o.ctx);
 }
 
 /* ---- taking turns ---- */
@@ -205,7 +220,6 @@ static void start(struct backups *b, struct entry *first)
 {
     struct backup_thread *t = xcalloc(1, sizeof(*t));
     struct err e = { 0 };
-    int rc;
 
     for (struct entry *en = first; en != NULL; en = en->next) {
         if (en == first || (is_waiting(en) && shares_pause(&first->job) && shares_pause(&en->job) &&
@@ -218,19 +232,16 @@ static void start(struct backups *b, struct entry *first)
     (void)sem_init(&t->answered, 0, 0);
     engine_paths_copy(&b->o.engine_state->engine_paths, &t->engine_paths);
     engine_paths_add_readable(&t->engine_paths);
-    t->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (t->cancel_fd < 0)
-        rc = err_errno(&e, errno, "cannot start a thread");
-    else if (!b->o.engine_state->files_known)
-        rc = err_set(&e, ERR_UNAVAILABLE, "the host's Docker Engine does not answer");
+    t->b = b;
+    if (b->o.engine_state->files_known)
+        t->work = job_launch(b->o.loop, thread_main, on_ended, t, &e);
     else
-        rc = thread_start(thread_main, t, &t->id, &e);
-    if (rc == 0)
+        (void)err_set(&e, ERR_UNAVAILABLE, "the host's Docker Engine does not answer");
+    if (t->work != NULL)
         return;
     for (struct backup_job *job = t->first; job != NULL; job = job->next)
-        backup_end(job, rc, &e);
-    thread_free(b, t);
-    b->o.on_status(b->o.ctx);
+        backup_end(job, -(int)e.code, &e);
+    on_ended(t);
 }
 
 static void forget_canceled(struct backups *b)
@@ -249,17 +260,10 @@ static void forget_canceled(struct backups *b)
 static void on_timer(void *ctx, uint64_t now_ms)
 {
     struct backups *b = ctx;
-    bool has_work = false;
+    bool awaits_engine = false;
 
-    for (struct backup_thread *t = b->threads, *next; t != NULL; t = next) {
-        next = t->next;
-        serve(b, t);
-        if (!t->ended)
-            continue;
-        (void)pthread_join(t->id, NULL);
-        thread_free(b, t);
-        b->o.on_status(b->o.ctx);
-    }
+    for (struct backup_thread *t = b->threads; t != NULL; t = t->next)
+        cancel_image(t);
     forget_canceled(b);
     for (struct entry *en = b->entries; en != NULL; en = en->next) {
         /* After a reboot the jobs may arrive before the engine answers. */
@@ -267,10 +271,10 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
         if (is_waiting(en) && !is_early && may_start(b, &en->job))
             start(b, en);
-        has_work |= !en->ended;
+        awaits_engine |= is_waiting(en) && is_early;
     }
-    if (has_work)
-        loop_timer_set(b->o.loop, &b->timer, now_ms + POLL_MS, on_timer, b);
+    if (awaits_engine)
+        loop_timer_set(b->o.loop, &b->timer, now_ms + ENGINE_CHECK_MS, on_timer, b);
 }
 
 /* ---- the list ---- */
@@ -317,7 +321,7 @@ void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t co
             continue;
         en->job.canceled = true;
         if (en->job.thread != NULL) /* the rest of its group fails, and may be repeated */
-            (void)eventfd_write(en->job.thread->cancel_fd, 1);
+            job_cancel(en->job.thread->work);
     }
     forget_canceled(b);
     for (size_t i = 0; i < count; i++)
@@ -362,7 +366,7 @@ void backups_free(struct backups *b)
         sharing_cancel(t->image_wait);
         t->closing = true;
         (void)sem_post(&t->answered);
-        (void)pthread_join(t->id, NULL);
+        job_join(t->work);
         thread_free(b, t);
     }
     forget_canceled(b);

@@ -324,11 +324,11 @@ static enum proxy_outcome stop(struct proxy_driver *d, struct arena *a)
         return PROXY_IDLE;
     log_info("proxy.stop", "pid=%d", master);
     (void)kill(master, SIGUSR1);
-    for (int ms = 0, end_ms = SOFT_STOP_MS; ms < end_ms && !atomic_load(&d->haproxy.canceled);
-         ms += STEP_MS) {
+    for (int ms = 0, end_ms = SOFT_STOP_MS; ms < end_ms; ms += STEP_MS) {
         if (proxy_has_connections(&d->backends.sources.requests))
             end_ms = MIN(ms + SOFT_STOP_MS, SOFT_STOP_MS_MAX);
-        (void)poll(NULL, 0, STEP_MS);
+        if (!haproxy_sleep(&d->haproxy, STEP_MS))
+            break;
         if (kill(master, 0) < 0)
             return PROXY_IDLE;
     }

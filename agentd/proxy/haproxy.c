@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -15,22 +14,35 @@
 #include "common/clock.h"
 #include "common/fd.h"
 #include "common/spawn.h"
+#include "common/job.h"
 
 #define PROGRAM "/usr/sbin/haproxy"
 
-enum { ASK_MS = 5000, CHECK_MS = 120 * 1000, CANCEL_POLL_MS = 100 };
+enum { ASK_MS = 5000, CHECK_MS = 120 * 1000 };
 enum { ANSWER_BYTES_MAX = 32 << 20, READ_BYTES = 16384, HTTP_PORT = 80, HTTPS_PORT = 443 };
+
+static int cancel_fd_of(const struct haproxy *h)
+{
+    return h->cancel_fd != NULL ? *h->cancel_fd : -1;
+}
+
+bool haproxy_sleep(const struct haproxy *h, uint32_t wait_ms)
+{
+    return !job_is_canceled(cancel_fd_of(h), wait_ms);
+}
 
 static bool read_to_end(struct haproxy *h, int fd, uint32_t timeout_ms, struct buf *text)
 {
     uint64_t deadline_ms = clock_now_ms() + timeout_ms;
 
-    while (!atomic_load(&h->canceled) && clock_now_ms() < deadline_ms) {
-        struct pollfd readable = { .fd = fd, .events = POLLIN };
+    for (uint64_t now_ms; (now_ms = clock_now_ms()) < deadline_ms;) {
+        struct pollfd fds[] = { { cancel_fd_of(h), POLLIN, 0 }, { fd, POLLIN, 0 } };
         char bytes[READ_BYTES];
 
-        if (poll(&readable, 1, CANCEL_POLL_MS) <= 0)
+        if (poll(fds, ARRAY_LEN(fds), (int)(deadline_ms - now_ms)) <= 0)
             continue;
+        if (fds[0].revents != 0)
+            return false;
         ssize_t size = fd_read(fd, bytes, sizeof(bytes));
 
         if (size <= 0)
@@ -107,13 +119,15 @@ int haproxy_check(struct haproxy *h, const char *config, const char *certificate
     const struct spawn spawn = { .argv = argv,
                                  .env = env,
                                  .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_PIPE } };
+    const struct spawn_watch w = { .deadline_ms = clock_now_ms() + CHECK_MS,
+                                   .cancel_fd = h->cancel_fd,
+                                   .errors = &output };
     struct child child;
 
-    if (spawn_start(&spawn, &child, e) < 0)
+    /* The status of a check that was killed is reported below. */
+    if (spawn_run(&spawn, &w, &child, e) < 0 && child.status == 0)
         return -ERR_IO;
-    if (!read_to_end(h, child.pipes[STDERR_FILENO], CHECK_MS, &output))
-        spawn_kill(&child, SIGKILL);
-    int status = spawn_wait(&child);
+    int status = child.status;
 
     if (status == 1)
         return err_set(e, ERR_INVALID, "HAProxy refuses its configuration: %s",

@@ -2,7 +2,6 @@
 #ifndef SKEP_AGENTD_PROXY_HAPROXY_H
 #define SKEP_AGENTD_PROXY_HAPROXY_H
 
-#include <stdatomic.h>
 #include <stdbool.h>
 
 #include "common/arena.h"
@@ -12,9 +11,11 @@
 
 struct haproxy {
     char *folder;
-    atomic_bool canceled; /* ends the calls that block */
+    const int *cancel_fd; /* ends the calls that block when it is readable; may be NULL */
 };
 
+/* Waits for wait_ms, and returns false if the calls are canceled. */
+bool haproxy_sleep(const struct haproxy *h, uint32_t wait_ms);
 /* Sends a line of commands to a socket in the folder. Returns "" if no answer comes. Blocks. */
 const char *haproxy_ask(struct haproxy *h, struct arena *a, const char *socket_name,
                         const char *line);

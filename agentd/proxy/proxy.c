@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <errno.h>
+#include <sys/eventfd.h>
 
 #include "agentd/proxy/core/certificates.h"
 #include "agentd/proxy/core/request_origin.h"
@@ -20,6 +22,7 @@ enum { PASS_MS = 2000, WAITING_PASS_MS = 40, SETTLE_MS_MAX = 2000 };
 struct proxy {
     struct proxy_options o;
     struct worker *worker;
+    int cancel_fd; /* ends what the worker waits for */
     struct proxy_driver driver;
     bool passing;
     struct loop_timer pass_timer;
@@ -294,6 +297,12 @@ const char *proxy_obstacle(const struct proxy *p)
 struct proxy *proxy_new(const struct proxy_options *options, struct err *e)
 {
     const Skep__ProxyHealth unknown = SKEP__PROXY_HEALTH__INIT;
+    CLEANUP_CLOSE int cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+    if (cancel_fd < 0) {
+        (void)err_errno(e, errno, "eventfd");
+        return NULL;
+    }
     struct worker *worker = worker_new("proxy", options->inbox, 1, e);
 
     if (worker == NULL)
@@ -302,6 +311,8 @@ struct proxy *proxy_new(const struct proxy_options *options, struct err *e)
 
     p->o = *options;
     p->worker = worker;
+    p->cancel_fd = TAKE_FD(cancel_fd);
+    p->driver.haproxy.cancel_fd = &p->cancel_fd;
     p->health = (Skep__ProxyHealth *)message_clone(&unknown.base);
     p->driver.haproxy.folder = xasprintf("%s/proxy", options->run_dir);
     p->driver.obstacle = haproxy_obstacle(&p->driver.haproxy);
@@ -315,8 +326,9 @@ void proxy_free(struct proxy *p)
 {
     if (p == NULL)
         return;
-    atomic_store(&p->driver.haproxy.canceled, true);
+    (void)eventfd_write(p->cancel_fd, 1);
     worker_free(p->worker);
+    mem_cleanup_close(&p->cancel_fd);
     loop_timer_cancel(p->o.loop, &p->pass_timer);
     loop_timer_cancel(p->o.loop, &p->settle_timer);
     request_feed_free(p->feed);

@@ -19,7 +19,6 @@ enum {
     LIST_BYTES_MAX = 8 << 20,
     /* New volumes fill quickly, so the time between measurements starts low and doubles. */
     MEASURE_MS_MIN = 2000,
-    MEASURE_POLL_MS = 500,
     MEASURE_REST = 100, /* the time between measurements is at least so many times their length */
 };
 
@@ -74,18 +73,15 @@ static void measure_later(struct inventory *in)
         loop_timer_set(in->o.loop, &in->measure_timer, at, measure_now, in);
 }
 
-static void poll_measure(void *ctx, uint64_t now_ms)
+static void on_measured(void *ctx)
 {
     struct inventory *in = ctx;
     struct volume_list sizes;
     uint64_t took_ms;
 
-    if (!volume_sizes_take(in->measure, &sizes, &took_ms)) {
-        loop_timer_set(in->o.loop, &in->measure_timer, now_ms + MEASURE_POLL_MS, poll_measure, in);
-        return;
-    }
+    volume_sizes_take(in->measure, &sizes, &took_ms);
     volume_sizes_free(TAKE_PTR(in->measure));
-    in->rested_ms = now_ms + MEASURE_REST * took_ms;
+    in->rested_ms = loop_now_ms(in->o.loop) + MEASURE_REST * took_ms;
     in->measure_ms = MIN(2 * in->measure_ms, (uint32_t)PERIOD_MS);
     measure_later(in);
     if (!volume_list_equal(&sizes, &in->sizes))
@@ -109,11 +105,10 @@ static void measure_if_due(struct inventory *in, struct volume_list *list)
     if (in->measure != NULL || list->count == 0)
         return;
     if (in->measure_due)
-        in->measure = volume_sizes_start(list);
+        in->measure = volume_sizes_start(in->o.loop, list, on_measured, in);
     in->measure_due = false;
     if (in->measure != NULL)
-        loop_timer_set(in->o.loop, &in->measure_timer, loop_now_ms(in->o.loop) + MEASURE_POLL_MS,
-                       poll_measure, in);
+        loop_timer_cancel(in->o.loop, &in->measure_timer);
     else
         measure_later(in);
 }

@@ -1,14 +1,11 @@
 #include "agentd/volumes/sizes.h"
 
 #include <fcntl.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/folder.h"
-#include "common/thread.h"
 
 enum {
     DEPTH_MAX = 48, /* deeper folders are not counted: each level takes a descriptor */
@@ -18,24 +15,36 @@ enum {
 };
 
 struct volume_sizes {
-    atomic_uint refs; /* the loop's and the thread's */
-    atomic_bool done;
+    struct job *job; /* NULL when it has ended */
+    job_event_fn *on_end;
+    void *ctx;
+
+    /* These belong to the job while it runs. */
+    int cancel_fd;
+    bool canceled;
     struct volume_list list;
     uint64_t file_count;
 };
 
-void volume_sizes_free(struct volume_sizes *m)
+static void destroy(void *ctx)
 {
-    if (m == NULL || --m->refs > 0)
-        return;
+    struct volume_sizes *m = ctx;
+
     volume_list_deinit(&m->list);
     free(m);
+}
+
+void volume_sizes_free(struct volume_sizes *m)
+{
+    if (m != NULL && m->job != NULL)
+        job_abandon(m->job, 0, destroy);
+    else if (m != NULL)
+        destroy(m);
 }
 
 /* Returns the bytes of the files below a folder, or 0 if it cannot be read. Follows no link. */
 static uint64_t measure_folder(struct volume_sizes *m, int parent, const char *name, int depth)
 {
-    const struct timespec pause = { .tv_nsec = PAUSE_MS * 1000000L };
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     CLEANUP_DIR DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     uint64_t bytes = 0;
@@ -47,9 +56,9 @@ static uint64_t measure_folder(struct volume_sizes *m, int parent, const char *n
     }
     bool known = fstat(fd, &own) == 0;
 
-    for (const struct dirent *d; known && m->refs > 1 && (d = folder_next(dir)) != NULL;) {
+    for (const struct dirent *d; known && !m->canceled && (d = folder_next(dir)) != NULL;) {
         if (++m->file_count % FILES_PER_PAUSE == 0)
-            (void)nanosleep(&pause, NULL);
+            m->canceled = job_is_canceled(m->cancel_fd, PAUSE_MS);
         if (fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
             continue;
         if (!S_ISDIR(st.st_mode)) /* each hard link counts its share */
@@ -60,11 +69,12 @@ static uint64_t measure_folder(struct volume_sizes *m, int parent, const char *n
     return bytes;
 }
 
-static void *measure(void *arg)
+static void measure(void *ctx, struct job *job)
 {
-    struct volume_sizes *m = arg;
+    struct volume_sizes *m = ctx;
 
-    for (size_t i = 0; i < m->list.count && m->refs > 1; i++) {
+    m->cancel_fd = job_cancel_fd(job);
+    for (size_t i = 0; i < m->list.count && !job_is_canceled(m->cancel_fd, 0); i++) {
         struct listed_volume *v = &m->list.items[i];
 
         if (v->remote || v->folder[0] != '/' || access(v->folder, R_OK) < 0)
@@ -73,32 +83,35 @@ static void *measure(void *arg)
 
         v->size_bytes = MAX(bytes, (uint64_t)1);
     }
-    m->done = true;
-    volume_sizes_free(m);
-    return NULL;
 }
 
-struct volume_sizes *volume_sizes_start(struct volume_list *list)
+static void on_ended(void *ctx)
+{
+    struct volume_sizes *m = ctx;
+
+    m->job = NULL;
+    m->on_end(m->ctx);
+}
+
+struct volume_sizes *volume_sizes_start(struct loop *loop, struct volume_list *list,
+                                        job_event_fn *on_end, void *ctx)
 {
     struct volume_sizes *m = xcalloc(1, sizeof(*m));
 
-    m->refs = 2;
+    m->on_end = on_end;
+    m->ctx = ctx;
     m->list = *list;
     *list = (struct volume_list){ 0 };
-    if (thread_start(measure, m, NULL, NULL) < 0) {
-        m->refs = 1;
-        volume_sizes_free(m);
-        return NULL;
-    }
-    return m;
+    m->job = job_launch(loop, measure, on_ended, m, NULL);
+    if (m->job != NULL)
+        return m;
+    destroy(m);
+    return NULL;
 }
 
-bool volume_sizes_take(struct volume_sizes *m, struct volume_list *ret, uint64_t *ret_ms)
+void volume_sizes_take(struct volume_sizes *m, struct volume_list *ret, uint64_t *ret_ms)
 {
-    if (!m->done)
-        return false;
     *ret = m->list;
     *ret_ms = m->file_count / FILES_PER_PAUSE * PAUSE_MS;
     m->list = (struct volume_list){ 0 };
-    return true;
 }

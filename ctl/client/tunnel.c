@@ -270,7 +270,6 @@ static void run_keeper(const void *to)
 {
     ignore_signals();
     keep(*(const struct destination *)to);
-    _exit(0);
 }
 
 /* ---- the parent ---- */
@@ -284,14 +283,12 @@ int tunnel_open(struct arena *a, const struct strings *hosts, struct id cluster,
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
         return err_errno(e, errno, "start ssh");
-    const struct spawn s = { .argv = (const char *const[]){ "ssh", NULL },
-                             .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME },
+    const struct spawn s = { .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_SAME },
                              .extra_fd = &ends[1],
-                             .prepare = run_keeper,
                              .ctx = &(struct destination){ hosts, cluster } };
 
     t->lifeline = ends[0];
-    outcome.rc = spawn_start(&s, &t->keeper, &outcome.e);
+    outcome.rc = spawn_function(&s, run_keeper, &t->keeper, &outcome.e);
     (void)close(ends[1]);
     if (outcome.rc == 0 &&
         fd_read(t->lifeline, &outcome, sizeof(outcome)) != (ssize_t)sizeof(outcome))

@@ -8,26 +8,25 @@
 #include "common/log.h"
 #include "common/message.h"
 #include "common/text.h"
-#include "common/thread.h"
 #include "managerd/acme/probe.h"
 #include "managerd/acme/steps.h"
 #include "managerd/acme/uacme.h"
 #include "managerd/renewal/helper.h"
+#include "common/job.h"
 
 #define HOOK_DIR "/etc/skep/acme-hooks"
 
-enum { POLL_MS = 50 };
-
-struct job {
-    struct job *next;
+struct acme_job {
+    struct acme_job *next;
     struct arena arena;
     struct uacme_order order;
     struct check_result checked;
     struct order_result ordered;
     struct advice advice;
-    pthread_t thread;
-    bool has_thread;
-    atomic_bool released; /* by the thread or by acme_free(); the second of them frees the job */
+    struct acme *acme;
+    struct job *thread; /* NULL when it has ended */
+    bool canceled;
+    int cancel_fd;
 };
 
 struct acme {
@@ -36,24 +35,28 @@ struct acme {
     char *work_dir;
     struct loop_timer timer;
     struct issuer *issuer; /* NULL unless this manager leads */
-    struct job *jobs;
+    struct acme_job *jobs;
     bool proposing;
 };
 
 /* ---- jobs ---- */
 
-static void free_job(struct job *j)
+static void on_timer(void *ctx, uint64_t now_ms);
+
+static void free_job(void *ctx)
 {
+    struct acme_job *j = ctx;
+
     arena_deinit(&j->arena);
     free(j);
 }
 
-static struct advice ask(struct job *j)
+static struct advice ask(struct acme_job *j)
 {
     struct acme_client client = { .arena = &j->arena,
                                   .directory = j->order.job.directory,
                                   .deadline_ms = CORE_NEVER,
-                                  .cancelled = &j->order.cancelled };
+                                  .cancel_fd = j->order.cancel_fd };
     const struct advice advice =
         acme_ask_advice(&client, (const char *)j->order.job.chain_pem.data);
 
@@ -61,11 +64,13 @@ static struct advice ask(struct job *j)
     return advice;
 }
 
-static void *run_job(void *ctx)
+static void run_job(void *ctx, struct job *thread)
 {
-    struct job *j = ctx;
+    struct acme_job *j = ctx;
     const struct issuer_job *what = &j->order.job;
 
+    j->cancel_fd = job_cancel_fd(thread);
+    j->order.cancel_fd = &j->cancel_fd;
     /* Programs must not inherit the raised priority that protects Raft's heartbeats. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 0);
     if (what->kind == JOB_QUESTION)
@@ -74,15 +79,20 @@ static void *run_job(void *ctx)
         j->ordered = uacme_order(&j->arena, &j->order);
     else if (uacme_check_programs(&j->order, &j->checked.error) == 0 && what->hook[0] == '\0')
         j->checked = probe_name(what->name, what->account->thumbprint);
-    if (atomic_exchange(&j->released, true))
-        free_job(j);
-    return NULL;
+}
+
+static void on_ended(void *ctx)
+{
+    struct acme_job *j = ctx;
+
+    j->thread = NULL;
+    loop_timer_set(j->acme->loop, &j->acme->timer, 0, on_timer, j->acme);
 }
 
 static void start_job(void *ctx, const struct issuer_job *what)
 {
     struct acme *acme = ctx;
-    struct job *j = xcalloc(1, sizeof(*j));
+    struct acme_job *j = xcalloc(1, sizeof(*j));
     struct err e = { 0 };
 
     j->order.job = (struct issuer_job){
@@ -107,8 +117,9 @@ static void start_job(void *ctx, const struct issuer_job *what)
     acme->jobs = j;
     if (what->kind == JOB_ORDER)
         log_info("certificate.ordering", "name=%s", what->name);
-    j->has_thread = thread_start(run_job, j, &j->thread, &e) == 0;
-    if (j->has_thread)
+    j->acme = acme;
+    j->thread = job_launch(acme->loop, run_job, on_ended, j, &e);
+    if (j->thread != NULL)
         return;
     e.reason = REASON(ORDER_FAILED);
     j->checked.error = e;
@@ -116,7 +127,6 @@ static void start_job(void *ctx, const struct issuer_job *what)
     j->ordered = (struct order_result){ .outcome = ORDER_NOT_PLACED,
                                         .reason = e.reason,
                                         .error = j->checked.error.message };
-    atomic_store(&j->released, true);
 }
 
 /* Makes a text of the CA fit between quotes in the log. */
@@ -129,7 +139,7 @@ static const char *without_quotes(struct arena *a, const char *text)
     return copy;
 }
 
-static void deliver_advice(struct acme *acme, const struct core_env *env, struct job *j)
+static void deliver_advice(struct acme *acme, const struct core_env *env, struct acme_job *j)
 {
     int64_t at_ns = issuer_on_advice(acme->issuer, env, j->order.job.name, &j->advice);
     const char *url = j->advice.explanation != NULL ? j->advice.explanation : "";
@@ -141,7 +151,7 @@ static void deliver_advice(struct acme *acme, const struct core_env *env, struct
                  without_quotes(&j->arena, helper_last_line(&j->arena, url)));
 }
 
-static void deliver(struct acme *acme, struct job *j)
+static void deliver(struct acme *acme, struct acme_job *j)
 {
     const struct core_env env = replica_env(acme->replica);
     const char *name = j->order.job.name;
@@ -165,31 +175,29 @@ static void deliver(struct acme *acme, struct job *j)
 
 static void collect_jobs(struct acme *acme)
 {
-    for (struct job **link = &acme->jobs; *link != NULL;) {
-        struct job *j = *link;
+    for (struct acme_job **link = &acme->jobs; *link != NULL;) {
+        struct acme_job *j = *link;
 
-        if (!atomic_load(&j->released)) {
+        if (j->thread != NULL) {
             link = &j->next;
             continue;
         }
         *link = j->next;
-        if (j->has_thread)
-            (void)pthread_detach(j->thread);
-        if (!atomic_load(&j->order.cancelled))
+        if (!j->canceled)
             deliver(acme, j);
         free_job(j);
     }
 }
 
 /* Waits for a cancelled order to end its programs. Other jobs may hang in the resolver. */
-static void abandon_job(struct job *j)
+static void abandon_job(struct acme_job *j)
 {
-    if (j->has_thread && j->order.job.kind == JOB_ORDER)
-        (void)pthread_join(j->thread, NULL);
-    else if (j->has_thread)
-        (void)pthread_detach(j->thread);
-    if (atomic_exchange(&j->released, true))
-        free_job(j);
+    if (j->thread != NULL && j->order.job.kind != JOB_ORDER) {
+        job_abandon(j->thread, 0, free_job);
+        return;
+    }
+    job_join(j->thread);
+    free_job(j);
 }
 
 /* ---- the loop ---- */
@@ -210,7 +218,7 @@ void acme_free(struct acme *acme)
     if (acme == NULL)
         return;
     acme_on_step_down(acme);
-    for (struct job *j = acme->jobs, *next; j != NULL; j = next) {
+    for (struct acme_job *j = acme->jobs, *next; j != NULL; j = next) {
         next = j->next;
         abandon_job(j);
     }
@@ -227,8 +235,10 @@ void acme_on_leader_event(struct acme *acme, const struct store_event *ev)
 
 void acme_on_step_down(struct acme *acme)
 {
-    for (struct job *j = acme->jobs; j != NULL; j = j->next)
-        atomic_store(&j->order.cancelled, true);
+    for (struct acme_job *j = acme->jobs; j != NULL; j = j->next) {
+        j->canceled = true;
+        job_cancel(j->thread);
+    }
     issuer_free(TAKE_PTR(acme->issuer));
 }
 
@@ -277,8 +287,12 @@ void acme_run(struct acme *acme)
     collect_jobs(acme);
     if (due_ms(acme) <= now_ms)
         run_issuer(acme);
-    uint64_t wake_ms = acme->jobs != NULL ? MIN(due_ms(acme), now_ms + POLL_MS) : due_ms(acme);
+    uint64_t wake_ms = due_ms(acme);
 
+    for (const struct acme_job *j = acme->jobs; j != NULL; j = j->next) {
+        if (j->thread == NULL) /* it could not start */
+            wake_ms = now_ms;
+    }
     if (wake_ms != CORE_NEVER)
         loop_timer_set(acme->loop, &acme->timer, wake_ms, on_timer, acme);
 }

@@ -1,13 +1,13 @@
 #include "managerd/acme/client.h"
 
 #include <curl/curl.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/tls/acme_keys.h"
+#include "common/job.h"
 
 #define ERROR_PREFIX "urn:ietf:params:acme:error:"
 
@@ -16,7 +16,6 @@ enum {
     ANSWER_BYTES_MAX = 64 << 10,
     NONCE_TRIES = 8,
     AWAIT_S_MAX = 15,
-    POLL_MS = 20,
 };
 
 void acme_client_deinit(struct acme_client *c)
@@ -32,9 +31,14 @@ const char *acme_client_text(const struct acme_client *c, const json_t *object, 
     return text != NULL ? arena_strdup(c->arena, text) : "";
 }
 
-static bool is_over(const struct acme_client *c)
+/* Waits at most wait_ms for the cancellation or the deadline. */
+static bool is_over(const struct acme_client *c, uint32_t wait_ms)
 {
-    return atomic_load(c->cancelled) || clock_now_ms() >= c->deadline_ms;
+    uint64_t left_ms = c->deadline_ms - MIN(clock_now_ms(), c->deadline_ms);
+
+    return job_is_canceled(c->cancel_fd != NULL ? *c->cancel_fd : -1,
+                           (uint32_t)MIN(left_ms, (uint64_t)wait_ms)) ||
+           left_ms <= wait_ms;
 }
 
 static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
@@ -44,7 +48,7 @@ static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t 
     (void)got;
     (void)to_send;
     (void)sent;
-    return is_over(ctx);
+    return is_over(ctx, 0);
 }
 
 static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
@@ -191,11 +195,8 @@ int acme_client_await(struct acme_client *c, const char *url, const char *passin
         if (rc < 0 || strcmp(acme_client_text(c, c->json, "status"), passing) != 0)
             return rc;
         int64_t wait_s = MIN(MAX(pause_s, c->retry_after_s), (int64_t)AWAIT_S_MAX);
-        uint64_t until_ms = clock_now_ms() + (uint64_t)wait_s * 1000;
 
-        while (clock_now_ms() < until_ms && !is_over(c))
-            (void)poll(NULL, 0, POLL_MS);
-        if (is_over(c))
+        if (is_over(c, (uint32_t)wait_s * 1000))
             return err_set(e, ERR_TIMEOUT, "the certificate authority did not decide in time");
     }
 }

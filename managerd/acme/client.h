@@ -4,7 +4,6 @@
 #define SKEP_MANAGERD_ACME_CLIENT_H
 
 #include <jansson.h>
-#include <stdatomic.h>
 
 #include "common/arena.h"
 #include "common/err.h"
@@ -15,7 +14,7 @@ struct acme_client {
     const char *key_pem;     /* of the account; only posts need it */
     const char *account_url; /* NULL: posts carry the public key instead */
     uint64_t deadline_ms;
-    const atomic_bool *cancelled;
+    const int *cancel_fd; /* of the job; may be NULL */
 
     /* These describe the last answer. */
     long status; /* 0: there was none, or it was too long */

@@ -1,12 +1,9 @@
 #include "managerd/acme/uacme.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
 #include <jansson.h>
-#include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -25,7 +22,7 @@
 
 #define UACME "/usr/bin/uacme"
 
-enum { POLL_MS = 20, OUTPUT_BYTES_MAX = 256 << 10, QUOTE_BYTES_MAX = 400, OPEN_FOLDERS_MAX = 4 };
+enum { OUTPUT_BYTES_MAX = 256 << 10, QUOTE_BYTES_MAX = 400, OPEN_FOLDERS_MAX = 4 };
 
 /* uacme calls its hook as `HOOK begin|done|failed TYPE ...` for one type of challenge after the
  * other. Nothing below /run may be executed, so its hook is the shell, which takes the first word
@@ -144,25 +141,6 @@ static int prepare(struct run *r, struct err *e)
 
 /* ---- running ---- */
 
-static int await_end(struct run *r, const struct child *child, struct err *e)
-{
-    int fd = child->pipes[STDERR_FILENO];
-
-    (void)fcntl(fd, F_SETFL, O_NONBLOCK); /* cannot fail for a pipe */
-    for (;;) {
-        bool ended = spawn_has_ended(child, false);
-
-        if (!helper_drain(fd, &r->output))
-            return err_set(e, ERR_TOO_BIG, "uacme printed more than %d bytes", OUTPUT_BYTES_MAX);
-        if (ended)
-            return 0;
-        if (atomic_load(&r->order->cancelled) || clock_now_ms() >= r->deadline_ms)
-            return err_set(e, ERR_TIMEOUT, "the order did not finish within %u s",
-                           r->order->limit_s);
-        (void)poll(NULL, 0, POLL_MS);
-    }
-}
-
 static const char *challenge_type(const struct run *r)
 {
     return r->order->job.hook[0] != '\0' ? "dns-01" : "http-01";
@@ -185,15 +163,19 @@ static int run_program(struct run *r, const char *const *argv, struct err *e)
                              .streams = { SPAWN_NULL, SPAWN_NULL, SPAWN_PIPE },
                              .extra_fd = &r->account_fd,
                              .own_group = true };
+    const struct spawn_watch w = { .deadline_ms = r->deadline_ms,
+                                   .cancel_fd = o->cancel_fd,
+                                   .errors = &r->output };
     struct child child;
-    int rc = spawn_start(&s, &child, e);
 
     buf_clear(&r->output);
-    if (rc < 0)
-        return rc;
-    rc = await_end(r, &child, e);
-    spawn_kill(&child, SIGKILL);
-    if (spawn_wait(&child) != 0 && rc == 0)
+    int rc = spawn_run(&s, &w, &child, e);
+
+    if (rc == -ERR_TOO_BIG)
+        rc = err_set(e, ERR_TOO_BIG, "uacme printed more than %d bytes", OUTPUT_BYTES_MAX);
+    else if (rc == -ERR_TIMEOUT || rc == -ERR_CANCELED)
+        rc = err_set(e, ERR_TIMEOUT, "the order did not finish within %u s", o->limit_s);
+    else if (rc == 0 && child.status != 0)
         rc = err_set(e, ERR_UNAVAILABLE, "uacme exited with status %d", child.status);
     return rc;
 }
@@ -401,7 +383,7 @@ struct order_result uacme_order(struct arena *a, const struct uacme_order *o)
         .directory = o->job.directory,
         .key_pem = arena_printf(a, "%.*s", (int)account_key->len, (const char *)account_key->data),
         .deadline_ms = r.deadline_ms,
-        .cancelled = &o->cancelled,
+        .cancel_fd = o->cancel_fd,
     };
     if (prepare(&r, &e) < 0 || register_account(&r, &e) < 0)
         result = explain(&r, ORDER_NOT_PLACED, &e);

@@ -3,8 +3,6 @@
 #ifndef SKEP_MANAGERD_ACME_UACME_H
 #define SKEP_MANAGERD_ACME_UACME_H
 
-#include <stdatomic.h>
-
 #include "managerd/certificates/issuer.h"
 
 struct uacme_order {
@@ -12,7 +10,7 @@ struct uacme_order {
     const char *hook_dir;
     const char *work_dir; /* gets a folder for the time of the order */
     unsigned limit_s;
-    atomic_bool cancelled;
+    const int *cancel_fd; /* of the job; may be NULL */
 };
 
 /* Returns a new key with its thumbprint, or NULL. The first order registers it. */

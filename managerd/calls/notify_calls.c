@@ -11,7 +11,7 @@
 #include "managerd/notify/forms.h"
 #include "managerd/store/receivers.h"
 
-enum { TICK_MS = 1000, POLL_MS = 50, STORE_RETRY_MS = 5000, EXIT_WAIT_S = 3 };
+enum { TICK_MS = 1000, STORE_RETRY_MS = 5000, EXIT_WAIT_S = 3 };
 
 struct sender {
     struct outbox outbox;
@@ -151,15 +151,24 @@ static void observe_leadership(struct calls *calls, struct arena *a)
 
 /* ---- sending and storing ---- */
 
-static struct delivery *start(const struct calls *calls, const Skep__Receiver *r, struct news news)
+static void on_tick(void *ctx, uint64_t now_ms);
+
+static void on_delivered(void *ctx)
+{
+    struct calls *calls = ctx;
+
+    loop_timer_set(calls->loop, &health_of(calls)->notify_timer, 0, on_tick, calls);
+}
+
+static struct delivery *start(struct calls *calls, const Skep__Receiver *r, struct news news)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     const struct letter letter = { r, store_cluster(replica_store(calls->replica))->id, news };
 
-    return delivery_start(r, form_write(&arena, &letter));
+    return delivery_start(calls->loop, r, form_write(&arena, &letter), on_delivered, calls);
 }
 
-static void run_sender(const struct calls *calls, const Skep__Receiver *r, struct sender *s,
+static void run_sender(struct calls *calls, const Skep__Receiver *r, struct sender *s,
                        bool may_send)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
@@ -207,8 +216,7 @@ static void store_outbox(struct calls *calls, const Skep__Receiver *r, const str
     store_tx_free(tx);
 }
 
-/* Returns true while a delivery runs. */
-static bool run_channel(struct calls *calls, const Skep__Receiver *r)
+static void run_channel(struct calls *calls, const Skep__Receiver *r)
 {
     struct channel *ch = channel_of(calls, r);
     const struct outbox *o = replica_leading(calls->replica) ? leader_outbox(calls, r) : NULL;
@@ -223,7 +231,6 @@ static bool run_channel(struct calls *calls, const Skep__Receiver *r)
     run_sender(calls, r, &ch->as_leader, o != NULL);
     if (o != NULL)
         store_outbox(calls, r, o);
-    return ch->test != NULL || ch->as_leader.delivery != NULL;
 }
 
 static void on_tick(void *ctx, uint64_t now_ms)
@@ -231,6 +238,7 @@ static void on_tick(void *ctx, uint64_t now_ms)
     CLEANUP_ARENA struct arena arena = { 0 };
     struct calls *calls = ctx;
 
+    (void)now_ms;
     for (struct channel **link = &health_of(calls)->channels; *link != NULL;) {
         if (receiver_of(calls, *link) == NULL)
             remove_channel(link);
@@ -241,11 +249,8 @@ static void on_tick(void *ctx, uint64_t now_ms)
         return;
     observe_leadership(calls, &arena);
     for (const Skep__Receiver *r = NULL;
-         (r = receiver_next(replica_store(calls->replica), r)) != NULL;) {
-        if (run_channel(calls, r))
-            loop_timer_set(calls->loop, &health_of(calls)->notify_timer, now_ms + POLL_MS, on_tick,
-                           calls);
-    }
+         (r = receiver_next(replica_store(calls->replica), r)) != NULL;)
+        run_channel(calls, r);
 }
 
 void notify_calls_run(struct calls *calls)

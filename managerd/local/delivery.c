@@ -2,16 +2,15 @@
 
 #include <curl/curl.h>
 #include <inttypes.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <utlist.h>
 
 #include "common/clock.h"
 #include "common/message.h"
 #include "common/random.h"
 #include "common/text.h"
-#include "common/thread.h"
 #include "managerd/store/receivers.h"
 
 /* healthchecks.io says this, with status 200, for a check that it does not have. */
@@ -29,49 +28,60 @@ struct delivery {
     const char *step;                   /* what a mail server was sent last, or NULL */
     size_t recipient_count;             /* that it was sent */
     struct err error;
-    pthread_t thread;
-    bool has_thread;
-    atomic_bool done, cancelled;
+    struct job *job; /* NULL when it has ended */
+    int cancel_fd;
+    job_event_fn *on_end; /* NULL when it was released */
+    void *ctx;
     struct delivery *next;
 };
 
 static struct delivery *released; /* by their owners, while their threads may still run */
 
-static void free_ended(void)
+static void destroy(void *ctx)
 {
-    for (struct delivery **link = &released; *link != NULL;) {
-        struct delivery *d = *link;
+    struct delivery *d = ctx;
 
-        if (!atomic_load(&d->done)) {
-            link = &d->next;
-            continue;
-        }
-        if (d->has_thread)
-            (void)pthread_join(d->thread, NULL);
-        *link = d->next;
-        message_free(&d->to->base);
-        free(d->body);
-        free(d);
+    message_free(&d->to->base);
+    free(d->body);
+    free(d);
+}
+
+static void on_ended(void *ctx)
+{
+    struct delivery *d = ctx;
+
+    d->job = NULL;
+    if (d->on_end != NULL) {
+        d->on_end(d->ctx);
+        return;
     }
+    LL_DELETE(released, d);
+    destroy(d);
 }
 
 void delivery_free(struct delivery *d)
 {
     if (d == NULL)
         return;
-    atomic_store(&d->cancelled, true);
-    d->next = released;
-    released = d;
-    free_ended();
+    if (d->job == NULL) {
+        destroy(d);
+        return;
+    }
+    d->on_end = NULL;
+    job_cancel(d->job);
+    LL_PREPEND(released, d);
 }
 
 void delivery_await_cancelled(unsigned seconds)
 {
-    const struct timespec deadline = { .tv_sec = clock_wall_ns() / TEXT_NS_PER_S + seconds };
+    uint64_t deadline_ms = clock_now_ms() + (uint64_t)seconds * 1000;
 
-    for (struct delivery *d = released; d != NULL; d = d->next)
-        d->has_thread = pthread_timedjoin_np(d->thread, NULL, &deadline) != 0;
-    free_ended();
+    while (released != NULL) {
+        struct delivery *d = released;
+
+        released = d->next;
+        job_abandon(d->job, (uint32_t)(deadline_ms - MIN(clock_now_ms(), deadline_ms)), destroy);
+    }
 }
 
 static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
@@ -83,7 +93,7 @@ static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t 
     (void)got;
     (void)to_send;
     (void)sent;
-    return atomic_load(&d->cancelled);
+    return job_is_canceled(d->cancel_fd, 0);
 }
 
 static size_t on_header(char *mem, size_t size, size_t count, void *ctx)
@@ -215,7 +225,7 @@ static void explain_refusal(struct delivery *d, bool is_mail, long status)
         (void)err_set(&d->error, ERR_PRECONDITION, ANSWERED " to %s", status, d->step);
 }
 
-static void *deliver(void *ctx)
+static void deliver(void *ctx, struct job *job)
 {
     struct delivery *d = ctx;
     bool is_mail = receiver_type(d->to) == RECEIVER_MAIL;
@@ -223,6 +233,7 @@ static void *deliver(void *ctx)
     CURLcode code = CURLE_FAILED_INIT;
     long status = 0;
 
+    d->cancel_fd = job_cancel_fd(job);
     if (c != NULL && set_transport(c, d) && (is_mail ? set_mail(c, d) : set_http(c, d))) {
         code = curl_easy_perform(c);
         (void)curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &status);
@@ -243,8 +254,6 @@ static void *deliver(void *ctx)
                       "with the address that the monitor shows");
     curl_easy_cleanup(c);
     curl_slist_free_all(d->list);
-    atomic_store(&d->done, true);
-    return NULL;
 }
 
 static char *stamped_mail(const Skep__Receiver *to, const char *mail)
@@ -259,19 +268,20 @@ static char *stamped_mail(const Skep__Receiver *to, const char *mail)
                      to->mail_from, mail);
 }
 
-struct delivery *delivery_start(const Skep__Receiver *to, const char *body)
+struct delivery *delivery_start(struct loop *loop, const Skep__Receiver *to, const char *body,
+                                job_event_fn *on_end, void *ctx)
 {
     struct delivery *d = xcalloc(1, sizeof(*d));
 
     d->to = (Skep__Receiver *)message_clone(&to->base);
     d->body = receiver_type(to) == RECEIVER_MAIL ? stamped_mail(to, body) : xstrdup(body);
-    d->has_thread = thread_start(deliver, d, &d->thread, &d->error) == 0;
-    if (!d->has_thread)
-        atomic_store(&d->done, true);
+    d->on_end = on_end;
+    d->ctx = ctx;
+    d->job = job_launch(loop, deliver, on_ended, d, &d->error);
     return d;
 }
 
 const char *delivery_result(struct delivery *d)
 {
-    return atomic_load(&d->done) ? d->error.message : NULL;
+    return d->job == NULL ? d->error.message : NULL;
 }

@@ -1,12 +1,9 @@
 #include "managerd/renewal/helper.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <jansson.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,16 +13,6 @@
 #include "common/spawn.h"
 
 enum { SHOWN_BYTES_MAX = 160 };
-
-struct helper {
-    char registry[REGISTRY_NAME_BYTES_MAX];
-    struct child child;
-    struct buf output, errors;
-    uint64_t deadline_ms;
-    bool timed_out, overflowed;
-};
-
-/* ---- starting ---- */
 
 int helper_check_protected(const char *path, struct err *e)
 {
@@ -40,88 +27,6 @@ int helper_check_protected(const char *path, struct err *e)
                        "%.150s must belong to root, and nobody else may write to it", path);
     return 0;
 }
-
-/* The program gets nothing of managerd's environment. */
-int helper_start(const struct helper_command *c, struct helper **ret, struct err *e)
-{
-    CLEANUP_FREE char *path = xasprintf("%s/docker-credential-%s", c->directory, c->name);
-    CLEANUP_FREE char *home = xasprintf("HOME=%s", c->directory);
-    const char *const argv[] = { path, "get", NULL }, *const env[] = { HELPER_PATH, home, NULL };
-    const struct spawn s = { .argv = argv,
-                             .env = env,
-                             .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_PIPE },
-                             .input = registry_name_server(c->registry),
-                             .own_group = true };
-    struct child child;
-
-    if (strchr(c->name, '/') != NULL)
-        return err_set(e, ERR_INVALID, "a helper's name cannot contain a slash");
-    int rc = helper_check_protected(path, e);
-
-    if (rc == 0)
-        rc = helper_check_protected(c->directory, e);
-    if (rc == 0)
-        rc = spawn_start(&s, &child, e);
-    if (rc < 0)
-        return rc;
-    struct helper *h = xcalloc(1, sizeof(*h));
-
-    *h = (struct helper){ .child = child, .deadline_ms = c->now_ms + HELPER_MS_MAX };
-    (void)snprintf(h->registry, sizeof(h->registry), "%s", c->registry);
-    buf_init(&h->output, HELPER_OUTPUT_BYTES_MAX);
-    buf_init(&h->errors, HELPER_OUTPUT_BYTES_MAX);
-    (void)fcntl(child.pipes[STDOUT_FILENO], F_SETFL, O_NONBLOCK); /* cannot fail for a pipe */
-    (void)fcntl(child.pipes[STDERR_FILENO], F_SETFL, O_NONBLOCK);
-    /* The program must not inherit the raised priority that protects Raft's heartbeats. */
-    (void)setpriority(PRIO_PGRP, (id_t)child.pid, 0);
-    *ret = h;
-    return 0;
-}
-
-/* ---- running ---- */
-
-bool helper_drain(int fd, struct buf *to)
-{
-    char block[4096];
-    bool fits = true;
-    ssize_t size;
-
-    while (fits && (size = read(fd, block, sizeof(block))) > 0)
-        fits = buf_append(to, block, (size_t)size) == 0;
-    explicit_bzero(block, sizeof(block));
-    return fits;
-}
-
-bool helper_poll(struct helper *h, uint64_t now_ms)
-{
-    if (h->child.pid == 0)
-        return true;
-    bool ended = spawn_has_ended(&h->child, false);
-
-    if (!helper_drain(h->child.pipes[STDOUT_FILENO], &h->output) ||
-        !helper_drain(h->child.pipes[STDERR_FILENO], &h->errors))
-        h->overflowed = true;
-    if (!ended && now_ms >= h->deadline_ms)
-        h->timed_out = true;
-    if (ended || h->overflowed || h->timed_out)
-        spawn_kill(&h->child, SIGKILL);
-    if (ended)
-        (void)spawn_wait(&h->child);
-    return ended;
-}
-
-void helper_free(struct helper *h)
-{
-    if (h == NULL)
-        return;
-    spawn_kill(&h->child, SIGKILL);
-    (void)spawn_wait(&h->child);
-    buf_deinit(&h->output);
-    buf_deinit(&h->errors);
-    free(h);
-}
-
-/* ---- the result ---- */
 
 char *helper_last_line(struct arena *a, const char *text)
 {
@@ -178,26 +83,58 @@ static bool is_sentence(const char *line)
     return count >= WORDS_MIN;
 }
 
-int helper_result(const struct helper *h, struct arena *a, struct helper_credentials *ret,
-                  struct err *e)
+static int explain_exit(struct arena *a, int status, const char *output, const char *errors,
+                        struct err *e)
 {
-    if (h->overflowed)
-        return err_set(e, ERR_TOO_BIG, "the helper printed more than %d bytes",
-                       HELPER_OUTPUT_BYTES_MAX);
-    if (h->timed_out)
-        return err_set(e, ERR_TIMEOUT, "the helper did not finish within %d s",
-                       HELPER_MS_MAX / 1000);
-    if (h->child.signal != 0)
-        return err_set(e, ERR_UNAVAILABLE, "the helper was ended by signal %d", h->child.signal);
-    if (h->child.status == 0)
-        return helper_parse(buf_str(&h->output), h->registry, a, ret, e);
-    const char *reason = helper_last_line(a, buf_str(&h->errors));
-    const char *output = buf_str(&h->output);
+    const char *reason = helper_last_line(a, errors);
 
     /* Helpers that use Docker's library print their errors on standard output. */
     if (reason[0] == '\0' && strchr(output, '{') == NULL &&
         is_sentence(helper_last_line(a, output)))
         reason = helper_last_line(a, output);
-    return err_set(e, ERR_UNAVAILABLE, "the helper exited with status %d%s%s", h->child.status,
+    return err_set(e, ERR_UNAVAILABLE, "the helper exited with status %d%s%s", status,
                    reason[0] != '\0' ? ": " : "", reason);
+}
+
+/* The program gets nothing of managerd's environment. */
+int helper_run(const struct helper_command *c, struct arena *a, struct helper_credentials *ret,
+               struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/docker-credential-%s", c->directory, c->name);
+    CLEANUP_FREE char *home = xasprintf("HOME=%s", c->directory);
+    CLEANUP_BUF struct buf output = BUF_INIT(HELPER_OUTPUT_BYTES_MAX),
+                           errors = BUF_INIT(HELPER_OUTPUT_BYTES_MAX);
+    const char *const argv[] = { path, "get", NULL }, *const env[] = { HELPER_PATH, home, NULL };
+    const struct spawn s = { .argv = argv,
+                             .env = env,
+                             .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_PIPE },
+                             .input = registry_name_server(c->registry),
+                             .own_group = true };
+    const struct spawn_watch w = { .deadline_ms = c->deadline_ms,
+                                   .cancel_fd = c->cancel_fd,
+                                   .output = &output,
+                                   .errors = &errors };
+    struct child child;
+
+    if (strchr(c->name, '/') != NULL)
+        return err_set(e, ERR_INVALID, "a helper's name cannot contain a slash");
+    int rc = helper_check_protected(path, e);
+
+    if (rc == 0)
+        rc = helper_check_protected(c->directory, e);
+    if (rc == 0)
+        rc = spawn_run(&s, &w, &child, e);
+    if (rc == -ERR_TOO_BIG)
+        return err_set(e, ERR_TOO_BIG, "the helper printed more than %d bytes",
+                       HELPER_OUTPUT_BYTES_MAX);
+    if (rc == -ERR_TIMEOUT)
+        return err_set(e, ERR_TIMEOUT, "the helper did not finish within %d s",
+                       HELPER_MS_MAX / 1000);
+    if (rc < 0)
+        return rc;
+    if (child.signal != 0)
+        return err_set(e, ERR_UNAVAILABLE, "the helper was ended by signal %d", child.signal);
+    if (child.status != 0)
+        return explain_exit(a, child.status, buf_str(&output), buf_str(&errors), e);
+    return helper_parse(buf_str(&output), c->registry, a, ret, e);
 }

@@ -1,4 +1,4 @@
-/* Runs a Docker credential helper without blocking: `docker-credential-NAME get` reads a registry's
+/* Runs a Docker credential helper: `docker-credential-NAME get` reads a registry's
  * name and prints its credentials as JSON.
  *
  * Operators choose only NAME. The program must be in a directory that only root (or managerd's
@@ -10,7 +10,6 @@
 #include <stdint.h>
 
 #include "common/arena.h"
-#include "common/buf.h"
 #include "common/err.h"
 #include "common/mem.h"
 
@@ -18,24 +17,18 @@ enum { HELPER_MS_MAX = 30 * 1000, HELPER_OUTPUT_BYTES_MAX = 32 << 10 };
 
 struct helper_command {
     const char *directory, *name, *registry;
-    uint64_t now_ms;
+    uint64_t deadline_ms; /* HELPER_MS_MAX after its start */
+    const int *cancel_fd; /* may be NULL */
 };
 struct helper_credentials {
     const char *username;
     const char *auth; /* X-Registry-Auth value */
 };
 
-struct helper;
-int helper_start(const struct helper_command *c, struct helper **ret, struct err *e) MUST_CHECK;
-/* Reads the program's output, and returns true when it has ended. Kills it when it exceeds a
- * limit. */
-bool helper_poll(struct helper *h, uint64_t now_ms);
-/* Returns the credentials of a program that has ended. An error never quotes its standard output,
+/* Blocks, and kills the program when it exceeds a limit. An error never quotes its standard output,
  * which may contain a password. */
-int helper_result(const struct helper *h, struct arena *a, struct helper_credentials *ret,
-                  struct err *e) MUST_CHECK;
-/* Kills the program if it still runs. h may be NULL. */
-void helper_free(struct helper *h);
+int helper_run(const struct helper_command *c, struct arena *a, struct helper_credentials *ret,
+               struct err *e) MUST_CHECK;
 
 /* Converts a helper's standard output to credentials for the registry. */
 int helper_parse(const char *output, const char *registry, struct arena *a,
@@ -47,8 +40,6 @@ int helper_parse(const char *output, const char *registry, struct arena *a,
 
 /* Fails unless only root or managerd's user can change the file or folder. */
 int helper_check_protected(const char *path, struct err *e) MUST_CHECK;
-/* Reads what is in the pipe. Returns false when the buffer is full. */
-bool helper_drain(int fd, struct buf *to);
 /* Returns the last line of a text, shortened and with printable ASCII only. */
 char *helper_last_line(struct arena *a, const char *text);
 

@@ -9,9 +9,11 @@
 #include "common/text.h"
 #include "managerd/control/registry.h"
 #include "managerd/renewal/helper.h"
+#include "common/job.h"
+#include "common/thread.h"
+#include "common/clock.h"
 
 enum {
-    POLL_MS = 50,
     PAUSE_MS = 2000, /* after a result could not be stored */
     PAUSE_MS_MAX = 60 * 1000,
     SLEEP_MS_MAX = 60 * 1000, /* the wall clock may jump */
@@ -27,9 +29,16 @@ struct renewal {
     bool proposing;
     struct registry_refusals refusals;
 
-    struct helper *helper; /* NULL: none runs */
+    struct job *job; /* NULL: no helper runs */
     char registry[REGISTRY_NAME_BYTES_MAX];
     int64_t created_at; /* of the login that it runs for */
+
+    /* These belong to the job while it runs. */
+    struct arena arena;
+    const char *helper;
+    struct helper_credentials got;
+    int rc;
+    struct err error;
 };
 
 struct renewal *renewal_new(struct loop *loop, struct replica *replica, const char *helper_dir)
@@ -47,7 +56,8 @@ void renewal_free(struct renewal *r)
     if (r == NULL)
         return;
     loop_timer_cancel(r->loop, &r->timer);
-    helper_free(r->helper);
+    job_join(r->job);
+    arena_deinit(&r->arena);
     free(r);
 }
 
@@ -106,16 +116,29 @@ static void propose(struct renewal *r, const struct helper_credentials *got, con
     store_tx_free(tx);
 }
 
-static void finish(struct renewal *r)
+static void run_helper(void *ctx, struct job *job)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
-    struct helper_credentials got = { 0 };
-    struct err e = { 0 };
-    int rc = helper_result(r->helper, &a, &got, &e);
+    struct renewal *r = ctx;
+    int cancel_fd = job_cancel_fd(job);
+    const struct helper_command command = { .directory = r->helper_dir,
+                                            .name = r->helper,
+                                            .registry = r->registry,
+                                            .deadline_ms = clock_now_ms() + HELPER_MS_MAX,
+                                            .cancel_fd = &cancel_fd };
 
-    helper_free(TAKE_PTR(r->helper));
+    thread_drop_priority(); /* the program would inherit it */
+    r->rc = helper_run(&command, &r->arena, &r->got, &r->error);
+}
+
+static void finish(void *ctx)
+{
+    struct renewal *r = ctx;
+
+    r->job = NULL;
     if (replica_leading(r->replica))
-        propose(r, &got, rc < 0 ? e.message : NULL);
+        propose(r, &r->got, r->rc < 0 ? r->error.message : NULL);
+    arena_deinit(&r->arena);
+    wake_in(r, 0);
 }
 
 static void start_next(struct renewal *r)
@@ -123,7 +146,6 @@ static void start_next(struct renewal *r)
     const struct core_env env = replica_env(r->replica);
     int64_t wait_ns = 0;
     const Skep__RegistryLogin *login = registry_next_renewal(&env, &r->refusals, &wait_ns);
-    struct err e = { 0 };
 
     if (login == NULL)
         return;
@@ -132,28 +154,20 @@ static void start_next(struct renewal *r)
                                : r->not_before_ms - env.now_ms);
         return;
     }
-    const struct helper_command command = { .directory = r->helper_dir,
-                                            .name = login->helper,
-                                            .registry = login->registry,
-                                            .now_ms = loop_now_ms(r->loop) };
-
     (void)snprintf(r->registry, sizeof(r->registry), "%s", login->registry);
     r->created_at = login->created_at;
-    if (helper_start(&command, &r->helper, &e) < 0)
-        propose(r, &(struct helper_credentials){ 0 }, e.message);
-    wake_in(r, POLL_MS);
+    r->helper = arena_strdup(&r->arena, login->helper);
+    r->got = (struct helper_credentials){ 0 };
+    r->error = (struct err){ 0 };
+    r->job = job_launch(r->loop, run_helper, finish, r, &r->error);
+    if (r->job != NULL)
+        return;
+    r->rc = -ERR_BUSY;
+    finish(r);
 }
 
 void renewal_run(struct renewal *r)
 {
-    if (r->helper != NULL && loop_timer_armed(&r->timer))
-        return;
-    if (r->helper != NULL && !helper_poll(r->helper, loop_now_ms(r->loop))) {
-        wake_in(r, POLL_MS);
-        return;
-    }
-    if (r->helper != NULL)
-        finish(r);
-    if (!r->proposing && replica_leading(r->replica))
+    if (r->job == NULL && !r->proposing && replica_leading(r->replica))
         start_next(r);
 }

@@ -19,13 +19,13 @@ enum {
 
 int operation_run(struct operation *op, struct restic_command c)
 {
-    if (op->cancelled)
+    if (job_is_canceled(op->cancel_fd, 0))
         return err_set(&op->result.error, ERR_CANCELED, "the operation was cancelled");
     c.access = c.access != NULL ? c.access : op->access;
     restic_free(op->restic);
     op->restic = restic_start(&c);
     while (!restic_poll(op->restic, RESTIC_POLL_MS)) {
-        if (op->cancelled)
+        if (job_is_canceled(op->cancel_fd, 0))
             restic_cancel(op->restic);
     }
     return restic_result(op->restic, &op->result.error);

@@ -3,9 +3,7 @@
 #ifndef SKEP_MANAGERD_REPOSITORY_INTERNAL_H
 #define SKEP_MANAGERD_REPOSITORY_INTERNAL_H
 
-#include <pthread.h>
-#include <stdatomic.h>
-
+#include "common/job.h"
 #include "common/restic/restic.h"
 #include "common/restic/snapshots.h"
 #include "managerd/repository/repository.h"
@@ -16,16 +14,17 @@ enum { BRIEF_STALL_MS = 30 * 1000 };
 struct operation {
     /* Only the loop uses these. */
     struct operation *next;
-    pthread_t thread;
-    bool has_thread, reported;
+    struct repository *repository;
+    struct job *thread; /* NULL when it has ended */
+    bool cancelled, reported;
     repository_done_fn *done;
     void *ctx;
 
-    atomic_bool cancelled, ended;
     int (*run)(struct operation *op);
     Skep__BackupJob *job; /* NULL for a call */
 
     /* The thread owns these until it has ended. */
+    int cancel_fd;
     struct arena arena;
     Skep__BackupAccess *access;
     const char *cache, *snapshot_id;

@@ -5,7 +5,6 @@
 #include <utlist.h>
 
 #include "common/message.h"
-#include "common/thread.h"
 #include "managerd/backups/backups.h"
 #include "managerd/repository/internal.h"
 
@@ -37,8 +36,7 @@ static void remove_operation(struct operation **link)
     struct operation *op = *link;
 
     *link = op->next;
-    if (op->has_thread)
-        (void)pthread_join(op->thread, NULL);
+    job_join(op->thread);
     if (op->content != NULL)
         store_snapshot_free(op->content);
     if (op->state != NULL)
@@ -74,22 +72,33 @@ static void report(const struct repository *r, struct operation *op)
 }
 
 /* Callbacks may append and cancel operations, but only this function removes them. */
-static void on_poll(void *ctx, uint64_t now_ms)
+static void collect(void *ctx, uint64_t now_ms)
 {
     struct repository *r = ctx;
 
+    (void)now_ms;
     for (struct operation **link = &r->operations; *link != NULL;) {
         struct operation *op = *link;
 
-        if (op->ended && !op->cancelled && !op->reported)
+        if (op->thread == NULL && !op->cancelled && !op->reported)
             report(r, op);
-        if (op->ended && op->cancelled)
+        if (op->thread == NULL && op->cancelled)
             remove_operation(link);
         else
             link = &op->next;
     }
-    if (r->operations != NULL)
-        loop_timer_set(r->loop, &r->timer, now_ms + RESTIC_POLL_MS, on_poll, r);
+}
+
+static void collect_soon(struct repository *r)
+{
+    loop_timer_set(r->loop, &r->timer, 0, collect, r);
+}
+
+static void cancel(struct operation *op)
+{
+    op->cancelled = true;
+    job_cancel(op->thread);
+    collect_soon(op->repository);
 }
 
 void repository_drop(struct repository *r)
@@ -100,7 +109,10 @@ void repository_drop(struct repository *r)
     };
 
     for (struct operation *op = r->operations; op != NULL; op = op->next) {
-        if (!atomic_exchange(&op->cancelled, true) && op->job == NULL)
+        if (op->cancelled)
+            continue;
+        cancel(op);
+        if (op->job == NULL)
             op->done(op->ctx, &dropped);
     }
 }
@@ -132,13 +144,20 @@ static struct operation *operation_new(const Skep__BackupAccess *access,
     return op;
 }
 
-static void *run_thread(void *ctx)
+static void run_thread(void *ctx, struct job *thread)
 {
     struct operation *op = ctx;
 
+    op->cancel_fd = job_cancel_fd(thread);
     op->result.rc = op->run(op);
-    op->ended = true;
-    return NULL;
+}
+
+static void on_ended(void *ctx)
+{
+    struct operation *op = ctx;
+
+    op->thread = NULL;
+    collect_soon(op->repository);
 }
 
 static bool has_room(const struct repository *r, const struct operation *call)
@@ -146,7 +165,7 @@ static bool has_room(const struct repository *r, const struct operation *call)
     size_t count = 0;
 
     for (const struct operation *op = r->operations; op != NULL; op = op->next) {
-        if (op->job != NULL || op->ended)
+        if (op->job != NULL || op->thread == NULL)
             continue;
         /* Two `restic init` at once would leave a key that fits no data. */
         if (op->run == operation_open && call->run == operation_open)
@@ -158,15 +177,15 @@ static bool has_room(const struct repository *r, const struct operation *call)
 
 static void start(struct repository *r, struct operation *op)
 {
-    op->has_thread = (op->job != NULL || has_room(r, op)) &&
-                     thread_start(run_thread, op, &op->thread, NULL) == 0;
-    if (!op->has_thread) {
+    op->repository = r;
+    if (op->job != NULL || has_room(r, op))
+        op->thread = job_launch(r->loop, run_thread, on_ended, op, NULL);
+    if (op->thread == NULL) {
         op->result.rc = err_set(&op->result.error, ERR_BUSY,
                                 "other commands are using the repository; try again");
-        op->ended = true;
+        collect_soon(r);
     }
     LL_APPEND(r->operations, op);
-    loop_timer_set(r->loop, &r->timer, 0, on_poll, r);
 }
 
 static bool runs_job(const struct operation *op, const Skep__BackupJob *job)
@@ -201,8 +220,8 @@ void repository_set_jobs(struct repository *r, const struct store *store,
 
         for (size_t i = 0; i < count && !wanted; i++)
             wanted = runs_job(op, jobs[i]);
-        if (!wanted)
-            op->cancelled = true;
+        if (!wanted && !op->cancelled)
+            cancel(op);
     }
     for (size_t i = 0; i < count; i++)
         provide_job(r, store, jobs[i]);

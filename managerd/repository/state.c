@@ -88,7 +88,9 @@ static int open_with_former_password(struct operation *op, ProtobufCBinaryData f
 
     if (rc != 0)
         return rc;
-    for (size_t i = 0; i < c->backup_count && tried < PASSWORD_LISTS_MAX && !op->cancelled; i++) {
+    for (size_t i = 0;
+         i < c->backup_count && tried < PASSWORD_LISTS_MAX && !job_is_canceled(op->cancel_fd, 0);
+         i++) {
         const ProtobufCBinaryData sealed = c->backups[i].m.claim->sealed_passwords;
 
         if (sealed.len == 0 || same_bytes(sealed, last))

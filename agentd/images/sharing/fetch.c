@@ -13,7 +13,6 @@
 #include "common/image/digest.h"
 #include "common/log.h"
 #include "common/message.h"
-#include "common/thread.h"
 
 enum {
     PAUSE_MS_MIN = 50,
@@ -50,7 +49,7 @@ struct fetch {
     size_t failed_count;
     char *source_id, *source_name;
     struct reception *reception; /* set while the thread runs */
-    pthread_t thread;
+    struct job *job;
     int rc;
     struct err why;    /* of the last failure */
     struct err reason; /* the most telling failure of a source */
@@ -149,12 +148,11 @@ static void note_failure(struct fetch *f)
         ask_later(f, 0);
 }
 
-static void on_received(void *ctx, void *arg)
+static void on_received(void *ctx)
 {
     struct fetch *f = ctx;
 
-    (void)arg;
-    (void)pthread_join(f->thread, NULL);
+    f->job = NULL;
     if (f->rc == 0)
         note_success(f);
     else if (f->waits == NULL)
@@ -166,13 +164,12 @@ static void on_received(void *ctx, void *arg)
     reception_free(f);
 }
 
-static void *run(void *arg)
+static void run(void *arg, struct job *job)
 {
     struct fetch *f = arg;
 
+    (void)job; /* stop_receiving() ends it through its stream */
     f->rc = receive_image(f->reception, &f->why);
-    inbox_post(f->s->inbox, on_received, f, NULL);
-    return NULL;
 }
 
 static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *answer)
@@ -199,7 +196,8 @@ static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *an
     r->for_pull = f->for_pull;
     r->greeting_ms = f->of_cluster ? -1 : REGISTRY_GREETING_MS;
     f->reception = r;
-    if (thread_start(run, f, &f->thread, &f->why) < 0) {
+    f->job = job_launch(s->o.loop, run, on_received, f, &f->why);
+    if (f->job == NULL) {
         reception_free(f);
         end_later(f, -ERR_UNAVAILABLE);
     }
@@ -370,7 +368,7 @@ void fetches_free(struct sharing *s)
         struct sharing_wait *w, *next_wait;
 
         if (f->reception != NULL) {
-            (void)pthread_join(f->thread, NULL);
+            job_join(f->job);
             reception_free(f);
         }
         DL_FOREACH_SAFE(f->waits, w, next_wait)

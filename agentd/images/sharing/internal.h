@@ -12,7 +12,7 @@
 #include "common/buf.h"
 #include "common/engine_client.h"
 #include "common/model/image_name.h"
-#include "common/inbox.h"
+#include "common/job.h"
 
 enum {
     SHARING_LAYERS_MAX = 256, /* an engine takes 125 */
@@ -24,7 +24,6 @@ enum {
 
 struct sharing {
     struct sharing_options o;
-    struct inbox *inbox; /* threads post their end here */
 
     /* fetch.c */
     struct fetch *fetches;

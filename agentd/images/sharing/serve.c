@@ -9,7 +9,6 @@
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/message.h"
-#include "common/thread.h"
 
 enum {
     CONNECT_MS = 20 * 1000, /* an unused grant is dropped after this time */
@@ -40,7 +39,7 @@ struct service {
     struct transfer_stream *stream; /* set while the thread runs */
     struct shared_export *shared;
     struct host host;
-    pthread_t thread;
+    struct job *job;
     int rc;
     struct err why;
 };
@@ -136,15 +135,12 @@ static int serve(struct service *v, struct err *e)
     return rc;
 }
 
-static void on_served(void *ctx, void *arg);
-
-static void *run(void *arg)
+static void run(void *arg, struct job *job)
 {
     struct service *v = arg;
 
+    (void)job; /* services_free() ends it through its stream */
     v->rc = serve(v, &v->why);
-    inbox_post(v->s->inbox, on_served, v, NULL);
-    return NULL;
 }
 
 /* ---- on the loop ---- */
@@ -188,13 +184,11 @@ static void service_free(struct service *v)
     free(v);
 }
 
-static void on_served(void *ctx, void *arg)
+static void on_served(void *ctx)
 {
     struct service *v = ctx;
     char quotable[PLAIN_QUOTABLE_MAX];
 
-    (void)arg;
-    (void)pthread_join(v->thread, NULL);
     v->shared->suspect |= v->rejected;
     if (v->rc < 0)
         log_info("image.not_served", "image=%s node=%s error=\"%s\"", v->reference, v->target,
@@ -212,7 +206,8 @@ static void on_stream(void *ctx, struct transfer_stream *stream)
     }
     v->stream = stream;
     host_init(&v->host, v->s);
-    if (thread_start(run, v, &v->thread, NULL) < 0)
+    v->job = job_launch(v->s->o.loop, run, on_served, v, NULL);
+    if (v->job == NULL)
         transfer_close(TAKE_PTR(v->stream));
 }
 
@@ -285,8 +280,7 @@ void services_free(struct sharing *s)
     }
     DL_FOREACH_SAFE(s->services, v, next)
     {
-        if (v->stream != NULL)
-            (void)pthread_join(v->thread, NULL);
+        job_join(v->job);
         service_free(v);
     }
     while (s->exports != NULL)

@@ -17,14 +17,10 @@ struct removal {
 
 struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
 {
-    struct inbox *inbox = inbox_new(o->loop, 8 * SHARING_THREADS_MAX, e);
-
-    if (inbox == NULL)
-        return NULL;
     struct sharing *s = xcalloc(1, sizeof(*s));
 
     s->o = *o;
-    s->inbox = inbox;
+    (void)e; /* nothing here can fail */
     return s;
 }
 
@@ -48,7 +44,6 @@ void sharing_free(struct sharing *s)
     {
         removal_free(r);
     }
-    inbox_free(s->inbox);
     free(s);
 }
 

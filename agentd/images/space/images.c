@@ -8,7 +8,7 @@
 #include "common/log.h"
 #include "common/utf8.h"
 
-enum { TICK_MS = 2000, RESULT_MS = 20 };
+enum { TICK_MS = 2000, FIRST_TICK_MS = 20 };
 
 static void forget_folders(struct images *im)
 {
@@ -75,16 +75,21 @@ static void take_result(struct images *im, enum disk_state state, const char *fo
     im->o.disk_changed(im->o.ctx, im->why);
 }
 
+static void on_tick(void *ctx, uint64_t now_ms);
+
+static void on_measured(struct images *im)
+{
+    loop_timer_set(im->o.loop, &im->timer, 0, on_tick, im);
+}
+
 static void on_tick(void *ctx, uint64_t now_ms)
 {
     struct images *im = ctx;
     enum disk_state state;
     const char *folder;
-    uint64_t wait_ms = TICK_MS;
 
     if (im->measurement == NULL && im->folder_count > 0) {
-        im->measurement = measurement_start(im->folders, im->folder_count, im->state > DISK_LOW);
-        wait_ms = im->measurement != NULL ? RESULT_MS : TICK_MS;
+        im->measurement = measurement_start(im, on_measured);
     } else if (im->measurement != NULL &&
                measurement_result(im->measurement, &state, &folder, &im->disk)) {
         take_result(im, state, folder);
@@ -93,7 +98,7 @@ static void on_tick(void *ctx, uint64_t now_ms)
             cleanup_start(im, now_ms);
     }
     tracking_tick(im, now_ms);
-    loop_timer_set(im->o.loop, &im->timer, now_ms + wait_ms, on_tick, im);
+    loop_timer_set(im->o.loop, &im->timer, now_ms + TICK_MS, on_tick, im);
 }
 
 Skep__HostDisk *images_disk(struct images *im)
@@ -115,7 +120,7 @@ struct images *images_new(const struct images_options *o)
 
     im->o = *o;
     tracking_start(im);
-    loop_timer_set(o->loop, &im->timer, loop_now_ms(o->loop) + RESULT_MS, on_tick, im);
+    loop_timer_set(o->loop, &im->timer, loop_now_ms(o->loop) + FIRST_TICK_MS, on_tick, im);
     return im;
 }
 

@@ -41,7 +41,7 @@ struct images {
 };
 
 /* measure.c: measures folders on a thread, because a dead file system may never answer. */
-struct measurement *measurement_start(char *const *folders, size_t count, bool was_full);
+struct measurement *measurement_start(struct images *im, void (*on_end)(struct images *im));
 /* Returns false while the thread runs. *ret_folder, the one in the worst state, lives as long as p.
  */
 bool measurement_result(const struct measurement *p, enum disk_state *ret_state,

@@ -1,14 +1,14 @@
 /* Measures the free space of folders on a thread of its own. */
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
 #include "agentd/images/space/internal.h"
-#include "common/thread.h"
+#include "common/job.h"
 
 struct measurement {
-    atomic_uint refs; /* the loop's and the thread's */
-    atomic_bool done;
+    struct job *job; /* NULL when it has ended */
+    struct images *im;
+    void (*on_end)(struct images *im);
     char *folders[IMAGES_FOLDERS_MAX];
     size_t count;
     bool was_full;
@@ -17,13 +17,21 @@ struct measurement {
     struct disk_space fullest;
 };
 
-void measurement_free(struct measurement *p)
+static void destroy(void *ctx)
 {
-    if (p == NULL || --p->refs > 0)
-        return;
+    struct measurement *p = ctx;
+
     for (size_t i = 0; i < p->count; i++)
         free(p->folders[i]);
     free(p);
+}
+
+void measurement_free(struct measurement *p)
+{
+    if (p != NULL && p->job != NULL)
+        job_abandon(p->job, 0, destroy);
+    else if (p != NULL)
+        destroy(p);
 }
 
 static double free_share(const struct disk_space *space)
@@ -31,10 +39,11 @@ static double free_share(const struct disk_space *space)
     return (double)space->bytes_free / (double)space->bytes;
 }
 
-static void *measure(void *arg)
+static void measure(void *ctx, struct job *job)
 {
-    struct measurement *p = arg;
+    struct measurement *p = ctx;
 
+    (void)job; /* it is short, unless it cannot be canceled */
     for (size_t i = 0; i < p->count; i++) {
         struct statvfs fs;
 
@@ -54,32 +63,37 @@ static void *measure(void *arg)
             p->worst = p->folders[i];
         }
     }
-    p->done = true;
-    measurement_free(p);
-    return NULL;
 }
 
-struct measurement *measurement_start(char *const *folders, size_t count, bool was_full)
+static void on_ended(void *ctx)
+{
+    struct measurement *p = ctx;
+
+    p->job = NULL;
+    p->on_end(p->im);
+}
+
+struct measurement *measurement_start(struct images *im, void (*on_end)(struct images *im))
 {
     struct measurement *p = xcalloc(1, sizeof(*p));
 
-    p->refs = 2;
-    p->was_full = was_full;
+    p->im = im;
+    p->on_end = on_end;
+    p->was_full = im->state > DISK_LOW;
     p->worst = "";
-    for (; p->count < count; p->count++)
-        p->folders[p->count] = xstrdup(folders[p->count]);
-    if (thread_start(measure, p, NULL, NULL) < 0) {
-        p->refs = 1;
-        measurement_free(p);
-        return NULL;
-    }
-    return p;
+    for (; p->count < im->folder_count; p->count++)
+        p->folders[p->count] = xstrdup(im->folders[p->count]);
+    p->job = job_launch(im->o.loop, measure, on_ended, p, NULL);
+    if (p->job != NULL)
+        return p;
+    destroy(p);
+    return NULL;
 }
 
 bool measurement_result(const struct measurement *p, enum disk_state *ret_state,
                         const char **ret_folder, Skep__HostDisk *ret_disk)
 {
-    if (!p->done)
+    if (p->job != NULL)
         return false;
     *ret_state = p->state;
     *ret_folder = p->worst;

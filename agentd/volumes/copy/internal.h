@@ -11,7 +11,7 @@
 #include "agentd/volumes/copy/volumes.h"
 #include "common/buf.h"
 #include "common/folder.h"
-#include "common/inbox.h"
+#include "common/job.h"
 
 #define CONSISTENCY_LIVE SKEP__VOLUME_STEP__CONSISTENCY__LIVE
 #define CONSISTENCY_PAUSED SKEP__VOLUME_STEP__CONSISTENCY__PAUSED
@@ -25,7 +25,6 @@ struct volumes {
     struct volumes_options o;
     char *own_dir;    /* in state_dir; exists once a job has run on this host */
     char *paused_dir; /* has a file for each container that the engine may have paused for us */
-    struct inbox *inbox;
     struct volumes_job *jobs; /* in the order of their start */
     struct loop_timer start_timer;
     struct step **steps;
@@ -57,11 +56,13 @@ struct volumes_job {
     void (*done)(void *ctx, const struct volumes_result *r);
     void *ctx;
 
-    bool started, has_thread;
-    pthread_t thread;
-    int cancel_fd;         /* an eventfd */
-    uint64_t pause_end_ms; /* while containers are paused: when the job gives up */
-    uint32_t pause_ms;     /* the limit of the next pause */
+    bool started;
+    struct job *work;                /* while it runs */
+    struct loop_timer failure_timer; /* delivers the result if it could not start */
+    pthread_t thread;                /* only of the source that a local fetch runs beside itself */
+    int cancel_fd;                   /* see job_cancel_fd() */
+    uint64_t pause_end_ms;           /* while containers are paused: when the job gives up */
+    uint32_t pause_ms;               /* the limit of the next pause */
     struct pause *pause;
     struct capture *capture; /* its sources take the place of `volume` in a pause */
     _Atomic uint64_t bytes_done, bytes_total;

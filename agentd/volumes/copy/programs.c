@@ -22,7 +22,6 @@ enum {
     LINE_BYTES_MAX = 1024,
     OUTPUT_BYTES_MAX = 4096,
     SKIP_BYTES_MAX = 256,
-    WAIT_MS = 100,
     GATHER_MS = 2,
     RSYNC_EXIT_PARTIAL = 23,
     RSYNC_EXIT_VANISHED = 24,
@@ -35,6 +34,7 @@ struct program {
     const char *const *argv;
     const char *root;          /* an empty folder to mount its root on; NULL: the host's root */
     const struct rsync_run *r; /* with root */
+    struct volumes_job *job;
     pid_t parent;
     int status; /* its exit status, or 128 and the signal */
     uint64_t progress_bytes;
@@ -119,40 +119,19 @@ static void take_character(struct program *p, char c)
     }
 }
 
-/* Returns false at the end of the output, when the program and all its children are gone. */
-static bool read_output(struct program *p, int fd)
+static int take_output(void *ctx, int stream, const char *data, size_t size, struct err *e)
 {
-    char chunk[OUTPUT_BYTES_MAX];
-    ssize_t n = read(fd, chunk, sizeof(chunk));
+    struct program *p = ctx;
+    struct volumes_job *job = p->job;
 
-    if (n <= 0)
-        return n < 0 && errno == EINTR;
-    for (ssize_t i = 0; i < n; i++)
-        take_character(p, chunk[i]);
+    (void)stream, (void)e;
+    for (size_t i = 0; i < size; i++)
+        take_character(p, data[i]);
+    job->bytes_done = MAX(job->bytes_done, MIN(p->progress_bytes, job->bytes_total));
     /* rsync prints a line for every file, and would otherwise wake this thread as often. */
-    if (p->progress_bytes > 0 && (size_t)n < sizeof(chunk))
+    if (p->progress_bytes > 0 && size < OUTPUT_BYTES_MAX)
         (void)poll(NULL, 0, GATHER_MS);
-    return true;
-}
-
-static int supervise(struct volumes_job *job, struct program *p, struct child *child, int output_fd,
-                     struct err *e)
-{
-    bool ended = false;
-    int rc = 0;
-
-    while (rc >= 0 && !ended) {
-        rc = job_wait(job, output_fd, POLLIN, WAIT_MS, e);
-        bool output_ended = rc > 0 && !read_output(p, output_fd);
-
-        ended = spawn_has_ended(child, output_ended);
-        job->bytes_done = MAX(job->bytes_done, MIN(p->progress_bytes, job->bytes_total));
-    }
-    spawn_kill(child, SIGKILL);
-    while (read_output(p, output_fd))
-        continue;
-    p->status = spawn_wait(child);
-    return MIN(rc, 0);
+    return 0;
 }
 
 /* Returns 0 when the program has run to its end, whatever its status. */
@@ -160,14 +139,14 @@ static int run(struct volumes_job *job, struct program *p, struct err *e)
 {
     static const char *const environment[] = { "PATH=/usr/bin:/bin", "LC_ALL=C", NULL };
     struct child child;
-    int ends[2];
-
-    if (pipe2(ends, O_CLOEXEC) < 0)
-        return err_errno(e, errno, "cannot start %s", p->argv[0]);
-    CLEANUP_CLOSE int output_fd = ends[0];
+    const struct spawn_watch w = { .deadline_ms = job->pause_end_ms,
+                                   .cancel_fd = &job->cancel_fd,
+                                   .on_data = take_output,
+                                   .ctx = p,
+                                   .awaits_group = true };
     struct spawn s = { .argv = p->argv,
                        .env = environment,
-                       .streams = { SPAWN_NULL, ends[1], ends[1] },
+                       .streams = { SPAWN_NULL, SPAWN_WITH_ERRORS, SPAWN_PIPE },
                        .own_group = true,
                        .prepare = child_prepare,
                        .ctx = p };
@@ -177,10 +156,12 @@ static int run(struct volumes_job *job, struct program *p, struct err *e)
     if (p->r != NULL && p->r->from == NULL)
         s.extra_fd = &p->r->peer_fd; /* for REMOTE_SHELL */
     p->parent = getpid();
-    int rc = spawn_start(&s, &child, e);
+    p->job = job;
+    int rc = spawn_run(&s, &w, &child, e);
 
-    (void)close(ends[1]);
-    return rc < 0 ? rc : supervise(job, p, &child, output_fd, e);
+    p->status = child.status;
+    /* A copy that has ended after its pause is as worthless as one that was stopped. */
+    return rc == 0 || rc == -ERR_TIMEOUT ? job_check(job, e) : rc;
 }
 
 static int report(const struct program *p, const char *name, enum err_code code, struct err *e)

@@ -1,14 +1,11 @@
 /* Queues the jobs, gives each a thread when its turn has come, and delivers their results. */
 #include "agentd/volumes/copy/internal.h"
 
-#include <errno.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <utlist.h>
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "common/thread.h"
 #include "common/utf8.h"
 
 enum {
@@ -46,7 +43,7 @@ static void job_free(struct volumes_job *job)
     if (job->stream != NULL)
         transfer_abort(job->stream);
     transfer_close(job->stream);
-    mem_cleanup_close(&job->cancel_fd);
+    loop_timer_cancel(job->v->o.loop, &job->failure_timer);
     free(job->volume);
     free(job->copy_id);
     free(job->description);
@@ -78,14 +75,13 @@ static bool is_recovering(const struct volumes *v)
     return job != NULL;
 }
 
-static void on_finished(void *ctx, void *arg)
+static void on_finished(void *ctx)
 {
-    struct volumes *v = ctx;
-    struct volumes_job *job = arg;
+    struct volumes_job *job = ctx;
+    struct volumes *v = job->v;
     struct volumes_result *r = &job->result;
 
-    if (job->has_thread)
-        (void)pthread_join(job->thread, NULL);
+    job->work = NULL;
     DL_DELETE(v->jobs, job);
     start_jobs_soon(v);
     if (job->run == pause_recover && v->o.on_stuck != NULL)
@@ -107,34 +103,34 @@ static void on_finished(void *ctx, void *arg)
     job_free(job);
 }
 
-static void *job_main(void *arg)
+static void job_main(void *arg, struct job *work)
 {
     struct volumes_job *job = arg;
     struct volumes_result *r = &job->result;
 
+    job->cancel_fd = job_cancel_fd(work);
     if (job->run != identity_survey && job->run != identity_mark)
         r->rc = folder_make(job->v->own_dir, 0700, &r->err);
     if (r->rc == 0)
         r->rc = job->run(job, &r->err);
-    inbox_post(job->v->inbox, on_finished, job->v, job);
-    return NULL;
+}
+
+static void on_not_started(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    on_finished(ctx);
 }
 
 static void job_start(struct volumes_job *job)
 {
-    struct err *e = &job->result.err;
+    struct loop *loop = job->v->o.loop;
 
     job->started = true;
-    job->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int rc = job->cancel_fd >= 0
-                 ? thread_start(job_main, job, &job->thread, e)
-                 : err_set(e, ERR_BUSY, "cannot start a thread: %s", strerror(errno));
-
-    job->has_thread = rc == 0;
-    if (job->has_thread)
+    job->work = job_launch(loop, job_main, on_finished, job, &job->result.err);
+    if (job->work != NULL)
         return;
-    job->result.rc = rc;
-    inbox_post(job->v->inbox, on_finished, job->v, job);
+    job->result.rc = -(int)job->result.err.code;
+    loop_timer_set(loop, &job->failure_timer, 0, on_not_started, job);
 }
 
 static bool must_follow(const struct volumes_job *job, const struct volumes_job *earlier)
@@ -219,7 +215,7 @@ void volumes_cancel(struct volumes_job *job)
         return;
     job->done = NULL;
     if (job->started) {
-        (void)eventfd_write(job->cancel_fd, 1); /* fails only for a job that has no thread */
+        job_cancel(job->work);
         return;
     }
     DL_DELETE(job->v->jobs, job);
@@ -229,18 +225,14 @@ void volumes_cancel(struct volumes_job *job)
 
 struct volumes *volumes_new(const struct volumes_options *o, struct err *e)
 {
-    struct inbox *inbox = inbox_new(o->loop, THREADS_MAX, e);
-
-    if (inbox == NULL)
-        return NULL;
     struct volumes *v = xcalloc(1, sizeof(*v));
 
+    (void)e; /* nothing here can fail */
     v->o = *o;
     v->o.rsync = o->rsync != NULL ? o->rsync : "/usr/bin/rsync";
     v->o.pause_ms = o->pause_ms != 0 ? o->pause_ms : PAUSE_MS_DEFAULT;
     v->o.short_pause_ms = o->short_pause_ms != 0 ? o->short_pause_ms : SHORT_PAUSE_MS_DEFAULT;
     v->o.long_pass_ms = o->long_pass_ms != 0 ? o->long_pass_ms : LONG_PASS_MS_DEFAULT;
-    v->inbox = inbox;
     v->own_dir = xasprintf("%s/volume-jobs", o->state_dir);
     v->paused_dir = xasprintf("%s/paused", v->own_dir);
     ASSERT(pthread_mutex_init(&v->root_lock, NULL) == 0);
@@ -256,18 +248,14 @@ void volumes_free(struct volumes *v)
     if (v == NULL)
         return;
     steps_deinit(v);
-    for (const struct volumes_job *job = v->jobs; job != NULL; job = job->next) {
-        if (job->has_thread)
-            (void)eventfd_write(job->cancel_fd, 1);
-    }
+    for (const struct volumes_job *job = v->jobs; job != NULL; job = job->next)
+        job_cancel(job->work);
     for (struct volumes_job *job = v->jobs, *next; job != NULL; job = next) {
         next = job->next;
-        if (job->has_thread)
-            (void)pthread_join(job->thread, NULL);
+        job_join(job->work);
         job_free(job);
     }
     loop_timer_cancel(v->o.loop, &v->start_timer);
-    inbox_free(v->inbox);
     (void)pthread_mutex_destroy(&v->root_lock);
     free(v->own_dir);
     free(v->paused_dir);

@@ -4,9 +4,11 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/clock.h"
 #include "test/lib/unit.h"
 
 static struct buf output;
@@ -172,4 +174,77 @@ TEST(programs_are_found_beside_this_one)
     ck_assert_str_eq(found, self);
     ck_assert_ptr_null(spawn_find("sh", &e));
     ck_assert_int_eq(e.code, ERR_NOT_FOUND);
+}
+
+static int run_script(const char *script, bool own_group, struct spawn_watch w)
+{
+    const struct spawn s = { .argv = SHELL(script),
+                             .streams = { SPAWN_NULL, SPAWN_WITH_ERRORS, SPAWN_PIPE },
+                             .own_group = own_group };
+
+    buf_init(&output, 100);
+    w.errors = w.on_data == NULL ? &output : NULL;
+    return spawn_run(&s, &w, &child, NULL);
+}
+
+TEST(a_run_with_its_own_group_ends_with_the_program)
+{
+    ck_assert_int_eq(run_script("sleep 600 & echo a; echo b >&2; exit 3", true,
+                                (struct spawn_watch){ .awaits_group = true }),
+                     0);
+    ck_assert_str_eq(buf_str(&output), "a\nb\n");
+    ck_assert_int_eq(child.status, 3);
+}
+
+TEST(any_other_run_ends_with_its_output)
+{
+    ck_assert_int_eq(run_script("(sleep 0.1; echo late) &", false, (struct spawn_watch){ 0 }), 0);
+    ck_assert_str_eq(buf_str(&output), "late\n");
+}
+
+TEST(the_deadline_also_holds_for_a_program_that_has_closed_its_pipes)
+{
+    const struct spawn_watch w = { .deadline_ms = clock_now_ms() + 100 };
+
+    ck_assert_int_eq(run_script("exec sleep 600 >&- 2>&-", false, w), -ERR_TIMEOUT);
+    ck_assert_int_eq(child.signal, SIGKILL);
+}
+
+TEST(too_much_output_stops_a_run)
+{
+    ck_assert_int_eq(run_script("exec yes", true, (struct spawn_watch){ 0 }), -ERR_TOO_BIG);
+    ck_assert_int_eq(child.pid, 0);
+}
+
+static int cancel_run(void *ctx, int stream, const char *data, size_t size, struct err *e)
+{
+    (void)stream, (void)data, (void)size, (void)e;
+    return eventfd_write(*(int *)ctx, 1);
+}
+
+TEST(a_canceled_run_gets_the_chosen_signal)
+{
+    CLEANUP_CLOSE int fd = eventfd(0, EFD_CLOEXEC);
+    const struct spawn_watch w = {
+        .cancel_fd = &fd, .on_data = cancel_run, .ctx = &fd, .stop_signal = SIGUSR1
+    };
+
+    ck_assert_int_eq(run_script("echo; exec sleep 600", false, w), -ERR_CANCELED);
+    ck_assert_int_eq(child.signal, SIGUSR1);
+}
+
+static void print_text(const void *text)
+{
+    spawn_require(write(STDOUT_FILENO, text, strlen(text)) > 0, "write");
+}
+
+TEST(a_function_runs_in_a_process_of_its_own)
+{
+    const struct spawn s = { .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_NULL }, .ctx = "text" };
+
+    buf_init(&output, 100);
+    ck_assert_int_eq(spawn_function(&s, print_text, &child, NULL), 0);
+    ck_assert_int_eq(buf_read_all(&output, child.pipes[STDOUT_FILENO], NULL), 0);
+    ck_assert_str_eq(buf_str(&output), "text");
+    ck_assert_int_eq(spawn_wait(&child), 0);
 }

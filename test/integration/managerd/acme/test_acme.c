@@ -218,7 +218,7 @@ static struct advice ask(const char *answer)
     struct acme_client c = { .arena = &arena,
                              .directory = order.job.directory,
                              .deadline_ms = UINT64_MAX,
-                             .cancelled = &order.cancelled };
+                             .cancel_fd = order.cancel_fd };
 
     ck_assert_int_eq(buf_replace_file(folder, "advice", answer, NULL), 0);
     const struct advice advice = acme_ask_advice(&c, rfc_certificate);

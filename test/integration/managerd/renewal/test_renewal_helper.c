@@ -8,6 +8,7 @@
 #include "common/buf.h"
 #include "managerd/renewal/helper.h"
 #include "test/lib/unit.h"
+#include "common/clock.h"
 
 #define PRINTS(user, secret) "printf '{\"Username\":\"" user "\",\"Secret\":\"%s\"}' " secret
 
@@ -38,21 +39,13 @@ static void install(const char *script)
     ck_assert_int_eq(chmod(path, 0700), 0);
 }
 
-/* Runs the helper while the clock stands at now_ms. Returns the decoded credentials or the error.
- */
-static const char *run(const char *name, uint64_t now_ms)
+/* Returns the decoded credentials or the error. */
+static const char *run(const char *name, uint64_t deadline_ms)
 {
-    const struct helper_command command = { directory, name, "docker.io", 0 };
+    const struct helper_command command = { directory, name, "docker.io", deadline_ms, NULL };
     struct helper_credentials got = { 0 };
-    struct helper *h = NULL;
+    int rc = helper_run(&command, &arena, &got, &e);
 
-    if (helper_start(&command, &h, &e) < 0)
-        return e.message;
-    while (!helper_poll(h, now_ms))
-        (void)usleep(10 * 1000);
-    int rc = helper_result(h, &arena, &got, &e);
-
-    helper_free(h);
     if (rc < 0)
         return e.message;
     ck_assert_ptr_null(strpbrk(got.auth, "+/"));
@@ -95,7 +88,7 @@ TEST_LOOP(a_helper_gives_credentials_or_an_error_without_its_output, 0, ARRAY_LE
 TEST(a_helper_that_hangs_is_killed)
 {
     install("trap '' TERM; sleep 600");
-    ck_assert_str_eq(run("test", HELPER_MS_MAX), "the helper did not finish within 30 s");
+    ck_assert_str_eq(run("test", clock_now_ms() + 100), "the helper did not finish within 30 s");
 }
 
 TEST(only_protected_programs_in_the_directory_run)

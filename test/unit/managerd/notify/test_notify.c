@@ -249,6 +249,11 @@ TEST_LOOP(text_stays_text, 0, ARRAY_LEN(types))
         ck_assert_ptr_null(strstr(body, "\\n"));
 }
 
+static void stop_loop(void *loop)
+{
+    loop_stop(loop);
+}
+
 TEST(no_delivery_runs_at_exit)
 {
     struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -261,12 +266,14 @@ TEST(no_delivery_runs_at_exit)
               listen(server, 1) == 0);
     ck_assert_int_eq(getsockname(server, (struct sockaddr *)&at, &size), 0);
     w.stored->url = arena_printf(&f.arena, "http://127.0.0.1:%d", ntohs(at.sin_port));
-    struct delivery *d = delivery_start(w.stored, "{}");
+    struct loop *loop = loop_new(NULL);
+    struct delivery *d = delivery_start(loop, w.stored, "{}", stop_loop, loop);
     int silent = accept4(server, NULL, NULL, SOCK_CLOEXEC);
 
     ck_assert_int_gt(recv(silent, request, 1, 0), 0);
     delivery_free(d);
     delivery_await_cancelled(10);
+    loop_free(loop);
     do {
         got = recv(silent, request, sizeof(request), MSG_DONTWAIT);
     } while (got > 0);
@@ -303,7 +310,8 @@ TEST_LOOP(a_refusal_names_its_step_but_not_the_answer, 0, ARRAY_LEN(refusals))
                          : "type=heartbeat");
     w.stored->url =
         arena_printf(&f.arena, "%s://127.0.0.1:%d", refusals[_i].scheme, ntohs(at.sin_port));
-    struct delivery *d = delivery_start(w.stored, "text");
+    struct loop *loop = loop_new(NULL);
+    struct delivery *d = delivery_start(loop, w.stored, "text", stop_loop, loop);
     int peer = accept4(server, NULL, NULL, SOCK_CLOEXEC);
 
     for (const char *const *a = refusals[_i].answers; *a != NULL; a++) {
@@ -312,11 +320,11 @@ TEST_LOOP(a_refusal_names_its_step_but_not_the_answer, 0, ARRAY_LEN(refusals))
         ck_assert_int_gt(send(peer, *a, strlen(*a), MSG_NOSIGNAL), 0);
     }
     (void)close(peer);
-    while (delivery_result(d) == NULL)
-        (void)usleep(1000);
+    ck_assert_int_eq(loop_run(loop, NULL), 0);
     ck_assert_msg(strstr(delivery_result(d), refusals[_i].error) != NULL, "%s", delivery_result(d));
     ck_assert_ptr_null(strstr(delivery_result(d), "hush"));
     delivery_free(d);
+    loop_free(loop);
 }
 
 #define MAIL " mail_from=a@b.test mail_to[0]=c@b.test"
