@@ -13,6 +13,7 @@
 #include "managerd/store/file_versions.h"
 #include "managerd/store/release.h"
 #include "managerd/store/route_claims.h"
+#include "managerd/store/secret_rollout.h"
 #include "managerd/store/spec.h"
 
 /* The updates of all services are one Raft entry, which has at most 4000 KiB. */

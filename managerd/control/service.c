@@ -25,6 +25,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/restores.h"
 #include "managerd/store/routes.h"
+#include "managerd/store/secret_rollout.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/writer.h"
 

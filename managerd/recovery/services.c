@@ -15,6 +15,7 @@
 #include "managerd/store/hostnames.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/release.h"
+#include "managerd/store/secret_rollout.h"
 #include "managerd/store/spec.h"
 
 void import_choose_services(struct import *im)

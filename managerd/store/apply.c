@@ -8,7 +8,7 @@
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/store/volume_index.h"
 
 /* One transaction being applied. Changes go straight into the tables, so that later actions see
  * earlier ones; the first refusal undoes them from the list of changes. */

@@ -26,22 +26,9 @@ bool file_is_used(const Skep__ServiceSpec *spec, const char *id);
 const char *file_lagging_id(const Skep__ServiceSpec *spec, const ProtobufCMessage *current);
 /* Tells whether the spec has a reference to this id that is not pinned. */
 bool file_is_followed(const Skep__ServiceSpec *spec, const char *id);
-/* Tells whether the service is on its way to this version by an update that has yet to end. */
-bool file_is_rolling_out(const Skep__Service *service, const char *id);
-/* Tells whether the service is a job that has to run again with another version. Others depend on
- * it, and they only accept a run of its current spec. */
-bool file_job_runs_again(const struct store *s, const Skep__Service *service);
-/* Tells whether a one-shot service has completed and nothing depends on it. Like a job, it takes
- * another version without an update, for its next run. */
-bool file_run_stands(const struct store *s, const Skep__Service *service);
-/* Tells whether a completed task is its slot's last, and lacks only versions taken in that way. */
-bool file_run_counts(const struct store *s, const Skep__Service *service, const Skep__Task *run);
 /* Returns a copy of the spec whose references that follow file's name hold the given id. */
 Skep__ServiceSpec *file_spec_moved(struct arena *a, const Skep__ServiceSpec *spec,
                                    const ProtobufCMessage *file, const char *id);
-/* Tells whether the service has an unfinished update that changes more than this file. */
-bool file_update_has_more(struct arena *a, const Skep__Service *service,
-                          const ProtobufCMessage *file);
 
 bool kind_is_file(Skep__Kind kind);
 /* Never returns NULL: a file that was never updated is version 1. */

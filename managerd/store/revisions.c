@@ -7,9 +7,9 @@
 
 #include "common/arena.h"
 #include "common/message.h"
+#include "common/model/service.h"
 #include "common/utf8.h"
 #include "managerd/store/levels.h"
-#include "managerd/store/spec.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define ONE_OFF_LABEL "com.docker.compose.oneoff"

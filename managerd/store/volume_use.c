@@ -5,7 +5,6 @@
 #include <strings.h>
 
 #include "common/model/compose_rules.h"
-#include "common/crc32c.h"
 #include "common/model/reason.h"
 #include "common/template/task_template.h"
 #include "managerd/store/anonymous.h"
@@ -391,76 +390,12 @@ const Skep__Service *volume_next_sidecar(const struct store *s, const Skep__Serv
 
 /* ---- from names to objects ---- */
 
-enum { PREFIX_CHARS = 6 }; /* leaves half of a short id to tell volumes of one name apart */
-
-static void write_prefix(const char *name, char *ret)
-{
-    static const char digits[] = "0123456789abcdefghijklmnopqrstuvwxyz";
-    uint32_t hash = crc32c(0, name, strlen(name));
-
-    for (size_t i = 0; i < PREFIX_CHARS; i++, hash /= 36)
-        ret[i] = digits[hash % 36];
-}
-
-struct id volume_new_id(const char *name, struct prng *prng)
-{
-    struct id id = id_from_prng(prng);
-
-    write_prefix(name, id.s);
-    return id;
-}
-
-const Skep__Volume *store_volume(const struct store *s, const char *id)
-{
-    return (const Skep__Volume *)store_get(s, SKEP__KIND__KIND_VOLUME, id);
-}
-
-const char *volume_name(const Skep__Volume *v)
-{
-    return object_name(&v->base);
-}
-
-static const Skep__Volume *skip_to_name(const struct store *s, const ProtobufCMessage *o,
-                                        const char *prefix, const char *name)
-{
-    for (; o != NULL && strncmp(object_id(o), prefix, PREFIX_CHARS) == 0; o = store_next(s, o)) {
-        if (strcmp(object_name(o), name) == 0)
-            return (const Skep__Volume *)o;
-    }
-    return NULL;
-}
-
-const Skep__Volume *volume_first_named(const struct store *s, const char *name)
-{
-    char prefix[PREFIX_CHARS + 1] = "";
-
-    write_prefix(name, prefix);
-    return skip_to_name(s, store_after(s, SKEP__KIND__KIND_VOLUME, prefix), prefix, name);
-}
-
-const Skep__Volume *volume_next_named(const struct store *s, const Skep__Volume *v)
-{
-    return skip_to_name(s, store_next(s, &v->base), v->id, volume_name(v));
-}
-
-const Skep__Volume *volume_on_node(const struct store *s, const char *name, const char *node_id)
-{
-    const Skep__Volume *found = NULL;
-
-    /* A move can leave an unclaimed record beside the claimed one. */
-    for (const Skep__Volume *v = volume_first_named(s, name);
-         v != NULL && (found == NULL || found->n_claims == 0); v = volume_next_named(s, v)) {
-        if (strcmp(v->holder->node_id, node_id) == 0)
-            found = v;
-    }
-    return found;
-}
-
 /* node: a hostname, or the beginning of a node's id; NULL matches every node. */
 static bool is_held_by(const Skep__Volume *v, const char *node)
 {
     return node == NULL || strcasecmp(v->holder->hostname, node) == 0 ||
-           (strlen(node) >= PREFIX_CHARS && strncmp(v->holder->node_id, node, strlen(node)) == 0);
+           (strlen(node) >= VOLUME_PREFIX_CHARS &&
+            strncmp(v->holder->node_id, node, strlen(node)) == 0);
 }
 
 int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **ret, struct err *e)
@@ -493,7 +428,7 @@ int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **
         return 0;
     }
     /* A short name of a volume that is gone must not match the id of another one. */
-    if (strlen(ref) <= PREFIX_CHARS)
+    if (strlen(ref) <= VOLUME_PREFIX_CHARS)
         return err_set(e, ERR_NOT_FOUND, "volume %s not found", ref);
     const ProtobufCMessage *found;
     int rc = store_resolve(s, SKEP__KIND__KIND_VOLUME, ref, &found, e);

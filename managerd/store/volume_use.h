@@ -10,6 +10,7 @@
 #include "common/arena.h"
 #include "common/prng.h"
 #include "managerd/store/store.h"
+#include "managerd/store/volume_index.h"
 
 enum { VOLUME_NAME_CHARS = 255 };
 
@@ -75,16 +76,6 @@ const Skep__Service *volume_next_sidecar(const struct store *s, const Skep__Serv
 
 /* ---- from names to objects ---- */
 
-/* Returns an id for a new Volume. Every Volume must have such an id: it begins with a hash of the
- * name, so that the store's order by id also finds volumes by name. */
-struct id volume_new_id(const char *name, struct prng *prng);
-const Skep__Volume *store_volume(const struct store *s, const char *id);
-const char *volume_name(const Skep__Volume *v);
-/* Iterate over the volumes that have one name, in O(log n) per step. */
-const Skep__Volume *volume_first_named(const struct store *s, const char *name);
-const Skep__Volume *volume_next_named(const struct store *s, const Skep__Volume *v);
-/* Returns the volume of this name that the node holds, or NULL. */
-const Skep__Volume *volume_on_node(const struct store *s, const char *name, const char *node_id);
 /* Finds a volume by id, NAME, NAME@NODE or id prefix. Of several volumes with one name, NAME means
  * the only one that is claimed. -ERR_NOT_FOUND, or -ERR_INVALID when ref is ambiguous. */
 int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **ret,

@@ -6,6 +6,7 @@
 #include "managerd/store/constraint.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/placement.h"
+#include "managerd/store/secret_rollout.h"
 
 bool service_fits_node(const struct pass *p, const Skep__Node *node)
 {

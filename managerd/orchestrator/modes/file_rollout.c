@@ -10,6 +10,7 @@
 #include "managerd/orchestrator/modes/modes.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/route_claims.h"
+#include "managerd/store/secret_rollout.h"
 
 /* How long a stack's client may take between storing a version and updating a service to it. */
 enum { DEPLOY_MS = 120 * 1000, NS_PER_MS = 1000 * 1000 };
