@@ -31,15 +31,6 @@ static int network_create(struct ctl *c)
 
 /* ---- rm, prune ---- */
 
-bool user_confirms(struct ctl *c, const char *warning)
-{
-    char answer[16];
-
-    (void)fprintf(c->out, "%s [y/N] ", warning);
-    (void)fflush(c->out);
-    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
-}
-
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
     bool force = flags_bool(c->flags, "force");
