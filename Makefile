@@ -3,7 +3,7 @@
 #   FAILPOINTS=1                     compiles the named failure points in (variant failpoints)
 #   DEBUG_INFO=-g1                   line numbers only: the same code, built sooner
 #   V=1                              shows the commands
-# Adding a file needs no edit here: every folder below is one static library of its *.c files.
+# Adding a file or a folder needs no edit here: every folder, at any depth, is one static library of its *.c files.
 
 VERSION := 0.5.0
 PREFIX ?= /usr/local
@@ -26,9 +26,8 @@ endif
 B := build/$(VARIANT)
 
 PROGRAMS := $(patsubst %/main.c,%,$(wildcard managerd/main.c agentd/main.c ctl/main.c))
-FOLDERS := $(filter-out agentd/tasks/gate,$(patsubst %/,%,$(sort $(dir $(wildcard common/*.c common/*/*.c \
-             managerd/*.c managerd/*/*.c managerd/*/*/*.c agentd/*.c agentd/*/*.c agentd/*/*/*.c \
-             ctl/*.c ctl/*/*.c ctl/*/*/*.c test/lib/*.c test/sim/*.c test/sim/mix/*.c)))))
+FOLDERS := $(filter-out agentd/tasks/gate test/sim/link,\
+             $(sort $(shell find common $(PROGRAMS) test/lib test/sim -name '*.c' -printf '%h\n' 2>/dev/null)))
 GATE := $(B)/skep-gate
 API := $(B)/skep-api
 TAR := $(B)/skep-tar

@@ -34,10 +34,11 @@ if ! git rev-parse -q --verify "$base^{commit}" >/dev/null; then
     echo "this copy does not reach back to the release: only what is new since $(git log -1 --format='%h %s' "$base")"
 fi
 mkdir -p $clean
-# Files that moved are compared with what they were.
-git diff -M --name-status --diff-filter=R "$base" | awk '{ print $3, $2 }' >$clean/moved
+# Files that moved are compared with what they were. A short header keeps less than half of its bytes when its includes
+# and its guard change.
+git diff -M30% -l0 --name-status --diff-filter=R "$base" | awk '{ print $3, $2 }' >$clean/moved
 
-# new_lines FILE: [[first,last],…] as clang-tidy's filter takes them, without comments, includes and the heads of tests.
+# new_lines FILE: [[first,last],…] as clang-tidy's filter takes them, without comments, includes, guards and the heads of tests.
 new_lines() {
     local before
     if [ -z "$(git ls-files -- "$1")" ]; then # git diff does not show a file that was never added
@@ -46,11 +47,11 @@ new_lines() {
     fi
     before=$(awk -v file="$1" '$1 == file { print $2 }' "$clean/moved")
     # shellcheck disable=SC2086
-    git diff -U0 -M "$base" -- $before "$1" | awk -v c="$([[ $1 != *.[ch] ]] || echo 1)" '
+    git diff -U0 -M30% "$base" -- $before "$1" | awk -v c="$([[ $1 != *.[ch] ]] || echo 1)" '
         function flush() { if (first) printf "%s[%d,%d]", (count++ ? "," : ""), first, last; first = 0 }
         /^@@/ { flush(); split($3, at, /[+,]/); line = at[2]; next }
         /^\+\+\+/ || !/^\+/ { next }
-        c && /^\+[ \t]*($|\/\*|\* |\*\/|#include|(TEST|TEST_LOOP|FIXTURE|FILE_FIXTURE)\()/ { flush(); line++; next }
+        c && /^\+[ \t]*($|\/\*|\* |\*\/|#include|#(ifndef|define) SKEP_[A-Z0-9_]+_H$|(TEST|TEST_LOOP|FIXTURE|FILE_FIXTURE)\()/ { flush(); line++; next }
         { if (!first) first = line; last = line++ }
         END { flush() }'
 }

@@ -1,6 +1,6 @@
 # The unit tests (test/lib/unit.h). $(B)/unit/test_x is a program with one file, and $(B)/unit/all has nearly all of them.
 # Those in test/integration start other programs, and are built and run in the same way.
-UNIT_SOURCES := $(wildcard $(foreach kind,unit integration,test/$(kind)/*/test_*.c test/$(kind)/*/*/test_*.c))
+UNIT_SOURCES := $(sort $(shell find test/unit test/integration -name 'test_*.c' 2>/dev/null))
 # A function that is not static replaces one of the product or of a library, so its file needs a program of its own.
 UNIT_REPLACING := ^(?!static|typedef|extern)[a-z][\w *]*[ *]\w+[(][^)]
 UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_SOURCES)))
