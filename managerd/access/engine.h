@@ -5,7 +5,7 @@
 #ifndef SKEP_MANAGERD_ACCESS_ENGINE_H
 #define SKEP_MANAGERD_ACCESS_ENGINE_H
 
-#include "managerd/exchange/exchanges.h"
+#include "managerd/exchange/target.h"
 
 struct engine_access {
     const struct store *store;

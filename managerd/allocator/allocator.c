@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "managerd/allocator/internal.h"
+#include "managerd/allocator/predefined.h"
 
 /* ---- events ---- */
 

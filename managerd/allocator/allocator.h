@@ -55,10 +55,4 @@ extern const struct core_ops allocator_ops;
  * alone, and nothing else is. -ERR_INTERNAL names the difference. O(objects). */
 int allocator_audit(const struct allocator *a, const struct store *s, struct err *e) MUST_CHECK;
 
-/* Adds the networks of every cluster that s has not: host, bridge and none, which every engine has.
- * Only a new cluster (else NULL) also gets the routing mesh's, because an operator may remove or
- * replace that one. */
-void allocator_predefined(const struct store *s, struct prng *prng,
-                          const Skep__Cluster *new_cluster, struct store_tx *tx);
-
 #endif

@@ -1,5 +1,5 @@
-/* The networks that every cluster has. */
-#include "managerd/allocator/internal.h"
+#include "managerd/allocator/predefined.h"
+
 #include "managerd/store/encryption.h"
 #include "managerd/store/spec.h"
 
@@ -16,17 +16,17 @@ static void add(const char *name, const char *driver, const Skep__Cluster *new_c
     struct id id = id_from_prng(prng);
 
     n.id = id.s;
-    annotations.name = text(name);
-    label.key = text(NETWORK_PREDEFINED);
+    annotations.name = (char *)name;
+    label.key = (char *)NETWORK_PREDEFINED;
     if (!ingress) {
         annotations.labels = &labels;
         annotations.n_labels = 1;
     }
     spec.annotations = &annotations;
-    with.name = text(driver);
+    with.name = (char *)driver;
     spec.driver = &with;
     spec.ingress = ingress;
-    spec.scope = text(ingress ? "swarm" : "local");
+    spec.scope = (char *)(ingress ? "swarm" : "local");
     n.spec = encryption_apply(&arena, new_cluster, &spec);
     store_tx_create(tx, &n.base);
 }

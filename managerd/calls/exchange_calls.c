@@ -7,7 +7,7 @@
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/rights.h"
 #include "managerd/calls/streams_part.h"
-#include "managerd/control/registry.h"
+#include "managerd/control/image_lookup.h"
 #include "managerd/exchange/exchanges.h"
 #include "managerd/host/host.h"
 #include "managerd/logs/broker.h"

@@ -1,4 +1,4 @@
-/* Implements swarm update, rotation of tokens and the unlock key, and a new cluster's defaults. */
+/* Implements swarm update, and the rotation of tokens and the unlock key. */
 #include <string.h>
 
 #include "common/recovery/unlock_key.h"
@@ -8,27 +8,7 @@
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 
-#define SECOND_NS ((int64_t)1000000000)
-
 enum { BINDING_ID_BYTES_MAX = 256, BINDING_KEY_BYTES_MIN = 16, BINDING_KEY_BYTES_MAX = 1024 };
-
-Skep__ClusterSpec *control_cluster_defaults(struct arena *a)
-{
-    Skep__ClusterSpec *spec = MESSAGE_NEW(a, cluster_spec);
-
-    spec->annotations = MESSAGE_NEW(a, annotations);
-    spec->annotations->name = (char *)"default";
-    spec->task_history_limit = 5;
-    spec->heartbeat_period = 5 * SECOND_NS;
-    spec->certificate_expiry = 2160 * 3600 * SECOND_NS;
-    spec->snapshot_interval = 10000;
-    spec->n_address_pools = 1;
-    spec->address_pools = arena_array(a, 1, sizeof(char *));
-    spec->address_pools[0] = (char *)"10.0.0.0/8";
-    spec->subnet_size = 20;
-    spec->data_path_port = 4789;
-    return spec;
-}
 
 /* Autolock went on or off, or another key is wanted. */
 static int change_unlock_key(const struct control_env *env, const Skep__Cluster *old, bool rotate,

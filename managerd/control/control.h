@@ -109,9 +109,6 @@ void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
 /* volume.c */
 /* Fills in the services whose volume policy is fresh only because of their age. */
 void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info);
-/* cluster.c */
-/* Returns Swarm's default cluster spec, allocated in a. */
-Skep__ClusterSpec *control_cluster_defaults(struct arena *a);
 
 /* redact.c: returns the object itself, or a shallow copy in the arena without confidential fields
  * and with the fields that are filled in on reads (a manager's reachability). */

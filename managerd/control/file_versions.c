@@ -21,22 +21,6 @@ enum { PUT_BYTES_MAX = 3500 << 10, ACTION_BYTES = 512 };
 
 /* ---- references ---- */
 
-int control_file_version_missing(const ProtobufCMessage *current, const char *ref,
-                                 enum err_code code, struct err *e)
-{
-    const char *word = object_kind_str(object_kind(current)), *name = object_name(current);
-    const char *text = strchr(ref, '@') + 1;
-    uint64_t number =
-        text[strspn(text, "0123456789")] == '\0' && text[0] != '0' ? strtoull(text, NULL, 10) : 0;
-    bool existed = number >= 1 && number <= file_version(current)->last_number;
-
-    return err_set(e, code,
-                   "%s %.90s %s; use %s for the current version, or choose one from ctl %s "
-                   "versions %s",
-                   word, ref, existed ? "was destroyed or is no longer kept" : "does not exist",
-                   name, word, name);
-}
-
 int control_file_resolve(const struct store *s, Skep__Kind kind, const char *ref,
                          const ProtobufCMessage **ret_file, struct err *e)
 {

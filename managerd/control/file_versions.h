@@ -7,9 +7,6 @@
 /* Works like store_resolve(), and also takes NAME@NUMBER. */
 int control_file_resolve(const struct store *s, Skep__Kind kind, const char *ref,
                          const ProtobufCMessage **ret_file, struct err *e) MUST_CHECK;
-/* Explains why there is no NAME@NUMBER although NAME exists. */
-int control_file_version_missing(const ProtobufCMessage *current, const char *ref,
-                                 enum err_code code, struct err *e) MUST_CHECK;
 /* Returns the file as a list shows it, or NULL: an older version appears only if the filter names
  * it as NAME@NUMBER. Docker's client finds a service's files with such a filter. */
 const ProtobufCMessage *control_file_listed(struct arena *a, const Skep__ObjectFilter *filter,

@@ -1,10 +1,9 @@
-/* Decides when the cluster's registry logins are renewed, stores the results, and lends a login to
- * the lookup of an image's digest. Pure; managerd/renewal runs the credential helpers. */
+/* Decides when the cluster's registry logins are renewed, and stores the results. Pure;
+ * managerd/renewal runs the credential helpers. */
 #ifndef SKEP_MANAGERD_CONTROL_REGISTRY_H
 #define SKEP_MANAGERD_CONTROL_REGISTRY_H
 
 #include "managerd/control/control.h"
-#include "proto/exchange.pb-c.h"
 
 enum {
     REGISTRY_LOGINS_MAX = 64,
@@ -44,11 +43,5 @@ struct registry_renewal {
  * replaced or removed the login meanwhile. */
 void registry_store_renewal(const struct control_env *env, const struct registry_renewal *r,
                             struct store_tx *tx);
-
-/* Builds the request that asks the engine of `node` for an image's digest, with the cluster's
- * login. Refuses workers, which get a login only for a pull. */
-int registry_lookup_request(const struct control_env *env, const Skep__Node *node,
-                            const char *image, Skep__ExchangeRequest **ret,
-                            struct err *e) MUST_CHECK;
 
 #endif

@@ -22,11 +22,16 @@ int control_validate_service_in(Skep__ServiceSpec *spec, const struct store *s,
 int control_validate_with_stack(Skep__ServiceSpec *spec, const struct store *s,
                                 const char *service_id, const char *stack,
                                 struct err *e) MUST_CHECK;
+/* Explains why there is no NAME@NUMBER although NAME exists. */
+int control_file_version_missing(const ProtobufCMessage *current, const char *ref,
+                                 enum err_code code, struct err *e) MUST_CHECK;
 /* Whether the previous spec still counts beside the present one: tasks of it run on while an update
  * is under way or stands still, and it may come back by itself. What it names must stay. */
 bool control_may_go_back(const Skep__Service *s);
 int control_validate_node(const Skep__NodeSpec *in, struct arena *a, Skep__NodeSpec **ret_spec,
                           struct err *e) MUST_CHECK;
+/* Returns Swarm's default cluster spec, allocated in a. */
+Skep__ClusterSpec *control_cluster_defaults(struct arena *a);
 /* Zeros become defaults, except in task_history_limit. */
 int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
                              Skep__ClusterSpec **ret_spec, struct err *e) MUST_CHECK;

@@ -236,3 +236,21 @@ int control_validate_config(const Skep__ConfigSpec *in, struct arena *a,
         *ret_spec = spec;
     return rc;
 }
+
+Skep__ClusterSpec *control_cluster_defaults(struct arena *a)
+{
+    Skep__ClusterSpec *spec = MESSAGE_NEW(a, cluster_spec);
+
+    spec->annotations = MESSAGE_NEW(a, annotations);
+    spec->annotations->name = (char *)"default";
+    spec->task_history_limit = 5;
+    spec->heartbeat_period = 5 * TEXT_NS_PER_S;
+    spec->certificate_expiry = 2160 * 3600 * TEXT_NS_PER_S;
+    spec->snapshot_interval = 10000;
+    spec->n_address_pools = 1;
+    spec->address_pools = arena_array(a, 1, sizeof(char *));
+    spec->address_pools[0] = (char *)"10.0.0.0/8";
+    spec->subnet_size = 20;
+    spec->data_path_port = 4789;
+    return spec;
+}

@@ -5,7 +5,6 @@
 #include "common/model/ports.h"
 #include "common/model/service_ports.h"
 #include "managerd/control/defaults.h"
-#include "managerd/control/file_versions.h"
 #include "managerd/control/order.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/file_versions.h"
@@ -337,4 +336,20 @@ int control_validate_with_stack(Skep__ServiceSpec *spec, const struct store *s,
     if (rc == 0)
         rc = route_claims_check(s, spec, service_id, stack, e);
     return rc == 0 ? check_ports(spec, s, service_id, stack, e) : rc;
+}
+
+int control_file_version_missing(const ProtobufCMessage *current, const char *ref,
+                                 enum err_code code, struct err *e)
+{
+    const char *word = object_kind_str(object_kind(current)), *name = object_name(current);
+    const char *text = strchr(ref, '@') + 1;
+    uint64_t number =
+        text[strspn(text, "0123456789")] == '\0' && text[0] != '0' ? strtoull(text, NULL, 10) : 0;
+    bool existed = number >= 1 && number <= file_version(current)->last_number;
+
+    return err_set(e, code,
+                   "%s %.90s %s; use %s for the current version, or choose one from ctl %s "
+                   "versions %s",
+                   word, ref, existed ? "was destroyed or is no longer kept" : "does not exist",
+                   name, word, name);
 }

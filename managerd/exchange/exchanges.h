@@ -13,6 +13,7 @@
 
 #include "common/arena.h"
 #include "common/id.h"
+#include "managerd/exchange/target.h"
 #include "managerd/store/core.h"
 #include "proto/exchange.pb-c.h"
 
@@ -24,10 +25,9 @@ enum {
     EXCHANGE_WINDOW_BYTES_MAX = 1 << 20,  /* unread bytes per direction of one exchange */
     EXCHANGE_WINDOW_BYTES_MIN = 16 << 10, /* the smallest window, with many exchanges */
     EXCHANGE_WRITE_BYTES_MAX = 1 << 20,
-    EXCHANGE_HEAD_BYTES_MAX = 64 << 10, /* path and headers of a request or an answer */
-    EXCHANGE_ACCEPT_MS_MAX = 6000,      /* for the node's agent to accept an exchange */
-    EXCHANGE_INVITE_MS = 500,           /* between invitations of an agent */
-    EXCHANGE_OFFER_MS = 1000,           /* between offers of an exchange to its agent */
+    EXCHANGE_ACCEPT_MS_MAX = 6000, /* for the node's agent to accept an exchange */
+    EXCHANGE_INVITE_MS = 500,      /* between invitations of an agent */
+    EXCHANGE_OFFER_MS = 1000,      /* between offers of an exchange to its agent */
     EXCHANGE_WAIT_MS_MAX = 60 * 1000,
     EXCHANGE_AGENT_MS_MAX = 6000,       /* longest time an agent may go without attending */
     EXCHANGE_CLIENT_MS_MAX = 60 * 1000, /* the same for a client, which may be suspended */
@@ -45,19 +45,6 @@ struct exchange_call {
     void *call;          /* returned by exchanges_next_call() */
     const char *user;    /* from a user's certificate; NULL for other callers */
 };
-
-/* The node and container that an exchange addresses; the texts live in the store or the arena. */
-struct exchange_target {
-    const Skep__Node *node;
-    const char *container_id, *task_id; /* "" without a container */
-};
-/* Resolves a request's target. -ERR_NOT_FOUND, or -ERR_UNAVAILABLE when the node is gone or too
- * old; e names the target. */
-int exchange_find(const struct store *s, const Skep__ExchangeOpenRequest *req, struct arena *a,
-                  struct exchange_target *ret, struct err *e) MUST_CHECK;
-/* Finds the task that a container's name or id stands for. It may have no container yet. */
-int exchange_find_task(const struct store *s, const char *ref, struct arena *a,
-                       const Skep__Task **ret, struct err *e) MUST_CHECK;
 
 /* Opens an exchange and returns its id; the call does not wait. */
 int exchanges_open(struct exchanges *x, const struct exchange_call *c,

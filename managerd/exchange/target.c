@@ -1,10 +1,10 @@
-/* Finds the node and the container that an exchange is for. */
+#include "managerd/exchange/target.h"
+
 #include <string.h>
 
 #include "common/model/reason.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
-#include "managerd/exchange/exchanges.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/spec.h"
 

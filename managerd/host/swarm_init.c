@@ -5,7 +5,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/tls/x509.h"
-#include "managerd/allocator/allocator.h"
+#include "managerd/allocator/predefined.h"
 #include "managerd/ca/external.h"
 #include "managerd/ca/rotation.h"
 #include "managerd/control/control.h"

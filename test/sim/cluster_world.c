@@ -4,6 +4,8 @@
 
 #include "common/assert.h"
 #include "common/model/level.h"
+#include "managerd/allocator/predefined.h"
+#include "managerd/control/validate.h"
 #include "managerd/local/zone_file.h"
 #include "managerd/control/control.h"
 #include "test/sim/cluster_internal.h"

@@ -5,6 +5,7 @@
 #include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/turns.h"
+#include "managerd/control/validate.h"
 #include "test/lib/control_methods.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"

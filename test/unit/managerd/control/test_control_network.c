@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/allocator/allocator.h"
+#include "managerd/allocator/predefined.h"
 #include "managerd/control/control.h"
 #include "managerd/control/validate.h"
 #include "test/lib/control_methods.h"

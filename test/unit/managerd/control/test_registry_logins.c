@@ -5,6 +5,7 @@
 
 #include "agentd/tasks/core/task_table.h"
 #include "common/model/registry_name.h"
+#include "managerd/control/image_lookup.h"
 #include "managerd/control/registry.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/store/levels.h"

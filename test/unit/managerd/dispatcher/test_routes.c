@@ -8,6 +8,7 @@
 #include "common/rpc/rpc.h"
 #include "managerd/control/rollback.h"
 #include "managerd/control/turns.h"
+#include "managerd/control/validate.h"
 #include "managerd/dispatcher/routes.h"
 #include "managerd/store/routes.h"
 #include "test/lib/openssl_pki.h"
