@@ -2,6 +2,7 @@
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/when.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/output.h"
 

@@ -6,6 +6,7 @@
 #include "common/text.h"
 #include "ctl/cmd/backup.h"
 #include "ctl/ops/service.h"
+#include "ctl/ops/when.h"
 
 static int start_run(struct ctl *c, Skep__Method method, const ProtobufCMessage *body)
 {

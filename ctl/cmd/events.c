@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "ctl/client/client.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/when.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"

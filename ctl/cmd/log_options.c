@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "ctl/ops/when.h"
 #include "ctl/parse/parse.h"
 
 static int parse_since(struct ctl *c, int64_t *ret, struct err *e)

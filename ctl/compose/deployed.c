@@ -7,6 +7,7 @@
 
 #include "common/text.h"
 #include "ctl/compose/binds.h"
+#include "ctl/ops/when.h"
 #include "ctl/stack/objects.h"
 
 struct strings compose_flag_list(struct ctl *c, const char *flag)

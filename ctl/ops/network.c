@@ -6,6 +6,7 @@
 #include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/when.h"
 #include "ctl/parse/parse.h"
 #include "ctl/ops/filter.h"
 

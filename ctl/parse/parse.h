@@ -66,9 +66,6 @@ const char *kv_get(size_t count, Skep__KeyValue *const *list, const char *key);
 /* "key=value,key=value". */
 const char *kv_text(struct arena *a, size_t count, Skep__KeyValue *const *list);
 
-/* A duration back from now, or a time; a date without a zone is the user's, as for docker. */
-int parse_when(const char *text, int64_t now_ns, int64_t *ret_ns, struct err *e) MUST_CHECK;
-
 /* Parses "NAME=value", or "NAME" with the value from get (getenv), into env. A NAME that has no
  * value anywhere stays bare, which unsets the image's variable. Replaces an earlier NAME in
  * place. */
