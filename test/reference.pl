@@ -68,7 +68,8 @@ sub labels_in {
 
 # Returns the code of the parts' put_limits hooks, which add samples to one family.
 sub limits_of_parts {
-    local (@ARGV, $/) = sort glob 'managerd/*/*.c managerd/*/*/*.c';
+    local (@ARGV, $/);
+    find({ no_chdir => 1, preprocess => sub { sort @_ }, wanted => sub { push @ARGV, $_ if /\.c$/ } }, 'managerd');
     return join '', map { /^static void put_limits\(struct calls [^{]*\{(.*?)\n\}/ms } <<>>;
 }
 
