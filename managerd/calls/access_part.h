@@ -3,6 +3,7 @@
 #define SKEP_MANAGERD_CALLS_ACCESS_PART_H
 
 #include "managerd/calls/part.h"
+#include "managerd/replica/replica.h"
 
 extern const struct part access_part;
 

@@ -15,7 +15,7 @@
 #include "managerd/calls/no_leader.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
-#include "managerd/exchange/exchanges.h"
+#include "managerd/exchange/target.h"
 #include "managerd/peers/peers.h"
 #include "managerd/store/audit_log.h"
 #include "proto/plan.pb-c.h"

@@ -9,6 +9,7 @@
 #include "managerd/calls/no_leader.h"
 #include "managerd/host/host.h"
 #include "managerd/local/state.h"
+#include "managerd/options.h"
 #include "managerd/store/store.h"
 #include "proto/control.pb-c.h"
 

@@ -4,6 +4,7 @@
 
 #include "managerd/backups/backups.h"
 #include "managerd/calls/part.h"
+#include "managerd/replica/replica.h"
 
 extern const struct part backups_part;
 

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "common/clock.h"
+#include "managerd/access/access.h"
 #include "managerd/calls/cluster_part.h"
 #include "managerd/calls/requests_part.h"
 #include "managerd/host/host.h"

@@ -5,9 +5,9 @@
 
 #include "common/loop.h"
 #include "common/prng.h"
-#include "managerd/options.h"
 #include "proto/rpc.pb-c.h"
 
+struct manager_options;
 struct part;
 
 struct calls {

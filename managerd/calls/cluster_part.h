@@ -4,6 +4,7 @@
 #define SKEP_MANAGERD_CALLS_CLUSTER_PART_H
 
 #include "managerd/calls/part.h"
+#include "managerd/replica/replica.h"
 
 extern const struct part cluster_part;
 

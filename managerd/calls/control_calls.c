@@ -14,6 +14,7 @@
 #include "managerd/calls/requests_part.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/host/host.h"
 
 /* A read or change that waits for Raft. */

@@ -7,6 +7,7 @@
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/host/host.h"
 #include "managerd/local/state.h"
+#include "managerd/options.h"
 #include "managerd/store/volume_use.h"
 
 int64_t health_backup_time(const struct calls *calls, const char *cluster_id)

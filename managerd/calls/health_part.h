@@ -4,6 +4,7 @@
 
 #include "managerd/calls/part.h"
 #include "managerd/problems/problems.h"
+#include "managerd/replica/replica.h"
 
 /* What another manager has last told the leader. */
 struct manager_survey {

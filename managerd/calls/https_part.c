@@ -3,6 +3,7 @@
 #include "managerd/acme/acme.h"
 #include "managerd/calls/route_metrics.h"
 #include "managerd/certificates/status.h"
+#include "managerd/options.h"
 
 static void init(struct calls *calls)
 {

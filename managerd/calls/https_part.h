@@ -3,6 +3,7 @@
 #define SKEP_MANAGERD_CALLS_HTTPS_PART_H
 
 #include "managerd/calls/part.h"
+#include "managerd/replica/replica.h"
 #include "managerd/traffic/traffic.h"
 
 extern const struct part https_part;

@@ -1,5 +1,6 @@
 #include "managerd/calls/images_part.h"
 
+#include "managerd/options.h"
 #include "managerd/renewal/renewal.h"
 
 static void init(struct calls *calls)

@@ -4,6 +4,7 @@
 
 #include "managerd/calls/part.h"
 #include "managerd/dispatcher/image_sources.h"
+#include "managerd/replica/replica.h"
 
 extern const struct part images_part;
 

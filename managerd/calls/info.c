@@ -14,9 +14,11 @@
 #include "managerd/calls/requests_part.h"
 #include "managerd/calls/rights.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/host/host.h"
 #include "managerd/local/address.h"
 #include "managerd/local/state.h"
+#include "managerd/options.h"
 #include "proto/dispatcher.pb-c.h"
 
 enum { ASK_CALL_MS = 700, ASK_MS = 1500 }; /* timeout for one manager, and for all of them */

@@ -7,7 +7,6 @@
 #include "managerd/calls/calls.h"
 #include "managerd/control/control.h"
 #include "managerd/incoming.h"
-#include "managerd/replica/replica.h"
 
 struct exposition;
 

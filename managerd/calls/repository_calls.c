@@ -6,6 +6,7 @@
 #include "managerd/backups/settings.h"
 #include "managerd/calls/audit_calls.h"
 #include "managerd/calls/backups_part.h"
+#include "managerd/options.h"
 #include "managerd/repository/repository.h"
 #include "managerd/store/kinds.h"
 

@@ -5,6 +5,7 @@
 
 #include "managerd/calls/part.h"
 #include "managerd/control/turns.h"
+#include "managerd/replica/replica.h"
 
 extern const struct part requests_part;
 

@@ -7,6 +7,7 @@
 #include "common/tls/crypto.h"
 #include "managerd/access/reads.h"
 #include "managerd/calls/part.h"
+#include "managerd/replica/replica.h"
 #include "managerd/store/levels.h"
 #include "proto/control.pb-c.h"
 

@@ -4,6 +4,7 @@
 
 #include "managerd/calls/part.h"
 #include "managerd/dispatcher/dispatcher.h"
+#include "managerd/replica/replica.h"
 #include "managerd/scheduler/scheduler.h"
 
 extern const struct part tasks_part;

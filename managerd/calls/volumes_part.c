@@ -3,6 +3,7 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "managerd/calls/exposition.h"
+#include "managerd/control/volume.h"
 #include "managerd/store/volume_moves.h"
 #include "managerd/store/volume_use.h"
 #include "managerd/volumes/plan.h"

@@ -3,6 +3,7 @@
 #define SKEP_MANAGERD_CALLS_VOLUMES_PART_H
 
 #include "managerd/calls/part.h"
+#include "managerd/replica/replica.h"
 #include "managerd/volumes/mover.h"
 
 extern const struct part volumes_part;

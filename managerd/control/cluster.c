@@ -5,6 +5,8 @@
 #include "managerd/control/control.h"
 #include "managerd/control/https.h"
 #include "managerd/control/network.h"
+#include "managerd/control/requests.h"
+#include "managerd/control/user.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 

@@ -1,6 +1,6 @@
-/* Implements operators' calls: validates a request against the store, adds its changes to a
- * transaction, and builds the answer once that is applied. Pure. No call sees the network;
- * managerd/calls/control_calls.c decodes, proposes and replies.
+/* Defines the pure form of operators' calls: one function validates a request against the store
+ * and adds its changes to a transaction, and another builds the answer once that is applied. Pure.
+ * No call sees the network; managerd/calls/control_calls.c decodes, proposes and replies.
  *
  * An error names the field and what would be right; it changes nothing. Answers never carry secret
  * data, private keys or registry credentials. swarmkit manager/controlapi. */
@@ -8,7 +8,6 @@
 #define SKEP_MANAGERD_CONTROL_CONTROL_H
 
 #include "common/arena.h"
-#include "managerd/access/access.h"
 #include "managerd/store/core.h"
 #include "proto/methods.h"
 
@@ -22,6 +21,8 @@ enum {
     /* Limit of removed nodes with valid certificates: about a third of an object's maximum size. */
     CONTROL_REMOVED_NODES_MAX = 8192,
 };
+
+struct access;
 
 /* A manager's status that only the leader's Raft state has. */
 struct control_member {
@@ -82,36 +83,5 @@ struct control_method {
 #define CONTROL_DECLARE(name, request, answer, flags, who, where, roles, limit, action, handler)   \
     CONTROL_DECLARE_##handler
 ALL_METHODS(CONTROL_DECLARE)
-
-/* WATCH on a store. *ret_ready false: nothing that the request wants happened after its `since`; go
- * on later from ret->version. */
-int control_watch(const struct control_env *env, const Skep__WatchRequest *request, bool *ret_ready,
-                  Skep__WatchResponse *ret, struct err *e) MUST_CHECK;
-
-/* Answers EVENTS from a store; *ret_ready as for control_watch(). In events.c. */
-void control_events(const struct control_env *env, const Skep__EventsRequest *request,
-                    bool *ret_ready, Skep__EventsResponse *ret);
-
-/* ---- pieces, one file per object kind ---- */
-
-/* service.c */
-/* Updates a service to a valid spec that differs only in a version of a secret or config. A job is
- * not run again. Returns the size of the service that it adds to tx. */
-size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
-                              Skep__ServiceSpec *spec, bool stays_paused, struct store_tx *tx);
-/* schedule.c */
-/* Checks the schedule of a spec, if it has one. */
-int control_check_schedule(const struct control_env *env, const Skep__ServiceSpec *spec,
-                           struct err *e) MUST_CHECK;
-/* user.c */
-/* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */
-void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
-/* volume.c */
-/* Fills in the services whose volume policy is fresh only because of their age. */
-void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info);
-
-/* redact.c: returns the object itself, or a shallow copy in the arena without confidential fields
- * and with the fields that are filled in on reads (a manager's reachability). */
-Skep__Object *control_redacted(const struct control_env *env, const ProtobufCMessage *object);
 
 #endif

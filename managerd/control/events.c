@@ -10,6 +10,7 @@
 #include "common/text.h"
 #include "managerd/access/reads.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/store/audit_log.h"
 #include "managerd/store/spec.h"
 #include "managerd/store/volume_moves.h"

@@ -8,7 +8,9 @@
 #include <strings.h>
 
 #include "common/message.h"
+#include "managerd/access/access.h"
 #include "managerd/control/https.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/release.h"

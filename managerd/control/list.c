@@ -10,6 +10,7 @@
 #include "managerd/access/reads.h"
 #include "managerd/control/file_versions.h"
 #include "managerd/control/filter.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/rollback.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/volume_use.h"

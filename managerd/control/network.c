@@ -8,6 +8,7 @@
 
 #include "common/ip.h"
 #include "common/text.h"
+#include "managerd/control/requests.h"
 #include "managerd/store/encryption.h"
 #include "managerd/control/validate_internal.h"
 #include "managerd/store/levels.h"

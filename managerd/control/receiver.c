@@ -6,6 +6,7 @@
 #include "common/ip.h"
 #include "common/text.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/store/receivers.h"
 
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."

@@ -5,6 +5,7 @@
 #include "common/model/reason.h"
 #include "managerd/access/reads.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/store/spec.h"
 
 #define AGENT_WAIT_NS (INT64_C(60) * 1000000000)

@@ -6,6 +6,7 @@
 
 #include "common/text.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 
 static int check_settings(const Skep__ServiceSpec *spec, struct err *e)
 {

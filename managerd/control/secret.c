@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "common/model/service.h"
 #include "managerd/control/file_versions.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/file_versions.h"
 #include "managerd/store/release.h"

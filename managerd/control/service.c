@@ -12,6 +12,7 @@
 #include "managerd/control/filter.h"
 #include "managerd/control/https.h"
 #include "managerd/control/order.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/rollback.h"
 #include "managerd/control/validate.h"
 #include "managerd/control/validate_internal.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/model/grants.h"
+#include "managerd/access/access.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"
 

@@ -15,5 +15,7 @@ struct user_issue {
  * CLUSTER_USERS_MAX users. */
 int control_user_issue(const struct control_env *env, const struct user_issue *issue,
                        struct store_tx *tx, struct err *e) MUST_CHECK;
+/* Revokes all users' certificates in a copy of the cluster object whose root CA is replaced. */
+void control_users_end(const struct control_env *env, Skep__Cluster *cluster);
 
 #endif

@@ -1,4 +1,6 @@
 /* Implements volume release, prune and rm. */
+#include "managerd/control/volume.h"
+
 #include "managerd/control/control.h"
 #include "managerd/store/restores.h"
 #include "managerd/store/volume_identity.h"

@@ -8,6 +8,7 @@
 #include "ctl/json/json.h"
 #include "ctl/json/size.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 

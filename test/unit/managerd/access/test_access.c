@@ -6,6 +6,7 @@
 #include "ctl/api/http/revocations.h"
 #include "managerd/access/reads.h"
 #include "managerd/calls/rights.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/user.h"
 #include "managerd/control/validate.h"
 #include "managerd/store/levels.h"

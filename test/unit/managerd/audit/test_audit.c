@@ -7,6 +7,7 @@
 #include "managerd/audit/attempts.h"
 #include "managerd/audit/record.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/store/audit_log.h"
 #include "managerd/store/levels.h"
 #include "proto/ca.pb-c.h"

@@ -5,6 +5,7 @@
 #include "common/model/level.h"
 #include "managerd/certificates/status.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_ca.h"

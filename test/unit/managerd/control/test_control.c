@@ -4,6 +4,7 @@
 
 #include "common/recovery/unlock_key.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/turns.h"
 #include "managerd/control/validate.h"
 #include "test/lib/control_methods.h"

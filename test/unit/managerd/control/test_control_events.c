@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 

@@ -4,6 +4,7 @@
 
 #include "common/model/grants.h"
 #include "common/message.h"
+#include "managerd/access/access.h"
 #include "managerd/control/user.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"

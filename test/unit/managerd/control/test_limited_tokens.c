@@ -4,6 +4,7 @@
 
 #include "managerd/ca/limited.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/turns.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/limited_tokens.h"

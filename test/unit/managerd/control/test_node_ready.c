@@ -3,6 +3,7 @@
 
 #include "common/model/reason.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/local/founder.h"
 #include "managerd/store/spec.h"
 #include "test/lib/dispatcher_rig.h"

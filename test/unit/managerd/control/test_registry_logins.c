@@ -7,6 +7,7 @@
 #include "common/model/registry_name.h"
 #include "managerd/control/image_lookup.h"
 #include "managerd/control/registry.h"
+#include "managerd/control/requests.h"
 #include "managerd/dispatcher/dispatcher.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/registry_logins.h"

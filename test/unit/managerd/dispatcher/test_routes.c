@@ -6,6 +6,7 @@
 #include "common/model/route.h"
 #include "common/model/service.h"
 #include "common/rpc/rpc.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/rollback.h"
 #include "managerd/control/turns.h"
 #include "managerd/control/validate.h"

@@ -5,7 +5,9 @@
 
 #include "common/model/level.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/control/validate.h"
+#include "managerd/control/volume.h"
 #include "managerd/dispatcher/inventory.h"
 #include "managerd/scheduler/volumes.h"
 #include "managerd/store/spec.h"

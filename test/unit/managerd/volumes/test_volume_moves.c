@@ -8,6 +8,7 @@
 #include "common/model/level.h"
 #include "common/message.h"
 #include "managerd/control/control.h"
+#include "managerd/control/requests.h"
 #include "managerd/volumes/mover.h"
 #include "test/lib/disks_rig.h"
 #include "test/lib/unit.h"
