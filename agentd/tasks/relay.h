@@ -6,7 +6,7 @@
 #define SKEP_AGENTD_TASKS_RELAY_H
 
 #include "agentd/engine/docker/engine.h"
-#include "agentd/proxy/core/request_log.h"
+#include "agentd/https/core/request_log.h"
 #include "agentd/session/link/link.h"
 #include "agentd/tasks/core/task_table.h"
 

@@ -1,7 +1,7 @@
 /* Implements `backup export-state`. */
 #include <string.h>
 
-#include "common/recovery/backup_file.h"
+#include "common/state_file/backup_file.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"

@@ -1,7 +1,7 @@
 /* Implements swarm unlock and unlock-key, for the key that encrypts managers' data on disk. */
 #include <string.h>
 
-#include "common/recovery/unlock_key.h"
+#include "common/state_file/unlock_key.h"
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/cluster.h"

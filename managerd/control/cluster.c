@@ -1,7 +1,7 @@
 /* Implements swarm update, and the rotation of tokens and the unlock key. */
 #include <string.h>
 
-#include "common/recovery/unlock_key.h"
+#include "common/state_file/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/https.h"
 #include "managerd/control/network.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "common/recovery/unlock_key.h"
+#include "common/state_file/unlock_key.h"
 #include "managerd/host/internal.h"
 #include "managerd/io/keyring.h"
 #include "proto/control.pb-c.h"

@@ -3,7 +3,7 @@
 #define SKEP_MANAGERD_HOST_INTERNAL_H
 
 #include "common/identity/enrol.h"
-#include "common/recovery/unlock_key.h"
+#include "common/state_file/unlock_key.h"
 #include "managerd/host/host.h"
 #include "managerd/local/address.h"
 #include "managerd/peers/peers.h"

@@ -10,8 +10,8 @@
 
 #include "common/flags.h"
 #include "common/identity/identity.h"
-#include "common/recovery/unlock_key.h"
 #include "common/saved_file.h"
+#include "common/state_file/unlock_key.h"
 #include "managerd/io/raft_disk.h"
 #include "managerd/local/disk_store.h"
 #include "managerd/raft/codec.h"

@@ -15,7 +15,7 @@
 #include "common/identity/identity.h"
 #include "common/prng.h"
 #include "common/random.h"
-#include "common/recovery/backup_file.h"
+#include "common/state_file/backup_file.h"
 #include "managerd/io/raft_node.h"
 #include "managerd/local/address.h"
 #include "managerd/local/founder.h"

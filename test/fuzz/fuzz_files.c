@@ -8,7 +8,7 @@
 #include "common/assert.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
-#include "common/recovery/backup_file.h"
+#include "common/state_file/backup_file.h"
 #include "common/tls/crypto.h"
 #include "managerd/io/member.h"
 #include "test/lib/tmpdir.h"

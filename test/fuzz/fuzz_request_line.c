@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/proxy/core/request_line.h"
-#include "agentd/proxy/core/request_log.h"
+#include "agentd/https/core/request_line.h"
+#include "agentd/https/core/request_log.h"
 #include "common/assert.h"
 
 enum { LOG_BYTES = 2048 };

@@ -8,7 +8,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "agentd/proxy/haproxy.h"
+#include "agentd/https/proxy/haproxy.h"
 #include "common/assert.h"
 #include "common/buf.h"
 #include "common/hash.h"

@@ -5,8 +5,8 @@
 
 #include <curl/curl.h>
 
-#include "agentd/proxy/core/runtime.h"
-#include "agentd/proxy/proxy.h"
+#include "agentd/https/core/runtime.h"
+#include "agentd/https/proxy/proxy.h"
 #include "common/spawn.h"
 
 enum { PROXY_RIG_ITEMS_MAX = 1100 };

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/recovery/unlock_key.h"
+#include "common/state_file/unlock_key.h"
 #include "managerd/control/control.h"
 #include "managerd/control/requests.h"
 #include "managerd/control/turns.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agentd/routes/core/tally.h"
+#include "agentd/https/core/tally.h"
 #include "common/text.h"
 #include "managerd/calls/route_metrics.h"
 #include "managerd/traffic/findings.h"

@@ -1,0 +1,57 @@
+/* Writes a table as the configuration of HAProxy 2.6 or later. Pure. */
+#ifndef SKEP_AGENTD_HTTPS_CORE_CONFIG_H
+#define SKEP_AGENTD_HTTPS_CORE_CONFIG_H
+
+#include "agentd/https/core/table.h"
+
+#define PROXY_ADMIN_SOCKET "admin.sock"
+#define PROXY_JAIL "jail"
+/* A check names another list of certificates in this variable of the environment. */
+#define PROXY_CERTIFICATES_VARIABLE "SKEP_CERTIFICATES"
+
+/* Outer balancers ask for this path, with any Host. It answers 200, or 503 after the first of these
+ * commands on the admin socket. Routes are served either way. The second command undoes the first,
+ * and so does a reload, because the switch is a variable of one worker. */
+#define PROXY_HEALTH_PATH "/.well-known/skep/health"
+#define PROXY_LEAVING "proc.leaving"
+#define PROXY_HEALTH_FAIL_COMMAND "experimental-mode on; set var " PROXY_LEAVING " bool(1)"
+#define PROXY_HEALTH_PASS_COMMAND "experimental-mode on; set var " PROXY_LEAVING " bool(0)"
+
+enum { PROXY_LISTS_MAX = 16, PROXY_PROTOCOLS = 3 };
+
+/* Each pool is one of HAProxy's backends for HTTP/1.1, one for gRPC, and one for tunnels. */
+struct proxy_protocol {
+    const char *suffix, *server_options, *alpn;
+    bool tunnels;
+};
+extern const struct proxy_protocol proxy_protocols[PROXY_PROTOCOLS];
+
+/* Returns what follows a server's name, in the configuration and in "add server". */
+const char *proxy_server_arguments(struct arena *a, const char *server,
+                                   const struct proxy_protocol *protocol);
+
+struct proxy_host {
+    const char *folder; /* an absolute path without quotes, commas or line ends */
+    struct proxy_sources sources;
+    bool ipv6;
+};
+
+/* A list's name depends on its text, so replacing the main file changes everything at once. */
+struct proxy_list {
+    const char *name, *text;
+};
+
+struct proxy_config {
+    const char *text;
+    struct proxy_list lists[PROXY_LISTS_MAX];
+    size_t list_count;
+    uint64_t digest; /* of all but the servers; a worker reports it as its description */
+};
+
+struct proxy_config proxy_config_make(struct arena *a, const struct proxy_table *t,
+                                      const struct proxy_host *host);
+/* Returns the text of a crt-list. */
+const char *proxy_config_certificates(struct arena *a, const struct proxy_certificate *certificates,
+                                      size_t count);
+
+#endif

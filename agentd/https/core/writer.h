@@ -1,0 +1,52 @@
+/* Joins the files that write the sections of HAProxy's configuration. Pure. */
+#ifndef SKEP_AGENTD_HTTPS_CORE_WRITER_H
+#define SKEP_AGENTD_HTTPS_CORE_WRITER_H
+
+#include "agentd/https/core/config.h"
+#include "common/assert.h"
+#include "common/buf.h"
+
+/* The table's size bounds the texts. */
+#define TEXT_INIT BUF_INIT(SIZE_MAX / 4)
+#define PUT(text, ...) ASSERT(buf_printf((text), __VA_ARGS__) == 0)
+
+/* Is set if the PROXY protocol has named no client, so that txn.client is the balancer. */
+#define PROXY_NO_CLIENT "txn.no_client"
+
+struct proxy_writer {
+    struct arena *a;
+    const struct proxy_table *table;
+    const struct proxy_host *host;
+    struct buf text;
+    struct proxy_config config;
+    const char *prefixes; /* the map from routes to the paths that are stripped, or NULL */
+};
+
+/* Returns the name of the list's file. */
+const char *proxy_add_list(struct proxy_writer *w, const char *kind, const char *text);
+void proxy_write_frontend(struct proxy_writer *w);
+void proxy_write_unchecked(struct proxy_writer *w, void (*write_rules)(struct proxy_writer *));
+/* Sets txn.client, and extends the ACL "secure". */
+void proxy_write_client(struct proxy_writer *w);
+/* The script belongs into the global section, and the rules into each pool's backends. */
+void proxy_write_repetition_script(struct proxy_writer *w);
+void proxy_write_repetition_rules(struct proxy_writer *w);
+void proxy_write_log_ring(struct proxy_writer *w);
+void proxy_write_log_format(struct proxy_writer *w);
+void proxy_write_fixed_backends(struct proxy_writer *w);
+void proxy_write_service(struct proxy_writer *w, const struct proxy_service *s, bool with_servers);
+
+/* ---- options.c ---- */
+
+/* Sets w->prefixes, which proxy_write_options() needs. */
+void proxy_list_prefixes(struct proxy_writer *w);
+void proxy_write_options(struct proxy_writer *w, const struct proxy_service *s,
+                         const struct proxy_pool *pool);
+void proxy_write_redirect_headers(struct proxy_writer *w);
+/* Among the routes of one name, lists the paths that stripping turns into what routes[index] takes
+ * from the service above it. If that has / and /v1, then /v1/admin is such a path for /admin. The
+ * list ends with NULL. */
+const char **proxy_stripped_aliases(struct arena *a, const struct proxy_route *routes, size_t count,
+                                    size_t index);
+
+#endif
