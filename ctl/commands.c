@@ -3,6 +3,7 @@
 #include "ctl/commands.h"
 
 #include "ctl/cmd/cmd.h"
+#include "ctl/cmd/compose/compose.h"
 
 /* clang-format off */
 /* The help of a group shows its commands in this order. ctl/cli/help.c arranges `ctl --help`. */

@@ -1,5 +1,5 @@
 /* Starts skep-api, the server of Docker's API and of the web page. `ctl api` and `ctl ui` execute
- * it and pass every option, so the defaults and the help are in ctl/cmd/api.c. */
+ * it and pass every option, so the defaults and the help are in ctl/cmd/system/api.c. */
 #include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>

@@ -83,7 +83,7 @@
     STR("format", 'f', NULL, NULL, "Format output using a custom template: 'json' or a Go template", "json")
 
 /* The commands of `ctl compose` have Compose's names and letters. Hidden options change nothing on
- * a cluster, or are refused by compose_refusals.c. */
+ * a cluster, or are refused by compose/refusals.c. */
 #define ON(name, letter, help) { name, letter, FLAG_BOOL, NULL, "true", help, NULL, false }
 #define SECONDS(name, letter, help) { name, letter, FLAG_U64, "seconds", NULL, help, NULL, false }
 /* For compose_read_timeout(). */

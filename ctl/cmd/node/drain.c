@@ -1,0 +1,218 @@
+#include "ctl/cmd/node/drain.h"
+
+#include <string.h>
+
+#include "common/clock.h"
+#include "ctl/ops/drain.h"
+#include "ctl/show/screen.h"
+#include "ctl/watch/watch.h"
+
+enum { LOOK_MS = 500, FAILED_MOVES_MAX = 4, WAITING = -1 };
+
+struct follower {
+    struct ctl *c;
+    const char *node_ref;
+    struct screen screen;
+    int status; /* the exit status, or WAITING */
+    bool empty;
+    json_t *reported; /* the last status that --progress=json printed */
+};
+
+bool node_drain_is_awaited(const struct ctl *c)
+{
+    return flags_bool(c->flags, "wait") || flags_given(c->flags, "wait-timeout") ||
+           flags_bool(c->flags, "detailed-exit-code") || flags_given(c->flags, "progress");
+}
+
+/* ---- progress ---- */
+
+static void line_id(const struct drain_item *item, char ret_id[PROGRESS_ID_MAX])
+{
+    bool volume = item->kind == DRAIN_VOLUME || item->kind == DRAIN_LEFT_VOLUME;
+
+    (void)snprintf(ret_id, PROGRESS_ID_MAX, volume ? "volume %.32s" : "%.39s", item->name);
+}
+
+static bool is_listed(const struct drain_status *d, const char *id)
+{
+    char other[PROGRESS_ID_MAX];
+
+    for (size_t i = 0; i < d->item_count; i++) {
+        line_id(&d->items[i], other);
+        if (strcmp(id, other) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void show(struct follower *f, const struct drain_status *d)
+{
+    size_t tasks = d->counts[DRAIN_TASK],
+           volumes = d->counts[DRAIN_VOLUME] + d->counts[DRAIN_LEFT_VOLUME];
+    json_t *status = drain_status_json(d);
+    char id[PROGRESS_ID_MAX];
+
+    if (!json_equal(status, f->reported))
+        report_details(f->c, status);
+    json_decref(f->reported);
+    f->reported = status;
+    screen_say(&f->screen, "overall progress", "%zu task%s and %zu volume%s left", tasks,
+               tasks == 1 ? "" : "s", volumes, volumes == 1 ? "" : "s");
+    for (size_t i = 1; i < f->screen.count; i++) {
+        memcpy(id, f->screen.lines[i].id, sizeof(id));
+        if (!is_listed(d, id))
+            screen_say(&f->screen, id, "done");
+    }
+    for (size_t i = 0; i < d->item_count; i++) {
+        struct progress_line l = { .steps = 0 };
+
+        line_id(&d->items[i], l.id);
+        (void)snprintf(l.text, sizeof(l.text), "%s", d->items[i].text);
+        screen_set(&f->screen, &l);
+    }
+}
+
+/* ---- the end ---- */
+
+static int conclude(struct ctl *c, const struct drain_status *d)
+{
+    const char *node = node_name(d->node);
+    int status = 0;
+
+    for (size_t i = 0; i < d->item_count; i++) {
+        const struct drain_item *item = &d->items[i];
+
+        if (item->kind == DRAIN_UNPLACED)
+            (void)fprintf(c->err, "Warning: %s has stopped, and its replacement waits: %s\n",
+                          item->name, item->text);
+        else if (item->kind == DRAIN_FAILED)
+            status = ctl_fail(c, "%s has left node %s, but does not run: %s", item->name, node,
+                              item->text);
+        else if (item->kind == DRAIN_LEFT_VOLUME)
+            status = ctl_fail(c, "volume %s stays on node %s: %s", item->name, node, item->text);
+        else if (item->kind == DRAIN_VOLUME)
+            status = ctl_fail(
+                c,
+                "the deadline has passed, and volume %s has not left node %s yet: %s\nIts move "
+                "continues. Keep the host running until 'ctl node update --wait %s' succeeds.",
+                item->name, node, item->text, node);
+    }
+    for (size_t i = 0; i < d->item_count; i++) {
+        if (d->items[i].kind == DRAIN_FAILED && d->items[i].can_return)
+            (void)fprintf(c->err,
+                          "The former container of %s stays on %s with its own files; 'ctl node "
+                          "update --availability active %s' lets it start again.\n",
+                          d->items[i].name, node, node);
+    }
+    for (size_t i = 0; i < d->unused_count; i++)
+        (void)fprintf(c->err,
+                      "Warning: volume %s stays on %s, because no service uses it now; 'ctl volume "
+                      "move %s@%s NODE' moves it\n",
+                      d->unused[i], node, d->unused[i], node);
+    if (d->counts[DRAIN_VOLUME] > 0)
+        report_outcome(c, NULL, OUTCOME_TIMED_OUT);
+    if (status == 0 && d->node->status != NULL &&
+        d->node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        (void)fprintf(
+            c->err, "Warning: node %s is down, so it cannot confirm that its tasks have stopped.\n",
+            node);
+    else if (status == 0 && !flags_bool(c->flags, "quiet"))
+        (void)fprintf(c->out, "Node %s is empty.\n", node);
+    return status;
+}
+
+/* The leader repeats a failed move without end, so a wait without a time limit has to give up. */
+static int wait_unless_moves_fail(struct ctl *c, const struct drain_status *d)
+{
+    const char *node = node_name(d->node);
+
+    if (flags_duration(c->flags, "wait-timeout") > 0 || flags_given(c->flags, "deadline"))
+        return WAITING;
+    for (size_t i = 0; i < d->item_count; i++) {
+        const Skep__VolumeOperation *move = d->items[i].failed_move;
+
+        if (move != NULL && move->failures + 1 >= FAILED_MOVES_MAX && move->ended_at > c->now_ns)
+            return ctl_fail(
+                c,
+                "volume %s has failed to leave node %s %u times: %s\nThe drain keeps trying. Keep "
+                "the host running until 'ctl node update --wait %s' succeeds.",
+                d->items[i].name, node, move->failures + 1, move->error, node);
+    }
+    return WAITING;
+}
+
+static void list_remaining(struct ctl *c, const struct drain_status *d)
+{
+    char id[PROGRESS_ID_MAX];
+
+    for (size_t i = 0; i < d->item_count; i++) {
+        line_id(&d->items[i], id);
+        (void)fprintf(c->err, "%s: %s\n", id, d->items[i].text);
+    }
+}
+
+static int look(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct follower *f = w->ctx;
+    struct drain_status d;
+    int rc = drain_status_get(scratch, f->node_ref, &d, e);
+
+    if (rc < 0)
+        return rc;
+    if (d.node->spec == NULL ||
+        d.node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN) {
+        f->status = ctl_fail(f->c, "the drain of node %s was called off", node_name(d.node));
+        w->done = true;
+        return 0;
+    }
+    /* A later wait has no deadline to end it: it is the way to wait for the remaining volumes. */
+    bool overdue = flags_given(f->c->flags, "deadline") && d.node->drain_deadline != 0 &&
+                   clock_wall_ns() >= d.node->drain_deadline;
+    bool waits = d.counts[DRAIN_TASK] > 0 ||
+                 (d.counts[DRAIN_VOLUME] > 0 ? !overdue : d.counts[DRAIN_STARTING] > 0);
+
+    show(f, &d);
+    f->status = waits ? wait_unless_moves_fail(f->c, &d) : conclude(f->c, &d);
+    w->done = f->status != WAITING;
+    if (waits && w->overdue && f->screen.quiet)
+        list_remaining(f->c, &d);
+    f->empty = d.counts[DRAIN_TASK] + d.counts[DRAIN_VOLUME] + d.counts[DRAIN_LEFT_VOLUME] == 0;
+    return 0;
+}
+
+int node_drain_wait(struct ctl *c, const char *node_ref)
+{
+    struct follower f = { .c = c,
+                          .node_ref = node_ref,
+                          .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
+    struct watch w = { .look = look,
+                       .ctx = &f,
+                       .pause_ms = LOOK_MS,
+                       .deadline_ms = ctl_wait_deadline(c),
+                       .catch_interrupt = true };
+    struct err e = { 0 };
+
+    (void)fflush(c->out);
+    int rc = watch_run(ctl_context(c), &w, &e);
+
+    json_decref(f.reported);
+    if (rc == 0)
+        return f.status;
+    if (rc == WATCH_TIMED_OUT) {
+        report_outcome(c, NULL, OUTCOME_TIMED_OUT);
+        rc = err_set(&e, ERR_TIMEOUT,
+                     f.empty
+                         ? "not all tasks that have left node %s run at the end of --wait-timeout"
+                         : "node %s is not empty at the end of --wait-timeout",
+                     node_ref);
+    }
+    if (rc != -ERR_NOT_FOUND)
+        (void)fprintf(c->out,
+                      "The drain continues in the background.\nUse `ctl node update --wait %s` to "
+                      "follow it.\n",
+                      node_ref);
+    if (rc != -ERR_CANCELED)
+        return ctl_error(c, rc, &e);
+    report_outcome(c, NULL, OUTCOME_INTERRUPTED);
+    return CMD_EXIT_FAILED;
+}

@@ -1,0 +1,351 @@
+/* Implements `ctl cp`: copies files between a task's container and this host as a tar archive that
+ * the engine creates or extracts. GNU tar handles the local side: it refuses to write outside its
+ * directory, whatever the archive says. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base64.h"
+#include "common/fd.h"
+#include "common/spawn.h"
+#include "common/text.h"
+#include "ctl/cli/cli.h"
+#include "ctl/client/client.h"
+#include "ctl/client/engine.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/task/copy_plan.h"
+#include "ctl/cmd/task/task.h"
+
+enum { PIECE_BYTES = 1 << 20, LINKS_MAX = 32 };
+
+/* Bits of Go's os.FileMode. The first does not fit in an enum's int. */
+#define GO_MODE_DIR (1U << 31)
+#define GO_MODE_SYMLINK (1U << 27)
+
+struct copy {
+    struct ctl *c;
+    const char *task, *path; /* in the container */
+    uint64_t bytes;          /* size of the archive */
+};
+
+/* ---- tar ---- */
+
+/* Starts tar with a pipe for the archive at its standard input or output. */
+static int tar_start(const char *const argv[], int stream, struct child *ret, struct err *e)
+{
+    struct spawn s = { .argv = argv, .streams = { SPAWN_SAME, SPAWN_SAME, SPAWN_SAME } };
+
+    s.streams[stream] = SPAWN_PIPE;
+    int rc = spawn_start(&s, ret, e);
+
+    if (rc == 0)
+        (void)fcntl(ret->pipes[stream], F_SETPIPE_SZ, PIECE_BYTES); /* only an optimization */
+    return rc;
+}
+
+/* Waits for tar to exit. On failure tar has already printed the reason. */
+static int tar_end(struct child *t, struct err *e)
+{
+    return spawn_wait(t) == 0 ? 0 : err_set(e, ERR_IO, "tar could not copy everything");
+}
+
+static int put_all(int fd, const char *data, size_t size, struct err *e)
+{
+    return fd_write_all(fd, data, size) ? 0 : err_errno(e, errno, "write the archive");
+}
+
+/* ---- the container's end ---- */
+
+static char *archive_path(struct arena *a, const char *path, const char *more)
+{
+    return arena_printf(a, "/containers/{container}/archive?path=%s%s", engine_quote(a, path),
+                        more);
+}
+
+/* Decodes the engine's X-Docker-Container-Path-Stat header. */
+static int read_stat(struct arena *a, const struct exchange_answer *answer, json_t **ret)
+{
+    for (size_t i = 0; i < answer->header_count; i++) {
+        const char *text;
+
+        if (strcasecmp(answer->headers[i].name, "X-Docker-Container-Path-Stat") != 0)
+            continue;
+        text = base64_decode(a, answer->headers[i].value, NULL);
+        *ret = text != NULL ? json_loads(text, 0, NULL) : NULL;
+        return *ret != NULL ? 0 : -ERR_PROTO;
+    }
+    return -ERR_PROTO;
+}
+
+static int stat_once(struct copy *p, const char *path, json_t **ret, struct err *e)
+{
+    struct exchange_request r = { .container = p->task,
+                                  .method = "HEAD",
+                                  .path = archive_path(&p->c->arena, path, "") };
+    const struct exchange_answer *answer = NULL;
+    struct exchange *x = NULL;
+    int rc = exchange_open(p->c->client, &r, &x, e);
+
+    if (rc == 0)
+        rc = exchange_answer(x, &answer, e);
+    if (rc == 0 && answer->status == 404)
+        rc = err_relay(e, ERR_NOT_FOUND, REASON(PATH_NOT_FOUND),
+                       arena_printf(&p->c->arena,
+                                    "Could not find the file %.100s in container %.60s", path,
+                                    p->task));
+    else if (rc == 0 && answer->status >= 400)
+        rc = err_set(e, ERR_INTERNAL, "%.100s: the engine refuses to look at it", path);
+    if (rc == 0 && read_stat(&p->c->arena, answer, ret) < 0)
+        rc = err_set(e, ERR_PROTO, "%.100s: the engine does not say what it is", path);
+    exchange_free(x);
+    return rc;
+}
+
+/* Stats a path in the container. follow: resolves symbolic links. */
+static int stat_container(struct copy *p, bool follow, struct copy_end *ret, struct err *e)
+{
+    struct arena *a = &p->c->arena;
+
+    for (int i = 0; i < LINKS_MAX; i++) {
+        json_t *s = NULL;
+        const char *directory, *name, *target;
+        int rc = stat_once(p, ret->path, &s, e);
+
+        if (rc < 0)
+            return rc;
+        json_int_t mode = json_integer_value(json_object_get(s, "mode"));
+
+        target = json_string_value(json_object_get(s, "linkTarget"));
+        target = target != NULL ? arena_strdup(a, target) : "";
+        json_decref(s);
+        ret->exists = true;
+        ret->is_dir = (mode & GO_MODE_DIR) != 0;
+        if (!follow || (mode & GO_MODE_SYMLINK) == 0 || target[0] == '\0')
+            return 0;
+        copy_split(a, ret->path, &directory, &name);
+        ret->path = target[0] == '/' ? target : arena_printf(a, "%s/%s", directory, target);
+    }
+    return err_set(e, ERR_INVALID, "%.100s: too many symbolic links", ret->path);
+}
+
+/* ---- this host's end ---- */
+
+static void stat_here(const char *path, bool follow, struct copy_end *ret)
+{
+    struct stat s;
+
+    ret->path = path;
+    ret->exists = (follow ? stat(path, &s) : lstat(path, &s)) == 0;
+    ret->is_dir = ret->exists && S_ISDIR(s.st_mode);
+}
+
+/* ---- out of the container ---- */
+
+static int receive(struct copy *p, struct exchange *x, int fd, struct err *e)
+{
+    CLEANUP_FREE char *data = xmalloc(PIECE_BYTES);
+    ssize_t n;
+    int rc = 0;
+
+    while (rc == 0 && (n = exchange_read(x, data, PIECE_BYTES, e)) != 0) {
+        rc = n < 0 ? (int)n : put_all(fd, data, (size_t)n, e);
+        p->bytes += n > 0 ? (uint64_t)n : 0;
+    }
+    return rc;
+}
+
+static int extract(struct copy *p, struct exchange *x, const struct copy_plan *plan, struct err *e)
+{
+    const char *transform = copy_transform(&p->c->arena, plan);
+    const char *argv[] = {
+        "tar", "-xpf-", "--no-same-owner", "-C", plan->directory, transform, NULL
+    };
+    struct child t;
+    struct err why = { 0 };
+    int rc = tar_start(argv, STDIN_FILENO, &t, e);
+
+    if (rc < 0)
+        return rc;
+    rc = receive(p, x, t.pipes[STDIN_FILENO], e);
+    int end = tar_end(&t, &why);
+
+    if (end < 0 && (rc == 0 || e->code == ERR_IO))
+        *e = why;
+    return rc < 0 ? rc : end;
+}
+
+static int copy_out(struct copy *p, const char *to, struct err *e)
+{
+    bool stream = strcmp(to, "-") == 0;
+    struct copy_end source = { .path = p->path }, destination = { .path = to };
+    struct copy_plan plan = { .directory = "." };
+    struct exchange *x = NULL;
+    int rc = stat_container(p, flags_bool(p->c->flags, "follow-link"), &source, e);
+
+    if (!stream)
+        stat_here(to, true, &destination);
+    if (rc == 0 && !stream)
+        rc = copy_plan(&p->c->arena, &source, &destination, &plan, e);
+    if (rc < 0)
+        return rc;
+    struct engine_request r = { .container = p->task,
+                                .method = "GET",
+                                .path = archive_path(&p->c->arena, source.path, "") };
+
+    rc = engine_open(p->c->client, &r, false, &x, e);
+    if (rc == 0)
+        rc = stream ? receive(p, x, STDOUT_FILENO, e) : extract(p, x, &plan, e);
+    exchange_free(x);
+    return rc;
+}
+
+/* ---- into the container ---- */
+
+static int send_all(struct copy *p, int fd, struct exchange *x, struct err *e)
+{
+    CLEANUP_FREE char *data = xmalloc(PIECE_BYTES);
+    int rc = 0;
+
+    for (;;) {
+        ssize_t n = fd_read(fd, data, PIECE_BYTES);
+
+        if (n < 0)
+            return err_errno(e, errno, "read the archive");
+        if (n > 0)
+            rc = exchange_write(x, data, (size_t)n, e);
+        if (n == 0 || rc < 0)
+            break;
+        p->bytes += (uint64_t)n;
+    }
+    if (rc == 0)
+        rc = exchange_end(x, e);
+    return rc == 0 ? engine_check(x, e) : rc;
+}
+
+static int put_archive(struct copy *p, int fd, const char *directory, struct err *e)
+{
+    static const struct exchange_header headers[] = { { "Content-Type", "application/x-tar" } };
+    const char *more = flags_bool(p->c->flags, "archive")
+                           ? "&noOverwriteDirNonDir=true&copyUIDGID=true"
+                           : "&noOverwriteDirNonDir=true";
+    struct exchange_request r = { .container = p->task,
+                                  .method = "PUT",
+                                  .path = archive_path(&p->c->arena, directory, more),
+                                  .headers = headers,
+                                  .header_count = ARRAY_LEN(headers),
+                                  .has_body = true };
+    struct exchange *x = NULL;
+    int rc = exchange_open(p->c->client, &r, &x, e);
+
+    if (rc == 0)
+        rc = send_all(p, fd, x, e);
+    exchange_free(x);
+    return rc;
+}
+
+static int pack(struct copy *p, const char *from, const struct copy_plan *plan, struct err *e)
+{
+    const char *directory, *name, *transform = copy_transform(&p->c->arena, plan);
+    struct child t;
+    struct err why = { 0 };
+
+    copy_split(&p->c->arena, from, &directory, &name);
+    const char *argv[] = { "tar",
+                           "-cf-",
+                           "--numeric-owner",
+                           "-C",
+                           directory,
+                           transform != NULL ? transform : "--numeric-owner",
+                           flags_bool(p->c->flags, "follow-link") ? "-h" : "--numeric-owner",
+                           "--",
+                           name,
+                           NULL };
+    int rc = tar_start(argv, STDOUT_FILENO, &t, e);
+
+    if (rc < 0)
+        return rc;
+    rc = put_archive(p, t.pipes[STDOUT_FILENO], plan->directory, e);
+    int end = tar_end(&t, &why);
+
+    if (rc == 0 && end < 0)
+        *e = why;
+    return rc < 0 ? rc : end;
+}
+
+static int copy_in(struct copy *p, const char *from, struct err *e)
+{
+    bool stream = strcmp(from, "-") == 0;
+    struct copy_end source = { 0 }, destination = { .path = p->path };
+    struct copy_plan plan;
+    int rc = stat_container(p, true, &destination, e);
+
+    if (rc == -ERR_NOT_FOUND && e->reason == REASON(PATH_NOT_FOUND))
+        rc = 0; /* the copy creates the destination */
+    if (rc == 0 && stream && !destination.is_dir)
+        rc = err_set(e, ERR_INVALID, "destination \"%.60s:%.100s\" must be a directory", p->task,
+                     p->path);
+    if (rc < 0)
+        return rc;
+    if (stream)
+        return put_archive(p, STDIN_FILENO, destination.path, e);
+    stat_here(from, flags_bool(p->c->flags, "follow-link"), &source);
+    if (!source.exists)
+        return err_errno(e, errno, "%.150s", from);
+    rc = copy_plan(&p->c->arena, &source, &destination, &plan, e);
+    return rc < 0 ? rc : pack(p, from, &plan, e);
+}
+
+/* ---- the command ---- */
+
+static int task_copy(struct ctl *c)
+{
+    return task_copy_between(c, flags_arg(c->flags, 0), flags_arg(c->flags, 1));
+}
+
+int task_copy_between(struct ctl *c, const char *from, const char *to)
+{
+    struct copy p = { .c = c };
+    const char *task, *path;
+    struct err e = { 0 };
+    char size[TEXT_SHORT_MAX];
+
+    bool out = copy_parse(&c->arena, from, &p.task, &p.path);
+    bool in = copy_parse(&c->arena, to, &task, &path);
+
+    if (out && in)
+        return ctl_fail(c, "copying between containers is not supported");
+    if (!out && !in)
+        return ctl_fail(c, "must specify at least one container source");
+    if (in) {
+        p.task = task;
+        p.path = path;
+    }
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    (void)signal(SIGPIPE, SIG_IGN); /* tar may exit early, and prints its own error */
+    int rc = out ? copy_out(&p, to, &e) : copy_in(&p, from, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (c->err_terminal != NULL && !flags_bool(c->flags, "quiet") && strcmp(to, "-") != 0)
+        (void)fprintf(c->err, "Successfully copied %s to %s\n",
+                      text_format_bytes(size, (int64_t)p.bytes), to);
+    return 0;
+}
+
+/* clang-format off */
+const struct cmd command_cp = {
+    .name = "cp", .run = task_copy, ARGS(2, 2, "[TASK:]SRC_PATH|- [TASK:]DEST_PATH|-"), .complete = "task",
+    .summary = "Copy files/folders between a task's container and the local filesystem",
+    .details = "Use '-' as the source to read a tar archive from stdin and extract it to a directory in the "
+               "container, and as the destination to stream a tar archive to stdout. " TASKS,
+    OPTIONS(BOOL("archive", 'a', "Archive mode (copy all uid/gid information)"),
+            BOOL("follow-link", 'L', "Always follow symbol link in SRC_PATH"),
+            BOOL("quiet", 'q', "Suppress progress output during copy. Progress output is automatically suppressed if no "
+                               "terminal is attached")),
+};
+/* clang-format on */

@@ -1,0 +1,422 @@
+/* Implements `volume ls`, `inspect`, `release`, `rm` and `prune`. */
+#include "ctl/cmd/volume/volume.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/model/level.h"
+#include "common/text.h"
+#include "ctl/client/engine.h"
+#include "ctl/cmd/cmd.h"
+#include "ctl/ops/volume_remove.h"
+#include "ctl/ops/volume_view.h"
+#include "ctl/ops/filter.h"
+#include "ctl/show/output.h"
+
+static int fetch_volume(struct ctl *c, const char *ref, Skep__Volume **ret, struct err *e)
+{
+    Skep__Object *o = NULL;
+    int rc = object_get(ctl_context(c), SKEP__KIND__KIND_VOLUME, ref, &o, e);
+
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(e, ERR_NOT_FOUND, "no such volume: %.200s", ref);
+    if (rc < 0)
+        return rc;
+    if (!volume_is_whole(o))
+        return err_set(e, ERR_PROTO, "managerd answered with something else than a volume");
+    *ret = o->volume;
+    return 0;
+}
+
+/* Older managers know no volumes, and would answer that there are none. */
+static int check_level(struct ctl *c, struct err *e)
+{
+    Skep__Cluster *cluster = NULL;
+    int rc = cluster_get(ctl_context(c), &cluster, e);
+
+    if (rc == 0 && cluster->feature_level < LEVEL_4)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "managing volumes needs feature level %d; the cluster has %u (see 'ctl info')", LEVEL_4,
+            MAX(cluster->feature_level, 1u));
+    return rc;
+}
+
+/* Fetches the nodes and services that volumes refer to. */
+static int fetch_view(struct ctl *c, struct volume_view *ret, struct err *e)
+{
+    int rc = check_level(c, e);
+
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &ret->nodes, e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &ret->services, e);
+    return rc;
+}
+
+/* ---- ls ---- */
+
+static const struct column columns[] = {
+    { "ID", "ID" },
+    { "Name", "NAME" },
+    { "Node", "NODE" },
+    { "Size", "SIZE" },
+    { "Status", "STATUS" },
+    { "Users", "USED BY" },
+    { "Backup", "LAST BACKUP" },
+    { "Standby", "STANDBY" },
+    { 0 },
+};
+static const struct listing listing = {
+    .columns = columns,
+    .table = "{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.Status}}\t{{.Users}}\t{{.Backup}}\t{{.Standby}}",
+    .raw = "id: {{.ID}}\nname: {{.Name}}\nnode: {{.Node}}\nsize: {{.Size}}\nstatus: {{.Status}}\n"
+           "users: {{.Users}}\nbackup: {{.Backup}}\nstandby: {{.Standby}}\n",
+};
+
+static const char *ago(struct ctl *c, int64_t at)
+{
+    char age[TEXT_SHORT_MAX];
+
+    return at != 0 ? arena_strdup(&c->arena, text_format_ago(age, c->now_ns - at)) : "";
+}
+
+static const char *standby_text(struct ctl *c, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *copy = v->copies[i];
+
+        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && copy->host != NULL && !copy->absent &&
+            copy->taken_at != 0)
+            return arena_printf(&c->arena, "%s, %s%s", copy->host->hostname, ago(c, copy->taken_at),
+                                v->standby_error[0] != '\0' ? " (failing)" : "");
+    }
+    return v->standby_error[0] != '\0' ? "none (failing)" : "";
+}
+
+static const char *users_text(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
+{
+    struct strings names = { 0 };
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const char *name = v->claims[i]->service;
+
+        if (!volume_view_has_claimant(view, v, name))
+            name = arena_printf(&c->arena, "%s (%s)", name, v->anonymous ? "formerly" : "removed");
+        if (!strings_has(&names, name))
+            strings_add(&c->arena, &names, name);
+    }
+    return strings_join(&c->arena, &names, ", ");
+}
+
+static json_t *row(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
+{
+    char size[TEXT_SHORT_MAX] = "";
+
+    if (v->size_bytes > 0) /* an empty volume is recorded as one byte */
+        (void)text_format_bytes(
+            size, v->size_bytes > 1 ? (int64_t)MIN(v->size_bytes, (uint64_t)INT64_MAX) : 0);
+    return json_pack("{ssssssssssssssss}", "ID", v->id, "Name", v->spec->annotations->name, "Node",
+                     v->holder->hostname, "Size", size, "Status", volume_view_status(view, v),
+                     "Users", users_text(c, view, v), "Backup", ago(c, v->backed_up_at), "Standby",
+                     standby_text(c, v));
+}
+
+static bool matches(const Skep__Volume *v, const char *key, const char *value)
+{
+    if (strcmp(key, "name") == 0)
+        return strstr(v->spec->annotations->name, value) != NULL;
+    if (strcmp(key, "node") == 0)
+        return strcmp(v->holder->hostname, value) == 0 || strcmp(v->holder->node_id, value) == 0;
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (strcmp(v->claims[i]->service, value) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A volume must match one value of each key. v may be NULL, to check only the filters' syntax. */
+static int apply_filters(struct ctl *c, const Skep__Volume *v, bool *ret_passes, struct err *e)
+{
+    static const char *const keys[] = { "name", "node", "service", NULL };
+    const struct context *x = ctl_context(c);
+    unsigned asked = 0, met = 0;
+
+    for (size_t i = 0; i < x->filters.count; i++) {
+        const char *key, *value;
+        int rc = filter_parse(&c->arena, x->filters.items[i], keys, &key, &value, e);
+
+        if (rc < 0)
+            return rc;
+        for (unsigned k = 0; keys[k] != NULL; k++) {
+            unsigned bit = strcmp(keys[k], key) == 0 ? 1u << k : 0;
+
+            asked |= bit;
+            met |= v != NULL && matches(v, key, value) ? bit : 0;
+        }
+    }
+    *ret_passes = asked == met;
+    return 0;
+}
+
+static int compare_volumes(const void *a, const void *b)
+{
+    const Skep__Volume *x = *(const Skep__Volume *const *)a, *y = *(const Skep__Volume *const *)b;
+    int order = text_compare_natural(x->spec->annotations->name, y->spec->annotations->name);
+
+    return order != 0 ? order : text_compare_natural(x->holder->hostname, y->holder->hostname);
+}
+
+static bool is_claimed_by(const Skep__Volume *v, const struct objects *services)
+{
+    bool claimed = false;
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        for (size_t k = 0; k < services->count; k++)
+            claimed |=
+                strcmp(v->claims[i]->service, service_name(services->items[k]->service)) == 0;
+    }
+    return claimed;
+}
+
+static int volume_ls(struct ctl *c)
+{
+    return volume_ls_of(c, NULL);
+}
+
+int volume_ls_of(struct ctl *c, const struct objects *services)
+{
+    struct volume_view view;
+    struct objects list = { 0 };
+    struct err e = { 0 };
+    size_t count = 0;
+    bool passes;
+    int rc = apply_filters(c, NULL, &passes, &e);
+
+    if (rc == 0 && ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    if (rc == 0)
+        rc = fetch_view(c, &view, &e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &list, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    const Skep__Volume **volumes = arena_array(&c->arena, list.count + 1, sizeof(Skep__Volume *));
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < list.count; i++) {
+        if (volume_is_whole(list.items[i]) &&
+            apply_filters(c, list.items[i]->volume, &passes, &e) == 0 && passes &&
+            (services == NULL || is_claimed_by(list.items[i]->volume, services)))
+            volumes[count++] = list.items[i]->volume;
+    }
+    qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(rows, row(c, &view, volumes[i]));
+    return output_rows(c, &listing, rows);
+}
+
+/* ---- inspect ---- */
+
+static int inspect_one(struct ctl *c, const char *ref, void *objects, struct err *e)
+{
+    struct volume_view view;
+    Skep__Volume *v = NULL;
+    int rc = fetch_view(c, &view, e);
+
+    if (rc == 0)
+        rc = fetch_volume(c, ref, &v, e);
+    if (rc == 0)
+        (void)json_array_append_new(objects, volume_view_json(&view, v));
+    return rc;
+}
+
+static int volume_inspect(struct ctl *c)
+{
+    return output_inspected(c, inspect_one);
+}
+
+/* ---- release ---- */
+
+static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
+{
+    Skep__VolumeReleaseRequest body = SKEP__VOLUME_RELEASE_REQUEST__INIT;
+    Skep__Volume *v = NULL;
+    int rc = check_level(c, e);
+
+    (void)ctx;
+    if (rc == 0)
+        rc = fetch_volume(c, ref, &v, e);
+    if (rc < 0)
+        return rc;
+    body.ref = v->id;
+    rc = context_send(ctl_context(c), METHOD(VOLUME_RELEASE), &body.base, NULL, e);
+    if (rc == 0)
+        (void)fprintf(c->out, "%s\n", ref);
+    return rc;
+}
+
+static int volume_release(struct ctl *c)
+{
+    return ctl_each(c, release_one, NULL);
+}
+
+/* ---- rm ---- */
+
+static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
+{
+    Skep__Volume *v = NULL;
+    int rc = check_level(c, e);
+
+    (void)ctx;
+    if (rc == 0)
+        rc = fetch_volume(c, ref, &v, e);
+    if (rc == -ERR_NOT_FOUND && flags_bool(c->flags, "force"))
+        return 0;
+    if (rc == 0)
+        rc = volume_remove(ctl_context(c), v, flags_bool(c->flags, "force"), e);
+    if (rc == 0)
+        (void)fprintf(c->out, "%s\n", ref);
+    return rc;
+}
+
+static int volume_rm(struct ctl *c)
+{
+    return ctl_each(c, remove_one, NULL);
+}
+
+/* ---- prune ---- */
+
+static bool is_left_behind(const Skep__VolumeCopy *copy)
+{
+    return !copy->removing && copy->host != NULL &&
+           (copy->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY ||
+            copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED);
+}
+
+/* Adds a line to `deleted` for each copy. */
+static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *deleted,
+                        struct err *e)
+{
+    Skep__VolumePruneRequest body = SKEP__VOLUME_PRUNE_REQUEST__INIT;
+    bool any = false;
+
+    for (size_t i = 0; i < v->n_copies; i++)
+        any |= is_left_behind(v->copies[i]);
+    body.ref = v->id;
+    int rc = any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
+
+    for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
+        if (is_left_behind(v->copies[i]))
+            strings_add(&c->arena, deleted,
+                        arena_printf(&c->arena, "%s on %s", v->spec->annotations->name,
+                                     v->copies[i]->host->hostname));
+    }
+    return rc;
+}
+
+static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
+{
+    struct volume_view view = { 0 };
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &view.services, e);
+
+    /* No task uses the former volume during `up -V`, but a rollback would return to it. */
+    for (size_t i = 0; rc == 0 && i < v->n_claims; i++) {
+        if (volume_view_has_claimant(&view, v, v->claims[i]->service))
+            return 0;
+    }
+    if (rc == 0)
+        rc = volume_check_unused(ctl_context(c), v, e);
+    if (rc == -ERR_PRECONDITION)
+        return 0; /* it is in use */
+    if (rc == 0)
+        rc = volume_remove(ctl_context(c), v, false, e);
+    if (rc == 0)
+        (void)fprintf(c->out, "Deleted volume %s on %s\n", v->spec->annotations->name,
+                      v->holder->hostname);
+    return rc;
+}
+
+static int volume_prune(struct ctl *c)
+{
+    bool anonymous = flags_bool(c->flags, "anonymous");
+    struct objects list = { 0 };
+    struct strings deleted = { 0 };
+    struct err e = { 0 };
+    bool passes;
+    int status = 0, rc = apply_filters(c, NULL, &passes, &e);
+
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    if (!flags_bool(c->flags, "force") &&
+        !user_confirms(
+            c, arena_printf(&c->arena,
+                            "WARNING! This will remove the old data that moves and failovers of "
+                            "volumes have left behind%s.\nAre you sure you want to continue?",
+                            anonymous ? ", and all anonymous volumes that no service uses" : "")))
+        return 0;
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    rc = check_level(c, &e);
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &list, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    for (size_t i = 0; i < list.count; i++) {
+        if (!volume_is_whole(list.items[i]) ||
+            apply_filters(c, list.items[i]->volume, &passes, &e) < 0 || !passes)
+            continue;
+        rc = prune_copies(c, list.items[i]->volume, &deleted, &e);
+        if (rc == 0 && anonymous && list.items[i]->volume->anonymous)
+            rc = prune_anonymous(c, list.items[i]->volume, &e);
+        if (rc < 0)
+            status = ctl_error(c, rc, &e);
+    }
+    for (size_t i = 0; i < deleted.count; i++)
+        (void)fprintf(c->out, "%s%s\n", i == 0 ? "Deleted Copies:\n" : "", deleted.items[i]);
+    return status;
+}
+
+/* clang-format off */
+const struct cmd command_volume_ls = {
+    .name = "volume ls", .alias = "volume list", .run = volume_ls,
+    .summary = "List the named local volumes of all nodes",
+    OPTIONS(LIST("filter", 'f', "filter", "Filter output by name, node or service (e.g. \"node=host1\")", NULL),
+            FLAG_FORMAT(""),
+            BOOL("quiet", 'q', "Only display IDs")),
+};
+
+const struct cmd command_volume_inspect = {
+    .name = "volume inspect", .run = volume_inspect, ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
+    .summary = "Display detailed information on one or more volumes",
+    .details = "VOLUME is a name, NAME@NODE or an ID.",
+    OPTIONS(FLAG_INSPECT_FORMAT),
+};
+
+const struct cmd command_volume_prune = {
+    .name = "volume prune", .run = volume_prune,
+    .summary = "Remove the old data that moves and failovers have left behind",
+    .details = "Volumes and standby copies stay. A node that is down deletes its data when it is back.",
+    OPTIONS(BOOL("anonymous", 0, "Also delete the anonymous volumes that Compose projects no longer use"),
+            LIST("filter", 0, "filter", "Choose volumes by name, node or service (e.g. \"name=data\")", NULL),
+            BOOL("force", 'f', "Do not prompt for confirmation")),
+};
+
+const struct cmd command_volume_release = {
+    .name = "volume release", .run = volume_release, ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
+    .summary = "Let tasks start without the data of one or more volumes",
+    .details = "Ends all claims on the volume. Its data stays on its node, and running tasks keep using it. The next "
+               "task may start on any node, with an empty volume.",
+};
+
+const struct cmd command_volume_rm = {
+    .name = "volume rm", .alias = "volume remove", .run = volume_rm,
+    ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
+    .summary = "Remove one or more volumes with their data",
+    .details = "A volume that a service or a container uses cannot be removed. If the service was scaled down, so "
+               "that no replica is left for the volume, --force removes it.",
+    OPTIONS(BOOL("force", 'f', "Remove the volume of a service that was scaled down; forget one whose node cannot be "
+                               "reached; do not error if it does not exist")),
+};
+/* clang-format on */
