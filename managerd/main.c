@@ -13,8 +13,8 @@
 #include "common/flags.h"
 #include "common/log.h"
 #include "common/loop.h"
+#include "managerd/cluster/offline/offline.h"
 #include "managerd/manager.h"
-#include "managerd/offline/offline.h"
 
 enum { TRIM_MS = 20 * 1000, TRIM_IDLE_NS = 200 * 1000 * 1000 }; /* 1 % of the loop thread's time */
 

@@ -13,11 +13,11 @@
 #include "common/random.h"
 #include "common/rpc/rpc_unread.h"
 #include "common/worker.h"
-#include "managerd/calls/methods.h"
+#include "managerd/consensus/peers/peers.h"
+#include "managerd/consensus/replica/replica.h"
 #include "managerd/host/host.h"
 #include "managerd/parts.h"
-#include "managerd/peers/peers.h"
-#include "managerd/replica/replica.h"
+#include "managerd/requests/dispatch.h"
 
 enum {
     TICK_MS = 50,
@@ -26,7 +26,7 @@ enum {
     /* Longest leadership transfer after SIGTERM; then the process exits, and the other managers see
      * its connections close. */
     HAND_OVER_MS_MAX = 3000,
-    LOCAL_CALLS_MAX = 4096, /* two or three for each exchange (managerd/exchange) */
+    LOCAL_CALLS_MAX = 4096, /* two or three for each exchange (managerd/streams/core/proxied) */
 };
 
 struct manager {

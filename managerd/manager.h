@@ -2,12 +2,11 @@
  * and calls only parts that are listed below it. Events go up through callbacks, which manager.c
  * connects.
  *
- *   parts.h            lists the subjects, with their cores, RPCs and hooks
- *   calls/methods.h    dispatches every RPC
- *   host/host.h        carries out this host's part in the cluster, as membership/ decides it
- *   peers/peers.h      keeps the connections to other managers
- *   replica/replica.h  applies the replicated store, and runs the cores that change it on the
- * leader
+ *   parts.h                      lists the subjects, with their cores, RPCs and hooks
+ *   requests/dispatch.h          dispatches every RPC
+ *   host/host.h                  carries out this host's part in the cluster
+ *   consensus/peers/peers.h      keeps the connections to other managers
+ *   consensus/replica/replica.h  applies the replicated store, and runs the leader's cores
  *
  * Runs on the loop thread. */
 #ifndef SKEP_MANAGERD_MANAGER_H
@@ -15,7 +14,7 @@
 
 #include "common/err.h"
 #include "common/loop.h"
-#include "managerd/options.h"
+#include "managerd/host/options.h"
 
 struct manager;
 struct manager *manager_new(const struct manager_options *o, struct loop *l, struct err *e);

@@ -2,7 +2,7 @@
 #ifndef SKEP_MANAGERD_PARTS_H
 #define SKEP_MANAGERD_PARTS_H
 
-#include "managerd/calls/part.h"
+#include "managerd/consensus/part.h"
 
 extern const struct part *const manager_parts[]; /* ends with NULL */
 

@@ -14,9 +14,9 @@ my (%uses, %defined_in, %declared_in, %mentions, @files);
 # The most files that a ring may have. A folder's own figure may fall, but must not rise.
 my $RING_FILES_MAX = 6;
 my %ring_files_max = (
-    (map { ("managerd/orchestrator/$_/" => 1) } qw(base rules modes)),
-    'agentd/tasks/executor/' => 9, 'managerd/allocator/' => 11, 'managerd/dispatcher/' => 10, 'managerd/host/' => 11,
-    'managerd/io/' => 8, 'managerd/store/' => 7,
+    (map { ("managerd/tasks/core/orchestrator/$_/" => 1) } qw(base rules modes)),
+    'agentd/tasks/executor/' => 9, 'managerd/tasks/core/allocator/' => 11, 'managerd/tasks/core/dispatcher/' => 10, 'managerd/host/' => 11,
+    'managerd/consensus/disk/' => 8, 'managerd/store/' => 7,
 );
 
 sub part_of {

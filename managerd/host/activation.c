@@ -10,9 +10,9 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/tls/tls.h"
-#include "managerd/access/access.h"
+#include "managerd/access/core/access.h"
 #include "managerd/host/internal.h"
-#include "managerd/local/state.h"
+#include "managerd/host/local/state.h"
 #include "proto/raft_control.pb-c.h"
 
 enum {

@@ -10,8 +10,8 @@
 
 #include "common/log.h"
 #include "common/state_file/unlock_key.h"
+#include "managerd/consensus/disk/keyring.h"
 #include "managerd/host/internal.h"
-#include "managerd/io/keyring.h"
 #include "proto/control.pb-c.h"
 
 struct key_change {

@@ -5,7 +5,7 @@
 
 #include "common/identity/renew.h"
 #include "common/log.h"
-#include "managerd/ca/rotation.h"
+#include "managerd/host/core/ca/rotation.h"
 #include "managerd/host/internal.h"
 
 enum { TELL_CALL_MS = 1000 };

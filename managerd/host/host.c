@@ -1,4 +1,4 @@
-/* Connects the membership core (managerd/membership) to the world: describes the host's state to
+/* Connects the membership core (core/membership.h) to the world: describes the host's state to
  * it, and carries out its effects. Once a second, and after events, a timer runs the core. It also
  * notices when agentd has written the identity directory, by its time stamp. */
 #include "managerd/host/host.h"
@@ -11,10 +11,10 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/tls/tls.h"
-#include "managerd/ca/ca.h"
+#include "managerd/host/core/ca/ca.h"
+#include "managerd/host/expired.h"
 #include "managerd/host/internal.h"
-#include "managerd/host/recovery.h"
-#include "managerd/local/state.h"
+#include "managerd/host/local/state.h"
 
 enum { HOST_INTERVAL_MS = 1000 };
 

@@ -1,4 +1,4 @@
-/* Carries out this host's part in the cluster, as managerd/membership decides it: holds the
+/* Carries out this host's part in the cluster, as core/membership.h decides it: holds the
  * identity, opens the listeners, starts and stops Raft, and runs operators' init, join, leave and
  * unlock. Runs on the loop thread. */
 #ifndef SKEP_MANAGERD_HOST_HOST_H
@@ -6,9 +6,9 @@
 
 #include "common/identity/identity.h"
 #include "common/rpc/rpc.h"
-#include "managerd/incoming.h"
-#include "managerd/membership/membership.h"
-#include "managerd/options.h"
+#include "managerd/consensus/incoming.h"
+#include "managerd/host/core/membership.h"
+#include "managerd/host/options.h"
 #include "proto/dispatcher.pb-c.h"
 
 struct host_events {

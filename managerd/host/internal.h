@@ -4,10 +4,10 @@
 
 #include "common/identity/enrol.h"
 #include "common/state_file/unlock_key.h"
+#include "managerd/consensus/address.h"
+#include "managerd/consensus/peers/peers.h"
+#include "managerd/consensus/replica/replica.h"
 #include "managerd/host/host.h"
-#include "managerd/local/address.h"
-#include "managerd/peers/peers.h"
-#include "managerd/replica/replica.h"
 #include "proto/raft_control.pb-c.h"
 
 struct host {

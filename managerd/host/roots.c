@@ -1,7 +1,7 @@
 /* Records which root CAs the nodes trust and use, while the root CA is being replaced. */
 #include "common/log.h"
-#include "managerd/ca/ca.h"
-#include "managerd/ca/rotation.h"
+#include "managerd/host/core/ca/ca.h"
+#include "managerd/host/core/ca/rotation.h"
 #include "managerd/host/internal.h"
 
 static void on_roots_stored(void *ctx, int rc, const struct err *e)

@@ -6,8 +6,8 @@
 
 #include "common/log.h"
 #include "common/tls/x509.h"
-#include "managerd/local/address.h"
-#include "managerd/local/state.h"
+#include "managerd/consensus/address.h"
+#include "managerd/host/local/state.h"
 
 /* ---- tasks ---- */
 

@@ -2,8 +2,8 @@
  * manager's token, waits until this host is a member of Raft. */
 #include "common/lock.h"
 #include "common/log.h"
+#include "managerd/host/local/state.h"
 #include "managerd/host/swarm.h"
-#include "managerd/local/state.h"
 
 enum { PROBE_MS = 4000 };
 

@@ -1,9 +1,9 @@
 /* Leaves the swarm for `ctl swarm leave`: waits until the node's tasks have moved (leaving.c), on a
  * manager until Raft has removed this host, and removes what this host had of the swarm. */
 #include "common/log.h"
+#include "managerd/consensus/core/roles.h"
+#include "managerd/host/local/state.h"
 #include "managerd/host/swarm.h"
-#include "managerd/local/state.h"
-#include "managerd/roles/roles.h"
 #include "proto/raft_control.pb-c.h"
 
 enum {

@@ -4,10 +4,10 @@
 
 #include "common/assert.h"
 #include "managerd/store/audit_log.h"
-#include "managerd/store/file_versions.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
+#include "managerd/store/secret_versions.h"
 #include "managerd/store/volume_index.h"
 
 /* One transaction being applied. Changes go straight into the tables, so that later actions see

@@ -203,7 +203,7 @@ void history_tell(const struct history *h, size_t count, const struct store_list
 void history_trim(struct history *h);
 void history_clear(struct history *h, uint64_t floor);
 
-/* ---- file_needs.c ---- */
+/* ---- secret_needs.c ---- */
 
 typedef void file_remove_fn(struct store *s, struct entry *e);
 /* Drops the older versions of secrets and configs that the changes so far have made unnecessary. */

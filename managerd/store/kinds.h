@@ -5,7 +5,7 @@
  *  1. Add its messages and methods to proto/. An object begins with `id` and `meta`, and a spec
  *     begins with `annotations`.
  *  2. Add a row to kinds.c, and its feature level to levels.c.
- *  3. Write its calls in a file of managerd/control, and list them in control.h. Get, list and
+ *  3. Write its calls in its subject's core/, and list them in proto/methods.h. Get, list and
  *     watch need no code. */
 #ifndef SKEP_MANAGERD_STORE_KINDS_H
 #define SKEP_MANAGERD_STORE_KINDS_H

@@ -224,7 +224,7 @@ static const struct level_rule rules[] = {
     { FIELD(network_owner, "task_id"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(network_owner, "container_id"), .level = LEVEL_4, .below = LEVEL_OMIT },
     { FIELD(network_owner, "local_restarts"), .level = LEVEL_4, .below = LEVEL_OMIT },
-    /* managerd/control/user.c checks the level itself. */
+    /* managerd/access/core/control_user.c checks the level itself. */
     { FIELD(cluster, "users"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "name"), .level = LEVEL_2, .below = LEVEL_OMIT },
     { FIELD(user, "read_only"), .level = LEVEL_2, .below = LEVEL_OMIT },

@@ -16,7 +16,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/rpc/rpc.h"
-#include "managerd/raft/codec.h"
+#include "managerd/consensus/raft/codec.h"
 #include "test/lib/pki.h"
 #include "test/lib/raftcluster.h"
 #include "test/lib/tmpdir.h"

@@ -9,7 +9,7 @@
 
 #include "common/assert.h"
 #include "common/clock.h"
-#include "managerd/dispatcher/dispatcher.h"
+#include "managerd/tasks/core/dispatcher/dispatcher.h"
 #include "test/lib/core_rig.h"
 
 enum { NODES = 5000, TASK_NODES = 10, TASKS = 10000, BUSY_SERVICES = 1000 };

@@ -1,5 +1,5 @@
-/* How long a plan takes (managerd/plan), from the snapshot of the store to the answer, and how much
- * of that the leader's loop thread spends. */
+/* How long a plan takes (managerd/plans/core), from the snapshot of the store to the answer, and
+ * how much of that the leader's loop thread spends. */
 #include <stdio.h>
 
 #include "common/assert.h"

@@ -8,7 +8,7 @@
 
 #include "common/assert.h"
 #include "common/clock.h"
-#include "managerd/scheduler/scheduler.h"
+#include "managerd/tasks/core/scheduler/scheduler.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 

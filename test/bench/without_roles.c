@@ -1,7 +1,7 @@
 /* Takes the checks of roles and the audit log out of a managerd, as the baseline of bench_roles.sh.
  * The linker puts these functions in the place of the real ones (module.mk). */
-#include "managerd/calls/audit_calls.h"
-#include "managerd/calls/rights.h"
+#include "managerd/access/audit_calls.h"
+#include "managerd/access/rights.h"
 
 __typeof__(audit_begin) skip_audit __asm__("__wrap_audit_begin");
 __typeof__(calls_check_rights) skip_rights __asm__("__wrap_calls_check_rights");

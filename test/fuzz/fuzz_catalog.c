@@ -6,8 +6,8 @@
 #include "common/assert.h"
 #include "common/base64.h"
 #include "common/text_list.h"
-#include "managerd/backups/identity.h"
-#include "managerd/repository/internal.h"
+#include "managerd/backups/core/identity.h"
+#include "managerd/backups/restic/internal.h"
 
 enum { INPUT_BYTES_MAX = 1 << 13, LINE_END = 0xff };
 

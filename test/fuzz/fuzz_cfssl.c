@@ -1,7 +1,7 @@
-/* An external CA's answer (managerd/ca/cfssl.h): nothing crashes, errors are printable, and no
- * answer passes for a certificate of a root whose key the input cannot know. */
+/* An external CA's answer (managerd/host/core/ca/cfssl.h): nothing crashes, errors are printable,
+ * and no answer passes for a certificate of a root whose key the input cannot know. */
 #include "common/assert.h"
-#include "managerd/ca/cfssl.h"
+#include "managerd/host/core/ca/cfssl.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 
 #include "common/assert.h"
 #include "common/model/expression.h"
-#include "managerd/store/constraint.h"
+#include "managerd/model/constraint.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

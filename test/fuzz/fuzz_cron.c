@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/cron/cron.h"
+#include "managerd/model/cron/cron.h"
 
 #define NOW_S INT64_C(1800000000)
 

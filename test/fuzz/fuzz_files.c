@@ -10,7 +10,7 @@
 #include "common/crc32c.h"
 #include "common/state_file/backup_file.h"
 #include "common/tls/crypto.h"
-#include "managerd/io/member.h"
+#include "managerd/consensus/disk/member.h"
 #include "test/lib/tmpdir.h"
 
 enum { KEYRING, MEMBER, BACKUP, FILE_COUNT, REPAIR = 0x80, INPUT_BYTES_MAX = 4096 };

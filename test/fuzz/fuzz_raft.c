@@ -1,11 +1,11 @@
-/* Raft's codec (managerd/raft/codec.h), for what other members send and what the disk holds:
- * nothing crashes, and what is accepted is packed and accepted again as the same. The first byte
- * chooses the kind. */
+/* Raft's codec (managerd/consensus/raft/codec.h), for what other members send and what the disk
+ * holds: nothing crashes, and what is accepted is packed and accepted again as the same. The first
+ * byte chooses the kind. */
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/mem.h"
-#include "managerd/raft/codec.h"
+#include "managerd/consensus/raft/codec.h"
 
 enum { PACKED_BYTES_MAX = 1 << 20 };
 

@@ -12,7 +12,7 @@
 #include "common/buf.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
-#include "managerd/io/snap_format.h"
+#include "managerd/consensus/disk/snap_format.h"
 #include "test/lib/tmpdir.h"
 
 enum { INPUT_BYTES_MAX = 1 << 16 };

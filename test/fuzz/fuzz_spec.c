@@ -1,10 +1,10 @@
-/* Specs as operators and workers send them (managerd/control/validate.h): nothing crashes; a
- * refusal says why; what passes is complete and normal, so that validating it again changes
+/* Specs as operators and workers send them (managerd/model/validation/validate.h): nothing crashes;
+ * a refusal says why; what passes is complete and normal, so that validating it again changes
  * nothing. The first byte chooses the kind of spec. */
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/rpc/rpc.h"
-#include "managerd/control/validate.h"
+#include "managerd/model/validation/validate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,7 +8,7 @@
 #include "common/model/registry_name.h"
 #include "common/model/route.h"
 #include "common/text.h"
-#include "managerd/renewal/helper.h"
+#include "managerd/images/logins/helper.h"
 
 enum { TEXT_INPUT_MAX = 200 };
 

@@ -9,7 +9,7 @@
 #include "common/assert.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
-#include "managerd/io/wal_format.h"
+#include "managerd/consensus/disk/wal_format.h"
 
 enum { SEGMENT_BYTES_MAX = 1 << 16, RECORDS_MAX = 64, DATA_BYTES_MAX = 200 };
 

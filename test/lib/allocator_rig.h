@@ -3,7 +3,7 @@
 #ifndef SKEP_TEST_LIB_ALLOCATOR_RIG_H
 #define SKEP_TEST_LIB_ALLOCATOR_RIG_H
 
-#include "managerd/allocator/allocator.h"
+#include "managerd/tasks/core/allocator/allocator.h"
 #include "test/lib/core_rig.h"
 
 struct allocator_rig {

@@ -2,7 +2,7 @@
 #ifndef SKEP_TEST_LIB_CATALOG_OF_H
 #define SKEP_TEST_LIB_CATALOG_OF_H
 
-#include "managerd/backups/catalog.h"
+#include "managerd/backups/core/catalog.h"
 
 static inline struct catalog *catalog_of(struct arena *a, Skep__BackupSnapshot *const *snapshots,
                                          size_t count)

@@ -3,7 +3,7 @@
 #ifndef SKEP_TEST_LIB_CORE_RIG_H
 #define SKEP_TEST_LIB_CORE_RIG_H
 
-#include "managerd/store/core.h"
+#include "managerd/model/core.h"
 #include "test/lib/fixture.h"
 
 struct core_rig {

@@ -1,4 +1,5 @@
-/* A model of what a power cut leaves of a directory, fed through the hook of managerd/io/disk.h.
+/* A model of what a power cut leaves of a directory, fed through the hook of
+ * managerd/consensus/disk/disk.h.
  *
  * Writes reach the real files at once (that is what a killed process leaves) and are remembered
  * here with what has been synced. At a power cut every 512-byte sector that was written and not
@@ -12,7 +13,7 @@
 #include <stdbool.h>
 
 #include "common/prng.h"
-#include "managerd/io/disk.h"
+#include "managerd/consensus/disk/disk.h"
 
 struct crash_disk;
 

@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/model/level.h"
 #include "common/message.h"
-#include "managerd/store/lag.h"
-#include "managerd/volumes/plan.h"
+#include "common/model/level.h"
+#include "managerd/model/lag.h"
+#include "managerd/volumes/core/plan.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_accidents.h"
-#include "test/lib/spec_text.h"
 #include "test/sim/cluster_disks.h"
 
 #define DATA                                                                                       \

@@ -1,9 +1,9 @@
 /* The dispatcher with a store and agents that poll assignments and networks: what the tests of
- * managerd/dispatcher's network part share. Agents are named by their node's id. */
+ * managerd/tasks/core/dispatcher's network part share. Agents are named by their node's id. */
 #ifndef SKEP_TEST_LIB_DISPATCHER_RIG_H
 #define SKEP_TEST_LIB_DISPATCHER_RIG_H
 
-#include "managerd/dispatcher/dispatcher.h"
+#include "managerd/tasks/core/dispatcher/dispatcher.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/net_mirror.h"
 

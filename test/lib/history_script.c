@@ -7,7 +7,7 @@
 
 #include "common/assert.h"
 #include "common/model/level.h"
-#include "managerd/control/rollback.h"
+#include "managerd/requests/core/rollback.h"
 #include "test/sim/cluster_history.h"
 
 static const char *lower(struct arena *a, const ProtobufCEnumDescriptor *type, int value,

@@ -7,13 +7,13 @@
 #include <strings.h>
 
 #include "common/assert.h"
+#include "common/message.h"
 #include "common/model/legacy_text.h"
 #include "common/model/level.h"
-#include "common/message.h"
 #include "common/model/reason.h"
 #include "common/text.h"
+#include "managerd/model/spec.h"
 #include "managerd/store/levels.h"
-#include "managerd/store/spec.h"
 #include "test/lib/history_script.h"
 #include "test/lib/secret_script.h"
 #include "test/lib/spec_text.h"

@@ -9,7 +9,7 @@
 #include "common/buf.h"
 #include "common/bytes.h"
 #include "common/clock.h"
-#include "managerd/raft/codec.h"
+#include "managerd/consensus/raft/codec.h"
 #include "proto/raft.pb-c.h"
 #include "test/lib/tmpdir.h"
 

@@ -4,7 +4,7 @@
 #ifndef SKEP_TEST_LIB_RAFTCLUSTER_H
 #define SKEP_TEST_LIB_RAFTCLUSTER_H
 
-#include "managerd/io/raft_node.h"
+#include "managerd/consensus/disk/raft_node.h"
 #include "test/lib/crashdisk.h"
 
 enum { CLUSTER_NODES_MAX = 5 };

@@ -1,4 +1,4 @@
-/* Sets up a former store and a present one for the tests of managerd/recovery. */
+/* Sets up a former store and a present one for the tests of managerd/backups/core/import. */
 #ifndef SKEP_TEST_LIB_RECOVERY_RIG_H
 #define SKEP_TEST_LIB_RECOVERY_RIG_H
 
@@ -7,13 +7,13 @@
 #include "common/message.h"
 #include "common/model/compose_rules.h"
 #include "common/model/level.h"
-#include "managerd/backups/items.h"
-#include "managerd/backups/restore.h"
-#include "managerd/backups/settings.h"
-#include "managerd/control/validate.h"
-#include "managerd/orchestrator/orchestrator.h"
-#include "managerd/recovery/recovery.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/backups/core/import/recovery.h"
+#include "managerd/backups/core/items.h"
+#include "managerd/backups/core/restore.h"
+#include "managerd/model/backup_settings.h"
+#include "managerd/model/validation/validate.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/tasks/core/orchestrator/orchestrator.h"
 #include "test/lib/catalog_of.h"
 #include "test/lib/core_rig.h"
 #include "test/lib/spec_text.h"

@@ -3,7 +3,7 @@
 #ifndef SKEP_TEST_LIB_SCHEDULER_RIG_H
 #define SKEP_TEST_LIB_SCHEDULER_RIG_H
 
-#include "managerd/scheduler/scheduler.h"
+#include "managerd/tasks/core/scheduler/scheduler.h"
 #include "test/lib/core_rig.h"
 
 extern struct core_rig rig;

@@ -5,7 +5,7 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/text.h"
-#include "managerd/backups/identity.h"
+#include "managerd/backups/core/identity.h"
 
 #define ITEM(name) SKEP__BACKUP_ITEM__TYPE__##name
 

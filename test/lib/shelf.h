@@ -3,7 +3,7 @@
 #ifndef SKEP_TEST_LIB_SHELF_H
 #define SKEP_TEST_LIB_SHELF_H
 
-#include "managerd/backups/retention.h"
+#include "managerd/backups/core/retention.h"
 
 #define SHELF_ITEMS(...) ((Skep__BackupSnapshot *[]){ __VA_ARGS__, NULL })
 #define SHELF_NAMES(...) ((const char *const[]){ __VA_ARGS__, NULL })

@@ -6,7 +6,7 @@
 #define SKEP_TEST_LIB_WALMODEL_H
 
 #include "common/prng.h"
-#include "managerd/io/wal.h"
+#include "managerd/consensus/disk/wal.h"
 #include "test/lib/crashdisk.h"
 
 enum { WAL_MODEL_ENTRIES_MAX = 4096, WAL_MODEL_DATA_BYTES_MAX = 400 };

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/raft/codec.h"
+#include "managerd/consensus/raft/codec.h"
 #include "test/sim/hosts.h"
 
 #define U(x) ((unsigned long long)(x))

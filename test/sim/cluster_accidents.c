@@ -4,7 +4,7 @@
 
 #include "common/assert.h"
 #include "common/text.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/model/volume_use.h"
 #include "test/sim/cluster_disks_internal.h"
 #include "test/sim/cluster_internal.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/store/constraint.h"
+#include "managerd/model/constraint.h"
 #include "test/sim/cluster_internal.h"
 
 void world_copy_id(char to[ID_CHARS + 1], const char *id)

@@ -6,12 +6,12 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/model/level.h"
-#include "managerd/backups/former.h"
-#include "managerd/backups/restore.h"
-#include "managerd/backups/settings.h"
-#include "managerd/recovery/recovery.h"
-#include "managerd/store/volume_identity.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/backups/core/former.h"
+#include "managerd/backups/core/import/recovery.h"
+#include "managerd/backups/core/restore.h"
+#include "managerd/model/backup_settings.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_disks_internal.h"
 
@@ -422,7 +422,7 @@ int sim_backups_request(struct sim_backups *b, const char *assignments)
     return world_change(b->disks->world, control_backup_run, &request.base);
 }
 
-/* As managerd/calls/recovery_calls.c. */
+/* As managerd/backups/import_calls.c. */
 static int import(struct sim_backups *b, struct sim_operation *op, struct recovery *r)
 {
     struct world *w = b->disks->world;

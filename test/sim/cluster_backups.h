@@ -9,7 +9,7 @@
 #ifndef SKEP_TEST_SIM_CLUSTER_BACKUPS_H
 #define SKEP_TEST_SIM_CLUSTER_BACKUPS_H
 
-#include "managerd/backups/backups.h"
+#include "managerd/backups/core/backups.h"
 #include "test/sim/cluster_disks.h"
 #include "test/sim/cluster_repository.h"
 

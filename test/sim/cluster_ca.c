@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/store/routes.h"
+#include "managerd/model/routes.h"
 
 #define HOUR_NS (3600 * TEXT_NS_PER_S)
 #define REFILL_NS (34 * HOUR_NS)

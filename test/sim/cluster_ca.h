@@ -4,7 +4,7 @@
 #define SKEP_TEST_SIM_CLUSTER_CA_H
 
 #include "common/text.h"
-#include "managerd/certificates/issuer.h"
+#include "managerd/https/core/issuer.h"
 #include "test/sim/cluster_world.h"
 
 #define CA_HOUR_MS UINT64_C(3600000)

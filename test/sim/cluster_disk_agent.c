@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/model/level.h"
 #include "common/message.h"
-#include "managerd/dispatcher/inventory.h"
-#include "managerd/store/volume_identity.h"
-#include "managerd/store/volume_use.h"
+#include "common/model/level.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/volumes/core/inventory.h"
 #include "test/sim/cluster_disks_internal.h"
 
 #define ACTION(name) SKEP__VOLUME_STEP__ACTION__##name

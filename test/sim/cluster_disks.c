@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/model/level.h"
 #include "common/message.h"
+#include "common/model/level.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/store/levels.h"
-#include "managerd/store/volume_identity.h"
-#include "managerd/volumes/plan.h"
+#include "managerd/volumes/core/plan.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_disks_internal.h"
 #include "test/sim/cluster_internal.h"

@@ -1,8 +1,8 @@
 /* Drains in the random simulation: rules DR1 to DR3. */
 #include <string.h>
 
+#include "managerd/model/spec.h"
 #include "managerd/store/levels.h"
-#include "managerd/store/spec.h"
 #include "test/sim/cluster_internal.h"
 
 #define DRAIN SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN

@@ -6,8 +6,8 @@
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "managerd/store/file_versions.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/secret_versions.h"
 #include "test/lib/spec_text.h"
 
 #define SECRET SKEP__KIND__KIND_SECRET

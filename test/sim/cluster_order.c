@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "managerd/store/spec.h"
+#include "managerd/model/spec.h"
 #include "test/sim/cluster_internal.h"
 
 static const Skep__ServiceSpec *spec_of(const struct world *w, const Skep__Task *t)

@@ -5,8 +5,8 @@
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "managerd/local/zone_file.h"
-#include "managerd/store/spec.h"
+#include "managerd/consensus/zone_file.h"
+#include "managerd/model/spec.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_internal.h"
 

@@ -1,10 +1,10 @@
-/* Plans (managerd/plan) in a world, and their rules: a plan writes nothing, ends, and predicts what
- * then happens. */
+/* Plans (managerd/plans/core) in a world, and their rules: a plan writes nothing, ends, and
+ * predicts what then happens. */
 #ifndef SKEP_TEST_SIM_CLUSTER_PLAN_H
 #define SKEP_TEST_SIM_CLUSTER_PLAN_H
 
 #include "common/buf.h"
-#include "managerd/plan/dry_run.h"
+#include "managerd/plans/core/dry_run.h"
 #include "test/sim/cluster_world.h"
 
 /* Zero-initialised is empty. */

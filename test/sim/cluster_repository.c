@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "managerd/backups/identity.h"
+#include "managerd/backups/core/identity.h"
 
 /* ---- restic ---- */
 
@@ -114,7 +114,7 @@ struct catalog *sim_repository_list(struct sim_operation *op, const Skep__Backup
     return c;
 }
 
-/* ---- as managerd/repository/open.c ---- */
+/* ---- as managerd/backups/restic/open.c ---- */
 
 int sim_repository_announce(struct sim_operation *op, struct catalog *c)
 {
@@ -134,7 +134,7 @@ int sim_repository_announce(struct sim_operation *op, struct catalog *c)
     return 0;
 }
 
-/* ---- as managerd/repository/jobs.c ---- */
+/* ---- as managerd/backups/restic/jobs.c ---- */
 
 static int complete(struct sim_operation *op, const struct catalog *c, const Skep__BackupJob *job,
                     Skep__BackupJobStatus *status)

@@ -1,9 +1,9 @@
-/* Models a restic repository as a list of snapshots, and does to it what managerd/repository does.
- * The product's pure code takes every decision. Several clusters may share one repository. */
+/* Models a restic repository as a list of snapshots, and does to it what managerd/backups/restic
+ * does. The product's pure code takes every decision. Several clusters may share one repository. */
 #ifndef SKEP_TEST_SIM_CLUSTER_REPOSITORY_H
 #define SKEP_TEST_SIM_CLUSTER_REPOSITORY_H
 
-#include "managerd/backups/retention.h"
+#include "managerd/backups/core/retention.h"
 #include "managerd/store/store.h"
 #include "test/sim/cluster_data.h"
 

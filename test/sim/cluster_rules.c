@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "managerd/store/constraint.h"
+#include "managerd/model/constraint.h"
+#include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
-#include "managerd/store/volume_use.h"
-#include "managerd/volumes/plan.h"
+#include "managerd/volumes/core/plan.h"
 #include "test/sim/cluster_internal.h"
 
 static bool wanted(const Skep__Task *t)

@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "managerd/store/file_versions.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/store/secret_versions.h"
 
 #define NAME(type, value)                                                                          \
     (protobuf_c_enum_descriptor_get_value(&skep__##type##__descriptor, (int)(value))->name)

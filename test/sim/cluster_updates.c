@@ -3,7 +3,7 @@
 
 #include "common/message.h"
 #include "common/text.h"
-#include "managerd/store/release.h"
+#include "managerd/model/release.h"
 #include "test/sim/cluster_internal.h"
 
 /* A new leader waits for reports, and decisions take a while to be applied. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/model/volume_use.h"
 #include "test/lib/spec_text.h"
 
 void cluster_volumes_mount(Skep__ServiceSpec *spec, struct prng *dice, struct arena *a)

@@ -4,10 +4,10 @@
 
 #include "common/assert.h"
 #include "common/model/level.h"
-#include "managerd/allocator/predefined.h"
-#include "managerd/control/validate.h"
-#include "managerd/local/zone_file.h"
-#include "managerd/control/control.h"
+#include "managerd/consensus/zone_file.h"
+#include "managerd/model/control.h"
+#include "managerd/model/predefined_networks.h"
+#include "managerd/model/validation/validate.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_plan.h"
 
@@ -112,7 +112,7 @@ static struct world_core *core_of(struct world *w, const void *core)
     return NULL;
 }
 
-/* As managerd/replica/leader.c: the scheduler places what the orchestrator creates. */
+/* As managerd/consensus/replica/leader.c: the scheduler places what the orchestrator creates. */
 static void place_early(struct world *w, struct world_core *c, const struct core_env *env)
 {
     c->placed = w->scheduler != NULL && c->core == w->orch &&

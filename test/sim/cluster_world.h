@@ -11,12 +11,12 @@
 #define SKEP_TEST_SIM_CLUSTER_WORLD_H
 
 #include "common/arena.h"
-#include "managerd/allocator/allocator.h"
-#include "managerd/control/control.h"
-#include "managerd/dispatcher/dispatcher.h"
-#include "managerd/orchestrator/orchestrator.h"
-#include "managerd/scheduler/scheduler.h"
-#include "managerd/volumes/mover.h"
+#include "managerd/model/control.h"
+#include "managerd/tasks/core/allocator/allocator.h"
+#include "managerd/tasks/core/dispatcher/dispatcher.h"
+#include "managerd/tasks/core/orchestrator/orchestrator.h"
+#include "managerd/tasks/core/scheduler/scheduler.h"
+#include "managerd/volumes/core/mover.h"
 #include "test/lib/net_mirror.h"
 
 enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 6 };
@@ -139,7 +139,7 @@ void world_node_label(struct world *w, const char *id, const char *key, const ch
 void world_node_max_tasks(struct world *w, const char *id, uint32_t max_tasks);
 void world_node_memory(struct world *w, const char *id, int64_t bytes);
 
-/* ---- services, through managerd/control ---- */
+/* ---- services, through managerd/requests/core ---- */
 
 /* Makes an operator's change. */
 int world_change(struct world *w, control_change_fn *fn, const ProtobufCMessage *request);

@@ -1,12 +1,13 @@
-/* The inside of full nodes, shared by full*.c: the manager's own Raft shell (managerd/io) with its
- * files in memory, its loop and its disk thread driven by the simulator's queue (link/link.h).
+/* The inside of full nodes, shared by full*.c: the manager's own Raft shell
+ * (managerd/consensus/disk) with its files in memory, its loop and its disk thread driven by the
+ * simulator's queue (link/link.h).
  *
  * Whoever calls into the product is between sim_full_enter() and sim_full_leave(): time, chance and
  * the observer of the core's steps then belong to that node. */
 #ifndef SKEP_TEST_SIM_FULL_H
 #define SKEP_TEST_SIM_FULL_H
 
-#include "managerd/io/raft_node_internal.h"
+#include "managerd/consensus/disk/raft_node_internal.h"
 #include "test/sim/link/link.h"
 #include "test/sim/sim.h"
 

@@ -1,4 +1,5 @@
-/* The replicated machine of a full node, as managerd/io sees it: entries, snapshots as bytes. */
+/* The replicated machine of a full node, as managerd/consensus/disk sees it: entries, snapshots as
+ * bytes. */
 #include <stdlib.h>
 #include <string.h>
 

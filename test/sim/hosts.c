@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/replica/internal.h"
+#include "managerd/consensus/replica/internal.h"
 
 enum {
     TICK_US = SIM_S,
@@ -324,7 +324,7 @@ void sim_host_address(const struct sim *s, uint32_t node, char ret[MANAGER_ADDRE
 void sim_hosts_new(struct sim *s)
 {
     s->hosts = xcalloc(SIM_NODES_MAX, sizeof(*s->hosts));
-    s->rates.roles = false; /* managerd/replica/members.c does that here */
+    s->rates.roles = false; /* managerd/consensus/replica/members.c does that here */
     s->rates.rot_ppm = 0;
     s->rates.operator_ms = (uint32_t)prng_range(&s->member, 500, WISH_MS_MAX);
 }

@@ -1,14 +1,15 @@
-/* Hosts whose part in the cluster is decided by managerd/membership: Raft runs on a node only while
+/* Hosts whose part in the cluster is decided by membership.h: Raft runs on a node only while
  * that core wants it to. hosts.c is what managerd/host/host.c is in the product, with an identity
- * directory of one certificate; hosts_calls.c answers as managerd/calls does. Operators promote and
- * demote nodes in the store, and managerd/replica/members.c follows, byte for byte what ships.
+ * directory of one certificate; hosts_calls.c answers as managerd/requests does. Operators promote
+ * and demote nodes in the store, and managerd/consensus/replica/members.c follows, byte for byte
+ * what ships.
  *
  * A slot with Raft's files is `used`, and `up` while Raft runs; its managerd may run without. */
 #ifndef SKEP_TEST_SIM_HOSTS_H
 #define SKEP_TEST_SIM_HOSTS_H
 
-#include "managerd/local/address.h"
-#include "managerd/membership/membership.h"
+#include "managerd/consensus/address.h"
+#include "managerd/host/core/membership.h"
 #include "test/sim/sim.h"
 
 struct sim_host_disk {
@@ -91,7 +92,7 @@ bool sim_host_admits(struct sim *s, uint32_t node, const struct raft_message *m)
 bool sim_host_reaches(struct sim *s, uint32_t node, const struct raft_member *to);
 /* Lets node learn the address that a message's sender gave with it. */
 void sim_host_learn_address(struct sim *s, uint32_t node, const struct raft_message *m);
-/* managerd/replica/raft_calls.c has answered, by way of link/manager.c. */
+/* managerd/consensus/replica/raft_calls.c has answered, by way of link/manager.c. */
 struct incoming;
 void skep_incoming_done(struct incoming *in, int rc);
 /* An operator promotes or demotes somebody. */

@@ -1,16 +1,16 @@
-/* What hosts ask managers: joining, which managerd/replica/raft_calls.c answers, and who may send
- * Raft's messages; certificates, as ca_calls.c and methods.c do it. And operators, who promote and
- * demote. */
+/* What hosts ask managers: joining, which managerd/consensus/replica/raft_calls.c answers, and who
+ * may send Raft's messages; certificates, as ca_calls.c and methods.c do it. And operators, who
+ * promote and demote. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "managerd/ca/ca.h"
-#include "managerd/control/control.h"
-#include "managerd/io/raft_node.h"
-#include "managerd/replica/internal.h"
-#include "managerd/roles/roles.h"
+#include "managerd/consensus/core/roles.h"
+#include "managerd/consensus/disk/raft_node.h"
+#include "managerd/consensus/replica/internal.h"
+#include "managerd/host/core/ca/ca.h"
+#include "managerd/model/control.h"
 #include "proto/raft_control.pb-c.h"
 #include "test/sim/full.h"
 #include "test/sim/hosts.h"

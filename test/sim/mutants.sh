@@ -44,7 +44,7 @@ while read -r name text; do
     [[ $name != BACKUP_* ]] || program=mix
     build "$program" || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
     kind=()
-    [[ $files != *managerd/membership/* && $files != *managerd/replica/peer_addresses* ]] || kind=(--kind hosts) # no other seeds run that code
+    [[ $files != *managerd/host/core/membership* && $files != *managerd/consensus/replica/peer_addresses* ]] || kind=(--kind hosts) # no other seeds run that code
     [[ $name != SLOW_* ]] || kind=(--kind skep) # only those overload a converged cluster
     if [ "$program" = mix ]; then
         out=$(months 2>&1)

@@ -1,7 +1,8 @@
-/* Who shall be a manager, as the product brings it about: managerd/roles decides, asked on the
- * leader like managerd/replica/members.c does, from a store in which operators write their wishes.
+/* Who shall be a manager, as the product brings it about: managerd/consensus/core decides, asked on
+ * the leader like managerd/consensus/replica/members.c does, from a store in which operators write
+ * their wishes.
  */
-#include "managerd/roles/roles.h"
+#include "managerd/consensus/core/roles.h"
 
 #include "common/assert.h"
 #include "test/sim/sim.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/raft/codec.h"
+#include "managerd/consensus/raft/codec.h"
 #include "test/sim/scenario_internal.h"
 
 enum { CONVERGENCE_STEPS_MAX = 20000 };
@@ -267,7 +267,7 @@ static struct raft_message *take(struct scenario *s, const struct filter *f)
     return NULL;
 }
 
-/* As managerd/io/raft_receive.c does it. */
+/* As managerd/consensus/disk/raft_receive.c does it. */
 static bool has_room(const struct scenario_node *n, const struct raft_message *m)
 {
     return !n->full || m->entry_count == 0 ||

@@ -4,7 +4,7 @@
 
 #include <stdarg.h>
 
-#include "managerd/raft/internal.h"
+#include "managerd/consensus/raft/internal.h"
 #include "test/sim/scenario.h"
 
 enum {

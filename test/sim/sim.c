@@ -404,7 +404,8 @@ static void liveness(struct sim *s)
     if (s->failed)
         return;
     if (leader < 0 && s->hosts != NULL && !sim_nemesis_core_holds(s)) {
-        s->core_found = false; /* managerd/replica/members.c goes on when the faults end */
+        s->core_found =
+            false; /* managerd/consensus/replica/members.c goes on when the faults end */
         return;
     }
     if (leader < 0) {

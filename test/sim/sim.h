@@ -12,7 +12,7 @@
  * two kinds, one kind per seed:
  *
  *   plain   raft and a shell of the simulator's own (node.c) on an abstract disk (disk.c): fast
- *   full    the manager's shell, managerd/io, on files in memory (full.c, link/): what ships
+ *   full    the manager's shell, consensus/disk, on files in memory (full.c, link/): what ships
  *
  * A full node's struct sim_disk is a shadow: what it was told to be durable. After every start,
  * what was read from the files is held against it (reload.c). */
@@ -22,7 +22,7 @@
 #include <stdio.h>
 
 #include "common/prng.h"
-#include "managerd/raft/internal.h"
+#include "managerd/consensus/raft/internal.h"
 
 enum {
     SIM_NODES_MAX =

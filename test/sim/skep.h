@@ -1,16 +1,16 @@
 /* The whole of Skep in the simulator: full nodes whose machine is a manager (store, orchestrators,
- * scheduler, dispatcher, run by managerd/replica/leader.c), agents (session, task table and task
- * machines of agentd/tasks/core on a simulated engine), and operators. Shared by skep_*.c.
+ * scheduler, dispatcher, run by managerd/consensus/replica/leader.c), agents (session, task table
+ * and task machines of agentd/tasks/core on a simulated engine), and operators. Shared by skep_*.c.
  *
  * A reference store applies every entry once, when the first manager does: its events and its
  * content are what the rules O1–O3, O6, O7 and G7 are held against (cluster_rules.h). */
 #ifndef SKEP_TEST_SIM_SKEP_H
 #define SKEP_TEST_SIM_SKEP_H
 
+#include "agentd/session/core/session.h"
 #include "agentd/tasks/core/lease.h"
 #include "agentd/tasks/core/task_table.h"
-#include "agentd/session/core/session.h"
-#include "managerd/replica/internal.h"
+#include "managerd/consensus/replica/internal.h"
 #include "test/sim/cluster_volumes.h"
 #include "test/sim/cluster_world.h"
 #include "test/sim/full.h"

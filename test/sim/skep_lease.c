@@ -1,5 +1,5 @@
 /* Runs --stop-after-disconnect: the leases of agentd/tasks/core/lease.h, wired as
- * agentd/tasks/fence.c and managerd/calls/lease_calls.c do it. Checks rule W1: such a task never
+ * agentd/tasks/fence.c and managerd/tasks/lease_calls.c do it. Checks rule W1: such a task never
  * runs twice. */
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/model/task_lease.h"
-#include "managerd/dispatcher/leases.h"
+#include "managerd/tasks/core/dispatcher/leases.h"
 #include "test/sim/skep.h"
 
 /* ---- the agent ---- */

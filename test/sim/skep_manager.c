@@ -1,19 +1,20 @@
-/* A manager as the machine of a full node: store and cores, run by managerd/replica/leader.c. */
+/* A manager as the machine of a full node: store and cores, run by
+ * managerd/consensus/replica/leader.c. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "common/hash.h"
-#include "managerd/allocator/allocator.h"
-#include "managerd/allocator/predefined.h"
-#include "managerd/calls/tasks_part.h"
-#include "managerd/control/control.h"
-#include "managerd/control/validate.h"
-#include "managerd/dispatcher/dispatcher.h"
+#include "managerd/consensus/replica/internal.h"
+#include "managerd/model/control.h"
+#include "managerd/model/predefined_networks.h"
+#include "managerd/model/validation/validate.h"
 #include "managerd/parts.h"
-#include "managerd/replica/internal.h"
-#include "managerd/scheduler/scheduler.h"
+#include "managerd/tasks/core/allocator/allocator.h"
+#include "managerd/tasks/core/dispatcher/dispatcher.h"
+#include "managerd/tasks/core/scheduler/scheduler.h"
+#include "managerd/tasks/part.h"
 #include "test/sim/hosts.h"
 #include "test/sim/skep.h"
 
@@ -219,7 +220,7 @@ const struct sim_machine_ops skep_manager = {
 /* ---- life ---- */
 
 /* In half of the seeds some of the first managers are of an older version, until a restart upgrades
- * them. Who joins later is new: managerd/replica/raft_calls.c refuses others. */
+ * them. Who joins later is new: managerd/consensus/replica/raft_calls.c refuses others. */
 static uint32_t level_of_program(struct sim *s, uint32_t node)
 {
     struct sim_node *n = &s->nodes[node];
@@ -243,8 +244,8 @@ void skep_manager_bind(struct sim *s, uint32_t node)
     sim_host_address(s, node, (char *)m->advertise);
 }
 
-/* What is left of managerd/replica/members.c, where the simulator's own operators change the
- * members. */
+/* What is left of managerd/consensus/replica/members.c, where the simulator's own operators change
+ * the members. */
 static void on_levels_timer(void *ctx, uint64_t now_ms)
 {
     struct replica *m = ctx;
@@ -265,7 +266,7 @@ void skep_manager_started(struct sim *s, uint32_t node)
         on_levels_timer(m, loop_now_ms(m->loop));
 }
 
-/* As managerd/replica/raft_calls.c does. */
+/* As managerd/consensus/replica/raft_calls.c does. */
 void skep_manager_heard(struct sim *s, uint32_t node, const struct raft_message *message)
 {
     const struct incoming in = { .version = "",
@@ -305,7 +306,7 @@ static void respond(struct sim *s, const struct skep_call *c, int rc, const Prot
     skep_slow_answer(w, skep_parcel_pack(&like, m));
 }
 
-/* The answers of managerd/calls/agent_calls.c. */
+/* The answers of managerd/tasks/agent_calls.c. */
 static void answer_due(struct sim *s, struct replica *m)
 {
     struct core_env env = replica_env(m);

@@ -7,7 +7,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "managerd/control/control.h"
+#include "managerd/model/control.h"
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/skep.h"

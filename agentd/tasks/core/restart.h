@@ -1,5 +1,5 @@
 /* Applies a task's restart policy on the agent, which restarts containers itself while it has no
- * leader. The rules are those of managerd/orchestrator/rules/restart.c. Pure. */
+ * leader. The rules are those of managerd/tasks/core/orchestrator/rules/restart.c. Pure. */
 #ifndef SKEP_AGENTD_TASKS_CORE_RESTART_H
 #define SKEP_AGENTD_TASKS_CORE_RESTART_H
 

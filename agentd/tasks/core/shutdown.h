@@ -1,8 +1,8 @@
 /* Decides how long the agent delays the shutdown of its host. Pure.
  *
- * The leader stops the tasks as in a drain (managerd/orchestrator/rules/drain.c), which takes them
- * out of the balancers first. The agent stops them itself only if no leader does. It stays until
- * they have ended, because it is their name server. */
+ * The leader stops the tasks as in a drain (managerd/tasks/core/orchestrator/rules/drain.c), which
+ * takes them out of the balancers first. The agent stops them itself only if no leader does. It
+ * stays until they have ended, because it is their name server. */
 #ifndef SKEP_AGENTD_TASKS_CORE_SHUTDOWN_H
 #define SKEP_AGENTD_TASKS_CORE_SHUTDOWN_H
 

@@ -1,5 +1,5 @@
 /* Counts how often the API endpoint has reached a limit; GET /metrics reports the counts in
- * Prometheus' format. Managers count their own limits (managerd/calls/metrics.c). Thread safe. */
+ * Prometheus' format. Managers count their own limits (managerd/health/metrics.c). Thread safe. */
 #ifndef SKEP_CTL_API_HTTP_LIMITS_H
 #define SKEP_CTL_API_HTTP_LIMITS_H
 

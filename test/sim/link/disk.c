@@ -1,9 +1,10 @@
-/* Directories of files in memory, with what disks do to them (managerd/io/disk.h, link.h).
+/* Directories of files in memory, with what disks do to them (managerd/consensus/disk/disk.h,
+ * link.h).
  *
  * Each file has two contents: `now`, what the process reads and a killed process leaves (the page
  * cache), and `synced`, what the disk holds for certain. Bytes that were written and not synced lie
  * in [dirty_from, dirty_to). Names likewise: `now`, `synced`, and the changes in between. */
-#include "managerd/io/disk.h"
+#include "managerd/consensus/disk/disk.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -11,7 +12,7 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/io/wal_format.h"
+#include "managerd/consensus/disk/wal_format.h"
 #include "test/sim/link/link.h"
 
 enum { NAMES_MAX = 256, CHANGES_MAX = 1024, OPEN_MAX = 64, SECTOR = 512, DIRS_MAX = 64 };
@@ -458,7 +459,7 @@ bool link_dir_rot(struct link_dir *d, char *text, size_t size)
     return false;
 }
 
-/* ---- managerd/io/disk.h ---- */
+/* ---- managerd/consensus/disk/disk.h ---- */
 
 static int failed(const struct disk *d, int error, const char *what, const char *name,
                   struct err *e)

@@ -1,8 +1,9 @@
 /* What the simulator links in place of the few parts of the product that touch the world:
  * randomness (common/random.c), log lines (common/log.c), the event loop (common/loop.c), the disk
- * thread (common/worker.c) and the files (managerd/io/disk.c). These objects come before the
- * libraries on the linker's command line, so that everything else is, byte for byte, what ships.
- * The functions here are how the simulator drives them. One thread, like all of the simulator. */
+ * thread (common/worker.c) and the files (managerd/consensus/disk/disk.c). These objects come
+ * before the libraries on the linker's command line, so that everything else is, byte for byte,
+ * what ships. The functions here are how the simulator drives them. One thread, like all of the
+ * simulator. */
 #ifndef SKEP_TEST_SIM_LINK_LINK_H
 #define SKEP_TEST_SIM_LINK_LINK_H
 

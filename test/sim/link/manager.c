@@ -1,10 +1,10 @@
-/* Replaces what managerd/replica calls outside of itself: replies to RPCs, and the TCP statistics
- * of the kernel. */
+/* Replaces what managerd/consensus/replica calls outside of itself: replies to RPCs, and the TCP
+ * statistics of the kernel. */
 #include <string.h>
 
 #include "common/assert.h"
-#include "managerd/incoming.h"
-#include "managerd/replica/silence.h"
+#include "managerd/consensus/incoming.h"
+#include "managerd/consensus/replica/silence.h"
 
 void skep_incoming_done(struct incoming *in, int rc);
 

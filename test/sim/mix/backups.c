@@ -1,9 +1,9 @@
 /* Lets backups, checks and restores run beside all else, and checks K7: after the faults every run
  * ends, and the schedule backs up every volume. */
 #include "common/text_list.h"
-#include "managerd/backups/items.h"
-#include "managerd/store/volume_use.h"
-#include "managerd/volumes/plan.h"
+#include "managerd/backups/core/items.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/volumes/core/plan.h"
 #include "test/sim/mix/life.h"
 
 enum { RUN_MS_MAX = 120 * 1000 };

@@ -1,8 +1,8 @@
 /* Checks U4: once the faults end and a good release is sent, everything converges without further
  * commands. That includes the rules O7, A3, B1, F6 and V5. A gentle seed has to converge without
  * that release, too. */
-#include "managerd/store/rebalance.h"
-#include "managerd/store/spec.h"
+#include "managerd/model/rebalance.h"
+#include "managerd/model/spec.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 

@@ -1,5 +1,5 @@
 /* Gives an operator's commands at random. Any of them may be refused. */
-#include "managerd/store/file_versions.h"
+#include "managerd/store/secret_versions.h"
 #include "test/sim/mix/life.h"
 
 static void announce(struct life *l, enum intent intent, const char *verb, const char *object)

@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "managerd/problems/problems.h"
 #include "common/text.h"
-#include "managerd/store/spec.h"
+#include "managerd/health/core/problems/problems.h"
+#include "managerd/model/spec.h"
 #include "test/sim/cluster_backups.h"
 #include "test/sim/cluster_ca.h"
 #include "test/sim/cluster_disks.h"

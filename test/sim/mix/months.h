@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "managerd/problems/problems.h"
+#include "managerd/health/core/problems/problems.h"
 #include "test/sim/cluster_backups.h"
 #include "test/sim/cluster_disks_internal.h"
 #include "test/sim/mix/mix.h"

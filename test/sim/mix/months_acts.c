@@ -1,5 +1,5 @@
 /* Lets accidents happen between the nights, and does what an operator would do about them. */
-#include "managerd/backups/settings.h"
+#include "managerd/model/backup_settings.h"
 #include "test/sim/cluster_accidents.h"
 #include "test/sim/mix/months.h"
 

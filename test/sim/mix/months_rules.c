@@ -1,6 +1,6 @@
 /* Checks K8 to K14 (test/sim/README.md). The rules know what each snapshot truly holds, when it was
  * truly made, and by which cluster. They read no identity, sequence number or claim. */
-#include "managerd/backups/settings.h"
+#include "managerd/model/backup_settings.h"
 #include "test/sim/mix/months.h"
 
 #define EACH_SNAPSHOT(x, m)                                                                        \

@@ -1,6 +1,6 @@
 /* Deploys and removes the two stacks, and lets their services write. */
 #include "common/model/compose_rules.h"
-#include "managerd/store/volume_use.h"
+#include "managerd/model/volume_use.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/mix/months.h"
 

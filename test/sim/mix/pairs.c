@@ -1,9 +1,9 @@
 /* Notes which features act at the same moment on one service, or on two that a dependency, a hard
  * affinity or a volume connects. */
 #include "common/model/reason.h"
-#include "managerd/store/file_versions.h"
-#include "managerd/store/rebalance.h"
-#include "managerd/volumes/plan.h"
+#include "managerd/model/rebalance.h"
+#include "managerd/store/secret_versions.h"
+#include "managerd/volumes/core/plan.h"
 #include "test/sim/mix/life.h"
 
 const char *const mix_feature_names[MIX_FEATURES] = {

@@ -1,7 +1,7 @@
 /* Checks the rules B1 to B5 of rebalancing. */
 #include "common/assert.h"
 #include "common/hash.h"
-#include "managerd/store/rebalance.h"
+#include "managerd/model/rebalance.h"
 #include "test/sim/mix/life.h"
 
 enum { ROUNDS_MAX = 8, STEP_MS = 500, ROUND_STEPS = 600, REPLICAS_MAX = 8 };

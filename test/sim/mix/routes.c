@@ -1,5 +1,5 @@
 /* Gives services HTTPS routes, lets weeks pass for their certificates, and checks T4 and T5. */
-#include "managerd/store/routes.h"
+#include "managerd/model/routes.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/mix/life.h"
 

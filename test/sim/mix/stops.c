@@ -1,7 +1,7 @@
 /* Checks U3: no planned action takes a start-first service below its replicas, or stops a task
  * earlier than the one that it follows. */
 #include "common/model/service.h"
-#include "managerd/store/release.h"
+#include "managerd/model/release.h"
 #include "test/sim/mix/life.h"
 
 enum { DRAIN_FAILURES = 3, DEFAULT_DEADLINE_S = 600 };

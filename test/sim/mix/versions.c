@@ -3,7 +3,7 @@
  * by the leader's revisions. */
 #include "common/assert.h"
 #include "common/model/service.h"
-#include "managerd/store/file_versions.h"
+#include "managerd/store/secret_versions.h"
 #include "test/sim/mix/life.h"
 
 static struct version *version_of(struct member *m, const Skep__ServiceSpec *spec)

@@ -1,5 +1,5 @@
-/* Tests common/restic and managerd/repository with the restic in PATH, on a folder and through a
- * real sshd. test/data/restic is an empty repository whose key takes no time to open (scrypt with
+/* Tests common/restic and managerd/backups/restic with the restic in PATH, on a folder and through
+ * a real sshd. test/data/restic is an empty repository whose key takes no time to open (scrypt with
  * N = 2). */
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -17,8 +17,8 @@
 #include "common/spawn.h"
 #include "common/text.h"
 #include "common/thread.h"
-#include "managerd/backups/items.h"
-#include "managerd/repository/repository.h"
+#include "managerd/backups/core/items.h"
+#include "managerd/backups/restic/repository.h"
 #include "test/lib/fixture.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"

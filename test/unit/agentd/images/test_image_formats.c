@@ -8,7 +8,7 @@
 
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
-#include "managerd/control/image_ref.h"
+#include "managerd/model/validation/image_ref.h"
 #include "test/lib/unit.h"
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

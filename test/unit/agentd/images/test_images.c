@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "agentd/engine/docker/image.h"
-#include "managerd/dispatcher/images.h"
+#include "managerd/tasks/core/dispatcher/images.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 

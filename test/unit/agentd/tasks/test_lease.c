@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "agentd/tasks/core/lease.h"
-#include "common/model/task_features.h"
 #include "common/model/level.h"
-#include "managerd/control/validate.h"
+#include "common/model/task_features.h"
+#include "managerd/model/validation/validate.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 

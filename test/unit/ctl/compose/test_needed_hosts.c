@@ -1,7 +1,7 @@
 /* Which hosts a project cannot lose, from the leader's plans as a deployer gets them. */
 #include "common/model/compose_rules.h"
 #include "ctl/compose/needed_hosts.h"
-#include "managerd/plan/dry_run.h"
+#include "managerd/plans/core/dry_run.h"
 #include "test/lib/disks_rig.h"
 
 /* The task may move, because the constraint is soft. */

@@ -7,8 +7,8 @@
 #include "ctl/json/form.h"
 #include "ctl/json/json.h"
 #include "ctl/json/size.h"
-#include "managerd/control/control.h"
-#include "managerd/control/requests.h"
+#include "managerd/model/control.h"
+#include "managerd/requests/core/requests.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 

@@ -7,7 +7,7 @@
 #include "agentd/tasks/core/volume.h"
 #include "common/model/task_features.h"
 #include "ctl/json/json.h"
-#include "managerd/control/validate.h"
+#include "managerd/model/validation/validate.h"
 #include "managerd/store/levels.h"
 #include "test/lib/unit.h"
 

@@ -1,5 +1,5 @@
 /* Tests the histories of services and stacks (managerd/store/revisions.c), and rollbacks to their
- * revisions (managerd/control/rollback.c). The stories history_*.txt show them with tasks. */
+ * revisions (managerd/requests/core/rollback.c). The stories history_*.txt show them with tasks. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -4,8 +4,8 @@
 
 #include "common/hash.h"
 #include "common/message.h"
+#include "managerd/model/release.h"
 #include "managerd/store/internal.h"
-#include "managerd/store/release.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 

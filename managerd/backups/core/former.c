@@ -1,0 +1,99 @@
+#include "managerd/backups/core/former.h"
+
+#include <string.h>
+
+#include "common/message.h"
+#include "managerd/backups/core/internal.h"
+#include "managerd/backups/core/retention.h"
+
+int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *request,
+                        struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct backup_items all = backup_items_find(&a, s);
+
+    for (const struct backup_item *it = all.items; it < all.items + all.count; it++) {
+        const Skep__BackupSnapshot *restored = restore_unsaved(s, it);
+
+        if (restored != NULL &&
+            (backup_item_is_named(it->item, request->name) ||
+             strncmp(restored->run_id, request->name, strlen(request->name)) == 0))
+            return err_set(e, ERR_PRECONDITION,
+                           "%.100s was restored after its last backup, so the repository does not "
+                           "know its present data; run 'ctl backup run' first",
+                           it->item->name);
+    }
+    return 0;
+}
+
+static bool is_given_up(const struct backup_item *it, const Skep__BackupRemoveRequest *request)
+{
+    return it != NULL && it->item->type == ITEM(FOLDER) && it->service_count == 0 &&
+           !request->keep && request->run_id[0] == '\0' &&
+           backup_item_is_named(it->item, request->name);
+}
+
+Skep__BackupJob *backup_former_job(struct arena *a, const struct store *s,
+                                   const Skep__BackupRemoveRequest *request)
+{
+    const struct backup_items all = backup_items_find(a, s);
+    Skep__BackupJob *job = MESSAGE_NEW(a, backup_job);
+
+    job->access = backup_repository(s)->access;
+    job->manifest = MESSAGE_NEW(a, backup_manifest);
+    job->manifest->claim = backup_claim_of(a, s);
+    for (size_t i = 0; i < all.count; i++) {
+        const Skep__BackupSnapshot *restored = restore_unsaved(s, &all.items[i]);
+
+        if (!is_given_up(&all.items[i], request))
+            LIST_ADD(a, job->n_paths, job->paths, all.items[i].item->path);
+        /* Until its next backup, restored data has only the snapshots under its former name. */
+        if (restored != NULL && restored->stored_path[0] != '\0')
+            LIST_ADD(a, job->n_paths, job->paths, restored->stored_path);
+    }
+    return job;
+}
+
+static bool is_removed(const Skep__BackupSnapshot *former, const Skep__BackupListResponse *removed)
+{
+    for (size_t i = 0; i < removed->n_snapshots; i++) {
+        if (strcmp(removed->snapshots[i]->run_id, former->run_id) == 0 &&
+            strcmp(removed->snapshots[i]->identity, former->identity) == 0)
+            return true;
+    }
+    return false;
+}
+
+int backup_former_record(const struct store *s, const Skep__BackupRemoveRequest *request,
+                         const Skep__BackupListResponse *removed, struct store_tx *tx,
+                         struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__BackupRepository *stored = backup_repository(s);
+    const struct backup_items all = backup_items_find(&a, s);
+    bool found = false;
+
+    if (stored == NULL)
+        return err_set(e, ERR_PRECONDITION, "the cluster has no backup repository any more");
+    Skep__BackupRepository *r = (Skep__BackupRepository *)message_clone_arena(&a, &stored->base);
+
+    for (size_t i = 0; i < r->n_records; i++) {
+        Skep__BackupRecord *record = r->records[i];
+
+        if (is_given_up(backup_items_get(&all, record->item->path), request))
+            record->node_id = (char *)protobuf_c_empty_string;
+        if (record->former != NULL &&
+            (request->keep ? backup_item_is_named(record->item, request->name)
+                           : is_removed(record->former, removed))) {
+            record->former = NULL;
+            found = true;
+        }
+    }
+    if (request->keep && !found)
+        return err_set(e, ERR_NOT_FOUND,
+                       "no backup has reported other data in %.100s; 'ctl status' names those that "
+                       "have",
+                       request->name);
+    store_tx_update(tx, &r->base, stored->meta->version, 0);
+    return 0;
+}

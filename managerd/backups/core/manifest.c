@@ -1,0 +1,151 @@
+/* Describes a backup for its manifest: what it has, what it lacks, and what was serving. */
+#include <string.h>
+
+#include "common/model/compose_rules.h"
+#include "common/text_list.h"
+#include "common/utf8.h"
+#include "managerd/backups/core/hostnames.h"
+#include "managerd/backups/core/internal.h"
+#include "managerd/backups/core/revisions.h"
+#include "managerd/model/volume_use.h"
+
+/* The manifest has to fit on restic's command line. */
+enum { REVISIONS_BYTES_MAX = 200 << 10, STACKS_MAX = 1000 };
+
+static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *upload)
+{
+    const Skep__BackupSnapshot *s = upload->snapshot;
+
+    /* A recovery has told the operator to load the dump. */
+    bool awaits_dump = step->action == ACTION(FETCH) && step->snapshot->item->type == ITEM(DUMP);
+
+    if (!awaits_dump && (step->action != ACTION(ACTIVATE) || step->state != STATE(DONE)))
+        return false;
+    if (s->item->type == ITEM(DUMP))
+        return upload->n_service_ids > 0 &&
+               text_list_has(step->service_ids, step->n_service_ids, upload->service_ids[0]);
+    if (step->snapshot->item->type != s->item->type)
+        return false;
+    return strcmp(step->copy_id, s->source) == 0 ||
+           (strcmp(step->node_id, upload->node_id) == 0 &&
+            strcmp(step->snapshot->item->name, s->item->name) == 0);
+}
+
+/* Returns what the last stored restore has put in the place of the upload's data, or NULL. */
+static Skep__BackupSnapshot *last_restored(struct arena *a, const struct store *s,
+                                           const Skep__BackupStep *upload)
+{
+    const Skep__BackupRun *last = NULL;
+    const Skep__BackupStep *found = NULL;
+
+    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+        for (size_t i = 0; run->type >= RUN(RESTORE) && i < run->n_steps; i++) {
+            if ((last == NULL || run->meta->version > last->meta->version) &&
+                has_brought(run->steps[i], upload)) {
+                last = run;
+                found = run->steps[i];
+            }
+        }
+    }
+    if (found == NULL)
+        return NULL;
+    Skep__BackupSnapshot *restored = arena_dup(a, found->snapshot, sizeof(*restored));
+
+    restored->restore_id = found->copy_id[0] != '\0' ? found->copy_id : last->id;
+    /* A restored volume has the copy's id as its mark. */
+    if (restored->item->type == ITEM(VOLUME))
+        restored->source = found->copy_id;
+    return restored;
+}
+
+static void add_upload(struct arena *a, const struct store *s, const Skep__BackupStep *step,
+                       Skep__BackupJob *job)
+{
+    Skep__BackupManifest *m = job->manifest;
+    Skep__BackupSnapshot *snapshot = arena_dup(a, step->snapshot, sizeof(*snapshot));
+    Skep__BackupSnapshot *restored = last_restored(a, s, step);
+
+    if (restored != NULL) {
+        snapshot->restore_id = restored->restore_id;
+        LIST_ADD(a, job->n_snapshots, job->snapshots, restored);
+    }
+    snapshot->replica_hostname = (char *)backup_replica_hostname(s, snapshot->item);
+    m->sequence = snapshot->sequence;
+    LIST_ADD(a, m->n_snapshots, m->snapshots, snapshot);
+}
+
+static void add_failure(struct arena *a, const Skep__BackupStep *step, Skep__BackupManifest *m)
+{
+    enum { REASON_BYTES_MAX = 200 };
+    Skep__BackupGap *gap = MESSAGE_NEW(a, backup_gap);
+
+    gap->item = step->snapshot->item;
+    gap->reason =
+        arena_printf(a, "%.*s", (int)utf8_head(step->error, REASON_BYTES_MAX), step->error);
+    gap->intended = step->state == STATE(SKIPPED);
+    LIST_ADD(a, m->n_gaps, m->gaps, gap);
+}
+
+static bool concerns(const Skep__BackupRun *run, const Skep__Service *service)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupStep *step = run->steps[i];
+
+        if (step->action == ACTION(UPLOAD) && step->snapshot->item->type != ITEM(IMAGE) &&
+            (backup_service_concerns(service->spec, step->snapshot->item) ||
+             text_list_has(step->service_ids, step->n_service_ids, service->id)))
+            return true;
+    }
+    return false;
+}
+
+static void add_services(struct arena *a, const struct store *s, const Skep__BackupRun *run,
+                         Skep__BackupManifest *m)
+{
+    size_t bytes = 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+        const char *stack = compose_label(service->spec, STACK_LABEL);
+
+        if (stack != NULL && volume_name_valid(stack) && m->n_stacks < STACKS_MAX &&
+            !text_list_has(m->stacks, m->n_stacks, stack))
+            LIST_ADD(a, m->n_stacks, m->stacks, (char *)stack);
+        if (bytes > REVISIONS_BYTES_MAX || !concerns(run, service))
+            continue;
+        Skep__BackupRevision *revision = backup_revision_of(a, s, service);
+
+        bytes += skep__backup_revision__get_packed_size(revision);
+        if (bytes <= REVISIONS_BYTES_MAX)
+            LIST_ADD(a, m->n_revisions, m->revisions, revision);
+    }
+}
+
+void backups_describe(struct arena *a, const struct store *s, Skep__BackupJob *job)
+{
+    const Skep__BackupRun *run =
+        (const Skep__BackupRun *)store_get(s, SKEP__KIND__KIND_BACKUP_RUN, job->manifest->run_id);
+
+    if (run == NULL)
+        return;
+    const struct backup_items all = backup_items_find(a, s);
+    const struct backup_gaps gaps = backup_gaps_find(a, s, &all);
+    Skep__BackupManifest *m = job->manifest;
+
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupStep *step = run->steps[i];
+
+        if (step->action == ACTION(UPLOAD) && step->state == STATE(DONE))
+            add_upload(a, s, step, job);
+        else if (step->action == ACTION(UPLOAD) && step->error[0] != '\0')
+            add_failure(a, step, m);
+    }
+    for (size_t i = 0; i < run->n_gaps; i++)
+        LIST_ADD(a, m->n_gaps, m->gaps, run->gaps[i]);
+    for (size_t i = 0; i < gaps.count; i++) {
+        if (gaps.items[i]->intended)
+            LIST_ADD(a, m->n_gaps, m->gaps, gaps.items[i]);
+    }
+    add_services(a, s, run, m);
+}

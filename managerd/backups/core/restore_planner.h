@@ -1,0 +1,61 @@
+/* Declares what the files that plan the restore of a volume or a stack share. Private to this
+ * folder. The request and the store decide what is replaced. Manifests and tags only select a
+ * snapshot for it, because any node may have written them. */
+#ifndef SKEP_MANAGERD_BACKUPS_CORE_RESTORE_PLANNER_H
+#define SKEP_MANAGERD_BACKUPS_CORE_RESTORE_PLANNER_H
+
+#include <string.h>
+
+#include "managerd/backups/core/identity.h"
+#include "managerd/backups/core/internal.h"
+
+enum { PARTS_MAX = BACKUP_ITEMS_MAX, PLANNER_NOTES_MAX = 100 };
+
+struct planner {
+    const struct core_env *env;
+    struct arena *arena;
+    const struct restore_query *q;
+    struct restore_range range;
+    struct backup_items all;
+    struct backup_item *targets;
+    size_t target_count;
+    struct restore_part *parts;
+    size_t part_count;
+    char **notes;
+    size_t note_count;
+    struct backup_gaps gaps;
+    bool misfit;
+};
+
+static inline bool same(const char *a, const char *b)
+{
+    return a != NULL && strcmp(a, b) == 0;
+}
+
+static inline void planner_note(struct planner *p, const char *note)
+{
+    if (p->note_count < PLANNER_NOTES_MAX)
+        restore_list_add(p->arena, &p->notes, &p->note_count, note);
+}
+
+/* ---- restore_targets.c ---- */
+
+/* Lists the data that the request replaces, the named volume first. */
+int planner_find_targets(struct planner *p, struct err *e) MUST_CHECK;
+bool planner_has_target(const struct planner *p, const struct backup_item *it);
+/* Tells whether a service of `target` stays stopped for a run that has not finished `action` for
+ * `other`. A RESTORE counts only as a whole. */
+bool planner_is_owed(const struct planner *p, const struct backup_item *target,
+                     const struct backup_item *other, Skep__BackupStep__Action action);
+bool planner_is_of_stack(const struct planner *p, const Skep__Service *service);
+
+/* ---- restore_review.c ---- */
+
+/* Notes that a target has no snapshot. It is a gap if the backup has other data of its service. */
+void planner_lacks(struct planner *p, const struct backup_item *it);
+/* Finds the other data of the stack that the backup lacks, or has only as a dump. */
+void planner_find_gaps(struct planner *p);
+/* Warns of parts that may not be what the operator or the services expect. */
+void planner_review(struct planner *p);
+
+#endif

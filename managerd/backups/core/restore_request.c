@@ -1,0 +1,377 @@
+/* Turns an operator's request for a volume or a stack into a run: chooses the backup and the node
+ * for each of its targets. */
+#include "common/model/image_name.h"
+#include "common/model/node.h"
+#include "common/text_list.h"
+#include "managerd/backups/core/restore_planner.h"
+#include "managerd/model/image_use.h"
+#include "managerd/model/restores.h"
+#include "managerd/store/levels.h"
+#include "managerd/volumes/core/plan.h"
+
+/* ---- from which backup ---- */
+
+/* An id allows only that backup, and a time also the earlier ones. */
+static int choose_range(struct planner *p, struct err *e)
+{
+    const Skep__BackupRestoreRequest *req = p->q->request;
+    const struct catalog *c = p->q->catalog;
+    size_t first = 0;
+    int rc = catalog_choose(c, req->run_id, req->at, &first, e);
+
+    if (rc < 0)
+        return rc == -ERR_NOT_FOUND ? 0 : rc; /* a later error names the data */
+    p->range = (struct restore_range){ c->snapshots + first, c->snapshot_count - first };
+    while (req->run_id[0] != '\0' &&
+           !same(p->range.snapshots[p->range.count - 1]->run_id, c->snapshots[first]->run_id))
+        p->range.count--;
+    return 0;
+}
+
+static bool is_snapshot_of(const Skep__BackupSnapshot *snapshot, const struct backup_item *it)
+{
+    return backup_item_is_files(snapshot->item) && same(snapshot->item->path, it->stored_path);
+}
+
+/* Returns the newest snapshot that the request allows, or NULL. run_id may be NULL. */
+static const Skep__BackupSnapshot *find_snapshot(const struct planner *p,
+                                                 const struct backup_item *it, const char *run_id)
+{
+    for (size_t i = 0; i < p->range.count; i++) {
+        const Skep__BackupSnapshot *snapshot = p->range.snapshots[i];
+
+        if (is_snapshot_of(snapshot, it) && (run_id == NULL || same(run_id, snapshot->run_id)))
+            return snapshot;
+    }
+    return NULL;
+}
+
+/* Returns the newest backup that has all targets of first's group, or NULL. */
+static const char *find_common_run(const struct planner *p, const struct backup_item *first)
+{
+    enum { TRIES_MAX = 1000 };
+    size_t tries = 0;
+
+    for (size_t i = 0; i < p->range.count && tries < TRIES_MAX; i++) {
+        const Skep__BackupSnapshot *snapshot = p->range.snapshots[i];
+        bool has_all = true;
+
+        if (!is_snapshot_of(snapshot, first))
+            continue;
+        tries++;
+        for (size_t k = 0; k < p->target_count && has_all; k++) {
+            if (same(p->targets[k].group, first->group))
+                has_all = find_snapshot(p, &p->targets[k], snapshot->run_id) != NULL;
+        }
+        if (has_all)
+            return snapshot->run_id;
+    }
+    return NULL;
+}
+
+/* An error would cut the command in a long reason, so a dry run goes on to show it. */
+static int refuse_for_gap(const struct planner *p, const Skep__BackupGap *gap, struct err *e)
+{
+    const char *text =
+        arena_printf(p->arena, "cannot restore %.64s: %s", gap->item->name, gap->reason);
+
+    if (strlen(text) < ERR_MESSAGE_BYTES_MAX)
+        return err_set(e, ERR_NOT_FOUND, "%s", text);
+    if (p->q->request->dry_run)
+        return 0;
+    return err_set(e, ERR_NOT_FOUND, "cannot restore %.64s; --dry-run says why, and what to do",
+                   gap->item->name);
+}
+
+static int drop_targets_without_backup(struct planner *p, struct err *e)
+{
+    const Skep__BackupRestoreRequest *req = p->q->request;
+    bool of_volume = req->volume[0] != '\0';
+    bool stateless = !of_volume && p->target_count == 0;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < p->target_count; i++) {
+        if (find_snapshot(p, &p->targets[i], NULL) != NULL)
+            p->targets[kept++] = p->targets[i];
+        else if (of_volume && i == 0)
+            break;
+        else
+            planner_lacks(p, &p->targets[i]);
+    }
+    p->target_count = kept;
+    planner_find_gaps(p);
+    if (kept > 0)
+        return 0;
+    if (p->gaps.count > 0)
+        return refuse_for_gap(p, p->gaps.items[0], e);
+    if (stateless)
+        return err_set(e, ERR_NOT_FOUND,
+                       "stack %.100s has no volume or folder to restore; for its earlier settings, "
+                       "see 'ctl stack rollback --help'",
+                       req->stack);
+    return err_set(e, ERR_NOT_FOUND, "%s %.100s has no %sbackup; 'ctl backup ls' lists the backups",
+                   of_volume ? "volume" : "the data of stack", of_volume ? req->volume : req->stack,
+                   req->at != 0 || req->run_id[0] != '\0' ? "such " : "");
+}
+
+/* Only its last run tells what a stopped service lacks, so the next one must take over all of it.
+ */
+static int check_nothing_owed(const struct planner *p, struct err *e)
+{
+    for (size_t k = 0; k < p->all.count; k++) {
+        const struct backup_item *other = &p->all.items[k];
+
+        if (planner_has_target(p, other))
+            continue;
+        for (size_t i = 0; i < p->target_count; i++) {
+            if (planner_is_owed(p, &p->targets[i], other, ACTION(FETCH)) ||
+                planner_is_owed(p, &p->targets[i], other, ACTION(ACTIVATE)))
+                return err_set(
+                    e, ERR_PRECONDITION,
+                    "this restore would leave %.80s incomplete; choose a backup that has it with "
+                    "--at, or remove and deploy its service to accept the data as it is",
+                    other->item->name);
+        }
+    }
+    return 0;
+}
+
+/* ---- onto which node ---- */
+
+/* A removed volume goes back to its former host if that can run its service. */
+static int choose_for_removed(struct planner *p, const struct backup_item *it,
+                              const Skep__Node **ret, struct err *e)
+{
+    const struct store *s = p->env->store;
+    const Skep__Service *service =
+        it->service_count > 0 ? store_service(s, it->service_ids[0]) : NULL;
+    const struct plan plan = {
+        .env = p->env, .arena = p->arena, .services = &service, .service_count = it->service_count
+    };
+    const Skep__Node *best = NULL;
+    struct err why = { 0 };
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        if (plan_check_target(&plan, (const Skep__Node *)o, &why) == 0 &&
+            (best == NULL || same(object_name(o), it->item->hostname)))
+            best = (const Skep__Node *)o;
+    }
+    if (best == NULL)
+        return err_set(e, ERR_PRECONDITION, "no node can take it; %s", why.message);
+    *ret = best;
+    return 0;
+}
+
+static int choose_node(struct planner *p, const struct backup_item *it, const Skep__Node **ret,
+                       struct err *e)
+{
+    const Skep__Node *node = store_node(p->env->store, it->node_id);
+
+    if (!node_is_down(node)) {
+        *ret = node;
+        return 0;
+    }
+    if (it->item->type == ITEM(FOLDER))
+        return err_set(e, ERR_PRECONDITION,
+                       "node %.60s is down; start it, or first deploy the project on another host",
+                       it->item->hostname);
+    if (it->volume == NULL)
+        return choose_for_removed(p, it, ret, e);
+    const struct plan plan = plan_gather(p->env, p->arena, it->volume);
+
+    return plan_choose(&plan, "", ret, e);
+}
+
+/* ---- the run ---- */
+
+static void add_part(struct planner *p, const struct backup_item *it,
+                     const Skep__BackupSnapshot *found, const char *node_id)
+{
+    const Skep__BackupRestoreRequest *req = p->q->request;
+    Skep__BackupSnapshot *snapshot = restore_snapshot_for(p->arena, found, it->item);
+
+    /* A copy goes its own way, and its backups must not take the place of the original's. */
+    if (req->as_volume[0] != '\0' || req->access != NULL) {
+        snapshot->identity = backup_new_identity(p->arena, id_from_prng(p->env->prng).s, "");
+        snapshot->stored_path = found->item->path;
+    }
+    /* With the original's labels, it would be removed with that project. */
+    if (!same(found->item->name, it->item->name))
+        snapshot->description = (char *)protobuf_c_empty_string;
+    p->parts[p->part_count++] =
+        (struct restore_part){ .snapshot = snapshot,
+                               .node_id = node_id,
+                               .volume_id = it->volume != NULL ? it->volume->id : NULL,
+                               .group = it->group,
+                               .service_ids = it->service_ids,
+                               .service_count = it->service_count };
+}
+
+static int add_group(struct planner *p, const struct backup_item *first, struct err *e)
+{
+    const char *run_id = find_common_run(p, first);
+    const Skep__Node *node = NULL;
+
+    if (run_id == NULL)
+        return err_set(e, ERR_NOT_FOUND,
+                       "no backup has all the data that is used together with it; to restore "
+                       "only a part, give a backup's ID with --at");
+    int rc = choose_node(p, first, &node, e);
+
+    if (rc < 0 || node == NULL)
+        return rc;
+    if (level_of_node(node) < LEVEL_5)
+        return err_set(e, ERR_PRECONDITION, "the agent of node %s is too old; upgrade it",
+                       object_name(&node->base));
+    for (size_t i = 0; i < p->target_count; i++) {
+        const struct backup_item *it = &p->targets[i];
+
+        if (!same(it->group, first->group))
+            continue;
+        if (it->volume != NULL && volume_moving(it->volume) != NULL)
+            return err_set(e, ERR_PRECONDITION, "it is being moved; wait until that has ended");
+        if (it->volume != NULL && it->volume->n_copies + 2 > PLAN_COPIES_MAX)
+            return err_set(e, ERR_TOO_BIG, "it has too many copies; run 'ctl volume prune'");
+        add_part(p, it, find_snapshot(p, it, run_id), node->id);
+    }
+    return 0;
+}
+
+static const struct restore_part *part_of_service(const struct planner *p, const char *id)
+{
+    for (size_t i = 0; i < p->target_count; i++) {
+        if (text_list_has(p->parts[i].service_ids, p->parts[i].service_count, id))
+            return &p->parts[i];
+    }
+    return NULL;
+}
+
+static bool has_keeper(const struct store *s, const char *hex)
+{
+    for (const Skep__Image *image = image_first(s); image != NULL; image = image_next(s, image)) {
+        for (size_t i = 0; i < image->n_keepers; i++) {
+            if (same(image_name_hex(image->reference), hex) &&
+                !node_is_down(store_node(s, image->keepers[i])))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A built image may have been lost with the same hosts as the data. */
+static void add_image_if_lost(struct planner *p, const struct backup_item *image)
+{
+    const struct store *s = p->env->store;
+    const char *hex = image_name_hex(image->item->name);
+    const struct restore_part *part = NULL;
+
+    if (has_keeper(s, hex))
+        return;
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE);
+         o != NULL && part == NULL; o = store_next(s, o)) {
+        if (same(image_name_hex(image_of_spec(((const Skep__Service *)o)->spec)), hex))
+            part = part_of_service(p, object_id(o));
+    }
+    const struct restore_range all = { p->q->catalog->snapshots, p->q->catalog->snapshot_count };
+    const Skep__BackupSnapshot *found = restore_newest(all, image->item->path);
+
+    if (part != NULL && found != NULL)
+        add_part(p, image, found, part->node_id);
+}
+
+/* Adds the services that the last restore of their data had to leave stopped. */
+static void add_left_stopped(struct planner *p, struct restore_plan *plan)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        if (part_of_service(p, object_id(o)) != NULL &&
+            restore_has_left_stopped(s, (const Skep__Service *)o))
+            restore_list_add(p->arena, &plan->start_ids, &plan->start_count, object_id(o));
+    }
+}
+
+static int add_parts(struct planner *p, struct err *e)
+{
+    char **groups = NULL;
+    size_t group_count = 0;
+
+    p->parts = arena_array(p->arena, p->target_count + p->all.count, sizeof(*p->parts));
+    for (size_t i = 0; i < p->target_count; i++) {
+        if (text_list_has(groups, group_count, p->targets[i].group))
+            continue;
+        restore_list_add(p->arena, &groups, &group_count, p->targets[i].group);
+        int rc = add_group(p, &p->targets[i], e);
+
+        if (rc < 0)
+            return err_wrap(e, rc, "cannot restore %.80s", p->targets[i].item->name);
+    }
+    for (size_t i = 0; i < p->all.count; i++) {
+        if (p->all.items[i].item->type == ITEM(IMAGE))
+            add_image_if_lost(p, &p->all.items[i]);
+    }
+    return 0;
+}
+
+static int check_request(const struct store *s, const Skep__BackupRestoreRequest *req,
+                         struct err *e)
+{
+    bool of_volume = req->volume[0] != '\0', of_stack = req->stack[0] != '\0';
+    bool is_copy = req->as_volume[0] != '\0' || req->access != NULL;
+
+    if (of_volume == of_stack || req->n_hosts > 0 || req->rehearsal)
+        return err_set(e, ERR_INVALID,
+                       "name either a volume or a stack; only a whole cluster is mapped to other "
+                       "hosts or rehearsed");
+    if (is_copy && of_stack)
+        return err_set(e, ERR_INVALID, "--as and --repository apply to a volume, not to a stack");
+    if (is_copy && !backup_has_manifests(s))
+        return err_set(e, ERR_PRECONDITION,
+                       "this restore needs feature level %d; upgrade all managers", LEVEL_6);
+    if (restore_under_way(s) != NULL)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "another restore is under way; wait for it, or run 'ctl backup run --cancel'");
+    return 0;
+}
+
+int restore_plan_request(const struct core_env *env, struct arena *a, const struct restore_query *q,
+                         Skep__BackupRun **ret_run, struct err *e)
+{
+    struct planner p = { .env = env, .arena = a, .q = q, .all = backup_items_find(a, env->store) };
+    int rc = check_request(env->store, q->request, e);
+
+    if (rc == 0)
+        rc = choose_range(&p, e);
+    if (rc == 0)
+        rc = planner_find_targets(&p, e);
+    if (rc == 0)
+        rc = drop_targets_without_backup(&p, e);
+    if (rc == 0)
+        rc = check_nothing_owed(&p, e);
+    if (rc == 0)
+        rc = add_parts(&p, e);
+    if (rc < 0)
+        return rc;
+    struct restore_plan plan = { .type = SKEP__BACKUP_RUN__TYPE__RESTORE,
+                                 .parts = p.parts,
+                                 .part_count = p.part_count };
+
+    planner_review(&p);
+    /* Level 5 stores no gaps. */
+    for (size_t i = 0; !backup_has_manifests(env->store) && i < p.gaps.count; i++)
+        planner_note(&p, arena_printf(a, "%s is not restored: %s.", p.gaps.items[i]->item->name,
+                                      p.gaps.items[i]->reason));
+    add_left_stopped(&p, &plan);
+    Skep__BackupRun *run = restore_new_run(env, a, &plan);
+
+    run->notes = p.notes;
+    run->n_notes = p.note_count;
+    run->gaps = p.gaps.items;
+    run->n_gaps = p.gaps.count;
+    run->misfit = p.misfit;
+    *ret_run = run;
+    return 0;
+}

@@ -1,0 +1,260 @@
+/* Compares what a restore brings with what its operator expects and its services need. */
+#include "common/model/compose_rules.h"
+#include "common/text_list.h"
+#include "managerd/backups/core/restore_planner.h"
+#include "managerd/backups/core/revisions.h"
+#include "managerd/backups/core/words.h"
+#include "managerd/model/volume_use.h"
+
+enum { GAPS_MAX = 100 };
+
+/* ---- what it lacks ---- */
+
+static void add_gap(struct planner *p, Skep__BackupItem *item, const char *reason)
+{
+    Skep__BackupGap *gap = MESSAGE_NEW(p->arena, backup_gap);
+
+    gap->item = item;
+    gap->reason = (char *)reason;
+    if (p->gaps.count < GAPS_MAX)
+        LIST_ADD(p->arena, p->gaps.count, p->gaps.items, gap);
+}
+
+/* Returns the newest backup in the range that has anything of the item's service or stack. */
+static const struct catalog_backup *backup_of(const struct planner *p, const Skep__BackupItem *like)
+{
+    for (size_t i = 0; i < p->range.count; i++) {
+        const Skep__BackupItem *item = p->range.snapshots[i]->item;
+
+        if (item->type == ITEM(STATE) ||
+            (like->stack[0] != '\0' && same(item->stack, like->stack)) ||
+            (like->service[0] != '\0' && same(item->service, like->service)))
+            return catalog_backup(p->q->catalog, p->range.snapshots[i]->run_id);
+    }
+    return NULL;
+}
+
+static const Skep__BackupGap *gap_for(const struct catalog_backup *b, const Skep__BackupItem *item)
+{
+    for (size_t i = 0; b != NULL && i < b->m.n_gaps; i++) {
+        if (!b->m.gaps[i]->intended && same(b->m.gaps[i]->item->name, item->name))
+            return b->m.gaps[i];
+    }
+    return NULL;
+}
+
+/* Returns data of the item's service that the backup has, and that no service has now. */
+static const Skep__BackupSnapshot *unplaced(const struct planner *p, const struct catalog_backup *b,
+                                            const Skep__BackupItem *item)
+{
+    for (size_t i = 0; b != NULL && item->type == ITEM(VOLUME) && i < b->m.n_snapshots; i++) {
+        const Skep__BackupItem *stored = b->m.snapshots[i]->item;
+
+        /* With a target, it would have been found as the item's own. */
+        if (stored->type != item->type || stored->target[0] != '\0' ||
+            !same(stored->service, item->service) || stored->slot != item->slot)
+            continue;
+        const struct backup_item *present = backup_items_get(&p->all, stored->path);
+
+        if (present == NULL || present->service_count == 0)
+            return b->m.snapshots[i];
+    }
+    return NULL;
+}
+
+void planner_lacks(struct planner *p, const struct backup_item *it)
+{
+    const struct catalog_backup *b = backup_of(p, it->item);
+    const Skep__BackupSnapshot *other = unplaced(p, b, it->item);
+    const Skep__BackupGap *gap = gap_for(b, it->item);
+
+    if (gap != NULL)
+        add_gap(p, it->item, arena_printf(p->arena, "the backup lacks it (%s)", gap->reason));
+    else if (other != NULL)
+        add_gap(p, it->item,
+                arena_printf(p->arena,
+                             "it may have another name there; stop its service and run 'ctl "
+                             "backup restore --at %.12s --volume %s --as %s'",
+                             other->run_id, other->item->name, it->item->name));
+    else
+        planner_note(p, arena_printf(p->arena, "%s is not in the backup, and stays as it is.",
+                                     it->item->name));
+}
+
+static bool is_asked_for(const struct planner *p, const Skep__Service *service)
+{
+    Skep__BackupItem named = SKEP__BACKUP_ITEM__INIT;
+
+    named.type = p->q->request->volume[0] == '/' ? ITEM(FOLDER) : ITEM(VOLUME);
+    named.name = p->q->request->volume;
+    named.slot = 1;
+    return planner_is_of_stack(p, service) ||
+           (p->target_count == 0 && named.name[0] != '\0' &&
+            restore_service_mounts(p->env->store, service, &named, true));
+}
+
+static bool has_part_of(const struct planner *p, const Skep__Service *service)
+{
+    for (const struct backup_item *it = p->targets; it < p->targets + p->target_count; it++) {
+        if (text_list_has(it->service_ids, it->service_count, service->id) &&
+            restore_service_mounts(p->env->store, service, it->item, true))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the item's former data, unless the chosen backup is older than that. */
+static const Skep__BackupSnapshot *former_in_range(const struct planner *p,
+                                                   const struct backup_item *it)
+{
+    return it->record != NULL && it->record->former != NULL
+               ? restore_newest_of(p->range, it->record->former->identity)
+               : NULL;
+}
+
+void planner_find_gaps(struct planner *p)
+{
+    const struct store *s = p->env->store;
+    const struct backup_gaps present = backup_gaps_find(p->arena, s, &p->all);
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+        const struct backup_item *it =
+            is_asked_for(p, service) ? backup_items_dump(&p->all, service) : NULL;
+        const Skep__BackupSnapshot *dump =
+            it != NULL ? restore_newest(p->range, it->item->path) : NULL;
+
+        if (dump != NULL && !has_part_of(p, service) &&
+            restore_lacks_files(s, &p->all, service, p->range))
+            add_gap(p, dump->item,
+                    arena_printf(p->arena, "the backup has only its dump; %s",
+                                 backup_dump_advice(p->arena, dump, former_in_range(p, it))));
+    }
+    for (size_t i = 0; p->q->request->stack[0] != '\0' && i < present.count; i++) {
+        const Skep__BackupGap *gap = present.items[i];
+        bool is_target = false;
+
+        for (size_t k = 0; k < p->target_count; k++)
+            is_target |= same(p->targets[k].item->name, gap->item->name);
+        if (is_target || !same(gap->item->stack, p->q->request->stack))
+            continue;
+        if (gap->intended)
+            planner_note(p, arena_printf(p->arena, "%s stays as it is, because %s.",
+                                         gap->item->name, gap->reason));
+        else
+            add_gap(p, gap->item,
+                    arena_printf(p->arena, "it is not backed up, because %s", gap->reason));
+    }
+}
+
+/* ---- what may not fit ---- */
+
+static void warn(struct planner *p, const char *note)
+{
+    planner_note(p, note);
+    p->misfit = true;
+}
+
+static void offer_revision(struct planner *p, const Skep__ServiceSpec *spec, const char *run_id)
+{
+    const char *stack = compose_label(spec, STACK_LABEL), *name = spec->annotations->name;
+
+    if (stack == NULL || !volume_name_valid(stack) || p->q->request->access != NULL) {
+        warn(p, arena_printf(p->arena,
+                             "To run what ran then, see 'ctl service history %s', and use 'ctl "
+                             "service rollback --to'.",
+                             name));
+        return;
+    }
+    warn(p,
+         arena_printf(p->arena,
+                      "The data may not fit these services. To get the backup's services and "
+                      "secrets with it, run 'ctl %s %s%s', and then 'ctl backup restore --stack "
+                      "%s --at %.12s'.",
+                      compose_label(spec, PROJECT_LABEL) != NULL ? "compose -p" : "stack rm", stack,
+                      compose_label(spec, PROJECT_LABEL) != NULL ? " down" : "", stack, run_id));
+}
+
+static void review_services(struct planner *p, const struct restore_part *part)
+{
+    const struct store *s = p->env->store;
+    const struct catalog_backup *b = catalog_backup(p->q->catalog, part->snapshot->run_id);
+    const Skep__ServiceSpec *changed = NULL;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE);
+         o != NULL && b != NULL; o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+
+        if (!backup_service_concerns(service->spec, part->snapshot->item) &&
+            !text_list_has(part->service_ids, part->service_count, service->id))
+            continue;
+        const char *change = backup_revision_change(p->arena, s, service, b);
+
+        if (change == NULL)
+            continue;
+        warn(p, arena_printf(p->arena, "Service %s %s.", object_name(o), change));
+        changed = service->spec;
+    }
+    if (changed != NULL)
+        offer_revision(p, changed, part->snapshot->run_id);
+}
+
+static void review_data(struct planner *p, const Skep__BackupSnapshot *snapshot)
+{
+    const struct backup_item *it = backup_items_get(&p->all, snapshot->item->path);
+    const Skep__BackupRecord *record = it != NULL ? it->record : NULL;
+    const struct catalog_backup *b = backup_of(p, snapshot->item);
+    const Skep__BackupGap *gap = gap_for(b, snapshot->item);
+
+    if (gap != NULL && !same(b->m.run_id, snapshot->run_id))
+        warn(p, arena_printf(p->arena, "%s is taken from %s, because backup %.12s lacks it: %s.",
+                             snapshot->item->name, backup_snapshot_text(p->arena, snapshot),
+                             b->m.run_id, gap->reason));
+    const Skep__BackupSnapshot *present = it != NULL ? restore_unsaved(p->env->store, it) : NULL;
+
+    if (present != NULL && present->identity[0] != '\0' && p->q->request->run_id[0] == '\0' &&
+        !same(present->identity, snapshot->identity))
+        warn(p, arena_printf(p->arena,
+                             "%s was restored from backup %.12s, and this backup has other data, "
+                             "of %s.",
+                             snapshot->item->name, present->run_id,
+                             backup_snapshot_text(p->arena, snapshot)));
+    if (record != NULL && record->former != NULL &&
+        !same(record->former->identity, snapshot->identity))
+        warn(p, arena_printf(p->arena, "In this backup, %s %s. %s.", snapshot->item->name,
+                             backup_change_text(record->former, snapshot->size_bytes),
+                             backup_change_advice(p->arena, record)));
+}
+
+/* Whoever repeats the command that has brought a stack back may only mean to finish that. */
+static void review_repetition(struct planner *p)
+{
+    const Skep__BackupRun *last = NULL;
+
+    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(p->env->store, run)) != NULL;) {
+        if (run->type >= RUN(RESTORE) && (last == NULL || run->meta->version > last->meta->version))
+            last = run;
+    }
+    if (last != NULL && last->type == RUN(RECOVERY) && backup_run_state(last) == RUN_FAILED &&
+        p->q->request->stack[0] != '\0' && last->steps[0]->snapshot != NULL &&
+        same(last->steps[0]->snapshot->item->stack, p->q->request->stack))
+        warn(p, "All services of the stack have been started since it was brought back. This "
+                "replaces their data once more, and sets aside what they have written since.");
+}
+
+void planner_review(struct planner *p)
+{
+    const char *clock = catalog_clock_note(p->arena, p->q->catalog);
+
+    if (clock != NULL)
+        planner_note(p, clock);
+    review_repetition(p);
+    for (size_t i = 0; p->q->request->as_volume[0] == '\0' && i < p->part_count; i++) {
+        if (p->parts[i].snapshot->item->type == ITEM(IMAGE))
+            continue;
+        review_data(p, p->parts[i].snapshot);
+        if (!p->parts[i].snapshot->item->disposable)
+            review_services(p, &p->parts[i]);
+    }
+}

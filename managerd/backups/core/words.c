@@ -1,0 +1,93 @@
+#include "managerd/backups/core/words.h"
+
+#include <string.h>
+
+#include "common/text.h"
+#include "managerd/backups/core/identity.h"
+
+const char *backup_snapshot_text(struct arena *a, const Skep__BackupSnapshot *s)
+{
+    char time[TEXT_TIME_MAX], size[TEXT_SHORT_MAX];
+
+    return arena_printf(a, "%s (%s)",
+                        text_format_time(time, s->taken_at - s->taken_at % TEXT_NS_PER_S),
+                        text_format_bytes(size, (int64_t)MIN(s->size_bytes, (uint64_t)INT64_MAX)));
+}
+
+const char *backup_change_text(const Skep__BackupSnapshot *former, uint64_t size_bytes)
+{
+    return backup_has_shrunk(former, size_bytes) ? "has lost almost all of its data"
+                                                 : "has other data than before";
+}
+
+/* Returns a word for a shell. */
+static const char *quoted(struct arena *a, const char *text)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./@=";
+    const char *word = "\"";
+
+    if (text[strspn(text, plain)] == '\0')
+        return text;
+    for (size_t size; text[size = strcspn(text, "\"$`\\")] != '\0'; text += size + 1)
+        word = arena_printf(a, "%s%.*s\\%c", word, (int)size, text, text[size]);
+    return arena_printf(a, "%s%s\"", word, text);
+}
+
+const char *backup_item_word(struct arena *a, const Skep__BackupItem *item)
+{
+    return quoted(a, arena_printf(a, "%s@%s", item->name, item->hostname));
+}
+
+const char *backup_change_advice(struct arena *a, const Skep__BackupRecord *record)
+{
+    const Skep__BackupItem *item = record->item;
+    const Skep__BackupSnapshot *former = record->former;
+    const char *name = quoted(a, item->name), *way;
+
+    if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
+        way = arena_printf(a, "Get it with 'restic dump %.8s %s'", former->id, item->path);
+    else
+        way = arena_printf(a, "Bring it back with 'ctl backup restore --volume %s --at %.12s'",
+                           backup_item_word(a, item), former->run_id);
+    return arena_printf(
+        a,
+        "The last backup of the former data, of %s, is kept. %s, or run 'ctl "
+        "backup accept %s' if this is intended%s",
+        backup_snapshot_text(a, former), way, name,
+        item->type == SKEP__BACKUP_ITEM__TYPE__DUMP ? ", and when you have loaded it" : "");
+}
+
+const char *backup_gap_advice(struct arena *a, const Skep__BackupItem *item)
+{
+    if (item->hostname[0] != '\0')
+        return arena_printf(a,
+                            "Run 'ctl backup restore --volume %s', or give it up with 'ctl volume "
+                            "release %s'",
+                            backup_item_word(a, item), backup_item_word(a, item));
+    const char *lead =
+        item->type == SKEP__BACKUP_ITEM__TYPE__FOLDER
+            ? "A constraint such as node.hostname==HOST ties it. If it needs no backup"
+            : "If that is intended";
+
+    if (item->stack[0] != '\0')
+        return arena_printf(a,
+                            "%s, give the service x-skep: {backup_volume: "
+                            "[\"%s=off\"]} in its file",
+                            lead, item->target);
+    return arena_printf(a, "%s, run 'ctl service update --backup-volume-add %s %s'", lead,
+                        quoted(a, arena_printf(a, "%s=off", item->target)), item->service);
+}
+
+const char *backup_dump_advice(struct arena *a, const Skep__BackupSnapshot *dump,
+                               const Skep__BackupSnapshot *former)
+{
+    bool is_suspect = former != NULL && strcmp(former->identity, dump->identity) != 0;
+    const char *text =
+        arena_printf(a, "load the output of 'restic dump %.8s %s' into service %s",
+                     is_suspect ? former->id : dump->id, dump->item->path, dump->item->name);
+
+    return is_suspect ? arena_printf(a, "%s (the later dump %.8s %s)", text, dump->id,
+                                     backup_change_text(former, dump->size_bytes))
+                      : text;
+}

@@ -1,0 +1,237 @@
+/* Finds the problems of a cluster that has a backup repository. An item that has failed and one
+ * that is overdue have the same code, so that one fault is one message. */
+#include <string.h>
+
+#include "common/model/disk_reserve.h"
+#include "common/model/node.h"
+#include "managerd/backups/core/items.h"
+#include "managerd/backups/core/words.h"
+#include "managerd/health/core/problems/scan.h"
+#include "managerd/model/backup_settings.h"
+#include "managerd/model/restores.h"
+
+#define ITEM(name) SKEP__BACKUP_ITEM__TYPE__##name
+
+static bool is_lost(const Skep__Node *node)
+{
+    return node != NULL && node_is_down(node) && !node_is_retired(node);
+}
+
+static bool has_lost_node(const struct store *s)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        if (is_lost((const Skep__Node *)o))
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether the item cannot be backed up for a reason that is listed as node-down. A dump or
+ * image that was on a lost node has no node. */
+static bool awaits_host(const struct store *s, const struct backup_item *it)
+{
+    if (it->item->type == ITEM(STATE))
+        return false;
+    if (it->node_id[0] != '\0')
+        return is_lost(store_node(s, it->node_id));
+    return has_lost_node(s);
+}
+
+static const ProtobufCMessage *subject_of(const struct store *s, const struct backup_item *it,
+                                          enum problem_code *ret_code)
+{
+    if (it->volume != NULL) {
+        *ret_code = PROBLEM_VOLUME_BACKUP_OLD;
+        return &it->volume->base;
+    }
+    if (it->item->type != ITEM(IMAGE) && it->service_count > 0) {
+        *ret_code = PROBLEM_SERVICE_BACKUP_OLD;
+        return store_get(s, SKEP__KIND__KIND_SERVICE, it->service_ids[0]);
+    }
+    *ret_code = PROBLEM_CLUSTER_BACKUP_OLD;
+    return store_first(s, SKEP__KIND__KIND_CLUSTER);
+}
+
+/* Returns the words that name the item within its subject. */
+static const char *part_text(struct arena *a, const Skep__BackupItem *item)
+{
+    if (item->type == ITEM(FOLDER) || item->type == ITEM(IMAGE))
+        return arena_printf(a, " of %s", item->name);
+    return item->type == ITEM(DUMP) ? " of its dump" : "";
+}
+
+static void find_in_item(struct scan *s, const struct backup_item *it, const struct zone *zone)
+{
+    const Skep__BackupRecord *r = it->record;
+    enum problem_code code;
+
+    if (r == NULL || (r->error[0] == '\0' && !backup_item_is_overdue(it, zone, s->now_ns)) ||
+        awaits_host(s->store, it))
+        return;
+    const char *part = part_text(s->arena, it->item);
+    const char *last = "No backup has succeeded yet";
+
+    if (r->succeeded_at > 0)
+        last = arena_printf(s->arena, "The last good backup was made %s",
+                            scan_when(s, r->succeeded_at));
+    scan_subject(s, subject_of(s->store, it, &code));
+    if (r->error[0] != '\0')
+        scan_report(s, code, arena_printf(s->arena, "has a failed backup%s", part),
+                    "%s. %s. %s 'ctl backup run'", r->error, last,
+                    it->stopped ? "Start the service, and run" : "Run");
+    else
+        scan_report(s, code, arena_printf(s->arena, "has no recent backup%s", part),
+                    "%s. Run 'ctl backup run'", last);
+}
+
+static void find_changed_data(struct scan *s, const struct backup_item *it)
+{
+    const Skep__BackupRecord *r = it->record;
+    enum problem_code code;
+
+    if (r == NULL || r->former == NULL || (it->volume == NULL && it->service_count == 0))
+        return;
+    scan_subject(s, subject_of(s->store, it, &code));
+    scan_report(s, it->volume != NULL ? PROBLEM_VOLUME_DATA_CHANGED : PROBLEM_SERVICE_DATA_CHANGED,
+                arena_printf(s->arena, "%s%s", backup_change_text(r->former, r->size_bytes),
+                             it->volume != NULL ? ""
+                             : it->item->type == ITEM(DUMP)
+                                 ? " in its dump"
+                                 : arena_printf(s->arena, " in %s", it->item->name)),
+                "%s", backup_change_advice(s->arena, r));
+}
+
+static void find_gaps(struct scan *s, const struct backup_items *all)
+{
+    const struct backup_gaps gaps = backup_gaps_find(s->arena, s->store, all);
+
+    for (size_t i = 0; i < gaps.count && !gaps.items[i]->intended; i++) {
+        const Skep__BackupItem *item = gaps.items[i]->item;
+        const ProtobufCMessage *service =
+            store_find_name(s->store, SKEP__KIND__KIND_SERVICE, item->service);
+
+        /* An unfinished restore is a problem of its own. */
+        if (restore_has_left_stopped(s->store, (const Skep__Service *)service) ||
+            restore_holds_volume(s->store, item->name))
+            continue;
+        scan_subject(s, service);
+        scan_report(s, PROBLEM_NOT_BACKED_UP, "has data that is in no backup",
+                    "%s is left out, because %s. %s", item->name, gaps.items[i]->reason,
+                    backup_gap_advice(s->arena, item));
+    }
+}
+
+/* ---- room ---- */
+
+static bool has_open_run(const struct store *s)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
+         o = store_next(s, o)) {
+        if (((const Skep__BackupRun *)o)->ended_at == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Only volumes are measured between backups. */
+static uint64_t copy_bytes(const struct backup_item *it)
+{
+    if (it->volume != NULL && it->volume->size_bytes > 0)
+        return it->volume->size_bytes;
+    bool is_copied = it->volume != NULL || it->item->type == ITEM(FOLDER);
+
+    return is_copied && it->record != NULL ? it->record->size_bytes : 0;
+}
+
+/* A node copies one group at a time. */
+static void find_in_room(struct scan *s, const struct backup_items *all,
+                         const struct backup_item *it)
+{
+    const Skep__NodeHealth *health = facts_heartbeat(s->facts, it->node_id);
+    char needed_text[TEXT_SHORT_MAX], free_text[TEXT_SHORT_MAX];
+
+    if (health == NULL || health->disk == NULL || copy_bytes(it) == 0)
+        return;
+    uint64_t needed_bytes = disk_reserve_bytes(health->disk->size_bytes);
+
+    for (const struct backup_item *other = all->items; other < all->items + all->count; other++) {
+        if (strcmp(other->node_id, it->node_id) == 0 && strcmp(other->group, it->group) == 0)
+            needed_bytes += copy_bytes(other);
+    }
+    if (needed_bytes <= health->disk->free_bytes)
+        return;
+    s->id = it->node_id;
+    s->name = scan_node_name(s, it->node_id);
+    scan_report(s, PROBLEM_BACKUP_NO_ROOM, "has no room for the copy that a backup makes",
+                "A copy of %s needs %s, and %s are free. Without it, the backup pauses the tasks "
+                "for longer, and may fail. Free space, or move the data",
+                it->item->name, text_format_bytes(needed_text, (int64_t)needed_bytes),
+                text_format_bytes(free_text, (int64_t)health->disk->free_bytes));
+}
+
+/* ---- the repository ---- */
+
+void find_in_backups(struct scan *s, const void *object)
+{
+    const Skep__BackupRepository *r = backup_repository(s->store);
+
+    (void)object;
+    if (r == NULL)
+        return;
+    if (r->rehearsal) {
+        scan_report(s, PROBLEM_REHEARSAL, "is the rehearsal of a recovery",
+                    "It makes no backup, orders no certificate and sends no message");
+        return;
+    }
+    const struct backup_items all = backup_items_find(s->arena, s->store);
+    struct zone *zone = ARENA_NEW(s->arena, struct zone);
+    bool has_copies = has_open_run(s->store); /* they would count twice */
+
+    if (r->error[0] != '\0')
+        scan_report(s, PROBLEM_BACKUP_FAILED, "cannot use its backup repository",
+                    "%s. Run 'ctl backup run' when that is corrected", r->error);
+    else if (r->check_error[0] != '\0')
+        scan_report(s, PROBLEM_BACKUP_CHECK_FAILED, "has backups that failed their check",
+                    "%s. No old backup is removed until 'ctl backup check' passes", r->check_error);
+    if (all.truncated)
+        scan_report(s, PROBLEM_CLUSTER_BACKUP_OLD, "has data that is in no backup",
+                    "A backup holds %d volumes, folders, dumps and images. Leave some out with "
+                    "--backup-schedule off",
+                    BACKUP_ITEMS_MAX);
+    backup_load_zone(r, s->facts->load_zone, zone);
+    find_gaps(s, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        find_changed_data(s, &all.items[i]);
+        if (r->error[0] == '\0')
+            find_in_item(s, &all.items[i], zone);
+        if (!has_copies)
+            find_in_room(s, &all, &all.items[i]);
+    }
+}
+
+bool backups_hide_problem(const struct store *s, enum problem_code code, const char *id)
+{
+    const Skep__BackupRepository *r = backup_repository(s);
+    CLEANUP_ARENA struct arena arena = { 0 };
+
+    if (code == PROBLEM_BACKUP_NO_ROOM)
+        return has_open_run(s);
+    if (r == NULL || (code != PROBLEM_VOLUME_BACKUP_OLD && code != PROBLEM_SERVICE_BACKUP_OLD &&
+                      code != PROBLEM_CLUSTER_BACKUP_OLD && code != PROBLEM_BACKUP_CHECK_FAILED))
+        return false;
+    if (r->error[0] != '\0')
+        return true;
+    if (!has_lost_node(s))
+        return false;
+    const struct backup_items all = backup_items_find(&arena, s);
+
+    for (size_t i = 0; i < all.count; i++) {
+        enum problem_code own;
+        const char *subject_id = object_id(subject_of(s, &all.items[i], &own));
+
+        if (own == code && strcmp(subject_id, id) == 0 && awaits_host(s, &all.items[i]))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,70 @@
+/* Lists the codes of problems, with their subjects and usual severities. Users' alerts and scripts
+ * rely on the names. docs/reference/problems.md describes each. */
+#ifndef SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_CODES_H
+#define SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_CODES_H
+
+/* Problems of one severity are listed in this order, so causes stand before their effects. */
+#define PROBLEM_CODES(X)                                                                           \
+    X(NO_LEADER, "no-leader", "cluster", CRITICAL)                                                 \
+    X(MANAGER_DISK_FULL, "manager-disk-full", "node", CRITICAL)                                    \
+    X(MANAGER_UNREACHABLE, "manager-unreachable", "node", CRITICAL)                                \
+    X(MANAGER_IMPAIRED, "manager-impaired", "node", CRITICAL)                                      \
+    X(ROOT_CA_EXPIRING, "root-ca-expiring", "cluster", CRITICAL)                                   \
+    X(MANY_NODES_SILENT, "many-nodes-silent", "cluster", CRITICAL)                                 \
+    X(LEADER_OVERLOADED, "leader-overloaded", "cluster", WARNING)                                  \
+    X(NODE_DOWN, "node-down", "node", CRITICAL)                                                    \
+    X(NODE_DISCONNECTED, "node-disconnected", "node", WARNING)                                     \
+    X(NODE_DISK_FULL, "node-disk-full", "node", WARNING)                                           \
+    X(NODE_IMPAIRED, "node-impaired", "node", WARNING)                                             \
+    X(CERTIFICATE_EXPIRING, "certificate-expiring", "node", WARNING)                               \
+    X(PATH_FAILING, "path-failing", "node", CRITICAL)                                              \
+    X(NETWORK_FAILED, "network-failed", "network", CRITICAL)                                       \
+    X(NETWORK_IMPAIRED, "network-impaired", "network", WARNING)                                    \
+    X(NETWORK_FILLING, "network-filling", "network", WARNING)                                      \
+    X(RESTORE_UNFINISHED, "restore-unfinished", "cluster", WARNING)                                \
+    X(RESTORE_RUNNING, "restore-running", "cluster", NOTICE)                                       \
+    X(REHEARSAL, "rehearsal", "cluster", NOTICE)                                                   \
+    X(VOLUME_MISSING, "volume-missing", "volume", CRITICAL)                                        \
+    X(VOLUME_UNAVAILABLE, "volume-unavailable", "volume", CRITICAL)                                \
+    X(VOLUME_NOT_MOVED, "volume-not-moved", "volume", WARNING)                                     \
+    X(VOLUME_CROWDED, "volume-crowded", "volume", NOTICE)                                          \
+    X(VOLUME_LEFT, "volume-left", "volume", WARNING)                                               \
+    X(LOGIN_NOT_RENEWED, "login-not-renewed", "registry", WARNING)                                 \
+    X(OUT_OF_MEMORY, "out-of-memory", "service", WARNING)                                          \
+    X(TASK_FAILED, "task-failed", "service", WARNING)                                              \
+    X(REPLICAS_MISSING, "replicas-missing", "service", WARNING)                                    \
+    X(TASK_FROZEN, "task-frozen", "service", WARNING)                                              \
+    X(PORT_CLOSED, "port-closed", "service", WARNING)                                              \
+    X(PROXY_FAILED, "proxy-failed", "service", CRITICAL)                                           \
+    X(REQUESTS_FAILING, "requests-failing", "service", CRITICAL)                                   \
+    X(DNS_WRONG, "dns-wrong", "service", CRITICAL)                                                 \
+    X(HTTP_PORT_CLOSED, "http-port-closed", "service", CRITICAL)                                   \
+    X(CA_REFUSED, "ca-refused", "service", CRITICAL)                                               \
+    X(ORDER_FAILED, "order-failed", "service", CRITICAL)                                           \
+    X(RENEWAL_FAILING, "renewal-failing", "service", WARNING)                                      \
+    X(OWN_CERTIFICATE_EXPIRING, "own-certificate-expiring", "service", WARNING)                    \
+    X(UPDATE_FAILED, "update-failed", "service", WARNING)                                          \
+    X(UPDATE_BLOCKED, "update-blocked", "service", WARNING)                                        \
+    X(UPDATE_ROLLED_BACK, "update-rolled-back", "service", WARNING)                                \
+    X(UPDATE_WAITING, "update-waiting", "service", NOTICE)                                         \
+    X(SERVICE_WAITING, "service-waiting", "service", NOTICE)                                       \
+    X(SCHEDULE_FAILED, "schedule-failed", "service", CRITICAL)                                     \
+    X(SCHEDULE_HUNG, "schedule-hung", "service", WARNING)                                          \
+    X(SCHEDULE_SKIPPED, "schedule-skipped", "service", WARNING)                                    \
+    X(STANDBY_OLD, "standby-old", "volume", WARNING)                                               \
+    X(BACKUP_FAILED, "backup-failed", "cluster", WARNING)                                          \
+    X(BACKUP_CHECK_FAILED, "backup-check-failed", "cluster", WARNING)                              \
+    X(BACKUP_NO_ROOM, "backup-no-room", "node", WARNING)                                           \
+    X(NOT_BACKED_UP, "not-backed-up", "service", WARNING)                                          \
+    X(VOLUME_DATA_CHANGED, "volume-data-changed", "volume", WARNING)                               \
+    X(SERVICE_DATA_CHANGED, "service-data-changed", "service", WARNING)                            \
+    X(SERVICE_BACKUP_OLD, "service-backup-old", "service", WARNING)                                \
+    X(VOLUME_BACKUP_OLD, "volume-backup-old", "volume", WARNING)                                   \
+    X(CLUSTER_BACKUP_OLD, "cluster-backup-old", "cluster", WARNING)                                \
+    X(RECEIVER_FAILING, "receiver-failing", "receiver", WARNING)                                   \
+    X(USER_EXPIRING, "user-expiring", "user", WARNING)
+
+#define PROBLEM_CONSTANT(constant, name, kind, severity) PROBLEM_##constant,
+enum problem_code { PROBLEM_CODES(PROBLEM_CONSTANT) PROBLEM_CODE_COUNT };
+
+#endif

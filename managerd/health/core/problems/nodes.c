@@ -1,0 +1,193 @@
+/* Finds the problems of nodes, and of the paths between them. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/model/node.h"
+#include "common/model/reason.h"
+#include "managerd/health/core/problems/scan.h"
+
+/* Nodes renew their certificates before 80 % of the lifetime has passed. */
+enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
+
+bool node_is_retired(const Skep__Node *node)
+{
+    return node_is_drained(node) && node_is_down(node) && node->manager == NULL;
+}
+
+/* `degraded` is the agent's first fault, which may be that of its disk or its network. */
+static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
+{
+    struct few faults = { 0 };
+
+    if (d->disk_full[0] != '\0')
+        scan_report(s, PROBLEM_NODE_DISK_FULL, "takes no new tasks",
+                    "%s. Run 'docker system df' on it", d->disk_full);
+    if (d->degraded[0] != '\0' && strcmp(d->degraded, d->disk_full) != 0)
+        few_add(&faults, d->degraded);
+    else if (d->engine_down)
+        few_add(&faults, "its engine does not answer");
+    else if (d->network != NULL && d->network->error[0] != '\0')
+        few_add(&faults, d->network->error);
+    for (size_t i = 0; d->network != NULL && i < d->network->n_closed_ports; i++)
+        few_add(&faults, d->network->closed_ports[i]->reason);
+    if (faults.count > 0)
+        scan_report(s, PROBLEM_NODE_IMPAIRED, "is impaired", "%s", few_text(s->arena, &faults));
+}
+
+static void find_in_certificate(struct scan *s, int64_t issued_ns, int64_t expires_ns)
+{
+    int64_t due_ns = issued_ns + (expires_ns - issued_ns) / 100 * CERTIFICATE_AGE_MAX_PERCENT;
+
+    if (expires_ns < s->now_ns) {
+        Skep__Problem *p =
+            scan_report(s, PROBLEM_CERTIFICATE_EXPIRING, "has an expired certificate",
+                        "It expired %s. See 'ctl swarm renew'", scan_when(s, expires_ns));
+
+        p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
+    } else if (issued_ns != 0 && due_ns < s->now_ns) {
+        scan_report(s, PROBLEM_CERTIFICATE_EXPIRING, "has not renewed its certificate",
+                    "It expires %s. Run 'journalctl -u skep-agentd -u skep-managerd' on the host",
+                    scan_when(s, expires_ns));
+    }
+}
+
+void find_in_node(struct scan *s, const void *object)
+{
+    static const Skep__NodeStatus unknown = SKEP__NODE_STATUS__INIT;
+    const Skep__Node *node = object;
+    const Skep__NodeStatus *status = node->status != NULL ? node->status : &unknown;
+    Skep__Problem *p = NULL;
+
+    if (node_is_retired(node))
+        return;
+    if (node_is_down(node))
+        p = scan_report(s, PROBLEM_NODE_DOWN, "is down", "%s", status->message);
+    else if (!node_is_ready(node))
+        p = scan_report(s, PROBLEM_NODE_DISCONNECTED,
+                        node_lacks_engine(node) ? "is not ready" : "is not connected", "%s",
+                        status->message);
+    else if (node->description != NULL)
+        find_in_description(s, node->description);
+    if (p != NULL)
+        p->started_at = status->since;
+    if (node->certificate_expires_at != 0)
+        find_in_certificate(s, node->certificate_issued_at, node->certificate_expires_at);
+}
+
+/* A ready node that is connected to this leader. */
+struct peer {
+    const char *id;
+    const Skep__NodeHealth *health;
+    size_t silent_paths; /* from and to it */
+    struct few unreached;
+    const char *network;
+};
+
+struct path {
+    struct peer *from, *to;
+    const char *network;
+};
+
+static int compare_peers(const void *a, const void *b)
+{
+    return strcmp(((const struct peer *)a)->id, ((const struct peer *)b)->id);
+}
+
+static struct peer *find_peer(struct peer *peers, size_t count, const char *id)
+{
+    const struct peer key = { .id = id };
+
+    return bsearch(&key, peers, count, sizeof(*peers), compare_peers);
+}
+
+/* Names each path once, at the end that has more silent paths, which is their likely cause. */
+static void blame_paths(const struct scan *s, struct path *paths, size_t count)
+{
+    for (struct path *p = paths; p < paths + count; p++) {
+        const struct path *first = paths;
+
+        if (p->to->silent_paths > p->from->silent_paths ||
+            (p->to->silent_paths == p->from->silent_paths && p->to < p->from))
+            *p = (struct path){ p->to, p->from, p->network };
+        while (first->from != p->from || first->to != p->to)
+            first++;
+        if (first == p)
+            few_add(&p->from->unreached, scan_node_name(s, p->to->id));
+        p->from->network = p->network;
+    }
+}
+
+static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
+{
+    size_t room = 1, count = 0;
+
+    for (size_t i = 0; i < peer_count; i++)
+        room += peers[i].health->n_silent_paths;
+    struct path *paths = arena_array(s->arena, room, sizeof(*paths));
+
+    for (struct peer *from = peers; from < peers + peer_count; from++) {
+        for (size_t i = 0; i < from->health->n_silent_paths; i++) {
+            const Skep__SilentPath *silent = from->health->silent_paths[i];
+            const ProtobufCMessage *network =
+                store_get(s->store, SKEP__KIND__KIND_NETWORK, silent->network_id);
+            struct peer *to = find_peer(peers, peer_count, silent->node_id);
+
+            if (to == NULL || network == NULL) /* a lost node is not a firewall's fault */
+                continue;
+            paths[count++] = (struct path){ from, to, object_name(network) };
+            from->silent_paths++;
+            to->silent_paths++;
+        }
+    }
+    blame_paths(s, paths, count);
+    for (const struct peer *p = peers; p < peers + peer_count; p++) {
+        if (p->unreached.count == 0)
+            continue;
+        s->id = p->id;
+        s->name = scan_node_name(s, p->id);
+        scan_report(s, PROBLEM_PATH_FAILING,
+                    arena_printf(s->arena, "cannot reach %s", few_text(s->arena, &p->unreached)),
+                    "Packets are lost in the network %s. Run 'ctl network check %s', which names "
+                    "the port that firewalls must allow",
+                    p->network, p->network);
+    }
+}
+
+void find_in_heartbeats(struct scan *s, const void *object)
+{
+    const Skep__ClusterHealthResponse *health = s->facts->health;
+    struct peer *peers = arena_array(s->arena, health->n_nodes + 1, sizeof(*peers));
+    struct few silent = { 0 }, unchecked = { 0 }, incomplete = { 0 };
+    size_t count = 0;
+
+    (void)object;
+    for (size_t i = 0; i < health->n_nodes; i++) {
+        if (node_is_ready(store_node(s->store, health->nodes[i]->node_id)))
+            peers[count++] =
+                (struct peer){ .id = health->nodes[i]->node_id, .health = health->nodes[i] };
+    }
+    qsort(peers, count, sizeof(*peers), compare_peers);
+    find_in_paths(s, peers, count);
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s->store, o)) {
+        if (!node_is_ready((const Skep__Node *)o))
+            continue;
+        scan_subject(s, o);
+        const struct peer *peer = find_peer(peers, count, s->id);
+
+        if (peer == NULL)
+            few_add(&silent, s->name);
+        else if (!peer->health->tasks_checked)
+            few_add(&unchecked, s->name);
+        else if (peer->health->task_faults_omitted > 0)
+            few_add(&incomplete, s->name);
+    }
+    scan_unchecked(s, "These nodes count as ready, but the leader has no heartbeat from them",
+                   &silent);
+    scan_unchecked(s,
+                   "Closed ports and frozen tasks are unknown on these nodes, whose agents are "
+                   "still checking or are older than 0.4.0",
+                   &unchecked);
+    scan_unchecked(s, "These nodes have more closed ports or frozen tasks than they can report",
+                   &incomplete);
+}

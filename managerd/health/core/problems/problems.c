@@ -1,0 +1,186 @@
+#include "managerd/health/core/problems/problems.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/message.h"
+#include "managerd/health/core/problems/scan.h"
+
+enum {
+    OBJECTS_PER_PAUSE_MS = 20, /* a check of 100 000 objects is followed by 5 s without one */
+    PAUSE_PER_CHECK_MS = 20,   /* a slow leader spends about 5 % of its time on checks */
+    PAUSE_STRETCH_MAX = 4,     /* one stall must not leave the list outdated for long */
+};
+
+static const struct source {
+    Skep__Kind kind;
+    source_fn *find;
+} sources[] = {
+    { SKEP__KIND__KIND_CLUSTER, find_in_cluster },
+    { SKEP__KIND__KIND_CLUSTER, find_in_credentials },
+    { SKEP__KIND__KIND_CLUSTER, find_in_managers },
+    { SKEP__KIND__KIND_CLUSTER, find_in_load },
+    { SKEP__KIND__KIND_CLUSTER, find_in_heartbeats },
+    { SKEP__KIND__KIND_NODE, find_in_node },
+    { SKEP__KIND__KIND_NETWORK, find_in_network },
+    { SKEP__KIND__KIND_VOLUME, find_in_volume },
+    { SKEP__KIND__KIND_SERVICE, find_in_service },
+    { SKEP__KIND__KIND_CLUSTER, find_in_task_faults },
+    { SKEP__KIND__KIND_CLUSTER, find_in_routes },
+    { SKEP__KIND__KIND_SERVICE, find_in_requests }, /* after the problems that may explain it */
+    { SKEP__KIND__KIND_RECEIVER, find_in_receiver },
+    { SKEP__KIND__KIND_CLUSTER, find_in_backups },
+    { SKEP__KIND__KIND_BACKUP_RUN, find_in_restore },
+};
+
+void problems_deinit(struct problems *p)
+{
+    services_unsettle(p);
+    free(TAKE_PTR(p->list));
+}
+
+static void find_as_leader(struct scan *s)
+{
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
+        for (const ProtobufCMessage *o = store_first(s->store, sources[i].kind); o != NULL;
+             o = store_next(s->store, o)) {
+            scan_subject(s, o);
+            sources[i].find(s, o);
+        }
+    }
+}
+
+static void find_without_leader(struct scan *s)
+{
+    const struct few rest = { { "nodes", "services", "volumes" }, 3 };
+    const Skep__Cluster *cluster = store_cluster(s->store);
+
+    if (cluster != NULL)
+        scan_subject(s, &cluster->base);
+    Skep__Problem *p =
+        scan_report(s, PROBLEM_NO_LEADER, "has no leader, so lost tasks are not replaced", "%s",
+                    s->facts->no_leader);
+
+    p->started_at = s->facts->no_leader_since_ns;
+    find_in_managers(s, cluster);
+    scan_unchecked(s, "These cannot be checked without a leader", &rest);
+    s->list.frozen = true;
+}
+
+/* Gives the problems that go on their start, and ends the others. */
+static void carry_over(struct scan *s, const Skep__ProblemListResponse *before)
+{
+    for (size_t i = 0; i < before->n_open + before->n_recent; i++) {
+        Skep__Problem *old =
+            i < before->n_open ? before->open[i] : before->recent[i - before->n_open];
+        Skep__Problem *found = scan_find(s, old);
+
+        if (found != NULL && found->ended_at == 0) {
+            if (old->ended_at == 0)
+                found->started_at = old->started_at;
+            continue;
+        }
+        if (old->ended_at == 0 && backups_hide_problem(s->store, scan_code_of(old), old->id))
+            continue;
+        if (old->ended_at == 0)
+            old->ended_at = MAX(s->now_ns, old->started_at);
+        if (found == NULL) {
+            s->list.recent[s->list.n_recent++] = old;
+        } else if (found->ended_at <= old->ended_at) {
+            found->started_at = old->started_at;
+            found->ended_at = old->ended_at;
+            found->severity = old->severity;
+        }
+    }
+}
+
+static int compare_subjects(const Skep__Problem *a, const Skep__Problem *b)
+{
+    int order = text_compare_natural(a->name, b->name);
+
+    if (order == 0)
+        order = strcmp(a->id, b->id);
+    return order != 0 ? order : strcmp(a->code, b->code);
+}
+
+/* Every open problem is the first member of a finding. */
+static int compare_open(const void *left, const void *right)
+{
+    const Skep__Problem *a = *(Skep__Problem *const *)left, *b = *(Skep__Problem *const *)right;
+    int order = (int)b->severity - (int)a->severity;
+
+    if (order == 0)
+        order = (int)((const struct finding *)a)->code - (int)((const struct finding *)b)->code;
+    return order != 0 ? order : compare_subjects(a, b);
+}
+
+static int compare_recent(const void *left, const void *right)
+{
+    const Skep__Problem *a = *(Skep__Problem *const *)left, *b = *(Skep__Problem *const *)right;
+
+    if (a->ended_at != b->ended_at)
+        return a->ended_at > b->ended_at ? -1 : 1;
+    return compare_subjects(a, b);
+}
+
+static void make_list(struct scan *s, const Skep__ProblemListResponse *before)
+{
+    size_t room = s->findings.count + PROBLEMS_OPEN_MAX + PROBLEMS_RECENT_MAX, at = 0;
+    Skep__ProblemListResponse *list = &s->list;
+
+    list->open = arena_array(s->arena, room, sizeof(Skep__Problem *));
+    list->recent = arena_array(s->arena, room, sizeof(Skep__Problem *));
+    if (before != NULL)
+        carry_over(s, before);
+    for (Skep__Problem *p = NULL; (p = map_each(&s->findings, &at)) != NULL;) {
+        if (p->started_at <= 0 || p->started_at > s->now_ns)
+            p->started_at = s->now_ns;
+        if (p->ended_at == 0)
+            list->open[list->n_open++] = p;
+        else
+            list->recent[list->n_recent++] = p;
+    }
+    qsort(list->open, list->n_open, sizeof(Skep__Problem *), compare_open);
+    qsort(list->recent, list->n_recent, sizeof(Skep__Problem *), compare_recent);
+    if (list->n_open > PROBLEMS_OPEN_MAX)
+        list->open_omitted = (uint32_t)(list->n_open - PROBLEMS_OPEN_MAX);
+    list->n_open -= list->open_omitted;
+    list->n_recent = MIN(list->n_recent, (size_t)PROBLEMS_RECENT_MAX);
+    while (list->n_recent > 0 && s->now_ns - list->recent[list->n_recent - 1]->ended_at > RECENT_NS)
+        list->n_recent--;
+}
+
+void problems_check(struct problems *p, const struct problem_facts *facts)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    Skep__ProblemListResponse *before = p->list;
+    struct scan s = { .arena = &arena,
+                      .problems = p,
+                      .facts = facts,
+                      .store = facts->store,
+                      .now_ns = facts->now_ns,
+                      .id = "",
+                      .name = "",
+                      .list = SKEP__PROBLEM_LIST_RESPONSE__INIT };
+
+    p->tasks_judged = 0;
+    if (facts->no_leader != NULL)
+        find_without_leader(&s);
+    else
+        find_as_leader(&s);
+    make_list(&s, before);
+    s.list.now = s.now_ns;
+    s.list.nodes = (uint32_t)store_count(s.store, SKEP__KIND__KIND_NODE);
+    s.list.services = (uint32_t)store_count(s.store, SKEP__KIND__KIND_SERVICE);
+    p->list = (Skep__ProblemListResponse *)message_clone(&s.list.base);
+    free(before);
+    map_deinit(&s.findings);
+}
+
+uint64_t problems_pause_ms(size_t objects, uint64_t took_ms)
+{
+    uint64_t usual_ms = objects / OBJECTS_PER_PAUSE_MS;
+    uint64_t slow_ms = MIN(took_ms * PAUSE_PER_CHECK_MS, usual_ms * PAUSE_STRETCH_MAX);
+
+    return MAX(usual_ms, slow_ms);
+}

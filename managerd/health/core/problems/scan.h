@@ -1,0 +1,79 @@
+/* Collects the findings of one check. Private to this folder. A new source of problems is a
+ * function that calls scan_report(), with a row in problems.c and its codes in codes.h. */
+#ifndef SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_SCAN_H
+#define SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_SCAN_H
+
+#include "common/arena.h"
+#include "common/text.h"
+#include "managerd/health/core/problems/codes.h"
+#include "managerd/health/core/problems/problems.h"
+
+#define MINUTE_NS (60 * TEXT_NS_PER_S)
+#define HOUR_NS (60 * MINUTE_NS)
+#define DAY_NS (24 * HOUR_NS)
+#define RECENT_NS HOUR_NS
+#define BACKUP_AGE_MAX_NS (2 * DAY_NS)
+
+struct finding {
+    Skep__Problem problem;
+    enum problem_code code;
+};
+
+struct scan {
+    struct arena *arena;
+    struct problems *problems;
+    const struct problem_facts *facts;
+    const struct store *store;
+    int64_t now_ns;
+    const char *id, *name; /* the subject of the next reports */
+    struct map findings;
+    Skep__ProblemListResponse list;
+};
+
+/* Collects names for a text such as "w1, w2, w3 and 4 more". */
+struct few {
+    const char *names[3];
+    size_t count;
+};
+void few_add(struct few *few, const char *name);
+const char *few_text(struct arena *a, const struct few *few);
+
+void scan_subject(struct scan *s, const ProtobufCMessage *object);
+/* Reports a problem of the subject, unless it already has one with this code. The caller may set
+ * the result's severity and times. The detail is made a sentence. */
+Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *summary,
+                           const char *detail_format, ...) PRINTF(4, 5);
+/* Returns what this check has found with the code and subject of `like`, or NULL. */
+Skep__Problem *scan_find(const struct scan *s, const Skep__Problem *like);
+/* Tells whether this check has found that the subject has this problem now. */
+bool scan_is_open(const struct scan *s, enum problem_code code);
+/* Returns PROBLEM_CODE_COUNT for the code of a later version. */
+enum problem_code scan_code_of(const Skep__Problem *p);
+/* Adds the sentence "WHAT: NAMES." to what was not checked, if there are names. */
+void scan_unchecked(struct scan *s, const char *what, const struct few *names);
+const char *scan_node_name(const struct scan *s, const char *node_id);
+/* Returns "2 hours ago" or "in 2 hours". */
+const char *scan_when(const struct scan *s, int64_t at_ns);
+
+/* Checks one object, which is the subject when the function is called. */
+typedef void source_fn(struct scan *s, const void *object);
+source_fn find_in_cluster, find_in_credentials, find_in_managers, find_in_network; /* cluster.c */
+source_fn find_in_receiver, find_in_load;                                          /* cluster.c */
+source_fn find_in_node, find_in_heartbeats;                                        /* nodes.c */
+source_fn find_in_service, find_in_task_faults;                                    /* services.c */
+source_fn find_in_volume;                                                          /* volumes.c */
+source_fn find_in_routes;                                                          /* routes.c */
+source_fn find_in_requests;                                                        /* requests.c */
+source_fn find_in_backups;                                                         /* backups.c */
+source_fn find_in_restore;                                                         /* restores.c */
+
+/* Makes the next check judge every service. */
+void services_unsettle(struct problems *p);
+/* Tells whether the node was switched off on purpose. */
+bool node_is_retired(const Skep__Node *node);
+/* Returns NULL if the leader has none from this node. */
+const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id);
+/* Tells whether find_in_backups() would leave this problem out, although it may go on. */
+bool backups_hide_problem(const struct store *s, enum problem_code code, const char *id);
+
+#endif

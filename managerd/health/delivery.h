@@ -1,0 +1,24 @@
+/* Delivers one message by HTTP or SMTP. Each delivery has a thread of its own, so that a slow
+ * receiver delays no other. The functions run on the loop thread. */
+#ifndef SKEP_MANAGERD_HEALTH_DELIVERY_H
+#define SKEP_MANAGERD_HEALTH_DELIVERY_H
+
+#include "common/job.h"
+#include "proto/notify.pb-c.h"
+
+struct delivery;
+/* Copies its arguments. A mail gets its Date and Message-ID here. on_end is called
+ * when a delivery that was not freed gets its result, but not if it has one from the start. */
+struct delivery *delivery_start(struct loop *loop, const Skep__Receiver *to, const char *body,
+                                job_event_fn *on_end, void *ctx);
+/* Returns NULL while it runs, "" after a success, or an error that quotes neither the URL nor the
+ * answer. */
+const char *delivery_result(struct delivery *d);
+/* Cancels a delivery that still runs, but does not wait for it. d may be NULL. */
+void delivery_free(struct delivery *d);
+/* Must precede the end of the loop, and exit(), which frees the TLS library's state under any
+ * thread that still uses it. The wait has a limit because the lookup of a name cannot be cancelled.
+ */
+void delivery_await_cancelled(unsigned seconds);
+
+#endif

@@ -1,0 +1,31 @@
+#include "managerd/health/part.h"
+
+static void deinit(struct calls *calls)
+{
+    problem_calls_drop(calls);
+    notify_calls_free(calls);
+}
+
+static void answer(struct calls *calls)
+{
+    problem_calls_run(calls);
+    notify_calls_run(calls);
+}
+
+static void on_event(struct calls *calls, const struct store_event *ev)
+{
+    problems_on_event(&health_of(calls)->problems, ev);
+}
+
+static const struct method methods[] = { HEALTH_METHODS(METHOD_ROW) };
+
+const struct part health_part = {
+    .methods = methods,
+    .method_count = ARRAY_LEN(methods),
+    .state_size = sizeof(struct health_state),
+    .deinit = deinit,
+    .answer = answer,
+    .on_event = on_event,
+    .on_step_down = problem_calls_drop,
+    .drop = notify_calls_drop,
+};

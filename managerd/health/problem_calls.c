@@ -1,0 +1,169 @@
+/* Gathers the facts for the list of problems, keeps the list current while this manager leads, and
+ * handles METHOD_PROBLEM_LIST. */
+#include "common/clock.h"
+#include "common/message.h"
+#include "managerd/access/rights.h"
+#include "managerd/health/part.h"
+#include "managerd/host/host.h"
+#include "managerd/host/no_leader.h"
+#include "managerd/https/part.h"
+#include "managerd/model/control.h"
+#include "managerd/requests/part.h"
+#include "managerd/tasks/part.h"
+
+enum { CHECK_INTERVAL_MS = 5000 };
+
+static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
+{
+    struct raft_node *raft = replica_raft(calls->replica);
+    struct control_member members[RAFT_MEMBERS_MAX];
+    size_t count = info_members(calls, members);
+    struct raft_node_stats stats;
+
+    raft_node_stats(raft, &stats);
+    for (size_t i = 0; i < count; i++) {
+        const struct raft_member *member = &raft_node_config(raft)->members[i];
+        struct problem_manager *m = &ret[i];
+
+        *m = (struct problem_manager){
+            .node_id = member->node_id.s,
+            .self = member->raft_id == raft_node_id(raft),
+            .voter = member->role == RAFT_VOTER,
+            .unreachable = members[i].reachability == SKEP__REACHABILITY__REACHABILITY_UNREACHABLE,
+        };
+        if (m->self) {
+            m->answered = true;
+            m->disk_full = stats.short_of_space;
+            m->has_reserve = stats.log.reserve_bytes > 0;
+        } else if (replica_leading(calls->replica)) {
+            const struct manager_survey *s = survey_manager(calls, i);
+
+            m->answered = s->disk_known && s->backup_known;
+            m->disk_full = s->disk_full;
+            m->has_reserve = s->has_reserve;
+            m->error = s->error;
+        }
+    }
+    return count;
+}
+
+static void check(struct calls *calls, struct problems *problems)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    const struct core_env env = replica_env(calls->replica);
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    struct problem_manager managers[RAFT_MEMBERS_MAX];
+    struct problem_facts facts = { .store = env.store,
+                                   .now_ns = env.wall_ns,
+                                   .health = &health,
+                                   .managers = managers,
+                                   .load_zone = env.load_zone,
+                                   .env = &env };
+    uint64_t leaderless_ms = host_membership(calls->host)->leaderless_ms;
+    struct err why = { 0 };
+
+    facts.manager_count = gather_managers(calls, managers);
+    if (replica_leading(calls->replica)) {
+        raft_node_set_peers_short(replica_raft(calls->replica), problem_peers_are_short(&facts));
+        health_gather(calls, &arena, &health);
+        facts.traffic = &https_of(calls)->traffic;
+        facts.now_ms = loop_now_ms(calls->loop);
+        traffic_advance(&https_of(calls)->traffic, facts.now_ms);
+        facts.load = dispatcher_load(replica_dispatcher(calls->replica));
+    } else {
+        calls_explain_no_leader(calls, &why);
+        facts.no_leader = why.message;
+        if (leaderless_ms != 0)
+            facts.no_leader_since_ns =
+                env.wall_ns - (int64_t)(env.now_ms - leaderless_ms) * 1000000;
+    }
+    problems_check(problems, &facts);
+    if (facts.no_leader == NULL)
+        notify_calls_observe(calls, &facts);
+}
+
+const Skep__ProblemListResponse *problem_calls_list(struct calls *calls)
+{
+    struct problems *p = &health_of(calls)->problems;
+    uint64_t now_ms = loop_now_ms(calls->loop);
+
+    if (p->list == NULL || now_ms >= health_of(calls)->problems_pause_ms) {
+        uint64_t began_ms = clock_now_ms();
+
+        check(calls, p);
+        size_t objects = p->tasks_judged + p->list->nodes + p->list->services +
+                         store_count(replica_store(calls->replica), SKEP__KIND__KIND_VOLUME);
+
+        health_of(calls)->problems_pause_ms =
+            now_ms + problems_pause_ms(objects, clock_now_ms() - began_ms);
+    }
+    return p->list;
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    (void)problem_calls_list(ctx);
+}
+
+void problem_calls_run(struct calls *calls)
+{
+    if (replica_leading(calls->replica) && !loop_timer_armed(&health_of(calls)->problems_timer))
+        loop_timer_set(calls->loop, &health_of(calls)->problems_timer,
+                       MAX(loop_now_ms(calls->loop), health_of(calls)->problems_pause_ms) +
+                           CHECK_INTERVAL_MS,
+                       on_timer, calls);
+}
+
+void problem_calls_drop(struct calls *calls)
+{
+    loop_timer_cancel(calls->loop, &health_of(calls)->problems_timer);
+    problems_deinit(&health_of(calls)->problems);
+}
+
+static bool knows_no_other_leader(const struct calls *calls)
+{
+    struct raft_status status;
+
+    if (replica_raft(calls->replica) == NULL || host_is_let_go(calls->host))
+        return false;
+    raft_node_status(replica_raft(calls->replica), &status);
+    /* An elected manager leads only after its first commit, which a full disk may prevent. */
+    return status.state == RAFT_LEADER || replica_leader_address(calls->replica)[0] == '\0';
+}
+
+bool problem_answers_now(const struct incoming *in)
+{
+    return in->method == SKEP__METHOD__METHOD_PROBLEM_LIST && knows_no_other_leader(calls_of(in));
+}
+
+Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a)
+{
+    struct problems own = { 0 };
+
+    if (replica_leading(calls->replica) || !knows_no_other_leader(calls))
+        return NULL;
+    check(calls, &own);
+    Skep__Problem *p = (Skep__Problem *)message_clone_arena(a, &own.list->open[0]->base);
+
+    /* This manager's full disk may be the cause. */
+    for (size_t i = 1; i < own.list->n_open; i++)
+        p->detail = arena_printf(a, "%s The node %s %s.", p->detail, own.list->open[i]->name,
+                                 own.list->open[i]->summary);
+    problems_deinit(&own);
+    return p;
+}
+
+void problem_list_call(struct incoming *in)
+{
+    struct calls *calls = calls_of(in);
+    struct problems own = { 0 };
+
+    if (replica_leading(calls->replica)) {
+        rights_reply(in, &problem_calls_list(calls)->base);
+        return;
+    }
+    check(calls, &own);
+    rights_reply(in, &own.list->base);
+    problems_deinit(&own);
+}

@@ -1,0 +1,29 @@
+/* Tells the other cores what the restores under way need them to leave alone. Pure. */
+#ifndef SKEP_MANAGERD_MODEL_RESTORES_H
+#define SKEP_MANAGERD_MODEL_RESTORES_H
+
+#include "managerd/store/store.h"
+
+/* Returns the restore or recovery that has not ended, or NULL. */
+const Skep__BackupRun *restore_under_way(const struct store *s);
+/* Tells whether a restore replaces a volume of this name. Its record may then lag behind the disk,
+ * and it must stay on its node. */
+bool restore_holds_volume(const struct store *s, const char *name);
+/* Tells whether the last restore that was to start the service could not, because its data may be
+ * absent, or partly old and partly new. */
+bool restore_has_left_stopped(const struct store *s, const Skep__Service *service);
+/* Returns that restore, or NULL. */
+const Skep__BackupRun *restore_holding(const struct store *s, const Skep__Service *service);
+/* Tells whether the service is stopped, and its last restore could not bring this folder. */
+bool restore_lacks_folder(const struct store *s, const Skep__Service *service, const char *path);
+/* Tells whether a restore has stopped and started the service since the store had this version. */
+bool restore_has_restarted(const struct store *s, const Skep__Service *service, uint64_t version);
+/* Tells whether a stored run must be kept, because it has left a service stopped, or overrules a
+ * stored run that has. That is at most one run per service. */
+bool restore_decides_start(const struct store *s, const Skep__BackupRun *run);
+/* Fail if a restore holds the volume, or keeps the service stopped. */
+int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;
+int restore_check_start(const struct store *s, const Skep__Service *service,
+                        struct err *e) MUST_CHECK;
+
+#endif

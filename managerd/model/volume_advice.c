@@ -1,0 +1,182 @@
+#include "managerd/model/volume_advice.h"
+
+#include <string.h>
+
+#include "common/model/node.h"
+#include "common/text.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+
+#define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
+
+struct ways {
+    struct arena *arena;
+    const struct store *store;
+    const Skep__Volume *volume;
+    const char *ref; /* NAME@HOST */
+    int64_t now_ns;
+    struct way {
+        const char *text;
+        int64_t taken_at; /* 0: unknown */
+    } items[3];           /* a backup, a file, and a copy or else the release; newest first */
+    size_t count;
+};
+
+static void add(struct ways *w, int64_t taken_at, const char *text)
+{
+    size_t at = w->count++;
+
+    for (; at > 0 && w->items[at - 1].taken_at < taken_at; at--)
+        w->items[at] = w->items[at - 1];
+    w->items[at] = (struct way){ text, taken_at };
+}
+
+static const char *when(const struct ways *w, int64_t at_ns)
+{
+    char text[TEXT_TIME_MAX];
+
+    return arena_strdup(w->arena, w->now_ns != 0
+                                      ? text_format_ago(text, MAX(w->now_ns - at_ns, (int64_t)0))
+                                      : text_format_time(text, at_ns - at_ns % TEXT_NS_PER_S));
+}
+
+static void add_copy(struct ways *w)
+{
+    const Skep__VolumeCopy *c = volume_best_copy(w->store, w->volume);
+
+    if (c == NULL || (strcmp(c->host->node_id, w->volume->holder->node_id) == 0 &&
+                      node_is_down(store_node(w->store, c->host->node_id))))
+        return;
+    /* The time of a superseded copy does not tell how old its data is. */
+    if (c->role == ROLE(SUPERSEDED))
+        add(w, 0,
+            arena_printf(
+                w->arena,
+                "run 'ctl volume failover %s --from %.12s' to use the superseded copy on %s",
+                w->ref, c->id, c->host->hostname));
+    else
+        add(w, c->taken_at,
+            arena_printf(w->arena, "run 'ctl volume failover %s' to use the %s copy on %s from %s",
+                         w->ref, c->role == ROLE(STANDBY) ? "standby" : "earlier",
+                         c->host->hostname, when(w, c->taken_at)));
+}
+
+/* Returns when the repository got its newest snapshot of v, or 0. A record names the former host
+ * for a while after a move, but the same replica. */
+static int64_t snapshot_time(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__BackupRepository *repository =
+        (const Skep__BackupRepository *)store_first(s, SKEP__KIND__KIND_BACKUP_REPOSITORY);
+    int64_t newest = 0;
+
+    for (size_t i = 0; repository != NULL && i < repository->n_records; i++) {
+        const Skep__BackupItem *item = repository->records[i]->item;
+
+        if (item != NULL && item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME &&
+            strcmp(item->name, volume_name(v)) == 0 &&
+            (strcmp(item->hostname, v->holder->hostname) == 0 ||
+             (item->slot != 0 && volume_has_claim(v, item->service, item->slot))))
+            newest = MAX(newest, repository->records[i]->succeeded_at);
+    }
+    return newest;
+}
+
+static void add_backups(struct ways *w)
+{
+    const Skep__Volume *v = w->volume;
+    int64_t snapshot_at = snapshot_time(w->store, v);
+    /* Below feature level 6, a backup may be a file only if the repository has none. */
+    int64_t file_at = v->archived_at != 0 || snapshot_at != 0 ? v->archived_at : v->backed_up_at;
+
+    if (snapshot_at != 0)
+        add(w, snapshot_at,
+            arena_printf(w->arena, "run 'ctl backup restore --volume %s' to use the backup from %s",
+                         w->ref, when(w, snapshot_at)));
+    /* A volume that was restored from the repository has the time of that backup, but no record. */
+    if (file_at != 0 && v->archived_at == 0 &&
+        store_count(w->store, SKEP__KIND__KIND_BACKUP_REPOSITORY) > 0)
+        add(w, file_at,
+            arena_printf(w->arena,
+                         "restore the backup from %s, which 'ctl backup ls' lists unless it is a "
+                         "file",
+                         when(w, file_at)));
+    else if (file_at != 0)
+        add(w, file_at,
+            arena_printf(w->arena,
+                         "restore the file from %s with 'ctl backup import --replace --node %s %s "
+                         "FILE'",
+                         when(w, file_at), volume_is_missing(v) ? v->holder->hostname : "NODE",
+                         volume_name(v)));
+}
+
+static const Skep__Volume *unclaimed_namesake(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__Volume *o = volume_first_named(s, volume_name(v));
+
+    while (o != NULL &&
+           (strcmp(o->id, v->id) == 0 || (o->n_claims > 0 && !volume_is_dormant(s, o)) ||
+            o->released || o->missing || volume_is_empty(o)))
+        o = volume_next_named(s, o);
+    return o;
+}
+
+static void add_release(struct ways *w)
+{
+    const Skep__Volume *v = w->volume, *namesake = unclaimed_namesake(w->store, v);
+    const char *purpose = "to start without its data";
+
+    if (v->missing && v->loss == SKEP__VOLUME_LOSS__LOSS_OLDER)
+        purpose = "to accept that state";
+    else if (namesake != NULL && v->loss < SKEP__VOLUME_LOSS__LOSS_OTHER)
+        purpose = arena_printf(w->arena, "if the volume of that name on %s has its data",
+                               namesake->holder->hostname);
+    add(w, 0, arena_printf(w->arena, "run 'ctl volume release %s' %s", w->ref, purpose));
+}
+
+/* Leaves out the ways after the first that would make the text longer than length_max. */
+static char *list_ways(struct ways *w, size_t length_max)
+{
+    const Skep__Volume *twin = volume_twin(w->store, w->volume);
+
+    if (twin != NULL)
+        return arena_printf(w->arena,
+                            "remove the node with 'ctl node rm' to use the same volume on %s",
+                            twin->holder->hostname);
+    w->ref = arena_printf(w->arena, "%s@%s", volume_name(w->volume), w->volume->holder->hostname);
+    add_copy(w);
+    bool has_copy = w->count > 0;
+
+    add_backups(w);
+    if (!has_copy) /* with a copy at hand, nobody is invited to give the data up */
+        add_release(w);
+    char *text = arena_strdup(w->arena, w->items[0].text);
+
+    for (size_t i = 1; i < w->count; i++) {
+        char *longer = arena_printf(w->arena, "%s, or %s", text, w->items[i].text);
+
+        if (strlen(longer) > length_max)
+            break;
+        text = longer;
+    }
+    return text;
+}
+
+char *volume_advice(struct arena *a, const struct store *s, const Skep__Volume *v, int64_t now_ns)
+{
+    struct ways w = { .arena = a, .store = s, .volume = v, .now_ns = now_ns };
+
+    return list_ways(&w, SIZE_MAX);
+}
+
+int volume_advise(const struct store *s, const Skep__Volume *v, int rc, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct ways w = { .arena = &a, .store = s, .volume = v };
+
+    if (e == NULL)
+        return rc;
+    size_t used = strlen(e->message), room = sizeof(e->message) - used;
+
+    (void)snprintf(e->message + used, room, "%s", list_ways(&w, room - 1));
+    return rc;
+}

@@ -1,0 +1,300 @@
+#include "managerd/model/volume_identity.h"
+
+#include <string.h>
+
+#include "common/text.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/store/levels.h"
+
+#define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
+
+enum { ID_PREFIX_CHARS_MIN = 6, CLOCK_ERROR_S = 24 * 3600 };
+
+Skep__VolumeMark volume_mark_of(const Skep__Volume *v)
+{
+    return v->mark != NULL ? *v->mark : (Skep__VolumeMark)SKEP__VOLUME_MARK__INIT;
+}
+
+uint64_t volume_generation_max(const Skep__Volume *v)
+{
+    return MAX(volume_mark_of(v).generation, volume_mark_of(v).wanted_generation);
+}
+
+/* The cluster's generation is the second of its last restore, and a volume's is about the
+ * millisecond at which it got its holder. */
+bool volume_may_have_reached(const struct store *s, const Skep__Volume *v, uint64_t generation)
+{
+    uint64_t restored_s = store_cluster(s)->generation, known = volume_generation_max(v);
+
+    return generation <= known ||
+           (known / 1000 <= restored_s && generation / 1000 <= restored_s + CLOCK_ERROR_S);
+}
+
+Skep__VolumeMark *volume_expected(struct arena *a, const Skep__Volume *v)
+{
+    Skep__VolumeMark mark = volume_mark_of(v);
+
+    for (size_t i = 0; i < v->n_copies; i++)
+        mark.has_copy |=
+            v->copies[i]->role == ROLE(STANDBY) && volume_copy_is_complete(v->copies[i]);
+    return arena_dup(a, &mark, sizeof(mark));
+}
+
+/* Returns the volume that has left the node, where its tasks are about to be stopped, or NULL. */
+static const Skep__Volume *volume_leaving(const struct store *s, const char *name,
+                                          const char *node_id)
+{
+    for (const Skep__Volume *v = volume_first_named(s, name); v != NULL;
+         v = volume_next_named(s, v)) {
+        for (size_t i = 0; i < v->n_copies; i++) {
+            if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
+                return v;
+        }
+    }
+    return NULL;
+}
+
+Skep__VolumeMark *volume_expected_on(struct arena *a, const struct store *s, const char *name,
+                                     const char *node_id)
+{
+    const Skep__Volume *v = volume_on_node(s, name, node_id);
+
+    if (v == NULL)
+        v = volume_leaving(s, name, node_id);
+    return v != NULL && v->n_claims > 0 && volume_has_existed(v) ? volume_expected(a, v) : NULL;
+}
+
+Skep__VolumeMark *volume_edit_mark(struct arena *a, Skep__Volume *v)
+{
+    const Skep__VolumeMark mark = volume_mark_of(v);
+
+    v->mark = arena_dup(a, &mark, sizeof(mark));
+    return v->mark;
+}
+
+void volume_edit_copies(struct arena *a, Skep__Volume *v)
+{
+    Skep__VolumeCopy **all = arena_array(a, v->n_copies + 1, sizeof(Skep__VolumeCopy *));
+
+    for (size_t i = 0; i < v->n_copies; i++)
+        all[i] = arena_dup(a, v->copies[i], sizeof(Skep__VolumeCopy));
+    v->copies = all;
+}
+
+Skep__VolumeCopy *volume_add_copy(const struct core_env *env, struct arena *a, Skep__Volume *v,
+                                  const Skep__VolumeHost *host)
+{
+    Skep__VolumeCopy *copy = MESSAGE_NEW(a, volume_copy);
+    Skep__VolumeCopy **all = arena_array(a, v->n_copies + 1, sizeof(Skep__VolumeCopy *));
+    const struct id id = id_from_prng(env->prng);
+
+    copy->id = arena_strdup(a, id.s);
+    copy->host = arena_dup(a, host, sizeof(*host));
+    for (size_t i = 0; i < v->n_copies; i++)
+        all[i] = v->copies[i];
+    all[v->n_copies++] = copy;
+    v->copies = all;
+    return copy;
+}
+
+Skep__VolumeCopy *volume_supersede(const struct core_env *env, struct arena *a, Skep__Volume *v,
+                                   const Skep__Volume *from)
+{
+    Skep__VolumeCopy *copy = volume_add_copy(env, a, v, from->holder);
+
+    copy->role = ROLE(SUPERSEDED);
+    copy->in_engine = true;
+    copy->size_bytes = from->size_bytes;
+    copy->taken_at = env->wall_ns;
+    copy->identity = volume_mark_of(from).identity;
+    copy->generation = volume_mark_of(from).generation;
+    return copy;
+}
+
+void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volume *v,
+                        const Skep__Volume *from)
+{
+    for (size_t i = 0; i < from->n_copies; i++) {
+        Skep__VolumeCopy *c = volume_add_copy(env, a, v, from->copies[i]->host);
+
+        *c = *from->copies[i];
+        c->removing |= c->role == ROLE(INCOMING);
+        c->role = ROLE(SUPERSEDED);
+    }
+}
+
+/* Refreshes add one at most every second, so they never catch up with the clock's milliseconds. */
+void volume_outrank(const struct core_env *env, struct arena *a, Skep__Volume *v)
+{
+    if (level_of_cluster(env->store) < LEVEL_5)
+        return;
+    Skep__VolumeMark *mark = volume_edit_mark(a, v);
+    uint64_t known = volume_generation_max(v);
+
+    for (size_t i = 0; i < v->n_copies; i++)
+        known = MAX(known, v->copies[i]->generation);
+    mark->wanted_generation =
+        MAX(known + 1, (uint64_t)MAX(env->wall_ns, (int64_t)0) / TEXT_NS_PER_MS);
+}
+
+void volume_cancel_refresh(struct arena *a, Skep__Volume *v)
+{
+    if (v->operation == NULL || v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        return;
+    v->operation = NULL;
+    volume_edit_copies(a, v);
+    for (size_t i = 0; i < v->n_copies; i++)
+        v->copies[i]->removing |= v->copies[i]->role == ROLE(INCOMING);
+}
+
+void volume_start_anew(const struct core_env *env, struct arena *a, Skep__Volume *v)
+{
+    volume_cancel_refresh(a, v);
+    volume_edit_copies(a, v);
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->role != ROLE(INCOMING))
+            v->copies[i]->role = ROLE(SUPERSEDED);
+    }
+    v->missing = false;
+    v->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
+    v->seen_on = v->standby_error = (char *)"";
+    if (v->mark == NULL)
+        return;
+    volume_outrank(env, a, v);
+    Skep__VolumeMark *mark = volume_edit_mark(a, v);
+    mark->identity = (char *)"";
+    mark->generation = 0;
+    mark->filled = false;
+}
+
+/* ---- finding data ---- */
+
+bool volume_copy_is_complete(const Skep__VolumeCopy *c)
+{
+    return c->role != ROLE(INCOMING) && !c->removing && !c->absent;
+}
+
+static bool is_of_volume(const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    return c->role != ROLE(SUPERSEDED) || strcmp(c->identity, volume_mark_of(v).identity) == 0;
+}
+
+/* Tells whether c was taken after the volume had left `old`. Its generation need not show that,
+ * because a holder with a full disk cannot raise it. */
+static bool continues_after(const Skep__Volume *v, const Skep__VolumeCopy *c,
+                            const Skep__VolumeCopy *old)
+{
+    return c->role == ROLE(STANDBY) && old->role == ROLE(SUPERSEDED) &&
+           c->taken_at > old->taken_at && old->generation < volume_mark_of(v).wanted_generation;
+}
+
+/* The time of a SUPERSEDED copy may only tell when it was found, so the generation comes first. */
+static bool is_better(const Skep__Volume *v, const Skep__VolumeCopy *c,
+                      const Skep__VolumeCopy *than)
+{
+    if (is_of_volume(v, c) != is_of_volume(v, than))
+        return is_of_volume(v, c);
+    if (continues_after(v, c, than) || continues_after(v, than, c))
+        return c->role == ROLE(STANDBY);
+    if (c->generation != than->generation && c->generation != 0 && than->generation != 0)
+        return c->generation > than->generation;
+    if ((c->role == ROLE(SUPERSEDED)) != (than->role == ROLE(SUPERSEDED)))
+        return than->role == ROLE(SUPERSEDED);
+    return c->taken_at > than->taken_at;
+}
+
+const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__VolumeCopy *best = NULL;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+
+        if (volume_copy_is_complete(c) && store_node(s, c->host->node_id) != NULL &&
+            (best == NULL || is_better(v, c, best)))
+            best = c;
+    }
+    return best;
+}
+
+int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeCopy **ret,
+                     struct err *e)
+{
+    const Skep__VolumeCopy *found = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+        bool named = strcmp(c->host->hostname, ref) == 0 ||
+                     (strlen(ref) >= ID_PREFIX_CHARS_MIN && strncmp(c->id, ref, strlen(ref)) == 0);
+
+        if (named && volume_copy_is_complete(c)) {
+            found = c;
+            count++;
+        }
+    }
+    if (count != 1)
+        return err_set(
+            e, count == 0 ? ERR_NOT_FOUND : ERR_INVALID,
+            "\"%.40s\" names %s of volume %.64s; 'ctl volume inspect' lists their nodes and IDs",
+            ref, count == 0 ? "none of the complete copies" : "several copies", volume_name(v));
+    *ret = found;
+    return 0;
+}
+
+bool volume_is_gone(const struct store *s, const Skep__Volume *v)
+{
+    return volume_is_missing(v) || store_node(s, v->holder->node_id) == NULL;
+}
+
+bool volume_spares_copy(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    const Skep__Node *holder = store_node(s, v->holder->node_id);
+    bool down = holder != NULL && holder->status != NULL &&
+                holder->status->state == SKEP__NODE_STATE__NODE_DOWN;
+
+    return c->removing && !c->in_engine &&
+           (c->role == ROLE(STANDBY) || c->role == ROLE(INCOMING)) && v->n_claims > 0 &&
+           (down || volume_is_gone(s, v));
+}
+
+bool volume_is_awaited(const struct store *s, const Skep__Volume *v)
+{
+    if (!volume_is_missing(v))
+        return false;
+    const struct volume_settings settings = volume_settings_of(s, v);
+
+    return settings.in_use && settings.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+}
+
+const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v)
+{
+    const char *identity = volume_mark_of(v).identity;
+    const Skep__Volume *best = NULL;
+
+    for (const Skep__Volume *o = identity[0] != '\0' ? volume_first_named(s, volume_name(v)) : NULL;
+         o != NULL; o = volume_next_named(s, o)) {
+        bool free = o->n_claims == 0 && o->operation == NULL && !o->released && !o->missing;
+
+        if (free && strcmp(o->holder->node_id, v->holder->node_id) != 0 &&
+            store_node(s, o->holder->node_id) != NULL &&
+            strcmp(volume_mark_of(o).identity, identity) == 0 &&
+            (volume_is_gone(s, v) || volume_may_have_reached(s, v, o->mark->generation)) &&
+            (best == NULL || o->mark->generation > best->mark->generation))
+            best = o;
+    }
+    return best;
+}
+
+bool volume_has_existed(const Skep__Volume *v)
+{
+    return strcmp(v->seen_on, v->holder->node_id) == 0 || volume_mark_of(v).identity[0] != '\0' ||
+           volume_mark_of(v).filled;
+}
+
+bool volume_is_empty(const Skep__Volume *v)
+{
+    if (v->mark != NULL && strcmp(v->seen_on, v->holder->node_id) == 0)
+        return !v->mark->filled;
+    return v->size_bytes == 1; /* what an older agent measures */
+}

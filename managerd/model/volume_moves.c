@@ -1,0 +1,163 @@
+#include "managerd/model/volume_moves.h"
+
+#include <string.h>
+
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+
+bool volume_follows_drain(const struct store *s, const Skep__Volume *v)
+{
+    const struct volume_settings settings = volume_settings_of(s, v);
+    bool replicated = false;
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = (const Skep__Service *)store_find_name(
+            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+
+        replicated |= service != NULL &&
+                      service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
+                      service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    }
+    if (!settings.in_use || !replicated)
+        return false;
+    if (settings.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
+        return true;
+    for (const Skep__Volume *other = volume_first_named(s, volume_name(v)); other != NULL;
+         other = volume_next_named(s, other)) {
+        if (other != v && other->n_claims > 0)
+            return false;
+    }
+    return true;
+}
+
+bool volume_keeps_task(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Node *node = store_node(s, t->node_id);
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (store_count(s, SKEP__KIND__KIND_VOLUME) == 0 || node == NULL || node->status == NULL ||
+        node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        return false;
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, t->node_id);
+
+        if (v != NULL && (v->drain_error[0] == '\0' || v->returned) && volume_follows_drain(s, v))
+            return true;
+    }
+    return false;
+}
+
+bool volume_moves_for(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        for (const Skep__Volume *v = volume_first_named(s, uses.items[i].name); v != NULL;
+             v = volume_next_named(s, v)) {
+            const Skep__VolumeOperation *done = v->last_move;
+
+            if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+                return true;
+            /* The scheduler has yet to act on a move that has just ended. */
+            if (done != NULL && done->error[0] == '\0' && done->ended_at > t->meta->updated_at)
+                return true;
+        }
+    }
+    return false;
+}
+
+bool volume_is_unsettled(const Skep__Volume *v)
+{
+    for (size_t i = 0; v != NULL && i < v->n_copies; i++) {
+        if (v->copies[i]->in_engine)
+            return true;
+    }
+    return v != NULL && volume_holds_tasks(v);
+}
+
+static bool leaves(const Skep__Volume *v, const char *node_id)
+{
+    if (strcmp(v->holder->node_id, node_id) == 0)
+        return volume_holds_tasks(v);
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool volume_evicts_task(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        for (const Skep__Volume *v = volume_first_named(s, uses.items[i].name); v != NULL;
+             v = volume_next_named(s, v)) {
+            if (leaves(v, t->node_id))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool volume_any_sidecar(const struct store *s, const Skep__Task *owner,
+                        bool (*test)(const struct store *s, const Skep__Task *t))
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_node_tasks(s, owner->node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->network_owner == NULL || t->slot != owner->slot ||
+            strcmp(t->network_owner->task_id, owner->id) != 0)
+            continue;
+        const Skep__Service *service = store_service(s, t->service_id);
+
+        if (service != NULL && volume_is_sidecar(service, t->slot) && test(s, t))
+            return true;
+    }
+    return false;
+}
+
+/* ---- news ---- */
+
+static bool is_new(const Skep__VolumeOperation *before, const Skep__VolumeOperation *after)
+{
+    return after != NULL && after->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH &&
+           (before == NULL || strcmp(before->id, after->id) != 0);
+}
+
+struct volume_news volume_news_of(const Skep__Volume *before, const Skep__Volume *after)
+{
+    if (before == NULL || after == NULL)
+        return (struct volume_news){ .action = NULL };
+    const Skep__VolumeOperation *op = is_new(before->last_move, after->last_move) ? after->last_move
+                                      : is_new(before->operation, after->operation)
+                                          ? after->operation
+                                          : NULL;
+
+    if (op != NULL)
+        return (struct volume_news){
+            .action = op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE ? "move" : "failover",
+            .state = op == after->operation ? "started"
+                     : op->error[0] != '\0' ? "failed"
+                                            : "completed",
+            .error = op->error,
+            .operation = op,
+        };
+    if (after->reset_at != before->reset_at)
+        return (struct volume_news){ "reset", "completed", "", NULL };
+    if (after->n_claims > 0 && after->missing && !before->missing)
+        return (struct volume_news){ "lost", "failed", "its node no longer has its data", NULL };
+    if (volume_mark_of(after).identity[0] != '\0' && !after->missing &&
+        (before->missing || strcmp(before->holder->hostname, after->holder->hostname) != 0))
+        return (struct volume_news){ "found", "completed", "", NULL };
+    if (after->drain_error[0] != '\0' && strcmp(before->drain_error, after->drain_error) != 0)
+        return (struct volume_news){ "drain", "failed", after->drain_error, NULL };
+    if (after->standby_error[0] != '\0' && strcmp(before->standby_error, after->standby_error) != 0)
+        return (struct volume_news){ "standby", "failed", after->standby_error, NULL };
+    return (struct volume_news){ .action = NULL };
+}

@@ -1,0 +1,107 @@
+#include "managerd/model/write_queue.h"
+
+#include "common/assert.h"
+#include "managerd/model/routes.h"
+#include "proto/control.pb-c.h"
+
+enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES, SIDE_CLUSTER, SIDE_ALONE };
+
+static enum side side_of(Skep__Method method)
+{
+    if (method == SKEP__METHOD__METHOD_SERVICE_CREATE ||
+        method == SKEP__METHOD__METHOD_SERVICE_UPDATE ||
+        method == SKEP__METHOD__METHOD_STACK_ROLLBACK ||
+        method == SKEP__METHOD__METHOD_NETWORK_CREATE) /* config_from */
+        return SIDE_REFERS;
+    if (method == SKEP__METHOD__METHOD_SECRET_REMOVE ||
+        method == SKEP__METHOD__METHOD_CONFIG_REMOVE ||
+        method == SKEP__METHOD__METHOD_NETWORK_REMOVE)
+        return SIDE_REMOVES;
+    /* Each join with a limited token writes the cluster object. Without turns, most of the hosts
+     * that join together would get conflicts, and so would an operator who wants to stop them. */
+    if (method == SKEP__METHOD__METHOD_ENROL || method == SKEP__METHOD__METHOD_TOKEN_CREATE ||
+        method == SKEP__METHOD__METHOD_TOKEN_REVOKE)
+        return SIDE_ALONE;
+    if (method == SKEP__METHOD__METHOD_RECEIVER_ADD) /* the store does not check their names */
+        return SIDE_ALONE;
+    if (method == SKEP__METHOD__METHOD_CLUSTER_UPDATE || method == SKEP__METHOD__METHOD_NODE_REMOVE)
+        return SIDE_CLUSTER;
+    /* A new version has to see every service that uses the name, and every other new version. */
+    return method == SKEP__METHOD__METHOD_FILE_VERSION_PUT ? SIDE_ALONE : SIDE_NONE;
+}
+
+static bool may_enter(const struct control_turns *t, const struct control_turn *turn)
+{
+    if (t->alone || turn->alone)
+        return t->count == 0;
+    return t->count == 0 ||
+           (side_of(t->entered) == side_of(turn->method) && side_of(turn->method) != SIDE_ALONE);
+}
+
+static void enter(struct control_turns *t, const struct control_turn *turn)
+{
+    t->count++;
+    t->entered = turn->method;
+    t->alone = turn->alone;
+}
+
+static bool may_add_routes(const ProtobufCMessage *request)
+{
+    if (request->descriptor == &skep__service_create_request__descriptor)
+        return routes_in_spec(((const Skep__ServiceCreateRequest *)request)->spec);
+    if (request->descriptor == &skep__service_update_request__descriptor) {
+        const Skep__ServiceUpdateRequest *update = (const Skep__ServiceUpdateRequest *)request;
+
+        return update->rollback || routes_in_spec(update->spec);
+    }
+    return request->descriptor == &skep__stack_rollback_request__descriptor;
+}
+
+bool control_turns_enter(struct control_turns *t, struct control_turn *turn, Skep__Method method)
+{
+    return control_turns_enter_request(t, turn, method, NULL);
+}
+
+bool control_turns_enter_request(struct control_turns *t, struct control_turn *turn,
+                                 Skep__Method method, const ProtobufCMessage *request)
+{
+    *turn = (struct control_turn){ .method = method,
+                                   .alone = request != NULL && may_add_routes(request) };
+    if (side_of(method) == SIDE_NONE)
+        return true;
+    if (t->first == NULL && may_enter(t, turn)) {
+        enter(t, turn);
+        return true;
+    }
+    if (t->first == NULL)
+        t->first = turn;
+    else
+        t->last->next = turn;
+    t->last = turn;
+    return false;
+}
+
+void control_turns_leave(struct control_turns *t, const struct control_turn *turn)
+{
+    if (side_of(turn->method) == SIDE_NONE)
+        return;
+    ASSERT(t->count > 0);
+    t->count--;
+}
+
+struct control_turn *control_turns_drop(struct control_turns *t)
+{
+    struct control_turn *turn = t->first;
+
+    if (turn != NULL)
+        t->first = turn->next;
+    return turn;
+}
+
+struct control_turn *control_turns_next(struct control_turns *t)
+{
+    if (t->first == NULL || !may_enter(t, t->first))
+        return NULL;
+    enter(t, t->first);
+    return control_turns_drop(t);
+}

@@ -1,0 +1,151 @@
+#include "managerd/plans/core/agents.h"
+
+#include <string.h>
+
+#include "common/hash.h"
+#include "common/map.h"
+#include "managerd/model/spec.h"
+
+struct ideal_agents {
+    const Skep__Task **noticed; /* each holds a reference */
+    size_t count, capacity;
+    struct map awaited; /* ids of the services that others wait for to complete */
+    struct arena arena;
+};
+
+struct ideal_agents *ideal_agents_new(void)
+{
+    return xcalloc(1, sizeof(struct ideal_agents));
+}
+
+void ideal_agents_free(struct ideal_agents *a)
+{
+    for (size_t i = 0; i < a->count; i++)
+        object_unref(a->noticed[i]);
+    free(a->noticed);
+    map_deinit(&a->awaited);
+    arena_deinit(&a->arena);
+    free(a);
+}
+
+static bool same_text(const void *value, const void *key)
+{
+    return strcmp(value, key) == 0;
+}
+
+static bool is_awaited(const struct ideal_agents *a, const char *service_id)
+{
+    return map_find(&a->awaited, hash_str(service_id, 0), same_text, service_id) != NULL;
+}
+
+/* Only its dependents tell a one-shot service, such as a migration, from a server that is not
+ * restarted. */
+static void find_awaited(struct ideal_agents *a, const struct store *s,
+                         const Skep__ServiceSpec *dependent)
+{
+    for (size_t i = 0; i < dependent->n_depends_on; i++) {
+        const Skep__Dependency *on = dependent->depends_on[i];
+        const Skep__Service *service =
+            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, on->service);
+
+        if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
+            service_may_exit(service->spec) &&
+            service->spec->task->restart->condition != SKEP__RESTART_CONDITION__RESTART_ANY &&
+            !is_awaited(a, service->id))
+            map_add(&a->awaited, hash_str(service->id, 0), arena_strdup(&a->arena, service->id));
+    }
+}
+
+void ideal_agents_begin(struct ideal_agents *a, const struct store *s)
+{
+    const ProtobufCMessage *o;
+
+    for (o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL; o = store_next(s, o))
+        find_awaited(a, s, ((const Skep__Service *)o)->spec);
+    for (o = store_first(s, SKEP__KIND__KIND_TASK); o != NULL; o = store_next(s, o))
+        ideal_agents_notice(a, (const Skep__Task *)o);
+}
+
+/* Returns the task's own state when its agent has nothing to do. */
+static Skep__TaskState next_state(const struct ideal_agents *a, const Skep__Task *t)
+{
+    Skep__TaskState state = t->status->state;
+
+    if (state < SKEP__TASK_STATE__TASK_ASSIGNED || state > SKEP__TASK_STATE__TASK_RUNNING ||
+        task_is_attached(t))
+        return state;
+    if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN)
+        return SKEP__TASK_STATE__TASK_SHUTDOWN;
+    if (t->desired_state <= SKEP__TASK_STATE__TASK_READY)
+        return MAX(state, SKEP__TASK_STATE__TASK_READY);
+    bool ends = t->desired_state == SKEP__TASK_STATE__TASK_COMPLETE || is_awaited(a, t->service_id);
+
+    return state == SKEP__TASK_STATE__TASK_RUNNING && ends ? SKEP__TASK_STATE__TASK_COMPLETE
+                                                           : SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+void ideal_agents_notice(struct ideal_agents *a, const Skep__Task *t)
+{
+    if (next_state(a, t) == t->status->state)
+        return;
+    if (a->count == a->capacity) {
+        a->capacity = MAX(a->capacity * 2, (size_t)64);
+        a->noticed = xrealloc_array(a->noticed, a->capacity, sizeof(const Skep__Task *));
+    }
+    a->noticed[a->count++] = object_ref(t);
+}
+
+static bool is_up(const struct store *s, const char *node_id)
+{
+    const Skep__Node *node = store_node(s, node_id);
+
+    return node != NULL && node->status != NULL &&
+           node->status->state == SKEP__NODE_STATE__NODE_READY;
+}
+
+void ideal_agents_report(struct ideal_agents *a, const struct core_env *env, struct store_tx *tx)
+{
+    while (a->count > 0 && !store_tx_full(tx)) {
+        const Skep__Task *t = a->noticed[--a->count];
+        Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+        Skep__ContainerStatus container = SKEP__CONTAINER_STATUS__INIT;
+        Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
+
+        /* A task that has changed since was noticed again. */
+        if (store_task(env->store, t->id) == t && is_up(env->store, t->node_id)) {
+            container.container_id = t->id; /* tasks that share its network ask for one */
+            status.container = t->status->container != NULL ? t->status->container : &container;
+            status.state = next_state(a, t);
+            status.timestamp = env->wall_ns;
+            delta.task_id = t->id;
+            delta.status = &status;
+            store_tx_task(tx, &delta);
+        }
+        object_unref(t);
+    }
+}
+
+bool ideal_agents_move_volumes(struct mover *m, const struct core_env *env)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct id node;
+    bool due = false;
+
+    while (mover_next_changed(m, &node)) {
+        Skep__VolumeStep **steps;
+        size_t count = is_up(env->store, node.s) ? mover_steps(m, node.s, &a, &steps) : 0;
+
+        for (size_t i = 0; i < count; i++) {
+            Skep__VolumeStepStatus status = SKEP__VOLUME_STEP_STATUS__INIT, *statuses = &status;
+            Skep__VolumeStepReport report = SKEP__VOLUME_STEP_REPORT__INIT;
+
+            status.id = steps[i]->id;
+            status.state = SKEP__VOLUME_STEP_STATUS__STATE__DONE;
+            status.taken_at = env->wall_ns;
+            report.statuses = &statuses;
+            report.n_statuses = 1;
+            due |= mover_report(m, node.s, &report);
+        }
+    }
+    return due;
+}

@@ -1,0 +1,216 @@
+#include "managerd/plans/core/slots.h"
+
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/service_ports.h"
+
+/* A task as it was, or as it is. */
+struct entry {
+    const Skep__Task *task;
+    const char *node_id; /* in global services, where it names the slot; else "" */
+    const char *hostname;
+    bool was;
+};
+
+struct comparison {
+    const struct store *store;
+    const Skep__Service *service; /* NULL: removed */
+    struct arena *arena;
+    Skep__PlanService *ret;
+    bool node_fails;
+};
+
+static int slot_order(const struct entry *a, const struct entry *b)
+{
+    if (a->task->slot != b->task->slot)
+        return a->task->slot < b->task->slot ? -1 : 1;
+    int order = strcmp(a->hostname, b->hostname);
+
+    return order != 0 ? order : strcmp(a->node_id, b->node_id);
+}
+
+/* Within a slot: older tasks first, and each task as it was before the same task as it is. */
+static int entry_order(const void *x, const void *y)
+{
+    const struct entry *a = x, *b = y;
+    int order = slot_order(a, b);
+
+    if (order == 0 && a->task->attempt != b->task->attempt)
+        order = a->task->attempt < b->task->attempt ? -1 : 1;
+    if (order == 0)
+        order = strcmp(a->task->id, b->task->id);
+    return order != 0 ? order : (int)b->was - (int)a->was;
+}
+
+static const char *hostname_of(const struct store *s, const char *node_id)
+{
+    const Skep__Node *node = store_node(s, node_id);
+
+    return node != NULL ? object_name(&node->base) : "";
+}
+
+bool slots_node_down(const Skep__Node *node)
+{
+    return node != NULL && node->status != NULL &&
+           node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+}
+
+static bool is_live(const Skep__Task *t)
+{
+    return t != NULL && t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN &&
+           t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+static bool is_running(const Skep__Task *t)
+{
+    return is_live(t) && t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+}
+
+/* A task on a failed node stays in the store as it was last reported, in case the node returns. */
+static bool is_lost(const struct comparison *c, const Skep__Task *t)
+{
+    return c->node_fails && slots_node_down(store_node(c->store, t->node_id));
+}
+
+static const char *wait_reason(const struct comparison *c, const Skep__Task *t)
+{
+    if (t->status->state >= SKEP__TASK_STATE__TASK_RUNNING)
+        return "";
+    if (t->status->error[0] != '\0')
+        return t->status->error;
+    if (c->service != NULL && c->service->run_state == SKEP__RUN_STATE__RUN_PREPARED)
+        return "waiting for the service to be started";
+    if (t->status->state == SKEP__TASK_STATE__TASK_READY)
+        return "waiting for the task that it replaces to stop";
+    return t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED ? "waiting for a node"
+                                                              : "waiting for its node to start it";
+}
+
+/* Either task may be NULL. */
+static void add(struct comparison *c, const Skep__Task *old, const Skep__Task *new)
+{
+    Skep__PlanTask *t = ARENA_NEW(c->arena, Skep__PlanTask);
+
+    skep__plan_task__init(t);
+    c->ret->tasks[c->ret->n_tasks++] = t;
+    t->action = old == NULL   ? SKEP__PLAN_TASK__ACTION__CREATE
+                : new == NULL ? SKEP__PLAN_TASK__ACTION__STOP
+                              : SKEP__PLAN_TASK__ACTION__REPLACE;
+    c->ret->created += t->action == SKEP__PLAN_TASK__ACTION__CREATE;
+    c->ret->stopped += t->action == SKEP__PLAN_TASK__ACTION__STOP;
+    c->ret->replaced += t->action == SKEP__PLAN_TASK__ACTION__REPLACE;
+    if (old != NULL) {
+        t->slot = old->slot;
+        t->old_task_id = arena_strdup(c->arena, old->id);
+        t->old_node_id = arena_strdup(c->arena, old->node_id);
+        t->old_hostname = arena_strdup(c->arena, hostname_of(c->store, old->node_id));
+        t->old_keeps_running = !is_lost(c, old) && is_running(store_task(c->store, old->id));
+    }
+    if (new != NULL) {
+        t->slot = new->slot;
+        t->node_id = arena_strdup(c->arena, new->node_id);
+        t->hostname = arena_strdup(c->arena, hostname_of(c->store, new->node_id));
+        t->waits = arena_strdup(c->arena, wait_reason(c, new));
+        c->ret->waiting += t->waits[0] != '\0';
+    }
+}
+
+void slots_uncount(Skep__PlanService *s, const Skep__PlanTask *t)
+{
+    s->created -= t->action == SKEP__PLAN_TASK__ACTION__CREATE;
+    s->stopped -= t->action == SKEP__PLAN_TASK__ACTION__STOP;
+    s->replaced -= t->action == SKEP__PLAN_TASK__ACTION__REPLACE;
+    s->kept += t->action == SKEP__PLAN_TASK__ACTION__REPLACE;
+    s->waiting -= t->waits[0] != '\0';
+}
+
+static bool is_outdated(const struct comparison *c, const Skep__Task *t)
+{
+    const Skep__UpdateStatus *u = c->service != NULL ? c->service->update_status : NULL;
+    const Skep__Revision *r = store_task_revision(c->store, t);
+
+    return u != NULL && u->state != SKEP__UPDATE_STATUS__STATE__COMPLETED &&
+           u->state != SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED && r != NULL &&
+           (!message_equal(&r->spec->task->base, &c->service->spec->task->base) ||
+            !service_same_ports(r->spec, c->service->spec));
+}
+
+/* Returns the task that stood for the slot: the one that ran, or else the newest. */
+static const Skep__Task *old_task(const struct entry *slot, size_t count)
+{
+    const Skep__Task *old = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        if (slot[i].was && is_live(slot[i].task) && (is_running(slot[i].task) || !is_running(old)))
+            old = slot[i].task;
+    }
+    return old;
+}
+
+/* Returns the newest task that lives, or that has done its work meanwhile. */
+static const Skep__Task *new_task(const struct entry *slot, size_t count)
+{
+    for (size_t i = count; i-- > 0;) {
+        const Skep__Task *t = slot[i].task;
+        bool had_ended = i > 0 && strcmp(slot[i - 1].task->id, t->id) == 0 &&
+                         slot[i - 1].task->status->state > SKEP__TASK_STATE__TASK_RUNNING;
+
+        if (!slot[i].was &&
+            (is_live(t) || (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && !had_ended)))
+            return t;
+    }
+    return NULL;
+}
+
+static void compare_slot(struct comparison *c, const struct entry *slot, size_t count)
+{
+    const Skep__Task *old = old_task(slot, count), *new = new_task(slot, count);
+
+    if (old == NULL && new == NULL)
+        return;
+    if (old == NULL || new == NULL || strcmp(old->id, new->id) != 0) {
+        add(c, old, new);
+    } else if (old->status->state <= SKEP__TASK_STATE__TASK_READY &&
+               old->status->error[0] != '\0' &&
+               new->status->state >= SKEP__TASK_STATE__TASK_RUNNING) {
+        add(c, NULL, new); /* it was blocked, and starts now */
+    } else {
+        c->ret->kept++;
+        c->ret->outdated += is_outdated(c, new);
+    }
+}
+
+static struct entry entry_of_task(const struct store *s, const Skep__Task *t, bool per_node,
+                                  bool was)
+{
+    return (struct entry){ t, per_node ? t->node_id : "",
+                           per_node ? hostname_of(s, t->node_id) : "", was };
+}
+
+void slots_compare(const struct slots_before *before, const struct store *now, struct arena *a,
+                   Skep__PlanService *ret)
+{
+    const Skep__Service *service = before->service;
+    struct comparison c = { now, store_service(now, service->id), a, ret, before->node_fails };
+    bool per_node = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+                    service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    size_t room = before->task_count + store_service_task_count(now, service->id) + 1, count = 0;
+    CLEANUP_FREE struct entry *entries = xcalloc(room, sizeof(*entries));
+    struct store_iter it;
+
+    for (size_t i = 0; i < before->task_count; i++)
+        entries[count++] = entry_of_task(now, before->tasks[i], per_node, true);
+    for (const Skep__Task *t = store_service_tasks(now, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (!is_lost(&c, t))
+            entries[count++] = entry_of_task(now, t, per_node, false);
+    }
+    qsort(entries, count, sizeof(*entries), entry_order);
+    ret->tasks = arena_array(a, room, sizeof(Skep__PlanTask *));
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && slot_order(&entries[first], &entries[end]) == 0)
+            end++;
+        compare_slot(&c, entries + first, end - first);
+    }
+}

@@ -1,0 +1,18 @@
+/* Says what a reader of logs has asked for: the lines of some tasks, or the proxies' requests.
+ * Pure. */
+#ifndef SKEP_MANAGERD_STREAMS_CORE_LOGS_SELECTION_H
+#define SKEP_MANAGERD_STREAMS_CORE_LOGS_SELECTION_H
+
+#include "common/err.h"
+#include "proto/control.pb-c.h"
+
+enum { LOGS_SELECTORS_MAX = 1000 };
+
+int log_selection_check(const Skep__LogsOpenRequest *r, struct err *e) MUST_CHECK;
+bool log_selects_task(const Skep__LogsOpenRequest *r, const Skep__Task *t);
+/* Checks the service of a line, whatever its node has selected. A note has no service. */
+bool log_selects_request(const Skep__RequestSelector *s, const Skep__LogPublishEntry *entry);
+/* Returns NULL, or why the node's agent cannot send requests. */
+const char *log_requests_obstacle(const Skep__Node *node);
+
+#endif

@@ -1,0 +1,146 @@
+/* Keeps the measurements that agents send with their heartbeats. They are never stored. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/utf8.h"
+#include "managerd/tasks/core/dispatcher/dispatcher.h"
+#include "managerd/tasks/core/dispatcher/internal.h"
+
+enum { PPM = 1000000 };
+/* The bytes of one error of a proxy, and of all proxies' errors in one response. */
+enum { PROXY_ERROR_BYTES_MAX = 400, PROXY_ERRORS_BYTES_MAX = 256 << 10 };
+
+/* Unknown fields could have any size, so they are not kept. */
+static void *known_part(struct arena *a, const ProtobufCMessage *m)
+{
+    ProtobufCMessage *copy = arena_array(a, 1, m->descriptor->sizeof_message);
+
+    memcpy(copy, m, m->descriptor->sizeof_message);
+    copy->n_unknown_fields = 0;
+    return copy;
+}
+
+static void take_findings(struct arena *a, Skep__NodeHealth *kept, const Skep__NodeHealth *sent)
+{
+    kept->silent_paths = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__SilentPath *));
+    kept->task_faults = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__TaskFault *));
+    for (size_t i = 0; i < MIN(sent->n_silent_paths, (size_t)DISPATCHER_NODE_FINDINGS_MAX); i++) {
+        const Skep__SilentPath *path = sent->silent_paths[i];
+
+        if (id_valid(path->network_id) && id_valid(path->node_id))
+            kept->silent_paths[kept->n_silent_paths++] = known_part(a, &path->base);
+    }
+    kept->tasks_checked = sent->tasks_checked;
+    kept->task_faults_omitted = sent->task_faults_omitted;
+    for (size_t i = 0; i < sent->n_task_faults; i++) {
+        const Skep__TaskFault *fault = sent->task_faults[i];
+
+        if (i >= DISPATCHER_NODE_FINDINGS_MAX)
+            kept->task_faults_omitted++;
+        else if (id_valid(fault->task_id))
+            kept->task_faults[kept->n_task_faults++] = known_part(a, &fault->base);
+    }
+}
+
+static char *clean_error(struct arena *a, const char *text)
+{
+    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, PROXY_ERROR_BYTES_MAX), text);
+
+    utf8_clean(copy);
+    return copy;
+}
+
+enum { UNGUARDED_MAX = 256 };
+
+static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *sent)
+{
+    Skep__ProxyHealth *kept = MESSAGE_NEW(a, proxy_health);
+
+    kept->digest = sent->digest;
+    kept->error = clean_error(a, sent->error);
+    kept->refused = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__RefusedRoute *));
+    for (size_t i = 0; i < MIN(sent->n_refused, (size_t)DISPATCHER_NODE_FINDINGS_MAX); i++) {
+        Skep__RefusedRoute *route = known_part(a, &sent->refused[i]->base);
+
+        route->error = clean_error(a, route->error);
+        if (id_valid(route->service_id))
+            kept->refused[kept->n_refused++] = route;
+    }
+    if (sent->n_unguarded > UNGUARDED_MAX)
+        return kept; /* without the digest, all services count as concerned */
+    kept->failed_digest = sent->failed_digest;
+    kept->unguarded = arena_array(a, sent->n_unguarded + 1, sizeof(char *));
+    for (size_t i = 0; i < sent->n_unguarded; i++) {
+        if (id_valid(sent->unguarded[i]))
+            kept->unguarded[kept->n_unguarded++] = sent->unguarded[i];
+    }
+    return kept;
+}
+
+/* Leaves out the details once a response has enough of them: all hosts tend to fail alike. */
+static Skep__ProxyHealth *fit_proxy(struct arena *a, Skep__ProxyHealth *proxy, size_t *bytes)
+{
+    if (proxy == NULL || (proxy->error[0] == '\0' && proxy->n_refused == 0))
+        return proxy;
+    *bytes += message_measure(&proxy->base).packed;
+    if (*bytes <= PROXY_ERRORS_BYTES_MAX)
+        return proxy;
+    Skep__ProxyHealth *brief = MESSAGE_NEW(a, proxy_health);
+
+    brief->digest = proxy->digest;
+    if (proxy->error[0] != '\0')
+        brief->error = (char *)"see agentd's log";
+    return brief;
+}
+
+void health_take(struct session *s, const Skep__NodeHealth *sent)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__NodeHealth kept = SKEP__NODE_HEALTH__INIT;
+
+    free(TAKE_PTR(s->health));
+    if (sent == NULL)
+        return;
+    if (sent->usage != NULL) {
+        kept.usage = known_part(&a, &sent->usage->base);
+        kept.usage->cpu_ppm = MIN(sent->usage->cpu_ppm, (uint32_t)PPM);
+        kept.usage->memory_bytes = MIN(sent->usage->memory_bytes, (uint64_t)INT64_MAX);
+    }
+    if (sent->disk != NULL && sent->disk->size_bytes > 0) {
+        kept.disk = known_part(&a, &sent->disk->base);
+        kept.disk->size_bytes = MIN(sent->disk->size_bytes, (uint64_t)INT64_MAX);
+        kept.disk->free_bytes = MIN(sent->disk->free_bytes, kept.disk->size_bytes);
+    }
+    if (sent->proxy != NULL)
+        kept.proxy = take_proxy(&a, sent->proxy);
+    take_findings(&a, &kept, sent);
+    s->health = (Skep__NodeHealth *)message_clone(&kept.base);
+}
+
+void dispatcher_health(const struct dispatcher *d, struct arena *a,
+                       Skep__ClusterHealthResponse *ret)
+{
+    static const Skep__NodeHealth nothing = SKEP__NODE_HEALTH__INIT;
+    size_t paths_left = DISPATCHER_FINDINGS_MAX, faults_left = DISPATCHER_FINDINGS_MAX;
+    size_t proxy_bytes = 0;
+
+    ret->nodes = arena_array(a, d->by_node.count + 1, sizeof(Skep__NodeHealth *));
+    ret->n_nodes = 0;
+    for (const struct session *s = d->sessions; s != NULL; s = s->next) {
+        if (s->closed || s->missed)
+            continue;
+        Skep__NodeHealth node = s->health != NULL ? *s->health : nothing;
+
+        node.node_id = arena_strdup(a, s->node_id);
+        node.tasks_checked = node.tasks_checked && s->unreported_ns == 0;
+        node.n_silent_paths = MIN(node.n_silent_paths, paths_left);
+        paths_left -= node.n_silent_paths;
+        if (node.n_task_faults > faults_left) {
+            node.task_faults_omitted += (uint32_t)(node.n_task_faults - faults_left);
+            node.n_task_faults = faults_left;
+        }
+        faults_left -= node.n_task_faults;
+        node.proxy = fit_proxy(a, node.proxy, &proxy_bytes);
+        ret->nodes[ret->n_nodes++] = (Skep__NodeHealth *)message_clone_arena(a, &node.base);
+    }
+}

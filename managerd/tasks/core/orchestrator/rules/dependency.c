@@ -1,0 +1,311 @@
+/* Judges whether the services that another one depends on are ready. Only tasks of a dependency's
+ * current spec count, so a dependent that is changed after its dependency waits for the new
+ * version.
+ */
+#include <string.h>
+
+#include "common/model/reason.h"
+#include "managerd/tasks/core/orchestrator/rules/rules.h"
+
+typedef Skep__Dependency__Condition condition_t;
+
+/* What the slots of a dependency amount to. */
+struct tally {
+    bool unready_counts; /* a task has started although it is not ready */
+    uint64_t ready_count;
+    const Skep__Task *failed;  /* a task that failed, whether or not it is restarted */
+    const Skep__Task *blocker; /* a task that ended and gets no successor that could be ready */
+    bool failing;              /* its latest attempt failed, or it waits for a service that does */
+    struct awaited inherited;  /* the failure for which the dependency itself waits */
+};
+
+bool dependency_must_complete(const struct pass *p)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+
+        for (size_t i = 0; i < spec->n_depends_on; i++) {
+            if (spec->depends_on[i]->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
+                strcmp(spec->depends_on[i]->service, p->service->spec->annotations->name) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool is_current(struct pass *d, const Skep__Task *t)
+{
+    return t->job_iteration == d->service->job_iteration && !service_task_stale(d, t);
+}
+
+static bool satisfies(const struct pass *d, const Skep__Task *t, condition_t condition,
+                      bool unready_counts)
+{
+    bool alive = task_is_wanted(t) && !task_lost(d, t);
+
+    if (condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
+        return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+    if (condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
+        return alive && task_serves(t);
+    /* As in Compose, a container has started even if it has exited since. */
+    return (alive && task_started(t) &&
+            (unready_counts || !t->status->unready || t->status->last_resort)) ||
+           (task_ended_itself(t) && t->status->state != SKEP__TASK_STATE__TASK_REJECTED);
+}
+
+static void inherit(struct tally *y, struct awaited awaited)
+{
+    if (reason_is_blocked(awaited.reason))
+        y->inherited = awaited;
+    if (awaited.reason == REASON(DEPENDENCY_FAILING) || awaited.reason == REASON(DEPENDENCY_ABSENT))
+        y->failing = true;
+}
+
+static void count_slot(struct pass *d, const struct slot *s, condition_t condition, struct tally *y)
+{
+    const Skep__Task *ended = NULL;
+    bool alive = false, failing = false;
+
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__Task *t = s->tasks[i];
+
+        if (t->desired_state >= SKEP__TASK_STATE__TASK_REMOVE)
+            continue;
+        if (!is_current(d, t)) {
+            if (task_ended_itself(t) && condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
+                break; /* an earlier run of this spec does not count after a run of another */
+            continue;
+        }
+        if (satisfies(d, t, condition, y->unready_counts)) {
+            y->ready_count++;
+            return;
+        }
+        alive |= task_is_wanted(t);
+        if (task_is_wanted(t) && t->status->unhealthy &&
+            condition == SKEP__DEPENDENCY__CONDITION__HEALTHY)
+            y->failed = t; /* an optional dependency is no longer awaited */
+        if (ended == NULL && task_ended_itself(t))
+            ended = t;
+        if (task_is_wanted(t))
+            inherit(y, task_awaited(t));
+        if (i + 2 >= s->task_count && (task_ended_itself(t) || t->status->unhealthy))
+            failing = true; /* the newest task, or the one that it replaces */
+    }
+    y->failing |= failing;
+    if (ended == NULL)
+        return;
+    y->failed = ended;
+    /* An update that is under way replaces a failed task of an earlier version. */
+    bool retried =
+        service_is_updating(d->service) && ended->spec_version != d->service->meta->spec_version;
+
+    if ((!alive && !retried) ||
+        (service_is_paused(d->service) && condition != SKEP__DEPENDENCY__CONDITION__COMPLETED))
+        y->blocker = ended;
+}
+
+static bool node_counts(const struct pass *d, const Skep__Node *node)
+{
+    return node_usable(node) && service_fits_node(d, node) &&
+           node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+}
+
+/* Returns how many slots have to be ready. */
+static uint64_t needed_count(const struct pass *d)
+{
+    const Skep__ServiceSpec *spec = d->service->spec;
+    const struct store *s = d->env->store;
+    uint64_t count = 0;
+
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return spec->replicated->replicas;
+    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED_JOB)
+        return spec->replicated_job->total_completions;
+    for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_NODE); m != NULL;
+         m = store_next(s, m))
+        count += node_counts(d, (const Skep__Node *)m);
+    return MAX(count, (uint64_t)1);
+}
+
+static struct tally count_slots(struct pass *d, condition_t condition, bool unready_counts)
+{
+    struct tally y = { .unready_counts = unready_counts };
+
+    inherit(&y, update_awaited(d->service->update_status));
+    slots_gather(d, service_is_global(d->service->spec));
+    for (size_t i = 0; i < d->slot_count; i++) {
+        const struct slot *s = &d->slots[i];
+
+        if (s->node_id == NULL || node_counts(d, store_node(d->env->store, s->node_id)))
+            count_slot(d, s, condition, &y);
+    }
+    return y;
+}
+
+/* The readiness check of a service may need those that run in its network, such as a proxy. */
+static bool ignores_readiness(const struct pass *p, const Skep__Dependency *on)
+{
+    return on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ||
+           (on->condition == SKEP__DEPENDENCY__CONDITION__STARTED &&
+            strcmp(on->service, p->service->spec->task->network_of) == 0);
+}
+
+static const char *failure_text(struct arena *a, Skep__Reason reason, const Skep__Awaited *on)
+{
+    if (reason == REASON(DEPENDENCY_ABSENT))
+        return " (no such service)";
+    if (reason == REASON(DEPENDENCY_ROLLED_BACK))
+        return ", but it was rolled back";
+    if (reason == REASON(DEPENDENCY_UNPROMOTED))
+        return arena_printf(a, ", but %s has not been promoted", on->service);
+    if (!reason_is_blocked(reason))
+        return "";
+    return arena_printf(a, ", but %s has %s (task %s)", on->service,
+                        reason == REASON(DEPENDENCY_EXITED) ? "exited" : "failed", on->task_id);
+}
+
+static const struct dependency_wait *describe(struct pass *p, const Skep__Dependency *on,
+                                              Skep__Reason reason, const char *culprit,
+                                              const char *task_id)
+{
+    struct arena *a = &p->o->scratch;
+    struct dependency_wait *wait = ARENA_NEW(a, struct dependency_wait);
+    const Skep__Service *service = pass_watch(p, on->service);
+    const char *goal = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ? "complete"
+                       : on->condition == SKEP__DEPENDENCY__CONDITION__HEALTHY ? "be healthy"
+                                                                               : "start";
+
+    if (!ignores_readiness(p, on) && service != NULL &&
+        service->spec->task->container->ready_check != NULL)
+        goal = "be ready";
+    wait->reason = reason;
+    wait->on = MESSAGE_NEW(a, awaited);
+    wait->on->service = arena_strdup(a, culprit);
+    wait->on->task_id = arena_strdup(a, task_id);
+    wait->text = arena_printf(a, "waiting for service %s to %s%s", on->service, goal,
+                              failure_text(a, reason, wait->on));
+    return wait;
+}
+
+static bool has_ever_run(struct pass *p)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if ((t->running_at != 0 || t->status->state == SKEP__TASK_STATE__TASK_COMPLETE) &&
+            service_task_same_body(p, t))
+            return true;
+    }
+    return false;
+}
+
+/* The old version of a dependency gets ready again, but is not what the new release needs. A first
+ * start has no old version that could serve meanwhile, so only a migration holds it back. */
+static bool was_taken_back(struct pass *p, const Skep__Dependency *on, const Skep__Service *service)
+{
+    bool migration = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED;
+
+    /* A migration may fail before the deployment has reached its dependents. */
+    if (migration && service_rolled_back(service))
+        return service_is_updating(p->service) || !has_ever_run(p);
+    if (!release_lost_dependency(p->service, service))
+        return false;
+    return service_is_updating(p->service) || (migration && !has_ever_run(p));
+}
+
+/* Returns what is awaited of one dependency, or NULL. */
+static const struct dependency_wait *judge(struct pass *p, const Skep__Dependency *on)
+{
+    const Skep__Service *service = pass_watch(p, on->service);
+
+    if (service == NULL)
+        return on->optional ? NULL : describe(p, on, REASON(DEPENDENCY_ABSENT), on->service, "");
+    if (was_taken_back(p, on, service) &&
+        (!on->optional || on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED))
+        return on->optional ? NULL
+                            : describe(p, on, REASON(DEPENDENCY_ROLLED_BACK), on->service, "");
+    if (!service_is_matched(p, service))
+        return describe(p, on, REASON(DEPENDENCY_AWAITED), on->service, "");
+    struct pass d = { .o = p->o,
+                      .env = p->env,
+                      .service_id = service->id,
+                      .service = service,
+                      .wake_ms = CORE_NEVER };
+    struct tally y = count_slots(&d, on->condition, ignores_readiness(p, on));
+    bool inherits = y.inherited.reason != REASON(NONE);
+
+    if (y.ready_count >= needed_count(&d) || (on->optional && (y.failed != NULL || inherits)))
+        return NULL;
+    if (service->update_status != NULL && service->update_status->awaits_promotion)
+        return describe(p, on, REASON(DEPENDENCY_UNPROMOTED), on->service, "");
+    if (y.blocker != NULL) {
+        bool complete = y.blocker->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
+
+        return describe(p, on, complete ? REASON(DEPENDENCY_EXITED) : REASON(DEPENDENCY_FAILED),
+                        on->service, y.blocker->id);
+    }
+    if (inherits)
+        return describe(p, on, y.inherited.reason, y.inherited.service, y.inherited.task_id);
+    return describe(p, on, y.failing ? REASON(DEPENDENCY_FAILING) : REASON(DEPENDENCY_AWAITED),
+                    on->service, "");
+}
+
+bool dependency_is_unsettled(struct pass *p)
+{
+    for (size_t i = 0; i < p->service->spec->n_depends_on; i++) {
+        const Skep__Dependency *on = p->service->spec->depends_on[i];
+        const Skep__Service *s = pass_watch(p, on->service);
+        struct pass d = { .o = p->o, .env = p->env, .service = s };
+
+        if (s != NULL && (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED ||
+                          (s->previous_spec != NULL && !has_ever_run(&d)) ||
+                          release_is_pending(s) || release_lost_dependency(p->service, s)))
+            return true;
+    }
+    return false;
+}
+
+bool dependency_never_worked(struct pass *p)
+{
+    struct store_iter it;
+
+    for (size_t i = 0; i < p->service->spec->n_depends_on; i++) {
+        const Skep__Dependency *on = p->service->spec->depends_on[i];
+        const Skep__Service *s = pass_watch(p, on->service);
+        const Skep__Task *t = s != NULL ? store_service_tasks(p->env->store, s->id, &it) : NULL;
+        bool migration = on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED;
+
+        while (t != NULL && t->status->state != SKEP__TASK_STATE__TASK_COMPLETE &&
+               (migration || t->running_at == 0))
+            t = store_iter_next(&it);
+        if (t == NULL && !on->optional)
+            return true;
+    }
+    return false;
+}
+
+const struct dependency_wait *dependency_awaited(struct pass *p)
+{
+    const Skep__ServiceSpec *spec = p->service->spec;
+    Skep__Dependency owner = SKEP__DEPENDENCY__INIT;
+    const struct dependency_wait *worst = NULL;
+
+    owner.service = spec->task->network_of;
+    for (size_t i = 0; i < spec->n_depends_on + (owner.service[0] != '\0'); i++) {
+        const struct dependency_wait *wait =
+            judge(p, i < spec->n_depends_on ? spec->depends_on[i] : &owner);
+
+        if (wait == NULL)
+            continue;
+        if (reason_is_blocked(wait->reason))
+            return wait;
+        if (worst == NULL ||
+            (worst->reason == REASON(DEPENDENCY_AWAITED) && wait->reason != worst->reason))
+            worst = wait;
+    }
+    return worst;
+}

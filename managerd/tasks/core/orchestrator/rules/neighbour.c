@@ -1,0 +1,129 @@
+/* Keeps a task on a drained node while a task that it follows by a hard affinity has yet to leave.
+ * Until then its successor finds no node, and the drain would give up and stop it. */
+#include <string.h>
+
+#include "managerd/model/placement.h"
+#include "managerd/model/volume_moves.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/tasks/core/orchestrator/rules/rules.h"
+
+enum { CHAIN_MAX = 64 }; /* services that are searched for a cycle */
+
+/* other NULL: any service. */
+static bool follows(const Skep__ServiceSpec *spec, const Skep__ServiceSpec *other)
+{
+    struct affinity rules[AFFINITIES_MAX];
+    size_t count = placement_affinities(spec, rules);
+
+    for (size_t i = 0; i < count; i++) {
+        if (!rules[i].apart && rules[i].weight == 0 &&
+            (other == NULL || placement_names(&rules[i], other)))
+            return true;
+    }
+    return false;
+}
+
+bool neighbour_is_needed(const struct pass *p, const Skep__Task *t)
+{
+    return follows(service_spec_of(p, t), NULL);
+}
+
+/* Tells whether `first` follows t in turn, through tasks of their node. None of a cycle may wait.
+ */
+static bool follows_back(const struct pass *p, const Skep__Task *first, const Skep__Task *t)
+{
+    const Skep__ServiceSpec *chain[CHAIN_MAX] = { service_spec_of(p, first) };
+    struct store_iter it;
+
+    for (size_t i = 0, count = 1; i < count; i++) {
+        for (const Skep__Task *o = store_node_tasks(p->env->store, t->node_id, &it); o != NULL;
+             o = store_iter_next(&it)) {
+            const Skep__Revision *r = store_task_revision(p->env->store, o);
+            size_t at = 0;
+
+            if (r == NULL || !task_is_wanted(o) || !follows(chain[i], r->spec))
+                continue;
+            if (o == t || count == CHAIN_MAX)
+                return true;
+            while (at < count && chain[at] != r->spec)
+                at++;
+            if (at == count)
+                chain[count++] = r->spec;
+        }
+    }
+    return false;
+}
+
+/* Tells whether `other`, a task on t's node, or its successor is still on its way from there. */
+static bool is_leaving(const struct pass *p, const Skep__Task *other, const Skep__Task *t)
+{
+    const struct store *s = p->env->store;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct volume_uses uses = volume_uses_of_task(&a, s, other);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, t->node_id);
+
+        if (v != NULL && v->operation != NULL &&
+            v->operation->type == SKEP__VOLUME_OPERATION__TYPE__MOVE)
+            return true;
+    }
+    if (!task_is_wanted(other) || task_has_ended(other))
+        return false;
+    return task_awaits_volume_move(s, other) ||
+           (other->network_owner == NULL && !follows_back(p, other, t));
+}
+
+bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t)
+{
+    const struct store *s = p->env->store;
+    struct store_iter it;
+
+    if (!neighbour_is_needed(p, t))
+        return false;
+    for (const Skep__Task *o = store_node_tasks(s, t->node_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        const Skep__Service *of = store_service(s, o->service_id);
+
+        /* A global task stops last, and a job is not moved. */
+        if (of == NULL || of->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+            strcmp(of->id, p->service_id) == 0)
+            continue;
+        if (follows(service_spec_of(p, t), of->spec) && is_leaving(p, o, t))
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether a task of the service waits for its volume's move, or starts after one. */
+static bool is_in_transit(const struct store *s, const Skep__Service *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (!task_is_wanted(t) || task_has_ended(t))
+            continue;
+        if (task_awaits_volume_move(s, t) ||
+            (t->running_at == 0 && (task_is_assigned(t) || volume_moves_for(s, t))))
+            return true;
+    }
+    return false;
+}
+
+bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t)
+{
+    const struct store *s = p->env->store;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *other = (const Skep__Service *)o;
+
+        if (volume_service_may_bind(other) && strcmp(other->id, p->service_id) != 0 &&
+            follows(service_spec_of(p, t), other->spec) && is_in_transit(s, other)) {
+            (void)pass_watch(p, object_name(o));
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,64 @@
+/* Creates a task, and lets each rule that concerns new tasks adjust it. */
+#include "managerd/model/spec.h"
+#include "managerd/tasks/core/orchestrator/rules/rules.h"
+
+static void create_task(struct pass *p, struct slot *s, const struct task_plan *plan)
+{
+    const Skep__Task *newest = slot_newest(s);
+    const Skep__ServiceSpec *spec = p->service->spec;
+    bool allocate = spec->task->n_networks > 0 || service_joins_ingress(spec);
+    struct id id = id_from_prng(p->env->prng);
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+    Skep__Task t = SKEP__TASK__INIT;
+
+    status.timestamp = p->env->wall_ns;
+    status.applied_at = p->env->wall_ns;
+    status.state = allocate ? SKEP__TASK_STATE__TASK_NEW : SKEP__TASK_STATE__TASK_PENDING;
+    status.message = (char *)(allocate ? "created" : "pending task scheduling");
+    t.id = id.s;
+    t.service_id = p->service->id;
+    t.spec_version = p->service->meta->spec_version;
+    t.slot = s->number;
+    if (s->node_id != NULL)
+        t.node_id = (char *)s->node_id;
+    if (plan->node_id != NULL)
+        t.node_id = (char *)plan->node_id;
+    t.move = plan->move;
+    t.desired_state = plan->desired;
+    if (writer_must_wait(p, s))
+        t.desired_state = SKEP__TASK_STATE__TASK_READY;
+    t.status = &status;
+    t.job_iteration = p->service->job_iteration;
+    t.attempt = (newest != NULL ? newest->attempt : s->attempts_before) + 1;
+    t.restarts = plan->restarts;
+    t.failures = plan->failures;
+    t.cause = plan->cause;
+    order_fit_task(p, &t);
+    inherit_fit_task(p, s, &t);
+    if (plan->former != NULL) {
+        t.former_container_id = plan->former->status->container->container_id;
+        t.former_node_id = plan->former->node_id;
+    }
+    t.start_count = p->service->start_count;
+    store_tx_create(p->tx, &t.base);
+    p->changed = true;
+    p->started_count += newest == NULL && plan->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
+                        t.desired_state == SKEP__TASK_STATE__TASK_RUNNING;
+    s->touched = true;
+}
+
+void new_task(struct pass *p, struct slot *s, const struct task_plan *plan)
+{
+    const Skep__Service *current = p->service;
+
+    if (plan->cause != SKEP__TASK_CAUSE__CAUSE_UPDATED) {
+        uint64_t version =
+            plan->replaces != NULL ? revision_after(p, plan->replaces) : revision_for_empty(p, s);
+
+        if (version != current->meta->spec_version)
+            p->service =
+                service_at_revision(p, store_revision(p->env->store, current->id, version));
+    }
+    create_task(p, s, plan);
+    p->service = current;
+}

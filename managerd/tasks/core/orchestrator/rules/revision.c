@@ -1,0 +1,94 @@
+/* Decides which revision a new task gets: a slot keeps its revision until an update or a rollback
+ * moves it. Crashes, drains, lost hosts, rebalancing and scaling therefore never change the version
+ * that serves. A new slot gets the last proven revision while the current one must not spread.
+ *
+ * DEVIATION: SwarmKit gives every new task the current spec, also after that has failed. */
+#include "managerd/tasks/core/orchestrator/rules/rules.h"
+
+static bool is_held(const struct pass *p)
+{
+    return p->update_paused || release_is_held(p->service);
+}
+
+/* Returns NULL in a pass whose update waits, which has the proven revision as its current one. */
+static const Skep__Revision *proven_revision(const struct pass *p)
+{
+    const Skep__Revision *r = release_proven(p->env->store, p->service);
+
+    return r != NULL && release_can_run(p->env->store, r->spec) ? r : NULL;
+}
+
+/* A rollback under way takes a slot that needs a task at once: what it leaves has usually failed.
+ */
+static bool rollback_takes_slot(const struct pass *p)
+{
+    return !is_held(p) && p->service->update_status != NULL &&
+           p->service->update_status->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED &&
+           (p->service->previous_spec == NULL ||
+            release_has_completed(p->env->store, p->service, p->service->spec));
+}
+
+uint64_t revision_after(struct pass *p, const Skep__Task *t)
+{
+    uint64_t current = p->service->meta->spec_version;
+
+    if (t->spec_version == current || service_is_job(p->service->spec) || rollback_takes_slot(p))
+        return current;
+    /* A task stays through a change of placement or credentials, but its successor needs them. */
+    bool same_tasks = service_task_same_body(p, t);
+    if (same_tasks && !is_held(p))
+        return current;
+    const Skep__Revision *own = store_task_revision(p->env->store, t), *proven = proven_revision(p);
+    if (own != NULL && proven != NULL && own->spec_version <= proven->spec_version &&
+        release_same_tasks(own->spec, proven->spec))
+        return proven->spec_version;
+    if (same_tasks)
+        return current;
+    if (own != NULL && release_can_run(p->env->store, own->spec))
+        return own->spec_version;
+    return proven != NULL ? proven->spec_version : current;
+}
+
+uint64_t revision_for_empty(struct pass *p, const struct slot *s)
+{
+    uint64_t proven = revision_last_proven(p);
+
+    /* The update may have moved the slot before its service was stopped or its node went away. */
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__Task *t = s->tasks[i];
+
+        if (t->running_at != 0 && t->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
+            return t->spec_version > proven ? revision_after(p, t) : proven;
+    }
+    return proven;
+}
+
+uint64_t revision_last_proven(const struct pass *p)
+{
+    const Skep__Revision *proven = is_held(p) ? proven_revision(p) : NULL;
+
+    return proven != NULL ? proven->spec_version : p->service->meta->spec_version;
+}
+
+void revision_withdraw_trial(struct pass *p, struct slot *s)
+{
+    size_t at = 0;
+
+    if (s->wanted_count < 2 || s->touched || service_is_updating(p->service))
+        return;
+    while (!task_is_wanted(s->tasks[at]))
+        at++;
+    const Skep__Task *old = s->tasks[at];
+    bool ended = service_is_paused(p->service) && (task_has_ended(old) || task_lost(p, old));
+    if (old->running_at == 0 || (!ended && !drain_keeps(p, old)))
+        return;
+    while (++at < s->task_count) {
+        const Skep__Task *t = s->tasks[at];
+
+        if (task_is_wanted(t) && !task_serves(t) &&
+            revision_after(p, t) != revision_after(p, old)) {
+            pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
+            s->touched = true;
+        }
+    }
+}

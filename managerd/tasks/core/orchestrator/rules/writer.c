@@ -1,0 +1,78 @@
+/* Keeps a single writer from running twice. Its new task is held back (desired READY) until no
+ * other task of the slot can be running, however long that takes.
+ *
+ * A task is known to have ended when its agent says so. With --stop-after-disconnect it has also
+ * ended when its lease has run out (common/model/task_lease.h). Without that option nothing is
+ * known about a task on a lost host, and the volume's policy decides what happens.
+ *
+ * DEVIATION: SwarmKit has no such guarantee. */
+#include <string.h>
+
+#include "managerd/tasks/core/orchestrator/rules/rules.h"
+
+enum { FORMER_SERVICE_POLL_MS = 250 };
+
+static bool may_run(struct pass *p, const Skep__Task *t)
+{
+    if (t->desired_state <= SKEP__TASK_STATE__TASK_READY)
+        return false;
+    if (task_is_wanted(t) && !task_has_ended(t))
+        return lost_lease_ms(p, t) != 0 || !task_lost(p, t);
+    if (lost_lease_ms(p, t) != 0)
+        return lost_lease_runs(p, t);
+    return !task_over(t) && !lost_host(p, t);
+}
+
+/* Reads the store and not the slot, which lacks the tasks of a job's earlier iterations. The only
+ * replica of a service may have had another slot number before the service was scaled down. */
+static bool slot_is_taken(struct pass *p, const char *service_id, const struct slot *s)
+{
+    const Skep__ServiceSpec *spec = p->service->spec;
+    bool any_slot =
+        spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas == 1;
+    struct store_iter it;
+
+    for (const Skep__Task *t =
+             store_slot_tasks(p->env->store, service_id, any_slot ? 0 : s->number, &it);
+         t != NULL && (any_slot || t->slot == s->number); t = store_iter_next(&it)) {
+        if (may_run(p, t))
+            return true;
+    }
+    return false;
+}
+
+static bool is_former_service(const struct pass *p, const char *service_id)
+{
+    const struct store *store = p->env->store;
+    struct store_iter it;
+
+    if (store_service(store, service_id) != NULL)
+        return false;
+    const Skep__Task *t = store_service_tasks(store, service_id, &it);
+    const Skep__Revision *r = t != NULL ? store_task_revision(store, t) : NULL;
+
+    return r != NULL &&
+           strcmp(r->spec->annotations->name, p->service->spec->annotations->name) == 0;
+}
+
+/* After `stack rm` and `stack deploy`, a removed service of the same name may still be stopping.
+ * Its tasks' events do not cause a pass over this service, hence the timer. */
+static bool former_service_runs(struct pass *p, const struct slot *s)
+{
+    for (struct tree_node *n = tree_first(&p->o->services); n != NULL; n = tree_next(n)) {
+        const char *id = CONTAINER_OF(n, struct watched, by_id)->id;
+
+        if (is_former_service(p, id) && slot_is_taken(p, id, s)) {
+            p->wake_ms = MIN(p->wake_ms, p->env->now_ms + FORMER_SERVICE_POLL_MS);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool writer_must_wait(struct pass *p, const struct slot *s)
+{
+    /* The tasks of a global slot share a host, whose agent starts one after the other. */
+    return p->single_writer && s->node_id == NULL &&
+           (slot_is_taken(p, p->service_id, s) || former_service_runs(p, s));
+}

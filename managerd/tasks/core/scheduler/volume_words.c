@@ -1,0 +1,110 @@
+/* Explains why a task waits for a volume. */
+#include "common/model/volume_mark.h"
+#include "managerd/model/spec.h"
+#include "managerd/model/volume_advice.h"
+#include "managerd/tasks/core/scheduler/volumes.h"
+
+static char *move_hint(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a, "run 'ctl volume move %s@%s NODE'", volume_name(v), v->holder->hostname);
+}
+
+static char *node_words(struct arena *a, const struct scheduler *s, const struct group *g,
+                        const Skep__Volume *v)
+{
+    const struct snode *n = nodeset_find(&s->nodes, v->holder->node_id);
+
+    if (n == NULL)
+        return arena_printf(a,
+                            ", which is no longer in the cluster; let the host join again, or %s",
+                            volume_advice(a, s->store, v, 0));
+    if (n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_DOWN)
+        return arena_printf(a, ", which is down; bring the node back, or %s",
+                            volume_advice(a, s->store, v, 0));
+    if (node_is_shutting_down(n->object))
+        return arena_strdup(a, ", which is shutting down; the task starts when the node is back");
+    Skep__NodeAvailability availability = n->object->spec->availability;
+
+    if (availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN && v->drain_error[0] != '\0')
+        return arena_printf(
+            a, ", which is drained, and cannot be moved (%s); change that, or make the node active",
+            v->drain_error);
+    if (availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+        return arena_printf(a, ", which is %s; make the node active, or %s",
+                            availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ? "drained"
+                                                                                        : "paused",
+                            move_hint(a, v));
+    if (!n->ready)
+        return arena_strdup(a, ", which does not answer at the moment");
+    if (volume_is_in_doubt(v, n->object))
+        return arena_strdup(a, ", whose engine has changed and has not listed its volumes yet");
+    enum scheduler_filter filter = filter_all(s, g, n, 0);
+
+    if (filter == SCHEDULER_PASS)
+        return arena_strdup(a, "");
+    CLEANUP_FREE char *why = explain_one(filter, &g->needs, n->object);
+
+    return arena_printf(a, ", which cannot run the task (%s); change that, or %s", why,
+                        move_hint(a, v));
+}
+
+bool volume_is_moving(const Skep__Volume *v)
+{
+    return v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
+}
+
+char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
+                           const Skep__Volume *v)
+{
+    const char *name = volume_name(v), *host = v->holder->hostname;
+
+    if (volume_is_moving(v))
+        return arena_printf(
+            a, "volume %s is being moved from %s; the task starts when that is done", name, host);
+    if (volume_is_missing(v))
+        return arena_printf(a, "volume %s %s %s; mount its disk there, or %s", name,
+                            volume_loss_text(v->loss), host, volume_advice(a, s->store, v, 0));
+    return arena_printf(a, "volume %s is on %s%s", name, host, node_words(a, s, g, v));
+}
+
+char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other)
+{
+    return arena_printf(
+        a, "volume %s is on %s, but volume %s is on %s; run 'ctl volume move %s@%s %s'",
+        volume_name(v), v->holder->hostname, volume_name(other), other->holder->hostname,
+        volume_name(v), v->holder->hostname, other->holder->hostname);
+}
+
+char *volume_words_bound(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a, "volume %s is on %s, but the task must run on another node; %s",
+                        volume_name(v), v->holder->hostname, move_hint(a, v));
+}
+
+char *volume_words_one_writer(struct arena *a, const Skep__Volume *v)
+{
+    return arena_printf(a,
+                        "another replica writes to volume %s on %s, and its policy allows one "
+                        "writer; name a volume per replica with {{.Task.Slot}}, or set the policy "
+                        "fresh if they can share its files",
+                        volume_name(v), v->holder->hostname);
+}
+
+char *volume_words_container(struct arena *a, const Skep__Node *node)
+{
+    return arena_printf(a,
+                        "its container is on %s, which is not ready; bring the node back, or run "
+                        "'ctl node update --availability drain %s' to start without its files",
+                        object_name(&node->base), object_name(&node->base));
+}
+
+char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
+                             size_t count)
+{
+    return arena_printf(
+        a,
+        "volume %s exists on %zu nodes (%s, %s%s); choose one with a constraint, or "
+        "run 'ctl volume release %s@NODE' for each of the others",
+        volume_name(v), count, v->holder->hostname, other->holder->hostname,
+        count > 2 ? ", ..." : "", volume_name(v));
+}

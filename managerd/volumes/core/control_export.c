@@ -1,0 +1,286 @@
+/* Checks and records the backups and restores of volumes. The client moves the data itself, in an
+ * exchange with the node's agent, between a call that only checks and one that records. */
+#include <string.h>
+
+#include "common/model/folder_volume.h"
+#include "common/model/volume_mark.h"
+#include "managerd/model/control.h"
+#include "managerd/model/restores.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/store/levels.h"
+
+static bool is_down(const Skep__Node *node)
+{
+    return node == NULL || node->status == NULL ||
+           node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+}
+
+static int check_node(const Skep__Node *node, const char *hostname, struct err *e)
+{
+    if (is_down(node) || node->description == NULL || node->description->resources == NULL)
+        return err_set(e, ERR_PRECONDITION, "node %s is down or runs no agent", hostname);
+    if (node->description->feature_level < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "the agent of node %s is too old for backups; upgrade it to 0.3.0",
+                       hostname);
+    return 0;
+}
+
+static int check_at_rest(const Skep__Volume *v, struct err *e)
+{
+    if (!volume_holds_tasks(v))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "volume %.100s is being moved; try again when that has ended", volume_name(v));
+}
+
+/* ---- backup ---- */
+
+static int check_copy(const struct store *s, const Skep__Volume *v, const char *ref, struct err *e)
+{
+    const Skep__VolumeCopy *copy = NULL;
+    int rc = volume_find_copy(v, ref, &copy, e);
+
+    if (rc < 0)
+        return rc;
+    const Skep__Node *node = store_node(s, copy->host->node_id);
+    rc = check_node(node, copy->host->hostname, e);
+    if (rc == 0 && level_of_node(node) < LEVEL_5)
+        return err_set(e, ERR_PRECONDITION,
+                       "the agent of node %s is too old to back up a copy; upgrade it",
+                       copy->host->hostname);
+    if (rc == 0 && copy->in_engine)
+        return err_set(e, ERR_PRECONDITION, "node %s has not set that data aside yet; try again",
+                       copy->host->hostname);
+    return rc;
+}
+
+static int check_source(const struct store *s, const Skep__Volume *v, struct err *e)
+{
+    const Skep__VolumeCopy *copy = volume_best_copy(s, v);
+    struct err why = { 0 };
+    int rc = check_node(store_node(s, v->holder->node_id), v->holder->hostname, &why);
+
+    if (rc == 0 && volume_is_missing(v))
+        rc = err_set(&why, ERR_PRECONDITION, "it %s %s", volume_loss_text(v->loss),
+                     v->holder->hostname);
+    if (rc == 0)
+        return check_at_rest(v, e);
+    return err_set(e, ERR_PRECONDITION, "cannot back up volume %.100s: %s%s%.12s", volume_name(v),
+                   why.message, copy != NULL ? "; to back up its newest copy, add --from " : "",
+                   copy != NULL ? copy->id : "");
+}
+
+int control_volume_backup(const struct control_env *env, const ProtobufCMessage *request,
+                          struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__VolumeBackupRequest *req = (const Skep__VolumeBackupRequest *)request;
+    const struct store *s = env->core->store;
+    const Skep__Volume *old;
+    int rc = volume_resolve(s, req->ref, &old, e);
+
+    if (rc < 0)
+        return rc;
+    (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", old->id);
+    if (req->from[0] != '\0')
+        return check_copy(s, old, req->from, e);
+    if (req->check_only)
+        return check_source(s, old, e);
+    Skep__Volume v = *old;
+
+    v.backed_up_at = v.archived_at = env->core->wall_ns;
+    store_tx_update(tx, &v.base, old->meta->version, 0);
+    return 0;
+}
+
+/* Returns a running task that uses the volume, preferably one that writes to it; "" for none. */
+static char *running_task(const struct control_env *env, const Skep__Volume *v)
+{
+    const struct store *s = env->core->store;
+    struct volume_tasks tasks = volume_tasks_on(env->arena, s, volume_name(v), v->holder->node_id);
+    char *found = (char *)"";
+
+    for (size_t i = 0; i < tasks.count; i++) {
+        if (tasks.items[i]->status->state != SKEP__TASK_STATE__TASK_RUNNING)
+            continue;
+        struct volume_uses uses = volume_uses_of_task(env->arena, s, tasks.items[i]);
+
+        found = tasks.items[i]->id;
+        for (size_t k = 0; k < uses.count; k++) {
+            if (uses.items[k].writes && strcmp(uses.items[k].name, volume_name(v)) == 0)
+                return found;
+        }
+    }
+    return found;
+}
+
+int control_volume_backed_up(const struct control_env *env, const ProtobufCMessage *request,
+                             const struct control_subject *subject, ProtobufCMessage **ret_answer,
+                             struct err *e)
+{
+    const Skep__Volume *v = store_volume(env->core->store, subject->id.s);
+    Skep__VolumeBackupResponse *answer = ARENA_NEW(env->arena, Skep__VolumeBackupResponse);
+
+    const char *from = ((const Skep__VolumeBackupRequest *)request)->from;
+    const Skep__VolumeCopy *copy = NULL;
+
+    if (v == NULL)
+        return err_set(e, ERR_NOT_FOUND, "the volume was removed meanwhile");
+    int rc = from[0] != '\0' ? volume_find_copy(v, from, &copy, e) : 0;
+    if (rc < 0)
+        return rc;
+    skep__volume_backup_response__init(answer);
+    answer->copy = (Skep__VolumeCopy *)copy;
+    answer->volume = (Skep__Volume *)v;
+    answer->task_id = running_task(env, v);
+    *ret_answer = &answer->base;
+    return 0;
+}
+
+/* ---- restore ---- */
+
+/* Applies the engine's rule for the names of local volumes. */
+static int check_name(const char *name, struct err *e)
+{
+#define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+    size_t size = strlen(name);
+
+    if (size >= 2 && size <= VOLUME_NAME_CHARS && strchr(LETTERS_AND_DIGITS, name[0]) != NULL &&
+        strspn(name, LETTERS_AND_DIGITS "_.-") == size)
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "a volume's name has 2 to %d letters, digits, '_', '.' and '-', and begins with "
+                   "a letter or digit",
+                   VOLUME_NAME_CHARS);
+}
+
+static int check_unused(const struct control_env *env, const char *name, const Skep__Node *node,
+                        struct err *e)
+{
+    const struct store *s = env->core->store;
+
+    if (is_down(node))
+        return 0;
+    struct volume_tasks tasks = volume_tasks_on(env->arena, s, name, node->id);
+
+    if (tasks.count == 0)
+        return 0;
+    const Skep__Service *service = store_service(s, tasks.items[0]->service_id);
+
+    return err_set(e, ERR_PRECONDITION,
+                   "volume %.60s is in use by service %.40s on node %.40s; scale the service to 0 "
+                   "first, or restore under another name",
+                   name, service != NULL ? service->spec->annotations->name : "(removed)",
+                   volume_host_of(node).hostname);
+}
+
+/* Finds the volume on another node whose claims the restored one takes over; *ret stays NULL if
+ * there is none. Several claimed volumes of one name belong to a service with a volume per node,
+ * and the restored one joins them. */
+static int find_replaced(const struct control_env *env, const Skep__VolumeRestoreRequest *req,
+                         const Skep__Volume **ret, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__Volume *other = NULL;
+    size_t claimed_count = 0;
+
+    for (const Skep__Volume *v = volume_first_named(s, req->name); v != NULL;
+         v = volume_next_named(s, v)) {
+        bool elsewhere = strcmp(v->holder->node_id, req->node_id) != 0;
+
+        if (elsewhere && volume_is_dormant(s, v))
+            continue;
+        if (!elsewhere && v->n_claims > 0 && !volume_is_dormant(s, v))
+            return 0;
+        claimed_count += elsewhere && v->n_claims > 0;
+        if (elsewhere && (other == NULL || v->n_claims > 0))
+            other = v;
+    }
+    if (other == NULL || claimed_count > 1)
+        return 0;
+    if (claimed_count == 0 || !req->replace)
+        return err_set(e, ERR_EXISTS,
+                       "volume %.60s exists on node %.40s; %s, or restore under another name",
+                       req->name, other->holder->hostname,
+                       claimed_count == 0 ? "remove it with 'ctl volume rm'"
+                                          : "add --replace to give its tasks the restored data");
+    if (volume_holds_tasks(other))
+        return check_at_rest(other, e);
+    *ret = other;
+    return check_unused(env, req->name, store_node(s, other->holder->node_id), e);
+}
+
+static void record(const struct control_env *env, const Skep__VolumeRestoreRequest *req,
+                   const Skep__Volume *replaced, struct store_tx *tx)
+{
+    const Skep__Volume *old = volume_on_node(env->core->store, req->name, req->node_id);
+    Skep__VolumeHost holder = volume_host_of(store_node(env->core->store, req->node_id));
+    Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
+    Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
+    Skep__Volume v = SKEP__VOLUME__INIT;
+    struct id id = volume_new_id(req->name, env->core->prng);
+
+    annotations.name = req->name;
+    spec.annotations = &annotations;
+    v.id = id.s;
+    v.spec = &spec;
+    v.holder = &holder;
+    if (old != NULL)
+        v = *old;
+    v.size_bytes = req->size_bytes;
+    v.released = false;
+    volume_start_anew(env->core, env->arena, &v);
+    v.seen_on = req->node_id;
+    if (level_of_cluster(env->core->store) >= LEVEL_5)
+        volume_edit_mark(env->arena, &v)->filled = true;
+    if (v.stack[0] == '\0' && level_of_cluster(env->core->store) >= LEVEL_5)
+        v.stack = folder_volume_project(env->arena, req->name);
+    if (replaced != NULL) {
+        Skep__Volume released = *replaced;
+
+        v.claims = replaced->claims;
+        v.n_claims = replaced->n_claims;
+        v.stack = replaced->stack;
+        released.n_claims = 0;
+        released.released = true;
+        store_tx_update(tx, &released.base, replaced->meta->version, 0);
+    }
+    if (old != NULL)
+        store_tx_update(tx, &v.base, old->meta->version, 0);
+    else
+        store_tx_create(tx, &v.base);
+}
+
+int control_volume_restore(const struct control_env *env, const ProtobufCMessage *request,
+                           struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__VolumeRestoreRequest *req = (const Skep__VolumeRestoreRequest *)request;
+    const struct store *s = env->core->store;
+    const Skep__Node *node = store_node(s, req->node_id);
+    const Skep__Volume *here = volume_on_node(s, req->name, req->node_id), *replaced = NULL;
+
+    (void)subject;
+    if (level_of_cluster(s) < LEVEL_4)
+        return err_set(e, ERR_PRECONDITION,
+                       "restoring a volume needs feature level %d; 'ctl info' says why the cluster "
+                       "has a lower one",
+                       LEVEL_4);
+    if (node == NULL)
+        return err_set(e, ERR_NOT_FOUND, "node %.40s not found", req->node_id);
+    int rc = check_name(req->name, e);
+
+    if (rc == 0 && req->check_only)
+        rc = restore_check_volume(s, req->name, e);
+    if (rc == 0 && req->check_only)
+        rc = check_node(node, volume_host_of(node).hostname, e);
+    if (rc == 0 && req->check_only)
+        rc = check_unused(env, req->name, node, e);
+    if (rc == 0 && here != NULL)
+        rc = check_at_rest(here, e);
+    if (rc == 0)
+        rc = find_replaced(env, req, &replaced, e);
+    if (rc == 0 && !req->check_only)
+        record(env, req, replaced, tx);
+    return rc;
+}

@@ -1,0 +1,151 @@
+/* Implements volume release, prune and rm. */
+#include "managerd/volumes/core/control_volume.h"
+
+#include "managerd/model/control.h"
+#include "managerd/model/restores.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+
+enum { INFO_SERVICES_MAX = 10 };
+
+static int find_idle(const struct store *s, const char *ref, const Skep__Volume **ret,
+                     struct err *e)
+{
+    int rc = volume_resolve(s, ref, ret, e);
+
+    if (rc == 0 && (*ret)->operation != NULL &&
+        (*ret)->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %.100s is being moved; wait until that has ended",
+                       volume_name(*ret));
+    return rc < 0 ? rc : restore_check_volume(s, volume_name(*ret), e);
+}
+
+int control_volume_release(const struct control_env *env, const ProtobufCMessage *request,
+                           struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__Volume *old = NULL;
+    int rc =
+        find_idle(env->core->store, ((const Skep__VolumeReleaseRequest *)request)->ref, &old, e);
+
+    if (rc < 0)
+        return rc;
+    Skep__Volume v = *old;
+
+    if (volume_is_missing(old) && old->loss >= SKEP__VOLUME_LOSS__LOSS_OTHER) {
+        /* The node has a volume of this name, so the tasks stay there and take that. */
+        volume_start_anew(env->core, env->arena, &v);
+    } else {
+        v.n_claims = 0;
+        v.released = true;
+    }
+    subject->id = id_from_str(v.id);
+    if (old->n_claims > 0 || !old->released)
+        store_tx_update(tx, &v.base, old->meta->version, 0);
+    return 0;
+}
+
+/* Has the hosts delete copies. Returns whether that changes v. */
+static bool remove_copies(struct arena *a, Skep__Volume *v, bool all)
+{
+    Skep__VolumeCopy **copies = arena_array(a, v->n_copies + 1, sizeof(Skep__VolumeCopy *));
+    bool changed = false;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        Skep__VolumeCopy *c = arena_dup(a, v->copies[i], sizeof(*c));
+        bool left = c->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY ||
+                    c->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
+
+        changed |= (all || left) && !c->removing;
+        c->removing |= all || left;
+        copies[i] = c;
+    }
+    v->copies = copies;
+    return changed;
+}
+
+int control_volume_prune(const struct control_env *env, const ProtobufCMessage *request,
+                         struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__Volume *old = NULL;
+    int rc = find_idle(s, ((const Skep__VolumePruneRequest *)request)->ref, &old, e);
+
+    if (rc < 0)
+        return rc;
+    const Skep__Node *holder = store_node(s, old->holder->node_id);
+    Skep__Volume v = *old;
+
+    if (holder == NULL || holder->status == NULL ||
+        holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old))
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %.100s is not available on node %s, so its copies are kept",
+                       volume_name(old), old->holder->hostname);
+    subject->id = id_from_str(v.id);
+    if (remove_copies(env->arena, &v, false))
+        store_tx_update(tx, &v.base, old->meta->version, 0);
+    return 0;
+}
+
+/* The record stays until the hosts have deleted the copies. */
+static void remove_later(struct arena *a, const Skep__Volume *old, struct store_tx *tx)
+{
+    Skep__Volume v = *old;
+
+    volume_cancel_refresh(a, &v);
+    (void)remove_copies(a, &v, true);
+    v.n_claims = 0;
+    v.size_bytes = 0;
+    v.released = v.missing = true;
+    v.seen_on = v.holder->node_id;
+    store_tx_update(tx, &v.base, old->meta->version, 0);
+}
+
+int control_volume_remove(const struct control_env *env, const ProtobufCMessage *request,
+                          struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__VolumeRemoveRequest *req = (const Skep__VolumeRemoveRequest *)request;
+    const struct store *s = env->core->store;
+    const Skep__Volume *v = NULL;
+    const char *scaled_down = NULL;
+    int rc = find_idle(s, req->ref, &v, e);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = volume_claimant(s, v, v->claims[i]);
+
+        if (service == NULL)
+            continue;
+        if (v->anonymous || !volume_claim_is_idle(s, service, v->claims[i]->slot))
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %.100s is in use by service %s; remove the service or its mount "
+                           "first",
+                           volume_name(v), v->claims[i]->service);
+        scaled_down = v->claims[i]->service;
+    }
+    if (scaled_down != NULL && !req->force)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "volume %.64s is in use by service %.63s, which was scaled down; 'ctl volume "
+            "rm --force' deletes its data anyway",
+            volume_name(v), scaled_down);
+    subject->id = id_from_str(v->id);
+    if (!req->check_only && v->n_copies > 0)
+        remove_later(env->arena, v, tx);
+    else if (!req->check_only)
+        store_tx_remove(tx, SKEP__KIND__KIND_VOLUME, v->id, v->meta->version);
+    return 0;
+}
+
+void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info)
+{
+    info->fresh_services = arena_array(a, INFO_SERVICES_MAX, sizeof(char *));
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Service *service = (const Skep__Service *)o;
+
+        if (volume_fresh_by_age(s, service) && info->fresh_service_count++ < INFO_SERVICES_MAX)
+            info->fresh_services[info->n_fresh_services++] = service->spec->annotations->name;
+    }
+}

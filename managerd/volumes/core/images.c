@@ -1,0 +1,105 @@
+/* Makes the target of a move, and the node of a standby copy, get the images of the tasks that may
+ * start there. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/crc32c.h"
+#include "common/model/node.h"
+#include "managerd/model/registry_logins.h"
+#include "managerd/volumes/core/internal.h"
+
+/* A service that is scaled to 0, or a job that has completed, starts nothing on the target. */
+static bool wants_tasks(const struct store *s, const Skep__Service *service)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING ||
+            (t->desired_state == SKEP__TASK_STATE__TASK_COMPLETE &&
+             t->status->state <= SKEP__TASK_STATE__TASK_RUNNING))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the cluster's login for a service that has no credentials of its own, or NULL. */
+static const Skep__RegistryLogin *cluster_login(const struct run *r, const Skep__ContainerSpec *c)
+{
+    return c->registry_auth[0] == '\0'
+               ? registry_login_of_image(store_cluster(r->env->store), c->image)
+               : NULL;
+}
+
+/* The key changes with the image and the login, so an update of the service gives a new step. */
+static char *key_of(struct run *r, const char *owner_id, const Skep__Service *service)
+{
+    const Skep__ContainerSpec *c = service->spec->task->container;
+    const Skep__RegistryLogin *login = cluster_login(r, c);
+    uint32_t credentials = login != NULL ? crc32c(0, &login->updated_at, sizeof(login->updated_at))
+                                         : crc32c(0, c->registry_auth, strlen(c->registry_auth));
+
+    return arena_printf(&r->arena, "%s-%08" PRIx32 "%08" PRIx32 "-pull", owner_id,
+                        crc32c(0, c->image, strlen(c->image)), credentials);
+}
+
+static void want_images(struct run *r, const Skep__Volume *v, const char *node_id,
+                        const char *owner_id)
+{
+    const struct plan p = plan_gather(r->env, &r->arena, v);
+
+    for (size_t i = 0; i < p.service_count; i++) {
+        const Skep__ContainerSpec *c = p.services[i]->spec->task->container;
+        const Skep__RegistryLogin *login = cluster_login(r, c);
+        Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
+
+        if (!wants_tasks(r->env->store, p.services[i]))
+            continue;
+        step.id = key_of(r, owner_id, p.services[i]);
+        step.action = STEP_ACTION(PULL);
+        step.volume = (char *)volume_name(v);
+        step.image = c->image;
+        step.registry_auth = login != NULL ? login->auth : c->registry_auth;
+        steps_want(r->m->steps, node_id, &step);
+    }
+}
+
+static bool is_live_copy(const Skep__VolumeOperation *op)
+{
+    return op != NULL && op->type == VOLUME_TYPE(MOVE) && op->phase == VOLUME_PHASE(COPYING);
+}
+
+void images_want_steps(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeCopy *standby = volume_standby(v);
+
+    if (is_live_copy(v->operation))
+        want_images(r, v, v->operation->target->node_id, v->operation->id);
+    /* These steps belong to no refresh, so a slow or failed pull does not affect the copy. */
+    if (standby != NULL && !node_is_down(store_node(r->env->store, standby->host->node_id)))
+        want_images(r, v, standby->host->node_id, standby->host->node_id);
+}
+
+bool images_ready(struct run *r, const Skep__Volume *v, const char **ret_error)
+{
+    const Skep__VolumeOperation *op = v->operation;
+    bool ready = true;
+
+    if (!is_live_copy(op))
+        return true;
+    const struct plan p = plan_gather(r->env, &r->arena, v);
+
+    for (size_t i = 0; i < p.service_count; i++) {
+        const Skep__Service *service = p.services[i];
+        const struct step_result *result = steps_result(r->m->steps, key_of(r, op->id, service));
+
+        if (result->done || !wants_tasks(r->env->store, service))
+            continue;
+        ready = false;
+        if (result->failed)
+            *ret_error =
+                arena_printf(&r->arena, "node %s cannot get the image of service %s: %s",
+                             op->target->hostname, service->spec->annotations->name, result->error);
+    }
+    return ready;
+}

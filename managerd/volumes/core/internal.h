@@ -1,0 +1,119 @@
+/* Declares what the mover's files share. Private to this folder. */
+#ifndef SKEP_MANAGERD_VOLUMES_CORE_INTERNAL_H
+#define SKEP_MANAGERD_VOLUMES_CORE_INTERNAL_H
+
+#include <uthash.h>
+
+#include "managerd/volumes/core/draft.h"
+#include "managerd/volumes/core/mover.h"
+#include "managerd/volumes/core/steps.h"
+
+#define NS_PER_MS INT64_C(1000000)
+#define STEP_ACTION(name) SKEP__VOLUME_STEP__ACTION__##name
+
+/* What this leader remembers of a volume. It only delays decisions, so it may be lost. */
+struct memo {
+    struct id volume;
+    bool lost;           /* the holder is down or removed */
+    uint64_t lost_ms;    /* when this leader first saw that */
+    int64_t lost_since;  /* the node's status.since then */
+    uint32_t failures;   /* refreshes that failed in a row */
+    uint64_t retry_ms;   /* no refresh starts before */
+    struct id failed_on; /* the target of the last one that failed */
+    bool awaits_images;  /* its move waits for nothing else */
+    uint64_t changed_in; /* the last run that changed the volume */
+    UT_hash_handle hh;
+};
+
+struct mover {
+    struct steps *steps; /* NULL while not leading */
+    struct memo *memos;
+    uint64_t run_count;
+    uint64_t wake_ms;
+    bool due;
+    bool watches_tasks; /* something waits for a task to start or to end */
+};
+
+/* One look at all volumes. */
+struct run {
+    struct mover *m;
+    const struct core_env *env;
+    struct store_tx *tx;
+    struct arena arena;
+    const Skep__Volume **volumes;
+    size_t volume_count;
+    const Skep__Volume **busy; /* those with an operation */
+    size_t busy_count;
+};
+
+/* ---- run.c ---- */
+
+struct memo *run_memo(struct run *r, const Skep__Volume *v);
+/* Tells whether tx can take a change of these volumes: it has room, and none of them is in it. */
+bool run_may_change(struct run *r, const Skep__Volume *const *volumes, size_t count);
+void run_commit(struct run *r, const Skep__Volume *draft);
+/* Calls plan_begin() unless the volumes cannot be changed in this run. Returns whether it did. */
+bool run_begin(struct run *r, const struct plan *p, const Skep__VolumeOperation *like);
+/* Tells whether a time has come; if not, the core runs again then. */
+bool run_reached(struct run *r, uint64_t at_ms);
+/* Tells whether tasks on the node may be using a volume of v's name; the core then runs again when
+ * a task ends. */
+bool run_in_use(struct run *r, const Skep__Volume *v, const char *node_id);
+/* Returns how long to wait after so many automatic operations have failed in a row. */
+uint64_t run_retry_ms(uint32_t failures);
+/* Tells whether the holder has been lost for wait_ms, and for so long that the plan's tasks there
+ * have stopped by themselves. */
+bool run_fenced(struct run *r, const struct plan *p, uint64_t wait_ms);
+
+/* ---- operation.c ---- */
+
+void operation_want_steps(struct run *r, const Skep__Volume *v);
+/* Advances or ends v's operation, for all the volumes that have it. */
+void operation_advance(struct run *r, const Skep__Volume *v);
+/* Returns the result of the target's step in the current phase. */
+const struct step_result *operation_result(const struct mover *m, const Skep__Volume *v);
+
+/* ---- copies.c: sets aside and removes ---- */
+
+void copies_want_steps(struct run *r, const Skep__Volume *v);
+void copies_advance(struct run *r, const Skep__Volume *v);
+const struct step_result *copies_result(struct run *r, const Skep__VolumeCopy *c);
+
+/* ---- images.c ---- */
+
+void images_want_steps(struct run *r, const Skep__Volume *v);
+/* Tells whether v's operation need not wait for images. Sets *ret_error if one cannot be had. */
+bool images_ready(struct run *r, const Skep__Volume *v, const char **ret_error);
+
+/* ---- paths.c: as images.c ---- */
+
+void paths_want_steps(struct run *r, const Skep__Volume *v);
+bool paths_ready(struct run *r, const Skep__Volume *v, const char **ret_error);
+
+/* ---- identity.c ---- */
+
+void identity_want_steps(struct run *r, const Skep__Volume *v);
+void identity_advance(struct run *r, const Skep__Volume *v);
+
+/* ---- siblings.c ---- */
+
+/* Tells whether the plan's move has to wait for a sibling's; the core then runs again soon. */
+bool siblings_go_first(struct run *r, const struct plan *p);
+/* Returns Volume.displaced for the end of v's operation. */
+bool siblings_displace(struct run *r, const Skep__Volume *v);
+/* Tells whether no sibling's data shares the plan's node, or may come back to it. */
+bool siblings_are_apart(const struct plan *p);
+/* Tells whether the plan's services would have fewer siblings beside them on the target. */
+bool siblings_gain_by(const struct plan *p, const Skep__Node *target);
+/* Tells whether v lies beside a sibling's data, and nothing else makes it move. */
+bool siblings_want_parting(const struct core_env *env, const Skep__Volume *v);
+/* Plans the move to a node with fewer siblings. Returns whether there is one. */
+bool siblings_plan_parting(struct plan *p);
+/* Tells whether these services can be spared now, for a move that only separates them. */
+bool siblings_allow_move(const struct plan *p, const Skep__Node *target);
+
+/* ---- automatic.c: begins what no operator asks for ---- */
+
+void automatic_run(struct run *r);
+
+#endif

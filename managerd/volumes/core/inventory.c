@@ -1,0 +1,418 @@
+#include "managerd/volumes/core/inventory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/compose_rules.h"
+#include "common/model/volume_mark.h"
+#include "managerd/model/restores.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/store/levels.h"
+
+struct entry {
+    const char *name;
+    uint64_t size_bytes;
+    const Skep__FoundMark *mark; /* NULL: the agent or the cluster is too old */
+    bool remote, recorded;
+};
+
+struct recorder {
+    const struct core_env *env;
+    struct inventory *in;
+    struct store_tx *tx;
+    const Skep__Node *node;
+    Skep__VolumeHost host;
+    struct arena *arena;
+    bool knows_marks;
+    struct entry *entries; /* sorted by name */
+    size_t count;
+    size_t record_count; /* of this node */
+};
+
+static int compare_entries(const void *a, const void *b)
+{
+    return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
+}
+
+static bool is_here(const struct recorder *r, const Skep__VolumeHost *host)
+{
+    return host != NULL && strcmp(host->node_id, r->node->id) == 0;
+}
+
+/* Tells whether the volume may have appeared after the engine was asked for its list. */
+static bool is_inconclusive(const struct recorder *r, const Skep__Volume *v)
+{
+    bool moving =
+        v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
+
+    return moving || v->meta->version > r->in->request->since ||
+           restore_holds_volume(r->env->store, volume_name(v));
+}
+
+/* Every change goes through the log, so small ones are left out. */
+static bool size_differs(uint64_t stored, uint64_t now)
+{
+    return now != 0 && MAX(stored, now) - MIN(stored, now) > stored / 20;
+}
+
+/* Tells whether a service has run on the volume since it was created or last had 0 replicas. A
+ * volume that is removed just before `stack deploy` or a scale-up may be reported only afterwards.
+ */
+static bool is_needed(const struct recorder *r, const Skep__Volume *v)
+{
+    const struct store *s = r->env->store;
+    struct store_iter it;
+
+    for (size_t i = 0; i < v->n_claims; i++) {
+        const Skep__Service *service = volume_claimant(s, v, v->claims[i]);
+
+        if (service == NULL)
+            continue;
+        int64_t age_s = (r->env->wall_ns - service->meta->created_at) / 1000000000;
+        if (!r->in->request->continuous && (age_s < 0 || age_s >= INVENTORY_NEW_SERVICE_S))
+            return true;
+        for (const Skep__Task *t =
+                 r->in->request->continuous ? store_service_tasks(s, service->id, &it) : NULL;
+             t != NULL; t = store_iter_next(&it)) {
+            if (t->desired_state < SKEP__TASK_STATE__TASK_REMOVE &&
+                (t->running_at != 0 ||
+                 t->attempt > MIN(store_service_task_count(s, service->id), (size_t)2)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Tells whether the data is gone because somebody wanted that, and no standby copy says otherwise.
+ */
+static bool was_given_up(const struct recorder *r, const Skep__Volume *v, Skep__VolumeLoss loss)
+{
+    bool removed = loss == SKEP__VOLUME_LOSS__LOSS_REMOVED || loss == SKEP__VOLUME_LOSS__LOSS_OTHER;
+    bool watched = r->in->request->continuous || volume_mark_of(v).identity[0] == '\0';
+
+    return v->n_claims == 0 || (removed && watched && !v->missing && !is_needed(r, v) &&
+                                !volume_expected(r->arena, v)->has_copy);
+}
+
+/* Records that the node does not have v's data. Returns whether v begins anew. */
+static bool note_loss(struct recorder *r, Skep__Volume *v, Skep__VolumeLoss loss)
+{
+    v->size_bytes = 0;
+    if (was_given_up(r, v, loss)) {
+        volume_start_anew(r->env, r->arena, v);
+        if (r->knows_marks && v->n_claims > 0)
+            v->reset_at = r->env->wall_ns;
+        return true;
+    }
+    v->seen_on = r->node->id;
+    v->missing = true;
+    if (r->knows_marks)
+        v->loss = loss;
+    return false;
+}
+
+static void take_mark(const struct recorder *r, Skep__Volume *v, const Skep__FoundMark *found)
+{
+    Skep__VolumeMark *mark = volume_edit_mark(r->arena, v);
+
+    mark->identity = found->identity;
+    mark->generation =
+        MIN(found->generation, (uint64_t)INT64_MAX / 2); /* it must be able to rise */
+    /* The files were copied, as to a new data-root. The next generation names their new folder. */
+    if (found->other_folder && !found->empty && v->n_claims > 0)
+        mark->wanted_generation = MAX(mark->wanted_generation, mark->generation + 1);
+    mark->filled = !found->empty;
+    v->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
+}
+
+static void note_present(const struct recorder *r, Skep__Volume *v, struct entry *listed)
+{
+    listed->recorded = true;
+    v->seen_on = r->node->id;
+    v->missing = false;
+    if (listed->mark != NULL && !listed->remote)
+        take_mark(r, v, listed->mark);
+    if (size_differs(v->size_bytes, listed->size_bytes))
+        v->size_bytes = listed->size_bytes;
+    /* A mount of an external volume does not say what kind of storage it is. */
+    if (v->remote != listed->remote && v->n_copies == 0 && v->operation == NULL) {
+        v->remote = v->released = listed->remote;
+        v->n_claims = 0;
+    }
+}
+
+/* Tells whether the node has another claim's data in place of v, which no service uses. The
+ * managers have missed that move because they were restored. */
+static bool has_made_way(const struct store *s, const Skep__Volume *v, const Skep__FoundMark *found)
+{
+    for (const Skep__Volume *o = volume_first_named(s, volume_name(v)); o != NULL;
+         o = volume_next_named(s, o)) {
+        if (o->n_claims > 0 && found->identity[0] != '\0' &&
+            strcmp(volume_mark_of(o).identity, found->identity) == 0)
+            return strcmp(volume_mark_of(v).identity, found->identity) != 0 &&
+                   !volume_settings_of(s, v).in_use;
+    }
+    return false;
+}
+
+/* Changes v, under whose name the node lists a volume. */
+static void note_listed(struct recorder *r, Skep__Volume *v, struct entry *listed)
+{
+    Skep__VolumeMark *expected = volume_expected(r->arena, v);
+
+    listed->recorded = true;
+    if (listed->mark == NULL) {
+        note_present(r, v, listed);
+        return;
+    }
+    if (r->in->request->continuous && !v->missing && !listed->mark->other_folder)
+        expected->filled = false; /* if it is empty now, its program has emptied it */
+    Skep__VolumeLoss loss = volume_mark_compare(expected, listed->mark);
+
+    /* A volume that was lost before it had an identity is not back just because its name is. */
+    if (v->missing && expected->identity[0] == '\0' && expected->has_copy && listed->mark->empty)
+        loss = SKEP__VOLUME_LOSS__LOSS_EMPTY;
+    bool news = loss != SKEP__VOLUME_LOSS__LOSS_NONE || v->missing ||
+                strcmp(expected->identity, listed->mark->identity) != 0 ||
+                (listed->mark->empty && volume_mark_of(v).filled);
+    if (news && is_inconclusive(r, v)) {
+        r->in->again = true;
+        return;
+    }
+    if (news && has_made_way(r->env->store, v, listed->mark)) {
+        v->n_claims = 0;
+        v->released = false;
+    }
+    if (loss == SKEP__VOLUME_LOSS__LOSS_NONE || note_loss(r, v, loss))
+        note_present(r, v, listed);
+}
+
+/* Changes v, which the node does not list. Returns false when its record is to be removed. */
+static bool note_absent(struct recorder *r, Skep__Volume *v)
+{
+    bool seen = volume_has_existed(v);
+    bool kept = v->n_copies > 0 || volume_settings_of(r->env->store, v).in_use;
+
+    bool unlisted = volume_name_is_random(volume_name(v)) ? !r->in->request->has_all_anonymous
+                                                          : r->in->request->truncated;
+
+    if (unlisted || (kept && (!seen || (v->missing && v->loss <= SKEP__VOLUME_LOSS__LOSS_REMOVED))))
+        return true;
+    if (is_inconclusive(r, v)) {
+        r->in->again = true;
+        return true;
+    }
+    return !note_loss(r, v, SKEP__VOLUME_LOSS__LOSS_REMOVED) || kept;
+}
+
+static void rebind_copies(struct recorder *r, Skep__Volume *v, struct arena *a)
+{
+    if (v->n_copies > 0)
+        v->copies = arena_dup(a, v->copies, v->n_copies * sizeof(Skep__VolumeCopy *));
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->host == NULL ||
+            !volume_host_is_back(r->env->store, v->copies[i]->host, r->node, false))
+            continue;
+        v->copies[i] = arena_dup(a, v->copies[i], sizeof(Skep__VolumeCopy));
+        v->copies[i]->host = &r->host;
+    }
+}
+
+static void note_copies(struct recorder *r, Skep__Volume *v)
+{
+    Skep__Volume changed = *v;
+
+    if (!r->knows_marks || !r->in->request->has_all_copies ||
+        v->n_copies + r->in->request->n_copies == 0 ||
+        (v->n_copies + v->n_claims == 0 && !is_here(r, v->holder)))
+        return;
+    inventory_copies(r->env, r->in, r->arena, &changed);
+    if (!is_inconclusive(r, v))
+        *v = changed;
+    else if (!message_equal(&changed.base, &v->base))
+        r->in->again = true;
+}
+
+static void update_record(struct recorder *r, const Skep__Volume *old)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct entry key = { .name = volume_name(old) };
+    struct entry *listed = bsearch(&key, r->entries, r->count, sizeof(key), compare_entries);
+    Skep__Volume v = *old;
+
+    rebind_copies(r, &v, &a);
+    note_copies(r, &v);
+    if (volume_host_is_back(r->env->store, v.holder, r->node, listed != NULL)) {
+        if (strcmp(v.seen_on, v.holder->node_id) == 0)
+            v.seen_on = r->node->id;
+        v.holder = &r->host;
+    } else if (!is_here(r, v.holder) && v.n_copies == 0) {
+        return;
+    }
+    /* Tasks start as soon as the record names this node and engine, so the list must be conclusive.
+     */
+    if (is_here(r, v.holder) && listed == NULL && is_inconclusive(r, old) &&
+        (!is_here(r, old->holder) || volume_is_in_doubt(old, r->node))) {
+        r->in->again = true;
+        return;
+    }
+    if (is_here(r, v.holder)) {
+        v.holder = &r->host; /* the host may have been renamed, or its agent upgraded */
+        r->record_count++;
+    }
+    if (is_here(r, v.holder) && listed != NULL) {
+        note_listed(r, &v, listed);
+    } else if (is_here(r, v.holder) && !note_absent(r, &v)) {
+        store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, v.id, v.meta->version);
+        return;
+    }
+    r->in->missing |= is_here(r, v.holder) && v.missing && v.n_claims > 0;
+    if (!message_equal(&v.base, &old->base))
+        store_tx_update(r->tx, &v.base, v.meta->version, 0);
+}
+
+/* Tells whether a volume of this name is, or was when the list was made, on its way to or from the
+ * node. The engine's volume there is then no volume of its own. */
+static bool is_in_transit(const struct recorder *r, const char *name)
+{
+    if (restore_holds_volume(r->env->store, name)) {
+        r->in->again = true;
+        return true;
+    }
+    for (const Skep__Volume *v = volume_first_named(r->env->store, name); v != NULL;
+         v = volume_next_named(r->env->store, v)) {
+        bool found =
+            v->operation != NULL && v->operation->holds_tasks && is_here(r, v->operation->target);
+
+        r->in->again |= found; /* to confirm the volume once it is this node's */
+        for (size_t i = 0; i < v->n_copies; i++) {
+            bool here = is_here(r, v->copies[i]->host);
+            bool outdated = here && v->meta->version > r->in->request->since;
+
+            r->in->again |= outdated;
+            found |= outdated || (here && v->copies[i]->in_engine);
+        }
+        if (found)
+            return true;
+    }
+    return false;
+}
+
+/* No task reports the anonymous volume of a container that has never started. */
+static bool is_named_by_agent(const struct store *s, const char *name)
+{
+    for (const char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+        CLEANUP_FREE char *owner = xasprintf("%.*s", (int)(dot - name), name);
+        const Skep__Service *service =
+            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, owner);
+
+        if (service != NULL && compose_keeps_replicas(service->spec) &&
+            volume_name_is_anonymous(name, owner))
+            return true;
+    }
+    return false;
+}
+
+static void add_record(struct recorder *r, struct entry *listed)
+{
+    Skep__Volume v = SKEP__VOLUME__INIT;
+    Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
+    Skep__Annotations named = SKEP__ANNOTATIONS__INIT;
+    struct id id = volume_new_id(listed->name, r->env->prng);
+
+    named.name = (char *)listed->name;
+    spec.annotations = &named;
+    v.id = id.s;
+    v.spec = &spec;
+    v.anonymous = r->knows_marks && is_named_by_agent(r->env->store, listed->name);
+    v.holder = &r->host;
+    note_present(r, &v, listed);
+    store_tx_create(r->tx, &v.base);
+    r->record_count++;
+}
+
+static bool mark_is_valid(const Skep__FoundMark *m)
+{
+    return m != NULL && (m->identity[0] == '\0' || id_valid(m->identity)) &&
+           m->generation < INT64_MAX;
+}
+
+static int check_copies(const Skep__VolumeInventoryRequest *req, struct err *e)
+{
+    for (size_t i = 0; i < req->n_copies; i++) {
+        if (i == INVENTORY_LISTED_MAX || !id_valid(req->copies[i]->id) ||
+            !mark_is_valid(req->copies[i]->mark))
+            return err_set(e, ERR_INVALID, "copies[%zu]: invalid, or one too many", i);
+    }
+    return 0;
+}
+
+static int read_entries(struct recorder *r, struct arena *a, struct err *e)
+{
+    const Skep__VolumeInventoryRequest *req = r->in->request;
+
+    if (req->n_volumes > INVENTORY_LISTED_MAX || req->n_anonymous > INVENTORY_LISTED_MAX)
+        return err_set(e, ERR_TOO_BIG, "volumes: more than %d", INVENTORY_LISTED_MAX);
+    r->entries = arena_array(a, req->n_volumes + req->n_anonymous + 1, sizeof(*r->entries));
+    for (size_t i = 0; i < req->n_volumes + req->n_anonymous; i++) {
+        bool named = i < req->n_volumes;
+        const Skep__InventoryVolume *v =
+            named ? req->volumes[i] : req->anonymous[i - req->n_volumes];
+
+        if (volume_name_valid(v->name))
+            r->entries[r->count++] =
+                (struct entry){ .name = v->name,
+                                .size_bytes = v->size_bytes,
+                                .remote = v->remote,
+                                .mark = r->knows_marks && mark_is_valid(v->mark) ? v->mark : NULL,
+                                .recorded =
+                                    !named && (v->mark == NULL || v->mark->identity[0] == '\0') };
+    }
+    qsort(r->entries, r->count, sizeof(*r->entries), compare_entries);
+    for (size_t i = 1; i < r->count; i++) {
+        if (compare_entries(&r->entries[i - 1], &r->entries[i]) == 0)
+            return err_set(e, ERR_INVALID, "volumes: %.100s is listed twice", r->entries[i].name);
+    }
+    return check_copies(req, e);
+}
+
+int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
+                     struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct store *s = env->store;
+    struct recorder r = { .env = env,
+                          .in = in,
+                          .tx = tx,
+                          .arena = &a,
+                          .knows_marks = level_of_cluster(s) >= LEVEL_5,
+                          .node = store_node(s, in->node_id) };
+    size_t total = store_count(s, SKEP__KIND__KIND_VOLUME);
+
+    if (r.node == NULL)
+        return err_set(e, ERR_NOT_FOUND, "node %s not found", in->node_id);
+    int rc = read_entries(&r, &a, e);
+
+    in->again = level_of_cluster(s) < LEVEL_4 || r.node->description == NULL ||
+                r.node->description->engine == NULL;
+    if (rc < 0 || in->again)
+        return rc;
+    r.host = volume_host_of(r.node);
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
+         o != NULL && !store_tx_full(tx); o = store_next(s, o))
+        update_record(&r, (const Skep__Volume *)o);
+    for (size_t i = 0; i < r.count && !store_tx_full(tx); i++) {
+        if (r.record_count >= INVENTORY_NODE_MAX || total >= INVENTORY_CLUSTER_MAX)
+            break;
+        if (!r.entries[i].recorded && !is_in_transit(&r, r.entries[i].name)) {
+            add_record(&r, &r.entries[i]);
+            total++;
+        }
+    }
+    /* The marks are taken as soon as the cluster has their level. */
+    in->again |=
+        store_tx_full(tx) || (in->request->has_all_copies && r.count > 0 && !r.knows_marks);
+    return 0;
+}

@@ -1,0 +1,29 @@
+/* Brings the records of a node's volumes in line with the list that its agent has sent. Pure. */
+#ifndef SKEP_MANAGERD_VOLUMES_CORE_INVENTORY_H
+#define SKEP_MANAGERD_VOLUMES_CORE_INVENTORY_H
+
+#include "managerd/model/core.h"
+#include "proto/dispatcher.pb-c.h"
+
+enum {
+    INVENTORY_LISTED_MAX = 10000,  /* in one request */
+    INVENTORY_NODE_MAX = 1000,     /* a node with so many records gets no more unclaimed ones */
+    INVENTORY_CLUSTER_MAX = 50000, /* the same for the whole store */
+    INVENTORY_NEW_SERVICE_S = 10,  /* a younger service cannot have lost data */
+};
+
+struct inventory {
+    const char *node_id; /* from the verified certificate */
+    const Skep__VolumeInventoryRequest *request;
+    bool again;   /* set when a part has to wait for another list */
+    bool missing; /* set when the node lacks a volume that it should have */
+};
+
+/* Adds the changes to tx; none when the store is right. */
+int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
+                     struct err *e) MUST_CHECK;
+/* For inventory_record(): updates v, a shallow copy, from the node's copies. */
+void inventory_copies(const struct core_env *env, struct inventory *in, struct arena *a,
+                      Skep__Volume *v);
+
+#endif

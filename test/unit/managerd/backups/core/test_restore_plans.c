@@ -1,0 +1,447 @@
+/* Tests which data a restore finds in backups with manifests, and what it says about the rest. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/compose_rules.h"
+#include "common/model/level.h"
+#include "common/text_list.h"
+#include "managerd/backups/core/former.h"
+#include "managerd/backups/core/listing.h"
+#include "managerd/backups/core/restore.h"
+#include "managerd/backups/core/revisions.h"
+#include "managerd/model/volume_use.h"
+#include "test/lib/catalog_of.h"
+#include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define MOUNT "spec.task.container.mounts[0]."
+#define BIND(path) MOUNT "target=/d " MOUNT "source=" path " "
+#define NAMED(name) BIND(name) MOUNT "type=VOLUME "
+#define VOLUME(name)                                                                               \
+    "item.type=VOLUME item.service=db item.slot=1 item.name=" name                                 \
+    " item.path=/skep/volumes/" name " "
+#define DUMP "item.type=DUMP item.service=pg item.name=pg item.path=/skep/dumps/pg"
+#define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcde"
+
+static struct fixture f;
+static Skep__BackupSnapshot *snapshots[8];
+static size_t snapshot_count;
+static const char *manifest; /* more fields of the newest one */
+static Skep__BackupRun *run;
+
+static void add(void *object, const char *fields)
+{
+    spec_set_all(object, &f.arena, fields);
+    ck_assert_msg(fixture_add(&f, object) == 0, "%s", f.e.message);
+}
+
+static void add_service(const char *name, const char *fields)
+{
+    add(fixture_service(&f, name, name, 1),
+        arena_printf(&f.arena,
+                     "spec.annotations.labels[0].key=" STACK_LABEL
+                     " spec.annotations.labels[0].value=shop %s",
+                     fields));
+}
+
+static void add_volume(const char *name, const char *fields)
+{
+    const struct id id = volume_new_id(name, &f.prng);
+
+    add(MESSAGE_NEW(&f.arena, volume),
+        arena_printf(&f.arena,
+                     "id=%s spec.annotations.name=%s holder.node_id=n0 holder.hostname=n0 "
+                     "seen_on=n0 claims[0].service=db claims[0].slot=1 %s",
+                     id.s, name, fields));
+}
+
+static void add_snapshot(const char *fields)
+{
+    snapshots[snapshot_count] = MESSAGE_NEW(&f.arena, backup_snapshot);
+    spec_set_all(&snapshots[snapshot_count++]->base, &f.arena,
+                 arena_printf(&f.arena,
+                              "id=s run_id=new taken_at=2 item.stack=shop item.hostname=n0 %s",
+                              fields));
+}
+
+static void begin_at(uint32_t level)
+{
+    store_tx_raise(f.tx, level);
+    add(fixture_cluster(&f, "cluster"), "");
+    add(fixture_node(&f, "n0", "n0"), "description.feature_level=6");
+    add(fixture_node(&f, "n1", "n1"), "description.feature_level=6");
+}
+
+static void begin_with_database(uint32_t level)
+{
+    begin_at(level);
+    add_service("db", NAMED("data"));
+    add_volume("data", "");
+}
+
+static void setup(void)
+{
+    fixture_init(&f, 1);
+    snapshot_count = 0;
+    manifest = "";
+}
+
+static void teardown(void)
+{
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+/* Returns "PATH>NAME@NODE " for each part that the run fetches, or else the error. */
+static const char *plan(const char *fields)
+{
+    Skep__BackupRestoreRequest request = SKEP__BACKUP_RESTORE_REQUEST__INIT;
+    struct catalog *c = catalog_of(&f.arena, snapshots, snapshot_count);
+    const struct restore_query q = { &request, c };
+    const struct core_env env = { .store = f.s, .wall_ns = f.wall_ns, .prng = &f.prng };
+    const char *text = "";
+
+    c->backups[0].manifest_id = "m";
+    spec_set_all(&c->backups[0].m.base, &f.arena, manifest);
+    spec_set_all(&request.base, &f.arena, fields);
+    if (restore_plan_request(&env, &f.arena, &q, &run, &f.e) < 0)
+        return f.e.message;
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupSnapshot *s = run->steps[i]->snapshot;
+
+        if (run->steps[i]->action == SKEP__BACKUP_STEP__ACTION__FETCH)
+            text = arena_printf(&f.arena, "%s%s>%s@%s ", text, s->stored_path, s->item->name,
+                                run->steps[i]->node_id);
+    }
+    return text;
+}
+
+static void contains(const char *text, const char *part)
+{
+    ck_assert_msg(strstr(text, part) != NULL, "%s", text);
+}
+
+static const char *notes(void)
+{
+    const char *text = "";
+
+    for (size_t i = 0; i < run->n_notes; i++)
+        text = arena_printf(&f.arena, "%s%s\n", text, run->notes[i]);
+    return text;
+}
+
+/* Stores the run, lets its steps succeed, and returns its error. */
+static const char *finish(void)
+{
+    const struct core_env env = { .store = f.s, .wall_ns = f.wall_ns, .prng = &f.prng };
+
+    ck_assert_msg(fixture_add(&f, run) == 0, "%s", f.e.message);
+    run = fixture_edit(&f, SKEP__KIND__KIND_BACKUP_RUN, run->id);
+    for (size_t i = 0; i < run->n_steps; i++)
+        run->steps[i]->state = SKEP__BACKUP_STEP__STATE__DONE;
+    restore_advance(&env, &f.arena, run, f.tx);
+    ck_assert_int_ne(run->ended_at, 0);
+    return run->error;
+}
+
+TEST(data_is_found_by_its_owner_unless_another_service_has_it)
+{
+    begin_with_database(LEVEL_6);
+    add_snapshot(VOLUME("former") "item.target=/d");
+    ck_assert_str_eq(plan("stack=shop"), "/skep/volumes/former>data@n0 ");
+    add(fixture_service(&f, "other", "other", 1), NAMED("former"));
+    add_volume("former", "claims[0].service=other");
+    contains(plan("volume=data"), "has no backup");
+}
+
+TEST(a_stack_without_data_is_not_said_to_lack_a_backup)
+{
+    begin_at(LEVEL_6);
+    add_service("web", "");
+    add_snapshot(VOLUME("other"));
+    contains(plan("stack=shop"), "no volume or folder");
+}
+
+TEST(a_folder_is_restored_by_its_path_only_for_a_service)
+{
+    begin_at(LEVEL_6);
+    add_snapshot("item.type=FOLDER item.name=/srv/pg item.path=/skep/folders/old/srv/pg");
+    contains(plan("volume=/srv/pg"), "no service has the folder");
+    add_service("db", BIND("/srv/pg") "spec.task.placement.constraints[0].key=node.hostname "
+                                      "spec.task.placement.constraints[0].value=n0");
+    ck_assert_str_eq(plan("volume=/srv/pg"), "/skep/folders/old/srv/pg>/srv/pg@n0 ");
+}
+
+TEST(a_copy_leaves_the_original_and_its_identity_alone)
+{
+    begin_with_database(LEVEL_6);
+    add_snapshot(VOLUME("data") "description=labels");
+    ck_assert_str_eq(plan("volume=data as_volume=copy@n1"), "/skep/volumes/data>copy@n1 ");
+    ck_assert_uint_eq(run->steps[0]->n_service_ids, 0);
+    ck_assert_str_ne(run->steps[0]->snapshot->identity, "/skep/volumes/data");
+    ck_assert_str_eq(run->steps[0]->snapshot->description, "");
+    contains(plan("volume=data as_volume=data"), "ctl service stop db");
+    contains(plan("volume=data as_volume=data@n1"), "another node has");
+    contains(plan("volume=data as_volume=../etc"), "no valid name");
+    contains(plan("stack=shop as_volume=copy"), "not to a stack");
+}
+
+TEST(the_key_of_another_repository_ends_with_the_run)
+{
+    begin_with_database(LEVEL_6);
+    add_snapshot(VOLUME("data"));
+    ck_assert_str_eq(plan("volume=data access.repository=/r"), "/skep/volumes/data>data@n0 ");
+    spec_set_all(&run->base, &f.arena, "access.password=hush");
+    ck_assert_str_eq(finish(), "");
+    ck_assert_ptr_null(run->access);
+}
+
+TEST_LOOP(a_stack_is_not_restored_in_silence_without_some_of_its_data, 0, 3)
+{
+    static const char *const errors[] = { "restic dump s /skep/dumps/pg", "not backed up",
+                                          "the backup lacks it (full)" };
+
+    begin_with_database(LEVEL_6);
+    add_snapshot(VOLUME("data"));
+    if (_i == 0) {
+        add_service("pg", NAMED("rows") "spec.backup.dump=x spec.backup.schedule=off");
+        add_snapshot(DUMP);
+    } else if (_i == 1) {
+        add_service("web", BIND("/srv/up"));
+    } else {
+        add_service("web", NAMED("up"));
+        add_volume("up", "claims[0].service=web");
+        manifest = "gaps[0].item.name=up gaps[0].reason=full";
+    }
+    ck_assert_str_eq(plan("stack=shop"), ">data@n0 ");
+    contains(finish(), errors[_i]);
+}
+
+TEST(level_5_stores_what_is_not_restored_as_a_note)
+{
+    begin_with_database(LEVEL_5);
+    add_snapshot(VOLUME("data"));
+    add_service("web", BIND("/srv/up"));
+    ck_assert_str_eq(plan("stack=shop"), ">data@n0 ");
+    contains(notes(), "/srv/up is not restored");
+}
+
+TEST(the_command_for_two_anonymous_volumes_is_not_cut)
+{
+    begin_at(LEVEL_6);
+    add_service("db", NAMED(HEX "1"));
+    add_volume(HEX "1", "");
+    add_snapshot(VOLUME(HEX "2"));
+    contains(plan("stack=shop"), "--dry-run");
+    ck_assert_str_eq(plan("stack=shop dry_run=true"), "");
+    contains(run->gaps[0]->reason, "--at new --volume " HEX "2 --as " HEX "1'");
+}
+
+TEST(a_stopped_service_gets_the_lost_volumes_of_all_its_replicas)
+{
+    begin_at(LEVEL_6);
+    add_service("db", NAMED("data") "spec.replicated.replicas=2 run_state=RUN_STOPPED");
+    add_volume("data", "missing=true");
+    add_volume("data", "missing=true claims[0].slot=2 holder.node_id=n1 holder.hostname=n1");
+    add_snapshot(VOLUME("data"));
+    add_snapshot(VOLUME("data") "item.slot=2 item.hostname=n1 item.path=/skep/volumes/data@db.2");
+    ck_assert_str_eq(plan("stack=shop"), ">data@n0 >data@n1 ");
+}
+
+TEST_LOOP(another_image_or_secret_is_warned_of, 0, 3)
+{
+    static const char *const revisions[] = {
+        "revisions[0].service=db revisions[0].image=pg:2",
+        "revisions[0].service=db revisions[0].image=pg:1",
+        "revisions[0].service=db revisions[0].image=pg:2 revisions[0].secrets[0].key=login "
+        "revisions[0].secrets[0].value=former",
+    };
+    static const char *const warnings[] = { "", "has the image pg:2 in place of pg:1",
+                                            "another secret than the backup's login" };
+
+    begin_at(LEVEL_6);
+    add_service("db", NAMED("data") "spec.task.container.image=pg:2");
+    add_volume("data", "");
+    add_snapshot(VOLUME("data"));
+    manifest = revisions[_i];
+    ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
+    ck_assert_int_eq(run->misfit, _i > 0);
+    contains(notes(), warnings[_i]);
+    contains(notes(), _i > 0 ? "'ctl backup restore --stack shop --at new'" : "");
+}
+
+TEST(data_of_an_earlier_backup_is_warned_of)
+{
+    begin_with_database(LEVEL_6);
+    add_snapshot("item.path=/skep/state");
+    add_snapshot(VOLUME("data") "run_id=old taken_at=1");
+    manifest = "gaps[0].item.name=data gaps[0].reason=full";
+    ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
+    ck_assert(run->misfit);
+    contains(notes(), "backup new lacks it: full");
+}
+
+TEST(data_that_has_replaced_other_data_is_warned_of)
+{
+    begin_with_database(LEVEL_6);
+    add(MESSAGE_NEW(&f.arena, backup_repository),
+        "id=r records[0].item.path=/skep/volumes/data records[0].former.identity=real "
+        "records[0].former.run_id=old records[0].item.name=data records[0].item.hostname=n0");
+    add_snapshot(VOLUME("data"));
+    ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
+    ck_assert(run->misfit);
+    contains(notes(), "--volume data@n0 --at old");
+}
+
+TEST_LOOP(a_secret_has_changed_only_if_its_data_has, 0, 2)
+{
+    struct catalog_backup b = { .m = SKEP__BACKUP_MANIFEST__INIT, .manifest_id = "m" };
+
+    store_tx_raise(f.tx, LEVEL_6);
+    add(fixture_cluster(&f, "cluster"), "root_ca.key_pem=key");
+    for (int i = 0; i < 2; i++) {
+        const char *id = i == 0 ? "before" : "after";
+
+        add(fixture_secret(&f, id, id), i + _i < 2 ? "spec.data=one" : "spec.data=two");
+        add_service("db", arena_printf(&f.arena,
+                                       "spec.task.container.secrets[0].secret_name=login "
+                                       "spec.task.container.secrets[0].secret_id=%s",
+                                       id));
+        if (i == 1)
+            break;
+        Skep__BackupRevision *r = backup_revision_of(&f.arena, f.s, store_service(f.s, "db"));
+
+        LIST_ADD(&f.arena, b.m.n_revisions, b.m.revisions,
+                 (Skep__BackupRevision *)message_clone_arena(&f.arena, &r->base));
+        ck_assert_int_eq(fixture_remove(&f, SKEP__KIND__KIND_SERVICE, "db"), 0);
+    }
+    ck_assert_int_eq(backup_revision_change(&f.arena, f.s, store_service(f.s, "db"), &b) != NULL,
+                     _i == 1);
+}
+
+TEST_LOOP(the_advice_names_the_dump_before_a_suspect_one, 0, 2)
+{
+    begin_at(LEVEL_6);
+    add(MESSAGE_NEW(&f.arena, backup_repository),
+        "id=r records[0].item.path=/skep/dumps/pg records[0].former.identity=real "
+        "records[0].former.id=good");
+    add_service("pg", NAMED("rows") "spec.backup.dump=x spec.backup.schedule=off");
+    add_snapshot(DUMP " id=empty identity=none taken_at=3");
+    add_snapshot(DUMP " id=good identity=real run_id=old");
+    add_snapshot(DUMP " id=early identity=first run_id=oldest taken_at=1");
+    contains(plan(_i == 0 ? "stack=shop" : "stack=shop run_id=oldest"),
+             _i == 0 ? "restic dump good" : "restic dump early");
+}
+
+TEST_LOOP(repeating_the_command_that_has_brought_a_stack_back_is_warned_of, 0, 2)
+{
+    begin_with_database(LEVEL_6);
+    add(MESSAGE_NEW(&f.arena, backup_run),
+        arena_printf(&f.arena,
+                     "id=x type=RECOVERY ended_at=1 steps[0].snapshot.item.stack=shop error=%s",
+                     _i == 1 ? "dump" : ""));
+    add_snapshot(VOLUME("data"));
+    ck_assert_str_eq(plan("stack=shop"), ">data@n0 ");
+    ck_assert_int_eq(run->misfit, _i == 1);
+    contains(notes(), _i == 1 ? "once more" : "");
+}
+
+/* ---- between a restore and the next backup ---- */
+
+#define RESTORED "steps[0].snapshot."
+
+/* The volume has the data "real" of the backup "old", and its last backup began at saved_at. */
+static void begin_after_restore(const char *stored_path, int saved_at)
+{
+    begin_at(LEVEL_6);
+    add_service("db", NAMED("data"));
+    add_volume("data", "mark.identity=copy");
+    add(MESSAGE_NEW(&f.arena, backup_repository),
+        arena_printf(&f.arena,
+                     "id=r records[0].item.path=/skep/volumes/data records[0].succeeded_at=%d",
+                     saved_at));
+    add(MESSAGE_NEW(&f.arena, backup_run),
+        arena_printf(&f.arena,
+                     "id=x type=RESTORE started_at=5 ended_at=6 steps[0].action=ACTIVATE "
+                     "steps[0].state=DONE steps[0].copy_id=copy steps[0].node_id=n0 " RESTORED
+                     "run_id=old " RESTORED "identity=real " RESTORED "item.type=VOLUME " RESTORED
+                     "item.name=data " RESTORED "stored_path=%s",
+                     stored_path));
+}
+
+static int check_removal(const char *name)
+{
+    Skep__BackupRemoveRequest request = SKEP__BACKUP_REMOVE_REQUEST__INIT;
+
+    request.name = (char *)name;
+    return backup_former_check(f.s, &request, &f.e);
+}
+
+/* Returns the ids of the snapshots that `backup ls` calls former. */
+static const char *listed_as_former(void)
+{
+    const Skep__BackupListRequest request = SKEP__BACKUP_LIST_REQUEST__INIT;
+    const Skep__BackupListResponse *answer = backup_listing(
+        &f.arena, f.s, catalog_of(&f.arena, snapshots, snapshot_count), &request, SIZE_MAX);
+    const char *text = "";
+
+    for (size_t i = 0; i < answer->n_former_ids; i++)
+        text = arena_printf(&f.arena, "%s%s ", text, answer->former_ids[i]);
+    return text;
+}
+
+TEST(a_second_restore_warns_if_the_newest_backup_has_other_data)
+{
+    begin_after_restore("", 2);
+    add_snapshot(VOLUME("data") "identity=empty");
+    add_snapshot(VOLUME("data") "identity=real run_id=old taken_at=1");
+    ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
+    ck_assert(run->misfit);
+    contains(notes(), "was restored from backup old");
+    ck_assert_str_eq(plan("volume=data run_id=new"), ">data@n0 ");
+    ck_assert(!run->misfit);
+}
+
+/* Until its next backup, the data that has come back looks like former data. */
+TEST_LOOP(restored_data_cannot_be_removed_before_its_next_backup, 0, 2)
+{
+    int expected = _i == 0 ? -ERR_PRECONDITION : 0;
+
+    begin_after_restore("", _i == 0 ? 2 : 7);
+    ck_assert_int_eq(check_removal("data"), expected);
+    ck_assert_int_eq(check_removal("shop"), expected);
+    ck_assert_int_eq(check_removal("old"), expected);
+    ck_assert_int_eq(check_removal("other"), 0);
+}
+
+TEST(after_a_change_of_host_names_a_volume_has_the_data_that_it_has_got)
+{
+    begin_after_restore("/skep/volumes/data@n1", 2);
+    add_snapshot(VOLUME("data") "id=theirs identity=other");
+    add_snapshot(
+        VOLUME("data") "id=own identity=real item.hostname=n1 item.path=/skep/volumes/data@n1");
+    ck_assert_str_eq(plan("volume=data"), "/skep/volumes/data@n1>data@n0 ");
+    ck_assert_str_eq(listed_as_former(), "theirs ");
+}
+
+TEST(the_former_name_of_restored_data_does_not_remove_it)
+{
+    const Skep__BackupRemoveRequest request = SKEP__BACKUP_REMOVE_REQUEST__INIT;
+
+    begin_after_restore("/skep/volumes/former", 2);
+    const Skep__BackupJob *job = backup_former_job(&f.arena, f.s, &request);
+
+    ck_assert(text_list_has(job->paths, job->n_paths, "/skep/volumes/former"));
+}
+
+TEST(a_dump_is_not_taken_for_the_restored_volume_of_its_name)
+{
+    begin_after_restore("/skep/volumes/former", 2);
+    add_service("data", "spec.backup.dump=x");
+    add(fixture_task(&f, "t", "data", 1),
+        "node_id=n0 desired_state=TASK_RUNNING status.state=TASK_RUNNING");
+    add_snapshot("item.type=DUMP item.name=data item.path=/skep/dumps/data");
+    ck_assert_str_eq(listed_as_former(), "");
+}

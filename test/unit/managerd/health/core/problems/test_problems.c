@@ -1,0 +1,641 @@
+/* The leader's list of problems, and its metrics. */
+#include "managerd/health/core/problems/problems.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/tls/x509.h"
+#include "managerd/health/core/problems/scan.h"
+#include "managerd/health/object_metrics.h"
+#include "managerd/https/core/record.h"
+#include "managerd/https/core/traffic/traffic.h"
+#include "managerd/model/volume_use.h"
+#include "test/lib/fixture.h"
+#include "test/lib/situations.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define NOW_NS (1000 * HOUR_NS)
+#define RUNS "node_id=n1 desired_state=TASK_RUNNING status.state=TASK_RUNNING"
+#define FAILS                                                                                      \
+    "desired_state=TASK_SHUTDOWN status.state=TASK_FAILED status.applied_at=999h30m "              \
+    "status.error=oops "
+#define KILLED FAILS "status.reason=11"
+#define DOWN "status.state=NODE_DOWN "
+#define DRAINED "spec.availability=AVAILABILITY_DRAIN "
+#define FAULT "nodes[0].task_faults[0].task_id=t1 nodes[0].task_faults[0].kind="
+#define PATH(from, to)                                                                             \
+    "nodes[" #from "].silent_paths[0].network_id=net nodes[" #from                                 \
+    "].silent_paths[0].node_id=" #to " "
+#define USER "users[0].name=ci users[0].created_at=1h users[0].expires_at="
+#define RUN "spec.schedule.expression=@daily schedule_status.runs[0].state="
+#define MOVE "last_move.error=oops last_move.ended_at="
+#define MOUNT "spec.task.container.mounts[0].type=VOLUME spec.task.container.mounts[0].source=data "
+#define STANDBY MOUNT "spec.volume_standby=1m"
+#define COPY "copies[0].role=STANDBY copies[0].host.hostname=m3 copies[0].taken_at="
+#define ROLLED_BACK "update_status.state=ROLLBACK_COMPLETED update_status.completed_at="
+#define ROUTE "spec.https.routes[0]=web.test:80 "
+#define RECORD(path) "records[0].item.path=/skep/" path " records[0].first_seen_at=900h "
+#define DATA RECORD("volumes/data")
+#define GOOD "records[0].succeeded_at=999h "
+#define BAD GOOD "records[0].error=oops "
+#define FORMER "records[0].former.run_id=old records[0].former.size_bytes=9 "
+#define FOLDER                                                                                     \
+    "spec.task.container.mounts[0].source=/srv/pg spec.task.container.mounts[0].target=/d"
+#define DISK "nodes[1].disk.size_bytes=1000 nodes[1].disk.free_bytes=149"
+#define RESTORE "type=RESTORE steps[0].service_ids[0]=s1 "
+#define RECOVERY                                                                                   \
+    "type=RECOVERY error=oops ended_at=999h30m steps[0].action=FETCH steps[0].state=FAILED "       \
+    "steps[0].service_ids[0]=s1 steps[0].snapshot.item.type=VOLUME steps[1].action=START "         \
+    "steps[1].state=FAILED steps[1].service_ids[0]=s1 "
+#define DAMAGED RECOVERY "steps[0].snapshot.id=damaged "
+#define ANONYMOUS "waits_by_default=true volumes[0].slot=1 volumes[0].name=anon "
+#define LEFT "left_volume.name=anon left_volume.hostname=m2"
+#define OWN ROUTE "spec.https.certificate=own"
+
+/* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
+static const struct row {
+    const char *open;
+    const char *cluster, *node, *network, *volume, *service, *task, *health, *certificate;
+    const char *left; /* a released volume on m2, whose successor is on m1 */
+    int64_t
+        own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
+    const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
+    struct dispatcher_load load;
+    unsigned full, reserve, unreachable, silent; /* a bit per manager */
+    bool frozen, peers_short, requests_fail;
+} rows[] = {
+    { .open = "" },
+    { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true,
+      .unchecked = "without a leader" },
+    { "manager-disk-full:m1!", .full = 1, .frozen = true },
+    { "manager-disk-full:m2!", .full = 2 },
+    { "many-nodes-silent:default!", .load = { .silent_nodes = 3 } },
+    { "leader-overloaded:default", .load = { .overloaded = true } },
+    { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4, .frozen = true,
+      .peers_short = true },
+    { "manager-disk-full:m1!", .full = 1, .reserve = 1 },
+    { "manager-disk-full:m2! manager-disk-full:m3!", .full = 6, .reserve = 2, .peers_short = true },
+    { "manager-impaired:m2!", .manager_error = "other data" },
+    { "", .silent = 6, .unchecked = "m2 and m3." },
+    { "", .health = "nodes[1].tasks_checked=false", .unchecked = "0.4.0: m2." },
+    { "", .health = "nodes[1].task_faults_omitted=1", .unchecked = "report: m2." },
+    { "", .health = "nodes[1].node_id=other", .unchecked = "heartbeat from them: m2." },
+    { "root-ca-expiring:default!", .health = "root_ca_expires_at=1719h" },
+    { "", .health = "root_ca_expires_at=1721h backup.taken_at=953h" },
+    { "cluster-backup-old:default", .health = "backup.taken_at=951h" },
+    { "user-expiring:ci", .cluster = USER "1010h" },
+    { "receiver-failing:chat", .receiver = "error=oops" },
+    { "", .receiver = "type=json" },
+    { "", .cluster = USER "1010h users[0].refused_until=2h" },
+    { "", .cluster = USER "1200h" },
+    { "user-expiring:ci", .cluster = USER "990h" },
+    { "", .cluster = USER "800h" },
+    { "login-not-renewed:hub",
+      .cluster = "registry_logins[0].registry=hub registry_logins[0].error=oops" },
+    { "node-down:m2! volume-unavailable:data!", .node = DOWN, .unreachable = 2,
+      .health = PATH(0, n2) },
+    { "", .node = DOWN DRAINED },
+    { "volume-unavailable:data!", .node = DOWN DRAINED, .service = MOUNT },
+    { "node-down:m2!", .node = DOWN, .volume = "released=true" },
+    { "node-down:m2!", .node = DOWN, .volume = "anonymous=true size_bytes=1" },
+    { "node-disconnected:m2", .node = "status.state=NODE_DISCONNECTED" },
+    { "node-disk-full:m2", .node = "description.disk_full=full description.degraded=full" },
+    { "node-disk-full:m2 node-impaired:m2",
+      .node = "description.disk_full=full description.degraded=pool-full" },
+    { "node-impaired:m2", .node = "description.degraded=slow" },
+    { "node-impaired:m2", .node = "description.network.error=oops" },
+    { "", .node = "certificate_issued_at=916h certificate_expires_at=1016h" },
+    { "certificate-expiring:m2",
+      .node = "certificate_issued_at=914h certificate_expires_at=1014h" },
+    { "certificate-expiring:m2!", .node = "certificate_expires_at=999h" },
+    { "path-failing:m1!", .health = PATH(0, n2) PATH(1, n1) },
+    { "path-failing:m3!", .health = PATH(0, n3) PATH(1, n3) },
+    { "network-failed:back! network-impaired:back network-filling:back",
+      .network = "error=a warning=b fullness_percent=75" },
+    { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
+    { "volume-not-moved:data", .volume = "drain_error=oops" },
+    { "volume-not-moved:data", .volume = MOVE "999h30m" },
+    { "", .volume = MOVE "999h30m last_move.cancelled=true" },
+    { "", .volume = MOVE "998h" },
+    { "volume-crowded:data", .service = MOUNT,
+      .volume = "displaced=true operation.type=MOVE operation.automatic=true "
+                "operation.target.hostname=m3" },
+    { "volume-left:anon", .left = "mark.filled=true", .service = ANONYMOUS, .task = LEFT },
+    { "", .left = "mark.filled=true backed_up_at=1000h", .service = ANONYMOUS, .task = LEFT },
+    { "", .left = "mark.filled=false", .service = ANONYMOUS, .task = LEFT },
+    { "", .left = "mark.filled=true", .service = ANONYMOUS },
+    { "", .left = "mark.filled=true", .service = ANONYMOUS "spec.volume_policy=VOLUME_POLICY_FRESH",
+      .task = LEFT },
+    { "standby-old:data", .service = STANDBY },
+    { "standby-old:data", .service = STANDBY, .volume = COPY "999h56m" },
+    { "", .service = STANDBY, .volume = COPY "999h58m" },
+    { "volume-backup-old:data", .service = MOUNT, .volume = "backed_up_at=951h" },
+    { "", .volume = "backed_up_at=951h" },
+    { "", .service = MOUNT, .repository = DATA GOOD, .health = "backup.taken_at=1h" },
+    { "volume-backup-old:data", .service = MOUNT, .repository = DATA },
+    { "volume-backup-old:data", .service = MOUNT, .repository = DATA BAD },
+    { "", .service = MOUNT, .repository = DATA "schedule=@yearly", .volume = "backed_up_at=900h" },
+    { "", .service = MOUNT "spec.backup.schedule=off", .repository = DATA BAD },
+    { "node-down:m2! volume-unavailable:data!", .node = DOWN, .service = MOUNT,
+      .repository = DATA BAD },
+    { "backup-failed:default", .service = MOUNT, .repository = DATA BAD "error=a check_error=b" },
+    { "backup-check-failed:default", .repository = "check_error=oops" },
+    { "cluster-backup-old:default", .repository = RECORD("state") },
+    { "service-backup-old:web", .service = "spec.backup.dump=x",
+      .repository = RECORD("dumps/web") BAD },
+    { "not-backed-up:web", .service = FOLDER, .repository = "" },
+    { "volume-data-changed:data", .service = MOUNT, .repository = DATA GOOD FORMER },
+    { "service-data-changed:web", .service = "spec.backup.dump=x",
+      .repository = RECORD("dumps/web") GOOD FORMER },
+    { "rehearsal:default", .service = MOUNT, .repository = DATA "rehearsal=true" },
+    { "backup-no-room:m2", .service = MOUNT, .repository = "", .volume = "size_bytes=100",
+      .health = DISK },
+    { "", .service = MOUNT, .repository = "", .volume = "size_bytes=99", .health = DISK },
+    { "", .service = MOUNT, .repository = "", .volume = "size_bytes=100", .health = DISK,
+      .run = "" },
+    { "restore-running:default", .run = RESTORE },
+    { "restore-unfinished:default", .run = RESTORE "error=oops ended_at=999h30m" },
+    { "", .run = RESTORE "error=oops ended_at=998h" },
+    { "restore-unfinished:default", .run = RESTORE "error=oops ended_at=998h",
+      .service = "run_state=RUN_STOPPED" },
+    { "restore-unfinished:default", .run = RECOVERY, .service = "run_state=RUN_STOPPED" },
+    { "", .run = RECOVERY },
+    { "restore-unfinished:default", .run = DAMAGED },
+    { "restore-unfinished:default", .run = DAMAGED, .service = MOUNT "run_state=RUN_STOPPED",
+      .volume = "missing=true" },
+    { "task-failed:web!", .task = FAILS },
+    { "out-of-memory:web!", .task = KILLED },
+    { "replicas-missing:web!", .task = "node_id=gone" },
+    { "service-waiting:web", .task = "status.state=TASK_PREPARING" },
+    { "task-frozen:web", .health = FAULT "FROZEN" },
+    { "port-closed:web", .health = FAULT "PORT_ON_LOCALHOST nodes[0].task_faults[1].task_id=t1" },
+    { "", .health = FAULT "FROZEN", .task = "node_id=n2" },
+    { "update-failed:web", .service = "update_status.state=PAUSED" },
+    { "update-blocked:web",
+      .service = "update_status.state=UPDATING update_status.message=a update_status.reason=53" },
+    { "update-waiting:web",
+      .service = "update_status.state=UPDATING update_status.message=a update_status.reason=50" },
+    { "update-rolled-back:web", .service = ROLLED_BACK "999h30m" },
+    { "", .service = ROLLED_BACK "998h" },
+    { "schedule-failed:web!", .service = RUN "TIMED_OUT" },
+    { "schedule-hung:web", .service = RUN "RUNNING schedule_status.runs[1].state=SKIPPED" },
+    { "schedule-skipped:web", .service = RUN "MISSED" },
+    { "", .service = ROUTE },
+    { "", .certificate = "error=oops reason=140" },
+    { "dns-wrong:web!", .service = ROUTE, .certificate = "error=oops reason=140" },
+    { "http-port-closed:web!", .service = ROUTE, .certificate = "error=oops reason=141" },
+    { "ca-refused:web!", .service = ROUTE, .certificate = "error=oops reason=142 not_after=999h" },
+    { "order-failed:web!", .service = ROUTE, .certificate = "failures=3" },
+    { "renewal-failing:web", .service = ROUTE, .certificate = "error=oops not_after=1001h" },
+    { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.error=oops" },
+    { "requests-failing:web!", .service = ROUTE, .requests_fail = true },
+    { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.error=oops",
+      .requests_fail = true },
+    { "task-frozen:web", .service = ROUTE, .health = FAULT "FROZEN", .requests_fail = true },
+    { "proxy-failed:web!", .service = ROUTE, .health = "nodes[1].proxy.refused[0].service_id=s1" },
+    { "", .service = ROUTE, .health = "nodes[1].proxy.refused[0].service_id=other" },
+    { "", .service = OWN, .own_left_ns = 15 * DAY_NS },
+    { "own-certificate-expiring:web", .service = OWN, .own_left_ns = 13 * DAY_NS },
+    { "own-certificate-expiring:web!", .service = OWN, .own_left_ns = -HOUR_NS },
+};
+
+static struct fixture f;
+static struct problems p;
+static struct traffic traffic;
+static struct problem_facts facts;
+static struct problem_manager managers[3];
+static Skep__ClusterHealthResponse health;
+
+static void setup(void)
+{
+    fixture_init(&f, 1);
+    skep__cluster_health_response__init(&health);
+    facts = (struct problem_facts){ .store = f.s, .health = &health, .managers = managers };
+}
+
+static void teardown(void)
+{
+    problems_deinit(&p);
+    traffic_deinit(&traffic);
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+static void on_event(void *ctx, const struct store_event *ev)
+{
+    problems_on_event(ctx, ev);
+}
+
+static void *with(void *message, const char *assignments)
+{
+    if (assignments != NULL)
+        spec_set_all(message, &f.arena, assignments);
+    return message;
+}
+
+static void add(void *object, const char *assignments)
+{
+    store_tx_create(f.tx, with(object, assignments));
+    ck_assert_msg(fixture_apply(&f, on_event, &p) == 0, "%s", f.e.message);
+}
+
+static void change(Skep__Kind kind, const char *id, const char *assignments)
+{
+    store_tx_update(f.tx, with(fixture_edit(&f, kind, id), assignments), 0, 0);
+    ck_assert_msg(fixture_apply(&f, on_event, &p) == 0, "%s", f.e.message);
+}
+
+static void add_certificate(const char *assignments)
+{
+    const struct acme_settings settings = record_settings(&f.arena, f.s);
+    Skep__Certificate c = record_under(NULL, &settings);
+
+    add(with(&c, "id=cert name=web.test"), assignments);
+}
+
+static void add_own_certificate(int64_t left_ns)
+{
+    CLEANUP_BUF struct buf key = BUF_INIT(X509_PEM_BYTES_MAX), pem = BUF_INIT(X509_PEM_BYTES_MAX);
+    Skep__Secret secret = SKEP__SECRET__INIT;
+
+    ck_assert_int_eq(x509_generate_key(&key, NULL), 0);
+    ck_assert_int_eq(
+        x509_create_root(buf_str(&key), NOW_NS + left_ns - X509_ROOT_LIFE_NS, &pem, NULL), 0);
+    with(&secret, "id=own spec.annotations.name=own");
+    secret.spec->data = (ProtobufCBinaryData){ pem.size, pem.data };
+    add(&secret, NULL);
+}
+
+static void *anonymous_volume(const char *assignments)
+{
+    Skep__Volume *v =
+        with(MESSAGE_NEW(&f.arena, volume), "spec.annotations.name=anon anonymous=true");
+
+    v->id = fixture_str(&f, volume_new_id("anon", &f.prng).s);
+    return with(v, assignments);
+}
+
+static void fail_requests(void)
+{
+    const struct traffic_counts counts = { .failures = { 20 } };
+    Skep__RouteCounts *route =
+        with(traffic_counts_pack(&f.arena, &counts), "service_id=s1 route=web.test");
+
+    (void)traffic_take(&traffic, f.s, "n1",
+                       &(Skep__TrafficReportRequest){ .routes = &route, .n_routes = 1 }, 60000);
+    facts.now_ms = 80000;
+    facts.traffic = &traffic;
+    traffic_advance(&traffic, facts.now_ms);
+}
+
+static void build(const struct row *r)
+{
+    Skep__Network network = SKEP__NETWORK__INIT;
+    Skep__Volume volume = SKEP__VOLUME__INIT;
+
+    f.wall_ns = HOUR_NS;
+    add(fixture_cluster(&f, "c"), r->cluster);
+    f.wall_ns = NOW_NS - 30 * MINUTE_NS;
+    for (unsigned i = 0; i < ARRAY_LEN(managers); i++) {
+        const char *id = arena_printf(&f.arena, "n%u", i + 1);
+        Skep__Node *node = fixture_node(&f, id, arena_printf(&f.arena, "m%u", i + 1));
+
+        add(with(node, "status.state=NODE_READY description.feature_level=5"),
+            i == 1 ? r->node : NULL);
+        with(&health,
+             arena_printf(&f.arena, "nodes[%u].node_id=%s nodes[%u].tasks_checked=true", i, id, i));
+        managers[i] = (struct problem_manager){ .node_id = id,
+                                                .self = i == 0,
+                                                .voter = true,
+                                                .unreachable = (r->unreachable >> i & 1) != 0,
+                                                .answered = (r->silent >> i & 1) == 0,
+                                                .has_reserve = (r->reserve >> i & 1) != 0,
+                                                .disk_full = (r->full >> i & 1) != 0 };
+    }
+    managers[1].error = r->manager_error;
+    facts.manager_count = ARRAY_LEN(managers);
+    facts.load = r->load;
+    ck_assert_int_eq(problem_peers_are_short(&facts), r->peers_short);
+    facts.no_leader = r->no_leader;
+    with(&health, r->health);
+    add(with(&network, "id=net spec.annotations.name=back"), r->network);
+    add(with(&volume, "id=v spec.annotations.name=data holder.node_id=n2 claims[0].service=web "
+                      "claims[0].slot=1 seen_on=n2"),
+        r->volume);
+    add(fixture_service(&f, "s1", "web", 1), r->service);
+    add(with(fixture_task(&f, "t1", "s1", 1), RUNS), r->task);
+    if (r->left != NULL) {
+        add(anonymous_volume("holder.node_id=n1 claims[0].service=web claims[0].slot=1"), NULL);
+        add(anonymous_volume("holder.node_id=n2 holder.hostname=m2 released=true"), r->left);
+    }
+    if (r->certificate != NULL)
+        add_certificate(r->certificate);
+    if (r->receiver != NULL)
+        add(with(MESSAGE_NEW(&f.arena, receiver), "id=r name=chat"), r->receiver);
+    if (r->repository != NULL)
+        add(with(MESSAGE_NEW(&f.arena, backup_repository), "id=b"), r->repository);
+    if (r->run != NULL)
+        add(with(MESSAGE_NEW(&f.arena, backup_run), "id=run"), r->run);
+    if (r->requests_fail)
+        fail_requests();
+    if (r->own_left_ns != 0)
+        add_own_certificate(r->own_left_ns);
+}
+
+/* Returns "CODE:NAME" for each problem, with "!" if it is critical. */
+static const char *text_of(Skep__Problem **list, size_t count)
+{
+    const char *text = "";
+
+    for (size_t i = 0; i < count; i++)
+        text = arena_printf(&f.arena, "%s%s%s:%s%s", text, i > 0 ? " " : "", list[i]->code,
+                            list[i]->name,
+                            list[i]->severity == SKEP__PROBLEM__SEVERITY__CRITICAL ? "!" : "");
+    return text;
+}
+
+static void check_at(int64_t now_ns)
+{
+    facts.now_ns = now_ns;
+    problems_check(&p, &facts);
+}
+
+static void expect(int minute, const char *open, const char *recent)
+{
+    check_at(NOW_NS + minute * MINUTE_NS);
+    ck_assert_str_eq(text_of(p.list->open, p.list->n_open), open);
+    ck_assert_str_eq(text_of(p.list->recent, p.list->n_recent), recent);
+}
+
+TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
+{
+    const struct row *r = &rows[_i];
+
+    build(r);
+    expect(0, r->open, "");
+    expect(0, r->open, "");
+    ck_assert(p.list->frozen == r->frozen);
+    ck_assert_uint_eq(p.list->n_unchecked, r->unchecked != NULL);
+    if (r->unchecked != NULL)
+        ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
+}
+
+TEST(a_change_of_a_service_that_refuses_a_start_does_not_hide_its_restore)
+{
+    build(&(struct row){ .run = DAMAGED "ended_at=998h",
+                         .service = MOUNT "run_state=RUN_STOPPED",
+                         .volume = "missing=true" });
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.task.container.image=other");
+    expect(0, "restore-unfinished:default", "");
+}
+
+static const struct {
+    const char *problem;
+    struct row cluster;
+    bool unchecked;
+} absences[] = {
+    { "code=port-closed id=s1", { .health = "nodes[0].tasks_checked=false" }, true },
+    { "code=port-closed id=s1", { .health = "nodes[1].tasks_checked=false" }, false },
+    { "code=manager-disk-full kind=node id=n2", { .silent = 2 }, true },
+    { "code=manager-disk-full kind=node id=n2", { .silent = 4 }, false },
+    { "code=node-disk-full kind=node id=n2", { .node = DOWN }, true },
+    { "code=node-down kind=node id=n2", { .node = DOWN DRAINED }, false },
+    { "code=node-down kind=node id=removed", { 0 }, false },
+    { "code=proxy-failed id=s1", { .health = "nodes[1].node_id=other" }, true },
+    { "code=proxy-failed id=s1", { .node = DOWN }, false },
+    { "code=standby-old id=v", { .node = DOWN }, true },
+    { "code=cluster-backup-old", { 0 }, true },
+    { "code=cluster-backup-old id=c", { .repository = "" }, false },
+    { "code=volume-backup-old id=v", { .service = MOUNT, .repository = "" }, false },
+    { "code=volume-backup-old id=v", { .service = MOUNT, .repository = "error=oops" }, true },
+    { "code=volume-backup-old id=v", { .service = MOUNT, .repository = "", .node = DOWN }, true },
+    { "code=backup-no-room kind=node id=n2", { .repository = "", .run = "" }, true },
+};
+
+TEST_LOOP(an_unchecked_problem_has_not_ended, 0, ARRAY_LEN(absences))
+{
+    Skep__Problem problem = SKEP__PROBLEM__INIT;
+
+    build(&absences[_i].cluster);
+    ck_assert(problem_is_unchecked(&facts, with(&problem, absences[_i].problem)) ==
+              absences[_i].unchecked);
+}
+
+#define NAME(constant, name, kind, severity) name,
+TEST(each_code_is_tested_and_documented)
+{
+    static const char *const names[] = { PROBLEM_CODES(NAME) };
+    CLEANUP_BUF struct buf page = BUF_INIT(1 << 20);
+
+    ck_assert_int_eq(buf_read_file(&page, "docs/reference/problems.md", NULL), 0);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        bool tested = false;
+
+        for (size_t k = 0; k < ARRAY_LEN(rows); k++)
+            tested |= strstr(rows[k].open, names[i]) != NULL;
+        ck_assert_msg(tested && strstr(buf_str(&page), names[i]) != NULL, "%s", names[i]);
+    }
+}
+
+TEST(a_lost_volume_is_listed_with_the_age_of_its_backup)
+{
+    build(&(struct row){ .node = DOWN DRAINED,
+                         .service = MOUNT,
+                         .repository =
+                             DATA "records[0].item.type=VOLUME records[0].item.name=data "
+                                  "records[0].item.hostname=m2 records[0].succeeded_at=997h",
+                         .volume = "holder.hostname=m2" });
+    expect(0, "volume-unavailable:data!", "");
+    ck_assert_ptr_nonnull(
+        strstr(p.list->open[0]->detail,
+               "run 'ctl backup restore --volume data@m2' to use the backup from 3 hours ago"));
+}
+
+TEST(a_volume_with_other_data_is_listed_with_the_way_back)
+{
+    build(&(struct row){ .service = MOUNT,
+                         .repository = DATA GOOD FORMER
+                         "records[0].item.name=data records[0].item.hostname=m2" });
+    expect(0, "volume-data-changed:data", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->summary, "has lost almost all"));
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "--volume data@m2 --at old'"));
+}
+
+TEST(the_advice_for_a_gap_ends_its_problem)
+{
+    build(&(struct row){ .service = FOLDER, .repository = "" });
+    expect(0, "not-backed-up:web", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "--backup-volume-add /d=off web"));
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.backup.volumes[0]=/d=off");
+    check_at(NOW_NS + MINUTE_NS);
+    ck_assert_ptr_null(strstr(text_of(p.list->open, p.list->n_open), "not-backed-up"));
+}
+
+TEST(a_failed_repository_does_not_end_the_problem_of_a_volume)
+{
+    build(&(struct row){ .service = MOUNT, .repository = DATA BAD });
+    expect(0, "volume-backup-old:data", "");
+    change(SKEP__KIND__KIND_BACKUP_REPOSITORY, "b", "error=oops");
+    expect(1, "backup-failed:default", "");
+}
+
+TEST(a_repeated_restore_ends_the_problem)
+{
+    build(&(struct row){ .run = RESTORE "error=oops ended_at=999h30m",
+                         .service = "run_state=RUN_STOPPED" });
+    add(MESSAGE_NEW(&f.arena, backup_run), "type=RESTORE id=other started_at=1h ended_at=2h");
+    expect(0, "restore-unfinished:default", "");
+    add(MESSAGE_NEW(&f.arena, backup_run), RESTORE "id=again started_at=1h ended_at=2h");
+    expect(1, "", "restore-unfinished:default");
+}
+
+TEST(a_problem_starts_ends_returns_and_expires)
+{
+    build(&(struct row){ .full = 2 });
+    expect(0, "manager-disk-full:m2!", "");
+    expect(1, "manager-disk-full:m2!", "");
+    managers[1].disk_full = false;
+    expect(2, "", "manager-disk-full:m2!");
+    ck_assert_int_eq(p.list->recent[0]->started_at, NOW_NS);
+    ck_assert_int_eq(p.list->recent[0]->ended_at, NOW_NS + 2 * MINUTE_NS);
+    managers[1].disk_full = true;
+    expect(3, "manager-disk-full:m2!", "");
+    ck_assert_int_eq(p.list->open[0]->started_at, NOW_NS + 3 * MINUTE_NS);
+    managers[1].disk_full = false;
+    expect(4, "", "manager-disk-full:m2!");
+    expect(63, "", "manager-disk-full:m2!");
+    expect(65, "", "");
+}
+
+TEST(a_kill_is_recent_after_the_recovery_and_under_the_next_leader)
+{
+    build(&(struct row){ .task = KILLED });
+    expect(0, "out-of-memory:web!", "");
+    add(fixture_task(&f, "t2", "s1", 1), RUNS " attempt=2");
+    expect(1, "", "out-of-memory:web!");
+    problems_deinit(&p);
+    expect(2, "", "out-of-memory:web");
+    expect(3, "", "out-of-memory:web");
+    expect(40, "", "");
+}
+
+TEST_LOOP(a_service_that_is_well_is_judged_only_after_a_change, 0, 3)
+{
+    build(&rows[0]);
+    expect(0, "", "");
+    ck_assert_uint_eq(p.tasks_judged, 1);
+    expect(1, "", "");
+    ck_assert_uint_eq(p.tasks_judged, 0);
+    if (_i == 0) {
+        change(SKEP__KIND__KIND_NODE, "n1", DOWN);
+        expect(2, "node-down:m1! replicas-missing:web!", "");
+    } else if (_i == 1) {
+        change(SKEP__KIND__KIND_SERVICE, "s1", "update_status.state=PAUSED");
+        expect(2, "update-failed:web", "");
+    } else {
+        add(fixture_task(&f, "t2", "s1", 1), FAILS "attempt=2");
+        expect(2, "", "task-failed:web");
+    }
+}
+
+TEST(a_node_that_awaits_its_engine_is_connected_but_runs_no_replica)
+{
+    build(&rows[0]);
+    expect(0, "", "");
+    change(SKEP__KIND__KIND_NODE, "n1",
+           arena_printf(&f.arena, "status.state=NODE_DISCONNECTED status.reason=%d",
+                        (int)REASON(AWAITS_ENGINE)));
+    expect(1, "replicas-missing:web! node-disconnected:m1", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "engine has not answered"));
+    ck_assert_str_eq(p.list->open[1]->summary, "is not ready");
+}
+
+TEST(the_limit_keeps_the_worst_and_ends_nothing)
+{
+    build(&rows[0]);
+    for (int i = 0; i < PROBLEMS_OPEN_MAX; i++)
+        add(fixture_node(&f, arena_printf(&f.arena, "w%d", i), "w"),
+            arena_printf(&f.arena, "status.state=NODE_DISCONNECTED status.message=%01200d", i));
+    check_at(NOW_NS);
+    managers[1].disk_full = true;
+    check_at(NOW_NS);
+    ck_assert_str_eq(p.list->open[0]->code, "manager-disk-full");
+    ck_assert_uint_eq(strlen(p.list->open[1]->detail), PROBLEM_TEXT_BYTES_MAX);
+    ck_assert_uint_eq(p.list->n_open, PROBLEMS_OPEN_MAX);
+    ck_assert_uint_eq(p.list->open_omitted, 1);
+    ck_assert_str_eq(text_of(p.list->recent, p.list->n_recent), "");
+    for (int i = 0; i < PROBLEMS_OPEN_MAX; i++)
+        change(SKEP__KIND__KIND_NODE, arena_printf(&f.arena, "w%d", i), "status.state=NODE_READY");
+    check_at(NOW_NS);
+    ck_assert_uint_eq(p.list->n_recent, PROBLEMS_RECENT_MAX);
+}
+
+static void add_tasks(const struct situation_objects *o, uint64_t spec_version)
+{
+    for (size_t i = 0; i < o->task_count; i++) {
+        f.wall_ns = o->tasks[i]->status->applied_at - TEXT_NS_PER_S;
+        if (o->tasks[i]->spec_version == spec_version)
+            add(o->tasks[i], NULL);
+    }
+}
+
+static void store_situation(const struct situation_objects *o)
+{
+    Skep__Service old = *o->service;
+
+    for (size_t i = 0; i < ARRAY_LEN(o->nodes); i++)
+        add(o->nodes[i], NULL);
+    old.spec = o->revisions[0]->spec;
+    f.index = SITUATION_OLD_SPEC - 1;
+    add(&old, NULL);
+    add_tasks(o, SITUATION_OLD_SPEC);
+    f.index = SITUATION_SPEC - 1;
+    ck_assert_msg(fixture_update(&f, o->service) == 0, "%s", f.e.message);
+    add_tasks(o, SITUATION_SPEC);
+}
+
+TEST_LOOP(the_list_and_the_metrics_agree_with_the_verdict, 0, situation_count)
+{
+    const struct object_metrics_limits limits = { OBJECT_METRICS_ROWS, OBJECT_METRICS_TASKS };
+    const struct situation *s = &situations[_i];
+    enum verdict_state state = s->expected.state;
+    CLEANUP_FREE char *text = NULL;
+    size_t size, faults = 0, notices = 0;
+    struct exposition x = { .out = open_memstream(&text, &size) };
+
+    store_situation(situation_build(&f.arena, s));
+    check_at(SITUATION_NOW_NS);
+    object_metrics_write(&x, f.s, &limits, SITUATION_NOW_NS);
+    object_metrics_write_problems(&x, p.list);
+    ck_assert_int_eq(fclose(x.out), 0);
+    const char *sample =
+        arena_printf(&f.arena, "skep_service_state{service=\"web\",stack=\"\",state=\"%s\"} 1\n",
+                     verdict_state_name(state));
+
+    ck_assert_msg(strstr(text, sample) != NULL, "%s: no %s", s->name, sample);
+    for (size_t i = 0; i < p.list->n_open; i++) {
+        const Skep__Problem *found = p.list->open[i];
+
+        ck_assert_ptr_nonnull(
+            strstr(text, arena_printf(&f.arena, "skep_problem{code=\"%s\"", found->code)));
+        if (found->severity == SKEP__PROBLEM__SEVERITY__NOTICE)
+            notices++;
+        else
+            faults += strcmp(found->name, "web") == 0;
+    }
+    ck_assert_msg(
+        faults == (verdict_health(state) == HEALTH_FAULTY || state == VERDICT_ROLLED_BACK) &&
+            notices == (state == VERDICT_WAITING || state == VERDICT_CANARY),
+        "%s: %s", s->name, text_of(p.list->open, p.list->n_open));
+}
+
+TEST(a_slow_leader_pauses_longer_between_checks)
+{
+    ck_assert_uint_eq(problems_pause_ms(300000, 300), 15000);
+    ck_assert_uint_eq(problems_pause_ms(300000, 2000), 40000);
+    ck_assert_uint_eq(problems_pause_ms(300000, 600000), 60000);
+    ck_assert_uint_eq(problems_pause_ms(10, 600000), 0);
+}

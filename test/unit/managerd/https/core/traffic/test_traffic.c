@@ -1,0 +1,291 @@
+/* From the requests on the hosts to the leader's metrics, graphs and findings. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/https/core/tally.h"
+#include "common/text.h"
+#include "managerd/https/core/traffic/findings.h"
+#include "managerd/https/route_metrics.h"
+#include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define BY_TASK(code) ((struct proxy_request){ .status = (code), .task_answered = true })
+#define BY_PROXY(code, why)                                                                        \
+    ((struct proxy_request){ .status = (code), .reason = PROXY_REASON(why) })
+#define HAS(text, part) ck_assert_msg(strstr(text, part) != NULL, "%s", text)
+
+static struct fixture f;
+static struct traffic traffic;
+static struct tally tally;
+static uint64_t now_ms, report_id;
+
+static void on_event(void *ctx, const struct store_event *ev)
+{
+    traffic_on_event(ctx, f.s, ev, now_ms);
+}
+
+static void *with(void *message, const char *assignments)
+{
+    spec_set_all(message, &f.arena, assignments);
+    return message;
+}
+
+static void change(Skep__Kind kind, const char *id, const char *assignments)
+{
+    store_tx_update(f.tx, with(fixture_edit(&f, kind, id), assignments), 0, 0);
+    ck_assert_msg(fixture_apply(&f, on_event, &traffic) == 0, "%s", f.e.message);
+}
+
+/* The leader checks for problems every few seconds. */
+static void pass(unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds; i++)
+        traffic_advance(&traffic, now_ms += 1000);
+}
+
+static void setup(void)
+{
+    fixture_init(&f, 1);
+    now_ms = 1000000;
+    ck_assert_int_eq(fixture_add(&f, with(fixture_node(&f, "n1", "m1"), "status.state=NODE_READY")),
+                     0);
+    ck_assert_int_eq(fixture_add(&f, fixture_node(&f, "n2", "w1")), 0);
+    ck_assert_int_eq(fixture_add(&f, with(fixture_service(&f, "s1", "web", 1),
+                                          "spec.https.routes[0]=web.test:80")),
+                     0);
+    ck_assert_int_eq(
+        fixture_add(&f, with(fixture_task(&f, "t1", "s1", 1),
+                             "node_id=n1 desired_state=TASK_RUNNING status.state=TASK_RUNNING")),
+        0);
+    traffic_advance(&traffic, now_ms);
+}
+
+static void teardown(void)
+{
+    tally_deinit(&tally);
+    traffic_deinit(&traffic);
+    fixture_deinit(&f);
+}
+FIXTURE(setup, teardown);
+
+static void count(unsigned times, struct proxy_request r)
+{
+    r.time_ns = (int64_t)now_ms * TEXT_NS_PER_MS;
+    r.service_id = "s1";
+    r.route_name = r.route_name != NULL ? r.route_name : "web.test";
+    r.route_path = "";
+    for (unsigned i = 0; i < times; i++)
+        tally_count(&tally, &r);
+}
+
+static const Skep__TrafficReportRequest *report(const char *node_id)
+{
+    Skep__TrafficReportRequest *m = tally_take(&tally, &f.arena, (int64_t)now_ms * TEXT_NS_PER_MS);
+
+    m->id = ++report_id;
+    (void)traffic_take(&traffic, f.s, node_id, m, now_ms);
+    return m;
+}
+
+static void send_from(const char *node_id, unsigned times, struct proxy_request r)
+{
+    count(times, r);
+    (void)report(node_id);
+}
+
+static const Skep__RouteTraffic *finding(void)
+{
+    const struct traffic_facts facts = { &traffic, f.s, f.wall_ns, now_ms };
+    const Skep__RouteTrafficResponse list =
+        traffic_findings(&f.arena, &facts, store_service(f.s, "s1"), true);
+
+    ck_assert_uint_eq(list.n_routes, 1);
+    return list.routes[0];
+}
+
+static bool fails(void)
+{
+    return finding()->state == TRAFFIC_STATE(FAILING);
+}
+
+/* Sends so many successes and failures a second. Returns for how many seconds the route failed. */
+static unsigned load(unsigned seconds, unsigned served, unsigned failed, struct proxy_request r)
+{
+    unsigned failing = 0;
+
+    for (unsigned i = 0; i < seconds; i++) {
+        count(served, BY_TASK(200));
+        send_from("n1", failed, r);
+        pass(1);
+        failing += fails();
+    }
+    return failing;
+}
+
+static const char *metrics(size_t bytes_max)
+{
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    struct exposition x = { .out = open_memstream(&text, &size) };
+
+    route_metrics_write(&x,
+                        with(MESSAGE_NEW(&f.arena, route_list_response),
+                             "routes[0].name=web.test routes[0].service_id=s1 "
+                             "routes[0].service_name=web routes[0].expires_at=1h "
+                             "routes[1].name=unused.test routes[1].expires_at=1h"),
+                        &traffic, bytes_max);
+    (void)fclose(x.out);
+    return arena_strdup(&f.arena, text);
+}
+
+/* ---- counting ---- */
+
+#define LABELS "{route=\"web.test\",service=\"web\""
+
+TEST(the_metrics_add_up_all_hosts_and_count_a_repeated_report_once)
+{
+    HAS(metrics(SIZE_MAX), LABELS ",status=\"2xx\"} 0\n");
+    send_from("n1", 3, BY_TASK(200));
+    count(4, BY_TASK(204));
+    count(5, BY_PROXY(200, NONE));
+    count(2, BY_PROXY(503, CLIENT_GAVE_UP));
+    count(1, BY_PROXY(502, NOT_HTTP));
+    (void)traffic_take(&traffic, f.s, "n2", report("n2"), now_ms);
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.https.routes[1]=a.test:80");
+    const char *text = metrics(SIZE_MAX);
+
+    HAS(text, "skep_route_requests_total" LABELS ",status=\"2xx\"} 7\n");
+    HAS(text, LABELS ",status=\"aborted\"} 2\n");
+    HAS(text, LABELS ",status=\"5xx\"} 1\n");
+    HAS(text, "skep_route_latency_seconds_count" LABELS "} 7\n");
+    HAS(text, "skep_route_certificate_expiry_timestamp_seconds" LABELS "} 3600\n");
+    ck_assert_ptr_null(strstr(text, "unused.test"));
+    HAS(metrics(100), "\nskep_route_metrics_omitted 1\n");
+}
+
+TEST(the_length_of_a_stream_is_no_latency)
+{
+    send_from("n1", 1,
+              (struct proxy_request){
+                  .status = 101, .task_answered = true, .answer_ms = 20, .duration_ms = 3600000 });
+    HAS(metrics(SIZE_MAX), "_bucket" LABELS ",le=\"0.01\"} 0\n");
+    HAS(metrics(SIZE_MAX), "_bucket" LABELS ",le=\"0.025\"} 1\n");
+    HAS(metrics(SIZE_MAX), "_sum" LABELS "} 0.02\n");
+}
+
+TEST(only_stored_routes_are_counted)
+{
+    send_from("n1", 1, (struct proxy_request){ .status = 308, .route_name = "other.test" });
+    ck_assert_ptr_null(traffic_of_route(&traffic, "s1", "other.test"));
+    count(1, (struct proxy_request){ .status = 404, .route_name = "" });
+    ck_assert_ptr_null(tally.oldest);
+}
+
+TEST(a_report_is_bounded_and_the_rest_goes_first_next_time)
+{
+    for (unsigned i = 0; i <= TALLY_REPORT_ROUTES_MAX; i++)
+        count(1, (struct proxy_request){ .route_name = arena_printf(&f.arena, "%u.test", i) });
+    ck_assert_uint_eq(report("n1")->n_routes, TALLY_REPORT_ROUTES_MAX);
+    count(1, BY_TASK(200));
+    ck_assert_str_eq(report("n1")->routes[0]->route, "1000.test");
+}
+
+TEST(a_late_report_makes_neither_a_peak_nor_a_problem)
+{
+    count(2000, BY_TASK(500));
+    pass(200);
+    (void)report("n1");
+    pass(20);
+    const Skep__RouteTraffic *r = finding();
+
+    ck_assert_int_eq(r->state, TRAFFIC_STATE(FINE));
+    ck_assert_double_eq_tol(r->total->failed, 2000, 1);
+    ck_assert_double_eq_tol(r->history[5]->requests, 100, 1);
+    pass(700);
+    ck_assert_double_eq(finding()->total->requests, 0);
+    ck_assert_uint_eq(finding()->n_history, TRAFFIC_SAMPLES);
+}
+
+/* ---- judging ---- */
+
+TEST(a_task_that_speaks_tls_is_named_and_an_update_ends_that)
+{
+    send_from("n1", 12, BY_PROXY(502, NOT_HTTP));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
+    pass(11);
+    ck_assert(fails());
+    ck_assert_str_eq(finding()->summary, "12 of the last 12 requests to https://web.test failed");
+    HAS(finding()->advice, "ctl service update --https-task-tls web");
+    count(12, BY_PROXY(502, NOT_HTTP));
+    pass(1);
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.https.task_tls=true");
+    (void)report("n1");
+    ck_assert_str_eq(finding()->summary, "");
+}
+
+TEST(refusals_and_a_handful_of_failures_are_no_problem)
+{
+    send_from("n1", 9, BY_TASK(500));
+    ck_assert_uint_eq(load(30, 0, 50, BY_PROXY(401, PASSWORD)), 0);
+    ck_assert_uint_eq(load(30, 0, 50, BY_PROXY(503, CLIENT_GAVE_UP)), 0);
+    ck_assert_uint_eq(load(30, 0, 50, BY_TASK(404)), 0);
+    ck_assert_uint_eq(load(60, 6, 4, BY_TASK(500)), 0);
+}
+
+TEST(a_short_outage_is_no_problem_and_a_long_one_ends_with_its_repair)
+{
+    (void)load(30, 50, 0, BY_TASK(500));
+    ck_assert_uint_eq(load(8, 0, 50, BY_TASK(500)) + load(30, 50, 0, BY_TASK(500)), 0);
+    ck_assert_uint_gt(load(3600, 0, 50, BY_TASK(500)), 3570);
+    ck_assert_uint_eq(load(60, 30, 20, BY_TASK(500)), 60);
+    ck_assert_uint_lt(load(30, 50, 0, BY_TASK(500)), 11);
+}
+
+TEST(a_quiet_route_fails_steadily_and_recovers_without_requests)
+{
+    for (unsigned i = 1; i < 30; i++) {
+        send_from("n1", 1, BY_TASK(500));
+        pass(60);
+        ck_assert(fails() == (i >= WATCH_FAILURES_MIN));
+    }
+    pass(30);
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
+}
+
+TEST(a_slow_replacement_of_the_only_task_is_no_problem)
+{
+    change(SKEP__KIND__KIND_TASK, "t1", "desired_state=TASK_SHUTDOWN status.state=TASK_SHUTDOWN");
+    ck_assert_int_eq(fixture_add(&f, with(fixture_task(&f, "t2", "s1", 1),
+                                          "node_id=n1 desired_state=TASK_RUNNING "
+                                          "status.state=TASK_STARTING")),
+                     0);
+    ck_assert_uint_eq(load(60, 0, 50, BY_PROXY(503, NO_TASK)), 0);
+    change(SKEP__KIND__KIND_TASK, "t2", "status.state=TASK_RUNNING");
+    ck_assert_uint_eq(load(2, 0, 50, BY_PROXY(503, NO_TASK)), 0);
+    pass(20);
+    ck_assert_str_eq(finding()->summary, "");
+    ck_assert_uint_gt(load(20, 0, 50, BY_PROXY(503, NO_TASK)), 0);
+}
+
+TEST(a_stopped_service_is_no_problem)
+{
+    change(SKEP__KIND__KIND_SERVICE, "s1", "run_state=RUN_STOPPED");
+    ck_assert_uint_eq(load(60, 0, 50, BY_PROXY(503, NO_TASK)), 0);
+}
+
+TEST(a_host_is_named_only_while_others_work)
+{
+    for (unsigned i = 0; i < 30; i++) {
+        send_from("n2", 2, BY_PROXY(503, CONNECTION_TIMEOUT));
+        (void)load(1, 50, 0, BY_TASK(500));
+    }
+    ck_assert(fails());
+    ck_assert_str_eq(finding()->hosts, "w1");
+    for (unsigned i = 0; i < 40; i++) {
+        send_from("n2", 2, BY_TASK(500));
+        (void)load(1, 0, 50, BY_TASK(500));
+    }
+    ck_assert(fails());
+    ck_assert_str_eq(finding()->hosts, "");
+}
