@@ -4,6 +4,7 @@
 # that do not. Comments and strings are blanked before the code is looked at.
 use strict;
 use warnings;
+use File::Find qw(find);
 
 my %limit = (file_lines => 800, function_lines => 70, parameters => 5);
 
@@ -21,17 +22,36 @@ my %only = (
 );
 
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
-my $core = qr{^(managerd/(access|raft|store|orchestrator|scheduler|dispatcher|audit|backups|ca|certificates|control|cron|exchange|logs|allocator|volumes|notify|plan|problems|traffic|recovery|roles|membership)|agentd/\w+/core|common/model|ctl/model)/|^agentd/networks/dns/(codec|answer)\.};
+my $core = qr{^(?!test/).*\b(core|model|parse|raft|store)/|^agentd/networks/dns/(codec|answer)\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(alike arena assert backoff buf crc32c err pattern flags hash id ip map mem message prng
-    template/task_template text timer utf8 base64 bytes json_member saved_text text_list tls/crypto tls/site tls/x509 recovery/unlock_key);
+    template/task_template text timer utf8 base64 bytes json_member saved_text text_list tls/crypto tls/site tls/x509 state_file/unlock_key);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h fnmatch.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 
-# Folders of one program use those below them.
-my %floor = ('common' => 0, 'common/model' => 0.5, 'common/template' => 1, 'common/tls' => 1, 'common/restic' => 1, 'common/image' => 2, 'common/rpc' => 2, 'common/recovery' => 2, 'common/identity' => 3,
-    'ctl/parse' => 1, 'ctl/model' => 2, 'ctl/json' => 3, 'ctl/client' => 3, 'ctl/watch' => 3.5, 'ctl/ops' => 4, 'ctl/cli' => 5, 'ctl/spec' => 6, 'ctl/show' => 6,
-    'ctl/composefile' => 7, 'ctl/stack' => 7.5, 'ctl/compose' => 7.7, 'ctl/cmd' => 8, 'ctl' => 9,
-    'ctl/api/http' => 5, 'ctl/api/cache' => 6, 'ctl/api/engine' => 6, 'ctl/api/swarm' => 7, 'ctl/ui' => 7.5, 'ctl/api' => 8);
+# The layers inside each folder, lowest first. A layer uses only those before it, and names between the same two `<` do
+# not use each other. `.` stands for the folder's own files. `*` stands for everything that the row does not name, such
+# as a new subject; those may use each other. A folder with two rows holds two programs. test/cycles.pl covers the rest.
+my @layers = (
+    ['' => 'proto < common < agentd ctl managerd < test'],
+    ['common' => '. < model < restic template tls < image rpc state_file < identity'],
+    ['managerd' => 'store < model < consensus < access/core < host < access < requests < tasks < cluster < streams
+                    < volumes < images < backups < https < plans < * < health < .'],
+    ['managerd/consensus' => 'raft < core disk < . < replica < peers'],
+    ['managerd/tasks/core' => 'allocator dispatcher orchestrator scheduler'],
+    ['managerd/tasks/core/orchestrator' => 'base < rules < modes < .'],
+    ['agentd' => 'networks/linux < networks/reconcile < session/core < images/core < tasks/core
+                  < exchange/core networks/core volumes/core < engine/docker networks/dns < networks/overlay < * < .'],
+    ['ctl' => 'parse < model < client json < watch < ops < cli < show spec < composefile < stack < compose < cmd < .'],
+    ['ctl' => 'parse < model < client json < watch < ops < api/http < api/cache api/engine < api/swarm < ui < api'],
+    ['ctl/cmd' => '. < *'],
+);
+
+# These folders have one header for all others.
+my %public_header = (
+    'agentd/networks/overlay' => 'net.h', 'agentd/networks/reconcile' => 'reconcile.h',
+    'managerd/cluster/offline' => 'offline.h', 'managerd/consensus/peers' => 'peers.h',
+    'managerd/consensus/replica' => 'replica.h',
+);
 
 # The product has one way to do each of these. Tests may have their own.
 my %only_in_product = (
@@ -67,18 +87,40 @@ sub blank {
     return $s;
 }
 
-sub below {
-    my ($from, $to) = map { m{^(.*)/} } @_;
-    return $from eq $to || !defined $floor{$to} || $floor{$to} < $floor{$from};
+# Returns the number of the layer that a path belongs to, and the longest name in the row that matches the path.
+sub place_in {
+    my ($row, $path) = @_;
+    my @row = map { [split] } split /</, $row;
+    my %layer = map { my $n = $_; map { $_ => $n } @{ $row[$n] } } 0 .. $#row;
+    my ($name) = sort { length $b <=> length $a } grep { index($path, "$_/") == 0 } keys %layer;
+    $name //= $path !~ m{/} && exists $layer{'.'} ? '.' : '*';
+    return ($layer{$name}, $name);
 }
 
-# A folder of agentd with an internal.h is a part: others may include only the header that has the name of the folder or
-# of its subject.
+# Returns the folder whose rows in @layers forbid the include, or undef.
+sub forbidden_in {
+    my ($file, $inc) = @_;
+    my %allowed;
+    for (@layers) {
+        my ($folder, $row) = @$_;
+        my $prefix = $folder eq '' ? '' : "$folder/";
+        next if grep { index($_, $prefix) != 0 } $file, $inc;
+        my ($from, $from_name) = place_in($row, substr $file, length $prefix);
+        my ($to, $to_name) = place_in($row, substr $inc, length $prefix);
+        $allowed{$folder} ||= defined $from && defined $to && ($to < $from || $to_name eq $from_name);
+    }
+    my ($folder) = sort grep { !$allowed{$_} } keys %allowed;
+    return $folder;
+}
+
+# An internal.h is private. In agentd it also makes its folder a part: others may include only the header that has the
+# name of the folder or of its subject.
 sub is_private {
     my ($file, $inc) = @_;
-    my ($folder, $header) = $inc =~ m{^(agentd/.+)/(.*)\.h$} or return 0;
+    my ($folder, $header) = $inc =~ m{^(.+)/(.*)\.h$} or return 0;
     return 0 if $file =~ m{^$folder/};
-    return $header =~ /(^|_)internal$/ || (-e "$folder/internal.h" && $folder !~ m{/$header(/|$)});
+    return "$header.h" ne $public_header{$folder} if $public_header{$folder};
+    return $header =~ /(^|_)internal$/ || ($folder =~ m{^agentd/} && -e "$folder/internal.h" && $folder !~ m{/$header(/|$)});
 }
 
 sub check_layers {
@@ -96,56 +138,14 @@ sub check_layers {
     finding($file, $n, "$inc exposes mbedTLS and is private to common/tls")
         if $inc =~ m{^common/tls/(mbed|\w*internal)\.h$} && $file !~ m{^common/tls/};
     return if $inc =~ m{^proto/} || $file =~ m{^test/};
-    my ($from) = $file =~ m{^([^/]+)/};
-    my ($to) = $inc =~ m{^([^/]+)/};
-    if (!defined $to) {
+    if ($inc !~ m{/}) {
         finding($file, $n, "\"$inc\" is not relative to the root");
-    } elsif ($from eq 'common' && $to ne 'common') {
-        finding($file, $n, "common/ uses only itself, not $inc");
-    } elsif ($to ne 'common' && $to ne $from) {
-        finding($file, $n, "$from does not use $to");
-    } elsif ($to eq $from && !below($file, $inc)) {
-        finding($file, $n, "its folder does not use that of $inc (\%floor in test/tidy.pl)");
-    } elsif ($inc =~ m{^managerd/(calls|host|offline|peers|replica)/(?!(\1|part|methods)\.h$)} && index($file, "managerd/$1/") != 0) {
-        finding($file, $n, "$inc is private to its folder");
-    } elsif ($file =~ m{^ctl/(api|ui)/} && $inc =~ m{^ctl/(cli|cmd|composefile|show|spec|stack)/}) {
-        finding($file, $n, "the API server uses no code of the command line, not $inc");
-    } elsif ($inc =~ m{^ctl/(api|ui)/} && $file !~ m{^ctl/(api|ui)/}) {
-        finding($file, $n, "the API server is a program of its own: ctl does not use $inc");
-    } elsif ($file =~ m{^agentd/networks/linux/} && $inc !~ m{^(agentd/networks/linux|common)/}) {
-        finding($file, $n, "agentd/networks/linux knows the kernel and nothing of Skep, not $inc");
-    } elsif ($file =~ m{^agentd/networks/reconcile/} && $inc !~ m{^(agentd/networks/(reconcile|linux)|common)/}) {
-        finding($file, $n, "agentd/networks/reconcile knows namespaces and nothing of networks, not $inc");
-    } elsif ($inc =~ m{^agentd/networks/(overlay|reconcile)/(.*)} && $file !~ m{^agentd/networks/$1/} && $2 ne ($1 eq 'overlay' ? 'net.h' : 'reconcile.h')) {
-        finding($file, $n, "agentd/networks/$1 has one header for others, not $inc");
+    } elsif (defined(my $folder = forbidden_in($file, $inc))) {
+        finding($file, $n, "$inc is in no lower layer of " . ($folder || 'the tree') . ' (@layers in test/tidy.pl)');
     } elsif (is_private($file, $inc)) {
         finding($file, $n, "$inc is private to its folder");
-    } elsif ($inc =~ m{^agentd/(agent|options|parts)\.h$} && $file !~ m{^agentd/\w+\.[ch]$}) {
-        finding($file, $n, "a part of agentd gets what it needs in its options, and does not use $inc");
-    } elsif ($file =~ m{^agentd/networks/dns/} && $inc =~ m{^agentd/networks/(overlay|reconcile)/}) {
-        finding($file, $n, "agentd/networks/overlay uses agentd/networks/dns, not the other way round");
-    } elsif ($file =~ $core) {
-        my ($own) = $file =~ m{^([^/]+/[^/]+)/}; # a core may have its layers in subfolders
-        my ($folder) = $inc =~ m{^([^/]+/[^/]+|[^/]+)/};
-        finding($file, $n, "a pure core does not use $inc") if $to eq 'common' && $inc !~ $core && !$pure_common{$inc};
-        finding($file, $n, "a pure core uses only pure code, not $inc") if $to eq 'agentd' && $inc !~ $core;
-        # The manager's cores meet in the store, which holds the contracts between them.
-        finding($file, $n, "a pure core uses common/, its own folder, managerd/store and managerd/cron, not $inc")
-            if $folder ne $own && $to !~ /^(common|agentd)$/ && $folder !~ m{^managerd/(store|cron)$}
-            && "$own <- $inc" !~ m{^managerd/(backups|control|problems) <- managerd/volumes/plan\.h$}
-            && "$own <- $folder" !~ m{^managerd/(control|exchange|logs|plan) <- managerd/access$}
-            && "$own <- $inc" ne 'managerd/access <- managerd/exchange/exchanges.h' # it finds a call's target
-            && "$own <- $inc" ne 'managerd/problems <- managerd/certificates/status.h'
-            && "$own <- $inc" ne 'managerd/control <- managerd/certificates/record.h'
-            && "$own <- $inc" ne 'managerd/problems <- managerd/dispatcher/load.h'
-            && "$own <- $folder" ne 'managerd/problems <- managerd/traffic'
-            && "$own <- $inc" !~ m{^managerd/problems <- managerd/backups/(items|settings|words)\.h$}
-            && !($own eq 'managerd/plan' && $inc =~ m{^managerd/((orchestrator|allocator|scheduler|control)/\2|volumes/(mover|plan))\.h$}) # it runs them
-            && "$own <- $inc" ne 'managerd/certificates <- managerd/backups/settings.h'
-            && !($own eq 'managerd/recovery' && $inc =~ m{^managerd/(backups/(catalog|identity|items|restore|restore_data|revisions|settings|words)|control/validate)\.h$})
-            && "$own <- $inc" !~ m{^managerd/control <- managerd/backups/(backups|settings)\.h$}
-            && "$own <- $folder" ne 'ctl/model <- ctl/parse'
-            && "$own <- $inc" ne 'managerd/roles <- managerd/raft/raft.h'; # what it decides is a membership
+    } elsif ($file =~ $core && $inc !~ $core && !$pure_common{$inc}) {
+        finding($file, $n, "a pure core uses only pure code, not $inc");
     }
 }
 
@@ -241,13 +241,14 @@ sub check_calls {
     }
 }
 
-# The Makefile finds tests one or two folders deep, and names their programs after the file alone.
+# The Makefile names the tests' programs after the file alone.
+my %tests_named;
 sub check_test_place {
     my ($file) = @_;
     my ($folder, $name) = $file =~ m{^test/(?:unit|integration)/(.*?)(test_\w+\.c)$} or return;
-    finding($file, 1, "a test belongs in a folder named like that of its source, at most two deep")
-        unless $folder =~ m{^(\w+/){1,2}$} && -d $folder;
-    my @same = grep { -e } glob "test/{unit,integration}/{*,*/*}/$name";
+    finding($file, 1, "a test belongs in a folder named like that of its source") unless -d $folder;
+    find(sub { push @{ $tests_named{$_} }, $File::Find::name }, qw(test/unit test/integration)) unless %tests_named;
+    my @same = @{ $tests_named{$name} };
     finding($file, 1, "tests share a name: @same") if @same > 1;
 }
 
