@@ -42,7 +42,7 @@ static bool is_applied(const struct routes *r)
 static void describe(const struct routes *r)
 {
     if (networks_net(r->o.networks) != NULL)
-        description_set_no_proxy(r->o.description, proxy_obstacle(r->proxy));
+        description_set_no_proxy(r->o.description, proxy_blocker(r->proxy));
 }
 
 static void on_proxy_changed(void *ctx)

@@ -38,7 +38,7 @@ static Skep__BackupTime *newest_backup(struct calls *calls, const char *cluster_
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].raft_id == raft_node_id(raft))
             continue;
-        const struct manager_survey *s = survey_manager(calls, i);
+        const struct manager_poll *s = poll_manager(calls, i);
 
         known &= s->backup_known;
         backup->taken_at = MAX(backup->taken_at, s->backup_ns);

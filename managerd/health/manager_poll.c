@@ -8,7 +8,7 @@
 #include "managerd/health/part.h"
 #include "proto/control.pb-c.h"
 
-enum { SURVEY_INTERVAL_MS = 10000, SURVEY_RETRY_MS = 2000, SURVEY_DEADLINE_MS = 5000 };
+enum { POLL_INTERVAL_MS = 10000, POLL_RETRY_MS = 2000, POLL_DEADLINE_MS = 5000 };
 
 static void *decode(int rc, const Skep__Response *response, const ProtobufCMessageDescriptor *type)
 {
@@ -23,7 +23,7 @@ static void *decode(int rc, const Skep__Response *response, const ProtobufCMessa
 static void on_info(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
     Skep__InfoResponse *info = decode(rc, response, &skep__info_response__descriptor);
-    struct manager_survey *s = ctx;
+    struct manager_poll *s = ctx;
 
     (void)e;
     s->waiting--;
@@ -41,7 +41,7 @@ static void on_info(void *ctx, int rc, const Skep__Response *response, const str
 static void on_metrics(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
     Skep__MetricsResponse *metrics = decode(rc, response, &skep__metrics_response__descriptor);
-    struct manager_survey *s = ctx;
+    struct manager_poll *s = ctx;
 
     (void)e;
     s->waiting--;
@@ -54,13 +54,13 @@ static void on_metrics(void *ctx, int rc, const Skep__Response *response, const 
     message_free(&metrics->base);
 }
 
-static void ask(struct calls *calls, const char *address, struct manager_survey *s)
+static void ask(struct calls *calls, const char *address, struct manager_poll *s)
 {
     const Skep__InfoRequest info = SKEP__INFO_REQUEST__INIT;
     const Skep__MetricsRequest metrics = SKEP__METRICS_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_INFO,
                              .body = &info.base,
-                             .deadline_ms = SURVEY_DEADLINE_MS };
+                             .deadline_ms = POLL_DEADLINE_MS };
     struct err e = { 0 };
     struct rpc_client *client = peers_client(calls->peers, address, &e);
 
@@ -74,20 +74,20 @@ static void ask(struct calls *calls, const char *address, struct manager_survey 
         on_metrics(s, -ERR_UNAVAILABLE, NULL, &e);
 }
 
-const struct manager_survey *survey_manager(struct calls *calls, size_t index)
+const struct manager_poll *poll_manager(struct calls *calls, size_t index)
 {
-    static const struct manager_survey unknown;
+    static const struct manager_poll unknown;
     const struct raft_member *member =
         &raft_node_config(replica_raft(calls->replica))->members[index];
     uint64_t leadership = replica_leadership(calls->replica);
-    struct manager_survey *s = &health_of(calls)->surveys[index];
+    struct manager_poll *s = &health_of(calls)->polls[index];
 
     if (s->raft_id != member->raft_id || s->leadership != leadership) {
         if (s->waiting > 0)
             return &unknown;
-        *s = (struct manager_survey){ .raft_id = member->raft_id, .leadership = leadership };
+        *s = (struct manager_poll){ .raft_id = member->raft_id, .leadership = leadership };
     }
-    uint64_t pause_ms = s->disk_known ? SURVEY_INTERVAL_MS : SURVEY_RETRY_MS;
+    uint64_t pause_ms = s->disk_known ? POLL_INTERVAL_MS : POLL_RETRY_MS;
 
     if (s->waiting == 0 && loop_now_ms(calls->loop) >= s->asked_ms + pause_ms)
         ask(calls, replica_member_address(calls->replica, member), s);

@@ -7,7 +7,7 @@
 #include "managerd/health/core/problems/problems.h"
 
 /* What another manager has last told the leader. */
-struct manager_survey {
+struct manager_poll {
     uint64_t raft_id, leadership, asked_ms;
     unsigned waiting;              /* calls */
     bool backup_known, disk_known; /* the last such call was answered */
@@ -19,7 +19,7 @@ struct manager_survey {
 extern const struct part health_part;
 
 struct health_state {
-    struct manager_survey surveys[RAFT_MEMBERS_MAX];
+    struct manager_poll polls[RAFT_MEMBERS_MAX];
     struct problems problems;
     struct loop_timer problems_timer;
     uint64_t problems_pause_ms; /* no check begins before this time */
@@ -36,7 +36,7 @@ static inline struct health_state *health_of(const struct calls *calls)
 HEALTH_METHODS(METHOD_DECLARE)
 
 /* Returns what another member of Raft's configuration has said, and asks again when that is due. */
-const struct manager_survey *survey_manager(struct calls *calls, size_t index);
+const struct manager_poll *poll_manager(struct calls *calls, size_t index);
 
 /* health_calls.c */
 /* Fills in all but the standbys. Only for the leader. */

@@ -36,7 +36,7 @@ static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
             m->disk_full = stats.short_of_space;
             m->has_reserve = stats.log.reserve_bytes > 0;
         } else if (replica_leading(calls->replica)) {
-            const struct manager_survey *s = survey_manager(calls, i);
+            const struct manager_poll *s = poll_manager(calls, i);
 
             m->answered = s->disk_known && s->backup_known;
             m->disk_full = s->disk_full;

@@ -82,7 +82,7 @@ static int check_key(const struct store *s, struct err *e)
                    "init --force-new-cluster' on one");
 }
 
-static int renew_own(struct host *host, const struct store *disk, const struct founder *o,
+static int renew_own(struct host *host, const struct store *disk, const struct bootstrap *o,
                      struct err *e)
 {
     const Skep__Node *node = store_node(disk, o->node.s);
@@ -91,7 +91,7 @@ static int renew_own(struct host *host, const struct store *disk, const struct f
     if (node == NULL || node->role != SKEP__NODE_ROLE__ROLE_MANAGER)
         return err_set(e, ERR_PRECONDITION,
                        "this node was demoted or removed; run 'ctl swarm renew' on a manager");
-    int rc = founder_renew_from(disk, o, e);
+    int rc = bootstrap_renew_from(disk, o, e);
 
     if (rc == 0)
         rc = identity_load(host->state_dir, &id, e);
@@ -104,13 +104,13 @@ static int renew_own(struct host *host, const struct store *disk, const struct f
  */
 static int restart(struct host *host, struct store *disk, struct err *e)
 {
-    struct founder o = { .state_dir = host->state_dir,
-                         .advertise = host->advertise,
-                         .now_ns = clock_wall_ns(),
-                         .life_ns = PROVISIONAL_NS };
+    struct bootstrap o = { .state_dir = host->state_dir,
+                           .advertise = host->advertise,
+                           .now_ns = clock_wall_ns(),
+                           .life_ns = PROVISIONAL_NS };
 
     host_deactivate(host);
-    int rc = founder_load_store(&o, host->has_unlock_key ? host->unlock_key : NULL, disk, e);
+    int rc = bootstrap_load_store(&o, host->has_unlock_key ? host->unlock_key : NULL, disk, e);
 
     if (rc == -ERR_PRECONDITION)
         return err_set(e, ERR_PRECONDITION,

@@ -62,16 +62,16 @@ static int make_own_certificate(struct host *host, struct swarm_task *t, int64_t
     root.certificate_pem = (ProtobufCBinaryData){ t->root_pem.size, t->root_pem.data };
     root.key_pem = (ProtobufCBinaryData){ t->root_key.size, t->root_key.data };
     ca_issuer_init(&ca, &root, NULL);
-    const struct founder o = { .state_dir = host->state_dir,
-                               .advertise = host->advertise,
-                               .ca = &ca,
-                               .spec = t->spec,
-                               .now_ns = now,
-                               .life_ns = life,
-                               .node = id_from_prng(&host->prng),
-                               .cluster = id_from_prng(&host->prng) };
+    const struct bootstrap o = { .state_dir = host->state_dir,
+                                 .advertise = host->advertise,
+                                 .ca = &ca,
+                                 .spec = t->spec,
+                                 .now_ns = now,
+                                 .life_ns = life,
+                                 .node = id_from_prng(&host->prng),
+                                 .cluster = id_from_prng(&host->prng) };
 
-    int rc = founder_save_identity(&o, e);
+    int rc = bootstrap_save_identity(&o, e);
 
     ca_issuer_deinit(&ca);
     return rc;
@@ -92,10 +92,10 @@ void swarm_drop_unfinished(struct host *host)
  * lost. */
 static int renew_identity(struct host *host, struct err *e)
 {
-    const struct founder o = { .state_dir = host->state_dir,
-                               .advertise = host->advertise,
-                               .now_ns = clock_wall_ns() };
-    int rc = founder_renew_identity(&o, host->has_unlock_key ? host->unlock_key : NULL, e);
+    const struct bootstrap o = { .state_dir = host->state_dir,
+                                 .advertise = host->advertise,
+                                 .now_ns = clock_wall_ns() };
+    int rc = bootstrap_renew_identity(&o, host->has_unlock_key ? host->unlock_key : NULL, e);
 
     return rc < 0 ? rc : swarm_load_identity(host, e);
 }
@@ -253,7 +253,7 @@ static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx
     store_tx_create(tx, &cluster.base);
     store_tx_raise(tx, cluster.spec->feature_level_max != 0 ? cluster.spec->feature_level_max
                                                             : LEVEL_NEWEST);
-    allocator_predefined(replica_store(host->replica), &host->prng, &cluster, tx);
+    predefined_networks_add(replica_store(host->replica), &host->prng, &cluster, tx);
 }
 
 void host_on_leading(struct host *host)
@@ -273,8 +273,8 @@ void host_on_leading(struct host *host)
         const Skep__SwarmInitRequest *req = (const Skep__SwarmInitRequest *)t->in->request;
 
         add_cluster(host, t, tx);
-        founder_add_node(&host->identity->tls, req->availability,
-                         lock_is_held(host->run_dir, "agentd"), tx);
+        bootstrap_add_node(&host->identity->tls, req->availability,
+                           lock_is_held(host->run_dir, "agentd"), tx);
     }
     replica_propose(host->replica, tx, NULL, on_cluster_stored, host);
     store_tx_free(tx);

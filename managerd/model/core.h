@@ -40,10 +40,10 @@ struct core_env {
     void *host_ctx;
     /* Returns why the scheduler would not place a task of the service on the node (malloc'ed), or
      * NULL. A NULL function counts as always NULL. */
-    char *(*misfit)(void *ctx, const Skep__Service *service, const Skep__Node *node);
+    char *(*unschedulable)(void *ctx, const Skep__Service *service, const Skep__Node *node);
     /* Calls scheduler_suggest(). NULL: no service is rebalanced. */
     bool (*suggest)(void *ctx, uint64_t now_ms, struct move_query *q);
-    void *misfit_ctx;        /* for both */
+    void *scheduler_ctx;     /* for both */
     zone_load_fn *load_zone; /* NULL: only UTC is known */
     bool no_scheduled_runs;  /* for plans: a run that comes meanwhile is no result of the change */
     /* The least time between two looks of the orchestrator at a service's tasks. Plans set it, so

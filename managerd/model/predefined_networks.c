@@ -31,8 +31,8 @@ static void add(const char *name, const char *driver, const Skep__Cluster *new_c
     store_tx_create(tx, &n.base);
 }
 
-void allocator_predefined(const struct store *s, struct prng *prng,
-                          const Skep__Cluster *new_cluster, struct store_tx *tx)
+void predefined_networks_add(const struct store *s, struct prng *prng,
+                             const Skep__Cluster *new_cluster, struct store_tx *tx)
 {
     static const char *const networks[][2] = { { "host", "host" },
                                                { "bridge", "bridge" },

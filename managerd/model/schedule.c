@@ -41,8 +41,8 @@ bool schedule_run_is_active(const Skep__ScheduleRun *run)
     return run->state <= SKEP__SCHEDULE_RUN__STATE__RUNNING;
 }
 
-const Skep__ScheduleRun *schedule_obstacle(const Skep__Schedule *schedule,
-                                           const Skep__ScheduleStatus *status)
+const Skep__ScheduleRun *schedule_blocker(const Skep__Schedule *schedule,
+                                          const Skep__ScheduleStatus *status)
 {
     size_t count = 0;
 

@@ -24,8 +24,8 @@ Skep__ScheduleRun *schedule_add_entry(struct arena *a, Skep__ScheduleStatus *sta
                                       Skep__ScheduleRun__State state);
 bool schedule_run_is_active(const Skep__ScheduleRun *run);
 /* Returns the run because of which the rule for overlaps allows no other now, or NULL. */
-const Skep__ScheduleRun *schedule_obstacle(const Skep__Schedule *schedule,
-                                           const Skep__ScheduleStatus *status);
+const Skep__ScheduleRun *schedule_blocker(const Skep__Schedule *schedule,
+                                          const Skep__ScheduleStatus *status);
 /* Adds a run that waits for the orchestrator, and ends the runs that it replaces. */
 Skep__ScheduleRun *schedule_add_run(struct arena *a, const Skep__Schedule *schedule,
                                     Skep__ScheduleStatus *status, int64_t now_ns);

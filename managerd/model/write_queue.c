@@ -30,7 +30,7 @@ static enum side side_of(Skep__Method method)
     return method == SKEP__METHOD__METHOD_FILE_VERSION_PUT ? SIDE_ALONE : SIDE_NONE;
 }
 
-static bool may_enter(const struct control_turns *t, const struct control_turn *turn)
+static bool may_enter(const struct write_queue *t, const struct queued_write *turn)
 {
     if (t->alone || turn->alone)
         return t->count == 0;
@@ -38,7 +38,7 @@ static bool may_enter(const struct control_turns *t, const struct control_turn *
            (side_of(t->entered) == side_of(turn->method) && side_of(turn->method) != SIDE_ALONE);
 }
 
-static void enter(struct control_turns *t, const struct control_turn *turn)
+static void enter(struct write_queue *t, const struct queued_write *turn)
 {
     t->count++;
     t->entered = turn->method;
@@ -57,15 +57,15 @@ static bool may_add_routes(const ProtobufCMessage *request)
     return request->descriptor == &skep__stack_rollback_request__descriptor;
 }
 
-bool control_turns_enter(struct control_turns *t, struct control_turn *turn, Skep__Method method)
+bool write_queue_enter(struct write_queue *t, struct queued_write *turn, Skep__Method method)
 {
-    return control_turns_enter_request(t, turn, method, NULL);
+    return write_queue_enter_request(t, turn, method, NULL);
 }
 
-bool control_turns_enter_request(struct control_turns *t, struct control_turn *turn,
-                                 Skep__Method method, const ProtobufCMessage *request)
+bool write_queue_enter_request(struct write_queue *t, struct queued_write *turn,
+                               Skep__Method method, const ProtobufCMessage *request)
 {
-    *turn = (struct control_turn){ .method = method,
+    *turn = (struct queued_write){ .method = method,
                                    .alone = request != NULL && may_add_routes(request) };
     if (side_of(method) == SIDE_NONE)
         return true;
@@ -81,7 +81,7 @@ bool control_turns_enter_request(struct control_turns *t, struct control_turn *t
     return false;
 }
 
-void control_turns_leave(struct control_turns *t, const struct control_turn *turn)
+void write_queue_leave(struct write_queue *t, const struct queued_write *turn)
 {
     if (side_of(turn->method) == SIDE_NONE)
         return;
@@ -89,19 +89,19 @@ void control_turns_leave(struct control_turns *t, const struct control_turn *tur
     t->count--;
 }
 
-struct control_turn *control_turns_drop(struct control_turns *t)
+struct queued_write *write_queue_drop(struct write_queue *t)
 {
-    struct control_turn *turn = t->first;
+    struct queued_write *turn = t->first;
 
     if (turn != NULL)
         t->first = turn->next;
     return turn;
 }
 
-struct control_turn *control_turns_next(struct control_turns *t)
+struct queued_write *write_queue_next(struct write_queue *t)
 {
     if (t->first == NULL || !may_enter(t, t->first))
         return NULL;
     enter(t, t->first);
-    return control_turns_drop(t);
+    return write_queue_drop(t);
 }

@@ -13,30 +13,30 @@
 
 #include "proto/rpc.pb-c.h"
 
-struct control_turn { /* part of a call; one that waits must stay where it is */
+struct queued_write { /* part of a call; one that waits must stay where it is */
     Skep__Method method;
     bool alone; /* whatever its method */
-    struct control_turn *next;
+    struct queued_write *next;
 };
 
-struct control_turns {                 /* all zero: nobody */
+struct write_queue {                   /* all zero: nobody */
     size_t count;                      /* on their way, all of one side */
     Skep__Method entered;              /* one of them, which tells the side */
     bool alone;                        /* that one admits no other */
-    struct control_turn *first, *last; /* who waits */
+    struct queued_write *first, *last; /* who waits */
 };
 
-/* Before a change is computed. False: it waits, until control_turns_next() returns it. */
-bool control_turns_enter(struct control_turns *t, struct control_turn *turn, Skep__Method method);
+/* Before a change is computed. False: it waits, until write_queue_next() returns it. */
+bool write_queue_enter(struct write_queue *t, struct queued_write *turn, Skep__Method method);
 /* The same for a decoded request. One that may give a service routes goes alone, because it has to
  * see the names and ports of all other services. */
-bool control_turns_enter_request(struct control_turns *t, struct control_turn *turn,
-                                 Skep__Method method, const ProtobufCMessage *request);
+bool write_queue_enter_request(struct write_queue *t, struct queued_write *turn,
+                               Skep__Method method, const ProtobufCMessage *request);
 /* The change was applied or refused, or came to nothing. */
-void control_turns_leave(struct control_turns *t, const struct control_turn *turn);
+void write_queue_leave(struct write_queue *t, const struct queued_write *turn);
 /* Who waited and has entered now; NULL: nobody can. */
-struct control_turn *control_turns_next(struct control_turns *t);
+struct queued_write *write_queue_next(struct write_queue *t);
 /* Somebody who gives up waiting, NULL when there is none. */
-struct control_turn *control_turns_drop(struct control_turns *t);
+struct queued_write *write_queue_drop(struct write_queue *t);
 
 #endif

@@ -22,7 +22,7 @@ struct control_work {
     struct incoming *in;
     const struct control_method *method;
     struct control_subject subject;
-    struct control_turn turn;
+    struct queued_write turn;
     void (*run)(struct incoming *in); /* set for control_take_turn(), in place of method */
     bool confirmed;                   /* a majority confirmed this leader since the call came */
     bool settled;                     /* all managers' disks have the current unlock key */
@@ -183,7 +183,7 @@ static void on_applied(void *ctx, int rc, const struct err *e)
     struct store_result result;
     struct err why = *e;
 
-    control_turns_leave(&requests_of(calls_of(w->in))->turns, &w->turn);
+    write_queue_leave(&requests_of(calls_of(w->in))->turns, &w->turn);
     if (rc == 0) {
         /* A repeated request arrived before the first attempt was applied: the first one made the
          * object. */
@@ -290,7 +290,7 @@ static void change_in_turn(struct control_work *w)
     if (rc == 0)
         rc = replica_fit_level(calls->replica, tx, &e);
     if (rc < 0 || store_tx_action_count(tx) == 0)
-        control_turns_leave(&requests_of(calls)->turns, &w->turn);
+        write_queue_leave(&requests_of(calls)->turns, &w->turn);
     else
         audit_attach(in, tx);
     if (rc < 0)
@@ -304,8 +304,8 @@ static void change_in_turn(struct control_work *w)
 
 static void change(struct control_work *w)
 {
-    if (control_turns_enter_request(&requests_of(calls_of(w->in))->turns, &w->turn,
-                                    w->method->method, w->in->request))
+    if (write_queue_enter_request(&requests_of(calls_of(w->in))->turns, &w->turn, w->method->method,
+                                  w->in->request))
         change_in_turn(w);
 }
 
@@ -338,7 +338,7 @@ void control_take_turn(struct incoming *in, void (*run)(struct incoming *in))
 
     w->in = in;
     w->run = run;
-    if (control_turns_enter(&requests_of(calls_of(in))->turns, &w->turn, in->method)) {
+    if (write_queue_enter(&requests_of(calls_of(in))->turns, &w->turn, in->method)) {
         free(w);
         run(in);
     }
@@ -346,9 +346,9 @@ void control_take_turn(struct incoming *in, void (*run)(struct incoming *in))
 
 void control_end_turn(const struct incoming *in)
 {
-    const struct control_turn turn = { .method = in->method };
+    const struct queued_write turn = { .method = in->method };
 
-    control_turns_leave(&requests_of(calls_of(in))->turns, &turn);
+    write_queue_leave(&requests_of(calls_of(in))->turns, &turn);
 }
 
 static void drop_late(struct calls *calls)
@@ -362,20 +362,20 @@ static void drop_late(struct calls *calls)
 
         if (w->in->call == NULL || rpc_call_deadline_ms(w->in->call) > loop_now_ms(calls->loop))
             return;
-        (void)control_turns_drop(&requests_of(calls)->turns);
+        (void)write_queue_drop(&requests_of(calls)->turns);
         work_fail(w, -ERR_TIMEOUT, &e);
     }
 }
 
 void control_changes_run(struct calls *calls)
 {
-    struct control_turn *turn;
+    struct queued_write *turn;
 
     answer_lists(calls);
     drop_late(calls);
-    while ((turn = control_turns_next(&requests_of(calls)->turns)) != NULL) {
+    while ((turn = write_queue_next(&requests_of(calls)->turns)) != NULL) {
         struct control_work *w = CONTAINER_OF(turn, struct control_work, turn);
-        const struct control_turn entered = *turn;
+        const struct queued_write entered = *turn;
 
         if (w->run != NULL) {
             w->run(w->in);
@@ -383,7 +383,7 @@ void control_changes_run(struct calls *calls)
             continue;
         }
         if (answered_before(w)) /* a repeated request whose first attempt was applied meanwhile */
-            control_turns_leave(&requests_of(calls)->turns, &entered);
+            write_queue_leave(&requests_of(calls)->turns, &entered);
         else
             change_in_turn(w);
     }
@@ -392,10 +392,10 @@ void control_changes_run(struct calls *calls)
 void control_changes_drop(struct calls *calls)
 {
     struct err e = { 0 };
-    struct control_turn *turn;
+    struct queued_write *turn;
 
     (void)err_set(&e, ERR_UNAVAILABLE, "this manager leaves the cluster; nothing was changed");
-    while ((turn = control_turns_drop(&requests_of(calls)->turns)) != NULL)
+    while ((turn = write_queue_drop(&requests_of(calls)->turns)) != NULL)
         work_fail(CONTAINER_OF(turn, struct control_work, turn), -ERR_UNAVAILABLE, &e);
     for (struct control_work *w; (w = requests_of(calls)->lists) != NULL;) {
         DL_DELETE(requests_of(calls)->lists, w);

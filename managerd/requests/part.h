@@ -14,7 +14,7 @@ struct requests_state {
     struct forwarded *forwarded; /* calls that wait for the leader's answer */
     uint64_t forwarded_refused;
     struct control_work *lists;    /* reads of lists that wait while this manager is overloaded */
-    struct control_turns turns;    /* operators' changes, one after another */
+    struct write_queue turns;      /* operators' changes, one after another */
     struct pending_watch *watches; /* watches that wait for news */
     size_t watch_count;
     uint64_t watches_refused;

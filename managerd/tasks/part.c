@@ -53,18 +53,18 @@ static void destroy_scheduler(void *core)
     scheduler_free(core);
 }
 
-static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
+static char *unschedulable(void *ctx, const Skep__Service *service, const Skep__Node *node)
 {
-    return scheduler_misfit(ctx, service, node->id);
+    return scheduler_unschedulable(ctx, service, node->id);
 }
 
 static void offer_placement(void *core, struct core_env *env, bool leading)
 {
     (void)leading;
     env->matcher = scheduler_matcher(core);
-    env->misfit = misfit;
+    env->unschedulable = unschedulable;
     env->suggest = scheduler_suggest;
-    env->misfit_ctx = core;
+    env->scheduler_ctx = core;
 }
 
 /* Places the tasks that the orchestrator creates, in the same transaction. */

@@ -13,9 +13,9 @@
 
 #define START_WALL_NS INT64_C(1700000000000000000)
 
-static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
+static char *unschedulable(void *ctx, const Skep__Service *service, const Skep__Node *node)
 {
-    return ctx != NULL ? scheduler_misfit(ctx, service, node->id) : NULL;
+    return ctx != NULL ? scheduler_unschedulable(ctx, service, node->id) : NULL;
 }
 
 struct core_env world_env(struct world *w)
@@ -27,9 +27,9 @@ struct core_env world_env(struct world *w)
                               .prng = &w->prng,
                               .load_zone = w->lacks_zones ? NULL : zone_file_load,
                               .matcher = scheduler_matcher(w->scheduler),
-                              .misfit = misfit,
+                              .unschedulable = unschedulable,
                               .suggest = w->scheduler != NULL ? scheduler_suggest : NULL,
-                              .misfit_ctx = w->scheduler };
+                              .scheduler_ctx = w->scheduler };
 }
 
 /* ---- transactions ---- */
@@ -206,7 +206,7 @@ void world_use_allocator(struct world *w)
 
     cluster.spec = &settings;
     w->allocator = allocator_new();
-    allocator_predefined(w->store, &w->prng, &cluster, w->tx);
+    predefined_networks_add(w->store, &w->prng, &cluster, w->tx);
     flush(w);
     world_add_core(w, &allocator_ops, w->allocator);
 }

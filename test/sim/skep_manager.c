@@ -97,7 +97,7 @@ void skep_manager_fill(const struct sim *s, struct store *store)
     for (uint32_t i = 0; s->hosts != NULL && i < s->node_count; i++)
         add_host(s, i, tx);
     prng_init(&prng, 1); /* the same for all */
-    allocator_predefined(store, &prng, &cluster, tx);
+    predefined_networks_add(store, &prng, &cluster, tx);
     store_tx_pack(tx, WALL_NS, NULL, &data, &size);
     int rc = store_apply_packed(store, 1, (ProtobufCBinaryData){ size, data }, NULL, &e);
     ASSERT(rc == 0);

@@ -339,11 +339,11 @@ static enum proxy_outcome stop(struct proxy_driver *d, struct arena *a)
 /* While HAProxy starts or ends, it has the ports for a moment without its socket. */
 static void find_obstacle(struct proxy_driver *d)
 {
-    const char *obstacle = haproxy_obstacle(&d->haproxy);
+    const char *obstacle = haproxy_blocker(&d->haproxy);
 
     if (obstacle[0] != '\0' && d->obstacle[0] == '\0') {
         (void)poll(NULL, 0, OBSTACLE_CONFIRM_MS);
-        obstacle = haproxy_obstacle(&d->haproxy);
+        obstacle = haproxy_blocker(&d->haproxy);
     }
     d->obstacle = obstacle;
 }

@@ -182,7 +182,7 @@ static bool has_listener(void)
     return !sockets_read(s, getpid()) || s->tcp[HTTP_PORT] != 0 || s->tcp[HTTPS_PORT] != 0;
 }
 
-const char *haproxy_obstacle(const struct haproxy *h)
+const char *haproxy_blocker(const struct haproxy *h)
 {
     const char *obstacle = "";
 

@@ -27,7 +27,7 @@ int haproxy_check(struct haproxy *h, const char *config, const char *certificate
 /* Tells whether HAProxy runs, even if it is too busy to answer. */
 bool haproxy_runs(const struct haproxy *h);
 /* Returns "" or a constant text that says why HAProxy cannot run. */
-const char *haproxy_obstacle(const struct haproxy *h);
+const char *haproxy_blocker(const struct haproxy *h);
 /* Is that text while a service's published port is in the way. */
 extern const char haproxy_port_reserved[];
 bool haproxy_host_has_ipv6(void);

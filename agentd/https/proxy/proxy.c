@@ -288,7 +288,7 @@ Skep__ProxyHealth *proxy_health(const struct proxy *p, struct arena *a)
     return p->has_routes ? (Skep__ProxyHealth *)message_clone_arena(a, &p->health->base) : NULL;
 }
 
-const char *proxy_obstacle(const struct proxy *p)
+const char *proxy_blocker(const struct proxy *p)
 {
     /* The managers judge published ports, because one update can replace them with a route. */
     return p->obstacle == haproxy_port_reserved ? "" : p->obstacle;
@@ -315,7 +315,7 @@ struct proxy *proxy_new(const struct proxy_options *options, struct err *e)
     p->driver.haproxy.cancel_fd = &p->cancel_fd;
     p->health = (Skep__ProxyHealth *)message_clone(&unknown.base);
     p->driver.haproxy.folder = xasprintf("%s/proxy", options->run_dir);
-    p->driver.obstacle = haproxy_obstacle(&p->driver.haproxy);
+    p->driver.obstacle = haproxy_blocker(&p->driver.haproxy);
     p->obstacle = p->driver.obstacle;
     start_feed(p);
     plan_pass(p, PASS_MS);

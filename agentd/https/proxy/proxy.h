@@ -15,7 +15,7 @@ struct proxy_options {
     struct inbox *inbox;          /* the proxy needs one place in it */
     const char *run_dir;          /* the files are in its folder "proxy" */
     struct request_log *requests; /* gets the finished requests */
-    /* Is called from the loop when proxy_settled(), proxy_health() or proxy_obstacle() may have
+    /* Is called from the loop when proxy_settled(), proxy_health() or proxy_blocker() may have
      * changed, and never from within a function of this header. */
     void (*changed)(void *ctx);
     /* Is called once for each request that ends while this agent runs. It may be NULL. */
@@ -49,6 +49,6 @@ bool proxy_has_stopped(const struct proxy *p);
 /* Returns NULL while the host has no routes. */
 Skep__ProxyHealth *proxy_health(const struct proxy *p, struct arena *a);
 /* Returns "" or the text for NodeDescription.no_proxy, as found in the last few seconds. */
-const char *proxy_obstacle(const struct proxy *p);
+const char *proxy_blocker(const struct proxy *p);
 
 #endif

@@ -17,7 +17,7 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 
-#define PATIENCE_NS (BACKUP_PATIENCE_MS * TEXT_NS_PER_MS)
+#define PATIENCE_NS (BACKUP_WAIT_TIMEOUT_MS * TEXT_NS_PER_MS)
 
 /* Whether an item can be uploaded now. If not, it says why, and how long the step waits. */
 struct readiness {

@@ -20,7 +20,7 @@
 
 enum {
     BACKUP_ATTEMPTS = 4,
-    BACKUP_PATIENCE_MS = 30 * 1000, /* for a node that is down, or a task that does not run */
+    BACKUP_WAIT_TIMEOUT_MS = 30 * 1000, /* for a node that is down, or a task that does not run */
 };
 
 /* A job ends once: by its node's report, or when its node is lost. Another attempt is another job.

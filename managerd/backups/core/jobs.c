@@ -106,7 +106,7 @@ static void watch_node(struct listed_job *job, const struct core_env *env,
     const Skep__Node *node = store_node(env->store, step->node_id);
     bool runs_on_leader = step->node_id[0] == '\0';
     uint64_t patience_ms =
-        step->action == ACTION(ACTIVATE) ? ACTIVATE_PATIENCE_MS : BACKUP_PATIENCE_MS;
+        step->action == ACTION(ACTIVATE) ? ACTIVATE_PATIENCE_MS : BACKUP_WAIT_TIMEOUT_MS;
     Skep__BackupJobStatus lost = SKEP__BACKUP_JOB_STATUS__INIT;
 
     if (runs_on_leader || backup_node_state(node) == BACKUP_NODE_USABLE) {

@@ -141,7 +141,7 @@ static int add_changes(struct restore *r, struct err *e)
 
     r->generation = raft_node_next_generation(MAX(c->generation, (uint64_t)1));
     roles_new_generation(r->store, r->generation, r->node.s, tx);
-    founder_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, false, tx);
+    bootstrap_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, false, tx);
     store_tx_pack(tx, r->now_ns, NULL, &data, &size);
     store_tx_free(tx);
     const ProtobufCBinaryData packed = { .len = size, .data = data };
@@ -181,15 +181,15 @@ static int write_identity(const struct restore *r, struct err *e)
     struct ca_issuer ca;
 
     ca_issuer_init(&ca, c->root_ca, c->next_root_ca);
-    const struct founder o = { .state_dir = r->state_dir,
-                               .advertise = r->advertise,
-                               .ca = &ca,
-                               .spec = c->spec,
-                               .now_ns = r->now_ns,
-                               .life_ns = c->spec->certificate_expiry,
-                               .node = r->node,
-                               .cluster = r->header.cluster_id };
-    int rc = founder_save_identity(&o, e);
+    const struct bootstrap o = { .state_dir = r->state_dir,
+                                 .advertise = r->advertise,
+                                 .ca = &ca,
+                                 .spec = c->spec,
+                                 .now_ns = r->now_ns,
+                                 .life_ns = c->spec->certificate_expiry,
+                                 .node = r->node,
+                                 .cluster = r->header.cluster_id };
+    int rc = bootstrap_save_identity(&o, e);
 
     ca_issuer_deinit(&ca);
     return rc;

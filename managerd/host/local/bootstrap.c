@@ -12,7 +12,7 @@
 #include "managerd/model/host_name.h"
 #include "managerd/model/spec.h"
 
-static int sign(const struct founder *o, const struct x509_issue *issue, struct buf *ret_pem,
+static int sign(const struct bootstrap *o, const struct x509_issue *issue, struct buf *ret_pem,
                 struct err *e)
 {
     if (o->ca->key_pem[0] == '\0' && o->spec != NULL && o->spec->n_external_cas > 0) {
@@ -30,7 +30,8 @@ static int sign(const struct founder *o, const struct x509_issue *issue, struct 
     return rc;
 }
 
-static int issue(const struct founder *o, const struct buf *key, struct buf *ret_pem, struct err *e)
+static int issue(const struct bootstrap *o, const struct buf *key, struct buf *ret_pem,
+                 struct err *e)
 {
     CLEANUP_BUF struct buf csr = BUF_INIT(X509_PEM_BYTES_MAX);
     struct x509_issue issue = { .now_ns = o->now_ns };
@@ -48,7 +49,7 @@ static int issue(const struct founder *o, const struct buf *key, struct buf *ret
     return rc;
 }
 
-int founder_save_identity(const struct founder *o, struct err *e)
+int bootstrap_save_identity(const struct bootstrap *o, struct err *e)
 {
     CLEANUP_BUF struct buf key = BUF_INIT(X509_PEM_BYTES_MAX), pem = BUF_INIT(X509_PEM_BYTES_MAX);
     char *own_address[] = { (char *)(uintptr_t)o->advertise }; /* only read */
@@ -69,10 +70,10 @@ int founder_save_identity(const struct founder *o, struct err *e)
     return rc;
 }
 
-int founder_renew_from(const struct store *s, const struct founder *o, struct err *e)
+int bootstrap_renew_from(const struct store *s, const struct bootstrap *o, struct err *e)
 {
     const Skep__Cluster *cluster = store_cluster(s);
-    struct founder full = *o;
+    struct bootstrap full = *o;
     struct ca_issuer ca;
 
     if (cluster == NULL || cluster->root_ca == NULL)
@@ -82,13 +83,13 @@ int founder_renew_from(const struct store *s, const struct founder *o, struct er
     full.spec = cluster->spec;
     if (full.life_ns == 0)
         full.life_ns = cluster->spec->certificate_expiry;
-    int rc = founder_save_identity(&full, e);
+    int rc = bootstrap_save_identity(&full, e);
     ca_issuer_deinit(&ca);
     return rc;
 }
 
-int founder_load_store(struct founder *o, const uint8_t *unlock_key, struct store *store,
-                       struct err *e)
+int bootstrap_load_store(struct bootstrap *o, const uint8_t *unlock_key, struct store *store,
+                         struct err *e)
 {
     CLEANUP_FREE char *directory = xasprintf("%s/raft", o->state_dir);
     const struct keyring_options unlock = { .unlock_key = unlock_key };
@@ -112,23 +113,23 @@ int founder_load_store(struct founder *o, const uint8_t *unlock_key, struct stor
     return rc;
 }
 
-int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key, struct err *e)
+int bootstrap_renew_identity(const struct bootstrap *o, const uint8_t *unlock_key, struct err *e)
 {
-    struct founder own = *o;
+    struct bootstrap own = *o;
     struct store *store = store_new();
-    int rc = founder_load_store(&own, unlock_key, store, e);
+    int rc = bootstrap_load_store(&own, unlock_key, store, e);
 
     if (rc == -ERR_PRECONDITION)
         rc = err_set(e, ERR_PRECONDITION,
                      "this manager's data is locked; run 'ctl swarm unlock' first");
     if (rc == 0)
-        rc = founder_renew_from(store, &own, e);
+        rc = bootstrap_renew_from(store, &own, e);
     store_free(store);
     return rc;
 }
 
-void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
-                      bool has_agent, struct store_tx *tx)
+void bootstrap_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
+                        bool has_agent, struct store_tx *tx)
 {
     Skep__Node node = SKEP__NODE__INIT;
     Skep__NodeSpec spec = SKEP__NODE_SPEC__INIT;

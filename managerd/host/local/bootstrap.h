@@ -11,7 +11,7 @@
 #include "managerd/store/store.h"
 
 /* What the certificate is made from. */
-struct founder {
+struct bootstrap {
     const char *state_dir;
     const char *advertise; /* host:port */
     const struct ca_issuer *ca;
@@ -20,18 +20,19 @@ struct founder {
     struct id node, cluster;
 };
 /* Issues a manager's certificate and saves it as this host's identity. */
-int founder_save_identity(const struct founder *o, struct err *e) MUST_CHECK;
+int bootstrap_save_identity(const struct bootstrap *o, struct err *e) MUST_CHECK;
 /* Issues a certificate to a manager whose own has expired or was lost. Node, CA and lifetime come
  * from its Raft data, which managerd must not use meanwhile. unlock_key: NULL without autolock. */
-int founder_renew_identity(const struct founder *o, const uint8_t *unlock_key,
-                           struct err *e) MUST_CHECK;
+int bootstrap_renew_identity(const struct bootstrap *o, const uint8_t *unlock_key,
+                             struct err *e) MUST_CHECK;
 /* These are its two steps. The first fills an empty store and sets o's node and cluster. The second
  * takes the CA from the store, and the lifetime too if o has none. */
-int founder_load_store(struct founder *o, const uint8_t *unlock_key, struct store *store,
-                       struct err *e) MUST_CHECK;
-int founder_renew_from(const struct store *s, const struct founder *o, struct err *e) MUST_CHECK;
+int bootstrap_load_store(struct bootstrap *o, const uint8_t *unlock_key, struct store *store,
+                         struct err *e) MUST_CHECK;
+int bootstrap_renew_from(const struct store *s, const struct bootstrap *o,
+                         struct err *e) MUST_CHECK;
 /* Adds the node object of a first manager. */
-void founder_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
-                      bool has_agent, struct store_tx *tx);
+void bootstrap_add_node(const struct tls_identity *id, Skep__NodeAvailability availability,
+                        bool has_agent, struct store_tx *tx);
 
 #endif

@@ -40,9 +40,9 @@ struct sandbox {
     bool playing;
 };
 
-static char *misfit(void *ctx, const Skep__Service *service, const Skep__Node *node)
+static char *unschedulable(void *ctx, const Skep__Service *service, const Skep__Node *node)
 {
-    return scheduler_misfit(ctx, service, node->id);
+    return scheduler_unschedulable(ctx, service, node->id);
 }
 
 struct core_env sandbox_env(struct sandbox *b)
@@ -55,9 +55,9 @@ struct core_env sandbox_env(struct sandbox *b)
                               .no_scheduled_runs = true,
                               .batch_ms = STEP_MS,
                               .matcher = scheduler_matcher(b->cores[SCHEDULER].core),
-                              .misfit = misfit,
+                              .unschedulable = unschedulable,
                               .suggest = scheduler_suggest,
-                              .misfit_ctx = b->cores[SCHEDULER].core };
+                              .scheduler_ctx = b->cores[SCHEDULER].core };
 }
 
 const struct store *sandbox_store(const struct sandbox *b)

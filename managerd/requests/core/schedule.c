@@ -85,7 +85,7 @@ int control_service_trigger(const struct control_env *env, const ProtobufCMessag
     if (service.run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         return err_set(e, ERR_PRECONDITION,
                        "service %s is stopped; start it with 'ctl service start' first", name);
-    const Skep__ScheduleRun *obstacle = schedule_obstacle(schedule, service.schedule_status);
+    const Skep__ScheduleRun *obstacle = schedule_blocker(schedule, service.schedule_status);
 
     if (obstacle != NULL)
         return err_set(e, ERR_PRECONDITION,

@@ -206,7 +206,7 @@ static int check_service(const struct plan *p, const Skep__Service *service, con
 {
     const struct core_env *env = p->env;
     CLEANUP_FREE char *why =
-        env->misfit != NULL ? env->misfit(env->misfit_ctx, service, node) : NULL;
+        env->unschedulable != NULL ? env->unschedulable(env->scheduler_ctx, service, node) : NULL;
     struct matches x = matcher_of_service(env->matcher, service);
 
     if (!matches_meet(&x, node))

@@ -238,7 +238,7 @@ static void expect_proxies(struct subscription *s, const struct core_env *env)
     for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(env->store, o)) {
         const Skep__Node *n = (const Skep__Node *)o;
-        const char *obstacle = is_available(n) ? log_requests_obstacle(n) : "is not available";
+        const char *obstacle = is_available(n) ? log_requests_blocker(n) : "is not available";
 
         if (obstacle == NULL)
             await(s, n->id);
@@ -503,7 +503,7 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
         Skep__LogSubscription *out = MESSAGE_NEW(a, log_subscription);
 
         out->n_task_ids = tasks_on_node(s, env, node_id, a, &out->task_ids);
-        if (log_requests_obstacle(store_node(env->store, node_id)) == NULL)
+        if (log_requests_blocker(store_node(env->store, node_id)) == NULL)
             out->requests = s->request->requests;
         if (out->n_task_ids == 0 && out->requests == NULL) {
             (void)node_is_done(s, node_id); /* its tasks were removed: it will say nothing */

@@ -49,7 +49,7 @@ bool log_selects_request(const Skep__RequestSelector *s, const Skep__LogPublishE
             text_list_has(s->service_ids, s->n_service_ids, entry->service_id));
 }
 
-const char *log_requests_obstacle(const Skep__Node *node)
+const char *log_requests_blocker(const Skep__Node *node)
 {
     if (node == NULL || node->description == NULL)
         return "is not available";

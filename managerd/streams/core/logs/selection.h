@@ -13,6 +13,6 @@ bool log_selects_task(const Skep__LogsOpenRequest *r, const Skep__Task *t);
 /* Checks the service of a line, whatever its node has selected. A note has no service. */
 bool log_selects_request(const Skep__RequestSelector *s, const Skep__LogPublishEntry *entry);
 /* Returns NULL, or why the node's agent cannot send requests. */
-const char *log_requests_obstacle(const Skep__Node *node);
+const char *log_requests_blocker(const Skep__Node *node);
 
 #endif

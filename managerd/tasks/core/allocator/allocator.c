@@ -72,7 +72,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     gather_nodes(a, env);
     if (a->predefined_due) {
         a->predefined_due = false;
-        allocator_predefined(env->store, env->prng, NULL, tx);
+        predefined_networks_add(env->store, env->prng, NULL, tx);
         if (wrote(tx))
             return env->now_ms;
     }

@@ -54,7 +54,8 @@ struct matcher *scheduler_matcher(const struct scheduler *s);
 
 /* Returns why the node cannot take one more task of the service (malloc'ed), or NULL. Leaves the
  * node's state and the service's volumes aside. */
-char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const char *node_id);
+char *scheduler_unschedulable(struct scheduler *s, const Skep__Service *service,
+                              const char *node_id);
 
 /* A volume with data that a task of a Compose project cannot start without. */
 struct scheduler_need {

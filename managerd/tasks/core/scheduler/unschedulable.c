@@ -1,7 +1,8 @@
 /* Tells the cores that choose nodes for data whether a service's tasks could follow. */
 #include "managerd/tasks/core/scheduler/affinities.h"
 
-char *scheduler_misfit(struct scheduler *s, const Skep__Service *service, const char *node_id)
+char *scheduler_unschedulable(struct scheduler *s, const Skep__Service *service,
+                              const char *node_id)
 {
     const struct snode *known = s->store != NULL ? nodeset_find(&s->nodes, node_id) : NULL;
 

@@ -160,15 +160,15 @@ TEST(a_service_cannot_pin_a_version_that_went_meanwhile)
 
 TEST(a_new_version_takes_its_turn_alone)
 {
-    struct control_turns t = { 0 };
-    struct control_turn first, second, create;
+    struct write_queue t = { 0 };
+    struct queued_write first, second, create;
 
-    ck_assert(control_turns_enter(&t, &first, SKEP__METHOD__METHOD_FILE_VERSION_PUT));
-    ck_assert(!control_turns_enter(&t, &second, SKEP__METHOD__METHOD_FILE_VERSION_PUT));
-    ck_assert(!control_turns_enter(&t, &create, SKEP__METHOD__METHOD_SERVICE_CREATE));
-    control_turns_leave(&t, &first);
-    ck_assert_ptr_eq(control_turns_next(&t), &second);
-    ck_assert_ptr_null(control_turns_next(&t));
+    ck_assert(write_queue_enter(&t, &first, SKEP__METHOD__METHOD_FILE_VERSION_PUT));
+    ck_assert(!write_queue_enter(&t, &second, SKEP__METHOD__METHOD_FILE_VERSION_PUT));
+    ck_assert(!write_queue_enter(&t, &create, SKEP__METHOD__METHOD_SERVICE_CREATE));
+    write_queue_leave(&t, &first);
+    ck_assert_ptr_eq(write_queue_next(&t), &second);
+    ck_assert_ptr_null(write_queue_next(&t));
 }
 
 TEST(many_updates_keep_only_the_versions_of_the_history)

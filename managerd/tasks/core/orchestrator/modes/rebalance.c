@@ -191,7 +191,7 @@ static void note_under_way(struct work *w, const char *service_id,
     }
 }
 
-static void survey_others(struct work *w)
+static void poll_others(struct work *w)
 {
     const struct rebalancings *all = w->p->o->rebalancings;
 
@@ -305,7 +305,7 @@ static void ask_scheduler(struct work *w)
                  REBALANCE_MOVES_MAX - MIN(w->status.n_moving, (size_t)REBALANCE_MOVES_MAX));
     q->max = MIN(q->max, MAX(places, (uint64_t)1)); /* the end need not wait for the update delay */
     p->o->asks_left--;
-    if (!p->env->suggest(p->env->misfit_ctx, p->env->now_ms, q)) {
+    if (!p->env->suggest(p->env->scheduler_ctx, p->env->now_ms, q)) {
         rebalancings_pause(p->o->rebalancings, p->env->now_ms + REBALANCINGS_RETRY_MS);
         wait_for(w, REBALANCINGS_RETRY_MS, "");
     } else if (q->found_count > 0) {
@@ -359,7 +359,7 @@ static void advance(struct work *w)
         return;
     }
     list_candidates(w);
-    survey_others(w);
+    poll_others(w);
     const char *fixed = fixed_because(w);
 
     if (fixed != NULL)

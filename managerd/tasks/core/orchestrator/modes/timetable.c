@@ -56,7 +56,7 @@ static struct cron_time handle(struct timetable *t, struct cron_time due)
                       cron_last(&t->cron, t->zone, due, last.utc_s - 1).utc_s);
         due = last;
     }
-    if (schedule_obstacle(t->schedule, t->status) != NULL)
+    if (schedule_blocker(t->schedule, t->status) != NULL)
         leave_out(t, SKEP__SCHEDULE_RUN__STATE__SKIPPED, due.utc_s, due.utc_s);
     else
         schedule_add_run(&t->pass->o->scratch, t->schedule, t->status, t->pass->env->wall_ns)

@@ -104,8 +104,9 @@ const Skep__Task *comeback_due(const struct pass *p, const struct slot *s)
         !successors_have_failed(s, owner, node) || !service_fits_node(p, node) ||
         !anonymous_let_return(env->store, p->service, s->number, node->id))
         return NULL;
-    CLEANUP_FREE char *misfit =
-        env->misfit != NULL ? env->misfit(env->misfit_ctx, p->service, node) : NULL;
+    CLEANUP_FREE char *misfit = env->unschedulable != NULL
+                                    ? env->unschedulable(env->scheduler_ctx, p->service, node)
+                                    : NULL;
 
     return misfit == NULL ? owner : NULL;
 }

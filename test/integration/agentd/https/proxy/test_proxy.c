@@ -516,7 +516,7 @@ TEST(either_program_restarts_without_the_other)
 
     proxy_free(rig.proxy);
     rig.proxy = proxy_new(&rig.options, NULL);
-    ck_assert_str_eq(proxy_obstacle(rig.proxy), "");
+    ck_assert_str_eq(proxy_blocker(rig.proxy), "");
     ck_assert(proxy_set_routes(rig.proxy, &rig.routes));
     while (!proxy_settled(rig.proxy))
         proxy_rig_turn(&rig);
@@ -558,10 +558,10 @@ TEST(the_proxy_ends_with_its_routes_and_waits_for_its_ports)
     /* The agent reserves a published port in this way, which must not rule out a route. */
     ck_assert_int_eq(setsockopt(other, SOL_SOCKET, SO_REUSEADDR, &(int){ 0 }, sizeof(int)), 0);
     HAS(proxy_rig_apply(&rig)->error, "still reserved");
-    ck_assert_str_eq(proxy_obstacle(rig.proxy), "");
+    ck_assert_str_eq(proxy_blocker(rig.proxy), "");
     ck_assert_int_eq(setsockopt(other, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
     ck_assert_int_eq(listen(other, 1), 0);
-    while (proxy_obstacle(rig.proxy)[0] == '\0')
+    while (proxy_blocker(rig.proxy)[0] == '\0')
         proxy_rig_turn(&rig);
     HAS(proxy_rig_apply(&rig)->error, "port 443 is in use");
     (void)close(other);

@@ -255,13 +255,13 @@ TEST(reads_omit_the_hash)
 
 TEST(revocation_gets_its_turn_among_joins)
 {
-    struct control_turns turns = { 0 };
-    struct control_turn first, revocation, second;
+    struct write_queue turns = { 0 };
+    struct queued_write first, revocation, second;
 
-    ck_assert(control_turns_enter(&turns, &first, SKEP__METHOD__METHOD_ENROL));
-    ck_assert(!control_turns_enter(&turns, &revocation, SKEP__METHOD__METHOD_TOKEN_REVOKE));
-    ck_assert(!control_turns_enter(&turns, &second, SKEP__METHOD__METHOD_ENROL));
-    control_turns_leave(&turns, &first);
-    ck_assert_ptr_eq(control_turns_next(&turns), &revocation);
-    ck_assert_ptr_null(control_turns_next(&turns));
+    ck_assert(write_queue_enter(&turns, &first, SKEP__METHOD__METHOD_ENROL));
+    ck_assert(!write_queue_enter(&turns, &revocation, SKEP__METHOD__METHOD_TOKEN_REVOKE));
+    ck_assert(!write_queue_enter(&turns, &second, SKEP__METHOD__METHOD_ENROL));
+    write_queue_leave(&turns, &first);
+    ck_assert_ptr_eq(write_queue_next(&turns), &revocation);
+    ck_assert_ptr_null(write_queue_next(&turns));
 }

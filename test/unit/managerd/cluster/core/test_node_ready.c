@@ -87,7 +87,7 @@ TEST_LOOP(a_first_manager_awaits_an_agent_only_if_it_has_one, 0, 2)
     struct fixture f;
 
     fixture_init(&f, 1);
-    founder_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, has_agent, f.tx);
+    bootstrap_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, has_agent, f.tx);
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
     ck_assert_int_eq(node_reason(store_node(f.s, "n1")),
                      has_agent ? REASON(AWAITS_AGENT) : REASON(NONE));

@@ -60,18 +60,18 @@ TEST(expired_certificate_is_renewed_from_the_disk)
     stored.certificate_pem = (ProtobufCBinaryData){ root.size, root.data };
     stored.key_pem = (ProtobufCBinaryData){ key.size, key.data };
     ca_issuer_init(&ca, &stored, NULL);
-    struct founder o = { .state_dir = dir,
-                         .advertise = "10.0.0.1:2377",
-                         .ca = &ca,
-                         .now_ns = NOW,
-                         .life_ns = HOUR,
-                         .node = id_from_str(NODE),
-                         .cluster = id_from_str(CLUSTER) };
-    ck_assert_msg(founder_save_identity(&o, &e) == 0, "%s", e.message);
+    struct bootstrap o = { .state_dir = dir,
+                           .advertise = "10.0.0.1:2377",
+                           .ca = &ca,
+                           .now_ns = NOW,
+                           .life_ns = HOUR,
+                           .node = id_from_str(NODE),
+                           .cluster = id_from_str(CLUSTER) };
+    ck_assert_msg(bootstrap_save_identity(&o, &e) == 0, "%s", e.message);
     ck_assert_int_eq(identity_load(dir, &old, &e), 0);
 
     o.now_ns = NOW + 9 * HOUR;
-    int rc = founder_renew_identity(&o, NULL, &e);
+    int rc = bootstrap_renew_identity(&o, NULL, &e);
     ck_assert_msg(rc == 0, "%s", e.message);
     ck_assert_int_eq(identity_load(dir, &new, &e), 0);
     ck_assert_int_eq(new->tls.not_after_ns, NOW + 10 * HOUR);

@@ -728,25 +728,25 @@ TEST(private_things_stay_inside)
  * other. First come, first served, so that nobody waits for ever. */
 TEST(references_and_removals_take_turns)
 {
-    struct control_turns t = { 0 };
-    struct control_turn create, update, label, secret, network, late;
+    struct write_queue t = { 0 };
+    struct queued_write create, update, label, secret, network, late;
 
-    ck_assert(control_turns_enter(&t, &create, SKEP__METHOD__METHOD_SERVICE_CREATE));
-    ck_assert(control_turns_enter(&t, &update, SKEP__METHOD__METHOD_SERVICE_UPDATE));
-    ck_assert(!control_turns_enter(&t, &secret, SKEP__METHOD__METHOD_SECRET_REMOVE));
-    ck_assert(!control_turns_enter(&t, &late, SKEP__METHOD__METHOD_SERVICE_UPDATE));
-    ck_assert(!control_turns_enter(&t, &network, SKEP__METHOD__METHOD_NETWORK_REMOVE));
-    ck_assert(control_turns_enter(&t, &label, SKEP__METHOD__METHOD_SECRET_UPDATE));
-    control_turns_leave(&t, &label);
-    control_turns_leave(&t, &create);
-    ck_assert_ptr_null(control_turns_next(&t));
-    control_turns_leave(&t, &update);
-    ck_assert_ptr_eq(control_turns_next(&t), &secret);
-    ck_assert_ptr_null(control_turns_next(&t));
-    control_turns_leave(&t, &secret);
-    ck_assert_ptr_eq(control_turns_next(&t), &late);
-    ck_assert_ptr_eq(control_turns_drop(&t), &network);
-    ck_assert_ptr_null(control_turns_drop(&t));
-    control_turns_leave(&t, &late);
-    ck_assert(control_turns_enter(&t, &secret, SKEP__METHOD__METHOD_CONFIG_REMOVE));
+    ck_assert(write_queue_enter(&t, &create, SKEP__METHOD__METHOD_SERVICE_CREATE));
+    ck_assert(write_queue_enter(&t, &update, SKEP__METHOD__METHOD_SERVICE_UPDATE));
+    ck_assert(!write_queue_enter(&t, &secret, SKEP__METHOD__METHOD_SECRET_REMOVE));
+    ck_assert(!write_queue_enter(&t, &late, SKEP__METHOD__METHOD_SERVICE_UPDATE));
+    ck_assert(!write_queue_enter(&t, &network, SKEP__METHOD__METHOD_NETWORK_REMOVE));
+    ck_assert(write_queue_enter(&t, &label, SKEP__METHOD__METHOD_SECRET_UPDATE));
+    write_queue_leave(&t, &label);
+    write_queue_leave(&t, &create);
+    ck_assert_ptr_null(write_queue_next(&t));
+    write_queue_leave(&t, &update);
+    ck_assert_ptr_eq(write_queue_next(&t), &secret);
+    ck_assert_ptr_null(write_queue_next(&t));
+    write_queue_leave(&t, &secret);
+    ck_assert_ptr_eq(write_queue_next(&t), &late);
+    ck_assert_ptr_eq(write_queue_drop(&t), &network);
+    ck_assert_ptr_null(write_queue_drop(&t));
+    write_queue_leave(&t, &late);
+    ck_assert(write_queue_enter(&t, &secret, SKEP__METHOD__METHOD_CONFIG_REMOVE));
 }

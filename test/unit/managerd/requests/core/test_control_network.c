@@ -138,7 +138,7 @@ static void setup(void)
     Skep__Cluster *cluster = fixture_cluster(&rig.f, "cluster000000000000000000");
     cluster->spec = control_cluster_defaults(a);
     core_rig_add(&rig, cluster);
-    allocator_predefined(rig.f.s, &rig.f.prng, cluster, rig.f.tx);
+    predefined_networks_add(rig.f.s, &rig.f.prng, cluster, rig.f.tx);
     core_rig_apply(&rig);
     (void)core_rig_run(&rig);
 }

@@ -396,20 +396,20 @@ TEST(a_request_with_routes_has_its_turn_alone)
 {
     const Skep__Method method = SKEP__METHOD__METHOD_SERVICE_CREATE;
     Skep__ServiceCreateRequest routed = SKEP__SERVICE_CREATE_REQUEST__INIT, plain = routed;
-    struct control_turns turns = { 0 };
-    struct control_turn turn[5];
+    struct write_queue turns = { 0 };
+    struct queued_write turn[5];
 
     routed.spec = spec_service(&arena, "web", A);
-    ck_assert(control_turns_enter_request(&turns, &turn[0], method, &plain.base));
-    ck_assert(!control_turns_enter_request(&turns, &turn[1], method, &routed.base));
-    ck_assert(!control_turns_enter_request(&turns, &turn[2], method, &routed.base));
-    ck_assert(!control_turns_enter_request(&turns, &turn[3], method, &plain.base));
+    ck_assert(write_queue_enter_request(&turns, &turn[0], method, &plain.base));
+    ck_assert(!write_queue_enter_request(&turns, &turn[1], method, &routed.base));
+    ck_assert(!write_queue_enter_request(&turns, &turn[2], method, &routed.base));
+    ck_assert(!write_queue_enter_request(&turns, &turn[3], method, &plain.base));
     for (size_t i = 0; i < 3; i++) {
-        control_turns_leave(&turns, &turn[i]);
-        ck_assert_ptr_eq(control_turns_next(&turns), &turn[i + 1]);
-        ck_assert_ptr_null(control_turns_next(&turns));
+        write_queue_leave(&turns, &turn[i]);
+        ck_assert_ptr_eq(write_queue_next(&turns), &turn[i + 1]);
+        ck_assert_ptr_null(write_queue_next(&turns));
     }
-    ck_assert(control_turns_enter_request(&turns, &turn[4], method, &plain.base));
+    ck_assert(write_queue_enter_request(&turns, &turn[4], method, &plain.base));
 }
 
 TEST_LOOP(a_bad_host_blocks_only_a_first_route, 0, 2)
