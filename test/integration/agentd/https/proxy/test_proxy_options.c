@@ -313,7 +313,8 @@ TEST(headers_arrive_unchanged_and_replace_those_of_the_task)
 {
     Skep__HttpsSpec *https = proxy_rig_service(&rig, "a.test:8000", 1)->https;
     const char *large = arena_printf(&rig.arena, "x-large: %06800d", 1);
-    const char *headers[] = { (AWKWARD), "X-Frame-Options: DENY", "X-Powered-By:", "if: if", large };
+    const char *headers[] = { (AWKWARD), "X-Frame-Options: DENY", "X-Powered-By:", "if: if",
+                              large };
 
     https->headers = (char **)headers;
     https->n_headers = ARRAY_LEN(headers);
