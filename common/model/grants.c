@@ -79,17 +79,28 @@ static const char *quoted(struct arena *a, const char *value)
     return arena_printf(a, "'%.*s'", (int)size, text);
 }
 
-const char *grants_as_options(struct arena *a, const Skep__Grants *g)
+static const char *as_options(struct arena *a, const Skep__Grants *g, bool for_audit)
 {
     const char *text = "";
 
     for (enum grant kind = 0; g != NULL && kind < GRANT_KINDS; kind++) {
         const struct grant_list list = grant_list(g, kind);
+        const char *option = for_audit && kind == GRANT_REPOSITORY ? "repository" : list.option;
 
         for (size_t i = 0; i < *list.count; i++)
-            text = arena_printf(a, "%s --%s %s", text, list.option, quoted(a, (*list.items)[i]));
+            text = arena_printf(a, "%s --%s %s", text, option, quoted(a, (*list.items)[i]));
     }
     return text;
+}
+
+const char *grants_as_options(struct arena *a, const Skep__Grants *g)
+{
+    return as_options(a, g, false);
+}
+
+const char *grants_as_audited(struct arena *a, const Skep__Grants *g)
+{
+    return as_options(a, g, true);
 }
 
 const char *grants_role_name(const Skep__Grants *deployer, bool read_only)

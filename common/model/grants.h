@@ -29,6 +29,9 @@ void grants_add(struct arena *a, Skep__Grants *g, enum grant kind, const char *v
 Skep__Grants *grants_beyond(struct arena *a, const Skep__Grants *wanted, const Skep__Grants *held);
 /* Returns " --stack shop --port 80", quoted for a shell; "" for NULL. */
 const char *grants_as_options(struct arena *a, const Skep__Grants *g);
+/* Returns the same with --repository, the former name of --image-repository, because programs read
+ * the audit log. */
+const char *grants_as_audited(struct arena *a, const Skep__Grants *g);
 /* Returns "admin", "viewer" or "deployer". */
 const char *grants_role_name(const Skep__Grants *deployer, bool read_only);
 

@@ -187,7 +187,7 @@ void audit_record_rights(Skep__AuditRecord *r, struct arena *a, const struct sto
     bool fits = grants == NULL || skep__grants__get_packed_size(grants) <= GRANTS_BYTES_MAX;
 
     r->detail = arena_printf(a, "--role %s%s%s", grants_role_name(grants, read_only), r->detail,
-                             fits ? grants_as_options(a, grants) : "");
+                             fits ? grants_as_audited(a, grants) : "");
 }
 
 /* ---- calls to engines ---- */

@@ -294,6 +294,17 @@ TEST_LOOP(calls_to_engines_are_named, 0, ARRAY_LEN(calls))
     ck_assert_pstr_eq(found, calls[_i].expected);
 }
 
+/* Programs read the log, and its older records have this word too. */
+TEST(a_record_keeps_the_former_name_of_the_option_for_repositories)
+{
+    Skep__AuditRecord *r = record("object=ci");
+
+    audit_record_rights(
+        r, &f.arena, f.s,
+        make(TYPE(user_update_request), "grants.stacks[0]=shop grants.repositories[0]=a.io/b"));
+    ck_assert_str_eq(r->detail, "--role deployer --stack shop --repository a.io/b");
+}
+
 TEST(control_characters_are_replaced)
 {
     Skep__AuditRecord *r = record("");
