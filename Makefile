@@ -155,11 +155,10 @@ $(B)/gen/sim_revision.h: FORCE
 	@cmp -s $@.new $@ && rm $@.new || mv $@.new $@
 $(B)/obj/test/sim/main.o: $(B)/gen/sim_revision.h
 
-# Comes before the libraries, so that it takes the place of what touches the world. The list of parts also brings in
-# their handlers, which never run here, and with them the real definitions: the linker keeps the first.
+# Comes before the libraries, so that it takes the place of what touches the world.
 SIM_LINK := $(patsubst %.c,$(B)/obj/%.o,$(wildcard test/sim/link/*.c))
 $(B)/sim: $(B)/obj/test/sim/main.o $(SIM_LINK) $(LIBS)
-	$(LINK) -Wl,--wrap=raft_step -Wl,--wrap=clock_wall_ns -Wl,--allow-multiple-definition
+	$(LINK) -Wl,--wrap=raft_step -Wl,--wrap=clock_wall_ns -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail
 
 $(B)/bench/%: $(B)/obj/test/bench/%.o $(LIBS)
 	@mkdir -p $(dir $@)

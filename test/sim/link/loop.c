@@ -76,3 +76,36 @@ uint64_t link_loop_next_ms(const struct loop *l)
 
     return first != NULL ? first->at_ms : UINT64_MAX;
 }
+
+/* The parts' handlers are linked with their cores, but never run here. They need the
+ * following functions, and the real ones would misread this loop. */
+
+int loop_watch_fd(struct loop *l, int fd, uint32_t events, loop_fd_fn *fn, void *ctx)
+{
+    (void)l, (void)fd, (void)events, (void)fn, (void)ctx;
+    UNREACHABLE();
+}
+
+void loop_unwatch_fd(struct loop *l, int fd)
+{
+    (void)l, (void)fd;
+    UNREACHABLE();
+}
+
+void loop_defer(struct loop *l, struct loop_deferred *d, loop_timer_fn *fn, void *ctx)
+{
+    (void)l, (void)d, (void)fn, (void)ctx;
+    UNREACHABLE();
+}
+
+void loop_defer_cancel(struct loop *l, struct loop_deferred *d)
+{
+    (void)l, (void)d;
+    UNREACHABLE();
+}
+
+void loop_stalls(const struct loop *l, uint64_t *ret_longest_ms, uint64_t *ret_count)
+{
+    (void)l, (void)ret_longest_ms, (void)ret_count;
+    UNREACHABLE();
+}

@@ -2,41 +2,24 @@
  * statistics of the kernel. */
 #include <string.h>
 
-#include "common/assert.h"
 #include "managerd/consensus/incoming.h"
 #include "managerd/consensus/replica/silence.h"
 
 void skep_incoming_done(struct incoming *in, int rc);
+/* These two are wrapped, because the parts' handlers link the rest of their file. */
+__typeof__(incoming_reply) __wrap_incoming_reply;
+__typeof__(incoming_fail) __wrap_incoming_fail;
 
-void incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
+void __wrap_incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
 {
     (void)answer;
     skep_incoming_done(in, 0);
 }
 
-void incoming_fail(struct incoming *in, int rc, const struct err *e)
+void __wrap_incoming_fail(struct incoming *in, int rc, const struct err *e)
 {
     (void)e;
     skep_incoming_done(in, rc);
-}
-
-/* Raft's own messages come another way. */
-void incoming_free(struct incoming *in)
-{
-    (void)in;
-    UNREACHABLE();
-}
-
-void rpc_acknowledge(struct rpc_call *call)
-{
-    (void)call;
-    UNREACHABLE();
-}
-
-void rpc_reply_raw(struct rpc_call *call, const Skep__Response *response)
-{
-    (void)call, (void)response;
-    UNREACHABLE();
 }
 
 struct silence *silence_new(void)
