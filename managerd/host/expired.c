@@ -68,7 +68,8 @@ static int check_request(const struct host *host, int64_t duration_ns, struct er
 }
 
 /* The certificates of a recovery are not recorded in the store, so they must expire within minutes.
- * An external CA chooses the lifetime itself. */
+ * `ctl swarm renew` is therefore refused with an external CA, which Skep cannot make issue
+ * certificates for only 15 minutes. */
 static int check_key(const struct store *s, struct err *e)
 {
     const Skep__Cluster *c = store_cluster(s);

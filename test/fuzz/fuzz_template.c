@@ -1,6 +1,6 @@
-/* Templates of tasks (common/task_template): they come from operators and run in managers and
- * agents. What is refused without a task is refused with one, too, and no result is longer than it
- * may be. */
+/* Templates of tasks (common/template/task_template): they come from operators and run in managers
+ * and agents. What is refused without a task is refused with one, too, and no result is longer than
+ * it may be. */
 #include <string.h>
 
 #include "common/assert.h"

@@ -33,7 +33,8 @@ int rollback_find_spec(const struct control_env *env, const struct rollback_keep
                        uint64_t number, const Skep__ServiceSpec **ret, struct err *e) MUST_CHECK;
 /* Gives spec the newest credentials that the service has had for the registry of spec's image,
  * because those of an old revision may have expired. They are borrowed from the store. Returns
- * false if there are none. */
+ * false if there are none. An automatic rollback, and one without a revision, restore the previous
+ * credentials instead, as Swarm does, because the new ones may be what failed. */
 bool rollback_renew_credentials(const struct store *s, const Skep__Service *service,
                                 Skep__ServiceSpec *spec);
 

@@ -1,4 +1,4 @@
-/* common/join_flags: a token may be put away once its host has joined. */
+/* common/identity/join_flags: a token may be put away once its host has joined. */
 #include "common/identity/join_flags.h"
 
 #include <stdlib.h>

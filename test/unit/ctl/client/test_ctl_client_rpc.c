@@ -1,4 +1,4 @@
-/* ctl/client_rpc: calls to a real socket, behind which a process of its own answers. */
+/* ctl/client/client_rpc: calls to a real socket, behind which a process of its own answers. */
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>

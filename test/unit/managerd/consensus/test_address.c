@@ -1,4 +1,4 @@
-/* managerd/address and managerd's options: what people give as a manager's addresses. */
+/* managerd/consensus/address and managerd's options: what people give as a manager's addresses. */
 #include "managerd/consensus/address.h"
 
 #include <netinet/in.h>
