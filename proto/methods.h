@@ -56,6 +56,13 @@ enum {
     CALL_AUDITED = 1 << 5,    /* the audit log records it even when it is allowed */
     /* It handles a failure or removes something, so it may use the reserve of a full disk. */
     CALL_ESSENTIAL = 1 << 6,
+    /* A row has at most one of the following. Changes with different ones wait for each other
+     * (managerd/model/write_queue.h). */
+    QUEUE_REFERS = 1 << 7,  /* it refers to secrets, configs or networks */
+    QUEUE_REMOVES = 1 << 8, /* it removes one of those */
+    QUEUE_CLUSTER = 1 << 9, /* it writes the cluster object */
+    QUEUE_ALONE = 1 << 10,  /* it also waits for its like */
+    QUEUE_ANY = QUEUE_REFERS | QUEUE_REMOVES | QUEUE_CLUSTER | QUEUE_ALONE,
 };
 
 /* clang-format off */
@@ -90,17 +97,19 @@ enum {
 #define CLUSTER_METHODS(X) \
     X(NODE_UPDATE, PB(node_update_request), PB(node_update_response), CALL_CHANGES | CALL_REPEATS | CALL_AUDITED | CALL_ESSENTIAL, \
       OPERATORS, FORWARD, ADMIN, ROLE, "node update", CHANGE_AND_READ(control_node_update, control_node_updated)) \
-    X(NODE_REMOVE, PB(node_remove_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
+    X(NODE_REMOVE, PB(node_remove_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED | QUEUE_CLUSTER, \
       OPERATORS, FORWARD, ADMIN, ROLE, "node remove", CHANGE(control_node_remove)) \
-    X(CLUSTER_UPDATE, PB(cluster_update_request), PB(cluster_update_response), CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
+    X(CLUSTER_UPDATE, PB(cluster_update_request), PB(cluster_update_response), CALL_CHANGES | CALL_REPEATS | CALL_AUDITED | QUEUE_CLUSTER, \
       OPERATORS, FORWARD, ADMIN, ROLE, "swarm update", CHANGE_AND_READ(control_cluster_update, control_cluster_updated, .handler = cluster_update_call)) \
     X(UNLOCK_KEY, PB(unlock_key_request), PB(unlock_key_response), CALL_AUDITED, \
       OPERATORS, FORWARD, ADMIN, ROLE, "swarm unlock-key", READ(control_unlock_key)) \
     X(GUEST_CERTIFICATE, PB(guest_certificate_request), PB(guest_certificate_response), CALL_AUDITED, \
       OPERATORS, FORWARD, ADMIN, ROLE, "user create", CALL(guest_certificate_call)) \
-    X(TOKEN_CREATE, PB(token_create_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
+    /* Each join with a limited token writes the cluster object. Without the queue, most of the hosts that \
+     * join together would get conflicts, and so would an operator who wants to stop them. */ \
+    X(TOKEN_CREATE, PB(token_create_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED | QUEUE_ALONE, \
       OPERATORS, FORWARD, ADMIN, ROLE, "token create", CHANGE(control_token_create)) \
-    X(TOKEN_REVOKE, PB(token_revoke_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED | CALL_ESSENTIAL, \
+    X(TOKEN_REVOKE, PB(token_revoke_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED | CALL_ESSENTIAL | QUEUE_ALONE, \
       OPERATORS, FORWARD, ADMIN, ROLE, "token revoke", CHANGE(control_token_revoke)) \
     X(SWARM_INIT, PB(swarm_init_request), PB(swarm_init_response), CALL_ONE_HOST, \
       LOCAL, HERE, ADMIN, ROLE, "swarm init", CALL(swarm_init_call)) \
@@ -128,7 +137,7 @@ enum {
       MANAGERS, HERE, NO_USER, ROLE, "ticket secrets", CALL(ticket_secrets_call)) \
     X(ROOT_CA, PB(root_ca_request), PB(root_ca_response), 0, \
       ANYONE, HERE, NO_USER, ROLE, "root ca", CALL(root_ca_call)) \
-    X(ENROL, PB(enrol_request), PB(enrol_response), 0, \
+    X(ENROL, PB(enrol_request), PB(enrol_response), QUEUE_ALONE, \
       ANYONE, FORWARD, NO_USER, ROLE, "enrol", CALL(enrol_call)) \
     X(CERTIFICATE_RECOVER, PB(certificate_recover_request), NULL, 0, \
       ANYONE, HERE, NO_USER, ROLE, "certificate recover", CALL(certificate_recover_call))
@@ -168,9 +177,9 @@ enum {
       OPERATORS, HERE, ALL, ROLE, "info", CALL(info_call)) \
     X(FILE_VERSION_LIST, PB(file_version_list_request), PB(file_version_list_response), CALL_IN_DRY_RUN, \
       OPERATORS, FORWARD, ALL, ROLE, "file history", READ(control_file_version_list)) \
-    X(SERVICE_CREATE, PB(service_create_request), PB(service_create_response), CALL_CHANGES | CALL_AUDITED, \
+    X(SERVICE_CREATE, PB(service_create_request), PB(service_create_response), CALL_CHANGES | CALL_AUDITED | QUEUE_REFERS, \
       OPERATORS, FORWARD, DEPLOYER, MAY(new_service), "service create", CHANGE_AND_READ(control_service_create, control_service_created)) \
-    X(SERVICE_UPDATE, PB(service_update_request), PB(service_update_response), CALL_CHANGES | CALL_AUDITED, \
+    X(SERVICE_UPDATE, PB(service_update_request), PB(service_update_response), CALL_CHANGES | CALL_AUDITED | QUEUE_REFERS, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(SERVICE, id), "service update", CHANGE_AND_READ(control_service_update, control_service_updated)) \
     X(SERVICE_REMOVE, PB(service_remove_request), NULL, CALL_CHANGES | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(SERVICE, ref), "service remove", CHANGE(control_service_remove)) \
@@ -182,25 +191,26 @@ enum {
       OPERATORS, FORWARD, DEPLOYER, OWNS(SERVICE, ref), "service promote", CHANGE(control_service_promote)) \
     X(SERVICE_REBALANCE, PB(service_rebalance_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(SERVICE, ref), "service rebalance", CHANGE(control_service_rebalance)) \
-    X(STACK_ROLLBACK, PB(stack_rollback_request), PB(stack_rollback_response), CALL_CHANGES | CALL_AUDITED, \
+    X(STACK_ROLLBACK, PB(stack_rollback_request), PB(stack_rollback_response), CALL_CHANGES | CALL_AUDITED | QUEUE_REFERS, \
       OPERATORS, FORWARD, DEPLOYER, MAY(stack_rollback), "stack rollback", CHANGE_AND_READ(control_stack_rollback, control_stack_rolled_back)) \
-    X(NETWORK_CREATE, PB(network_create_request), PB(network_create_response), CALL_CHANGES | CALL_AUDITED, \
+    X(NETWORK_CREATE, PB(network_create_request), PB(network_create_response), CALL_CHANGES | CALL_AUDITED | QUEUE_REFERS, \
       OPERATORS, FORWARD, DEPLOYER, MAY(new_object), "network create", CHANGE_AND_READ(control_network_create, control_network_created)) \
-    X(NETWORK_REMOVE, PB(network_remove_request), NULL, CALL_CHANGES | CALL_AUDITED, \
+    X(NETWORK_REMOVE, PB(network_remove_request), NULL, CALL_CHANGES | CALL_AUDITED | QUEUE_REMOVES, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(NETWORK, ref), "network remove", CHANGE(control_network_remove)) \
     X(SECRET_CREATE, PB(secret_create_request), PB(secret_create_response), CALL_CHANGES | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, MAY(new_object), "secret create", CHANGE_AND_READ(control_secret_create, control_secret_created)) \
     X(SECRET_UPDATE, PB(secret_update_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(SECRET, id), "secret update", CHANGE(control_secret_update)) \
-    X(SECRET_REMOVE, PB(secret_remove_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
+    X(SECRET_REMOVE, PB(secret_remove_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED | QUEUE_REMOVES, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(SECRET, ref), "secret remove", CHANGE(control_secret_remove)) \
     X(CONFIG_CREATE, PB(config_create_request), PB(config_create_response), CALL_CHANGES | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, MAY(new_object), "config create", CHANGE_AND_READ(control_config_create, control_config_created)) \
     X(CONFIG_UPDATE, PB(config_update_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(CONFIG, id), "config update", CHANGE(control_config_update)) \
-    X(CONFIG_REMOVE, PB(config_remove_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
+    X(CONFIG_REMOVE, PB(config_remove_request), NULL, CALL_CHANGES | CALL_REPEATS | CALL_AUDITED | QUEUE_REMOVES, \
       OPERATORS, FORWARD, DEPLOYER, OWNS(CONFIG, ref), "config remove", CHANGE(control_config_remove)) \
-    X(FILE_VERSION_PUT, PB(file_version_put_request), PB(file_version_list_response), CALL_CHANGES | CALL_REPEATS | CALL_AUDITED, \
+    /* A new version has to see every service that uses the name, and every other new version. */ \
+    X(FILE_VERSION_PUT, PB(file_version_put_request), PB(file_version_list_response), CALL_CHANGES | CALL_REPEATS | CALL_AUDITED | QUEUE_ALONE, \
       OPERATORS, FORWARD, DEPLOYER, MAY(file_version), "file update", CHANGE_AND_READ(control_file_version_put, control_file_version_stored))
 
 #define ACCESS_METHODS(X) \
@@ -260,7 +270,8 @@ enum {
       OPERATORS, FORWARD, ALL, ROLE, "problem list", CALL(problem_list_call, .answers_here = problem_answers_now)) \
     X(METRICS, PB(metrics_request), PB(metrics_response), 0, \
       OPERATORS, HERE, VIEWER, ROLE, "metrics", CALL(metrics_call)) \
-    X(RECEIVER_ADD, PB(receiver_add_request), PB(receiver), CALL_CHANGES | CALL_IS_NEW | CALL_AUDITED, \
+    /* The store does not check the names of receivers. */ \
+    X(RECEIVER_ADD, PB(receiver_add_request), PB(receiver), CALL_CHANGES | CALL_IS_NEW | CALL_AUDITED | QUEUE_ALONE, \
       OPERATORS, FORWARD, ADMIN, ROLE, "receiver add", CHANGE_AND_READ(control_receiver_add, control_receiver_added)) \
     X(RECEIVER_REMOVE, PB(receiver_remove_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_AUDITED | CALL_ESSENTIAL, \
       OPERATORS, FORWARD, ADMIN, ROLE, "receiver remove", CHANGE(control_receiver_remove)) \

@@ -2,32 +2,15 @@
 
 #include "common/assert.h"
 #include "managerd/model/routes.h"
-#include "proto/control.pb-c.h"
+#include "proto/methods.h"
 
-enum side { SIDE_NONE, SIDE_REFERS, SIDE_REMOVES, SIDE_CLUSTER, SIDE_ALONE };
+#define ROW(name, request, answer, flags, ...) [SKEP__METHOD__METHOD_##name] = QUEUE_ANY & (flags),
+static const unsigned sides[] = { ALL_METHODS(ROW) };
 
-static enum side side_of(Skep__Method method)
+/* Returns 0 for a method that never waits. */
+static unsigned side_of(Skep__Method method)
 {
-    if (method == SKEP__METHOD__METHOD_SERVICE_CREATE ||
-        method == SKEP__METHOD__METHOD_SERVICE_UPDATE ||
-        method == SKEP__METHOD__METHOD_STACK_ROLLBACK ||
-        method == SKEP__METHOD__METHOD_NETWORK_CREATE) /* config_from */
-        return SIDE_REFERS;
-    if (method == SKEP__METHOD__METHOD_SECRET_REMOVE ||
-        method == SKEP__METHOD__METHOD_CONFIG_REMOVE ||
-        method == SKEP__METHOD__METHOD_NETWORK_REMOVE)
-        return SIDE_REMOVES;
-    /* Each join with a limited token writes the cluster object. Without turns, most of the hosts
-     * that join together would get conflicts, and so would an operator who wants to stop them. */
-    if (method == SKEP__METHOD__METHOD_ENROL || method == SKEP__METHOD__METHOD_TOKEN_CREATE ||
-        method == SKEP__METHOD__METHOD_TOKEN_REVOKE)
-        return SIDE_ALONE;
-    if (method == SKEP__METHOD__METHOD_RECEIVER_ADD) /* the store does not check their names */
-        return SIDE_ALONE;
-    if (method == SKEP__METHOD__METHOD_CLUSTER_UPDATE || method == SKEP__METHOD__METHOD_NODE_REMOVE)
-        return SIDE_CLUSTER;
-    /* A new version has to see every service that uses the name, and every other new version. */
-    return method == SKEP__METHOD__METHOD_FILE_VERSION_PUT ? SIDE_ALONE : SIDE_NONE;
+    return (size_t)method < ARRAY_LEN(sides) ? sides[method] : 0;
 }
 
 static bool may_enter(const struct write_queue *t, const struct queued_write *turn)
@@ -35,7 +18,7 @@ static bool may_enter(const struct write_queue *t, const struct queued_write *tu
     if (t->alone || turn->alone)
         return t->count == 0;
     return t->count == 0 ||
-           (side_of(t->entered) == side_of(turn->method) && side_of(turn->method) != SIDE_ALONE);
+           (side_of(t->entered) == side_of(turn->method) && side_of(turn->method) != QUEUE_ALONE);
 }
 
 static void enter(struct write_queue *t, const struct queued_write *turn)
@@ -67,7 +50,7 @@ bool write_queue_enter_request(struct write_queue *t, struct queued_write *turn,
 {
     *turn = (struct queued_write){ .method = method,
                                    .alone = request != NULL && may_add_routes(request) };
-    if (side_of(method) == SIDE_NONE)
+    if (side_of(method) == 0)
         return true;
     if (t->first == NULL && may_enter(t, turn)) {
         enter(t, turn);
@@ -83,7 +66,7 @@ bool write_queue_enter_request(struct write_queue *t, struct queued_write *turn,
 
 void write_queue_leave(struct write_queue *t, const struct queued_write *turn)
 {
-    if (side_of(turn->method) == SIDE_NONE)
+    if (side_of(turn->method) == 0)
         return;
     ASSERT(t->count > 0);
     t->count--;
