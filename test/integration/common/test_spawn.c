@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -194,6 +195,17 @@ TEST(a_run_with_its_own_group_ends_with_the_program)
                      0);
     ck_assert_str_eq(buf_str(&output), "a\nb\n");
     ck_assert_int_eq(child.status, 3);
+}
+
+TEST(a_process_that_has_left_the_group_does_not_hold_up_a_run)
+{
+    const char *script = "echo $(setsid sh -c 'echo $$; exec sleep 600 >&2' &)";
+
+    ck_assert_int_eq(run_script(script, true, (struct spawn_watch){ 0 }), 0);
+    pid_t holder = (pid_t)strtol(buf_str(&output), NULL, 10);
+
+    ck_assert_int_gt(holder, 1);
+    ck_assert_int_eq(kill(holder, SIGKILL), 0);
 }
 
 TEST(any_other_run_ends_with_its_output)

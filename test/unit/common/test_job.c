@@ -1,5 +1,6 @@
 #include "common/job.h"
 
+#include <fcntl.h>
 #include <semaphore.h>
 #include <sys/resource.h>
 
@@ -130,6 +131,26 @@ TEST(a_job_that_ends_while_it_is_abandoned_is_dropped_once)
         ck_assert_int_eq(loop_run_once(loop, 0, NULL), 0);
     }
     ck_assert(ran == 300 && done == 0 && sem_trywait(&dropped) < 0);
+}
+
+static int count_descriptors(void)
+{
+    int count = 0;
+
+    for (int fd = 0; fd < 4096; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
+}
+
+TEST(no_way_to_end_a_job_leaves_a_descriptor)
+{
+    int before = count_descriptors();
+
+    job_join(launch(run_at_once));
+    job_abandon(launch(run_at_once), LONG_MS, on_drop);
+    (void)launch(run_at_once);
+    ck_assert_int_eq(loop_run(loop, NULL), 0);
+    ck_assert_int_eq(count_descriptors(), before);
 }
 
 TEST(a_job_without_descriptors_does_not_start)
