@@ -36,11 +36,12 @@ void program_hold_signals(void)
 
 void program_release_signals(void)
 {
-    int number = caught;
     eventfd_t count;
 
     for (size_t i = 0; i < ARRAY_LEN(held); i++)
         (void)sigaction(held[i], &former[i], NULL);
+    int number = caught; /* only now, or a signal in between would be lost */
+
     caught = 0;
     (void)eventfd_read(caught_fd, &count); /* fails if there was no signal */
     if (number != 0)
