@@ -317,6 +317,7 @@ static void on_ready(void *ctx)
     struct agent *ag = ctx;
 
     tasks_feed_all(ag->tasks, TASK_EV_ENGINE_BACK);
+    backups_on_engine(ag->backups);
 }
 
 static void on_lost(void *ctx)

@@ -3,13 +3,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <poll.h>
-#include <sys/syscall.h>
 
 #include "common/clock.h"
 #include "common/fd.h"
@@ -207,6 +207,11 @@ void spawn_kill(const struct child *c, int number)
     (void)kill(-c->pid, number);
 }
 
+int spawn_end_fd(const struct child *c)
+{
+    return (int)syscall(SYS_pidfd_open, c->pid, 0);
+}
+
 int spawn_wait(struct child *c)
 {
     int status = W_EXITCODE(SPAWN_EXIT_NOT_STARTED, 0); /* if its end cannot be learnt */
@@ -247,7 +252,7 @@ static int take_data(const struct spawn_watch *w, struct child *c, int stream, s
 
 static int watch(const struct spawn_watch *w, bool own_group, struct child *c, struct err *e)
 {
-    CLEANUP_CLOSE int pid_fd = (int)syscall(SYS_pidfd_open, c->pid, 0);
+    CLEANUP_CLOSE int pid_fd = spawn_end_fd(c);
 
     for (;;) {
         bool ended = spawn_has_ended(c, false);

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "common/err.h"
 #include "common/buf.h"
+#include "common/err.h"
 
 enum { SPAWN_STREAMS = 3, SPAWN_EXIT_NOT_STARTED = 126 };
 /* What a standard stream can be besides a descriptor. */
@@ -26,7 +26,7 @@ struct spawn {
     /* Without a process group of its own, the child goes on ignoring the terminal's signals if this
      * process does, as under nohup. */
     bool own_group;
-    /* Runs in the child before its signals are reset, and must return. Only async-signal-safe
+    /* Runs in the child before its signals are reset, and need not return. Only async-signal-safe
      * calls are allowed. It costs a fork(), which is slow in a large process. May be NULL. */
     void (*prepare)(const void *ctx);
     const void *ctx;
@@ -54,6 +54,9 @@ void spawn_require(bool ok, const char *what);
 bool spawn_has_ended(const struct child *c, bool wait);
 /* Sends a signal to the child and to its own group. */
 void spawn_kill(const struct child *c, int number);
+/* Returns a descriptor to be closed that is readable from the child's end on, or -1 if the kernel
+ * gives none. */
+int spawn_end_fd(const struct child *c);
 /* Closes the pipes, waits for the child's end, and returns c->status. */
 int spawn_wait(struct child *c);
 

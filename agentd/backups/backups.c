@@ -6,10 +6,10 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/message.h"
 #include "common/job.h"
+#include "common/message.h"
 
-enum { ENGINE_CHECK_MS = 20, DOWNLOADS_MAX = 2, THREADS_MAX = 16, ENGINE_WAIT_MS = 60 * 1000 };
+enum { DOWNLOADS_MAX = 2, THREADS_MAX = 16, ENGINE_WAIT_MS = 60 * 1000 };
 
 #define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
 
@@ -260,7 +260,7 @@ static void forget_canceled(struct backups *b)
 static void on_timer(void *ctx, uint64_t now_ms)
 {
     struct backups *b = ctx;
-    bool awaits_engine = false;
+    uint64_t wake_ms = UINT64_MAX;
 
     for (struct backup_thread *t = b->threads; t != NULL; t = t->next)
         cancel_image(t);
@@ -271,10 +271,17 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
         if (is_waiting(en) && !is_early && may_start(b, &en->job))
             start(b, en);
-        awaits_engine |= is_waiting(en) && is_early;
+        if (is_waiting(en) && is_early)
+            wake_ms = MIN(wake_ms, en->listed_ms + ENGINE_WAIT_MS);
     }
-    if (awaits_engine)
-        loop_timer_set(b->o.loop, &b->timer, now_ms + ENGINE_CHECK_MS, on_timer, b);
+    /* A job that could not start has set the timer already. */
+    if (wake_ms != UINT64_MAX && !loop_timer_armed(&b->timer))
+        loop_timer_set(b->o.loop, &b->timer, wake_ms, on_timer, b);
+}
+
+void backups_on_engine(struct backups *b)
+{
+    loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
 }
 
 /* ---- the list ---- */

@@ -33,6 +33,8 @@ void backups_free(struct backups *b);
 /* Replaces the list of jobs, which is copied. Starts those with a new id, and cancels and forgets
  * those that are no longer listed. A job that has ended keeps its status and does not run again. */
 void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t count);
+/* Starts the jobs that wait for the engine. Must follow when files_known of its state is set. */
+void backups_on_engine(struct backups *b);
 /* Returns the statuses of all listed jobs, without a session. */
 Skep__BackupReport *backups_report(const struct backups *b, struct arena *a);
 

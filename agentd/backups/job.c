@@ -149,7 +149,6 @@ int backup_wait_restic(struct backup_job *job, struct restic *r, const char *dis
     if (rc == 0)
         return restic_result(r, e);
     restic_cancel(r);
-    while (!restic_poll(r, RESTIC_POLL_MS))
-        continue;
+    restic_wait(r, -1);
     return rc;
 }

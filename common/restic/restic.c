@@ -186,12 +186,30 @@ bool restic_poll(struct restic *r, uint32_t wait_ms)
     return r->ended;
 }
 
+void restic_wait(struct restic *r, int cancel_fd)
+{
+    CLEANUP_CLOSE int end_fd = r->ended ? -1 : spawn_end_fd(&r->child);
+
+    while (!restic_poll(r, 0)) {
+        bool stops = r->stopped_ms != 0;
+        uint64_t now_ms = clock_now_ms();
+        uint64_t due_ms = stops ? r->stopped_ms + GRACE_MS : r->inspected_ms + INSPECT_MS;
+        uint64_t wait_ms = end_fd >= 0 && due_ms > now_ms ? due_ms - now_ms : RESTIC_POLL_MS;
+        struct pollfd fds[] = { { stops ? -1 : cancel_fd, POLLIN, 0 },
+                                { r->child.pipes[STDOUT_FILENO], POLLIN, 0 },
+                                { r->child.pipes[STDERR_FILENO], POLLIN, 0 },
+                                { end_fd, POLLIN, 0 } };
+
+        if (poll(fds, ARRAY_LEN(fds), (int)wait_ms) > 0 && fds[0].revents != 0)
+            restic_cancel(r);
+    }
+}
+
 static void *reap(void *ctx)
 {
     struct restic *r = ctx;
 
-    while (!restic_poll(r, RESTIC_POLL_MS))
-        continue;
+    restic_wait(r, -1);
     (void)spawn_wait(&r->child);
     message_free((ProtobufCMessage *)r->access);
     buf_deinit(&r->output);

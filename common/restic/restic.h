@@ -32,6 +32,8 @@ struct restic;
 struct restic *restic_start(const struct restic_command *c);
 /* Returns true when restic has ended. An event loop calls it every RESTIC_POLL_MS with 0. */
 bool restic_poll(struct restic *r, uint32_t wait_ms);
+/* Waits for restic's end, and cancels it when cancel_fd is readable. cancel_fd may be -1. */
+void restic_wait(struct restic *r, int cancel_fd);
 /* Asks restic to remove its lock and end. restic_poll() kills it if that takes some seconds. */
 void restic_cancel(struct restic *r);
 /* Does not wait: a restic that still runs is cancelled in the background. NULL is allowed. */

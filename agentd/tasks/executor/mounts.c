@@ -7,7 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,8 +27,6 @@
 
 #define REFUSED "needs allow-engine-access in agentd.conf of this node: "
 
-enum { CHECK_NAP_MS = 5 };
-
 /* A task that lacks a volume ends after so many further checks. By then the leader knows why, so
  * the task's successor waits instead of failing in the same way. */
 enum { VOLUME_RETRIES = 2 };
@@ -42,7 +40,7 @@ struct bind_check {
     struct job *job;         /* NULL: it waits no longer */
     struct bind_check *next; /* of those that hang */
     atomic_size_t at;        /* the one that is being checked */
-    atomic_bool ended;
+    sem_t ended;
     struct worker *worker;
     struct container_bind *binds;
     size_t bind_count;
@@ -196,7 +194,7 @@ static void check_run(void *job)
         check_bind(c, g, &c->binds[i]);
     }
     guard_free(g);
-    c->ended = true;
+    (void)sem_post(&c->ended);
 }
 
 /* ---- before the engine mounts ---- */
@@ -219,6 +217,7 @@ static struct bind_check *check_new(struct job *j)
     struct bind_check *c = xcalloc(1, sizeof(*c));
 
     c->job = j;
+    (void)sem_init(&c->ended, 0, 0);
     c->o = &j->ex->o;
     engine_paths_copy(&j->ex->o.engine_state->engine_paths, &c->engine_paths);
     c->bind_count = j->plan.bind_count;
@@ -246,6 +245,7 @@ static void check_free(void *job)
     free(c->volumes);
     free(c->binds);
     engine_paths_deinit(&c->engine_paths);
+    (void)sem_destroy(&c->ended);
     free(c);
 }
 
@@ -293,13 +293,16 @@ static void check_overdue(void *ctx, uint64_t now_ms)
 
 bool job_check_end(struct job *j, uint64_t until_ms)
 {
-    while (j->check != NULL && !j->check->ended) {
-        if (clock_now_ms() >= until_ms)
+    if (j->check == NULL)
+        return true;
+    uint64_t now_ms = clock_now_ms();
+    const struct timespec until = clock_after((uint32_t)(until_ms - MIN(now_ms, until_ms)));
+
+    while (sem_clockwait(&j->check->ended, CLOCK_MONOTONIC, &until) < 0) {
+        if (errno != EINTR)
             return false;
-        (void)poll(NULL, 0, CHECK_NAP_MS);
     }
-    if (j->check != NULL)
-        worker_free(j->check->worker); /* which frees the check */
+    worker_free(j->check->worker); /* which frees the check */
     return true;
 }
 

@@ -24,10 +24,7 @@ int operation_run(struct operation *op, struct restic_command c)
     c.access = c.access != NULL ? c.access : op->access;
     restic_free(op->restic);
     op->restic = restic_start(&c);
-    while (!restic_poll(op->restic, RESTIC_POLL_MS)) {
-        if (job_is_canceled(op->cancel_fd, 0))
-            restic_cancel(op->restic);
-    }
+    restic_wait(op->restic, op->cancel_fd);
     return restic_result(op->restic, &op->result.error);
 }
 

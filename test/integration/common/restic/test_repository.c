@@ -226,8 +226,7 @@ static const char *run(Skep__BackupJob *job)
 
 static int finish(struct restic *r, struct restic_summary *ret)
 {
-    while (!restic_poll(r, RESTIC_POLL_MS))
-        continue;
+    restic_wait(r, -1);
     int rc = restic_result(r, &f.e);
 
     if (rc == 0 && ret != NULL)
