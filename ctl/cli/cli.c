@@ -17,7 +17,8 @@
 #include "ctl/watch/watch.h"
 #include "ctl/client/credential.h"
 
-enum { WORDS_MAX = 2 }; /* of a command's name */
+enum { WORDS_MAX = 2 };                           /* of a command's name */
+enum { MESSAGE_BYTES = sizeof(struct err) + 32 }; /* an error with a longer name in it */
 
 /* The command named by the first words of args; ret_words is how many they are. */
 static const struct cmd *find_cmd(int count, char *const args[], int *ret_words)
@@ -69,16 +70,43 @@ int ctl_fail(struct ctl *c, const char *format, ...)
     return CMD_EXIT_FAILED;
 }
 
+/* The managers name a refused action as the audit log does. Where the command has another name by
+ * now, this puts that name into the message. */
+static void name_refused_command(const struct cmd *cmd, char *message, size_t size)
+{
+    static const struct {
+        const char *command, *action;
+    } actions[] = {
+        { "backup export", "'volume backup'" },
+        { "backup export-state", "'swarm backup'" },
+        { "backup import", "'volume restore'" },
+        { "cluster update", "'swarm update'" },
+    };
+
+    for (size_t i = 0; cmd != NULL && i < ARRAY_LEN(actions); i++) {
+        char *at = strstr(message, actions[i].action), rest[MESSAGE_BYTES];
+
+        if (at == NULL || strcmp(cmd->name, actions[i].command) != 0)
+            continue;
+        (void)snprintf(rest, sizeof(rest), "%s", at + strlen(actions[i].action));
+        (void)snprintf(at, size - (size_t)(at - message), "'%s'%s", cmd->name, rest);
+    }
+}
+
 int ctl_error(struct ctl *c, int rc, const struct err *e)
 {
     const char *advice = c->client != NULL ? client_advice(c->client) : "";
+    char message[MESSAGE_BYTES];
 
+    (void)snprintf(message, sizeof(message), "%s", err_message(e, rc));
+    if (rc == -ERR_PERMISSION)
+        name_refused_command(c->cmd, message, sizeof(message));
     (void)snprintf(c->report.error, sizeof(c->report.error), "%s", err_message(e, rc));
     if (c->bad_flag != NULL)
         return ctl_usage_error(c, FLAGS_EXIT_USAGE,
                                "invalid argument \"%.60s\" for \"--%s\" flag: %s", c->bad_value,
                                c->bad_flag, err_message(e, rc));
-    (void)fprintf(c->err, "%s\n", err_message(e, rc));
+    (void)fprintf(c->err, "%s\n", message);
     if (advice[0] != '\0')
         (void)fprintf(c->err, "%s", advice);
     return CMD_EXIT_FAILED;
@@ -252,6 +280,8 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
         (void)fprintf(c->err, "ctl: %s\n\nUsage:  ctl %s%s%s%s\n\n", wrong, c->cmd->name,
                       c->cmd->flags->name != NULL ? " [OPTIONS]" : "",
                       c->cmd->args[0] != '\0' ? " " : "", c->cmd->args);
+        if (strcmp(c->cmd->name, "backup restore") == 0)
+            (void)fputs("It reads the repository. For a file, use 'ctl backup import'.\n", c->err);
         (void)fprintf(c->err, "See 'ctl %s --help' for more information\n", c->cmd->name);
         return CMD_EXIT_FAILED;
     }
@@ -332,6 +362,26 @@ static const char *did_you_mean(struct ctl *c, const char *meant)
     return meant != NULL ? arena_printf(&c->arena, "\n\nDid you mean 'ctl %s'?", meant) : "";
 }
 
+/* Returns a suggestion for `ctl group word`. For some likely guesses, the command with the nearest
+ * spelling does something else. */
+static const char *suggest_second(struct ctl *c, const char *group, const char *word)
+{
+    static const struct {
+        const char *group, *word, *meant;
+    } guesses[] = {
+        { "backup", "import-state", "managerd restore" },
+        { "cluster", "restore", "managerd restore" },
+        { "volume", "export", "ctl backup export" },
+        { "volume", "import", "ctl backup import" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(guesses); i++) {
+        if (strcmp(guesses[i].group, group) == 0 && strcmp(guesses[i].word, word) == 0)
+            return arena_printf(&c->arena, "\n\nDid you mean '%s'?", guesses[i].meant);
+    }
+    return did_you_mean(c, meant_second(group, word));
+}
+
 /* args[0] names no command: print why, or the help of a group of commands. */
 static int no_cmd(struct ctl *c, int count, char *const args[])
 {
@@ -359,8 +409,7 @@ static int no_cmd(struct ctl *c, int count, char *const args[])
         return ctl_fail(c,
                         "ctl: unknown command: ctl %s %s%s\n\nUsage:  ctl %s COMMAND\n\n"
                         "Run 'ctl %s --help' for more information",
-                        group, args[i], did_you_mean(c, meant_second(group, args[i])), group,
-                        group);
+                        group, args[i], suggest_second(c, group, args[i]), group, group);
     }
     cmd_print_group_help(c, c->out, group);
     return 0;

@@ -1,6 +1,6 @@
 /* Generates completion scripts for bash, zsh and fish from the command table. The scripts complete
  * names of objects by calling ctl while the user types. Compose services are those of the project
- * in the current folder. */
+ * in the current folder. A hidden command is not offered, but what follows it is completed. */
 #include <string.h>
 
 #include "ctl/cli/cli.h"
@@ -107,7 +107,7 @@ static void bash_values(struct ctl *c, const struct cmd *cmd)
     for (const struct flag *f = cmd->flags; f->name != NULL; f++) {
         const char *words = choice_words(c, f), *list = lister(c, value_kind(f));
 
-        if (f->hidden || !needs_value(f))
+        if (!needs_value(f))
             continue;
         (void)fprintf(c->out, "        '%s '%s'--%s'", cmd->name, any, f->name);
         if (f->letter != 0)
@@ -126,8 +126,6 @@ static void bash_commands(struct ctl *c)
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
         const char *list = lister(c, cmd->complete);
 
-        if (cmd->hidden)
-            continue;
         (void)fprintf(c->out,
                       "        '%s'%s)\n            case $cur in\n            -*) _ctl_words '",
                       cmd->name, strchr(cmd->name, ' ') == NULL ? "\\ *" : "");
@@ -196,10 +194,8 @@ static void bash_print(struct ctl *c)
         "    case \"$first $second $prev\" in\n"
         "        'compose  -f'|'compose  --file'|'compose  --env-file') _ctl_files; return ;;\n",
         c->out);
-    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        if (!cmd->hidden)
-            bash_values(c, cmd);
-    }
+    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++)
+        bash_values(c, cmd);
     (void)fputs("    esac\n    case \"$first $second\" in\n", c->out);
     bash_commands(c);
     (void)fputs("        *) case $first in\n", c->out);
@@ -331,10 +327,8 @@ static void zsh_print(struct ctl *c)
                 "        name=\"$name $words[2]\"\n        shift words; (( CURRENT-- ))\n    fi\n"
                 "    case $name in\n",
                 c->out);
-    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        if (!cmd->hidden)
-            zsh_command(c, cmd);
-    }
+    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++)
+        zsh_command(c, cmd);
     (void)fputs("    esac\n}\n_ctl \"$@\"\n", c->out);
 }
 
@@ -391,7 +385,7 @@ static void fish_command(struct ctl *c, const struct cmd *cmd)
                                             "__fish_seen_subcommand_from %s",
                                             first, space + 1);
 
-    if (space != NULL) {
+    if (space != NULL && !cmd->hidden) {
         (void)fprintf(c->out,
                       "complete -c ctl -n '__fish_seen_subcommand_from %s; and test (count "
                       "(commandline -opc)) -eq 2' -a %s -d ",
@@ -431,10 +425,8 @@ static void fish_print(struct ctl *c)
         if (!f->hidden)
             fish_flag(c, "__fish_use_subcommand", f);
     }
-    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        if (!cmd->hidden)
-            fish_command(c, cmd);
-    }
+    for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++)
+        fish_command(c, cmd);
 }
 
 int completion_print(struct ctl *c)

@@ -250,8 +250,29 @@ static bool fake_backup(struct fake *k, const struct client_wire *w, struct clie
     return true;
 }
 
+static bool fake_cluster_update(struct fake *k, const struct client_wire *w,
+                                struct client_flight *f)
+{
+    Skep__ClusterUpdateResponse response = SKEP__CLUSTER_UPDATE_RESPONSE__INIT;
+
+    for (size_t i = 0; w->method == METHOD(CLUSTER_UPDATE) && i < k->object_count; i++) {
+        if (kind_of(k->objects[i]) != SKEP__KIND__KIND_CLUSTER)
+            continue;
+        const Skep__ClusterUpdateRequest *request =
+            (const Skep__ClusterUpdateRequest *)message_clone_arena(&k->arena, w->body);
+
+        response.cluster = k->objects[i]->cluster;
+        response.cluster->spec = request->spec;
+        answer(f, &response.base);
+        return true;
+    }
+    return false;
+}
+
 static void fake_rest(struct fake *k, const struct client_wire *w, struct client_flight *f)
 {
+    if (fake_cluster_update(k, w, f))
+        return;
     if (w->method == SKEP__METHOD__METHOD_NETWORK_CREATE) {
         fake_network_create(k, (const Skep__NetworkCreateRequest *)w->body, f);
     } else if (w->method == SKEP__METHOD__METHOD_NETWORK_REMOVE) {

@@ -1,4 +1,4 @@
-/* Tests from this host whether a service can be reached, for `ctl service why`. It looks up the
+/* Tests from this host whether a service can be reached, for `ctl why`. It looks up the
  * service's name and connects to its address from inside tasks' network namespaces, and connects to
  * its published ports from the host. It sends no data over a connection. Every destination comes
  * from the network tables or is an address of this host. Nothing here blocks. Loop thread. */

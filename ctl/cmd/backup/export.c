@@ -156,7 +156,7 @@ static int download(struct ctl *c, const Skep__VolumeBackupResponse *plan, struc
             break;
     }
     exchange_free(x);
-    return rc < 0 ? err_wrap(e, rc, "the backup failed") : 0;
+    return rc < 0 ? err_wrap(e, rc, "the %s failed", c->cmd->hidden ? "backup" : "export") : 0;
 }
 
 static int volume_backup(struct ctl *c)
@@ -243,7 +243,8 @@ static int volume_restore(struct ctl *c)
         return ctl_error(c, rc, &e);
     rc = volume_archive_upload(ctl_context(c), fd, "", &m, &e);
     if (rc < 0)
-        return ctl_error(c, err_wrap(&e, rc, "the restore failed"), &e);
+        return ctl_error(
+            c, err_wrap(&e, rc, "the %s failed", c->cmd->hidden ? "restore" : "import"), &e);
     m.check_only = false;
     rc = context_send(ctl_context(c), METHOD(VOLUME_RESTORE), &m.base, NULL, &e);
     if (rc < 0) {
@@ -260,7 +261,7 @@ static int volume_restore(struct ctl *c)
 /* clang-format off */
 static const struct flag export_flags[] = {
     STR("exec", 0, "command", NULL, "Run this shell command in the volume's task first, such as a checkpoint", NULL),
-    STR("from", 0, "copy", NULL, "Back up the copy with this ID, or on this node, in place of the volume", "@node"),
+    STR("from", 0, "copy", NULL, "Export the copy with this ID, or on this node, in place of the volume", "@node"),
     STR("user", 'u', "string", NULL, "User that runs the --exec command (format: <name|uid>[:<group|gid>])", NULL),
     END,
 };
@@ -281,8 +282,8 @@ const struct cmd command_volume_backup = {
 };
 
 static const struct flag import_flags[] = {
-    STR("node", 0, "node", NULL, "Node to restore on (default: the volume's node, or else this manager's)", "@node"),
-    BOOL("replace", 0, "Give the restored data to the tasks of an existing volume; its present data is kept"),
+    STR("node", 0, "node", NULL, "Node to import on (default: the volume's node, or else this manager's)", "@node"),
+    BOOL("replace", 0, "Give the imported data to the tasks of an existing volume; its present data is kept"),
     END,
 };
 

@@ -89,7 +89,7 @@ static const struct flag export_flags[] = {
 
 const struct cmd command_backup_export_state = {
     .name = "backup export-state", .run = cluster_backup, ARGS(1, 1, "FILE"), .complete = "file",
-    .summary = "Save the cluster's state to a file (it holds the root CA's key)",
+    .summary = "Save the cluster's state for 'managerd restore' (it holds the root CA's key)",
     .details = "The file holds every object of the cluster as it was at one moment, with secrets, join tokens and the "
                "root CA's private key: whoever has it can act as any node. It is made readable by its owner only, and "
                "replaces an older one only when it is complete. FILE - is standard output, for who encrypts it on its "

@@ -375,8 +375,14 @@ static int apply_log_driver(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
         s->log_driver->name = arena_strdup(&c->arena, flags_string(c->flags, "log-driver"));
     }
     for (size_t i = 0; i < flags_list_count(c->flags, "log-opt"); i++) {
-        int rc = parse_label(&c->arena, flags_list_at(c->flags, "log-opt", i),
-                             &s->log_driver->n_options, &s->log_driver->options, e);
+        const char *option = flags_list_at(c->flags, "log-opt", i);
+
+        if (option[0] == '\0') {
+            s->log_driver->n_options = 0;
+            continue;
+        }
+        int rc =
+            parse_label(&c->arena, option, &s->log_driver->n_options, &s->log_driver->options, e);
 
         if (rc < 0)
             return rc;
@@ -509,7 +515,8 @@ static int swarm_update(struct ctl *c)
             continue;
         if (rc < 0)
             return ctl_error(c, rc, &e);
-        (void)fprintf(c->out, "Swarm updated.\n");
+        (void)fprintf(c->out, "%s updated.\n",
+                      strcmp(c->cmd->name, "cluster update") == 0 ? "Cluster" : "Swarm");
         if (was_locked || !cluster->spec->autolock)
             return await_trusted_proxies(c);
         (void)fprintf(c->out, "\n");
@@ -618,8 +625,8 @@ static const struct flag update_flags[] = {
     FLAG_FEATURE_LEVEL,
     BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
     LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
-    STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none", NULL),
-    LIST("log-opt", 0, NULL, "Options of the default logging driver", NULL),
+    STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none (\"\" for none)", NULL),
+    LIST("log-opt", 0, NULL, "Options of the default logging driver (\"\" for none)", NULL),
     FLAG_MAX_SNAPSHOTS,
     FLAGS_CLUSTER,
     FLAG_VOLUME_POLICY,
@@ -629,7 +636,7 @@ static struct flag swarm_update_flags[ARRAY_LEN(update_flags)], cluster_update_f
 
 const struct cmd command_swarm_update = {
     .name = "swarm update", .run = swarm_update, .flags = swarm_update_flags,
-    .summary = "Update the swarm",
+    .summary = "Update the swarm; 'ctl cluster update' has Skep's own settings",
     .details = "Changes the settings that Docker Swarm has too. 'ctl cluster update' changes Skep's own settings.",
 };
 

@@ -69,6 +69,49 @@ static int run(struct ctl *c,
     return status;
 }
 
+/* Tells whether a volume or a node has exactly this name. */
+static bool is_named(struct context *c, Skep__Kind kind, const char *name)
+{
+    struct objects list;
+
+    if (object_list(c, kind, NULL, &list, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < list.count; i++) {
+        const Skep__Object *o = list.items[i];
+
+        if (strcmp(kind == SKEP__KIND__KIND_NODE ? node_name(o->node)
+                                                 : o->volume->spec->annotations->name,
+                   name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns advice for a name that is not the short name of a service either. */
+static const char *other_meaning(struct context *c, const char *ref, const struct objects *services)
+{
+    size_t size = strcspn(ref, ".");
+
+    if (is_named(c, SKEP__KIND__KIND_VOLUME, ref))
+        return "it is a volume, whose problems 'ctl status' shows";
+    if (is_named(c, SKEP__KIND__KIND_NODE, ref))
+        return "it is a node, whose problems 'ctl status' shows";
+    for (size_t i = 0; i < services->count; i++) {
+        const char *name = service_name(services->items[i]->service);
+
+        if (strncmp(name, ref, size) != 0)
+            continue;
+        if (name[size] == '\0')
+            return arena_printf(c->arena, "'ctl service ps %s' lists the service's tasks", name);
+        if (name[size] == '_' && ref[size] == '\0')
+            return arena_printf(
+                c->arena,
+                "for a project or stack, run 'ctl status', or name one service, as in 'ctl why %s'",
+                name);
+    }
+    return "'ctl service ls' lists the services";
+}
+
 /* Reports that nothing has this name. In a Compose project people know a service by its short name,
  * so the error names the first service that ends with it. */
 static int not_found(struct context *c, const char *ref, struct err *e)
@@ -90,8 +133,8 @@ static int not_found(struct context *c, const char *ref, struct err *e)
             meant = name;
     }
     if (count == 0)
-        return err_set(e, ERR_NOT_FOUND,
-                       "no such service or task: %.100s; 'ctl service ls' lists the services", ref);
+        return err_set(e, ERR_NOT_FOUND, "no such service or task: %.60s; %s", ref,
+                       other_meaning(c, ref, &services));
     return err_set(e, ERR_NOT_FOUND,
                    "no such service or task: %.40s; the name begins with the project or stack, %s "
                    "'ctl why %s%.30s'",

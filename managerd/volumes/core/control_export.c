@@ -169,8 +169,8 @@ static int check_unused(const struct control_env *env, const char *name, const S
     const Skep__Service *service = store_service(s, tasks.items[0]->service_id);
 
     return err_set(e, ERR_PRECONDITION,
-                   "volume %.60s is in use by service %.40s on node %.40s; scale the service to 0 "
-                   "first, or restore under another name",
+                   "volume %.60s is in use by service %.40s on node %.40s; scale it to 0 and use "
+                   "--replace, or choose another name",
                    name, service != NULL ? service->spec->annotations->name : "(removed)",
                    volume_host_of(node).hostname);
 }

@@ -1,5 +1,5 @@
 /* Says in words what the proxies saw of a service's routes, for the list of problems,
- * `ctl service why` and the web page. Pure. */
+ * `ctl why` and the web page. Pure. */
 #ifndef SKEP_MANAGERD_HTTPS_CORE_TRAFFIC_FINDINGS_H
 #define SKEP_MANAGERD_HTTPS_CORE_TRAFFIC_FINDINGS_H
 

@@ -107,16 +107,131 @@ TEST(each_update_lists_its_own_settings)
     LACKS(last.out, "--autolock");
 }
 
-TEST(completion_has_no_former_name)
+/* Returns the first line of the last output that has this text. */
+static const char *line_with(const char *text)
 {
-    static const char *const former[] = { "service why",      "task why",       "cluster backup",
-                                          "volume backup",    "volume restore", "--plan",
-                                          "schedule-timezone" };
+    const char *at = strstr(last.out, text);
 
+    ck_assert_msg(at != NULL, "no line with %s", text);
+    return arena_printf(&manager.arena, "%.*s", (int)strcspn(at, "\n"), at);
+}
+
+TEST(completion_offers_no_former_name)
+{
     RUN("completion", "bash");
-    HAS(last.out, "backup export-state");
-    for (size_t i = 0; i < ARRAY_LEN(former); i++)
-        LACKS(last.out, former[i]);
+    HAS(line_with(" backup) _ctl_words"), " export-state");
+    LACKS(line_with(" volume) _ctl_words"), " backup");
+    LACKS(line_with(" service) _ctl_words"), " why");
+    LACKS(last.out, " --plan");
+    LACKS(last.out, " --schedule-timezone");
+    RUN("completion", "fish");
+    LACKS(last.out, "The former name");
+    RUN("completion", "zsh");
+    LACKS(last.out, "The former name");
+}
+
+TEST(completion_goes_on_after_a_former_name)
+{
+    RUN("completion", "bash");
+    HAS(line_with("'swarm update ''--strategy')"), "binpack");
+    HAS(line_with("'volume backup')"), "volume backup");
+    RUN("completion", "zsh");
+    HAS(line_with("'volume backup')"), "_arguments");
+    RUN("completion", "fish");
+    HAS(line_with("volume; and __fish_seen_subcommand_from backup'"), "-l exec");
+}
+
+static const struct {
+    const char *args[4], *hint;
+} guesses[] = {
+    { { "backup", "import-state" }, "Did you mean 'managerd restore'?" },
+    { { "cluster", "restore" }, "Did you mean 'managerd restore'?" },
+    { { "volume", "export" }, "Did you mean 'ctl backup export'?" },
+    { { "volume", "import" }, "Did you mean 'ctl backup import'?" },
+    { { "backup", "restore", "a.tar" }, "'ctl backup import'" },
+};
+
+TEST_LOOP(a_likely_guess_leads_to_the_command, 0, ARRAY_LEN(guesses))
+{
+    run(guesses[_i].args);
+    ck_assert_int_eq(last.status, CMD_EXIT_FAILED);
+    HAS(last.err, guesses[_i].hint);
+}
+
+TEST(the_help_names_the_counterpart)
+{
+    RUN("swarm", "update", "--help");
+    HAS(last.out, "'ctl cluster update'");
+    RUN("backup", "export-state", "--help");
+    HAS(last.out, "'managerd restore'");
+}
+
+static const struct {
+    const char *command, *action, *shown;
+} refusals[] = {
+    { "backup export", "volume backup", "backup export" },
+    { "backup import", "volume restore", "backup import" },
+    { "backup export-state", "swarm backup", "backup export-state" },
+    { "cluster update", "swarm update", "cluster update" },
+    { "backup export", "exec", "exec" },
+    { "volume backup", "volume backup", "volume backup" },
+};
+
+TEST_LOOP(a_refusal_names_the_typed_command, 0, ARRAY_LEN(refusals))
+{
+    char text[256] = "";
+    const struct cmd cmd = { .name = refusals[_i].command };
+    struct ctl c = { .cmd = &cmd, .err = fmemopen(text, sizeof(text), "w") };
+    struct err e = { 0 };
+    int rc = err_set(&e, ERR_PERMISSION, "it does not allow '%s'; ask", refusals[_i].action);
+
+    ck_assert_int_eq(ctl_error(&c, rc, &e), CMD_EXIT_FAILED);
+    ck_assert_int_eq(fclose(c.err), 0);
+    HAS(text, arena_printf(&manager.arena, "it does not allow '%s'; ask\n", refusals[_i].shown));
+}
+
+TEST(each_update_answers_with_its_own_word)
+{
+    RUN("swarm", "update", "--strategy=spread");
+    ck_assert_msg(strcmp(last.out, "Swarm updated.\n") == 0, "%s%s", last.out, last.err);
+    RUN("cluster", "update", "--strategy=spread");
+    ck_assert_str_eq(last.out, "Cluster updated.\n");
+}
+
+TEST(an_empty_log_option_clears_the_options)
+{
+    RUN("cluster", "update", "--log-opt=a=b", "--log-opt=", "--log-opt=c=d");
+    ck_assert_msg(last.status == 0, "%s", last.err);
+    size_t i = 0;
+
+    while (manager.objects[i]->object_case != SKEP__OBJECT__OBJECT_CLUSTER)
+        i++;
+    const Skep__Driver *driver = manager.objects[i]->cluster->spec->log_driver;
+
+    ck_assert_ptr_nonnull(driver);
+    ck_assert_uint_eq(driver->n_options, 1);
+    ck_assert_str_eq(driver->options[0]->key, "c");
+}
+
+TEST(why_says_what_else_a_name_is)
+{
+    Skep__Object *volume = MESSAGE_NEW(&manager.arena, object);
+    Skep__Object *node = MESSAGE_NEW(&manager.arena, object);
+
+    spec_set_all(&volume->base, &manager.arena, "volume.id=v volume.spec.annotations.name=store");
+    spec_set_all(&node->base, &manager.arena, "node.id=zz node.description.hostname=far");
+    manager.objects[manager.object_count++] = volume;
+    manager.objects[manager.object_count++] = node;
+    fake_service(&manager, FAKE_API)->spec->annotations->name = (char *)"shop_db";
+    RUN("why", "shop");
+    HAS(last.err, "as in 'ctl why shop_db'");
+    RUN("why", "shop_db.9");
+    HAS(last.err, "'ctl service ps shop_db' lists");
+    RUN("why", "store");
+    HAS(last.err, "it is a volume");
+    RUN("why", "far");
+    HAS(last.err, "it is a node");
+    ck_assert_int_eq(last.status, CMD_EXIT_FAILED);
 }
 
 TEST(why_names_the_service_that_a_short_name_may_mean)
