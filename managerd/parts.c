@@ -18,7 +18,7 @@
 /* clang-format on */
 
 #define DECLARE(name) extern const struct part name;
-#define ADDRESS(name) &name,
+#define ADDRESS(name) &(name),
 PARTS(DECLARE)
 
 const struct part *const manager_parts[] = { PARTS(ADDRESS) NULL };

@@ -46,7 +46,7 @@ struct method {
     METHOD_DECLARE_##handler
 #define METHOD_ROW(name, request, answer, bits, peers, place, roles, limit, action, handler)       \
     { .control = { SKEP__METHOD__METHOD_##name, request, CONTROL_OF_##handler },                   \
-      .flags = bits,                                                                               \
+      .flags = (bits),                                                                             \
       .who = WHO_##peers,                                                                          \
       .where = WHERE_##place,                                                                      \
       METHOD_ROW_##handler },

@@ -191,7 +191,7 @@ static int decode_change(struct plan_job *job, const Skep__PlanChange *change, s
     const struct control_method *method = row != NULL ? &row->control : NULL;
     ProtobufCMessage *request = NULL;
 
-    if (!dry_run_allows(method))
+    if (method == NULL || !dry_run_allows(method))
         return err_set(e, ERR_INVALID, "method %d is not a change that can be planned",
                        (int)change->method);
     if (change->new_id[0] != '\0' && !id_valid(change->new_id))

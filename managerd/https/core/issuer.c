@@ -201,6 +201,7 @@ static size_t *places_of(struct issuer *is, enum step step)
 
 static void enter(struct issuer *is, struct name *n, enum step to)
 {
+    ASSERT(is != NULL);
     size_t *left = places_of(is, n->step), *taken = places_of(is, to);
 
     ASSERT(transitions[n->step][to]);

@@ -5,6 +5,7 @@
 # commands [PREFIX]: every command, also those that have others below them.
 commands() {
     local word
+    # shellcheck disable=SC2086 # the command may be several words
     for word in $(ctl_here ${1:-} --help | sed -n '/Commands:$/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p' | sort -u); do
         echo "${1:-}${1:+ }$word"
         ctl_here ${1:-} "$word" --help | grep -q 'Commands:$' && commands "${1:-}${1:+ }$word"
