@@ -5,7 +5,8 @@
 
 COMPAT is the release's copy of this folder and CTL is its ctl. OLD-LAB runs the release, and the other two labs run
 this version; the release's ctl is used in MIXED-LAB. test/cluster/test_interface_values.sh makes the labs.
-This version may print more JSON keys and more lines. Every other difference needs a row in corrected-values.txt.
+This version may print more JSON keys and more lines, and other help; test_interface.sh checks the options themselves.
+Every other difference needs a row in corrected-values.txt.
 """
 import collections
 import glob
@@ -115,7 +116,7 @@ def differences(line, old, new):
     old_value, value = parsed(line, old_text), parsed(line, text)
     if old_value is not None and value is not None:
         yield from lost_values(old_value, value)
-    else:
+    elif not (old_text.startswith("Usage:") and text.startswith("Usage:")):
         yield from lost_lines(old_text, text)
     if old_service is not None:
         yield from lost_values(old_service, service)
