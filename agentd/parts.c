@@ -137,9 +137,17 @@ static void on_heartbeat(void *ctx, struct arena *a, Skep__NodeHealth *health)
     health->usage = host_usage_get(&ag->usage, "/proc", loop_now_ms(ag->loop));
     health->disk = images_disk(ag->images);
     health->proxy = routes_health(ag->routes, a);
+    health->lacks = backups_lacks(ag->backups, a);
     faults_report(&ag->table, ag->pauses, loop_now_ms(ag->loop), a, health);
     if (networks_net(ag->networks) != NULL)
         net_list_silent_paths(networks_net(ag->networks), a, health);
+}
+
+static void on_repository(void *ctx, const char *address)
+{
+    struct agent *ag = ctx;
+
+    backups_check_host(ag->backups, address);
 }
 
 static void on_disconnect(void *ctx)
@@ -177,6 +185,7 @@ static struct link *new_link(struct agent *ag)
         .on_networks = on_networks,
         .on_networks_reset = on_networks_reset,
         .on_heartbeat = on_heartbeat,
+        .on_repository = on_repository,
         .on_disconnect = on_disconnect,
         .on_removed = on_removed,
         .ctx = ag,

@@ -8,6 +8,8 @@
 
 #include "common/job.h"
 #include "common/message.h"
+#include "common/needs.h"
+#include "common/restic/launch.h"
 
 enum { DOWNLOADS_MAX = 2, THREADS_MAX = 16, ENGINE_WAIT_MS = 60 * 1000 };
 
@@ -42,6 +44,7 @@ struct backups {
     struct entry *entries;
     struct backup_thread *threads;
     struct loop_timer timer;
+    struct needs needs;
 };
 
 static void serve(void *ctx);
@@ -353,6 +356,23 @@ Skep__BackupReport *backups_report(const struct backups *b, struct arena *a)
     return report;
 }
 
+void backups_check_host(struct backups *b, const char *repository)
+{
+    struct need_list list = { 0 };
+
+    if (repository[0] != '\0')
+        need_add(&list, restic_check_host, repository, "back up or restore data");
+    needs_check(&b->needs, b->o.loop, &list);
+}
+
+Skep__HostLacks *backups_lacks(struct backups *b, struct arena *a)
+{
+    Skep__HostLacks *lacks = MESSAGE_NEW(a, host_lacks);
+
+    lacks->text = needs_lacks(&b->needs, loop_now_ms(b->o.loop), a);
+    return lacks->text != NULL ? lacks : NULL;
+}
+
 struct backups *backups_new(const struct backups_options *o)
 {
     struct backups *b = xcalloc(1, sizeof(*b));
@@ -365,6 +385,7 @@ void backups_free(struct backups *b)
 {
     if (b == NULL)
         return;
+    needs_deinit(&b->needs);
     backups_set_jobs(b, NULL, 0);
     while (b->threads != NULL) {
         struct backup_thread *t = b->threads;

@@ -8,6 +8,7 @@
 #include "agentd/images/sharing/sharing.h"
 #include "agentd/volumes/copy/volumes.h"
 #include "proto/backups.pb-c.h"
+#include "proto/health.pb-c.h"
 
 enum { BACKUPS_JOBS_MAX = 1024 }; /* further jobs of a list are ignored */
 
@@ -37,5 +38,10 @@ void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t co
 void backups_on_engine(struct backups *b);
 /* Returns the statuses of all listed jobs, without a session. */
 Skep__BackupReport *backups_report(const struct backups *b, struct arena *a);
+
+/* Checks, when that is due, whether this host could use a repository. "" stands for none. */
+void backups_check_host(struct backups *b, const char *repository);
+/* Returns what that has found, or NULL before the first result. */
+Skep__HostLacks *backups_lacks(struct backups *b, struct arena *a);
 
 #endif

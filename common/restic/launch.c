@@ -1,5 +1,6 @@
 #include "common/restic/launch.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
@@ -25,6 +26,9 @@ static const char *const files[] = { "SSH_PRIVATE_KEY", "SSH_KNOWN_HOSTS", "CA_C
     "-o BatchMode=yes -o IdentitiesOnly=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 "       \
     "-s %s sftp 2>>/proc/$PPID/fd/2'"
 
+#define RCLONE_CONFIG "/etc/skep/rclone.conf"
+#define NOT_INSTALLED "%s is not installed; install the package %s on every host"
+
 struct launch {
     const struct restic_command *command;
     pid_t parent;
@@ -37,12 +41,12 @@ static const char *search_path(void)
     return path != NULL ? path : "/usr/local/bin:/usr/bin:/bin";
 }
 
-static const char *find_program(struct arena *a)
+static const char *find_program(struct arena *a, const char *name)
 {
     char *rest = arena_strdup(a, search_path());
 
     for (const char *folder; (folder = strsep(&rest, ":")) != NULL;) {
-        const char *path = arena_printf(a, "%s/restic", folder);
+        const char *path = arena_printf(a, "%s/%s", folder, name);
 
         if (folder[0] == '/' && access(path, X_OK) == 0)
             return path;
@@ -110,7 +114,7 @@ static const char *const *make_environment(struct arena *a, const Skep__BackupAc
                     arena_printf(a, "RESTIC_PASSWORD=%s", access->password),
                     arena_printf(a, "RESTIC_KEY_HINT=%s", access->key_id), "TZ=UTC",
                     "GOOGLE_APPLICATION_CREDENTIALS=/proc/self/fd/6",
-                    "RCLONE_CONFIG=/etc/skep/rclone.conf"));
+                    "RCLONE_CONFIG=" RCLONE_CONFIG));
 }
 
 static const char *const *make_arguments(struct arena *a, const char *program,
@@ -132,13 +136,12 @@ int restic_launch(const struct restic_command *c, struct child *ret, struct err 
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     const struct launch launch = { c, getpid() };
-    const char *program = find_program(&arena);
+    const char *program = find_program(&arena, "restic");
 
     if (restic_check_access(c->access, e) < 0)
         return -ERR_INVALID;
     if (program == NULL)
-        return err_set(e, ERR_UNSUPPORTED,
-                       "restic is not installed; install the package restic on every host");
+        return err_set(e, ERR_UNSUPPORTED, NOT_INSTALLED, "restic", "restic");
     const struct spawn s = {
         .argv = make_arguments(&arena, program, c),
         .env = make_environment(&arena, c->access),
@@ -149,4 +152,38 @@ int restic_launch(const struct restic_command *c, struct child *ret, struct err 
     };
 
     return spawn_start(&s, ret, e);
+}
+
+static int check_folder(struct arena *a, const char *folder, struct err *e)
+{
+    if (access(arena_printf(a, "%s/config", folder), R_OK) < 0 && errno == ENOENT)
+        return err_set(e, ERR_NOT_FOUND, "%.120s holds no repository; mount it on every host",
+                       folder);
+    if (access(folder, R_OK | W_OK | X_OK) == 0)
+        return 0;
+    if (errno == EROFS)
+        return err_set(e, ERR_PERMISSION,
+                       "%.100s is read-only; mount it writable, and on a manager check "
+                       "ReadWritePaths= in 'systemctl cat skep-managerd'",
+                       folder);
+    return err_errno(e, errno, "root must be able to write to %.120s", folder);
+}
+
+int restic_check_host(const char *repository, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (find_program(&a, "restic") == NULL)
+        return err_set(e, ERR_UNSUPPORTED, NOT_INSTALLED, "restic", "restic");
+    if (restic_ssh_target(&a, repository) != NULL && find_program(&a, "ssh") == NULL)
+        return err_set(e, ERR_UNSUPPORTED, NOT_INSTALLED, "ssh", "openssh-client");
+    if (repository[0] == '/' || strncmp(repository, "local:/", strlen("local:/")) == 0)
+        return check_folder(&a, strchr(repository, '/'), e);
+    if (strncmp(repository, "rclone:", strlen("rclone:")) != 0)
+        return 0;
+    if (find_program(&a, "rclone") == NULL)
+        return err_set(e, ERR_UNSUPPORTED, NOT_INSTALLED, "rclone", "rclone");
+    if (access(RCLONE_CONFIG, R_OK) < 0)
+        return err_errno(e, errno, "every host needs a copy of " RCLONE_CONFIG);
+    return 0;
 }

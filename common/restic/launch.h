@@ -6,5 +6,8 @@
 #include "common/spawn.h"
 
 int restic_launch(const struct restic_command *c, struct child *ret, struct err *e) MUST_CHECK;
+/* Checks that this process finds the programs and files that backups to a repository need. It
+ * contacts no server, but blocks while a repository's file system does not answer. */
+int restic_check_host(const char *repository, struct err *e) MUST_CHECK;
 
 #endif

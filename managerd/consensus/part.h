@@ -118,7 +118,7 @@ struct part {
     bool (*next_changed)(struct calls *calls, struct id *ret_node);
     void (*assign)(struct incoming *in, Skep__AssignmentsResponse *answer);
     /* Adds to an active manager's answer to METHOD_INFO. */
-    void (*fill_info)(const struct store *s, struct arena *a, Skep__InfoResponse *info);
+    void (*fill_info)(struct calls *calls, struct arena *a, Skep__InfoResponse *info);
     void (*put_metrics)(struct calls *calls, struct exposition *x); /* whole families */
     void (*put_limits)(struct calls *calls,
                        struct exposition *x); /* samples of how often each was reached */

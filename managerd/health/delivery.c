@@ -164,11 +164,18 @@ static bool set_transport(CURL *c, struct delivery *d)
            curl_easy_setopt(c, CURLOPT_HEADERDATA, d) == CURLE_OK;
 }
 
+/* Where plain text would do, so does the self-signed certificate of a default relay. */
+bool delivery_verifies_server(const Skep__Receiver *to)
+{
+    if (strncmp(to->url, "smtp://", strlen("smtp://")) == 0)
+        return strchr(to->url, '@') != NULL;
+    return strncmp(to->url, "http://", strlen("http://")) != 0;
+}
+
 static bool set_mail(CURL *c, struct delivery *d)
 {
     long tls = strchr(d->to->url, '@') != NULL ? CURLUSESSL_ALL : CURLUSESSL_TRY;
-    /* Where plain text would do, so does the self-signed certificate of a default relay. */
-    bool verify = tls == CURLUSESSL_ALL || strncmp(d->to->url, "smtp://", strlen("smtp://")) != 0;
+    bool verify = delivery_verifies_server(d->to);
 
     for (size_t i = 0; i < d->to->n_mail_to; i++)
         d->list = curl_slist_append(d->list, d->to->mail_to[i]);

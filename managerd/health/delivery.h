@@ -20,5 +20,7 @@ void delivery_free(struct delivery *d);
  * thread that still uses it. The wait has a limit because the lookup of a name cannot be cancelled.
  */
 void delivery_await_cancelled(unsigned seconds);
+/* Tells whether the server's certificate is checked against the host's CAs. */
+bool delivery_verifies_server(const Skep__Receiver *to);
 
 #endif

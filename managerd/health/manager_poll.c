@@ -32,6 +32,9 @@ static void on_info(void *ctx, int rc, const Skep__Response *response, const str
         return;
     if (info->backup != NULL)
         s->backup_ns = info->backup->taken_at;
+    s->lacks_known |= info->lacks != NULL;
+    if (info->lacks != NULL)
+        (void)snprintf(s->lacks, sizeof(s->lacks), "%s", info->lacks->text);
     (void)snprintf(s->error, sizeof(s->error), "%s",
                    info->state == SKEP__INFO_RESPONSE__STATE__ACTIVE ? info->error : "");
     message_free(&info->base);

@@ -4,6 +4,7 @@ static void deinit(struct calls *calls)
 {
     problem_calls_drop(calls);
     notify_calls_free(calls);
+    needs_deinit(&health_of(calls)->needs);
 }
 
 static void answer(struct calls *calls)
@@ -17,6 +18,11 @@ static void on_event(struct calls *calls, const struct store_event *ev)
     problems_on_event(&health_of(calls)->problems, ev);
 }
 
+static void fill_info(struct calls *calls, struct arena *a, Skep__InfoResponse *info)
+{
+    info->lacks = leader_needs_lacks(calls, a);
+}
+
 static const struct method methods[] = { HEALTH_METHODS(METHOD_ROW) };
 
 const struct part health_part = {
@@ -28,4 +34,5 @@ const struct part health_part = {
     .on_event = on_event,
     .on_step_down = problem_calls_drop,
     .drop = notify_calls_drop,
+    .fill_info = fill_info,
 };

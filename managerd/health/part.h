@@ -2,6 +2,7 @@
 #ifndef SKEP_MANAGERD_HEALTH_PART_H
 #define SKEP_MANAGERD_HEALTH_PART_H
 
+#include "common/needs.h"
 #include "managerd/consensus/part.h"
 #include "managerd/consensus/replica/replica.h"
 #include "managerd/health/core/problems/problems.h"
@@ -14,6 +15,8 @@ struct manager_poll {
     int64_t backup_ns;             /* only the manager that made a backup knows its time */
     bool disk_full, has_reserve;
     char error[ERR_MESSAGE_BYTES_MAX];
+    bool lacks_known; /* it has told of them at least once */
+    char lacks[NEEDS_TEXT_BYTES_MAX + 1];
 };
 
 extern const struct part health_part;
@@ -26,6 +29,8 @@ struct health_state {
     struct channel *channels;   /* one per receiver of messages */
     struct loop_timer notify_timer;
     uint64_t notify_store_ms; /* no receiver is stored before this time */
+    struct needs needs;
+    uint64_t needs_pause_ms; /* they are not listed again before this time */
 };
 
 static inline struct health_state *health_of(const struct calls *calls)
@@ -43,6 +48,11 @@ const struct manager_poll *poll_manager(struct calls *calls, size_t index);
 void health_gather(struct calls *calls, struct arena *a, Skep__ClusterHealthResponse *ret);
 /* Returns when the state was last backed up, to the repository or through this manager. */
 int64_t health_backup_time(const struct calls *calls, const char *cluster_id);
+
+/* leader_needs.c */
+/* Returns what this host lacks for a leader's work, or NULL before the first result. Checks again
+ * when that is due. */
+Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a);
 
 /* problem_calls.c */
 /* Tells whether the request is for the problems, and there is no leader to forward it to. */

@@ -13,7 +13,7 @@
 
 enum { CHECK_INTERVAL_MS = 5000 };
 
-static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
+static size_t gather_managers(struct calls *calls, struct arena *a, struct problem_manager *ret)
 {
     struct raft_node *raft = replica_raft(calls->replica);
     struct control_member members[RAFT_MEMBERS_MAX];
@@ -32,6 +32,9 @@ static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
             .unreachable = members[i].reachability == SKEP__REACHABILITY__REACHABILITY_UNREACHABLE,
         };
         if (m->self) {
+            const Skep__HostLacks *lacks = leader_needs_lacks(calls, a);
+
+            m->lacks = lacks != NULL ? lacks->text : NULL;
             m->answered = true;
             m->disk_full = stats.short_of_space;
             m->has_reserve = stats.log.reserve_bytes > 0;
@@ -42,6 +45,7 @@ static size_t gather_managers(struct calls *calls, struct problem_manager *ret)
             m->disk_full = s->disk_full;
             m->has_reserve = s->has_reserve;
             m->error = s->error;
+            m->lacks = s->lacks_known ? s->lacks : NULL;
         }
     }
     return count;
@@ -62,7 +66,7 @@ static void check(struct calls *calls, struct problems *problems)
     uint64_t leaderless_ms = host_membership(calls->host)->leaderless_ms;
     struct err why = { 0 };
 
-    facts.manager_count = gather_managers(calls, managers);
+    facts.manager_count = gather_managers(calls, &arena, managers);
     if (replica_leading(calls->replica)) {
         raft_node_set_peers_short(replica_raft(calls->replica), problem_peers_are_short(&facts));
         health_gather(calls, &arena, &health);

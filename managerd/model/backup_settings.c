@@ -25,6 +25,13 @@ void backup_forget_refusal(struct arena *a, Skep__BackupRepository *r)
     r->error = r->check_error = (char *)protobuf_c_empty_string;
 }
 
+const char *backup_written_address(const struct store *s)
+{
+    const Skep__BackupRepository *r = backup_repository(s);
+
+    return r != NULL && r->access != NULL && !r->rehearsal ? r->access->repository : "";
+}
+
 bool backup_is_rehearsal(const struct store *s)
 {
     const Skep__BackupRepository *repository = backup_repository(s);

@@ -12,6 +12,8 @@
 const Skep__BackupRepository *backup_repository(const struct store *s);
 /* Tells whether the cluster only rehearses a recovery. */
 bool backup_is_rehearsal(const struct store *s);
+/* Returns the address of the repository that the cluster writes to, or "". */
+const char *backup_written_address(const struct store *s);
 
 /* Returns the cluster's claim. It also has one before it has stored any. */
 Skep__BackupClaim *backup_claim_of(struct arena *a, const struct store *s);

@@ -143,7 +143,7 @@ static void fill_raft(struct calls *calls, Skep__InfoResponse *out, struct arena
     if (status.state == RAFT_LEADER) /* only the leader hears from all managers */
         level_explain(replica_store(calls->replica), levels, count, waits, sizeof(waits));
     out->feature_level_waits = arena_strdup(a, waits);
-    CALLS_EACH_PART(calls, fill_info, replica_store(calls->replica), a, out);
+    CALLS_EACH_PART(calls, fill_info, calls, a, out);
     out->raft_term = status.term;
     out->unlock_key_version = raft_node_unlock_version(replica_raft(calls->replica));
     out->raft_index = status.applied_index;

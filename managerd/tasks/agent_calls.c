@@ -9,6 +9,7 @@
 #include "managerd/consensus/address.h"
 #include "managerd/host/core/ca/ca.h"
 #include "managerd/host/host.h"
+#include "managerd/model/backup_settings.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/validation/validate.h"
 #include "managerd/store/levels.h"
@@ -203,6 +204,7 @@ void heartbeat_call(struct incoming *in)
     if (rc == 0) {
         answer.n_managers = replica_manager_addresses(calls->replica, &in->arena, &answer.managers);
         answer.return_ms = dispatcher_return_ms(replica_store(calls->replica));
+        answer.backup_repository = (char *)backup_written_address(replica_store(calls->replica));
         answer.renew_certificate =
             role_changed(in, req) || root_changed(in, &a.env, req->certificate_roots);
         if (req->description != NULL)

@@ -98,6 +98,11 @@ static const struct part_core cores[] = {
     { .ops = &mover_ops, .create = create_mover, .destroy = destroy_mover },
 };
 
+static void fill_info(struct calls *calls, struct arena *a, Skep__InfoResponse *info)
+{
+    control_volume_info(replica_store(calls->replica), a, info);
+}
+
 static const struct method methods[] = { VOLUMES_METHODS(METHOD_ROW) };
 
 const struct part volumes_part = {
@@ -108,6 +113,6 @@ const struct part volumes_part = {
     .on_event = on_event,
     .next_changed = volume_steps_next_changed,
     .assign = volume_steps_attach,
-    .fill_info = control_volume_info,
+    .fill_info = fill_info,
     .put_metrics = put_metrics,
 };

@@ -36,6 +36,7 @@ static void take_open(struct link *l, const Skep__SessionResponse *m, struct ses
 
 static void take_beat(struct link *l, const Skep__HeartbeatResponse *m, struct session_event *ev)
 {
+    l->o.on_repository(l->o.ctx, m->backup_repository);
     ev->heartbeat_ms = m->heartbeat_ms;
     ev->return_ms = m->return_ms;
     if (m->renew_certificate && l->renew_at_ms != UINT64_MAX)

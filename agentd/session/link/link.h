@@ -32,6 +32,8 @@ struct link_options { /* pointers are borrowed */
     uint64_t (*on_networks_reset)(void *ctx);
     /* A heartbeat is about to be sent. Adds this host's measurements, in the arena a. */
     void (*on_heartbeat)(void *ctx, struct arena *a, Skep__NodeHealth *health);
+    /* A heartbeat's answer names the cluster's backup repository, or "". */
+    void (*on_repository)(void *ctx, const char *address);
     /* The session has ended. Its calls are cancelled after this returns. */
     void (*on_disconnect)(void *ctx);
     /* The managers say that this node was removed from the cluster. */

@@ -237,6 +237,7 @@ static void limit_info(const struct access_call *call, void *answer)
     if (access_is_deployer(call->who)) {
         info->n_fresh_services = 0;
         info->fresh_service_count = 0;
+        info->lacks = NULL;
     }
 }
 

@@ -14,8 +14,6 @@
 #include "managerd/https/acme/uacme.h"
 #include "managerd/images/logins/helper.h"
 
-#define HOOK_DIR "/etc/skep/acme-hooks"
-
 struct acme_job {
     struct acme_job *next;
     struct arena arena;
@@ -110,7 +108,7 @@ static void start_job(void *ctx, const struct issuer_job *what)
 
         j->order.job.chain_pem = (ProtobufCBinaryData){ strlen(text), (uint8_t *)text };
     }
-    j->order.hook_dir = HOOK_DIR;
+    j->order.hook_dir = UACME_HOOK_DIR;
     j->order.work_dir = acme->work_dir;
     j->order.limit_s = what->hook[0] != '\0' ? ORDER_DNS_S_MAX : ORDER_HTTP_S_MAX;
     j->next = acme->jobs;

@@ -20,8 +20,6 @@
 #include "managerd/https/acme/steps.h"
 #include "managerd/images/logins/helper.h"
 
-#define UACME "/usr/bin/uacme"
-
 enum { OUTPUT_BYTES_MAX = 256 << 10, QUOTE_BYTES_MAX = 400, OPEN_FOLDERS_MAX = 4 };
 
 /* uacme calls its hook as `HOOK begin|done|failed TYPE ...` for one type of challenge after the
@@ -60,26 +58,24 @@ static int check_hook(const struct uacme_order *o, struct err *e)
 
     if (strchr(o->job.hook, '/') != NULL)
         return err_set(e, ERR_INVALID, "a hook's name cannot contain a slash");
-    int rc = helper_check_protected(path, e);
+    return helper_check_program(path, e);
+}
 
-    if (rc == 0)
-        rc = helper_check_protected(o->hook_dir, e);
-    if (rc == 0 && access(path, X_OK) < 0)
-        rc = err_errno(e, errno, "cannot run %.150s", path);
-    return rc;
+int uacme_check_installed(const char *path, struct err *e)
+{
+    if (access(path, X_OK) == 0)
+        return 0;
+    return err_set(e, ERR_NOT_FOUND,
+                   "uacme is not installed; run 'apt install uacme' on every manager");
 }
 
 int uacme_check_programs(const struct uacme_order *o, struct err *e)
 {
-    int rc = 0;
+    int rc = uacme_check_installed(UACME, e);
 
-    if (access(UACME, X_OK) < 0)
-        rc = err_set(
-            e, ERR_NOT_FOUND,
-            "uacme is not installed on the leader; run 'apt install uacme' on every manager");
-    else if (o->job.hook[0] != '\0')
+    if (rc == 0 && o->job.hook[0] != '\0')
         rc = check_hook(o, e);
-    else if (o->job.name[0] == '*')
+    else if (rc == 0 && o->job.name[0] == '*')
         rc = err_set(e, ERR_PRECONDITION,
                      "a wildcard needs a DNS hook; run 'ctl cluster update --acme-dns-hook NAME'");
     return rc < 0 ? err_because(e, REASON(ORDER_FAILED), rc) : 0;

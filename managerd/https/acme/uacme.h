@@ -5,6 +5,9 @@
 
 #include "managerd/https/core/issuer.h"
 
+#define UACME "/usr/bin/uacme"
+#define UACME_HOOK_DIR "/etc/skep/acme-hooks"
+
 struct uacme_order {
     struct issuer_job job;
     const char *hook_dir;
@@ -15,6 +18,7 @@ struct uacme_order {
 
 /* Returns a new key with its thumbprint, or NULL. The first order registers it. */
 Skep__AcmeAccount *uacme_create_account(struct arena *a);
+int uacme_check_installed(const char *path, struct err *e) MUST_CHECK;
 /* Checks that the programs are installed which the order needs. */
 int uacme_check_programs(const struct uacme_order *o, struct err *e) MUST_CHECK;
 struct order_result uacme_order(struct arena *a, const struct uacme_order *o);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,7 +15,7 @@
 
 enum { SHOWN_BYTES_MAX = 160 };
 
-int helper_check_protected(const char *path, struct err *e)
+static int check_protected(const char *path, struct err *e)
 {
     struct stat st;
 
@@ -26,6 +27,23 @@ int helper_check_protected(const char *path, struct err *e)
         return err_set(e, ERR_PERMISSION,
                        "%.150s must belong to root, and nobody else may write to it", path);
     return 0;
+}
+
+int helper_check_program(const char *path, struct err *e)
+{
+    CLEANUP_FREE char *copy = xstrdup(path);
+    int rc = check_protected(path, e);
+
+    if (rc == 0)
+        rc = check_protected(dirname(copy), e);
+    if (rc == 0 && access(path, X_OK) < 0)
+        rc = err_errno(e, errno, "cannot run %.150s", path);
+    return rc;
+}
+
+char *helper_path(struct arena *a, const char *directory, const char *name)
+{
+    return arena_printf(a, "%s/docker-credential-%s", directory, name);
 }
 
 char *helper_last_line(struct arena *a, const char *text)
@@ -100,7 +118,7 @@ static int explain_exit(struct arena *a, int status, const char *output, const c
 int helper_run(const struct helper_command *c, struct arena *a, struct helper_credentials *ret,
                struct err *e)
 {
-    CLEANUP_FREE char *path = xasprintf("%s/docker-credential-%s", c->directory, c->name);
+    const char *path = helper_path(a, c->directory, c->name);
     CLEANUP_FREE char *home = xasprintf("HOME=%s", c->directory);
     CLEANUP_BUF struct buf output = BUF_INIT(HELPER_OUTPUT_BYTES_MAX),
                            errors = BUF_INIT(HELPER_OUTPUT_BYTES_MAX);
@@ -118,10 +136,8 @@ int helper_run(const struct helper_command *c, struct arena *a, struct helper_cr
 
     if (strchr(c->name, '/') != NULL)
         return err_set(e, ERR_INVALID, "a helper's name cannot contain a slash");
-    int rc = helper_check_protected(path, e);
+    int rc = helper_check_program(path, e);
 
-    if (rc == 0)
-        rc = helper_check_protected(c->directory, e);
     if (rc == 0)
         rc = spawn_run(&s, &w, &child, e);
     if (rc == -ERR_TOO_BIG)

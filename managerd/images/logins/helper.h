@@ -30,6 +30,8 @@ struct helper_credentials {
 int helper_run(const struct helper_command *c, struct arena *a, struct helper_credentials *ret,
                struct err *e) MUST_CHECK;
 
+char *helper_path(struct arena *a, const char *directory, const char *name);
+
 /* Converts a helper's standard output to credentials for the registry. */
 int helper_parse(const char *output, const char *registry, struct arena *a,
                  struct helper_credentials *ret, struct err *e) MUST_CHECK;
@@ -38,8 +40,9 @@ int helper_parse(const char *output, const char *registry, struct arena *a,
 
 #define HELPER_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-/* Fails unless only root or managerd's user can change the file or folder. */
-int helper_check_protected(const char *path, struct err *e) MUST_CHECK;
+/* Fails unless the program can be run, and only root or managerd's user can change it and its
+ * folder. */
+int helper_check_program(const char *path, struct err *e) MUST_CHECK;
 /* Returns the last line of a text, shortened and with printable ASCII only. */
 char *helper_last_line(struct arena *a, const char *text);
 

@@ -170,6 +170,29 @@ static void find_in_room(struct scan *s, const struct backup_items *all,
                 text_format_bytes(free_text, (int64_t)health->disk->free_bytes));
 }
 
+/* ---- hosts ---- */
+
+/* A node without data would fail only in a restore, or when data has moved to it. */
+static void find_unprepared(struct scan *s, const struct backup_items *all,
+                            const Skep__NodeHealth *health)
+{
+    bool has_data = false;
+
+    if (health->lacks == NULL || health->lacks->text[0] == '\0')
+        return;
+    s->id = health->node_id;
+    s->name = scan_node_name(s, health->node_id);
+    if (scan_is_open(s, PROBLEM_MANAGER_UNPREPARED))
+        return;
+    for (size_t i = 0; i < all->count && !has_data; i++)
+        has_data = strcmp(all->items[i].node_id, health->node_id) == 0;
+    Skep__Problem *p = scan_report(s, PROBLEM_NODE_UNPREPARED, "lacks what backups need", "%s",
+                                   health->lacks->text);
+
+    if (!has_data)
+        p->severity = SKEP__PROBLEM__SEVERITY__NOTICE;
+}
+
 /* ---- the repository ---- */
 
 void find_in_backups(struct scan *s, const void *object)
@@ -208,6 +231,8 @@ void find_in_backups(struct scan *s, const void *object)
         if (!has_copies)
             find_in_room(s, &all, &all.items[i]);
     }
+    for (size_t i = 0; i < s->facts->health->n_nodes; i++)
+        find_unprepared(s, &all, s->facts->health->nodes[i]);
 }
 
 bool backups_hide_problem(const struct store *s, enum problem_code code, const char *id)

@@ -137,6 +137,8 @@ void find_in_managers(struct scan *s, const void *object)
                         "Run 'systemctl status skep-managerd' on it");
         if (m->error != NULL && m->error[0] != '\0')
             scan_report(s, PROBLEM_MANAGER_IMPAIRED, "is impaired as a manager", "%s", m->error);
+        if (m->lacks != NULL && m->lacks[0] != '\0')
+            scan_report(s, PROBLEM_MANAGER_UNPREPARED, "lacks what a leader needs", "%s", m->lacks);
         if (!m->answered)
             few_add(&silent, s->name);
     }

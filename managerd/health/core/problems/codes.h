@@ -16,6 +16,8 @@
     X(NODE_DISCONNECTED, "node-disconnected", "node", WARNING)                                     \
     X(NODE_DISK_FULL, "node-disk-full", "node", WARNING)                                           \
     X(NODE_IMPAIRED, "node-impaired", "node", WARNING)                                             \
+    X(MANAGER_UNPREPARED, "manager-unprepared", "node", WARNING)                                   \
+    X(NODE_UNPREPARED, "node-unprepared", "node", WARNING)                                         \
     X(CERTIFICATE_EXPIRING, "certificate-expiring", "node", WARNING)                               \
     X(PATH_FAILING, "path-failing", "node", CRITICAL)                                              \
     X(NETWORK_FAILED, "network-failed", "network", CRITICAL)                                       \

@@ -22,6 +22,7 @@ struct problem_manager {
     bool disk_full;
     bool has_reserve;  /* it stores essential changes even on a full disk */
     const char *error; /* NULL or "": none */
+    const char *lacks; /* for a leader's work; "": nothing; NULL: unknown */
 };
 
 struct problem_facts {

@@ -43,6 +43,25 @@ static bool manager_is_silent(const struct problem_facts *f, const char *node_id
     return false;
 }
 
+static bool lacks_are_unknown(const struct problem_facts *f, enum problem_code code,
+                              const char *node_id)
+{
+    const Skep__NodeHealth *health = facts_heartbeat(f, node_id);
+
+    for (size_t i = 0; i < f->manager_count; i++) {
+        const struct problem_manager *m = &f->managers[i];
+
+        if (strcmp(m->node_id, node_id) != 0)
+            continue;
+        if (code == PROBLEM_MANAGER_UNPREPARED)
+            return m->lacks == NULL;
+        if (m->lacks != NULL && m->lacks[0] != '\0')
+            return true; /* the manager's problem hides that of its agent */
+    }
+    return code == PROBLEM_NODE_UNPREPARED &&
+           (node_is_silent(f, node_id) || (health != NULL && health->lacks == NULL));
+}
+
 static bool has_unchecked_task(const struct problem_facts *f, const char *service_id)
 {
     struct store_iter it;
@@ -68,6 +87,8 @@ bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem
     if (code == PROBLEM_MANAGER_DISK_FULL || code == PROBLEM_MANAGER_IMPAIRED ||
         code == PROBLEM_MANAGER_UNREACHABLE)
         return manager_is_silent(facts, p->id);
+    if (code == PROBLEM_MANAGER_UNPREPARED || code == PROBLEM_NODE_UNPREPARED)
+        return lacks_are_unknown(facts, code, p->id);
     if (code == PROBLEM_PORT_CLOSED || code == PROBLEM_TASK_FROZEN)
         return has_unchecked_task(facts, p->id);
     if (code == PROBLEM_PATH_FAILING || code == PROBLEM_PROXY_FAILED)

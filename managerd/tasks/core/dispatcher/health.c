@@ -113,6 +113,10 @@ void health_take(struct session *s, const Skep__NodeHealth *sent)
     }
     if (sent->proxy != NULL)
         kept.proxy = take_proxy(&a, sent->proxy);
+    if (sent->lacks != NULL) {
+        kept.lacks = MESSAGE_NEW(&a, host_lacks);
+        kept.lacks->text = clean_error(&a, sent->lacks->text);
+    }
     take_findings(&a, &kept, sent);
     s->health = (Skep__NodeHealth *)message_clone(&kept.base);
 }

@@ -16,7 +16,6 @@
 #include "managerd/https/acme/uacme.h"
 #include "test/lib/unit.h"
 
-#define UACME "/usr/bin/uacme"
 #define NEWER_CA "https://127.0.0.1:14001/dir"
 #define SETS_RECORD                                                                                \
     "curl -fs -d '{\"host\": \"_acme-challenge.'$3'.\", \"value\": \"'$5'\"}' "                    \

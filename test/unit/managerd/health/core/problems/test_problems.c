@@ -52,6 +52,7 @@
 #define DAMAGED RECOVERY "steps[0].snapshot.id=damaged "
 #define ANONYMOUS "waits_by_default=true volumes[0].slot=1 volumes[0].name=anon "
 #define LEFT "left_volume.name=anon left_volume.hostname=m2"
+#define LACKS "nodes[1].lacks.text=oops"
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
@@ -61,7 +62,7 @@ static const struct row {
     const char *left; /* a released volume on m2, whose successor is on m1 */
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
-    const char *no_leader, *manager_error, *unchecked, *receiver, *repository, *run;
+    const char *no_leader, *manager_error, *manager_lacks, *unchecked, *receiver, *repository, *run;
     struct dispatcher_load load;
     unsigned full, reserve, unreachable, silent; /* a bit per manager */
     bool frozen, peers_short, requests_fail;
@@ -78,6 +79,10 @@ static const struct row {
     { "manager-disk-full:m1!", .full = 1, .reserve = 1 },
     { "manager-disk-full:m2! manager-disk-full:m3!", .full = 6, .reserve = 2, .peers_short = true },
     { "manager-impaired:m2!", .manager_error = "other data" },
+    { "manager-unprepared:m2", .manager_lacks = "oops" },
+    { "manager-unprepared:m2", .manager_lacks = "oops", .repository = "", .health = LACKS },
+    { "node-unprepared:m2", .manager_lacks = "", .repository = "", .health = LACKS },
+    { "", .health = LACKS },
     { "", .silent = 6, .unchecked = "m2 and m3." },
     { "", .health = "nodes[1].tasks_checked=false", .unchecked = "0.4.0: m2." },
     { "", .health = "nodes[1].task_faults_omitted=1", .unchecked = "report: m2." },
@@ -316,6 +321,7 @@ static void build(const struct row *r)
                                                 .disk_full = (r->full >> i & 1) != 0 };
     }
     managers[1].error = r->manager_error;
+    managers[1].lacks = r->manager_lacks;
     facts.manager_count = ARRAY_LEN(managers);
     facts.load = r->load;
     ck_assert_int_eq(problem_peers_are_short(&facts), r->peers_short);
@@ -383,6 +389,15 @@ TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
         ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
 }
 
+TEST(a_node_that_cannot_make_backups_is_a_warning_only_if_it_has_data)
+{
+    build(&(struct row){
+        .service = MOUNT, .repository = "", .health = LACKS " nodes[2].lacks.text=oops" });
+    expect(0, "node-unprepared:m2 node-unprepared:m3", "");
+    ck_assert_int_eq(p.list->open[1]->severity, SKEP__PROBLEM__SEVERITY__NOTICE);
+    ck_assert_int_eq(p.list->open[0]->severity, SKEP__PROBLEM__SEVERITY__WARNING);
+}
+
 TEST(a_change_of_a_service_that_refuses_a_start_does_not_hide_its_restore)
 {
     build(&(struct row){ .run = DAMAGED "ended_at=998h",
@@ -401,6 +416,11 @@ static const struct {
     { "code=port-closed id=s1", { .health = "nodes[1].tasks_checked=false" }, false },
     { "code=manager-disk-full kind=node id=n2", { .silent = 2 }, true },
     { "code=manager-disk-full kind=node id=n2", { .silent = 4 }, false },
+    { "code=manager-unprepared kind=node id=n2", { 0 }, true },
+    { "code=manager-unprepared kind=node id=n2", { .manager_lacks = "" }, false },
+    { "code=node-unprepared kind=node id=n2", { 0 }, true },
+    { "code=node-unprepared kind=node id=n2", { .health = "nodes[1].lacks.text=" }, false },
+    { "code=node-unprepared kind=node id=n2", { .health = LACKS, .manager_lacks = "a" }, true },
     { "code=node-disk-full kind=node id=n2", { .node = DOWN }, true },
     { "code=node-down kind=node id=n2", { .node = DOWN DRAINED }, false },
     { "code=node-down kind=node id=removed", { 0 }, false },

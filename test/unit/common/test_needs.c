@@ -1,0 +1,111 @@
+#include "common/needs.h"
+
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <string.h>
+
+#include "test/lib/unit.h"
+
+static struct loop *loop;
+static struct needs needs;
+static struct need_list list;
+static struct arena arena;
+static atomic_int checks;
+static atomic_bool installed;
+static sem_t go;
+
+static void setup(void)
+{
+    loop = loop_new(NULL);
+    list.count = 0;
+    checks = 0;
+    installed = false;
+    ck_assert_int_eq(sem_init(&go, 0, 0), 0);
+}
+
+static void teardown(void)
+{
+    needs_deinit(&needs);
+    arena_deinit(&arena);
+    loop_free(loop);
+}
+
+FIXTURE(setup, teardown);
+
+static int check(const char *name, struct err *e)
+{
+    checks++;
+    if (strcmp(name, "hung") == 0)
+        (void)sem_wait(&go);
+    if (installed || strcmp(name, "present") == 0)
+        return 0;
+    return err_set(e, ERR_NOT_FOUND, "%s is missing", name);
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    loop_stop(ctx);
+}
+
+static void run_for(uint64_t ms)
+{
+    struct loop_timer timer = { 0 };
+
+    loop_timer_set(loop, &timer, loop_now_ms(loop) + ms, on_timer, loop);
+    ck_assert_int_eq(loop_run(loop, NULL), 0);
+}
+
+static const char *lacks(void)
+{
+    return needs_lacks(&needs, loop_now_ms(loop), &arena);
+}
+
+static const char *checked(void)
+{
+    needs_check(&needs, loop, &list);
+    while (needs.running != NULL)
+        run_for(1);
+    return lacks();
+}
+
+TEST(only_new_and_failed_needs_are_checked_again)
+{
+    need_add(&list, check, "present", "work");
+    need_add(&list, check, "present", "rest");
+    ck_assert_ptr_null(lacks());
+    ck_assert_str_eq(checked(), "");
+    need_add(&list, check, "saw", "cut");
+    need_add(&list, check, "glue", "mend");
+    ck_assert_str_eq(checked(), "It cannot cut: saw is missing. It cannot mend: glue is missing.");
+    installed = true;
+    list.count--;
+    ck_assert_str_eq(checked(), "It cannot cut: saw is missing.");
+    ck_assert_int_eq(checks, 3);
+    run_for(NEEDS_RETRY_MS);
+    ck_assert_str_eq(checked(), "");
+    ck_assert_int_eq(checks, 4);
+}
+
+TEST(a_check_that_does_not_end_is_a_lack)
+{
+    need_add(&list, check, "hung", "read");
+    needs_check(&needs, loop, &list);
+    needs_check(&needs, loop, &list);
+    ck_assert_ptr_null(lacks());
+    const char *late = needs_lacks(&needs, loop_now_ms(loop) + NEEDS_CHECK_MS_MAX, &arena);
+
+    ck_assert_ptr_nonnull(strstr(late, "It cannot read: a file system does not answer"));
+    installed = true;
+    ck_assert_int_eq(sem_post(&go), 0);
+    ck_assert_str_eq(checked(), "");
+    ck_assert_int_eq(checks, 1);
+}
+
+TEST(the_list_and_its_text_are_bounded)
+{
+    for (int i = 0; i <= NEEDS_MAX; i++)
+        need_add(&list, check, arena_printf(&arena, "tool %d", i), "work");
+    ck_assert_uint_eq(strlen(checked()), NEEDS_TEXT_BYTES_MAX);
+    ck_assert_int_eq(checks, NEEDS_MAX);
+}
