@@ -8,15 +8,16 @@
 #include "agentd/parts.h"
 #include "agentd/session/core/plain.h"
 #include "agentd/tasks/files/files.h"
+#include "common/folder.h"
 #include "common/lock.h"
 #include "common/log.h"
 
 static int open_resources(struct agent *ag, struct err *e)
 {
-    if (mkdir(ag->o.state_dir, 0700) < 0 && errno != EEXIST)
-        return err_errno(e, errno, "mkdir %s", ag->o.state_dir);
-    int rc = files_open(ag->o.run_dir, ag->o.engine_socket, &ag->files_dir, e);
+    int rc = folder_make(ag->o.state_dir, 0700, e);
 
+    if (rc == 0)
+        rc = files_open(ag->o.run_dir, ag->o.engine_socket, &ag->files_dir, e);
     if (rc == 0)
         rc = lock_take(ag->o.run_dir, "agentd", &ag->lock_fd, e);
     if (rc < 0)

@@ -38,9 +38,13 @@ bool folder_has_entries(const char *path)
 
 int folder_make(const char *path, mode_t mode, struct err *e)
 {
-    if (mkdir(path, mode) == 0 ? chmod(path, mode) == 0 : errno == EEXIST)
-        return 0;
-    return err_errno(e, errno, "cannot create %s", path);
+    bool made = mkdir(path, mode) == 0;
+
+    if (made ? chmod(path, mode) < 0 : errno != EEXIST)
+        return err_errno(e, errno, "cannot create %s", path);
+    if (made)
+        (void)folder_sync_parent(path, NULL); /* some network file systems cannot */
+    return 0;
 }
 
 int folder_sync(const char *path, struct err *e)

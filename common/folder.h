@@ -17,7 +17,7 @@ bool folder_exists(const char *path);
 /* A missing folder has none; one that cannot be read counts as having some. */
 bool folder_has_entries(const char *path);
 
-/* Creates a folder with this mode, whatever the umask. Leaves an existing one as it is. */
+/* Creates a folder durably and with this mode, whatever the umask. Leaves an existing one alone. */
 int folder_make(const char *path, mode_t mode, struct err *e) MUST_CHECK;
 /* A name that was created, renamed or removed lasts only once its folder is synced. */
 int folder_sync(const char *path, struct err *e) MUST_CHECK;

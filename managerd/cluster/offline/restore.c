@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/folder.h"
 #include "common/clock.h"
 #include "common/flags.h"
 #include "common/identity/identity.h"
@@ -198,12 +199,13 @@ static int write_identity(const struct restore *r, struct err *e)
 static int write_all(struct restore *r, struct err *e)
 {
     struct err undo = { 0 };
+    int rc = folder_make(r->state_dir, 0700, e);
 
-    if (mkdir(r->state_dir, 0700) < 0 && errno != EEXIST)
-        return err_errno(e, errno, "create %s", r->state_dir);
-    if (mkdir(r->directory, 0700) < 0 && errno != EEXIST)
-        return err_errno(e, errno, "create %s", r->directory);
-    int rc = write_raft(r, e);
+    if (rc == 0)
+        rc = folder_make(r->directory, 0700, e);
+    if (rc < 0)
+        return rc;
+    rc = write_raft(r, e);
     if (rc == 0)
         rc = state_save_addresses(r->state_dir, r->listen, r->advertise, e);
     if (rc == 0)

@@ -110,6 +110,7 @@ def enable(units: dict[str, bool], dry: bool) -> Result:
         result = run("systemctl", verb, *changes[verb])
         if result.returncode != 0:
             raise Failure(result.stderr)
+        run("sync", "--file-system", "/etc/systemd/system")  # or a power cut could undo the links
     return {"changed": bool(changes)}
 
 
@@ -153,6 +154,7 @@ class Daemon:
             file.flush()
             os.fsync(file.fileno())
         os.replace(file.name, path)
+        run("sync", str(path.parent))
 
     def apply(self, works: Callable[[], bool]) -> Result:
         replaces = self.new != self.old
