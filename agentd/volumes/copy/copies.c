@@ -369,7 +369,11 @@ static int activate(struct volumes_job *job, struct err *e)
         return rc;
     CLEANUP_FREE char *volume_dir = parent_of(volume.path);
     CLEANUP_FREE char *origin = origin_of(job, c.whole_data);
+    CLEANUP_FREE char *options = xasprintf("%s/opts.json", volume_dir);
+    CLEANUP_CLOSE int options_fd = open(options, O_RDONLY | O_CLOEXEC);
 
+    if (options_fd >= 0 && fsync(options_fd) < 0) /* an empty one keeps the engine from starting */
+        return err_errno(e, errno, "write %s to disk", options);
     rc = buf_replace_file(volume_dir, ORIGIN_FILE, origin, e);
     if (rc == 0)
         rc = identity_write(job, volume.path, c.whole_data, mark, e);
@@ -404,6 +408,8 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
         return 0;
     int rc = identity_check_aside(job, volume->path, e);
 
+    if (rc == 0) /* what its tasks wrote last becomes part of a whole state */
+        rc = tree_sync(volume->path, e);
     if (rc == 0)
         rc = make_whole(c, volume->description, e);
     if (rc == 0)
@@ -430,7 +436,12 @@ static int set_aside(struct volumes_job *job, const struct copy *c, struct err *
         rc = folder_make(volume.path, 0755, e);
     if (rc == 0)
         rc = engine_remove_ended_tasks(job, e);
-    return rc < 0 ? rc : engine_volume_remove(job, e);
+    if (rc == 0)
+        rc = engine_volume_remove(job, e);
+    CLEANUP_FREE char *volume_dir = parent_of(volume.path);
+
+    /* A folder that came back after a power cut would be a volume again. */
+    return rc < 0 ? rc : folder_sync_parent(volume_dir, e);
 }
 
 int copy_set_aside(struct volumes_job *job, struct err *e)

@@ -396,6 +396,13 @@ TEST(setting_aside_on_a_full_disk_may_be_tried_again)
     sh("[ ! -e " DATA "/file ]; umount a");
 }
 
+TEST(data_that_is_set_aside_is_written_to_disk)
+{
+    full_syncs = 0;
+    succeeds(run(&a, ACTION(SET_ASIDE), "old"));
+    ck_assert_uint_eq(full_syncs, 1);
+}
+
 TEST(steps_take_only_the_data_that_the_leader_means)
 {
     Skep__VolumeMark mark = SKEP__VOLUME_MARK__INIT;
