@@ -310,6 +310,7 @@ static struct sharing *new_sharing(struct agent *ag, struct err *e)
         .images = ag->images,
         .transfer = ag->transfer,
         .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
         .engine_socket = ag->o.engine_socket,
         .cluster_only = ag->o.share_cluster_images_only,
         .call = call_leader,
@@ -380,6 +381,7 @@ static void on_info(void *ctx, const char *info, size_t size)
     const struct engine_paths *p = &watch_state(ag->watch)->engine_paths;
 
     images_set_engine(ag->images, info, size, p->paths, p->count);
+    sharing_note_engine(ag->sharing);
 }
 
 static struct watch *new_watch(struct agent *ag)

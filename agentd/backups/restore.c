@@ -112,7 +112,8 @@ static int activate_volume(struct backup_job *job, struct err *e)
 
 static int load_image(struct backup_job *job, const char *path, struct err *e)
 {
-    const struct sharing_archive archive = { .engine_socket = job->o->engine_socket,
+    const struct sharing_archive archive = { .sharing = job->o->sharing,
+                                             .engine_socket = job->o->engine_socket,
                                              .reference = job->item->name,
                                              .path = path,
                                              .canceled = &job->canceled };

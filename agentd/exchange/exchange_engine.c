@@ -45,6 +45,8 @@ struct exchange_call {
     struct attached_start *start;   /* set for a container's start */
     struct exchange_filter *filter; /* filters the response; NULL: it passes unchanged */
     struct sharing_wait *fetch;     /* set while an image is fetched for the operator */
+    struct sharing_sync *sync;      /* set while the call waits for the disk */
+    bool stores;                    /* its response ends when what the engine wrote is on disk */
     struct reach *reach;            /* set while a service is tested for the operator */
     bool held;                      /* the start's response waits until the program runs */
 };
@@ -71,6 +73,7 @@ void exchange_call_free(struct exchange_call *c)
     attached_create_free(c->create);
     attached_start_free(c->start);
     sharing_cancel(c->fetch);
+    sharing_sync_cancel(c->sync);
     exchange_reach_free(c->o.x, c->reach);
     exchange_filter_free(c->filter);
     buf_deinit(&c->body);
@@ -215,6 +218,17 @@ static void on_body(void *ctx, const char *data, size_t size)
 
 static const struct http_answer_ops answer_ops = { .on_head = on_head, .on_body = on_body };
 
+static void on_synced(void *ctx, int rc, const struct err *why)
+{
+    struct exchange_call *c = ctx;
+
+    c->sync = NULL;
+    if (rc < 0)
+        finish(c, rc, why);
+    else
+        exchange_end_finish(c->end); /* on_sent() ends the call */
+}
+
 /* Reads from the engine and feeds the parser. Returns false when the response has ended or failed;
  * c may be freed then. */
 static bool receive(struct exchange_call *c)
@@ -241,9 +255,13 @@ static bool receive(struct exchange_call *c)
     close_engine(c);
     exchange_filter_finish(c->filter);
     exchange_end_pause(c->end, true);
+    if (c->stores) {
+        sharing_note_write(c->o.x->o.sharing);
+        c->sync = sharing_sync(c->o.x->o.sharing, on_synced, c);
+    }
     if (c->held)
         attached_start_wait(c->start);
-    else
+    else if (c->sync == NULL)
         exchange_end_finish(c->end); /* on_sent() ends the call */
     return false;
 }
@@ -291,7 +309,7 @@ static void on_sent(void *ctx)
 
     if (c->fd >= 0)
         watch(c);
-    else if (exchange_end_settled(c->end))
+    else if (c->sync == NULL && exchange_end_settled(c->end))
         finish(c, 0, NULL);
 }
 
@@ -421,6 +439,15 @@ static void on_start_ready(void *ctx)
     }
     flush(c);
     watch(c);
+}
+
+static void on_checked(void *ctx, int rc, const struct err *why)
+{
+    struct exchange_call *c = ctx;
+
+    (void)rc, (void)why; /* the sync after the call fails likewise */
+    c->sync = NULL;
+    on_start_ready(c);
 }
 
 static void on_start_end(void *ctx, const struct err *why)
@@ -670,6 +697,11 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     c->filter = exchange_filter_new(o->x, r->method, r->path, c->end);
     int rc = prepare(c, r);
     if (rc == 0 && answers_itself(c, r))
+        return c;
+    c->stores = engine_calls_stores(r->method, r->path);
+    if (rc == 0 && c->stores) /* the engine would build on damaged layers */
+        c->sync = sharing_await_check(o->x->o.sharing, on_checked, c);
+    if (c->sync != NULL)
         return c;
     started = engine_calls_started(r->method, r->path, &size);
     if (rc == 0 && !c->creating && started == NULL)

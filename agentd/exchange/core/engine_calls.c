@@ -149,6 +149,22 @@ bool engine_calls_creates_image(const char *method, const char *path)
            part_is(&p, 1, "create");
 }
 
+bool engine_calls_stores(const char *method, const char *path)
+{
+    struct parts p;
+
+    split(path, &p);
+    if (strcmp(method, "POST") != 0)
+        return false;
+    if (p.count == 1)
+        return part_is(&p, 0, "build") || part_is(&p, 0, "commit");
+    if (part_is(&p, 0, "images") &&
+        (part_is(&p, 2, "tag") || (p.count == 2 && part_is(&p, 1, "load"))))
+        return true;
+    return p.count == 2 && part_is(&p, 1, "create") &&
+           (part_is(&p, 0, "images") || part_is(&p, 0, "volumes"));
+}
+
 /* Follows the engine, which pulls when the first parameter called fromImage has a value. */
 bool engine_calls_pulls(const char *method, const char *path)
 {

@@ -35,6 +35,8 @@ const char *engine_calls_connected(const char *method, const char *path, size_t 
                                    bool *ret_leave);
 /* Returns whether the call pulls or imports an image. */
 bool engine_calls_creates_image(const char *method, const char *path);
+/* Returns whether the call writes an image, a tag or a volume, which the engine does not sync. */
+bool engine_calls_stores(const char *method, const char *path);
 /* Returns whether the call pulls an image from a registry, rather than importing an archive. */
 bool engine_calls_pulls(const char *method, const char *path);
 /* Returns whether the call asks for a container's stats. */

@@ -34,7 +34,8 @@ struct sharing_wait {
     void *ctx;
 };
 
-/* At any time it waits for exactly one of: its timer, the engine, the leader, its thread. */
+/* At any time it waits for exactly one of: its timer, the engine, the leader, its thread, the
+ * disk. */
 struct fetch {
     struct fetch *prev, *next;
     struct sharing *s;
@@ -45,6 +46,7 @@ struct fetch {
     uint64_t began_ms;
     struct loop_timer timer;
     struct engine_call *call;
+    struct sharing_sync *sync;
     char *failed[CLUSTER_SOURCES_MAX];
     size_t failed_count;
     char *source_id, *source_name;
@@ -66,6 +68,7 @@ static void fetch_free(struct fetch *f)
     DL_DELETE(f->s->fetches, f);
     loop_timer_cancel(f->s->o.loop, &f->timer);
     engine_call_cancel(f->call);
+    sharing_sync_cancel(f->sync);
     forget_failed(f);
     free(f->source_id);
     free(f->source_name);
@@ -113,6 +116,26 @@ static void reception_free(struct fetch *f)
     FAILPOINT_LEAVE("image.fetch");
 }
 
+static void on_synced(void *ctx, int rc, const struct err *why)
+{
+    struct fetch *f = ctx;
+
+    f->sync = NULL;
+    if (why != NULL && rc < 0)
+        f->why = *why;
+    else if (f->of_cluster && f->source_id != NULL)
+        sharing_report(f->s, f->reference, SKEP__IMAGE_SOURCE_REQUEST__STATE__PRESENT);
+    end_later(f, rc);
+}
+
+/* An image counts as one of the cluster's copies only when it is on the disk. */
+static void end_synced(struct fetch *f)
+{
+    f->sync = sharing_sync(f->s, on_synced, f);
+    if (f->sync == NULL)
+        on_synced(f, 0, NULL);
+}
+
 static void note_success(struct fetch *f)
 {
     const struct reception *r = f->reception;
@@ -121,9 +144,8 @@ static void note_success(struct fetch *f)
              f->source_name, r->layers_fetched, r->layer_count, r->bytes);
     images_note_pull(f->s->o.images,
                      &(struct images_pull){ .reference = f->tag, .downloaded = true });
-    if (f->of_cluster)
-        sharing_report(f->s, f->reference, SKEP__IMAGE_SOURCE_REQUEST__STATE__PRESENT);
-    end_later(f, 0);
+    sharing_note_write(f->s);
+    end_synced(f);
 }
 
 static void note_failure(struct fetch *f)
@@ -276,11 +298,23 @@ static void on_inspected(void *ctx, const struct engine_response *r)
 
     f->call = NULL;
     if (r->status == 200 && is_right(f, r))
-        end_later(f, 0);
+        end_synced(f);
     else if (r->status == 200 || r->status == 404)
         ask_later(f, 0);
     else
         end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "%s", r->err.message));
+}
+
+static void inspect(void *ctx, int rc, const struct err *why)
+{
+    struct fetch *f = ctx;
+
+    (void)rc, (void)why; /* the sync at the end fails likewise */
+    f->sync = NULL;
+    f->call =
+        image_inspect(f->s->o.engine, f->tag, (struct docker_reply){ on_inspected, f }, &f->why);
+    if (f->call == NULL)
+        end_later(f, -ERR_UNAVAILABLE);
 }
 
 static struct fetch *fetch_new(struct sharing *s, const char *reference)
@@ -298,9 +332,9 @@ static struct fetch *fetch_new(struct sharing *s, const char *reference)
         end_later(f, -ERR_INVALID);
         return f;
     }
-    f->call = image_inspect(s->o.engine, f->tag, (struct docker_reply){ on_inspected, f }, &f->why);
-    if (f->call == NULL)
-        end_later(f, -ERR_UNAVAILABLE);
+    f->sync = sharing_await_check(s, inspect, f);
+    if (f->sync == NULL)
+        inspect(f, 0, NULL);
     return f;
 }
 

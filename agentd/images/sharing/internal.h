@@ -35,6 +35,13 @@ struct sharing {
     struct shared_export *exports;
     size_t service_count;
     struct loop_timer serve_timer;
+    /* durable.c */
+    struct sharing_sync *syncs; /* the oldest first */
+    struct round *round;        /* under way */
+    uint64_t rounds;            /* that have begun */
+    struct loop_timer sync_timer;
+    bool must_sync;        /* even if the record shows no difference */
+    atomic_bool unchecked; /* since the boot; other threads read it */
 };
 
 /* ---- host.c: blocking calls to the engine; any thread ---- */
@@ -119,8 +126,25 @@ struct reception {
     uint64_t bytes;
 };
 int receive_image(struct reception *r, struct err *e) MUST_CHECK;
+/* Returns how many of the lowest layers two lists of digests have in common. */
+size_t shared_layers(const json_t *a, const json_t *b);
 
-/* fetch.c and serve.c: end everything, for sharing_free(). */
+/* ---- repair.c; any thread ---- */
+
+/* What the engine has written below its root since the last sync. */
+struct unsynced {
+    const char *root;
+    const char **paths; /* the folders that describe layers come first */
+    size_t count, layer_count;
+    bool has_build_cache;
+};
+/* Fails only with -ERR_UNAVAILABLE, and must then be repeated. */
+int repair_images(const struct host *h, const struct unsynced *u, struct err *e) MUST_CHECK;
+
+/* durable.c: finds out whether the host has booted since the last check. */
+void syncs_init(struct sharing *s);
+/* durable.c, fetch.c and serve.c: end everything, for sharing_free(). */
+void syncs_free(struct sharing *s);
 void fetches_free(struct sharing *s);
 void services_free(struct sharing *s);
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "agentd/images/core/image.h"
 #include "common/image/digest.h"
@@ -17,6 +18,7 @@
 #include "common/utf8.h"
 
 enum { IMAGES_COMPARED_MAX = 256, ANSWER_BYTES_MAX = 1 << 20, MEGABYTE = 1000 * 1000 };
+enum { CHECK_POLL_MS = 200 };
 #define LAYER_BYTES_MAX (UINT64_C(1) << 40)
 
 /* A stretch of the archive for the engine. */
@@ -94,7 +96,7 @@ static int check_form(const struct load *l, struct err *e)
 
 /* ---- what is here already ---- */
 
-static size_t shared_layers(const json_t *a, const json_t *b)
+size_t shared_layers(const json_t *a, const json_t *b)
 {
     size_t count = 0;
 
@@ -365,12 +367,19 @@ int sharing_load(const struct sharing_archive *archive, struct err *e)
     if (image_ref_parse(r.reference, &checked, NULL) < 0 || !image_name_is_cluster(r.reference) ||
         image_name_hex(r.reference) == NULL)
         return err_set(e, ERR_INVALID, "the archive is not named like an image of the cluster");
+    while (archive->sharing != NULL && archive->sharing->unchecked) {
+        if (archive->canceled != NULL && *archive->canceled)
+            return err_set(e, ERR_CANCELED, "canceled during the check of the engine's images");
+        (void)job_is_canceled(-1, CHECK_POLL_MS);
+    }
     int fd = open(archive->path, O_RDONLY | O_CLOEXEC);
     int rc = fd >= 0 ? export_open(&l.base, fd, e) : err_errno(e, errno, "open %s", archive->path);
 
     if (rc < 0)
         return rc;
     rc = load_base(&l, e);
+    if (rc == 0 && syncfs(l.base.fd) < 0) /* the archive is on the engine's disk */
+        rc = err_errno(e, errno, "write the image to disk");
     export_deinit(&l.base);
     json_decref(l.config);
     arena_deinit(&l.arena);

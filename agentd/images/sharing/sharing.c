@@ -20,6 +20,7 @@ struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
     struct sharing *s = xcalloc(1, sizeof(*s));
 
     s->o = *o;
+    syncs_init(s);
     (void)e; /* nothing here can fail */
     return s;
 }
@@ -40,6 +41,7 @@ void sharing_free(struct sharing *s)
         return;
     fetches_free(s);
     services_free(s);
+    syncs_free(s);
     DL_FOREACH_SAFE(s->removals, r, next)
     {
         removal_free(r);

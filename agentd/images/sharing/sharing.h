@@ -23,7 +23,7 @@ struct sharing_options { /* pointers are borrowed */
     struct engine *engine;
     struct images *images;
     struct transfer *transfer;
-    const char *state_dir, *engine_socket;
+    const char *state_dir, *run_dir, *engine_socket;
     bool cluster_only; /* registries' images are neither taken nor given */
     /* Calls the leader. The owner ends such calls before sharing_free(). */
     int (*call)(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
@@ -64,7 +64,25 @@ void sharing_drop_copy(struct sharing *s, const char *reference, bool confirmed)
 /* Makes the next fetch try other nodes even if they were unreachable, as the registry is down. */
 void sharing_note_outage(struct sharing *s);
 
+/* ---- power cuts (durable.c) ---- */
+
+struct sharing_sync;
+/* Writes the engine's new layers, tags and options of volumes to disk. done runs later, and the
+ * handle is gone then. Returns NULL, and calls nothing, if s is NULL or the engine's folder is
+ * unknown. The owner cancels its waits before sharing_free(). */
+struct sharing_sync *sharing_sync(struct sharing *s, sharing_done_fn *done, void *ctx);
+/* Waits likewise until the images that the last boot may have damaged are checked. Returns NULL
+ * once they are. */
+struct sharing_sync *sharing_await_check(struct sharing *s, sharing_done_fn *done, void *ctx);
+/* No callback follows. NULL is allowed. */
+void sharing_sync_cancel(struct sharing_sync *w);
+/* Notes that the engine has written an image, for the next sharing_sync(). s may be NULL. */
+void sharing_note_write(struct sharing *s);
+/* Notes that images_set_engine() was called. */
+void sharing_note_engine(struct sharing *s);
+
 struct sharing_archive {
+    const struct sharing *sharing; /* its check after a boot comes first; may be NULL */
     const char *engine_socket;
     const char *reference; /* of an image of the cluster */
     const char *path;      /* of the output of `docker save`, on the engine's disk */

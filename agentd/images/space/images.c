@@ -51,6 +51,12 @@ const char *images_engine_folder(const struct images *im)
     return im->folder_count > 0 ? im->folders[0] : "";
 }
 
+char *const *images_folders(const struct images *im, size_t *ret_count)
+{
+    *ret_count = im->folder_count;
+    return im->folders;
+}
+
 bool images_in_containerd(const struct images *im)
 {
     return im->containerd;

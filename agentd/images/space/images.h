@@ -35,6 +35,8 @@ void images_set_engine(struct images *im, const char *info, size_t size, char *c
                        size_t path_count);
 /* Returns the folder in which the engine unpacks images, or "" while that is unknown. */
 const char *images_engine_folder(const struct images *im);
+/* Returns all folders in which it may keep images, beginning with that one. */
+char *const *images_folders(const struct images *im, size_t *ret_count);
 /* Returns the fullest of the watched file systems, or NULL while none is measured. */
 Skep__HostDisk *images_disk(struct images *im);
 /* Returns whether the engine uses containerd's image store. */

@@ -72,15 +72,27 @@ static void volume_created(void *ctx, const struct engine_response *r)
     job_create_volumes(j);
 }
 
+static void on_synced(void *ctx, int rc, const struct err *why)
+{
+    struct job *j = ctx;
+
+    (void)rc, (void)why; /* a failure is logged, and the task may well run all the same */
+    j->sync = NULL;
+    if (j->entry->task.inherits)
+        job_inherit_container(j);
+    else
+        job_create_container(j);
+}
+
 void job_create_volumes(struct job *j)
 {
     struct err e = { 0 };
 
     if (j->volumes_done == j->plan.volume_count) {
-        if (j->entry->task.inherits)
-            job_inherit_container(j);
-        else
-            job_create_container(j);
+        /* A container would keep a damaged layer in the engine after a power cut. */
+        j->sync = sharing_sync(j->ex->o.sharing, on_synced, j);
+        if (j->sync == NULL)
+            on_synced(j, 0, NULL);
         return;
     }
     job_sent(j,

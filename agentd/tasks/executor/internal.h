@@ -72,6 +72,7 @@ struct job {
     struct engine_call *call;
     struct pull *pull;
     struct sharing_wait *fetch;          /* PULL, of an image of the cluster */
+    struct sharing_sync *sync;           /* PULL, CREATE: it waits for the disk */
     char name[CONTAINER_NAME_BYTES_MAX]; /* "" for a container without a task */
     struct container_plan plan;          /* CREATE */
     void (*checked)(struct job *j);      /* CREATE, START: runs after the check of mounts */

@@ -235,6 +235,8 @@ static void pull_finish(struct pull *p)
         log_info("image.pulled", "image=%s", p->full);
         images_note_pull(p->ex->o.images, &p->facts);
     }
+    if (p->facts.downloaded)
+        sharing_note_write(p->ex->o.sharing);
     if (p->shared)
         end_sharing(p);
     while (p->waiting != NULL) {
@@ -328,6 +330,7 @@ void pull_leave(struct job *j)
     struct pull *p = j->pull;
 
     sharing_cancel(TAKE_PTR(j->fetch));
+    sharing_sync_cancel(TAKE_PTR(j->sync));
     if (p == NULL)
         return;
     stop_waiting(j);
@@ -495,6 +498,12 @@ static void on_fetched(void *ctx, int rc, const struct err *why)
     job_end(j, TASK_RESULT_FATAL, text);
 }
 
+static void on_checked(void *ctx, int rc, const struct err *why)
+{
+    (void)rc, (void)why; /* the check is over in any case */
+    job_pull(ctx);
+}
+
 void job_pull(struct job *j)
 {
     const Skep__TaskAssignment *a = j->entry->assignment;
@@ -502,6 +511,9 @@ void job_pull(struct job *j)
     char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
     struct err e = { 0 };
 
+    j->sync = sharing_await_check(j->ex->o.sharing, on_checked, j);
+    if (j->sync != NULL)
+        return;
     if (a->spec == NULL || a->spec->task == NULL || a->spec->task->container == NULL) {
         job_end(j, TASK_RESULT_FATAL, "assignment without a container specification");
         return;

@@ -76,3 +76,16 @@ TEST_LOOP(a_path_in_disguise_is_refused, 0, ARRAY_LEN(disguised))
 
     ck_assert_int_eq(engine_calls_check(ENGINE_CALLS_ALL, "GET", disguised[_i], &e), -ERR_INVALID);
 }
+
+TEST(calls_that_store_images_or_volumes_are_recognised)
+{
+    static const char *const storing[] = { "/v1.41/build?t=a",        "/commit?container=a",
+                                           "/images/load?quiet=1",    "/images/create?fromImage=a",
+                                           "/images/a/b/c:1/tag?t=a", "/volumes/create" };
+
+    for (size_t i = 0; i < ARRAY_LEN(storing); i++)
+        ck_assert_msg(engine_calls_stores("POST", storing[i]), "%s", storing[i]);
+    ck_assert(!engine_calls_stores("GET", "/images/load"));
+    ck_assert(!engine_calls_stores("POST", "/build/prune"));
+    ck_assert(!engine_calls_stores("POST", "/containers/create"));
+}

@@ -1,0 +1,261 @@
+/* Writes to disk what the engine has left in the page cache. An engine syncs its list of layers,
+ * but not their files, so after a power cut it can list an image whose files are empty.
+ *
+ * <state-dir>/synced-layers names what the engine had before the last sync. Only a difference from
+ * that record costs a sync. After a boot, repair.c examines what the record lacks, whoever made it.
+ * The work is done in rounds on a thread, and one round serves all callers that came before it. */
+#include "agentd/images/sharing/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "common/log.h"
+
+#define RECORD "synced-layers"
+#define CHECKED_MARK "layers-checked" /* in the run directory, which a boot empties */
+
+enum { RECORD_BYTES_MAX = 64 << 20, ROUND_MS = 30 * 1000, RETRY_MS = 1000, DISKS_MAX = 16 };
+
+/* What the engine does not sync, below its root. */
+static const struct {
+    const char *pattern;
+    enum { OTHER, LAYER, BUILD_CACHE } kind;
+} watched[] = {
+    { "image/*/layerdb/sha256/*", LAYER },
+    { "overlay2/?????????????????????????", BUILD_CACHE }, /* BuildKit's ids have this length */
+    { "image/*/repositories.json", OTHER },                /* the tags */
+    { "volumes/*/opts.json", OTHER }, /* an engine does not start if one of them is empty */
+};
+
+struct sharing_sync {
+    struct sharing_sync *prev, *next;
+    struct sharing *s;
+    uint64_t round; /* the first one that serves it */
+    sharing_done_fn *done;
+    void *ctx;
+};
+
+struct round {
+    struct sharing *s;
+    struct job *job;
+    struct host host;
+    struct arena arena;
+    const char **folders; /* the engine's root comes first; NULL-terminated */
+    bool checks, forced;
+    dev_t synced[DISKS_MAX];
+    size_t synced_count;
+    int rc;
+    struct err why;
+};
+
+/* ---- on the thread ---- */
+
+static int sync_disk(struct round *r, const char *path, struct err *e)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return errno == ENOENT || errno == ENOTDIR ? 0 : err_errno(e, errno, "open %s", path);
+    for (size_t i = 0; i < r->synced_count; i++) {
+        if (r->synced[i] == st.st_dev)
+            return 0;
+    }
+    if (r->synced_count < DISKS_MAX)
+        r->synced[r->synced_count++] = st.st_dev;
+    return syncfs(fd) == 0 ? 0 : err_errno(e, errno, "write %.150s to disk", path);
+}
+
+/* Writes the record of the present state, and finds what the former record lacks. */
+static int survey(struct round *r, const char *former, struct buf *record, struct unsynced *ret)
+{
+    int rc = 0;
+
+    *ret = (struct unsynced){ .root = r->folders[0] };
+    for (size_t k = 0; k < ARRAY_LEN(watched); k++) {
+        glob_t found = { 0 };
+        struct stat st;
+
+        (void)glob(arena_printf(&r->arena, "%s/%s", ret->root, watched[k].pattern), 0, NULL,
+                   &found); /* not every engine has every folder */
+        ret->paths = xrealloc_array(ret->paths, ret->count + found.gl_pathc + 1, sizeof(char *));
+        for (size_t i = 0; rc == 0 && i < found.gl_pathc; i++) {
+            size_t at = record->size;
+
+            if (stat(found.gl_pathv[i], &st) < 0)
+                continue;
+            /* The time tells a layer from a removed one that had the same content. */
+            rc = buf_printf(record, "%lld.%09ld %s\n", (long long)st.st_mtim.tv_sec,
+                            st.st_mtim.tv_nsec, found.gl_pathv[i]);
+            const char *line = buf_str(record) + at;
+            const char *known = strstr(former, line);
+
+            if (known != NULL) {
+                former = known; /* both are in the same order */
+                continue;
+            }
+            ret->paths[ret->count++] = arena_strdup(&r->arena, found.gl_pathv[i]);
+            ret->layer_count += watched[k].kind == LAYER;
+            ret->has_build_cache |= watched[k].kind == BUILD_CACHE;
+        }
+        globfree(&found);
+    }
+    return rc < 0 ? err_set(&r->why, ERR_TOO_BIG, "the engine has too many layers to list") : 0;
+}
+
+static void run(void *ctx, struct job *job)
+{
+    struct round *r = ctx;
+    CLEANUP_BUF struct buf former = BUF_INIT(RECORD_BYTES_MAX), now = BUF_INIT(RECORD_BYTES_MAX);
+    const char *path = arena_printf(&r->arena, "%s/" RECORD, r->host.state_dir);
+    bool known = buf_read_file(&former, path, NULL) == 0;
+    struct unsynced u;
+    struct err e = { 0 };
+
+    (void)job; /* host.stop ends it */
+    r->rc = survey(r, buf_str(&former), &now, &u);
+    if (r->rc == 0 && r->checks && known)
+        r->rc = repair_images(&r->host, &u, &r->why);
+    for (size_t i = 0; r->rc == 0 && i < u.count; i++)
+        r->rc = sync_disk(r, u.paths[i], &r->why);
+    for (size_t i = 0; r->rc == 0 && (r->forced || u.count > 0) && r->folders[i] != NULL; i++)
+        r->rc = sync_disk(r, r->folders[i], &r->why);
+    /* A record that stays behind only causes more syncs and a longer check. */
+    if (r->rc == 0 && (u.count > 0 || !known) &&
+        buf_replace_file(r->host.state_dir, RECORD, buf_str(&now), &e) < 0)
+        log_debug("images.sync", "error=\"%s\"", e.message);
+    free(u.paths);
+}
+
+/* ---- on the loop ---- */
+
+static void on_timer(void *ctx, uint64_t now_ms);
+
+static void round_free(struct round *r)
+{
+    arena_deinit(&r->arena);
+    free(r);
+}
+
+static void start_later(struct sharing *s, uint64_t pause_ms)
+{
+    loop_timer_set(s->o.loop, &s->sync_timer, loop_now_ms(s->o.loop) + pause_ms, on_timer, s);
+}
+
+static char *mark_path(const struct sharing *s)
+{
+    return xasprintf("%s/" CHECKED_MARK, s->o.run_dir);
+}
+
+static void on_round(void *ctx)
+{
+    struct round *r = ctx;
+    struct sharing *s = r->s;
+    CLEANUP_FREE char *mark = mark_path(s);
+    bool lacks_engine = r->checks && r->rc == -ERR_UNAVAILABLE;
+
+    s->round = NULL;
+    s->must_sync |= r->rc < 0 && r->forced;
+    if (r->rc < 0)
+        log_warn("images.sync", "error=\"%s\"", r->why.message);
+    if (!lacks_engine) {
+        s->unchecked = false;
+        (void)mknod(mark, S_IFREG | 0600, 0); /* or the next agent checks again */
+    }
+    for (uint64_t ended = s->rounds; !lacks_engine && s->syncs && s->syncs->round <= ended;) {
+        struct sharing_sync w = *s->syncs;
+
+        sharing_sync_cancel(s->syncs);
+        w.done(w.ctx, r->rc, &r->why);
+    }
+    start_later(s, lacks_engine ? RETRY_MS : s->syncs != NULL ? 0 : ROUND_MS);
+    round_free(r);
+}
+
+static void on_timer(void *ctx, uint64_t now_ms)
+{
+    struct sharing *s = ctx;
+    size_t count = 0;
+    char *const *folders = images_folders(s->o.images, &count);
+
+    (void)now_ms;
+    if (s->round != NULL || count == 0)
+        return; /* on_round() or sharing_note_engine() goes on */
+    struct round *r = xcalloc(1, sizeof(*r));
+
+    r->s = s;
+    r->checks = s->unchecked;
+    r->forced = s->must_sync;
+    host_init(&r->host, s);
+    r->folders = arena_array(&r->arena, count + 1, sizeof(*r->folders));
+    for (size_t i = 0; i <= count; i++)
+        r->folders[i] = i < count ? arena_strdup(&r->arena, folders[i]) : NULL;
+    r->job = job_launch(s->o.loop, run, on_round, r, NULL);
+    if (r->job == NULL) {
+        round_free(r);
+        start_later(s, RETRY_MS);
+        return;
+    }
+    s->round = r;
+    s->rounds++;
+    s->must_sync = false;
+}
+
+struct sharing_sync *sharing_sync(struct sharing *s, sharing_done_fn *done, void *ctx)
+{
+    if (s == NULL || (!s->unchecked && images_engine_folder(s->o.images)[0] == '\0'))
+        return NULL;
+    struct sharing_sync *w = xcalloc(1, sizeof(*w));
+
+    *w = (struct sharing_sync){ .s = s, .round = s->rounds + 1, .done = done, .ctx = ctx };
+    DL_APPEND(s->syncs, w);
+    start_later(s, 0);
+    return w;
+}
+
+struct sharing_sync *sharing_await_check(struct sharing *s, sharing_done_fn *done, void *ctx)
+{
+    return s != NULL && s->unchecked ? sharing_sync(s, done, ctx) : NULL;
+}
+
+void sharing_sync_cancel(struct sharing_sync *w)
+{
+    if (w != NULL)
+        DL_DELETE(w->s->syncs, w);
+    free(w);
+}
+
+void sharing_note_write(struct sharing *s)
+{
+    if (s != NULL) /* the classic store's writes show in the record */
+        s->must_sync |= images_in_containerd(s->o.images);
+}
+
+void sharing_note_engine(struct sharing *s)
+{
+    if (s->rounds == 0 || s->syncs != NULL)
+        start_later(s, 0);
+}
+
+void syncs_init(struct sharing *s)
+{
+    CLEANUP_FREE char *record = xasprintf("%s/" RECORD, s->o.state_dir), *mark = mark_path(s);
+
+    s->unchecked = access(record, F_OK) == 0 && access(mark, F_OK) < 0;
+}
+
+void syncs_free(struct sharing *s)
+{
+    loop_timer_cancel(s->o.loop, &s->sync_timer);
+    if (s->round == NULL)
+        return;
+    s->round->host.stop = true;
+    job_join(s->round->job);
+    round_free(TAKE_PTR(s->round));
+}

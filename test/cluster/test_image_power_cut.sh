@@ -1,0 +1,64 @@
+#!/bin/bash
+# An image counts only when it is on the disk, and a boot removes the layers that a power cut has damaged.
+# lab: own
+# seconds: 180
+. "$(dirname "$0")/lib/test.sh"
+. "$here/lib/sharing.sh"
+trap 'lab down 2>/dev/null' EXIT
+
+# with_failing_sync HOST COMMAND...: runs the command while every syncfs of that host's agent fails.
+with_failing_sync() {
+    local status=0
+    # shellcheck disable=SC2016
+    lab exec "$1" sh -ec 'agent=$(pgrep -xo agentd)
+        strace -f -o /dev/null -e trace=syncfs -e inject=syncfs:error=EIO -p "$agent" </dev/null >/dev/null 2>&1 &
+        echo $! >/run/strace.pid
+        while grep -q "^TracerPid:.0" "/proc/$agent/status"; do kill -0 $!; sleep 0.1; done' || return
+    "${@:2}" || status=$?
+    # shellcheck disable=SC2016
+    lab exec "$1" sh -c 'kill "$(cat /run/strace.pid)"'
+    return "$status"
+}
+push_new() { make_image m1 "$1" "$2" >/dev/null && lab exec m1 ctl image push "$1" 2>&1; }
+# receive NAME: w1's engine loads the image under the tag that a fetch gives it.
+receive() {
+    local reference tag
+    reference=$(ctl image ls -q | grep -F "/$1@") && tag=${reference%%:*}:${reference##*:} || return
+    lab docker m1 save "$tag" | lab docker w1 load
+}
+# empty_file NAME PATH: leaves a file of the image's top layer on w1 as a power cut does.
+empty_file() { lab exec w1 truncate -s 0 "$(lab docker w1 inspect -f '{{.GraphDriver.Data.UpperDir}}' "$(id_of "$1")")/$2"; }
+is_away() { ctl node ls | grep -w "$1" | grep -qv Ready; }
+id_of() { lab docker m1 inspect -f '{{.Id}}' "$1"; }
+
+check "a cluster" lab up -m 1 -w 1 || finish
+if lab docker w1 info | grep -q io.containerd.snapshotter; then
+    skip "damaged layers are found only in the classic image store"
+    finish
+fi
+
+echo "a sync comes before the answer"
+refuses "a push fails if its node cannot sync" "to disk: Input/output error" with_failing_sync m1 push_new first:1 one
+refuses "or if the second node cannot" "to disk: Input/output error" with_failing_sync w1 push_new second:1 two
+
+echo "a cut between the engine's work and the sync"
+check "w1's agent stops" lab stop w1 agentd
+eventually 60 "and gets no copies" is_away w1
+for name in listed unlinked orphan; do
+    check "image $name is pushed" push_new "$name:1" "$name"
+    check "and loaded on w1" receive "$name:1"
+done
+check "the host's owner has a new image too" make_image w1 own:1 own
+check "one image has an empty file" empty_file listed:1 version
+check "one has an empty link" empty_file unlinked:1 ../link
+check "one has an empty file" empty_file orphan:1 version
+check "and only its layers were stored" lab exec w1 rm "/var/lib/docker/image/overlay2/imagedb/content/sha256/$(id_of orphan:1 | cut -d: -f2)"
+check "the power is cut" lab kill w1
+check "the host boots" lab start w1
+for name in listed unlinked orphan; do
+    check "a service of image $name" run "$name" "$name:1" w1
+    eventually 60 "runs with whole files" shows "$name" w1 "$name"
+done
+same "two images were removed" 2 "$(lab logs w1 agentd | grep -c 'image.damaged.*next=removed')"
+says "the whole image stays" "^own$" lab docker w1 run --rm --network none own:1 cat /version
+finish
