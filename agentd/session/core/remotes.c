@@ -29,7 +29,7 @@ void remotes_set(struct remotes *r, const char *const *named, size_t named_count
     struct remotes next = { .count = 0 };
 
     for (size_t i = 0; i < named_count; i++) {
-        const struct remote *old = find(r, named[i]);
+        const struct remote *old = remotes_is_named(r, named[i]) ? find(r, named[i]) : NULL;
 
         add(&next, named[i], old == NULL ? REMOTES_WEIGHT_STEP : old->weight);
     }
@@ -60,22 +60,48 @@ void remotes_observe(struct remotes *r, const char *address, int32_t change)
         m->weight = MAX(1, MIN(m->weight + change, (int32_t)REMOTES_WEIGHT_MAX));
 }
 
+void remotes_end_round(struct remotes *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        r->list[i].asked = false;
+}
+
+void remotes_note_asked(struct remotes *r, const char *address)
+{
+    struct remote *m = find(r, address);
+
+    if (m != NULL)
+        m->asked = true;
+    for (size_t i = 0; i < r->count; i++) {
+        if (!r->list[i].asked)
+            return;
+    }
+    remotes_end_round(r);
+}
+
 const char *remotes_pick(const struct remotes *r, struct prng *prng,
                          bool (*skip)(const void *ctx, const char *address), const void *ctx)
 {
     uint64_t total = 0, at;
+    bool any_unasked = false;
+    uint64_t weights[REMOTES_MAX] = { 0 };
 
-    for (size_t i = 0; i < r->count; i++)
-        total += skip(ctx, r->list[i].address) ? 0 : (uint64_t)r->list[i].weight;
+    for (size_t i = 0; i < r->count; i++) {
+        weights[i] = skip(ctx, r->list[i].address) ? 0 : (uint64_t)r->list[i].weight;
+        any_unasked = any_unasked || (weights[i] > 0 && !r->list[i].asked);
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        if (any_unasked && r->list[i].asked)
+            weights[i] = 0;
+        total += weights[i];
+    }
     if (total == 0)
         return NULL;
     at = prng_below(prng, total);
     for (size_t i = 0; i < r->count; i++) {
-        uint64_t weight = skip(ctx, r->list[i].address) ? 0 : (uint64_t)r->list[i].weight;
-
-        if (at < weight)
+        if (at < weights[i])
             return r->list[i].address;
-        at -= weight;
+        at -= weights[i];
     }
     return NULL;
 }

@@ -96,6 +96,7 @@ static void begin_try(struct session *s, size_t i, const char *address, struct s
     plain_format(t->address, sizeof(t->address), "%s", address);
     if (s->phase != SESSION_LIVE)
         plain_format(s->address, sizeof(s->address), "%s", address);
+    remotes_note_asked(&s->remotes, t->address);
     fx->tries[i] = SESSION_CONNECT;
 }
 
@@ -258,6 +259,7 @@ static void end_try(struct session *s, size_t i, const struct session_event *ev,
     bool leader_gone = s->lost[0] != '\0' && !s->lost_tried;
 
     s->lost_tried = true;
+    s->redirects = 0;
     remotes_observe(&s->remotes, s->tries[i].address, -REMOTES_WEIGHT_STEP);
     close_try(s, i, fx);
     /* Witnesses alone would send the agent straight back to the leader that has just failed. */
@@ -433,6 +435,7 @@ static void opened(struct session *s, const struct session_event *ev, struct ses
     s->redirect[0] = s->silent[0] = s->lost[0] = '\0';
     s->heartbeat_ms = 5000;
     remotes_observe(&s->remotes, s->address, REMOTES_WEIGHT_STEP);
+    remotes_end_round(&s->remotes);
     set_heartbeat(s, ev, ev->now_ms);
     s->due_ms[SESSION_CALL_ASSIGNMENTS] = ev->now_ms;
     s->due_ms[SESSION_CALL_LOGS] = ev->now_ms;
@@ -454,6 +457,7 @@ static void note_answer(struct session *s, const struct session_event *ev,
     s->excused = false;
     s->next_try_ms = 0;
     s->timeouts = s->redirects = 0;
+    remotes_end_round(&s->remotes);
 }
 
 static void retry_call(struct session *s, const struct session_event *ev)
