@@ -108,6 +108,7 @@ lab exec m1 timeout 100 docker -H "unix://$socket" events --until $((EPOCHSECOND
 hears() { lab docker w1 run --rm --network none --name "$1" busybox true && grep -qx "$1" "$heard"; }
 eventually 20 "events of another host's containers" hears early
 lab kill w1 agentd && lab start w1 agentd
+check "the cluster settles" lab settle
 eventually 20 "go on when its agent is back" hears late
 lab exec m1 pkill -f "^docker .* events --until"
 rm "$heard"

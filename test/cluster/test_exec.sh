@@ -69,6 +69,7 @@ eventually 15 "the session ends, and names the node" ended
 check "the other client ends" lab exec "$follower" pkill -f "^sleep 613"
 eventually 15 "nothing is left at the manager" is skep_exchanges 0
 check "w2 is back" lab start w2
+check "the cluster settles" lab settle
 rm -f "/tmp/skep-doomed.$$"
 
 # ---- an engine that hangs ---------------------------------------------------------------------------------

@@ -85,6 +85,7 @@ for m in m1 m2 m3; do
     eventually 20 "promote $m" ctl node promote $m # asks a member that has just been taken out, perhaps
     eventually 20 "it answers" answers $m
 done
+check "the cluster settles" lab settle
 
 # A manager that started without its identity, which comes back under it.
 dir=/var/lib/skep/identity old=$(ctl node inspect -f '{{.ID}}' m3)
@@ -98,6 +99,7 @@ its_place_is_gone() { ctl node demote "$old"; ctl node rm --force "$old"; lacks 
 eventually 20 "its place is taken away" its_place_is_gone
 check "it joins again" lab exec m3 ctl swarm join --token "$(ctl swarm join-token -q manager)" 10.77.0.11
 eventually 30 "and is a manager again" answers m3
+check "the cluster settles" lab settle
 
 # A container of somebody's own stays.
 on_w2() { lab exec w2 docker -H unix:///run/skep/docker.sock "$@"; }

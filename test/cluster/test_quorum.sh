@@ -96,12 +96,14 @@ wait_for_leaders() { # HOST ELECTION HEARTBEAT
 }
 for h in m1 m2 m3; do check "$h gets a long election timeout" wait_for_leaders "$h" 60s 500ms; done
 eventually 60 "they have a leader" has_leader
+check "the cluster settles" lab settle
 old=$(leader)
 check "kill it" lab kill "$old" managerd
 eventually 8 "another one leads long before the timeout" new_leader "$old"
 check "the old one comes back" lab start "$old" managerd
 for h in m1 m2 m3; do check "$h gets the usual one again" wait_for_leaders "$h" 1s 100ms; done
 eventually 60 "they have a leader" has_leader
+check "the cluster settles" lab settle
 
 check "remove the service" ctl service rm steady
 eventually 30 "no container is left" no_containers

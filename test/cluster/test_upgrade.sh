@@ -77,6 +77,7 @@ wait $changes
 check "no acknowledged change of $(grep -c '^c.*ok$' "$record/changes") is lost" "$new/torture/check" "$record/changes"
 # shellcheck disable=SC2086
 prints_nothing "no container was restarted" lost "$before" $HOSTS
+check "the cluster settles" lab settle
 refuses "the next upgrade wants a backup" "no backup of the last 24 hours" ctl cluster upgrade --plan
 check "a backup" ctl cluster backup /run/backup
 eventually 20 "nothing is in the way" ctl cluster upgrade --plan

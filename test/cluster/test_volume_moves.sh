@@ -99,6 +99,7 @@ eventually 60 "the task runs on the copy" only_on ledger "$second" 1
 check "which has the refreshed data" unpaused "$second" in_task ledger "$second" test -e /data/refreshed
 check "write another file" unpaused "$second" in_task ledger "$second" touch /data/new
 check "the agent returns" lab start "$first" agentd
+check "the cluster settles" lab settle
 eventually 60 "it sets its data aside" engine_lacks "$first"
 says "as a superseded copy" "superseded $first" volume '{{range .Copies}}{{.Role}} {{.Node}} {{end}}'
 check "the new data stays" unpaused "$second" in_task ledger "$second" test -e /data/new
