@@ -344,6 +344,14 @@ const Skep__NetworkCheckReport *fake_manager_check_report(const struct fake_mana
     return m->check_report;
 }
 
+/* Refuses every network. */
+static void on_attachable(struct fake_manager *m, struct rpc_call *call, const void *body)
+{
+    (void)m;
+    (void)body;
+    rpc_reply_error(call, ERR_PERMISSION, "the network is not attachable");
+}
+
 /* ---- dispatch ---- */
 
 typedef void fake_handler(struct fake_manager *m, struct rpc_call *call, const void *q);
@@ -365,6 +373,7 @@ static const struct {
     { SKEP__METHOD__METHOD_CERTIFICATE_RENEW, &skep__certificate_renew_request__descriptor,
       on_renew },
     { SKEP__METHOD__METHOD_LOG_PUBLISH, &skep__log_publish_request__descriptor, on_publish },
+    { SKEP__METHOD__METHOD_ATTACHABLE, &skep__attachable_request__descriptor, on_attachable },
 };
 
 static void on_call(void *ctx, struct rpc_call *call, const struct rpc_peer *peer,

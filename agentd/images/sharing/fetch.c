@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "agentd/engine/docker/image.h"
+#include "agentd/session/core/outage.h"
 #include "agentd/session/core/plain.h"
 #include "common/failpoint.h"
 #include "common/image/digest.h"
@@ -44,6 +45,7 @@ struct fetch {
     bool closed; /* it takes no more callers */
     struct sharing_wait *waits;
     uint64_t began_ms;
+    struct outage outage;
     struct loop_timer timer;
     struct engine_call *call;
     struct sharing_sync *sync;
@@ -246,11 +248,25 @@ static void take_answer(struct fetch *f, const Skep__ImageSourceResponse *answer
     }
 }
 
+/* Plans to ask again if rc may come from a change of leader. Returns false if rc stands, as it
+ * always does for an image that its registry can give instead. */
+static bool await_leader(struct fetch *f, int rc)
+{
+    uint32_t pause_ms =
+        f->of_cluster ? outage_pause_ms(&f->outage, rc, loop_now_ms(f->s->o.loop)) : 0;
+
+    if (pause_ms > 0)
+        ask_later(f, pause_ms);
+    return pause_ms > 0;
+}
+
 static void on_answer(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
     struct fetch *f = ctx;
     ProtobufCMessage *m = NULL;
 
+    if (await_leader(f, rc))
+        return;
     if (rc == 0)
         rc = rpc_decode(&response->body, &skep__image_source_response__descriptor, &m, NULL);
     if (rc < 0 || f->waits == NULL)
@@ -273,10 +289,15 @@ static void ask(void *ctx, uint64_t now_ms)
     req.image = f->reference;
     req.failed_nodes = f->failed;
     req.n_failed_nodes = f->failed_count;
-    if (f->waits == NULL || (!f->of_cluster && now_ms < f->s->unreachable_until_ms))
+    if (f->waits == NULL || (!f->of_cluster && now_ms < f->s->unreachable_until_ms)) {
         end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "other nodes are not asked"));
-    else if (f->s->o.call(f->s->o.ctx, &r, on_answer, f, &f->why) < 0)
-        end_later(f, -ERR_UNAVAILABLE);
+        return;
+    }
+    struct err e = { 0 }; /* f->why keeps a source's failure while the leader is awaited */
+    int rc = f->s->o.call(f->s->o.ctx, &r, on_answer, f, &e);
+
+    if (rc < 0 && !await_leader(f, rc))
+        end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "%s", err_message(&e, rc)));
 }
 
 /* ---- looking in the engine ---- */

@@ -155,6 +155,25 @@ static void inspect_image(struct attached_create *c)
 
 /* ---- whose networks they are ---- */
 
+static void ask_managers(struct attached_create *c);
+
+static void ask_fired(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    ask_managers(ctx);
+}
+
+/* Plans to ask again if rc may come from a change of leader. Returns false if rc stands. */
+static bool ask_later(struct attached_create *c, int rc)
+{
+    uint64_t now_ms = loop_now_ms(c->a->o.loop);
+    uint32_t pause_ms = outage_pause_ms(&c->outage, rc, now_ms);
+
+    if (pause_ms > 0)
+        loop_timer_set(c->a->o.loop, &c->timer, now_ms + pause_ms, ask_fired, c);
+    return pause_ms > 0;
+}
+
 static void answered(void *ctx, int rc, const Skep__Response *response, const struct err *e)
 {
     struct attached_create *c = ctx;
@@ -165,6 +184,8 @@ static void answered(void *ctx, int rc, const Skep__Response *response, const st
         destroy(c);
         return;
     }
+    if (ask_later(c, rc))
+        return;
     if (rc == 0)
         rc = rpc_decode(&response->body, &skep__attachable_response__descriptor,
                         (ProtobufCMessage **)&c->networks, &why);
@@ -195,10 +216,11 @@ static void ask_managers(struct attached_create *c)
     m.n_networks = c->other_count;
     c->asking = true;
     int rc = link_call(c->a->o.link, &r, answered, c, &e);
-    if (rc < 0) {
-        c->asking = false;
+    if (rc == 0)
+        return;
+    c->asking = false;
+    if (!ask_later(c, rc))
         attached_request_fail(c, rc, &e);
-    }
 }
 
 /* Returns whether a network belongs to a Docker Swarm on the same hosts, from which stacks migrate.

@@ -4,6 +4,7 @@
 #define SKEP_AGENTD_NETWORKS_ATTACHED_REQUEST_H
 
 #include "agentd/networks/attached/internal.h"
+#include "agentd/session/core/outage.h"
 
 struct attached_create {
     struct attached *a;
@@ -20,6 +21,7 @@ struct attached_create {
     void (*on_sorted)(struct attached_create *c);
     struct engine_call *call;
     bool asking, dropped; /* a call to the managers is in flight; free this when it ends */
+    struct outage outage;
     Skep__AttachableResponse *networks;
     struct loop_timer timer;
     struct err why, refusal; /* refusal: for containers that are not attached; code 0: none */

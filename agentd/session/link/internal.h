@@ -24,7 +24,8 @@ struct link {
     struct local_manager own_manager;
     char boot_id[40];
     uint64_t fingerprint;
-    bool booted; /* see link_host_booted() */
+    bool started; /* between link_start() and link_stop() */
+    bool booted;  /* see link_host_booted() */
     bool renewing;
     uint64_t renew_at_ms; /* 0 = not planned; UINT64_MAX: done, the new one is being loaded */
 };

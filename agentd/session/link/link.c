@@ -451,8 +451,16 @@ static void follow_own_manager(struct link *l)
 int link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
               struct err *e)
 {
+    if (!l->started)
+        return err_set(e, ERR_PRECONDITION, "this host is in no swarm");
+    if (l->session.removed)
+        return err_set(e, ERR_PRECONDITION,
+                       "this node was removed from the cluster; run 'ctl swarm leave --force' "
+                       "here, then join again");
     if (l->connection.client == NULL || l->session.phase != SESSION_LIVE)
-        return err_set(e, ERR_UNAVAILABLE, "no session with a manager");
+        return err_set(e, ERR_UNAVAILABLE,
+                       "no session with a manager; 'ctl status' on a manager tells whether the "
+                       "cluster has a leader and hears this node");
     return rpc_call_start(l->connection.client, r, done, ctx, e);
 }
 
@@ -592,12 +600,14 @@ void link_enable_networks(struct link *l)
 
 void link_start(struct link *l)
 {
+    l->started = true;
     renewal_plan(l);
     link_set_managers(l);
 }
 
 void link_stop(struct link *l)
 {
+    l->started = false;
     link_step_type(l, SESSION_EV_STOP);
 }
 

@@ -66,8 +66,10 @@ void link_describe(struct link *l);
 /* Notes that the last answer about networks has taken effect. */
 void link_confirm_networks(struct link *l);
 
-/* Calls the manager of the session; -ERR_UNAVAILABLE without one. done runs with -ERR_CANCELED when
- * the session ends, which may be inside any of the functions above. */
+/* Calls the manager of the session. Returns -ERR_UNAVAILABLE while one is sought, and
+ * -ERR_PRECONDITION if the host is in no swarm or was removed. done runs with -ERR_CANCELED when
+ * the session ends, which may be inside any of the functions above. A caller for whom somebody
+ * waits repeats its call as session/core/outage.h says. */
 int link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
               struct err *e) MUST_CHECK;
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/parts.h"
 #include "agentd/tasks/core/gate.h"
 #include "common/buf.h"
 #include "common/identity/identity.h"
@@ -671,4 +672,94 @@ TEST(leaving_clears_the_kernel)
     ck_assert_int_eq(identity_remove(options.state_dir, &e), 0);
     UNTIL(kernel.clears == 1);
     ck_assert_uint_eq(fake_engine_existing(fake), 0);
+}
+
+/* ---- `docker run --network` while the managers change ---- */
+
+static struct {
+    struct attached_create *create;
+    bool ended;
+    struct err why;
+} run;
+
+static void on_created(void *ctx, const char *text, size_t size, const struct err *why)
+{
+    (void)ctx, (void)text, (void)size;
+    ck_assert_ptr_nonnull(why);
+    run.ended = true;
+    run.why = *why;
+}
+
+/* Returns when the engine has said that the network is none of its own, and the agent knows it. */
+static void begin_run(void)
+{
+    CLEANUP_BUF struct buf body = BUF_INIT(256);
+
+    memset(&run, 0, sizeof(run));
+    fake_engine_rule(
+        fake, &(struct fake_rule){
+                  .match = "GET /networks/back", .how = FAKE_ANSWER, .status = 404, .body = "{}" });
+    ck_assert_int_eq(
+        buf_append_str(&body, "{\"Image\":\"box:1\",\"HostConfig\":{\"NetworkMode\":\"back\"}}"),
+        0);
+    run.create =
+        attached_create_start(agent->attached, &body, &(struct attached_reply){ on_created, NULL });
+    UNTIL(fake_engine_count(fake, "GET /networks/back") == 1);
+    turns(20);
+}
+
+static void run_ends_with(const char *text)
+{
+    UNTIL(run.ended);
+    attached_create_free(run.create);
+    ck_assert_msg(strstr(run.why.message, text) != NULL, "%s", run.why.message);
+}
+
+static void lose_session(void)
+{
+    UNTIL(link_is_live(agent->link));
+    fake_manager_down(manager);
+    UNTIL(!link_is_live(agent->link));
+}
+
+TEST(a_create_waits_for_the_next_session)
+{
+    lose_session();
+    begin_run();
+    fake_manager_up(manager);
+    run_ends_with("not attachable"); /* the manager's answer */
+}
+
+TEST(a_create_outlives_the_session_in_which_it_asked)
+{
+    UNTIL(link_is_live(agent->link));
+    fake_manager_mute(manager);
+    begin_run();
+    fake_manager_down(manager);
+    fake_manager_up(manager);
+    run_ends_with("not attachable");
+}
+
+TEST(a_create_does_not_wait_for_ever)
+{
+    lose_session();
+    begin_run();
+    run_ends_with("no session with a manager");
+}
+
+TEST(a_create_ends_when_the_host_leaves)
+{
+    lose_session();
+    begin_run();
+    ck_assert_int_eq(identity_remove(options.state_dir, NULL), 0);
+    run_ends_with("this host is in no swarm");
+}
+
+TEST(a_create_on_a_removed_node_waits_for_nothing)
+{
+    fake_manager_remove_node(manager);
+    UNTIL(link_is_removed(agent->link));
+    begin_run();
+    ck_assert(run.ended);
+    run_ends_with("was removed from the cluster");
 }
