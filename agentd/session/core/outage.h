@@ -5,9 +5,8 @@
 
 #include <stdint.h>
 
-enum {
-    OUTAGE_MS_MAX = 20 * 1000
-}; /* outlasts an election and several of the session's back-offs */
+/* This outlasts an election and several of the session's back-offs. */
+enum { OUTAGE_MS_MAX = 20 * 1000 };
 
 struct outage {
     uint64_t since_ms; /* when the first of the latest failures in a row came; 0: none has */

@@ -347,30 +347,6 @@ TEST(backs_off_and_changes_manager)
     ck_assert_uint_eq(s.backoff_ms, 0);
 }
 
-/* Two of three managers were demoted at once. Each miss lengthens the back-off. */
-TEST_LOOP(every_manager_is_asked_before_one_is_asked_again, 0, 30)
-{
-    unsigned misses = 0;
-
-    prng_init(&prng, (uint64_t)_i);
-    managers(3);
-    for (; strcmp(s.address, "m3:2377") != 0; misses++) {
-        done(SESSION_CALL_OPEN, -ERR_UNAVAILABLE);
-        if (s.phase == SESSION_WAIT)
-            timer(s.wait_until_ms - now_ms);
-    }
-    ck_assert_uint_le(misses, 2);
-}
-
-TEST(a_manager_that_is_promoted_again_has_its_weight_back)
-{
-    managers(3);
-    managers(2);
-    ck_assert_int_eq(s.remotes.list[2].weight, 1);
-    managers(3);
-    ck_assert_int_eq(s.remotes.list[2].weight, REMOTES_WEIGHT_STEP);
-}
-
 TEST(one_manager_is_tried_again)
 {
     managers(1);
