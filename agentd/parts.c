@@ -468,6 +468,7 @@ static struct networks *new_networks(struct agent *ag)
         .data_path = ag->o.data_path,
         .balancer = ag->o.balancer,
         .no_overlays = ag->o.no_overlays,
+        .transfer_port = ag->o.transfer_port != 0 ? ag->o.transfer_port : TRANSFER_PORT_DEFAULT,
         .on_change = on_networks_changed,
         .ctx = ag,
     };

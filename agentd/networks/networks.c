@@ -128,6 +128,10 @@ void networks_apply(struct networks *n, const Skep__NetworksResponse *resp)
     if (resp->check == 0 || resp->check == n->checked)
         return;
     n->checked = resp->check;
+    const struct identity *id = link_identity(n->o.link);
+
+    net_test_ports(n->net,
+                   &(struct net_listeners){ n->o.transfer_port, id->managers, id->manager_count });
     net_test_paths(n->net, report_check);
 }
 

@@ -21,6 +21,7 @@ struct networks_options { /* pointers are borrowed */
     struct ip data_path; /* family 0: not configured */
     enum net_balancer balancer;
     bool no_overlays;
+    uint16_t transfer_port; /* for network checks */
     /* Whatever waits for networks may try again. Runs from a timer. */
     void (*on_change)(void *ctx);
     void *ctx;

@@ -30,11 +30,14 @@ void paths_set(struct paths *p, const struct path *wanted, size_t count)
             p->count > 0 ? bsearch(w, p->items, p->count, sizeof(*w), compare) : NULL;
 
         /* The first probe waits: the other node may not have heard of this one yet. */
-        items[i] = was != NULL ? *was : (struct path){ .due_tick = p->tick + PATHS_PERIOD_TICKS };
+        const uint64_t first = p->tick + PATHS_PERIOD_TICKS;
+
+        items[i] = was != NULL ? *was : (struct path){ .due_tick = first, .open_tick = first };
         items[i].key = w->key;
         items[i].node = w->node;
         items[i].address = w->address;
         items[i].watched = w->watched;
+        items[i].kept_open = w->kept_open;
         if (!w->watched) { /* nothing would renew the verdict */
             items[i].silent = false;
             items[i].misses = 0;
@@ -141,6 +144,21 @@ static size_t choose(struct paths *p, bool doubted_only, struct paths_probe *ret
     return count;
 }
 
+static size_t keep_open(struct paths *p, struct paths_probe *ret, size_t max)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < p->count && count < max; i++) {
+        struct path *x = &p->items[i];
+
+        if (!x->kept_open || x->watched || is_testing(x) || p->tick < x->open_tick)
+            continue;
+        x->open_tick = p->tick + PATHS_OPEN_TICKS;
+        ret[count++] = (struct paths_probe){ x, false };
+    }
+    return count;
+}
+
 size_t paths_tick(struct paths *p, struct paths_probe *ret, size_t max, bool *ret_changed)
 {
     p->tick++;
@@ -157,7 +175,8 @@ size_t paths_tick(struct paths *p, struct paths_probe *ret, size_t max, bool *re
     /* Half of the probes are left for the others, or many dead nodes would hide one more. */
     size_t count = choose(p, true, ret, max / 2);
 
-    return count + choose(p, false, ret + count, max - count);
+    count += choose(p, false, ret + count, max - count);
+    return count + keep_open(p, ret + count, max - count);
 }
 
 /* ---- tests ---- */

@@ -22,6 +22,7 @@
 enum {
     PATHS_TICK_MS = 250,
     PATHS_PERIOD_TICKS = 4, /* between two probes of a path that answers, or that is silent */
+    PATHS_OPEN_TICKS = 20,  /* between two probes of a path that is only kept open */
     PATHS_MISSES = 10,      /* unanswered probes in a row that make a path silent */
     PATHS_ANSWERS = 3,      /* answers, less than a second apart, that end the silence */
     PATHS_TEST_TRIES = 10,  /* of each size; as patient as PATHS_MISSES, for busy hosts */
@@ -44,14 +45,15 @@ struct path {
     uint64_t key; /* the sender of its answers; nodes with the same address share it */
     struct id node;
     struct ip address;
-    bool watched; /* the node has backends in this network */
+    bool watched;   /* the node has backends in this network */
+    bool kept_open; /* if not watched, it gets probes that are not judged, as the budget allows */
 
     /* Results. */
     bool silent;
     enum path_test test;
 
     /* Private. */
-    uint64_t due_tick;
+    uint64_t due_tick, open_tick;
     bool asked, answered;
     uint8_t misses, answers, tries;
 };

@@ -122,6 +122,13 @@ uint64_t net_unclear_bridges(const struct net *n);
 /* Sets the names of the engine's bridges, which tasks may not enter. They are copied. */
 void net_set_engine_bridges(struct net *n, const char *const *names, size_t count);
 
+struct net_listeners { /* the cluster's TCP ports */
+    uint16_t transfer_port;
+    char *const *managers; /* each as ADDRESS:PORT */
+    size_t manager_count;
+};
+/* Begins to look for ports that firewalls close. The next net_test_paths() waits for the result. */
+void net_test_ports(struct net *n, const struct net_listeners *listeners);
 /* Probes every other node of every network with small and large packets. Calls done with the ctx of
  * the options when net_check() can report the result: within some seconds, or before this returns.
  * A call during a test joins that test, and done is called once. */

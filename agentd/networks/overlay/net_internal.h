@@ -12,6 +12,7 @@
 #include "agentd/networks/overlay/encrypt.h"
 #include "agentd/networks/overlay/firewall.h"
 #include "agentd/networks/overlay/ingress.h"
+#include "agentd/networks/overlay/knock.h"
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/overlay/net.h"
 #include "agentd/networks/overlay/overlay.h"
@@ -126,6 +127,7 @@ struct net {
     struct loop_timer tick, probe_tick;
     bool silence_changed;         /* in the tables, and not programmed yet */
     void (*test_done)(void *ctx); /* NULL: no test of the paths is under way */
+    struct knock *knock;          /* the last test of ports; NULL = none */
     char host_error[ERR_MESSAGE_BYTES_MAX];
     char described[ERR_MESSAGE_BYTES_MAX], described_instance[ENCRYPT_INSTANCE_BYTES];
     char ports[ERR_MESSAGE_BYTES_MAX]; /* ingress_problem() as logged last */

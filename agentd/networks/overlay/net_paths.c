@@ -4,6 +4,7 @@
 #include "agentd/networks/overlay/net_internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/log.h"
 
@@ -33,14 +34,19 @@ static const char *name_of(const struct net *n, const struct path *x)
 
 /* ---- which paths there are ---- */
 
+static bool has_tasks(const struct net_plan *p)
+{
+    for (size_t i = 0; i < p->endpoint_count; i++)
+        if (p->endpoints[i].peer < 0)
+            return true;
+    return false;
+}
+
 /* Other nodes only answer a node that has a task or an address in the network. */
 static bool is_member(const struct net *n, const struct net_plan *p)
 {
-    bool member = p->self_address.family != 0;
-
-    for (size_t i = 0; i < p->endpoint_count && !member; i++)
-        member = p->endpoints[i].peer < 0;
-    return member && tables_peer(n->tables, n->node_id) != NULL;
+    return (p->self_address.family != 0 || has_tasks(p)) &&
+           tables_peer(n->tables, n->node_id) != NULL;
 }
 
 static struct ip gateway_of(const struct net_plan *p)
@@ -70,6 +76,9 @@ void net_paths_follow(struct network *w, const struct net_plan *p)
 
     w->gateway = gateway_of(p);
     bool probed = w->gateway.family != 0 && is_member(n, p);
+    /* An encrypted network sends between equal ports, so this node's own probes make a stateful
+     * firewall admit what the other node sends to its tasks. */
+    bool kept_open = p->encrypted && has_tasks(p);
 
     for (size_t i = 0; i < p->endpoint_count; i++)
         if (p->endpoints[i].peer >= 0 && p->endpoints[i].state == PLAN_UP)
@@ -78,7 +87,8 @@ void net_paths_follow(struct network *w, const struct net_plan *p)
         const struct plan_peer *peer = &p->peers[i];
         struct path x = { .key = probe_key(&peer->vtep),
                           .address = peer->vtep,
-                          .watched = all[i].watched };
+                          .watched = all[i].watched,
+                          .kept_open = kept_open };
 
         (void)snprintf(x.node.s, sizeof(x.node.s), "%s", peer->node_id);
         if (probed && !ip_equal(&peer->vtep, &p->self_vtep))
@@ -142,10 +152,17 @@ static void mark_silent(struct network *w)
     }
 }
 
-static void end_test(struct net *n)
+/* Ends the test, if one is under way and all its results are known. */
+static void end_test(void *ctx)
 {
+    struct net *n = ctx;
     void (*done)(void *ctx) = n->test_done;
 
+    if (done == NULL || knock_waiting(n->knock))
+        return;
+    for (size_t i = 0; i < n->network_count; i++)
+        if (n->networks[i]->probe != NULL && paths_testing(&n->networks[i]->paths))
+            return;
     n->test_done = NULL;
     done(n->options.ctx);
 }
@@ -154,7 +171,6 @@ static void on_tick(void *ctx, uint64_t loop_ms)
 {
     struct net *n = ctx;
     size_t busy = 0, max;
-    bool testing = false;
 
     (void)loop_ms;
     for (size_t i = 0; i < n->network_count; i++)
@@ -168,7 +184,6 @@ static void on_tick(void *ctx, uint64_t loop_ms)
         exchange(w, n->test_done != NULL ? max * PROBES_TEST_FACTOR : max);
         if (w->paths_changed)
             mark_silent(w);
-        testing = testing || paths_testing(&w->paths);
     }
     if (busy > 0)
         arm(n);
@@ -177,8 +192,7 @@ static void on_tick(void *ctx, uint64_t loop_ms)
         n->epoch++;
         networks_sync(n, false);
     }
-    if (n->test_done != NULL && !testing)
-        end_test(n);
+    end_test(n);
 }
 
 /* ---- for heartbeats ---- */
@@ -204,22 +218,39 @@ void net_list_silent_paths(const struct net *n, struct arena *a, Skep__NodeHealt
 
 /* ---- for `ctl network check` ---- */
 
+void net_test_ports(struct net *n, const struct net_listeners *listeners)
+{
+    if (knock_waiting(n->knock))
+        return;
+    CLEANUP_FREE const struct net_plan **plans =
+        xcalloc(n->network_count + 1, sizeof(const struct net_plan *));
+    struct knock_options o = { .loop = n->loop,
+                               .host_ns = n->host_ns,
+                               .tables = n->tables,
+                               .node_id = n->node_id,
+                               .listeners = listeners,
+                               .plans = plans,
+                               .wireguard = strcmp(encrypt_kind(n->encrypt), "wireguard") == 0,
+                               .done = end_test,
+                               .ctx = n };
+
+    for (size_t i = 0; i < n->network_count; i++) {
+        plans[o.plan_count] = network_plan(n->networks[i]);
+        o.plan_count += plans[o.plan_count] != NULL;
+    }
+    knock_free(n->knock);
+    n->knock = knock_new(&o);
+}
+
 void net_test_paths(struct net *n, void (*done)(void *ctx))
 {
-    bool running = n->test_done != NULL, any = false;
+    bool running = n->test_done != NULL;
 
     n->test_done = done;
-    if (running)
-        return;
-    for (size_t i = 0; i < n->network_count; i++) {
-        struct network *w = n->networks[i];
-
-        if (w->probe != NULL)
-            paths_test(&w->paths);
-        any = any || paths_testing(&w->paths);
-    }
-    if (!any)
-        end_test(n);
+    for (size_t i = 0; !running && i < n->network_count; i++)
+        if (n->networks[i]->probe != NULL)
+            paths_test(&n->networks[i]->paths);
+    end_test(n);
 }
 
 static void report_path(const struct net *n, const struct net_plan *p, const struct path *x,
@@ -233,9 +264,9 @@ static void report_path(const struct net *n, const struct net_plan *p, const str
                        p->mtu);
     else if (p->encrypted)
         (void)snprintf(problem, sizeof(problem),
-                       "no answer over encrypted VXLAN; let %u-%u/udp or ESP pass in both "
-                       "directions",
-                       p->head->encryption_port, p->head->encryption_port + 1);
+                       "no answer over encrypted VXLAN; let %u-%u/udp pass in both directions, "
+                       "also on the devices skw*, and ESP if it is in use",
+                       p->head->encryption_port, p->vxlan_port);
     else
         (void)snprintf(problem, sizeof(problem),
                        "no answer over VXLAN; let %u/udp pass in both directions", p->vxlan_port);

@@ -345,6 +345,8 @@ void net_watch_stop(struct net *n)
 {
     loop_timer_cancel(n->loop, &n->tick);
     loop_timer_cancel(n->loop, &n->probe_tick);
+    knock_free(n->knock);
+    n->knock = NULL;
     if (n->host_monitor.fd >= 0)
         loop_unwatch_fd(n->loop, n->host_monitor.fd);
     nl_close(&n->host_monitor);
@@ -396,6 +398,7 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
     arena_reset(&n->check_arena);
     n->check = (struct differences){ .arena = &n->check_arena, .network_id = "" };
     report_host(n);
+    knock_report(n->knock, &n->check);
     for (size_t i = 0; i < n->network_count; i++)
         report_network(n, n->networks[i]);
     for (size_t i = 0; i < MIN(MIN(n->check.count, (size_t)DIFFERENCES_MAX), max); i++)

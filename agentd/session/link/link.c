@@ -518,6 +518,11 @@ const char *link_address(const struct link *l)
     return l->session.address;
 }
 
+const struct identity *link_identity(const struct link *l)
+{
+    return membership_identity(l->o.membership);
+}
+
 uint64_t link_epoch(const struct link *l)
 {
     return l->connection.epoch;

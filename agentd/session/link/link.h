@@ -81,6 +81,8 @@ bool link_is_removed(const struct link *l);
 bool link_host_booted(const struct link *l);
 /* Returns the address of the manager that is in use, or was tried last. */
 const char *link_address(const struct link *l);
+/* Returns this node's identity, which a node with a session has. */
+const struct identity *link_identity(const struct link *l);
 /* Returns the session's id, for requests. It is not const because their fields are not. */
 char *link_session_id(struct link *l);
 /* Returns the number of the session's connection; 0 = none. */

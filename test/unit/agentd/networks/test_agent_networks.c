@@ -150,6 +150,12 @@ size_t net_nameservers(const struct net *n, const struct net_task *task,
     return 1;
 }
 
+void net_test_ports(struct net *n, const struct net_listeners *listeners)
+{
+    (void)n;
+    ck_assert_uint_ne(listeners->transfer_port, 0);
+}
+
 const char *net_firewall(const struct net *n)
 {
     (void)n;

@@ -66,6 +66,17 @@ static void run(unsigned ticks)
 
 FIXTURE(setup, teardown);
 
+TEST(a_path_that_is_kept_open_gets_rare_probes_and_no_verdict)
+{
+    const struct path only = { .kept_open = true };
+
+    paths_set(&p, &only, 1);
+    nodes[0].dead = true;
+    run(PATHS_MISSES * 2 * PATHS_OPEN_TICKS);
+    ck_assert_uint_eq(nodes[0].probes, PATHS_MISSES * 2);
+    ck_assert_uint_eq(changes, 0);
+}
+
 TEST_LOOP(a_dead_node_is_silent_within_five_seconds_and_comes_back, 0, 4)
 {
     run(20 + (unsigned)_i); /* it dies at each point of the period */
