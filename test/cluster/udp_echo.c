@@ -1,4 +1,5 @@
-/* udp_echo PORT: sends every datagram back to where it came from; in the lab's image.
+/* udp_echo PORT: sends every datagram back to where it came from; in the lab's image. It answers
+ * "who" with the sender's address and port.
  * udp_echo -s FILE IP:PORT...: the steady sender, always from the same port to each of them, every
  * 10 ms until FILE is gone. Then says "datagrams N lost N". */
 #include <arpa/inet.h>
@@ -20,7 +21,7 @@ static void echo(uint16_t port)
 {
     struct sockaddr_in own = { .sin_family = AF_INET, .sin_port = htons(port) }, from;
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
-    char mem[2048];
+    char mem[65536];
 
     if (port == 0 || bind(fd, (struct sockaddr *)&own, sizeof(own)) != 0)
         exit(1);
@@ -28,6 +29,8 @@ static void echo(uint16_t port)
         socklen_t size = sizeof(from);
         ssize_t n = recvfrom(fd, mem, sizeof(mem), 0, (struct sockaddr *)&from, &size);
 
+        if (n == 3 && memcmp(mem, "who", 3) == 0)
+            n = snprintf(mem, sizeof(mem), "%s:%d", inet_ntoa(from.sin_addr), ntohs(from.sin_port));
         if (n >= 0)
             (void)sendto(fd, mem, (size_t)n, 0, (struct sockaddr *)&from, size);
     }

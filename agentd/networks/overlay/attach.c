@@ -6,6 +6,7 @@
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/linux/nft.h"
+#include "agentd/networks/overlay/answers.h"
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/overlay/replicas.h"
 #include "common/assert.h"
@@ -371,32 +372,77 @@ static int write_table(struct work *w, const char *text, struct err *e)
 
     if (nft == NULL)
         return -e->code;
-    w->changed = true;
     rc = nft_apply(nft, text, e);
     nft_close(nft);
     return rc;
 }
 
-/* Writes the task's table when it is missing or outdated, as after `nft flush ruleset` in the
- * container. An empty chain is named after the table's text, so that one request tells. */
+/* Writes a table of the task when it is missing or outdated, as after `nft flush ruleset` in the
+ * container. An empty chain is named after the table's text, so that one request tells. Returns 1
+ * if it has written the table. */
+static int keep_table(struct work *w, const char *table, const char *text, struct err *e)
+{
+    char stamp[32];
+
+    (void)snprintf(stamp, sizeof(stamp), "text-%016" PRIx64, hash_str(text, 0));
+    if (nft_has_chain(w->a->ns, table, stamp))
+        return 0;
+    CLEANUP_FREE char *stamped = xasprintf("%sadd chain ip %s %s\n", text, table, stamp);
+    int rc = write_table(w, stamped, e);
+
+    return rc < 0 ? rc : 1;
+}
+
 static int translate(struct work *w, struct err *e)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(ATTACH_NETWORKS_MAX * 2048);
     struct replica_link links[ATTACH_NETWORKS_MAX];
     size_t count = replica_links(w, links);
-    char stamp[32];
 
     if (count == 0)
         return 0;
     if (replicas_write_task(links, count, &text) < 0)
         return err_set(e, ERR_TOO_BIG, "nftables: the task's table is too large");
-    (void)snprintf(stamp, sizeof(stamp), "text-%016" PRIx64, hash_str(buf_str(&text), 0));
-    if (nft_has_chain(w->a->ns, NAMES_REPLICA_TABLE, stamp))
-        return 0;
-    CLEANUP_FREE char *stamped =
-        xasprintf("%sadd chain ip " NAMES_REPLICA_TABLE " %s\n", buf_str(&text), stamp);
+    int rc = keep_table(w, NAMES_REPLICA_TABLE, buf_str(&text), e);
 
-    return write_table(w, stamped, e);
+    w->changed = w->changed || rc > 0;
+    return MIN(rc, 0);
+}
+
+/* ---- answers to datagrams ---- */
+
+static bool has_default_route(const struct work *w, const struct leg *leg)
+{
+    return leg == default_leg(w) && (!w->other_default || w->a->overrides_default);
+}
+
+/* A new table does not count as a repair, because a port may be published after the task's start.
+ */
+static int lead_answers(struct work *w, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(ATTACH_NETWORKS_MAX * 2048);
+    struct answers_link links[ATTACH_NETWORKS_MAX];
+    size_t count = 0;
+
+    for (const struct leg *leg = w->legs; leg < w->legs + w->count; leg++) {
+        bool published = leg == w->published;
+
+        if (leg->subnet4 == NULL || has_default_route(w, leg) ||
+            !answers_needed(leg->network->plan, w->a->task_id))
+            continue;
+        links[count++] =
+            (struct answers_link){ .device = leg->device,
+                                   .subnet = ip_net_base(&leg->subnet4->subnet),
+                                   .address = (published ? w->home : leg)->shown.address,
+                                   .mark = published ? REPLICAS_MARK_PUBLISHED : 0 };
+    }
+    if (count == 0)
+        return 0;
+    if (answers_write(links, count, &text) < 0)
+        return err_set(e, ERR_TOO_BIG, "nftables: the task's table is too large");
+    int rc = keep_table(w, NAMES_ANSWERS_TABLE, buf_str(&text), e);
+
+    return MIN(rc, 0);
 }
 
 /* ---- addresses and routes ---- */
@@ -471,6 +517,8 @@ static int attach_in(struct work *w, struct err *e)
         rc = translate(w, e);
     if (rc == 0)
         rc = program(w, e);
+    if (rc == 0)
+        rc = lead_answers(w, e);
     for (size_t i = 0; rc == 0 && i < w->count; i++) {
         const struct attach_network *n = &w->a->networks[i];
 

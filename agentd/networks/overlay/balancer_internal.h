@@ -3,6 +3,7 @@
 #ifndef SKEP_AGENTD_NETWORKS_OVERLAY_BALANCER_INTERNAL_H
 #define SKEP_AGENTD_NETWORKS_OVERLAY_BALANCER_INTERNAL_H
 
+#include "agentd/networks/overlay/balancer.h"
 #include "agentd/networks/overlay/nft_table.h"
 #include "agentd/networks/reconcile/reconcile.h"
 
@@ -27,6 +28,11 @@ int balancer_side_apply(struct balancer_side *s, const struct net_plan *p,
 /* Compares the plan that was applied with the kernel. */
 int balancer_side_check(struct balancer_side *s, const struct net_plan *p, struct differences *d,
                         struct err *e) MUST_CHECK;
+
+/* Returns the path at which L is pinned. The caller frees it. */
+char *balancer_pin_path(const struct balancer_router *r);
+/* Removes L and its link, if they exist. router is a NETLINK_ROUTE socket in R. */
+void balancer_remove_namespace(struct nl *router, const char *pin);
 
 /* Indices of the devices that routes lead to. */
 struct balancer_devices {

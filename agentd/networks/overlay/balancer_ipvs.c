@@ -7,7 +7,8 @@
  *   backend -> R: connection came out of L -> L: from VIP -> R: source port back -> client
  *
  * The client's address stays. Published ports of the mesh come to R by up0 and go on to the mesh
- * address in L; R itself translates host-mode ports. */
+ * address in L. Their clients cannot call a backend directly, so they keep their source ports. R
+ * itself translates host-mode ports. */
 #include <arpa/inet.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
@@ -34,6 +35,7 @@ struct balancer {
     struct ipvs ipvs;
     bool ready;                /* L, its link and its sockets exist */
     bool tuned;                /* router_wait() succeeded */
+    bool is_new;               /* L is, so R may still track flows that nftables has balanced */
     bool has_had_replicas;     /* their connections outlast the last one */
     struct nl netfilter;       /* in R */
     const struct flows *flows; /* against which R's connections are to be checked; NULL: none */
@@ -66,7 +68,10 @@ static const struct netns_setting ipvs_settings[] = {
     { "ipv4/vs/run_estimation", "0", true },
 };
 
+/* An ICMP error about a packet from L has the link's address, which leads it back through L
+ * (balancer_side.c). Only L can translate the packet that it quotes. */
 static const struct netns_setting router_settings[] = {
+    { "ipv4/icmp_errors_use_inbound_ifaddr", "1", false },
     { "ipv4/conf/" NAMES_TO_BALANCER "/rp_filter", "0", false },
     { "ipv4/conf/" NAMES_TO_BALANCER "/send_redirects", "0", false },
 };
@@ -75,8 +80,6 @@ static const struct netns_setting router_settings[] = {
 
 static void close_balancer(struct balancer *b, bool keep)
 {
-    struct link link;
-
     if (b->ready)
         ipvs_close(&b->ipvs);
     b->ready = false;
@@ -84,14 +87,8 @@ static void close_balancer(struct balancer *b, bool keep)
     if (b->balancer.ns >= 0)
         close(b->balancer.ns);
     balancer_side_close(&b->balancer, true); /* removing the namespace removes its contents */
-    if (keep)
-        return;
-    if (link_find(&b->links, NAMES_TO_BALANCER, &link, NULL) == 0) {
-        link_put_delete(&b->links, link.index, 0);
-        if (nl_commit(&b->links)->failed > 0)
-            return; /* it is removed with the router's namespace */
-    }
-    netns_unpin(b->pin);
+    if (!keep)
+        balancer_remove_namespace(&b->links, b->pin);
 }
 
 static int add_address(struct nl *n, int device, const char *text, struct err *e)
@@ -165,6 +162,7 @@ static int open_balancer(struct balancer *b, struct err *e)
     if (rc == -ERR_NOT_FOUND) {
         netns_unpin(b->pin); /* the file is no namespace any more */
         rc = netns_create(b->pin, &ns, e);
+        b->is_new = true;
     }
     if (rc == 0) {
         rc = balancer_side_open(&b->balancer, ns, NFT_MARKS, e);
@@ -311,12 +309,16 @@ static int apply(struct balancer *b, const struct net_plan *p, struct err *e)
 static int forget_stale(struct balancer *b, struct err *e)
 {
     size_t count;
+    int rc = b->is_new ? conntrack_forget(&b->netfilter, flows_bypass_ipvs, NULL, &count, e) : 0;
 
+    if (rc < 0)
+        return rc;
+    b->is_new = false;
     if (b->flows == NULL)
         return 0;
     struct flows flows = *b->flows;
-    int rc = conntrack_forget(&b->netfilter, flows_stale_port, &flows, &count, e);
 
+    rc = conntrack_forget(&b->netfilter, flows_stale_port, &flows, &count, e);
     if (rc == 0)
         b->flows = NULL;
     return rc;
@@ -408,7 +410,7 @@ static struct balancer *open_at(const struct balancer_router *r, struct err *e)
 {
     struct balancer *b = xcalloc(1, sizeof(*b));
 
-    b->pin = xasprintf("%s/%s.balancer", r->pin_dir, r->network_id);
+    b->pin = balancer_pin_path(r);
     b->router_ns = r->ns;
     b->links = b->netfilter = (struct nl)NL_CLOSED;
     b->balancer = b->router = BALANCER_SIDE_CLOSED;

@@ -66,6 +66,9 @@ static struct balancer *open_in(const struct balancer_router *r, struct err *e)
         close_all(b, true);
         return NULL;
     }
+    CLEANUP_FREE char *pin = balancer_pin_path(r);
+
+    balancer_remove_namespace(&b->router.route, pin); /* an earlier agent may have used IPVS */
     return b;
 }
 

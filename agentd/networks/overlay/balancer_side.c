@@ -83,13 +83,17 @@ void balancer_want(struct objects *want, const struct nft_model *m, const struct
         objects_add_route(want, &(struct route){ .destination = { .address = { .family = IP_V4 } },
                                                  .device = devices->link,
                                                  .via = address_of(NAMES_ROUTER_ADDRESS) });
-    if (m->role == NFT_STEER)
-        want_way_back(want,
-                      &(struct rule){ .preference = NAMES_STEER_PREFERENCE,
-                                      .mark = NAMES_MARK_STEER,
-                                      .mark_mask = NAMES_MARK_STEER,
-                                      .table = NAMES_STEER_TABLE },
-                      &l, devices->link);
+    if (m->role != NFT_STEER)
+        return;
+    objects_add_rule(want, &(struct rule){ .preference = NAMES_ERRORS_PREFERENCE,
+                                           .source = address_of(NAMES_ROUTER_ADDRESS),
+                                           .table = NAMES_STEER_TABLE });
+    want_way_back(want,
+                  &(struct rule){ .preference = NAMES_STEER_PREFERENCE,
+                                  .mark = NAMES_MARK_STEER,
+                                  .mark_mask = NAMES_MARK_STEER,
+                                  .table = NAMES_STEER_TABLE },
+                  &l, devices->link);
 }
 
 static int want_all(struct balancer_side *s, const struct net_plan *p, struct err *e)
@@ -170,6 +174,23 @@ int balancer_side_check(struct balancer_side *s, const struct net_plan *p, struc
         return rc;
     rc = want_all(s, p, e);
     return rc == 0 ? reconcile_check(&s->state, d, e) : rc;
+}
+
+char *balancer_pin_path(const struct balancer_router *r)
+{
+    return xasprintf("%s/%s.balancer", r->pin_dir, r->network_id);
+}
+
+void balancer_remove_namespace(struct nl *router, const char *pin)
+{
+    struct link link;
+
+    if (link_find(router, NAMES_TO_BALANCER, &link, NULL) == 0) {
+        link_put_delete(router, link.index, 0);
+        if (nl_commit(router)->failed > 0)
+            return; /* it is removed with the router's namespace */
+    }
+    netns_unpin(pin);
 }
 
 /* ---- trying a kernel ---- */

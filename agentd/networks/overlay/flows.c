@@ -221,3 +221,9 @@ bool flows_stale_port(void *ctx, const struct conntrack_flow *f)
     return f->protocol == IPPROTO_UDP && names_is_link(f->destination) && f->server != NAMES_MESH &&
            !has(w->live, w->live_count, f->server);
 }
+
+bool flows_bypass_ipvs(void *ctx, const struct conntrack_flow *f)
+{
+    (void)ctx;
+    return f->protocol == IPPROTO_UDP && f->server != f->destination && f->server != NAMES_MESH;
+}

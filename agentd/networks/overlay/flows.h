@@ -39,5 +39,8 @@ bool flows_stale(void *ctx, const struct conntrack_flow *f);
 /* Matches stale flows where R translates only host-mode ports and replicas' addresses, and L (IPVS)
  * balances the rest. Of the ports it matches UDP only: TCP connections end with their task. */
 bool flows_stale_port(void *ctx, const struct conntrack_flow *f);
+/* Matches the UDP flows that R translates to another server than L. After a switch from nftables to
+ * IPVS, nothing else would move them when their backend ends. It needs no ctx. */
+bool flows_bypass_ipvs(void *ctx, const struct conntrack_flow *f);
 
 #endif

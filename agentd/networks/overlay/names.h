@@ -42,6 +42,7 @@
 #define NAMES_BALANCER_TABLE "skep"        /* in R and in L */
 #define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress, 127.0.0.11, isolation */
 #define NAMES_REPLICA_TABLE "skep-replica" /* in a task: its replica's address */
+#define NAMES_ANSWERS_TABLE "skep-answers" /* in a task: the way back of UDP answers */
 #define NAMES_INGRESS_TABLE "skep-ingress" /* on the host: published ports */
 #define NAMES_EGRESS_TABLE "skep-egress"   /* on the host: egress */
 #define NAMES_PEERS_TABLE "skep-peers"     /* on the host: addresses that may send VXLAN */
@@ -62,11 +63,13 @@ enum {
     NAMES_MARK_FIN_SENT = 0x80000,
     NAMES_MARK_FIN_CAME = 0x100000,
     NAMES_MARK_FINS = NAMES_MARK_FIN_SENT | NAMES_MARK_FIN_CAME,
+    NAMES_MARK_KEEP_PORT = 0x200000, /* goes to L with the client's own port */
 
     /* Routing tables and rule preferences in R; 32766 and up are the kernel's. */
     NAMES_STEER_TABLE = 200, /* its default route leads to L */
     NAMES_STEER_PREFERENCE = 90,
-    NAMES_PEER_TABLE = 1000, /* + a peer's index: its default route leads to that peer */
+    NAMES_ERRORS_PREFERENCE = 91, /* R's ICMP errors about packets from L */
+    NAMES_PEER_TABLE = 1000,      /* + a peer's index: its default route leads to that peer */
     NAMES_PEER_PREFERENCE = 100,
 
     /* On the host, for packets from PLAN_PROXY_SOURCE. Its default route leads to the ingress R. */

@@ -11,7 +11,7 @@ enum {
     NFT_ELEMENT_BYTES = 96,
     NFT_TAG_BYTES = 17,
     NFT_RULE_BYTES = 1024,
-    NFT_BASE_RULES_MAX = 16,
+    NFT_BASE_RULES_MAX = 20,
 };
 
 struct nft_kind_info {
@@ -28,7 +28,7 @@ struct nft_base_chain {
     const char *declaration;
     unsigned roles;
 };
-enum { NFT_BASE_CHAINS = 11 };
+enum { NFT_BASE_CHAINS = 12 };
 extern const struct nft_base_chain nft_base_chains[NFT_BASE_CHAINS];
 
 struct nft_rule {

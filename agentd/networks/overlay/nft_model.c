@@ -8,6 +8,11 @@
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/overlay/nft_internal.h"
 
+struct target_use {
+    const struct plan_port *port;
+    struct target_use *next;
+};
+
 /* A model in the making: elements are appended in any order and sorted at the end. */
 struct making {
     struct arena *arena;
@@ -16,6 +21,7 @@ struct making {
     size_t capacity[NFT_KINDS];
     uint8_t *slots; /* a byte per slot: 1 = in use */
     uint32_t slot_next;
+    struct target_use **targets; /* a list per target port; NULL until one is claimed */
 };
 
 uint8_t nft_protocol_number(Skep__Protocol protocol)
@@ -210,6 +216,23 @@ static void add_followers(struct making *k, const struct plan_port *p, const uin
     }
 }
 
+/* Tells whether p is the first port that leads to its target in its service's tasks. Only that one
+ * can keep the client's port: IPVS could not tell the answers apart if one socket called two. */
+static bool claim_target(struct making *k, const struct plan_port *p)
+{
+    if (k->targets == NULL)
+        k->targets = arena_array(k->arena, UINT16_MAX + 1, sizeof(struct target_use *));
+    for (const struct target_use *u = k->targets[p->target]; u != NULL; u = u->next)
+        if (u->port->protocol == p->protocol && (u->port->service_id == p->service_id ||
+                                                 strcmp(u->port->service_id, p->service_id) == 0))
+            return false;
+    struct target_use *use = ARENA_NEW(k->arena, struct target_use);
+
+    *use = (struct target_use){ p, k->targets[p->target] };
+    k->targets[p->target] = use;
+    return true;
+}
+
 /* Adds count ports from p on, which share a chain if they are several. */
 static void add_ports(struct making *k, const struct plan_port *p, const uint16_t *link_ports,
                       size_t count)
@@ -228,6 +251,7 @@ static void add_ports(struct making *k, const struct plan_port *p, const uint16_
 
     if (mesh && p->source == SKEP__SOURCE_POLICY__SOURCE_PRESERVE)
         k->m->preserve = true;
+    s.keeps_port = s.mesh && p->source != SKEP__SOURCE_POLICY__SOURCE_SNAT && claim_target(k, p);
     s.shared = count > 1 ? s.id : 0;
     if ((mesh || k->m->role != NFT_MARKS) && add(k, &s) && count > 1)
         add_followers(k, p, link_ports, count);

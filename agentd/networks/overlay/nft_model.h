@@ -77,6 +77,7 @@ struct nft_service {
     uint32_t count; /* backends that get new connections; 0: no chain */
     /* ports: packets get the node's address; packets go on to L */
     bool snat, mesh;
+    bool keeps_port;                     /* they reach L with the client's own port */
     const struct plan_backend *backends; /* borrowed from the plan, with draining ones */
     size_t backend_count;
     bool local_only;

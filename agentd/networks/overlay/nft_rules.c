@@ -45,7 +45,9 @@ static void postrouting_rules(const struct nft_model *m, struct rules *r)
              "oifname \"" NAMES_TO_BALANCER "\" ct mark and 0x%x == 0x%x " BALANCED
              "snat to %s:1024-65535", /* no program connects directly from this address */
              NAMES_MARK_SNAT, NAMES_MARK_SNAT, ip_format(&m->self, mem));
-    rule(r, "postrouting", "oifname \"" NAMES_TO_BALANCER "\" " BALANCED "snat to :1024-32767");
+    rule(r, "postrouting",
+         "oifname \"" NAMES_TO_BALANCER "\" ct mark and 0x%x == 0 " BALANCED "snat to :1024-32767",
+         NAMES_MARK_KEEP_PORT);
 }
 
 /* Hides FINs from L until both sides have sent one. IPVS forgets a connection 60 s after the
@@ -115,6 +117,17 @@ static void steer_rules(const struct nft_model *m, struct rules *r)
              NAMES_MARK_PEER_MASK, NAMES_MARK_PEER_MASK);
 }
 
+/* Sends R's own ICMP errors back through the entry node. They quote a translated packet, which the
+ * client recognises only after that node has translated it back. */
+static void error_rules(const struct nft_model *m, struct rules *r)
+{
+    if (m->preserve && m->outside != NULL)
+        rule(r, "errors",
+             "meta l4proto icmp ct direction reply ct mark and 0x%x != 0 meta mark set ct mark and "
+             "0x%x",
+             NAMES_MARK_PEER_MASK, NAMES_MARK_PEER_MASK);
+}
+
 static void host_rules(struct rules *r)
 {
     static const char *const hooks[] = { "arriving", "sent" };
@@ -164,6 +177,7 @@ size_t nft_base_rules(const struct nft_model *m, struct nft_rule ret[NFT_BASE_RU
     postrouting_rules(m, &r);
     zone_rules(m, &r);
     steer_rules(m, &r);
+    error_rules(m, &r);
     return r.count;
 }
 
@@ -180,8 +194,9 @@ void nft_service_rule(const struct nft_service *s, struct nft_rule *ret)
     char mark[48] = "";
 
     (void)nft_chain_name(s->kind, s->id, ret->chain);
-    if (s->snat)
-        (void)snprintf(mark, sizeof(mark), "ct mark set ct mark or 0x%x ", NAMES_MARK_SNAT);
+    if (s->snat || s->keeps_port)
+        (void)snprintf(mark, sizeof(mark), "ct mark set ct mark or 0x%x ",
+                       s->snat ? NAMES_MARK_SNAT : NAMES_MARK_KEEP_PORT);
     if (s->kind == NFT_VIP)
         (void)snprintf(ret->text, sizeof(ret->text),
                        "dnat ip to numgen inc mod %u offset %" PRIu64 " map @backend", s->count,

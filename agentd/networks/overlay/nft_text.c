@@ -44,6 +44,7 @@ const struct nft_base_chain nft_base_chains[NFT_BASE_CHAINS] = {
     { "postrouting", HOOK("nat", "postrouting", "srcnat"), ROUTER | STEER },
     { "zones", HOOK("filter", "prerouting", "raw"), ROUTER | STEER },
     { "steer", HOOK("filter", "prerouting", "mangle"), ROUTER | STEER },
+    { "errors", HOOK("route", "output", "mangle"), ROUTER | STEER },
     { "unveil", HOOK("filter", "prerouting", "raw"), STEER },
     { "veil", HOOK("filter", "postrouting", "mangle"), STEER },
     { "marks", HOOK("filter", "prerouting", "mangle"), MARKS },
@@ -239,7 +240,7 @@ static void write_base_rules(struct writing *w, const struct nft_model *m, bool 
 static bool same_rule(const struct nft_service *a, const struct nft_service *b)
 {
     return a->slot == b->slot && a->count == b->count && a->snat == b->snat && a->mesh == b->mesh &&
-           a->shared == b->shared;
+           a->keeps_port == b->keeps_port && a->shared == b->shared;
 }
 
 /* Writes the chains that are new or differ, or removes those that are no longer wanted. */

@@ -190,6 +190,22 @@ static const char *proxy_rule(const struct net_plan *p, char ret[PROXY_RULE_BYTE
     return ret;
 }
 
+/* Lets R fragment a UDP datagram that does not fit into the network. Linux sets "don't fragment" on
+ * every datagram that fits its own link, and few programs send a lost one again. A sender that sets
+ * this flag may leave the id 0 (RFC 6864), so the checksum then tells its fragments apart.
+ *
+ * Recent kernels skip a rule that writes the flag. The sender then gets an error with the MTU. */
+static int put_fragments(const struct net_plan *p, struct buf *text)
+{
+    return buf_printf(text,
+                      "chain fragments { type filter hook prerouting priority filter; "
+                      "policy accept;\n"
+                      "ip length <= %u accept\n"
+                      "meta l4proto udp ip frag-off 0x4000 ip id 0 ip id set udp checksum\n"
+                      "meta l4proto udp ip frag-off 0x4000 ip frag-off set 0\n}\n",
+                      p->mtu);
+}
+
 /* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
  * that networks may have the same subnets. An internal network sends only answers. Tasks cannot
  * send VXLAN to a node, which would take it for another node's packet of any network. */
@@ -214,7 +230,8 @@ static int program_table(struct overlay *o, const struct net_plan *p, struct err
                         resolver_rule(p, resolver), silence_rules(p, silence),
                         p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan,
                         proxy_rule(p, proxy));
-    if (rc < 0 || replicas_write_router(p, &text) < 0 || isolation_write(p, IP_V4, &text) < 0)
+    if (rc < 0 || put_fragments(p, &text) < 0 || replicas_write_router(p, &text) < 0 ||
+        isolation_write(p, IP_V4, &text) < 0)
         return err_set(e, ERR_TOO_BIG, "nftables: the router's table is too large");
     return static_table_apply(&o->router_table, buf_str(&text), e);
 }

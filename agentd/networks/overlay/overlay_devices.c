@@ -11,8 +11,8 @@
 #include "agentd/networks/overlay/names.h"
 #include "common/assert.h"
 
-/* Settings of R. ip_forward_use_pmtu: a sender whose packet does not fit learns the right size,
- * instead of the packet being fragmented. rp_filter is off: replies may take another path than
+/* Settings of R. ip_forward_use_pmtu: a sender whose packet does not fit the path learns the right
+ * size. rp_filter is off: replies may take another path than
  * requests. route_localnet, which R may inherit from the host, is off: tasks accept loopback
  * addresses from R (attach.c), so R must not forward packets that have one. arp_ignore, inherited
  * too, is off: tasks and probes (probe.h) ask for the gateway, which is on another device.

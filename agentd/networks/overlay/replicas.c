@@ -132,30 +132,12 @@ static void put_incoming(struct writer *w, const struct replica_link *l)
     (void)ip_format(&l->replica, replica);
     if (l->ingress != NULL) {
         /* The answers to a client that has kept its own address must find the way back into the
-         * ingress network. A TCP socket inherits the mark for that, and other clients are listed.
-         */
+         * ingress network. A TCP socket inherits the mark for that, and answers.h has the rest. */
         put(w, "%s ip daddr %s ip saddr != %s meta mark set 0x%x\n", link, task,
             ip_net_format(l->ingress, subnet), (unsigned)REPLICAS_MARK_PUBLISHED);
-        put(w,
-            "%s meta mark 0x%x meta l4proto { udp, sctp } "
-            "update @clients { ip saddr . th sport . th dport }\n",
-            link, (unsigned)REPLICAS_MARK_PUBLISHED);
     }
     put_icmp(w, link, QUOTED_SOURCE_BIT, &l->task, &l->replica);
     put(w, "%s ip daddr %s ip daddr set %s\n", link, task, replica);
-}
-
-/* Marks the answers to the listed clients. They stay listed for longer than a router tracks a
- * silent flow, and for as long as either side sends. */
-static void put_answers(struct writer *w)
-{
-    put(w,
-        "set clients { type ipv4_addr . inet_service . inet_service; flags dynamic, timeout; "
-        "timeout 5m; size 262144; }\n"
-        "chain answers { type route hook output priority mangle; policy accept;\n"
-        "meta l4proto { udp, sctp } ip daddr . th dport . th sport @clients meta mark set 0x%x "
-        "update @clients { ip daddr . th dport . th sport }\n}\n",
-        (unsigned)REPLICAS_MARK_PUBLISHED);
 }
 
 static void put_outgoing(struct writer *w, const struct replica_link *l)
@@ -174,10 +156,6 @@ int replicas_write_task(const struct replica_link *links, size_t count, struct b
 
     put(&w, "table ip " NAMES_REPLICA_TABLE "\ndelete table ip " NAMES_REPLICA_TABLE "\n"
             "table ip " NAMES_REPLICA_TABLE " {\n");
-    for (size_t i = 0; i < count; i++) {
-        if (links[i].ingress != NULL)
-            put_answers(&w);
-    }
     put(&w, "chain incoming { type filter hook prerouting priority raw - 10; policy accept;\n");
     for (size_t i = 0; i < count; i++)
         put_incoming(&w, &links[i]);
