@@ -49,7 +49,7 @@ for way in "snat $m1 7000" "snat $w1 7000" "preserve $m1 7001" "preserve $w1 700
 done
 same "source=preserve keeps the client's address and port" $client:45001 "$(seen_as $m1 7001 45001)"
 same "so does source=local" $client:45002 "$(seen_as $w1 7002 45002)"
-check "a node can call the port too" calls m1 $m1 7001 "${sizes[@]}"
+check "another node can call the port too" calls m1 $w1 7001 "${sizes[@]}"
 says "the task's own traffic still leaves by its network" 'src 10\.9\.0\.' in_task ip route get $client
 eventually 30 "the kernels are as planned" ctl network check
 finish

@@ -296,7 +296,11 @@ static void expect_mesh(const struct nettask *t, const char *own_source)
 
 static void only_ingress(void)
 {
-    expect_mesh(start("t1", "s1", 1, INGRESS), "src 10.10.0.5");
+    const struct nettask *t = start("t1", "s1", 1, INGRESS);
+
+    expect_mesh(t, "src 10.10.0.5");
+    if (routers_fragment) /* a host learns no MTU for its own address */
+        expect_all_sizes((struct call){ h.hosts[1].ns, t->ns, at_host(2, SNAT), "10.10.0.3" });
 }
 
 static void further_network(void)
