@@ -17,6 +17,7 @@ static sem_t go;
 static void setup(void)
 {
     loop = loop_new(NULL);
+    needs = (struct needs){ 0 }; /* a failed test may have left a check running */
     list.count = 0;
     checks = 0;
     installed = false;
