@@ -1,6 +1,7 @@
 /* Encrypted networks with a real WireGuard, then with a real ESP (the module wireguard removed):
  * three hosts in namespaces, a capture on what is between them. Arguments: names of cases. */
 #include <inttypes.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -18,6 +19,7 @@ static struct nethosts h;
 static struct nettask *tasks[HOSTS];
 static const char first_key[] = "key=1/7 send=1";
 static const char *backend;
+static int ports = PORTS;
 static struct err e;
 
 /* " instance=…" of a host, as the managers would tell it; "" without ESP. */
@@ -42,7 +44,7 @@ static const char *network(const char *keys)
                         "endpoint t1 a - m1 UP n1=10.10.1.5/24\n"
                         "endpoint t2 b - m2 UP n1=10.10.1.6/24\n"
                         "endpoint t3 c - m3 UP n1=10.10.1.7/24\ncomplete",
-                        VNI, MTU, PORTS, keys, instance(1), instance(2), instance(3));
+                        VNI, MTU, ports, keys, instance(1), instance(2), instance(3));
 }
 
 static void attach(unsigned host)
@@ -447,6 +449,111 @@ static void the_proxy_path_is_encrypted(void)
     EXPECT(captured(&c).frames > 0, "%s", "nothing was captured");
 }
 
+/* ---- ports ---- */
+
+/* Binds a UDP port on a host, as another program would. Returns -1 when it is in use. */
+static int occupy(unsigned host, int port)
+{
+    const struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons((uint16_t)port) };
+    int previous = -1;
+
+    EXPECT(netns_enter(h.hosts[host - 1].ns, &previous, &e) == 0, "%s", e.message);
+    CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+    netns_leave(previous);
+    EXPECT(fd >= 0, "%s", "no socket");
+    return bind(fd, (const struct sockaddr *)&any, sizeof(any)) == 0 ? TAKE_FD(fd) : -1;
+}
+
+static bool has_no_closed_port(void *ctx)
+{
+    Skep__NodeNetwork d;
+
+    (void)ctx;
+    net_describe(h.hosts[0].net, &d);
+    return d.n_closed_ports == 0 && d.error[0] == '\0';
+}
+
+static void expect_conflict(int port, bool fails)
+{
+    const char *text = arena_printf(&h.arena, "port %d/udp is in use on this host", port);
+    Skep__NodeNetwork d;
+
+    net_describe(h.hosts[0].net, &d);
+    EXPECT(d.n_closed_ports == 1 && strstr(d.closed_ports[0]->reason, text) != NULL,
+           "%zu closed ports; %s", d.n_closed_ports, d.error);
+    EXPECT(fails ? strstr(d.error, text) != NULL : d.error[0] == '\0', "error: %s", d.error);
+    EXPECT(strstr(differences(1), text) != NULL, "%s", differences(1));
+}
+
+/* The next key's port is reported at once, taken when it is free, and held without an agent. */
+static void ports_are_held(void)
+{
+    if (strcmp(backend, "esp") == 0)
+        return; /* it has no port but VXLAN's */
+    begin();
+    int other = occupy(1, PORTS);
+
+    nethosts_apply(&h, network(first_key));
+    expect_conflict(PORTS, false);
+    for (unsigned i = 1; i <= HOSTS; i++)
+        attach(i);
+    all_reach();
+    (void)close(other);
+    EXPECT(nethosts_until(&h, has_no_closed_port, NULL), "%s", differences(1));
+    EXPECT(differences(1)[0] == '\0', "%s", differences(1));
+    nethost_stop(&h, 1);
+    for (int port = PORTS; port < PORTS + 3; port++)
+        EXPECT(occupy(1, port) < 0, "port %d is free", port);
+    nethost_start(&h, 1);
+    nethost_apply(&h, 1, network(first_key));
+    EXPECT(has_no_closed_port(NULL), "%s", differences(1));
+}
+
+/* Follows the advice of a conflict. A host whose new port is in use sends nothing in clear. */
+static void a_network_moves(void)
+{
+    const int busy = strcmp(backend, "esp") == 0 ? 2 : 1;
+    struct capture c;
+
+    begin_all(first_key);
+    all_reach();
+    capture_start(&c, h.underlay_ns, VNI, PORTS);
+    ports = 21820;
+    EXPECT(occupy(1, ports + busy) >= 0, "%s", "in use");
+    nethost_stop(&h, 1);
+    nethost_start(&h, 1);
+    nethosts_apply(&h, network(first_key));
+    expect_conflict(ports + busy, true);
+    EXPECT(ping(1, 2, "") != 0, "%s", "the network works without its port");
+    (void)captured(&c);
+    ports = 22820;
+    capture_start(&c, h.underlay_ns, VNI, (uint16_t)ports);
+    nethosts_apply(&h, network(first_key));
+    all_reach();
+    EXPECT(captured(&c).tunnel > 0, "%s", "nothing in the new tunnel");
+    for (unsigned i = 1; i <= HOSTS; i++)
+        EXPECT(differences(i)[0] == '\0', "host %u: %s", i, differences(i));
+    for (int port = PORTS; port < PORTS + 3; port++)
+        EXPECT(occupy(1, port) >= 0 && occupy(2, port) >= 0, "port %d is still held", port);
+}
+
+/* An ingress network that fails keeps its published ports from other programs. */
+static void published_ports_stay(void)
+{
+    static const char text[] =
+        "network n1 ingress 10.10.1.0/24 vni=4097 ingress encrypted ports=51820 %s\n"
+        "peer m1 one 192.168.77.1 n1=10.10.1.2/24\n"
+        "service s1 web vip n1=10.10.1.9/24 publish=5353:53/udp/ingress\ncomplete";
+
+    begin();
+    nethost_apply(&h, 1, arena_printf(&h.arena, text, first_key));
+    EXPECT(occupy(1, 5353) < 0, "%s", "the port is not published");
+    nethost_apply(&h, 1, arena_printf(&h.arena, text, ""));
+    EXPECT(strstr(differences(1), "no keys") != NULL, "%s", differences(1));
+    EXPECT(occupy(1, 5353) < 0, "%s", "the port was given away");
+}
+
 /* ---- running ---- */
 
 static const struct {
@@ -462,6 +569,9 @@ static const struct {
     { "rotation_loses_nothing", rotation_loses_nothing },
     { "the_proxy_path_is_encrypted", the_proxy_path_is_encrypted },
     { "restarts", restarts },
+    { "ports_are_held", ports_are_held },
+    { "a_network_moves", a_network_moves },
+    { "published_ports_stay", published_ports_stay },
 };
 
 static bool passes(void (*run)(void))

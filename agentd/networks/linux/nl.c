@@ -114,6 +114,9 @@ static int error_set(struct err *e, int error, const char *text, const char *wha
     char reason[64];
 
     int rc = error == ENODEV ? -ERR_NOT_FOUND : err_from_errno(error);
+
+    if (error == EADDRINUSE) /* a device cannot open its UDP port */
+        rc = -ERR_CONFLICT;
     return err_set(e, (enum err_code) - rc, "%s: %s%s%s%s", what,
                    strerror_r(error, reason, sizeof(reason)), text[0] != '\0' ? " (" : "", text,
                    text[0] != '\0' ? ")" : "");

@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/log.h"
+#include "common/model/encryption.h"
 #include "common/tls/crypto.h"
 
 #define TABLE "skep-encrypt"
@@ -108,8 +109,7 @@ const struct encrypted_network *encrypt_by_tag(const struct encrypt *x, uint32_t
     return NULL;
 }
 
-/* Finds or adds a network. VNI and port of a network never change; if they did, all of it is
- * programmed again. */
+/* Finds or adds a network. When its VNI or port changes, all of it is programmed again. */
 static struct encrypted_network *encrypted_get(struct encrypt *x, const struct net_plan *p)
 {
     struct encrypted_network *s = encrypted_find(x, p->id);
@@ -320,10 +320,10 @@ void encrypt_apply(struct encrypt *x, const struct net_plan *const *plans, size_
             take_plan(x, plans[i]);
     if (complete)
         drop_absent(x);
+    if (complete && !x->swept) /* first, because a new network may have the ports of an ended one */
+        clean(x);
     if (x->count > 0)
         secure_all(x);
-    if (complete && !x->swept)
-        clean(x);
 }
 
 const char *encrypt_problem(const struct encrypt *x, const char *network_id)
@@ -333,6 +333,23 @@ const char *encrypt_problem(const struct encrypt *x, const char *network_id)
     if (s == NULL)
         return "its encryption is not set up yet";
     return s->done ? "" : s->problem;
+}
+
+uint16_t encrypt_busy_port(const struct encrypt *x, const char *network_id)
+{
+    const struct encrypted_network *s = x != NULL ? encrypted_find(x, network_id) : NULL;
+
+    for (unsigned slot = 0; s != NULL && slot < ENCRYPT_SLOTS; slot++)
+        if (s->slots[slot].busy)
+            return s->slots[slot].wanted.port;
+    return 0;
+}
+
+int encrypt_port_error(uint16_t port, struct err *e)
+{
+    return err_set(e, ERR_CONFLICT,
+                   "port %u/udp is in use on this host; free it, or run " ENCRYPTION_MOVE_COMMAND,
+                   port);
 }
 
 static void check_network(struct encrypt *x, struct encrypted_network *s, struct differences *d)

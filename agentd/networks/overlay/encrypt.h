@@ -50,6 +50,11 @@ void encrypt_apply(struct encrypt *x, const struct net_plan *const *plans, size_
 /* Returns "" when the network's packets are encrypted, else why no task may be attached to it.
  * Valid until the next encrypt_apply(). */
 const char *encrypt_problem(const struct encrypt *x, const char *network_id);
+/* Returns a port of the network's tunnels that another program has, or 0. If it is the next key's,
+ * the network works until the rotation, and has no encrypt_problem() yet. */
+uint16_t encrypt_busy_port(const struct encrypt *x, const char *network_id);
+/* Says that a port of an encrypted network is in use, and what to do. Returns -ERR_CONFLICT. */
+int encrypt_port_error(uint16_t port, struct err *e);
 /* Compares tunnels and table with the kernel. The caller must call encrypt_apply() after
  * differences: that makes lost IPsec state anew. */
 int encrypt_check(struct encrypt *x, struct differences *d, struct err *e) MUST_CHECK;

@@ -29,7 +29,8 @@ struct known_keys {
 };
 
 struct wg_slot { /* a WireGuard device */
-    bool used;   /* some epoch uses it */
+    bool used;   /* some epoch uses it; else it only holds its port */
+    bool busy;   /* another program had its port at the last attempt */
     int device;  /* its index; 0 = none */
     struct wg_state wanted;
     struct known_keys known;

@@ -2,7 +2,8 @@
  *
  * Keys change by epochs. A network has two devices, skw<VNI>a for its even epochs and skw<VNI>b for
  * the odd ones: both receive, and one route says which of them sends. The next epoch's device is
- * there on every node before any node sends by it, so a rotation loses no packet.
+ * there on every node before any node sends by it, so a rotation loses no packet. A device without
+ * an epoch has no key and no peers. It holds its port for the next epoch, also while no agent runs.
  *
  *   VXLAN, UDP from port to port -> rule: the network's table -> its route: the device that sends
  *                                   rule: prohibited, where there is no route */
@@ -99,6 +100,7 @@ static void want_device(const struct encrypt *x, const struct encrypted_network 
     struct encrypt_pair own;
 
     wg_deinit(w);
+    w->port = (uint16_t)(p->head->encryption_port + slot);
     ret->used = key != NULL;
     if (key == NULL) {
         encrypt_forget_keys(&ret->known);
@@ -106,7 +108,6 @@ static void want_device(const struct encrypt *x, const struct encrypted_network 
     }
     struct encrypt_secret secret = { .network_id = s->id, .epoch = key->epoch };
     memcpy(secret.key, key->key.data, sizeof(secret.key));
-    w->port = (uint16_t)(p->head->encryption_port + slot);
     encrypt_wireguard_pair(&secret, x->self, &own);
 
     memcpy(w->private_key, own.private_key, sizeof(w->private_key));
@@ -134,27 +135,6 @@ static int want_wireguard(struct encrypt *x, struct encrypted_network *s, struct
 
 /* ---- devices ---- */
 
-static int make_device(struct encrypt *x, const struct encrypted_network *s, const char *name,
-                       int *ret_index, struct err *e)
-{
-    const uint32_t mtu = s->mtu + WG_MTU_OVER_OVERLAY;
-    char path[64];
-    struct netns_setting loose = { .path = path, .value = "2" };
-    struct link device;
-    int rc = wg_create(&x->rt, name, mtu, e); /* it may exist and only be down */
-
-    if (rc == 0)
-        rc = link_find(&x->rt, name, &device, e);
-    if (rc < 0)
-        return rc;
-    *ret_index = device.index;
-    link_put_change(&x->rt, &(struct link_change){ .index = device.index, .up = true, .mtu = mtu },
-                    0);
-    rc = nl_commit_all(&x->rt, e, "set %s up", name);
-    (void)snprintf(path, sizeof(path), "ipv4/conf/%s/rp_filter", name);
-    return rc < 0 ? rc : netns_settings(x->host_ns, &loose, 1, true, NULL, e);
-}
-
 static int check_keys(struct encrypt *x, const char *name, const struct wg_state *want,
                       struct differences *d, struct err *e)
 {
@@ -167,6 +147,30 @@ static int check_keys(struct encrypt *x, const char *name, const struct wg_state
         differences_add(d, "wireguard", "differs: keys or peers", "%s", name);
     wg_deinit(&have);
     return MIN(rc, 0);
+}
+
+static int make_device(struct encrypt *x, const struct encrypted_network *s, const char *name,
+                       struct wg_slot *w, struct err *e)
+{
+    const uint32_t mtu = s->mtu + WG_MTU_OVER_OVERLAY;
+    char path[64];
+    struct netns_setting loose = { .path = path, .value = "2" };
+    struct differences unreported = { .repair = true };
+    struct link device;
+    int rc = wg_create(&x->rt, name, mtu, e); /* it may exist and only be down */
+
+    if (rc == 0)
+        rc = link_find(&x->rt, name, &device, e);
+    if (rc == 0) /* first, or the device would open its former port or a random one */
+        rc = check_keys(x, name, &w->wanted, &unreported, e);
+    if (rc < 0)
+        return rc;
+    w->device = device.index;
+    link_put_change(&x->rt, &(struct link_change){ .index = device.index, .up = true, .mtu = mtu },
+                    0);
+    rc = nl_commit_all(&x->rt, e, "set %s up", name);
+    (void)snprintf(path, sizeof(path), "ipv4/conf/%s/rp_filter", name);
+    return rc < 0 ? rc : netns_settings(x->host_ns, &loose, 1, true, NULL, e);
 }
 
 static int check_device(struct encrypt *x, struct encrypted_network *s, unsigned slot,
@@ -182,24 +186,18 @@ static int check_device(struct encrypt *x, struct encrypted_network *s, unsigned
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     w->device = found.index;
-    if (w->used != found.up)
-        differences_add(d, "wireguard",
-                        !w->used           ? "unexpected"
-                        : found.index == 0 ? "missing"
-                                           : "differs: is down",
-                        "%s", name);
-    if (!w->used) /* remove_unused() removes it once the route has changed */
+    if (w->busy && !d->repair) /* the caller reports encrypt_busy_port() */
         return 0;
-    rc = d->repair && !found.up ? make_device(x, s, name, &w->device, e) : 0;
-    return rc == 0 && w->device != 0 ? check_keys(x, name, &w->wanted, d, e) : rc;
-}
-
-static int remove_unused(struct encrypt *x, const struct encrypted_network *s, struct err *e)
-{
-    for (unsigned slot = 0; slot < ENCRYPT_SLOTS; slot++)
-        if (!s->slots[slot].used && s->slots[slot].device != 0)
-            link_put_delete(&x->rt, s->slots[slot].device, 0);
-    return nl_commit_all(&x->rt, e, "remove a tunnel");
+    if (!found.up && !w->busy)
+        differences_add(d, "wireguard", found.index == 0 ? "missing" : "differs: is down", "%s",
+                        name);
+    rc = d->repair && !found.up ? make_device(x, s, name, w, e) : 0;
+    if (rc == 0 && w->device != 0)
+        rc = check_keys(x, name, &w->wanted, d, e);
+    w->busy = rc == -ERR_CONFLICT;
+    if (!w->busy)
+        return rc;
+    return w->used ? encrypt_port_error(w->wanted.port, e) : 0;
 }
 
 /* ---- routing ---- */
@@ -220,7 +218,7 @@ static void want_routing(struct encrypted_network *s)
     for (unsigned slot = 0; slot < ENCRYPT_SLOTS; slot++)
         if (s->slots[slot].used && s->slots[slot].device != 0)
             objects_add_address(want, s->slots[slot].device, &device_address, 32);
-    if (s->slots[s->send].device != 0)
+    if (s->slots[s->send].device != 0 && !s->slots[s->send].busy)
         objects_add_route(want,
                           &(struct route){ anywhere, s->slots[s->send].device, .table = table });
 }
@@ -234,7 +232,7 @@ static bool is_of_network(void *ctx, const struct object *o)
     if (o->kind == OBJECT_ROUTE)
         return o->table == encrypt_tag(s);
     for (unsigned slot = 0; slot < ENCRYPT_SLOTS; slot++)
-        if (s->slots[slot].used && s->slots[slot].device == (int)o->device)
+        if (s->slots[slot].device == (int)o->device)
             return true;
     return false;
 }
@@ -261,13 +259,15 @@ static int check_wireguard(struct encrypt *x, struct encrypted_network *s, struc
 {
     int rc = 0, routed;
 
-    for (unsigned slot = 0; rc == 0 && slot < ENCRYPT_SLOTS; slot++)
-        rc = check_device(x, s, slot, d, e);
+    for (unsigned slot = 0; slot < ENCRYPT_SLOTS; slot++) { /* each holds its port if it can */
+        int device = check_device(x, s, slot, d, rc == 0 ? e : NULL);
+
+        rc = rc == 0 ? device : rc;
+    }
     /* Programs the routing even when a device failed: the rules keep packets from leaving in
      * clear. */
     routed = check_routing(x, s, d, rc == 0 ? e : NULL);
-    rc = rc == 0 ? routed : rc;
-    return rc == 0 && d->repair ? remove_unused(x, s, e) : rc;
+    return rc == 0 ? routed : rc;
 }
 
 /* Tells whether a device is a tunnel of a network that this host has no more. */

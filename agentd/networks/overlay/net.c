@@ -141,6 +141,7 @@ void net_free(struct net *n)
         (void)close(n->host_ns);
     tables_free(n->tables);
     arena_deinit(&n->check_arena);
+    arena_deinit(&n->described_arena);
     free(n->owners);
     free(n->node_id);
     free(n->pin_dir);

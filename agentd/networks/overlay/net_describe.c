@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/hash.h"
 #include "common/log.h"
+#include "common/message.h"
 
 /* ---- the path to the other nodes ---- */
 
@@ -119,6 +121,57 @@ static uint32_t find_mtu(struct net *n)
 
 /* ---- description ---- */
 
+bool describe_busy_port(const struct network *w, struct err *e)
+{
+    uint16_t port = encrypt_busy_port(w->net->encrypt, w->id);
+
+    if (w->lacks_port)
+        (void)err_set(e, ERR_CONFLICT, "%s", w->error);
+    else if (port != 0)
+        (void)encrypt_port_error(port, e);
+    return w->lacks_port || port != 0;
+}
+
+/* Lists the ports that this host cannot open: those of networks, then the published ones. */
+static size_t list_closed(struct net *n, Skep__ClosedPorts ***ret)
+{
+    enum { NETWORKS_MAX = 16 }; /* the managers limit the length of the list */
+    struct arena *a = &n->described_arena;
+    Skep__ClosedPorts **published = NULL;
+    size_t more = n->ingress != NULL ? ingress_closed(n->ingress, &published) : 0, count = 0;
+
+    arena_reset(a);
+    *ret = arena_array(a, NETWORKS_MAX + more, sizeof(Skep__ClosedPorts *));
+    for (size_t i = 0; i < n->network_count && count < NETWORKS_MAX; i++) {
+        const Skep__NetworkHead *h = tables_network(n->tables, n->networks[i]->id);
+        struct err e = { 0 };
+
+        if (h == NULL || !describe_busy_port(n->networks[i], &e))
+            continue;
+        Skep__ClosedPorts *x = MESSAGE_NEW(a, closed_ports);
+
+        x->service_id = arena_strdup(a, h->id);
+        x->reason = arena_printf(a, "network %.64s: %.160s", h->name, e.message);
+        (*ret)[count++] = x;
+    }
+    for (size_t i = 0; i < more; i++)
+        (*ret)[count++] = published[i];
+    return count;
+}
+
+static uint64_t hash_busy_ports(const struct net *n)
+{
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < n->network_count; i++) {
+        struct err e = { 0 };
+
+        if (describe_busy_port(n->networks[i], &e))
+            hash = hash_str(e.message, hash);
+    }
+    return hash;
+}
+
 /* Finds the first error of this host. Leaves out networks that wait for the managers, and encrypted
  * networks on a host that cannot encrypt: NodeNetwork.encryption says so, and other networks
  * work. */
@@ -135,7 +188,7 @@ static void describe_error(const struct net *n, char ret[ERR_MESSAGE_BYTES_MAX])
 
         if (w->error[0] == '\0' || h == NULL || tables_peer(n->tables, n->node_id) == NULL)
             continue;
-        if (h->encrypted &&
+        if (h->encrypted && !w->lacks_port &&
             (encrypt_kind(n->encrypt)[0] == '\0' || encrypt_problem(n->encrypt, w->id)[0] != '\0'))
             continue;
         (void)snprintf(ret, ERR_MESSAGE_BYTES_MAX, "network %.64s: %.160s", h->name, w->error);
@@ -146,8 +199,11 @@ static void describe_error(const struct net *n, char ret[ERR_MESSAGE_BYTES_MAX])
 void describe_update(struct net *n, bool look)
 {
     char error[ERR_MESSAGE_BYTES_MAX];
+    uint64_t ports = hash_busy_ports(n);
 
     describe_error(n, error);
+    n->change_pending |= ports != n->described_ports;
+    n->described_ports = ports;
     if (look || n->mtu == 0) {
         n->mtu = find_mtu(n);
         n->change_pending |= routes_look(n);
@@ -182,8 +238,7 @@ void net_describe(struct net *n, Skep__NodeNetwork *ret)
     ret->error = n->described;
     ret->routes = n->routes.list;
     ret->n_routes = n->routes.count;
-    if (n->ingress != NULL)
-        ret->n_closed_ports = ingress_closed(n->ingress, &ret->closed_ports);
+    ret->n_closed_ports = list_closed(n, &ret->closed_ports);
 }
 
 const char *net_firewall(const struct net *n)

@@ -40,12 +40,15 @@ struct network {
     struct overlay *overlay; /* NULL: could not be made yet */
     struct balancer *balancer;
     struct nl monitor;
-    bool ready;       /* programmed as of `version` */
-    bool stale_flows; /* connections to backends that are gone are still tracked */
-    bool had_ports;   /* in its previous plan: the host must also release the last one */
-    bool proxied;     /* as in its last plan */
-    bool seen;        /* the managers still have it (set during networks_sync()) */
-    uint64_t version; /* tables_network_version() */
+    bool ready;             /* programmed as of `version` */
+    bool was_ready;         /* at some time: it then keeps its published ports through a failure */
+    bool lacks_port;        /* it is not ready because another program has one of its UDP ports */
+    uint16_t tunneled_port; /* of the VXLAN that the tunnels were last programmed for */
+    bool stale_flows;       /* connections to backends that are gone are still tracked */
+    bool had_ports;         /* in its previous plan: the host must also release the last one */
+    bool proxied;           /* as in its last plan */
+    bool seen;              /* the managers still have it (set during networks_sync()) */
+    uint64_t version;       /* tables_network_version() */
     struct arena arena;
     const struct net_plan *plan; /* NULL, or valid while plan_epoch is the net's */
     uint64_t plan_epoch;
@@ -131,6 +134,8 @@ struct net {
     char host_error[ERR_MESSAGE_BYTES_MAX];
     char described[ERR_MESSAGE_BYTES_MAX], described_instance[ENCRYPT_INSTANCE_BYTES];
     char ports[ERR_MESSAGE_BYTES_MAX]; /* ingress_problem() as logged last */
+    struct arena described_arena;      /* one net_describe() */
+    uint64_t described_ports;          /* a hash of the networks' ports that are in use */
     char address[IP_CHARS + 1];
     uint32_t mtu, described_mtu;
     uint64_t described_bridges;
@@ -188,6 +193,9 @@ void net_paths_report(struct network *w, const struct net_plan *p, struct differ
 /* Warns once when a subnet of the network overlaps a route of the host: the network's tasks cannot
  * reach the host's side of it. The overlay itself works. */
 void describe_overlap(struct network *w, const struct net_plan *p);
+
+/* Tells whether another program has a UDP port of the network, and says so in e. */
+bool describe_busy_port(const struct network *w, struct err *e);
 
 /* Calls on_change when the node's description has changed. look: also reads MTU and routes toward
  * the other nodes again. */

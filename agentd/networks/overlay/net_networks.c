@@ -258,6 +258,10 @@ static void network_sync(struct network *w)
     bool ports = p->ingress || p->port_count > 0;
     rc = program(w, p, &e);
     w->ready = rc == 0;
+    w->was_ready |= w->ready;
+    w->lacks_port =
+        rc == -ERR_CONFLICT || (rc < 0 && encrypt_problem(n->encrypt, w->id)[0] != '\0' &&
+                                encrypt_busy_port(n->encrypt, w->id) != 0);
     w->version = version;
     n->ingress_ready = n->ingress_ready && !ports && !w->had_ports;
     w->had_ports = ports;
@@ -308,7 +312,8 @@ static int program_ports(struct net *n, struct err *e)
 
     for (size_t i = 0; i < n->network_count; i++) {
         struct network *w = n->networks[i];
-        const struct net_plan *p = w->ready ? network_plan(w) : NULL;
+        const struct net_plan *p =
+            w->ready || (w->was_ready && w->overlay->host_link != 0) ? network_plan(w) : NULL;
 
         if (p == NULL || (!p->ingress && p->port_count == 0))
             continue;
@@ -431,9 +436,24 @@ static void remove_gone(struct net *n)
         sweep_pins(n);
 }
 
+/* Removes the VXLAN device of a network that has moved to other ports, before the tunnels follow:
+ * nothing would then keep it from sending in clear text. */
+static int leave_old_port(struct network *w, const struct net_plan *p)
+{
+    struct err e = { 0 };
+    int rc = w->tunneled_port != p->vxlan_port ? overlay_drop_moved_vxlan(&w->net->host, p, &e) : 0;
+
+    if (rc == 0)
+        return 0;
+    w->ready = false;
+    (void)snprintf(w->error, sizeof(w->error), "%s", err_message(&e, rc));
+    log_warn("net.failed", "network=%s name=%s error=\"%s\" retry=yes", w->id, p->name, w->error);
+    return rc;
+}
+
 /* Programs the tunnels of encrypted networks. Called before VXLAN devices are made and after they
- * are removed. */
-static void sync_encryption(struct net *n)
+ * are removed. After a failure, no VXLAN device may be made. */
+static int sync_encryption(struct net *n)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct net_plan **plans = arena_array(&a, n->network_count, sizeof(struct net_plan *));
@@ -442,11 +462,17 @@ static void sync_encryption(struct net *n)
     for (size_t i = 0; i < n->network_count; i++) {
         const Skep__NetworkHead *h = tables_network(n->tables, n->networks[i]->id);
         const struct net_plan *p = h != NULL && h->encrypted ? network_plan(n->networks[i]) : NULL;
+        int rc = p != NULL ? leave_old_port(n->networks[i], p) : 0;
 
+        if (rc < 0)
+            return rc;
         if (p != NULL)
             plans[count++] = p;
     }
     encrypt_apply(n->encrypt, plans, count, tables_complete(n->tables), n->node_id);
+    for (size_t i = 0; i < count; i++)
+        network_find(n, plans[i]->id)->tunneled_port = plans[i]->vxlan_port;
+    return 0;
 }
 
 /* Removes ended networks first: a new one may have the VNI of an old one. */
@@ -469,8 +495,9 @@ void networks_sync(struct net *n, bool all)
         w->seen = true;
     }
     remove_gone(n);
-    sync_encryption(n);
-    for (size_t i = 0; i < n->network_count; i++) {
+    int rc = sync_encryption(n);
+
+    for (size_t i = 0; rc == 0 && i < n->network_count; i++) {
         struct network *w = n->networks[i];
 
         if (w->seen && (all || !w->ready || w->version != tables_network_version(n->tables, w->id)))

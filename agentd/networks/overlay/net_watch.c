@@ -154,7 +154,8 @@ static void repair_network(struct network *w, uint64_t now_ms)
 
     w->checked_ms = now_ms;
     w->event_ms = 0;
-    if (p == NULL || !w->ready || !dns_listening(n->dns, w->id)) {
+    if (p == NULL || !w->ready || !dns_listening(n->dns, w->id) ||
+        (p->encrypted && p->vxlan_port != w->tunneled_port)) {
         networks_sync(n, false); /* try again what failed */
         return;
     }
@@ -368,11 +369,14 @@ static void report_network(struct net *n, struct network *w)
     int rc = compare_network(w, p, &n->check, &e);
     if (rc == 0)
         tasks_report(n, w, &n->check);
-    net_paths_report(w, p, &n->check);
+    if (!w->lacks_port) /* else the paths are silent, but no firewall is at fault */
+        net_paths_report(w, p, &n->check);
     if (rc < 0)
         differences_add(&n->check, "network", "cannot be read", "%s", err_message(&e, rc));
     if (w->error[0] != '\0')
         differences_add(&n->check, "network", "not programmed", "%s", w->error);
+    else if (describe_busy_port(w, &e))
+        differences_add(&n->check, "network", "will fail at its next key", "%s", e.message);
     if (!dns_listening(n->dns, w->id))
         differences_add(&n->check, "dns", "missing", "listener");
 }

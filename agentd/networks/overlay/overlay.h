@@ -76,4 +76,9 @@ int overlay_add_task(struct overlay *o, const struct net_plan *p, const struct o
 /* Removes the link to a task, if there is one. */
 void overlay_remove_task(struct overlay *o, const char *task_id);
 
+/* Removes the network's VXLAN device if it has another port than the plan, also one that an earlier
+ * agent process made. */
+int overlay_drop_moved_vxlan(const struct overlay_host *h, const struct net_plan *p,
+                             struct err *e) MUST_CHECK;
+
 #endif

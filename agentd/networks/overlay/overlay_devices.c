@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/encrypt.h"
 #include "agentd/networks/overlay/names.h"
 #include "common/assert.h"
 
@@ -190,7 +191,35 @@ static int check_vxlan(struct overlay *o, const struct net_plan *p, struct diffe
     if (!d->repair)
         return 0;
     link_put_change(&o->nl, &c, 0);
-    return nl_commit_all(&o->nl, e, "set " NAMES_VXLAN);
+    rc = nl_commit_all(&o->nl, e, "set " NAMES_VXLAN);
+    if (rc != -ERR_CONFLICT)
+        return rc;
+    if (p->encrypted)
+        return encrypt_port_error(p->vxlan_port, e);
+    return err_set(e, ERR_CONFLICT,
+                   "port %u/udp is in use on this host; find the program with 'ss -ulpn', and free "
+                   "the port",
+                   p->vxlan_port);
+}
+
+int overlay_drop_moved_vxlan(const struct overlay_host *h, const struct net_plan *p, struct err *e)
+{
+    CLEANUP_FREE char *pin = xasprintf("%s/%s", h->pin_dir, p->id);
+    CLEANUP_CLOSE int ns = -1;
+    struct nl nl = NL_CLOSED;
+    struct link l;
+    int rc = netns_open_pin(pin, &ns, e);
+
+    if (rc == 0)
+        rc = nl_open(&nl, NETLINK_ROUTE, ns, e);
+    if (rc == 0)
+        rc = link_find(&nl, NAMES_VXLAN, &l, e);
+    if (rc == 0 && l.port != p->vxlan_port) {
+        link_put_delete(&nl, l.index, 0);
+        rc = nl_commit_all(&nl, e, "remove " NAMES_VXLAN);
+    }
+    nl_close(&nl);
+    return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
 /* ---- the link to the host ---- */
