@@ -10,6 +10,9 @@ enum {
     PORTS_MAX = 16384,        /* of one service, with ranges written out */
     PORTS_LEVEL_3_MAX = 1024, /* older managers and agents refuse a service with more */
     PORTS_PROTOCOLS = 3,      /* values of Skep__Protocol */
+    /* Ports that are published without a number get one of these, as in SwarmKit and Kubernetes. */
+    PORTS_DYNAMIC_FIRST = 30000,
+    PORTS_DYNAMIC_LAST = 32767,
 };
 
 struct port_set { /* zero-initialise */

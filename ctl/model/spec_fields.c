@@ -154,6 +154,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("feature_level_max", "only `ctl cluster update` sets it"),
     INTERNAL_FIELD("strategy", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("encrypt_networks", "only `ctl swarm` sets it"),
+    INTERNAL_FIELD("encryption_port", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
     FIELD("", "https", .fields = https_settings_fields, .internal = "only `ctl cluster update` sets it"),

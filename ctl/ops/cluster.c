@@ -5,6 +5,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "common/model/encryption.h"
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -76,6 +77,8 @@ static void set_own_settings(json_t *cluster, const Skep__ClusterSpec *s)
                         : "default");
     json_object_set_new(cluster, "FastFailover", json_boolean(!s->no_fast_failover));
     json_object_set_new(cluster, "EncryptNetworks", json_boolean(s->encrypt_networks));
+    json_object_set_new(cluster, "EncryptionPort",
+                        json_integer(encryption_first_port(s->encryption_port)));
 }
 
 json_t *system_info_json(struct context *c, const Skep__InfoResponse *info)

@@ -323,6 +323,35 @@ size_t why_overlay_count(const struct why_facts *f)
     return count;
 }
 
+/* Adds the nodes on which another program has a port of one of the service's networks. */
+static void add_network_ports(struct why_answer *w)
+{
+    const Skep__Endpoint *endpoint = w->f->service->endpoint;
+    const Skep__TaskSpec *task = w->f->service->spec->task;
+    struct problems p = { 0 };
+
+    for (size_t i = 0; i < w->f->nodes.count; i++) {
+        const Skep__Node *n = w->f->nodes.items[i]->node;
+        const Skep__NodeNetwork *net = n->description != NULL ? n->description->network : NULL;
+
+        for (size_t k = 0; node_is_ready(n) && net != NULL && k < net->n_closed_ports; k++) {
+            const char *id = net->closed_ports[k]->service_id;
+            bool used = false;
+
+            for (size_t at = 0; at < task->n_networks; at++)
+                used |= strcmp(task->networks[at]->target, id) == 0;
+            /* add_mesh() reports an ingress network that has failed already. */
+            for (size_t at = 0; endpoint != NULL && at < endpoint->n_virtual_ips; at++)
+                used |=
+                    net->error[0] == '\0' && strcmp(endpoint->virtual_ips[at]->network_id, id) == 0;
+            if (used)
+                note(w->a, &p, net->closed_ports[k]->reason, node_name(n));
+        }
+    }
+    if (p.count > 0)
+        add_check(w, "Network", &p, "");
+}
+
 static void add_name(struct why_answer *w)
 {
     const char *name = service_name(w->f->service), *network = NULL;
@@ -467,6 +496,7 @@ void why_add_network(struct why_answer *w, const struct why_slots *slots)
         return;
     }
     add_sockets(w, slots, published);
+    add_network_ports(w);
     if (named) {
         add_name(w);
         add_connection(w);

@@ -675,6 +675,8 @@ static const struct level_rule rules[] = {
     { FIELD(endpoint, "replica_addresses"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(replica_address, "slot"), .level = LEVEL_6, .below = LEVEL_KEEP },
     { FIELD(endpoint, "wished_addresses"), .level = LEVEL_6, .below = LEVEL_OMIT },
+    { FIELD(cluster_spec, "encryption_port"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "--encryption-port" },
+    { FIELD(network, "move_requested"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "--move-networks" },
     { FIELD(network, "wished_subnet"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(replica_address, "network_id"), .level = LEVEL_6, .below = LEVEL_KEEP },
     { FIELD(replica_address, "address"), .level = LEVEL_6, .below = LEVEL_KEEP },

@@ -263,6 +263,9 @@ static int make_variables(const struct provision *p, const char **ret, struct er
     if (p->creates && flags_given(flags, "encrypt-networks"))
         json_object_set_new(all, "skep_encrypt_networks",
                             json_boolean(flags_bool(flags, "encrypt-networks")));
+    if (p->creates && flags_given(flags, "encryption-port"))
+        json_object_set_new(all, "skep_encryption_port",
+                            json_integer((json_int_t)flags_u64(flags, "encryption-port")));
     CLEANUP_FREE char *text = json_dumps(all, JSON_COMPACT);
 
     *ret = arena_strdup(p->arena, text);
@@ -431,6 +434,7 @@ const struct cmd command_cluster_create = {
                "The user must be root or have sudo. After a failure or an interruption, repeat the command. Hosts that "
                "already form a cluster keep it.",
     OPTIONS(BOOL("encrypt-networks", 0, "Encrypt every network of a new cluster (default: if a host's address is public)"),
+            OPT("encryption-port", FLAG_U64, NULL, "First of the 180 UDP ports for the encrypted networks of a new cluster (default 51820)"),
             STR("name", 0, "context", "cluster", "Name of the context to save", NULL),
             FLAG_PACKAGE),
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/model/encryption.h"
 #include "common/model/level.h"
 #include "common/model/limited_token.h"
 #include "common/base64.h"
@@ -61,6 +62,9 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
         return err_set(e, ERR_INVALID, "--dispatcher-heartbeat must not be negative");
     if (flags_given(c->flags, "encrypt-networks"))
         s->encrypt_networks = flags_bool(c->flags, "encrypt-networks");
+    if (flags_given(c->flags, "encryption-port"))
+        s->encryption_port = encryption_first_port(
+            (uint32_t)MIN(flags_u64(c->flags, "encryption-port"), UINT32_MAX));
     if (flags_given(c->flags, "fast-failover"))
         s->no_fast_failover = !flags_bool(c->flags, "fast-failover");
     if (flags_given(c->flags, "volume-policy") &&
@@ -113,7 +117,7 @@ static int init_spec(struct ctl *c, Skep__ClusterSpec **ret, struct err *e)
         "feature-level",     "max-snapshots",
         "fast-failover",     "volume-policy",
         "strategy",          "external-ca",
-        "encrypt-networks",
+        "encrypt-networks",  "encryption-port",
     };
     Skep__ClusterSpec *s = cluster_spec_default(ctl_context(c));
     uint64_t port = flags_u64(c->flags, "data-path-port");
@@ -158,6 +162,9 @@ static int swarm_init(struct ctl *c)
     if (body.force_new_cluster && flags_given(c->flags, "encrypt-networks"))
         return ctl_fail(c, "--force-new-cluster keeps the networks as they are; use "
                            "'ctl cluster update --encrypt-networks' afterwards");
+    if (body.force_new_cluster && flags_given(c->flags, "encryption-port"))
+        return ctl_fail(c, "--force-new-cluster keeps the networks as they are; use "
+                           "'ctl cluster update --encryption-port' afterwards");
     if (body.force_new_cluster && flags_given(c->flags, "external-ca"))
         return ctl_fail(c, "--force-new-cluster keeps the external CAs; change them afterwards "
                            "with 'ctl swarm update'");
@@ -510,6 +517,7 @@ static int swarm_update(struct ctl *c)
         body.spec_version = cluster->meta != NULL ? cluster->meta->spec_version : 0;
         body.spec = cluster->spec;
         body.acme_binding = binding;
+        body.move_networks = flags_bool(c->flags, "move-networks");
         rc = cluster_update(ctl_context(c), &body, &cluster, &e);
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
             continue;
@@ -543,6 +551,7 @@ static int swarm_update(struct ctl *c)
     STR("feature-level", 0, "N|auto", NULL,                                                        \
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
 #define FLAG_ENCRYPT_NETWORKS BOOL("encrypt-networks", 0, "Encrypt every overlay network, including ingress")
+#define FLAG_ENCRYPTION_PORT OPT("encryption-port", FLAG_U64, NULL, "First of the 180 UDP ports for new encrypted networks (default 51820)")
 #define FLAG_FAST_FAILOVER                                                                         \
     BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
 #define FLAG_VOLUME_POLICY                                                                         \
@@ -566,6 +575,7 @@ const struct cmd command_swarm_init = {
             OPT("default-addr-pool-mask-length", FLAG_U64, NULL, "Default address pool subnet mask length (default 20)"),
             FLAG_HEARTBEAT,
             FLAG_ENCRYPT_NETWORKS,
+            FLAG_ENCRYPTION_PORT,
             FLAG_EXTERNAL_CA,
             FLAG_FAST_FAILOVER,
             FLAG_FEATURE_LEVEL,
@@ -620,6 +630,8 @@ static const struct flag update_flags[] = {
     FLAG_CERT_EXPIRY,
     FLAG_HEARTBEAT,
     FLAG_ENCRYPT_NETWORKS,
+    FLAG_ENCRYPTION_PORT,
+    BOOL("move-networks", 0, "Move encrypted networks to free ports in the range of --encryption-port; their traffic pauses for some seconds"),
     FLAG_EXTERNAL_CA,
     FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,

@@ -88,6 +88,29 @@ static int change_binding(const struct control_env *env, const Skep__AcmeBinding
     return 0;
 }
 
+static int change_spec(const struct control_env *env, const Skep__ClusterSpec *given,
+                       Skep__Cluster *cluster, struct err *e)
+{
+    const Skep__ClusterSpec *old = cluster->spec;
+    int rc = control_validate_cluster(given, env->arena, &cluster->spec, e);
+
+    if (rc < 0)
+        return rc;
+    if (env->client_lacks_https && given->https == NULL)
+        cluster->spec->https = old->https;
+    if (env->client_lacks_https) /* it is too old for this setting as well */
+        cluster->spec->encrypt_networks |= old->encrypt_networks;
+    if (given->encryption_port == 0) /* older clients and Docker's do not know it */
+        cluster->spec->encryption_port = old->encryption_port;
+    uint32_t level = level_of_cluster(env->core->store), max = cluster->spec->feature_level_max;
+
+    if (max != 0 && max < level)
+        return err_set(e, ERR_PRECONDITION,
+                       "feature_level_max: the cluster has level %u, and no way leads back to %u",
+                       level, max);
+    return 0;
+}
+
 int control_cluster_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -101,22 +124,10 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
     if (req->spec_version != 0 && req->spec_version != old->meta->spec_version)
         return err_set(e, ERR_CONFLICT,
                        "update out of sequence: the cluster was changed meanwhile");
-    if (req->spec != NULL) {
-        int rc = control_validate_cluster(req->spec, env->arena, &cluster.spec, e);
+    int rc = req->spec != NULL ? change_spec(env, req->spec, &cluster, e) : 0;
 
-        if (rc < 0)
-            return rc;
-        if (env->client_lacks_https && req->spec->https == NULL)
-            cluster.spec->https = old->spec->https;
-        if (env->client_lacks_https) /* it is too old for this setting as well */
-            cluster.spec->encrypt_networks |= old->spec->encrypt_networks;
-        uint32_t level = level_of_cluster(env->core->store), max = cluster.spec->feature_level_max;
-        if (max != 0 && max < level)
-            return err_set(
-                e, ERR_PRECONDITION,
-                "feature_level_max: the cluster has level %u, and no way leads back to %u", level,
-                max);
-    }
+    if (rc < 0)
+        return rc;
     if ((req->rotate_worker_token || req->rotate_manager_token) && old->root_ca == NULL)
         return err_set(e, ERR_PRECONDITION, "this cluster has no root CA to join it by");
     if (req->rotate_worker_token)
@@ -129,18 +140,21 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
         cluster.next_root_ca = env->next_root_ca;
         control_users_end(env, &cluster);
     }
-    int rc = change_unlock_key(env, old, req->rotate_unlock_key, &cluster, e);
-
+    rc = change_unlock_key(env, old, req->rotate_unlock_key, &cluster, e);
     if (rc == 0)
         rc = check_external_cas(&cluster, e);
     if (rc == 0 && req->acme_binding != NULL)
         rc = change_binding(env, req->acme_binding, &cluster, e);
     if (rc == 0)
         rc = https_check_cluster(env, &cluster, e);
+    if (rc == 0 && req->move_networks)
+        rc = control_networks_may_move(env->core->store, e);
     if (rc == 0)
         rc = control_networks_encrypt(env, &cluster, tx, e);
     if (rc < 0)
         return rc;
+    if (req->move_networks)
+        control_networks_move(env, tx);
     store_tx_update(tx, &cluster.base, old->meta->version, 0);
     subject->id = id_from_str(old->id);
     return 0;

@@ -3,8 +3,10 @@
 
 #include "common/ip.h"
 #include "common/message.h"
+#include "common/model/encryption.h"
 #include "common/model/file_limits.h"
 #include "common/model/file_tree.h"
+#include "common/model/ports.h"
 #include "common/template/task_template.h"
 #include "common/text.h"
 #include "managerd/model/control.h"
@@ -49,8 +51,26 @@ static void fill_cluster(Skep__ClusterSpec *spec, struct arena *a)
         spec->subnet_size = defaults->subnet_size;
     if (spec->data_path_port == 0)
         spec->data_path_port = defaults->data_path_port;
+    if (spec->encryption_port == ENCRYPTION_PORT_DEFAULT) /* needs no feature level this way */
+        spec->encryption_port = 0;
     if (spec->log_driver != NULL)
         defaults_sort_map(spec->log_driver->options, spec->log_driver->n_options);
+}
+
+static int check_encryption_port(uint32_t port, struct err *e)
+{
+    enum {
+        LOW_LAST = PORTS_DYNAMIC_FIRST - ENCRYPTION_RANGE_PORTS,
+        HIGH_LAST = UINT16_MAX + 1 - ENCRYPTION_RANGE_PORTS,
+    };
+
+    if (port == 0 || (port >= 1024 && port <= LOW_LAST) ||
+        (port > PORTS_DYNAMIC_LAST && port <= HIGH_LAST))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "encryption_port: %u does not begin a usable range of %d ports; choose one from "
+                   "1024 to %d, or from %d to %d",
+                   port, ENCRYPTION_RANGE_PORTS, LOW_LAST, PORTS_DYNAMIC_LAST + 1, HIGH_LAST);
 }
 
 static int check_pool(const Skep__ClusterSpec *spec, size_t at, struct err *e)
@@ -124,6 +144,8 @@ int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
         rc = err_set(e, ERR_INVALID,
                      "data_path_port: %u is not between 1024 and 49151 (0 means 4789)",
                      spec->data_path_port);
+    if (rc == 0)
+        rc = check_encryption_port(spec->encryption_port, e);
     if (rc == 0 && spec->feature_level_max > LEVEL_NEWEST)
         rc = err_set(e, ERR_INVALID,
                      "feature_level_max: this version of managerd knows levels up to %d, not %u",

@@ -466,3 +466,32 @@ int control_networks_encrypt(const struct control_env *env, const Skep__Cluster 
     store_tx_create(tx, &network.base);
     return 0;
 }
+
+/* An older agent would send in clear text between the change of its tunnel and of its VXLAN. */
+int control_networks_may_move(const struct store *s, struct err *e)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *n = (const Skep__Node *)o;
+
+        if (n->description != NULL && n->description->network != NULL && level_of_node(n) < LEVEL_6)
+            return err_set(e, ERR_PRECONDITION,
+                           "--move-networks needs feature level %d on every node; upgrade or "
+                           "remove node %.64s",
+                           LEVEL_6, n->description->hostname);
+    }
+    return 0;
+}
+
+void control_networks_move(const struct control_env *env, struct store_tx *tx)
+{
+    const struct store *s = env->core->store;
+
+    for (const Skep__Network *n = next_network(s, NULL); n != NULL; n = next_network(s, n)) {
+        Skep__Network next = *n;
+
+        next.move_requested = true;
+        if (n->encryption_port != 0)
+            store_tx_update(tx, &next.base, n->meta->version, 0);
+    }
+}

@@ -11,6 +11,7 @@
 #include "managerd/model/container_spec.h"
 #include "managerd/model/control.h"
 #include "managerd/model/hostnames.h"
+#include "managerd/model/network_ports.h"
 #include "managerd/model/release.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/routes.h"
@@ -257,6 +258,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     int rc = control_validate_service(req->spec, env->arena, &service.spec, e);
     if (rc == 0)
         rc = control_validate_with_stack(service.spec, store, "", stack_rolled_back(env), e);
+    if (rc == 0 && env->rollback == NULL) /* a rollback brings back what was accepted before */
+        rc = network_ports_check(store, service.spec, NULL, e);
     if (rc == 0)
         rc = control_check_schedule(env, service.spec, e);
     if (rc == 0)
@@ -480,6 +483,8 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
     int rc = control_validate_service(&sent, env->arena, &service->spec, e);
     if (rc == 0)
         rc = control_validate_service_in(service->spec, env->core->store, old->id, e);
+    if (rc == 0 && env->rollback == NULL)
+        rc = network_ports_check(env->core->store, service->spec, old, e);
     if (rc == 0)
         rc = refuse_forbidden_changes(old->spec, service->spec, e);
     if (rc == 0)

@@ -29,6 +29,7 @@ static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *form
     spec->subnet_size = own.subnet_size;
     spec->data_path_port = own.data_path_port;
     spec->encrypt_networks = own.encrypt_networks;
+    spec->encryption_port = own.encryption_port;
     spec->autolock = own.autolock;
     spec->feature_level_max = own.feature_level_max;
     spec->force_rotate = own.force_rotate;

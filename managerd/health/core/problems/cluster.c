@@ -2,6 +2,7 @@
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/network_ports.h"
 
 #define ROOT_LIFE_MIN_NS (30 * DAY_NS)
 #define USER_LIFE_MIN_NS (14 * DAY_NS)
@@ -167,6 +168,23 @@ void find_in_load(struct scan *s, const void *object)
             "memory and disk of the leader, which 'ctl node ls' names");
 }
 
+/* Finds services that were accepted before their port was refused. They become the subject. */
+static void find_in_published_ports(struct scan *s, const Skep__Network *network)
+{
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s->store, o)) {
+        uint32_t port =
+            network_ports_published(s->store, network, ((const Skep__Service *)o)->spec);
+
+        if (port == 0)
+            continue;
+        scan_subject(s, o);
+        scan_report(s, PROBLEM_PORT_CONFLICT, "publishes a port of a network",
+                    "Port %u/udp carries the traffic of network %s; %s", port,
+                    object_name(&network->base), network_ports_advice(network));
+    }
+}
+
 void find_in_network(struct scan *s, const void *object)
 {
     const Skep__Network *network = object;
@@ -178,4 +196,6 @@ void find_in_network(struct scan *s, const void *object)
     if (network->fullness_percent > 0)
         scan_report(s, PROBLEM_NETWORK_FILLING, "is running out of addresses",
                     "At least %u %% of them are in use", network->fullness_percent);
+    if (network->encryption_port != 0 || network->spec->ingress) /* the others share one port */
+        find_in_published_ports(s, network);
 }

@@ -36,6 +36,7 @@
     X(TASK_FAILED, "task-failed", "service", WARNING)                                              \
     X(REPLICAS_MISSING, "replicas-missing", "service", WARNING)                                    \
     X(TASK_FROZEN, "task-frozen", "service", WARNING)                                              \
+    X(PORT_CONFLICT, "port-conflict", "service", WARNING)                                          \
     X(PORT_CLOSED, "port-closed", "service", WARNING)                                              \
     X(PROXY_FAILED, "proxy-failed", "service", CRITICAL)                                           \
     X(REQUESTS_FAILING, "requests-failing", "service", CRITICAL)                                   \

@@ -28,8 +28,12 @@ static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
         few_add(&faults, "its engine does not answer");
     else if (d->network != NULL && d->network->error[0] != '\0')
         few_add(&faults, d->network->error);
-    for (size_t i = 0; d->network != NULL && i < d->network->n_closed_ports; i++)
-        few_add(&faults, d->network->closed_ports[i]->reason);
+    for (size_t i = 0; d->network != NULL && i < d->network->n_closed_ports; i++) {
+        const char *reason = d->network->closed_ports[i]->reason;
+
+        if (faults.count == 0 || strstr(faults.names[0], reason) == NULL)
+            few_add(&faults, reason);
+    }
     if (faults.count > 0)
         scan_report(s, PROBLEM_NODE_IMPAIRED, "is impaired", "%s", few_text(s->arena, &faults));
 }
@@ -117,6 +121,19 @@ static void blame_paths(const struct scan *s, struct path *paths, size_t count)
     }
 }
 
+/* Tells whether the network fails on the node because another program has its port. */
+static bool lacks_port(const struct scan *s, const char *node_id, const char *network_id)
+{
+    const Skep__NodeDescription *d = store_node(s->store, node_id)->description;
+    const Skep__NodeNetwork *n = d != NULL ? d->network : NULL;
+
+    for (size_t i = 0; n != NULL && n->error[0] != '\0' && i < n->n_closed_ports; i++) {
+        if (strcmp(n->closed_ports[i]->service_id, network_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
 {
     size_t room = 1, count = 0;
@@ -133,6 +150,9 @@ static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
             struct peer *to = find_peer(peers, peer_count, silent->node_id);
 
             if (to == NULL || network == NULL) /* a lost node is not a firewall's fault */
+                continue;
+            if (lacks_port(s, from->id, silent->network_id) ||
+                lacks_port(s, to->id, silent->network_id))
                 continue;
             paths[count++] = (struct path){ from, to, object_name(network) };
             from->silent_paths++;

@@ -127,7 +127,7 @@ static void core_stop(void *core)
     former_clear(a);
     ports_deinit(a);
     numbers_deinit(&a->vnis);
-    numbers_deinit(&a->encryption_ports);
+    free(a->leaving);
     free(a->claims);
     arena_deinit(&a->scratch);
     *a = (struct allocator){ 0 };
@@ -151,8 +151,6 @@ static void core_start(void *core, const struct core_env *env)
     a->store = env->store;
     a->keys_due_ms = CORE_NEVER;
     numbers_init(&a->vnis, ALLOCATOR_VNI_FIRST, ALLOCATOR_VNI_LAST + 1);
-    numbers_init(&a->encryption_ports, 0,
-                 (65535 - ALLOCATOR_ENCRYPTION_PORT_FIRST) / ALLOCATOR_ENCRYPTION_PORTS - 1);
     ports_init(a);
     /* Reads networks first: the addresses of the other objects lie in them. */
     read_all(a, SKEP__KIND__KIND_NETWORK);

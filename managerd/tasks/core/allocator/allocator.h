@@ -25,20 +25,19 @@
 #ifndef SKEP_MANAGERD_TASKS_CORE_ALLOCATOR_ALLOCATOR_H
 #define SKEP_MANAGERD_TASKS_CORE_ALLOCATOR_ALLOCATOR_H
 
+#include "common/model/ports.h"
 #include "managerd/model/core.h"
 
 enum {
-    ALLOCATOR_PORT_FIRST = 30000, /* chosen for ports that are published without a number … */
-    ALLOCATOR_PORT_LAST = 32767,  /* … as SwarmKit and Kubernetes do */
+    ALLOCATOR_PORT_FIRST = PORTS_DYNAMIC_FIRST,
+    ALLOCATOR_PORT_LAST = PORTS_DYNAMIC_LAST,
     ALLOCATOR_VNI_FIRST = 4096,
     ALLOCATOR_VNI_LAST = (1 << 24) - 1,
     ALLOCATOR_MTU_DEFAULT = 1500,    /* of nodes that do not tell */
     ALLOCATOR_VXLAN_BYTES = 50,      /* inner Ethernet, outer IPv4, UDP and VXLAN headers */
     ALLOCATOR_VXLAN_BYTES_V6 = 70,   /* the same with outer IPv6 */
     ALLOCATOR_ENCRYPTION_BYTES = 80, /* WireGuard's; ESP needs less */
-    ALLOCATOR_ENCRYPTION_PORT_FIRST = 51820,
-    ALLOCATOR_ENCRYPTION_PORTS = 3, /* per network: agentd/networks/core/plan.h */
-    ALLOCATOR_FULL_PERCENT = 75,    /* networks that are fuller say so */
+    ALLOCATOR_FULL_PERCENT = 75,     /* networks that are fuller say so */
     ALLOCATOR_FORMER_MAX = 512, /* addresses and subnets of removed objects that are remembered */
     ALLOCATOR_RETRY_MS = 50,    /* many blocked tasks are tried again at most this often */
 };

@@ -75,8 +75,6 @@ static int compare(const struct allocator *a, const struct allocator *fresh, str
         rc = audit_overlap(a, e);
     if (rc == 0)
         rc = audit_numbers("VNI", &a->vnis, &fresh->vnis, e);
-    if (rc == 0)
-        rc = audit_numbers("encryption port", &a->encryption_ports, &fresh->encryption_ports, e);
     for (size_t i = 0; i < PROTOCOLS && rc == 0; i++)
         rc = audit_numbers("published port", &a->ports[i], &fresh->ports[i], e);
     if (rc == 0 && a->items_by_id.count != fresh->items_by_id.count)

@@ -102,9 +102,9 @@ struct net {
     bool tentative; /* its subnets were chosen by the transaction in flight */
     size_t pool_count;
     struct pool pools[POOLS_MAX];
-    uint32_t vni, encryption_port; /* as in the store; 0 = none */
-    uint32_t fullness;             /* as the store has it */
-    int64_t newest_ns;             /* of its tasks, at start */
+    uint32_t vni;      /* as in the store; 0 = none */
+    uint32_t fullness; /* as the store has it */
+    int64_t newest_ns; /* of its tasks, at start */
 };
 
 struct net *net_find(const struct allocator *a, const char *id);
@@ -180,10 +180,25 @@ void former_clear(struct allocator *a);
 
 /* The VNI that the options ask for, else a free one; 0: reason says why there is none. */
 uint32_t vni_choose(struct allocator *a, const Skep__NetworkSpec *spec, char *reason);
-/* Two UDP ports, the first of which is returned; 0: none. */
-uint32_t encryption_port_choose(struct allocator *a, char *reason);
 void vni_take(struct allocator *a, const struct net *n);
 void vni_give(struct allocator *a, const struct net *n);
+
+/* ---- tunnel.c ---- */
+
+struct leaving { /* a removed network, whose devices stay on a host until its tasks have ended */
+    char id[ID_CHARS + 1];
+    uint32_t port;
+};
+
+/* Returns the first port of a free block; 0: reason says why there is none. */
+uint32_t tunnel_choose(struct allocator *a, char *reason);
+/* Serves Network.move_requested. Returns true when n was changed. */
+bool tunnel_move(struct allocator *a, Skep__Network *n);
+/* Keeps a removed network's block from others while it has tasks. A new leader does not know the
+ * block; a host then reports it as in use until these tasks have ended. */
+void tunnel_leave(struct allocator *a, const Skep__Network *removed);
+/* Returns "" unless firewalls are likely to drop the network's packets. */
+char *tunnel_warning(struct allocator *a, const Skep__Network *n);
 
 /* ---- keys.c ---- */
 
@@ -267,7 +282,10 @@ struct allocator {
     struct map nets_by_id, services_by_id, items_by_id;
     struct net *nets;
     size_t tentative_count;
-    struct numbers vnis, encryption_ports; /* the latter by three */
+    struct numbers vnis;
+    struct port_set *taken_ports; /* for tunnels, during one nets_run(); NULL: not read yet */
+    struct leaving *leaving;
+    size_t leaving_count;
     struct numbers ports[PROTOCOLS];
     uint16_t *host_ports;  /* services with a host-mode port, by protocol and number */
     struct ip subnet_next; /* where the search for a subnet goes on; none at first */

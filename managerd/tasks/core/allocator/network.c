@@ -87,7 +87,6 @@ static void adopt(struct allocator *a, struct net *n, const Skep__Network *objec
     }
     n->allocated = true;
     n->vni = object->vni;
-    n->encryption_port = object->encryption_port;
     vni_take(a, n);
     a->woken = true;
     a->nodes_due |= n->ingress;
@@ -141,6 +140,7 @@ void net_event(struct allocator *a, const Skep__Network *before, const Skep__Net
             a->nodes_due |= n->ingress;
             if (n->allocated)
                 remember_subnet(a, n, before);
+            tunnel_leave(a, before);
             drop(a, n);
         }
         a->freed = a->services_due = true;
@@ -381,7 +381,7 @@ static bool allocate(struct allocator *a, struct net *n, Skep__Network *next, ch
     }
     next->vni = vni_choose(a, next->spec, reason);
     if (next->vni != 0 && network_encrypted(next->spec)) {
-        next->encryption_port = encryption_port_choose(a, reason);
+        next->encryption_port = tunnel_choose(a, reason);
         if (next->encryption_port == 0)
             next->vni = 0;
     }
@@ -454,6 +454,7 @@ static bool advance(struct allocator *a, const struct core_env *env, struct net 
         next->error = arena_strdup(&a->scratch, reason);
     }
     if (next->vni != 0 && network_encrypted(next->spec)) {
+        changed |= tunnel_move(a, next);
         changed |= keys_advance(a, env, next, &due_ns);
         uint64_t due_ms = env->now_ms + (uint64_t)(due_ns / NS_PER_MS) + 1;
 
@@ -464,6 +465,8 @@ static bool advance(struct allocator *a, const struct core_env *env, struct net 
         next->mtu = choose_mtu(a, next->spec);
     next->fullness_percent = n->allocated ? fullness(n) : 0;
     next->warning = mtu_warning(a, next);
+    if (next->warning[0] == '\0')
+        next->warning = tunnel_warning(a, next);
     return changed || was.mtu != next->mtu || strcmp(was.error, next->error) != 0 ||
            strcmp(was.warning, next->warning) != 0 ||
            was.fullness_percent != next->fullness_percent;
@@ -477,6 +480,7 @@ void nets_run(struct allocator *a, const struct core_env *env, struct store_tx *
         return;
     a->nets_due = false;
     a->keys_due_ms = CORE_NEVER;
+    a->taken_ports = NULL;
     look_at_nodes(a);
     if (nets_make_room(a, tx))
         return; /* the move's event makes the other networks due */

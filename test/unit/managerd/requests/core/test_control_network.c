@@ -535,3 +535,68 @@ TEST(the_setting_is_refused_while_a_network_is_plain)
     ck_assert_int_eq(service_rm("web"), 0);
     ck_assert_int_eq(encrypt_networks(true), 0);
 }
+
+/* ---- the ports of networks ---- */
+
+#define PORT "endpoint.ports[0].target_port=1 endpoint.ports[0].published_port="
+#define UDP " endpoint.ports[0].protocol=PROTOCOL_UDP"
+
+static int set_encryption_port(uint32_t port, bool move)
+{
+    Skep__ClusterUpdateRequest req = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
+
+    req.spec = control_cluster_defaults(&rig.f.arena);
+    req.spec->encrypt_networks = true;
+    req.spec->encryption_port = port;
+    req.move_networks = move;
+    return change(SKEP__METHOD__METHOD_CLUSTER_UPDATE, &req);
+}
+
+TEST(the_ports_of_a_network_cannot_be_published)
+{
+    ck_assert_int_eq(service("vpn", PORT "51820" UDP), 0);
+    ck_assert_int_eq(service("vxlan", PORT "4789" UDP), -ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(err.message, "4789/udp carries the traffic of network ingress"));
+    ck_assert_int_eq(create("back", "driver.options[0].key=encrypted"), 0);
+    ck_assert_uint_eq(net("back")->encryption_port, 51823);
+    ck_assert_int_eq(
+        service("host", PORT "51825" UDP " endpoint.ports[0].publish_mode=PUBLISH_HOST"),
+        -ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(err.message, "network back"));
+    ck_assert_int_eq(service_update("vpn", PORT "51824" UDP), -ERR_INVALID);
+    ck_assert_int_eq(service("tcp", PORT "51824"), 0);
+}
+
+TEST(a_stored_conflict_can_be_updated_and_moved_away)
+{
+    ck_assert_int_eq(encrypt_networks(true), 0);
+    ck_assert_int_eq(create("back", ""), 0);
+    ck_assert_int_eq(service("vpn", PORT "51900" UDP), 0);
+    Skep__Network old = *net("ingress");
+
+    old.encryption_port = 51898;
+    core_rig_update(&rig, &old);
+    ck_assert_int_eq(service_update("vpn", PORT "51900" UDP " task.container.image=other"), 0);
+    ck_assert_int_eq(set_encryption_port(0, true), 0);
+    ck_assert_uint_eq(net("ingress")->encryption_port, 51820);
+    ck_assert_uint_eq(net("back")->encryption_port, 51823);
+}
+
+TEST(networks_follow_the_first_port_only_on_request)
+{
+    ck_assert_int_eq(encrypt_networks(true), 0);
+    ck_assert_int_eq(set_encryption_port(29900, false), -ERR_INVALID);
+    ck_assert_int_eq(set_encryption_port(65357, false), -ERR_INVALID);
+    ck_assert_int_eq(set_encryption_port(21820, false), 0);
+    ck_assert_int_eq(encrypt_networks(true), 0); /* as a client that does not know the setting */
+    ck_assert_int_eq(create("back", ""), 0);
+    ck_assert_uint_eq(net("back")->encryption_port, 21820);
+    ck_assert_uint_eq(net("ingress")->encryption_port, 51820);
+    ck_assert_str_eq(net("ingress")->warning, "");
+    ck_assert_int_eq(service("vpn", PORT "51820" UDP), -ERR_INVALID);
+    ck_assert_int_eq(set_encryption_port(21820, true), 0);
+    ck_assert_uint_eq(net("back")->encryption_port, 21820);
+    ck_assert_uint_eq(net("ingress")->encryption_port, 21823);
+    ck_assert(!net("ingress")->move_requested);
+    ck_assert_int_eq(service("vpn", PORT "51820" UDP), 0);
+}

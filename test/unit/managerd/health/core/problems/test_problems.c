@@ -53,6 +53,7 @@
 #define ANONYMOUS "waits_by_default=true volumes[0].slot=1 volumes[0].name=anon "
 #define LEFT "left_volume.name=anon left_volume.hostname=m2"
 #define LACKS "nodes[1].lacks.text=oops"
+#define UDP "spec.endpoint.ports[0].protocol=PROTOCOL_UDP spec.endpoint.ports[0].published_port="
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
@@ -117,6 +118,11 @@ static const struct row {
     { "certificate-expiring:m2!", .node = "certificate_expires_at=999h" },
     { "path-failing:m1!", .health = PATH(0, n2) PATH(1, n1) },
     { "path-failing:m3!", .health = PATH(0, n3) PATH(1, n3) },
+    { "node-impaired:m2", .health = PATH(0, n2) PATH(1, n1),
+      .node = "description.network.error=busy description.network.closed_ports[0].reason=busy "
+              "description.network.closed_ports[0].service_id=net" },
+    { "port-conflict:web", .network = "encryption_port=51820", .service = UDP "51822" },
+    { "", .network = "encryption_port=51820", .service = UDP "51823" },
     { "network-failed:back! network-impaired:back network-filling:back",
       .network = "error=a warning=b fullness_percent=75" },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2" },

@@ -383,6 +383,42 @@ TEST(keys_rotate)
     }
 }
 
+#define ENCRYPTED "spec.driver.options[0].key=encrypted"
+
+static uint32_t new_tunnel(const char *name)
+{
+    rig_network(&rig, name, ENCRYPTED);
+    (void)allocator_rig_run(&rig);
+    return rig_net(&rig, name)->encryption_port;
+}
+
+TEST(tunnels_get_the_lowest_block_that_no_host_has)
+{
+    ck_assert_uint_eq(new_tunnel("a"), 51820);
+    ck_assert_uint_eq(new_tunnel("b"), 51823);
+    rig_service(&rig, "web", "a", "");
+    rig_task(&rig, "t", "web");
+    (void)allocator_rig_run(&rig);
+    core_rig_remove(&rig.core, SKEP__KIND__KIND_SERVICE, "web");
+    core_rig_remove(&rig.core, SKEP__KIND__KIND_NETWORK, "a");
+    ck_assert_uint_eq(new_tunnel("c"), 51826);
+    rig_task_state(&rig, "t", SKEP__TASK_STATE__TASK_SHUTDOWN);
+    ck_assert_uint_eq(new_tunnel("d"), 51820);
+}
+
+TEST(tunnels_avoid_published_ports_and_warn_beyond_the_range)
+{
+    char name[8];
+
+    rig_service(&rig, "vpn", "", "51822:1/udp,51823:1");
+    for (uint32_t i = 1; i <= 60; i++) {
+        (void)snprintf(name, sizeof(name), "n%u", i);
+        ck_assert_uint_eq(new_tunnel(name), 51820 + 3 * i);
+    }
+    ck_assert_str_eq(rig_net(&rig, "n59")->warning, "");
+    ck_assert_ptr_nonnull(strstr(rig_net(&rig, "n60")->warning, "52000-52002/udp lie outside"));
+}
+
 /* From 75 % on a network says so, and until it is clearly less. */
 TEST(fullness_is_told)
 {

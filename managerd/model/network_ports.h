@@ -1,0 +1,24 @@
+/* Decides which UDP ports of the hosts belong to overlay networks, so that no service publishes
+ * them. An encrypted network has a block of its own (agentd/networks/core/plan.h), and the others
+ * share the data path port. */
+#ifndef SKEP_MANAGERD_MODEL_NETWORK_PORTS_H
+#define SKEP_MANAGERD_MODEL_NETWORK_PORTS_H
+
+#include "common/model/encryption.h"
+#include "managerd/store/store.h"
+
+/* Tells whether the block at `port` lies in the range that begins at `first`. */
+bool network_ports_in_range(uint32_t port, uint32_t first);
+/* Returns the first port of the cluster's range. */
+uint32_t network_ports_first(const struct store *s);
+/* Returns the first port of the network that the spec publishes, or 0. */
+uint32_t network_ports_published(const struct store *s, const Skep__Network *n,
+                                 const Skep__ServiceSpec *spec);
+/* Refuses a spec that publishes a network's port. The ports of the stored service `old`, which may
+ * be NULL, pass: earlier versions accepted them, and the service must remain updatable. */
+int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
+                        const Skep__Service *old, struct err *e) MUST_CHECK;
+/* Says how to resolve a conflict with a published port. */
+const char *network_ports_advice(const Skep__Network *n);
+
+#endif
