@@ -78,5 +78,5 @@ edited() {
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
 prints_nothing "one from there on does not" edited Type=notify
 prints_nothing "nothing unexpected is installed" eval "find $tree/usr -type f | matches -vE \
-    '/share/skep/(source\.tar\.gz|ansible/.*\.(yml|py|ini|sh|j2))\$|/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
+    '/share/skep/(source\.tar\.gz|ansible/.*\.(yml|py|ini|sh|j2))\$|/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/(00-skep-ports|60-skep)\.conf\$'"
 finish

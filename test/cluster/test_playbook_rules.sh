@@ -73,6 +73,9 @@ same "public addresses turn encryption on" "[False, False, False, True, True]" \
 same "an existing cluster gets a warning instead" "['a']" "$(rule 'plan(dict(a=host("203.0.113.1")), m1, "auto")["exposed"]')"
 says "it is refused if encryption was asked for" 'does not encrypt' rule 'problems({}, plan({}, m1, True), [])'
 says "encryption is refused over IPv6" 'need IPv4' rule 'faults(ip="2001:db8::1")'
+says "a VPN on a tunnel's port gets a way out" '51820/udp.*--encryption-port' rule 'faults(ip="203.0.113.1", busy=["51820/udp"])'
+same "it works" "[]" "$(rule 'problems(one := dict(a=host("203.0.113.1", busy=["51820/udp"])), plan(one, {}, "auto", 21820), [])')"
+same "a cluster's own first port counts" 51820-51999/udp "$(rule 'plan({}, m1, "auto", 21820)["tunnel_rule"]')"
 says "the path to a worker is probed before its promotion" 2377/tcp \
     rule 'paths(both := dict(a=host("10.0.0.1", new=False), b=host("10.0.0.2", new=False, promoted=True)), plan(both, m1, "auto"), "a")'
 finish

@@ -15,6 +15,8 @@ skep_upgrade: true
 skep_report: ""
 # Whether a new cluster encrypts every network. With "auto", it does if a host's address is public.
 skep_encrypt_networks: auto
+# The first of the 180 UDP ports for the encrypted networks of a new cluster.
+skep_encryption_port: 51820
 # Whether the SSH user joins the group skep, so that `ctl -H ssh://USER@HOST` works. This is equivalent to root access.
 # By default it does, except on the hosts of the groups "managers" and "workers".
 skep_ssh_access: "{{ skep_role_is_open }}"

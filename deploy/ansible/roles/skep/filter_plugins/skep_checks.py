@@ -16,9 +16,9 @@ CLOCK_SECONDS_MAX = 120
 RPC_PORT = 2377
 DATA_PORT = 4789
 TRANSFER_PORT = 4782
-# The range is enough for 60 encrypted networks. The first network's ports and the last port stand for it.
-WIREGUARD_RULE = "51820-51999/udp"
-WIREGUARD_PORTS = ["51820/udp", "51821/udp", "51999/udp"]
+ENCRYPTION_PORT = 51820
+# The range is enough for 60 encrypted networks.
+ENCRYPTION_PORTS = 180
 PRIVATE_NETWORKS = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8",
                     "fc00::/7", "fe80::/10"]
 
@@ -42,16 +42,19 @@ def number_in(pattern: str, text: str, default: int) -> int:
     return int(match[1]) if match else default
 
 
-def ports_of(host: Host, rpc_port: int, data_port: int, encrypted: bool) -> dict[str, list[str]]:
+def tunnel_ports(first: int) -> list[str]:
+    """Returns the ports that stand for the range: the first network's, and the last one."""
+    return [f"{port}/udp" for port in (first, first + 1, first + ENCRYPTION_PORTS - 1)]
+
+
+def ports_of(host: Host, rpc_port: int, data_port: int, tunnels: list[str]) -> dict[str, list[str]]:
     """Returns the ports at which all hosts, and those at which the hosts with tasks, must reach this host."""
     control = [f"{rpc_port}/tcp", f"{rpc_port + 1}/tcp"]
-    data = [f"{host['transfer_port'] or TRANSFER_PORT}/tcp", f"{data_port}/udp"]
-    if encrypted:
-        data += WIREGUARD_PORTS
+    data = [f"{host['transfer_port'] or TRANSFER_PORT}/tcp", f"{data_port}/udp"] + tunnels
     return {"control": control if host["manager"] else [], "data": data if host["agent"] else []}
 
 
-def plan(hosts: Hosts, cluster: Host, encrypt: Any) -> Plan:
+def plan(hosts: Hosts, cluster: Host, encrypt: Any, first_port: int = ENCRYPTION_PORT) -> Plan:
     """Returns whether the networks are encrypted, and each host's ports. `cluster` is a manager's survey, or empty."""
     creator = "" if cluster else next((name for name, host in hosts.items() if host["manager"]), "")
     options = hosts[creator]["init_options"] if creator else ""
@@ -60,16 +63,21 @@ def plan(hosts: Hosts, cluster: Host, encrypt: Any) -> Plan:
     given = re.search(r"--encrypt-networks(=false)?", options)
     encrypted = cluster.get("encrypted", not given[1] if given else wanted)
     data_port = cluster.get("data_port") or number_in(r"--data-path-port[ =]+(\d+)", options, DATA_PORT)
+    if cluster:
+        first_port = cluster.get("encryption_port") or ENCRYPTION_PORT
+    first_port = number_in(r"--encryption-port[ =]+(\d+)", options, first_port)
+    tunnels = tunnel_ports(first_port) if encrypted else []
     ports = {}
     for name, host in hosts.items():
         rpc_port = number_in(r":(\d+)$", host["listen"], RPC_PORT)
         if name == creator:
             rpc_port = number_in(r"--listen-addr[ =]+\S*:(\d+)(?!\S)", options, rpc_port)
-        ports[name] = ports_of(host, rpc_port, data_port, encrypted)
+        ports[name] = ports_of(host, rpc_port, data_port, tunnels)
     # Without a leader, the survey may lack the cluster's settings.
     unmet = encrypt is True and not encrypted and bool(cluster.get("leader"))
     return {"encrypted": encrypted, "unmet": unmet, "exposed": public if wanted and not encrypted else [],
-            "ports": ports}
+            "ports": ports, "tunnels": tunnels,
+            "tunnel_rule": f"{first_port}-{first_port + ENCRYPTION_PORTS - 1}/udp"}
 
 
 def address_problem(name: str, hosts: Hosts) -> str:
@@ -85,7 +93,7 @@ def address_problem(name: str, hosts: Hosts) -> str:
     return ""
 
 
-def host_problems(name: str, hosts: Hosts, ports: list[str]) -> dict[str, str]:
+def host_problems(name: str, hosts: Hosts, ports: list[str], tunnels: list[str]) -> dict[str, str]:
     host, found = hosts[name], {}
     if not host["systemd"] or host["arch"] not in ("amd64", "arm64"):
         found["system"] = f"{name} needs Debian 12 or 13 with systemd, on amd64 or arm64."
@@ -103,9 +111,13 @@ def host_problems(name: str, hosts: Hosts, ports: list[str]) -> dict[str, str]:
                           'or give Skep other ports as in "Move over from Docker Swarm" in the manual.')
     elif busy and not host["installed"]:
         found["ports"] = f"Another program on {name} uses {', '.join(busy)}. Find it with ss -tulpn, and stop it."
+        if set(busy) <= set(tunnels):
+            found["ports"] += (" Or give the encrypted networks other ports: for a new cluster with --encryption-port "
+                               "or skep_encryption_port, else with ctl cluster update --encryption-port PORT "
+                               "--move-networks.")
     if problem := address_problem(name, hosts):
         found["addresses"] = f"{problem} List each host once, by the IP address for the cluster, or set skep_address."
-    elif ":" in host["ip"] and WIREGUARD_PORTS[0] in ports:
+    elif ":" in host["ip"] and set(tunnels) & set(ports):
         found["addresses"] = (f"{name} has the IPv6 address {host['ip']}, but encrypted networks need IPv4. List it by "
                               "an IPv4 address, or set skep_address. To create a cluster without encryption, "
                               "use --encrypt-networks=false, or set skep_encrypt_networks to false.")
@@ -123,7 +135,7 @@ def problems(hosts: Hosts, planned: Plan, skipped: list[str]) -> list[str]:
         if not re.fullmatch("[a-z][a-z0-9.-]* [a-z0-9]+", f"{host['system']} {host['arch']}"):
             found.append(f"{name} runs {host['system']!r}, which takes no Debian packages. Use Debian 12 or 13.")
         elif host["new"]:
-            by_check = host_problems(name, hosts, ports["control"] + ports["data"])
+            by_check = host_problems(name, hosts, ports["control"] + ports["data"], planned["tunnels"])
             found += [text for check, text in by_check.items() if check not in skipped and text not in found]
     return found
 
@@ -135,7 +147,8 @@ def paths(hosts: Hosts, planned: Plan, source: str) -> list[dict[str, str]]:
         if name != source and host["ip"] and (host["new"] or host["promoted"] or hosts[source]["new"]):
             ports = planned["ports"][name]
             for port in ports["control"] + (ports["data"] if hosts[source]["agent"] else []):
-                found.append({"source": source, "target": name, "address": host["ip"], "port": port})
+                rule = planned["tunnel_rule"] if port in planned["tunnels"] else port
+                found.append({"source": source, "target": name, "address": host["ip"], "port": port, "rule": rule})
     return found
 
 
@@ -143,8 +156,7 @@ def missing_rules(hosts: Hosts, sent: list[dict[str, str]], marks: dict[str, lis
     sources: dict[tuple[str, str], set[str]] = {}
     for path in sent:
         if path["mark"] not in marks[path["target"]]:
-            rule = WIREGUARD_RULE if path["port"] in WIREGUARD_PORTS else path["port"]
-            sources.setdefault((path["target"], rule), set()).add(hosts[path["source"]]["ip"])
+            sources.setdefault((path["target"], path["rule"]), set()).add(hosts[path["source"]]["ip"])
     return [f"Allow {rule} to {hosts[name]['ip']} ({name}) from {', '.join(sorted(addresses))}."
             for (name, rule), addresses in sorted(sources.items())]
 

@@ -90,6 +90,7 @@ def survey() -> Result:
         "cluster": cluster.get("ID", ""),
         "level": cluster.get("FeatureLevel", 0),
         "data_port": cluster.get("DataPathPort", 0),
+        "encryption_port": cluster.get("EncryptionPort", 0),
         "encrypted": cluster.get("EncryptNetworks", False),
         "manager": swarm.get("ControlAvailable", False),
         "leader": swarm.get("LeaderID", ""),

@@ -24,7 +24,7 @@
 - name: Choose the ports and the encryption
   ansible.builtin.set_fact:
     skep_plan: "{{ skep_profiles | skep_plan(skep_known.get(skep_member, {}),
-      'auto' if skep_encrypt_networks == 'auto' else skep_encrypt_networks | bool) }}"
+      'auto' if skep_encrypt_networks == 'auto' else skep_encrypt_networks | bool, skep_encryption_port | int) }}"
   run_once: true
 
 - name: Check the systems, clocks and addresses

@@ -8,7 +8,9 @@
 - name: Create the cluster
   ansible.builtin.command: >-
     sh -c '"$@" >/dev/null' sh ctl swarm init {{ skep_address_options | map('quote') | join(' ') }}
-    {{ '--encrypt-networks' if skep_plan.encrypted else '' }} {{ skep_init_options }}
+    {{ '--encrypt-networks' if skep_plan.encrypted else '' }}
+    {{ '--encryption-port %d' % (skep_encryption_port | int) if skep_encryption_port | int != 51820 else '' }}
+    {{ skep_init_options }}
   when: inventory_hostname == skep_chosen | select('in', ansible_play_hosts) | first
 
 - name: Find the new cluster
