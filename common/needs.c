@@ -8,10 +8,14 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
+/* exit() frees the TLS library's state, which a check may be using. */
+enum { EXIT_WAIT_MS = 1000 };
+
 struct result {
     struct need need;
-    bool is_due, failed;
-    uint64_t checked_ms;
+    bool is_due;
+    int rc;
+    uint64_t checked_ms, failed_since_ms;
     struct err error;
 };
 
@@ -32,15 +36,20 @@ static bool is_same(const struct need *a, const struct need *b)
     return a->check == b->check && strcmp(a->name, b->name) == 0;
 }
 
+static bool is_listed(const struct need_list *l, const struct need *need)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (is_same(&l->items[i], need))
+            return true;
+    }
+    return false;
+}
+
 void need_add(struct need_list *l, need_check_fn *check, const char *name, const char *purpose)
 {
     const struct need need = { check, name, purpose };
 
-    for (size_t i = 0; i < l->count; i++) {
-        if (is_same(&l->items[i], &need))
-            return;
-    }
-    if (l->count < NEEDS_MAX)
+    if (l->count < NEEDS_MAX && !is_listed(l, &need))
         l->items[l->count++] = need;
 }
 
@@ -56,7 +65,7 @@ static void round_free(void *ctx)
 void needs_deinit(struct needs *n)
 {
     if (n->running != NULL)
-        job_abandon(n->running->job, 0, round_free);
+        job_abandon(n->running->job, EXIT_WAIT_MS, round_free);
     round_free(n->done);
     *n = (struct needs){ 0 };
 }
@@ -70,7 +79,7 @@ static void run_checks(void *ctx, struct job *job)
 
         atomic_store(&r->at, i);
         if (x->is_due)
-            x->failed = x->need.check(x->need.name, &x->error) < 0;
+            x->rc = x->need.check(x->need.name, &x->error);
     }
 }
 
@@ -86,22 +95,32 @@ static void finish(void *ctx)
 static struct result carry_over(const struct needs_round *done, const struct need *need,
                                 uint64_t now_ms)
 {
+    struct result r = { .is_due = true, .checked_ms = now_ms, .failed_since_ms = now_ms };
+
     for (size_t i = 0; done != NULL && i < done->count; i++) {
         const struct result *x = &done->results[i];
 
-        if (is_same(&x->need, need) &&
-            now_ms - x->checked_ms < (x->failed ? NEEDS_RETRY_MS : NEEDS_RECHECK_MS))
-            return (struct result){ .failed = x->failed,
-                                    .checked_ms = x->checked_ms,
-                                    .error = x->error };
+        if (!is_same(&x->need, need))
+            continue;
+        if (now_ms - x->checked_ms < (x->rc < 0 ? NEEDS_RETRY_MS : NEEDS_RECHECK_MS)) {
+            r = *x;
+            r.is_due = false;
+        } else if (x->rc < 0) {
+            r.failed_since_ms = x->failed_since_ms;
+        }
     }
-    return (struct result){ .is_due = true, .checked_ms = now_ms };
+    return r;
 }
 
-void needs_check(struct needs *n, struct loop *loop, const struct need_list *l)
+void needs_check(struct needs *n, struct loop *loop, const struct need_list *l, uint64_t now_ms)
 {
-    if (n->running != NULL)
-        return;
+    if (n->running != NULL) {
+        if (is_listed(l, &n->running->results[atomic_load(&n->running->at)].need))
+            return;
+        /* It may hang for ever on a mount that the settings no longer name. */
+        job_abandon(n->running->job, 0, round_free);
+        n->running = NULL;
+    }
     struct needs_round *r = xcalloc(1, sizeof(*r));
     struct err ignored = { 0 };
     bool any_due = false;
@@ -109,11 +128,11 @@ void needs_check(struct needs *n, struct loop *loop, const struct need_list *l)
     r->owner = n;
     r->count = l->count;
     r->results = arena_array(&r->arena, l->count + 1, sizeof(*r->results));
-    r->seen_ms = loop_now_ms(loop);
+    r->seen_ms = now_ms;
     for (size_t i = 0; i < l->count; i++) {
         const struct need *need = &l->items[i];
 
-        r->results[i] = carry_over(n->done, need, loop_now_ms(loop));
+        r->results[i] = carry_over(n->done, need, now_ms);
         r->results[i].need = (struct need){ need->check, arena_strdup(&r->arena, need->name),
                                             arena_strdup(&r->arena, need->purpose) };
         any_due |= r->results[i].is_due;
@@ -161,7 +180,8 @@ char *needs_lacks(struct needs *n, uint64_t now_ms, struct arena *a)
     for (size_t i = 0; i < n->done->count; i++) {
         const struct result *x = &n->done->results[i];
 
-        if (x->failed)
+        if (x->rc < 0 &&
+            (x->rc != -ERR_UNAVAILABLE || x->checked_ms - x->failed_since_ms >= NEEDS_OUTAGE_MS))
             text = add_lack(a, text, &x->need, x->error.message);
     }
     return text;

@@ -11,8 +11,10 @@ enum { NEEDS_MAX = 128, NEEDS_TEXT_BYTES_MAX = 900 };
 /* A check is repeated after these times, if it has failed and if it has passed. */
 enum { NEEDS_RETRY_MS = 10 * 1000, NEEDS_RECHECK_MS = 3600 * 1000 };
 enum { NEEDS_CHECK_MS_MAX = 30 * 1000 }; /* a check that takes longer counts as failed */
+enum { NEEDS_OUTAGE_MS = 120 * 1000 };   /* a server may be away for so long, as in a reboot */
 
-/* Runs on the job's thread, and changes nothing. Its error says what to do. */
+/* Runs on the job's thread, and changes nothing. Its error says what to do. ERR_UNAVAILABLE is a
+ * lack only when it has lasted for NEEDS_OUTAGE_MS. */
 typedef int need_check_fn(const char *name, struct err *e);
 
 struct need {
@@ -33,10 +35,10 @@ struct needs { /* zero-initialise */
     struct needs_round *done, *running;
 };
 
-/* Does not wait for a check. */
+/* Waits only briefly for a check. */
 void needs_deinit(struct needs *n);
-/* Starts the checks of the list that are new or due, unless others still run. */
-void needs_check(struct needs *n, struct loop *loop, const struct need_list *l);
+/* Starts the checks of the list that are new or due, unless one of them still runs. */
+void needs_check(struct needs *n, struct loop *loop, const struct need_list *l, uint64_t now_ms);
 /* Returns what the checks have found, as sentences: "" if the host lacks nothing, and NULL before
  * the first result. */
 char *needs_lacks(struct needs *n, uint64_t now_ms, struct arena *a);

@@ -362,7 +362,7 @@ void backups_check_host(struct backups *b, const char *repository)
 
     if (repository[0] != '\0')
         need_add(&list, restic_check_host, repository, "back up or restore data");
-    needs_check(&b->needs, b->o.loop, &list);
+    needs_check(&b->needs, b->o.loop, &list, loop_now_ms(b->o.loop));
 }
 
 Skep__HostLacks *backups_lacks(struct backups *b, struct arena *a)

@@ -17,7 +17,7 @@
 #define UNKNOWN_CHECK "OK (not found)"
 #define RECIPIENT_STEP "recipient"
 
-enum { DELIVERY_MS_MAX = 15 * 1000, ANSWER_BYTES_MAX = 64 << 10 };
+enum { DELIVERY_MS_MAX = 15 * 1000, CHECK_MS_MAX = 10 * 1000, ANSWER_BYTES_MAX = 64 << 10 };
 
 struct delivery {
     Skep__Receiver *to;
@@ -291,4 +291,41 @@ struct delivery *delivery_start(struct loop *loop, const Skep__Receiver *to, con
 const char *delivery_result(struct delivery *d)
 {
     return d->job == NULL ? d->error.message : NULL;
+}
+
+/* A mail server gets a whole session, because fail2ban bans hosts that connect and hang up. */
+static bool set_check(CURL *c, const char *origin)
+{
+    CLEANUP_FREE char *plain = xasprintf("http%s", strchr(origin, ':'));
+
+    if (strncmp(origin, "smtp", strlen("smtp")) != 0)
+        return curl_easy_setopt(c, CURLOPT_URL, plain) == CURLE_OK &&
+               curl_easy_setopt(c, CURLOPT_CONNECT_ONLY, 1L) == CURLE_OK;
+    return curl_easy_setopt(c, CURLOPT_URL, origin) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, "NOOP") == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_NOBODY, 1L) == CURLE_OK &&
+           curl_easy_setopt(c, CURLOPT_SERVER_RESPONSE_TIMEOUT, CHECK_MS_MAX / 1000L) == CURLE_OK;
+}
+
+int delivery_check_server(const char *origin, struct err *e)
+{
+    CURL *c = curl_easy_init();
+    CURLcode code = CURLE_FAILED_INIT;
+    curl_off_t connected_us = 0;
+
+    if (c != NULL && set_check(c, origin) && curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK &&
+        curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
+        curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L) == CURLE_OK && /* of a slow name lookup */
+        curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)CHECK_MS_MAX) == CURLE_OK) {
+        code = curl_easy_perform(c);
+        (void)curl_easy_getinfo(c, CURLINFO_CONNECT_TIME_T, &connected_us);
+    }
+    curl_easy_cleanup(c);
+    /* A check that fails is soon repeated, which a server that has answered must be spared. */
+    if (code == CURLE_OK || connected_us > 0 || code == CURLE_PEER_FAILED_VERIFICATION ||
+        code == CURLE_SSL_CONNECT_ERROR)
+        return 0;
+    return err_set(e, ERR_UNAVAILABLE, "%s; let every manager reach that server",
+                   code == CURLE_COULDNT_RESOLVE_HOST ? "the server's name is unknown here"
+                                                      : "the server accepts no connection");
 }

@@ -22,5 +22,8 @@ void delivery_free(struct delivery *d);
 void delivery_await_cancelled(unsigned seconds);
 /* Tells whether the server's certificate is checked against the host's CAs. */
 bool delivery_verifies_server(const Skep__Receiver *to);
+/* Checks that the server at SCHEME://HOST:PORT accepts a connection, and sends it no message. It
+ * blocks, and may run on any thread. The error leaves out the address, which may be secret. */
+int delivery_check_server(const char *origin, struct err *e) MUST_CHECK;
 
 #endif

@@ -17,7 +17,7 @@
 
 #define CA_BUNDLE "/etc/ssl/certs/ca-certificates.crt"
 
-enum { CONNECT_MS_MAX = 10 * 1000, LIST_PAUSE_MS = 2000 };
+enum { LIST_PAUSE_MS = 2000 };
 
 /* ---- the checks ---- */
 
@@ -35,40 +35,20 @@ static int check_bundle(const char *path, struct err *e)
     return err_set(e, ERR_NOT_FOUND, "%s is missing; install the package ca-certificates", path);
 }
 
-/* Opens a TCP connection, and sends nothing. The error leaves out the address, because that of a
- * receiver is secret. */
-static int check_server(const char *host_and_port, struct err *e)
-{
-    CLEANUP_FREE char *url = xasprintf("http://%s", host_and_port);
-    CURL *c = curl_easy_init();
-    CURLcode code = CURLE_FAILED_INIT;
-
-    if (c != NULL && curl_easy_setopt(c, CURLOPT_URL, url) == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_CONNECT_ONLY, 1L) == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L) == CURLE_OK && /* of a slow name lookup */
-        curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)CONNECT_MS_MAX) == CURLE_OK)
-        code = curl_easy_perform(c);
-    curl_easy_cleanup(c);
-    if (code == CURLE_OK)
-        return 0;
-    return err_set(e, ERR_UNAVAILABLE, "%s; let every manager reach that server",
-                   code == CURLE_COULDNT_RESOLVE_HOST ? "the server's name is unknown here"
-                                                      : "the server accepts no connection");
-}
-
 /* ---- the list ---- */
 
 static void add_server(struct need_list *l, struct arena *a, const char *url, const char *purpose)
 {
     CURLU *parts = curl_url();
-    char *host = NULL, *port = NULL;
+    char *scheme = NULL, *host = NULL, *port = NULL;
 
     if (parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+        curl_url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
         curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
         curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK)
-        need_add(l, check_server, arena_printf(a, "%s:%s", host, port), purpose);
+        need_add(l, delivery_check_server, arena_printf(a, "%s://%s:%s", scheme, host, port),
+                 purpose);
+    curl_free(scheme);
     curl_free(host);
     curl_free(port);
     curl_url_cleanup(parts);
@@ -161,7 +141,7 @@ Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a)
         add_credentials(l, a, calls);
         add_receivers(l, a, s);
         add_schedules(l, a, s);
-        needs_check(&h->needs, calls->loop, l);
+        needs_check(&h->needs, calls->loop, l, loop_now_ms(calls->loop));
         h->needs_pause_ms = loop_now_ms(calls->loop) + LIST_PAUSE_MS;
     }
     Skep__HostLacks *lacks = MESSAGE_NEW(a, host_lacks);

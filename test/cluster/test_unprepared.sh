@@ -1,7 +1,7 @@
 #!/bin/bash
 # The status names a follower or a worker that lacks what timed work will need, and the advice ends the problem.
 # lab: -m 2 -w 1
-# seconds: 90
+# seconds: 200
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/backups.sh"
@@ -40,9 +40,10 @@ check "and a route" create web 0 --https web.test:80
 check "and a schedule" ctl service create -d --no-resolve-image --name job --schedule @yearly --time-zone Europe/Berlin busybox true
 
 for lack in "make backups: $repository holds no repository" 'certificates: uacme is not installed' "$hook does not exist" \
-    "login to registry.test: $helper does not exist" 'notify chat: the server accepts no connection' 'run job on its schedule'; do
+    "login to registry.test: $helper does not exist" 'run job on its schedule'; do
     eventually 30 "$other: $lack" unprepared "$other .*$lack"
 done
+eventually 180 "$other: the receiver, after two minutes" unprepared "$other .*notify chat: the server accepts no connection"
 eventually 30 "w1: restic" unprepared 'w1 .*install the package restic'
 says_not "the leader lacks nothing" "unprepared $first" problems
 says_not "the receiver's address stays secret" 'hush|8080' problems

@@ -11,8 +11,9 @@ static struct needs needs;
 static struct need_list list;
 static struct arena arena;
 static atomic_int checks;
-static atomic_bool installed;
+static atomic_bool installed, hangs;
 static sem_t go;
+static uint64_t now;
 
 static void setup(void)
 {
@@ -20,6 +21,7 @@ static void setup(void)
     needs = (struct needs){ 0 }; /* a failed test may have left a check running */
     list.count = 0;
     checks = 0;
+    now = 0;
     installed = false;
     ck_assert_int_eq(sem_init(&go, 0, 0), 0);
 }
@@ -36,11 +38,15 @@ FIXTURE(setup, teardown);
 static int check(const char *name, struct err *e)
 {
     checks++;
-    if (strcmp(name, "hung") == 0)
+    if (strcmp(name, "hung") == 0) {
+        hangs = true;
         (void)sem_wait(&go);
+        hangs = false;
+    }
     if (installed || strcmp(name, "present") == 0)
         return 0;
-    return err_set(e, ERR_NOT_FOUND, "%s is missing", name);
+    return err_set(e, strcmp(name, "server") == 0 ? ERR_UNAVAILABLE : ERR_NOT_FOUND,
+                   "%s is missing", name);
 }
 
 static void on_timer(void *ctx, uint64_t now_ms)
@@ -59,12 +65,12 @@ static void run_for(uint64_t ms)
 
 static const char *lacks(void)
 {
-    return needs_lacks(&needs, loop_now_ms(loop), &arena);
+    return needs_lacks(&needs, now, &arena);
 }
 
 static const char *checked(void)
 {
-    needs_check(&needs, loop, &list);
+    needs_check(&needs, loop, &list, now);
     while (needs.running != NULL)
         run_for(1);
     return lacks();
@@ -83,7 +89,7 @@ TEST(only_new_and_failed_needs_are_checked_again)
     list.count--;
     ck_assert_str_eq(checked(), "It cannot cut: saw is missing.");
     ck_assert_int_eq(checks, 3);
-    run_for(NEEDS_RETRY_MS);
+    now += NEEDS_RETRY_MS;
     ck_assert_str_eq(checked(), "");
     ck_assert_int_eq(checks, 4);
 }
@@ -91,16 +97,48 @@ TEST(only_new_and_failed_needs_are_checked_again)
 TEST(a_check_that_does_not_end_is_a_lack)
 {
     need_add(&list, check, "hung", "read");
-    needs_check(&needs, loop, &list);
-    needs_check(&needs, loop, &list);
+    needs_check(&needs, loop, &list, now);
+    needs_check(&needs, loop, &list, now);
     ck_assert_ptr_null(lacks());
-    const char *late = needs_lacks(&needs, loop_now_ms(loop) + NEEDS_CHECK_MS_MAX, &arena);
+    const char *late = needs_lacks(&needs, now + NEEDS_CHECK_MS_MAX, &arena);
 
     ck_assert_ptr_nonnull(strstr(late, "It cannot read: a file system does not answer"));
     installed = true;
     ck_assert_int_eq(sem_post(&go), 0);
     ck_assert_str_eq(checked(), "");
     ck_assert_int_eq(checks, 1);
+}
+
+TEST(a_check_that_hangs_ends_with_its_need)
+{
+    need_add(&list, check, "hung", "read");
+    needs_check(&needs, loop, &list, now);
+    while (!hangs)
+        run_for(1);
+    now += NEEDS_CHECK_MS_MAX;
+    list.count = 0;
+    needs_check(&needs, loop, &list, now);
+    const char *text = lacks();
+
+    ck_assert_int_eq(sem_post(&go), 0);
+    while (hangs)
+        run_for(1);
+    ck_assert_str_eq(text, "");
+}
+
+TEST(a_server_is_a_lack_only_after_a_long_outage)
+{
+    need_add(&list, check, "server", "tell");
+    for (int outage = 0; outage < 2; outage++) {
+        installed = false;
+        for (int ms = 0; ms < NEEDS_OUTAGE_MS; ms += NEEDS_RETRY_MS, now += NEEDS_RETRY_MS)
+            ck_assert_str_eq(checked(), "");
+        ck_assert_str_eq(checked(), "It cannot tell: server is missing.");
+        installed = true;
+        now += NEEDS_RETRY_MS;
+        ck_assert_str_eq(checked(), "");
+        now += NEEDS_RECHECK_MS;
+    }
 }
 
 TEST(the_list_and_its_text_are_bounded)

@@ -327,6 +327,42 @@ TEST_LOOP(a_refusal_names_its_step_but_not_the_answer, 0, ARRAY_LEN(refusals))
     loop_free(loop);
 }
 
+static void check_server(void *ctx, struct job *job)
+{
+    (void)job;
+    ck_assert_int_eq(delivery_check_server(ctx, &f.e), 0);
+}
+
+TEST(a_checked_mail_server_gets_a_whole_session)
+{
+    static const char *const commands[] = { "EHLO", "NOOP", "QUIT" };
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof(at);
+    CLEANUP_CLOSE int server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    ck_assert(bind(server, (struct sockaddr *)&at, size) == 0 &&
+              getsockname(server, (struct sockaddr *)&at, &size) == 0);
+    char *origin = arena_printf(&f.arena, "smtp://127.0.0.1:%d", ntohs(at.sin_port));
+    struct err refused = { 0 };
+
+    ck_assert_int_eq(delivery_check_server(origin, &refused), -ERR_UNAVAILABLE);
+    ck_assert_int_eq(listen(server, 1), 0);
+    struct loop *loop = loop_new(NULL);
+    struct job *job = job_launch(loop, check_server, stop_loop, origin, &f.e);
+    int peer = accept4(server, NULL, NULL, SOCK_CLOEXEC);
+
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        char request[1024] = "";
+
+        ck_assert_int_gt(send(peer, i == 0 ? "220 a\r\n" : "250 a\r\n", 7, MSG_NOSIGNAL), 0);
+        ck_assert_int_gt(recv(peer, request, sizeof(request), 0), 0);
+        ck_assert_mem_eq(request, commands[i], strlen(commands[i]));
+    }
+    (void)close(peer);
+    job_join(job);
+    loop_free(loop);
+}
+
 #define MAIL " mail_from=a@b.test mail_to[0]=c@b.test"
 static const struct {
     const char *fields, *type, *error;
