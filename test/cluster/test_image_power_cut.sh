@@ -1,7 +1,7 @@
 #!/bin/bash
 # An image counts only when it is on the disk, and a boot removes the layers that a power cut has damaged.
 # lab: own
-# seconds: 180
+# seconds: 300
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/sharing.sh"
 trap 'lab down 2>/dev/null' EXIT
@@ -27,7 +27,19 @@ receive() {
     lab docker m1 save "$tag" | lab docker w1 load
 }
 # empty_file NAME PATH: leaves a file of the image's top layer on w1 as a power cut does.
-empty_file() { lab exec w1 truncate -s 0 "$(lab docker w1 inspect -f '{{.GraphDriver.Data.UpperDir}}' "$(id_of "$1")")/$2"; }
+empty_file() { lab exec w1 truncate -s 0 "$(top_layer "$(id_of "$1")")/$2"; }
+top_layer() { lab docker w1 inspect -f '{{.GraphDriver.Data.UpperDir}}' "$1"; }
+# build_cached NAME: builds an image on w1 with BuildKit, which needs no client of its own for this.
+build_cached() {
+    # shellcheck disable=SC2016
+    lab exec w1 sh -ec 'cd "$(mktemp -d -p /run)"; echo "$1" >version; printf "FROM scratch\nCOPY version /\n" >Dockerfile
+        tar -c Dockerfile version | curl -sSf -o /dev/null --unix-socket /run/docker.sock -H "Content-Type: application/x-tar" \
+            --data-binary @- "http://localhost/build?version=2&t=$1"
+        docker image inspect "$1" >/dev/null' - "$1"
+}
+cache_size() { lab exec w1 curl -sSf --unix-socket /run/docker.sock http://localhost/system/df | jq '.BuildCache | length'; }
+push_as() { lab docker m1 tag listed:1 "$1" && lab exec m1 ctl image push "$1"; }
+has_logged() { lab logs w1 agentd | grep -E "$1"; }
 is_away() { ctl node ls | grep -w "$1" | grep -qv Ready; }
 id_of() { lab docker m1 inspect -f '{{.Id}}' "$1"; }
 
@@ -49,6 +61,11 @@ for name in listed unlinked orphan; do
     check "and loaded on w1" receive "$name:1"
 done
 check "the host's owner has a new image too" make_image w1 own:1 own
+check "and a build cache" build_cached built:1
+cached=$(cache_size)
+check "which has entries" test "$cached" -gt 0
+check "and an image that exists nowhere else" make_image w1 only:1 only
+check "with an empty file" lab exec w1 truncate -s 0 "$(top_layer only:1)/version"
 check "one image has an empty file" empty_file listed:1 version
 check "one has an empty link" empty_file unlinked:1 ../link
 check "one has an empty file" empty_file orphan:1 version
@@ -61,4 +78,23 @@ for name in listed unlinked orphan; do
 done
 same "two images were removed" 2 "$(lab logs w1 agentd | grep -c 'image.damaged.*next=removed')"
 says "the whole image stays" "^own$" lab docker w1 run --rm --network none own:1 cat /version
+check "so does the only copy of a damaged one" lab docker w1 inspect only:1
+says "which is reported" "image.damaged.*next=kept" lab logs w1 agentd
+same "the build cache stays" "$cached" "$(cache_size)"
+
+echo "only new layers cost a sync of the whole disk"
+check "a push under another name needs none" with_failing_sync m1 push_as again:1
+
+echo "a build cache that holds a damaged layer"
+check "w1's agent stops" lab stop w1 agentd
+check "a build ends" build_cached skep.internal/cut:1
+layer=$(top_layer skep.internal/cut:1)
+check "with an empty file" lab exec w1 truncate -s 0 "$layer/version"
+check "a volume has options" lab docker w1 volume create -o type=tmpfs -o device=tmpfs options
+check "which are deleted, as the manual advises for empty ones" lab exec w1 rm /var/lib/docker/volumes/options/opts.json
+check "the power is cut" lab kill w1
+check "the host boots" lab start w1
+eventually 60 "the cache is emptied" has_logged "id=build-cache next=removed"
+eventually 30 "and the layer is gone" lab exec w1 test ! -e "$layer"
+check "the volume can be removed" lab docker w1 volume rm options
 finish

@@ -15,6 +15,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/folder.h"
 #include "common/log.h"
 
 #define RECORD "synced-layers"
@@ -25,12 +26,13 @@ enum { RECORD_BYTES_MAX = 64 << 20, ROUND_MS = 30 * 1000, RETRY_MS = 1000, DISKS
 /* What the engine does not sync, below its root. */
 static const struct {
     const char *pattern;
-    enum { OTHER, LAYER, BUILD_CACHE } kind;
+    enum { SINGLE, LAYER, BUILD_CACHE } kind;
 } watched[] = {
     { "image/*/layerdb/sha256/*", LAYER },
     { "overlay2/?????????????????????????", BUILD_CACHE }, /* BuildKit's ids have this length */
-    { "image/*/repositories.json", OTHER },                /* the tags */
-    { "volumes/*/opts.json", OTHER }, /* an engine does not start if one of them is empty */
+    { "image/*/imagedb/content/sha256", SINGLE },          /* the list of images */
+    { "image/*/repositories.json", SINGLE },               /* the tags */
+    { "volumes/*/opts.json", SINGLE }, /* an engine does not start if one of them is empty */
 };
 
 struct sharing_sync {
@@ -72,6 +74,17 @@ static int sync_disk(struct round *r, const char *path, struct err *e)
     return syncfs(fd) == 0 ? 0 : err_errno(e, errno, "write %.150s to disk", path);
 }
 
+/* Spares a new tag or volume the wait for all that other programs have written to the disk. */
+static int sync_single(const char *path, struct err *e)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd < 0 || fsync(fd) < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "write %.150s to disk", path);
+    (void)folder_sync_parent(path, NULL); /* a volume may be gone by now */
+    return 0;
+}
+
 /* Writes the record of the present state, and finds what the former record lacks. */
 static int survey(struct round *r, const char *former, struct buf *record, struct unsynced *ret)
 {
@@ -102,6 +115,7 @@ static int survey(struct round *r, const char *former, struct buf *record, struc
             }
             ret->paths[ret->count++] = arena_strdup(&r->arena, found.gl_pathv[i]);
             ret->layer_count += watched[k].kind == LAYER;
+            ret->tree_count += watched[k].kind != SINGLE;
             ret->has_build_cache |= watched[k].kind == BUILD_CACHE;
         }
         globfree(&found);
@@ -123,8 +137,9 @@ static void run(void *ctx, struct job *job)
     if (r->rc == 0 && r->checks && known)
         r->rc = repair_images(&r->host, &u, &r->why);
     for (size_t i = 0; r->rc == 0 && i < u.count; i++)
-        r->rc = sync_disk(r, u.paths[i], &r->why);
-    for (size_t i = 0; r->rc == 0 && (r->forced || u.count > 0) && r->folders[i] != NULL; i++)
+        r->rc =
+            i < u.tree_count ? sync_disk(r, u.paths[i], &r->why) : sync_single(u.paths[i], &r->why);
+    for (size_t i = 0; r->rc == 0 && (r->forced || u.tree_count > 0) && r->folders[i] != NULL; i++)
         r->rc = sync_disk(r, r->folders[i], &r->why);
     /* A record that stays behind only causes more syncs and a longer check. */
     if (r->rc == 0 && (u.count > 0 || !known) &&

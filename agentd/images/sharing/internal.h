@@ -134,8 +134,9 @@ size_t shared_layers(const json_t *a, const json_t *b);
 /* What the engine has written below its root since the last sync. */
 struct unsynced {
     const char *root;
-    const char **paths; /* the folders that describe layers come first */
+    const char **paths; /* the folders that describe layers come first, single files last */
     size_t count, layer_count;
+    size_t tree_count; /* of the paths that are not single files */
     bool has_build_cache;
 };
 /* Fails only with -ERR_UNAVAILABLE, and must then be repeated. */

@@ -1,12 +1,13 @@
-/* Removes what a power cut has damaged in the engine's classic image store, so that it is fetched,
- * pulled or built again. Only an image that proves damaged is removed. The engine's files are only
- * read, and every change is a call to the engine. */
+/* Removes what a power cut has damaged in the engine's classic image store, so that it is fetched
+ * or pulled again. An image goes only if it proves damaged and is not the host's owner's only copy.
+ * The engine's files are only read, and every change is a call to the engine. */
 #include "agentd/images/sharing/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/clock.h"
 #include "common/folder.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
@@ -14,15 +15,27 @@
 
 #define DIGEST_PREFIX "sha256:"
 
-enum { ANSWER_BYTES_MAX = 1 << 20 };
+enum {
+    ANSWER_BYTES_MAX = 1 << 20,
+    EXPORTS_MS = 5 * 60 * 1000, /* no export begins later, because tasks are waiting */
+};
+
+struct layer { /* one that was not synced */
+    const char *path;
+    json_t *chain; /* the digests from the lowest layer up to it */
+    bool sound;    /* an export has read it */
+    bool suspect;  /* a damaged image had it */
+};
 
 struct repair {
     const struct host *host;
     const struct unsynced *u;
     struct arena arena;
-    json_t *info;    /* of the engine */
-    json_t *chains;  /* for each unsynced layer, the digests from the lowest layer up to it */
+    const char *store; /* the folder that describes the images */
+    struct layer *layers;
+    json_t *images;  /* the layers of each image that the engine has, by its id */
     json_t *damaged; /* ids of images */
+    uint64_t deadline_ms;
 };
 
 /* Returns "" for a file that cannot be read. */
@@ -38,7 +51,7 @@ static json_t *chain_of(struct repair *r, const char *layer)
 {
     json_t *chain = json_array();
 
-    while (json_array_size(chain) < SHARING_LAYERS_MAX) {
+    for (size_t i = 0; i < SHARING_LAYERS_MAX; i++) {
         const char *parent = read_text(r, layer, "parent");
 
         (void)json_array_insert_new(chain, 0, json_string(read_text(r, layer, "diff")));
@@ -48,6 +61,13 @@ static json_t *chain_of(struct repair *r, const char *layer)
                              parent + strlen(DIGEST_PREFIX));
     }
     return chain;
+}
+
+static bool is_part_of(const struct layer *l, const json_t *layers)
+{
+    size_t depth = json_array_size(l->chain);
+
+    return depth > 0 && shared_layers(l->chain, layers) == depth;
 }
 
 /* Docker 20.10 does not sync the two files that stack a layer, and an export may not need them. */
@@ -79,51 +99,91 @@ static int ignore(void *ctx, const char *data, size_t size, struct err *e)
     return 0;
 }
 
+enum verdict { UNKNOWN, SOUND, DAMAGED };
+
 /* An export compares every file with its checksum. Other failures, such as a full disk, prove
  * nothing. */
-static bool fails_export(struct repair *r, const char *id)
+static enum verdict try_export(struct repair *r, const char *id)
 {
     const struct engine_client_request c = { .method = "GET",
                                              .path = arena_printf(&r->arena, "/images/%s/get", id),
                                              .consume = ignore };
     struct err e = { 0 };
 
-    if (host_call(r->host, c, &e) == 0)
-        return false;
+    if (clock_now_ms() >= r->deadline_ms)
+        (void)err_set(&e, ERR_TIMEOUT, "no time was left to check it");
+    else if (host_call(r->host, c, &e) == 0)
+        return SOUND;
     log_warn("image.unreadable", "id=%s error=\"%s\"", id, e.message);
-    return strstr(e.message, "file integrity checksum failed") != NULL ||
-           strstr(e.message, "could not verify layer data") != NULL;
+    bool differs = strstr(e.message, "file integrity checksum failed") != NULL ||
+                   strstr(e.message, "could not verify layer data") != NULL;
+
+    return differs ? DAMAGED : UNKNOWN;
 }
 
-static bool is_damaged(struct repair *r, const char *id, const json_t *layers)
+static enum verdict examine(struct repair *r, const char *id, const json_t *layers)
 {
-    bool unsynced = false;
+    bool in_doubt = false;
 
     for (size_t i = 0; i < r->u->layer_count; i++) {
-        const json_t *chain = json_array_get(r->chains, i);
+        const struct layer *l = &r->layers[i];
 
-        if (shared_layers(chain, layers) < json_array_size(chain))
+        if (!is_part_of(l, layers))
             continue;
-        if (is_unlinked(r, r->u->paths[i]))
-            return true;
-        unsynced = true;
+        if (is_unlinked(r, l->path))
+            return DAMAGED;
+        in_doubt |= !l->sound;
     }
-    return unsynced && fails_export(r, id);
+    return in_doubt ? try_export(r, id) : SOUND;
+}
+
+/* Returns whether the image has names, and none of them is from the cluster or a registry. Nothing
+ * would bring it back, and its owner may want to save what is left of it. */
+static bool is_only_copy(struct repair *r, const char *id)
+{
+    json_t *tags = json_loads(read_text(r, r->store, "repositories.json"), 0, NULL), *names, *image;
+    const char *wanted = arena_printf(&r->arena, DIGEST_PREFIX "%s", id), *repository, *name;
+    bool named = tags == NULL, has_source = false;
+
+    json_object_foreach(json_object_get(tags, "Repositories"), repository, names)
+    {
+        json_object_foreach(names, name, image)
+        {
+            if (!json_is_string(image) || strcmp(json_string_value(image), wanted) != 0)
+                continue;
+            named = true;
+            has_source |= strchr(name, '@') != NULL ||
+                          strncmp(name, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) == 0;
+        }
+    }
+    json_decref(tags);
+    return named && !has_source;
 }
 
 /* Reads the images' configurations from disk, since the engine cannot inspect an unlinked one. */
 static void find_damaged(struct repair *r)
 {
-    const char *driver = docker_json_str(r->info, "Driver");
-    const char *folder =
-        arena_printf(&r->arena, "%s/image/%s/imagedb/content/sha256", r->u->root, driver);
+    const char *folder = arena_printf(&r->arena, "%s/imagedb/content/sha256", r->store);
     CLEANUP_DIR DIR *dir = opendir(folder);
 
     for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
         json_t *config = json_loads(read_text(r, folder, d->d_name), 0, NULL);
+        json_t *layers = json_deep_copy(image_layers(config));
+        enum verdict verdict = examine(r, d->d_name, layers);
 
-        if (is_damaged(r, d->d_name, image_layers(config)))
+        for (size_t i = 0; i < r->u->layer_count; i++) {
+            struct layer *l = &r->layers[i];
+
+            l->sound |= verdict == SOUND && is_part_of(l, layers);
+            l->suspect |= verdict == DAMAGED && is_part_of(l, layers);
+        }
+        if (verdict == DAMAGED && is_only_copy(r, d->d_name))
+            log_error("image.damaged",
+                      "id=%s next=kept remedy=\"remove the image, and build or load it again\"",
+                      d->d_name);
+        else if (verdict == DAMAGED)
             (void)json_array_append_new(r->damaged, json_string(d->d_name));
+        (void)json_object_set_new(r->images, d->d_name, layers);
         json_decref(config);
     }
 }
@@ -140,11 +200,13 @@ static void remove_damaged(struct repair *r)
             if (host_json(r->host, "DELETE", path, NULL, NULL) < 0)
                 continue;
             log_warn("image.damaged", "id=%s next=removed", id);
+            (void)json_object_del(r->images, id);
             (void)json_array_remove(r->damaged, i);
         }
     }
     for (size_t i = 0; i < json_array_size(r->damaged); i++)
-        log_error("image.damaged", "id=%s remedy=\"remove its containers, and then the image\"",
+        log_error("image.damaged",
+                  "id=%s next=kept remedy=\"remove its containers, and then the image\"",
                   json_string_value(json_array_get(r->damaged, i)));
 }
 
@@ -206,32 +268,81 @@ static void release_layer(struct repair *r, json_t *chain)
         log_warn("image.not_removed", "id=%s error=\"%s\"", id, e.message);
 }
 
+static bool is_left_over(const struct repair *r, const struct layer *l)
+{
+    const char *id;
+    json_t *layers;
+
+    json_object_foreach(r->images, id, layers)
+    {
+        if (is_part_of(l, layers))
+            return false;
+    }
+    return folder_exists(l->path);
+}
+
+/* Returns a layer of a removed image that a container or the build cache still holds, or NULL. */
+static const struct layer *release_layers(struct repair *r)
+{
+    for (size_t i = 0; i < r->u->layer_count; i++) {
+        if (is_left_over(r, &r->layers[i]))
+            release_layer(r, r->layers[i].chain);
+    }
+    for (size_t i = 0; i < r->u->layer_count; i++) {
+        const struct layer *l = &r->layers[i];
+
+        if (l->suspect && !l->sound && is_left_over(r, l))
+            return l;
+    }
+    return NULL;
+}
+
+/* The build cache is the host's owner's and has no checksums, so it goes only if it would bring a
+ * removed image's damage back. */
+static void clear_leftovers(struct repair *r)
+{
+    const struct layer *held = release_layers(r);
+    struct err e = { 0 };
+
+    if (held != NULL && r->u->has_build_cache) {
+        if (host_json(r->host, "POST", "/build/prune?all=1", NULL, &e) < 0)
+            log_warn("image.not_removed", "id=build-cache error=\"%s\"", e.message);
+        else
+            log_warn("image.damaged", "id=build-cache next=removed");
+        held = release_layers(r);
+    } else if (r->u->has_build_cache) {
+        log_warn("images.build_cache", "remedy=\"after a power cut, run docker builder prune -a\"");
+    }
+    if (held != NULL)
+        log_error("image.damaged",
+                  "layer=%s next=kept remedy=\"remove the containers and images that have it\"",
+                  strrchr(held->path, '/') + 1);
+}
+
 int repair_images(const struct host *h, const struct unsynced *u, struct err *e)
 {
-    struct repair r = { .host = h, .u = u };
-    struct err why = { 0 };
+    struct repair r = { .host = h, .u = u, .deadline_ms = clock_now_ms() + EXPORTS_MS };
+    json_t *info = NULL;
 
     if (u->layer_count == 0 && !u->has_build_cache)
         return 0;
-    if (host_json(h, "GET", "/info", &r.info, NULL) < 0)
+    if (host_json(h, "GET", "/info", &info, NULL) < 0)
         return engine_gone(e);
-    r.chains = json_array();
+    r.store = arena_printf(&r.arena, "%s/image/%s", u->root, docker_json_str(info, "Driver"));
+    r.layers = arena_array(&r.arena, u->layer_count + 1, sizeof(*r.layers));
+    r.images = json_object();
     r.damaged = json_array();
     for (size_t i = 0; i < u->layer_count; i++)
-        (void)json_array_append_new(r.chains, chain_of(&r, u->paths[i]));
+        r.layers[i] = (struct layer){ .path = u->paths[i], .chain = chain_of(&r, u->paths[i]) };
     find_damaged(&r);
-    /* The cache has no checksums, and it keeps the layers that it was built on. */
-    if ((u->has_build_cache || json_array_size(r.damaged) > 0) &&
-        host_json(h, "POST", "/build/prune?all=1", NULL, &why) < 0)
-        log_warn("image.not_removed", "id=build-cache error=\"%s\"", why.message);
     remove_damaged(&r);
-    for (size_t i = 0; i < u->layer_count; i++) {
-        if (folder_exists(u->paths[i]))
-            release_layer(&r, json_array_get(r.chains, i));
-    }
-    json_decref(r.info);
-    json_decref(r.chains);
+    clear_leftovers(&r);
+    for (size_t i = 0; i < u->layer_count; i++)
+        json_decref(r.layers[i].chain);
+    json_decref(info);
+    json_decref(r.images);
     json_decref(r.damaged);
     arena_deinit(&r.arena);
-    return host_json(h, "GET", "/version", NULL, NULL) < 0 ? engine_gone(e) : 0;
+    /* A check that the agent's end has cut short does not count. */
+    return h->stop || host_json(h, "GET", "/version", NULL, NULL) < 0 ? engine_gone(e) : 0;
 }

@@ -10,9 +10,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/folder.h"
 #include "common/clock.h"
 #include "common/flags.h"
+#include "common/folder.h"
 #include "common/identity/identity.h"
 #include "common/prng.h"
 #include "common/random.h"
