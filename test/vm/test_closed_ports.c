@@ -22,6 +22,17 @@ static void protect(unsigned host, const char *ports)
            "%s", ports);
 }
 
+static void apply(int first_port)
+{
+    nethosts_apply(&h, arena_printf(&h.arena,
+                                    "network n1 in 10.10.1.0/24 vni=4097 mtu=1370 ingress "
+                                    "encrypted ports=%d key=1/7 send=1\n"
+                                    "peer m1 one 192.168.77.1 n1=10.10.1.3/24\n"
+                                    "peer m2 two 192.168.77.2 n1=10.10.1.4/24\n"
+                                    "endpoint t2 b - m2 UP n1=10.10.1.6/24\ncomplete",
+                                    first_port));
+}
+
 static bool is_answered(void *ctx)
 {
     const struct paths *p = &h.hosts[0].net->networks[0]->paths;
@@ -43,6 +54,28 @@ static void expect_findings(const char *wanted)
     passed++;
 }
 
+/* The network moves to ports of which host 2 uses one for something else. */
+static void expect_no_firewall_blamed(void)
+{
+    protect(1, "51820-51999");
+    protect(2, "51820-51999");
+    EXPECT(netns_sh(h.hosts[1].ns, "ip link add other up type vxlan id 1 dstport 51824") == 0, "%s",
+           "the port cannot be taken");
+    nethost_stop(&h, 2);
+    nethost_start(&h, 2);
+    apply(51823);
+    for (unsigned i = 0; i < HOSTS; i++)
+        net_test_ports(h.hosts[i].net, &(struct net_listeners){ 0 });
+    const char *two = nethost_check(&h, 2, 0), *one = nethost_check(&h, 1, 0);
+    Skep__NodeNetwork d;
+
+    net_describe(h.hosts[1].net, &d);
+    EXPECT(d.n_closed_ports == 1 && d.error[0] == '\0' && strstr(two, "closed to") == NULL &&
+               strstr(one, "closed to") == NULL,
+           "error %s; found %s and %s", d.error, two, one);
+    passed++;
+}
+
 int main(void)
 {
     (void)setvbuf(stdout, NULL, _IONBF, 0);
@@ -51,11 +84,7 @@ int main(void)
         protect(i, "51820, 51821");
         nethost_start(&h, i);
     }
-    nethosts_apply(&h, "network n1 in 10.10.1.0/24 vni=4097 mtu=1370 ingress encrypted ports=51820 "
-                       "key=1/7 send=1\n"
-                       "peer m1 one 192.168.77.1 n1=10.10.1.3/24\n"
-                       "peer m2 two 192.168.77.2 n1=10.10.1.4/24\n"
-                       "endpoint t2 b - m2 UP n1=10.10.1.6/24\ncomplete");
+    apply(51820);
     EXPECT(nethosts_until(&h, is_answered, NULL), "%s", "the tunnel's own ports do not suffice");
     passed++;
 
@@ -70,6 +99,7 @@ int main(void)
                     "port 51821/udp of this node: closed to one\n");
     protect(2, "51820-51822");
     expect_findings("");
+    expect_no_firewall_blamed();
     nethosts_end(&h);
     (void)printf("%d passed, 0 failed\n", passed);
     return 0;

@@ -474,7 +474,8 @@ static bool has_no_closed_port(void *ctx)
     return d.n_closed_ports == 0 && d.error[0] == '\0';
 }
 
-static void expect_conflict(int port, bool fails)
+/* An error in the description keeps the tasks of all networks off the node. */
+static void expect_conflict(int port, bool has_error)
 {
     const char *text = arena_printf(&h.arena, "port %d/udp is in use on this host", port);
     Skep__NodeNetwork d;
@@ -482,7 +483,7 @@ static void expect_conflict(int port, bool fails)
     net_describe(h.hosts[0].net, &d);
     EXPECT(d.n_closed_ports == 1 && strstr(d.closed_ports[0]->reason, text) != NULL,
            "%zu closed ports; %s", d.n_closed_ports, d.error);
-    EXPECT(fails ? strstr(d.error, text) != NULL : d.error[0] == '\0', "error: %s", d.error);
+    EXPECT(has_error ? strstr(d.error, text) != NULL : d.error[0] == '\0', "error: %s", d.error);
     EXPECT(strstr(differences(1), text) != NULL, "%s", differences(1));
 }
 
@@ -524,7 +525,7 @@ static void a_network_moves(void)
     nethost_stop(&h, 1);
     nethost_start(&h, 1);
     nethosts_apply(&h, network(first_key));
-    expect_conflict(ports + busy, true);
+    expect_conflict(ports + busy, strcmp(backend, "esp") == 0);
     EXPECT(ping(1, 2, "") != 0, "%s", "the network works without its port");
     (void)captured(&c);
     ports = 22820;

@@ -173,8 +173,8 @@ static uint64_t hash_busy_ports(const struct net *n)
 }
 
 /* Finds the first error of this host. Leaves out networks that wait for the managers, and encrypted
- * networks on a host that cannot encrypt: NodeNetwork.encryption says so, and other networks
- * work. */
+ * networks without a tunnel, because an error keeps the tasks of all networks off the node.
+ * NodeNetwork.encryption or closed_ports gives their reason. */
 static void describe_error(const struct net *n, char ret[ERR_MESSAGE_BYTES_MAX])
 {
     ret[0] = '\0';
@@ -188,7 +188,7 @@ static void describe_error(const struct net *n, char ret[ERR_MESSAGE_BYTES_MAX])
 
         if (w->error[0] == '\0' || h == NULL || tables_peer(n->tables, n->node_id) == NULL)
             continue;
-        if (h->encrypted && !w->lacks_port &&
+        if (h->encrypted &&
             (encrypt_kind(n->encrypt)[0] == '\0' || encrypt_problem(n->encrypt, w->id)[0] != '\0'))
             continue;
         (void)snprintf(ret, ERR_MESSAGE_BYTES_MAX, "network %.64s: %.160s", h->name, w->error);

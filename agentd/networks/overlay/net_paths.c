@@ -235,6 +235,8 @@ void net_test_ports(struct net *n, const struct net_listeners *listeners)
                                .ctx = n };
 
     for (size_t i = 0; i < n->network_count; i++) {
+        if (n->networks[i]->lacks_port) /* its knocks would be lost, but not in a firewall */
+            continue;
         plans[o.plan_count] = network_plan(n->networks[i]);
         o.plan_count += plans[o.plan_count] != NULL;
     }
