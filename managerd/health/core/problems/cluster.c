@@ -168,7 +168,7 @@ void find_in_load(struct scan *s, const void *object)
             "memory and disk of the leader, which 'ctl node ls' names");
 }
 
-/* Finds services that were accepted before their port was refused. They become the subject. */
+/* Finds services that publish a port of the network. They become the subject. */
 static void find_in_published_ports(struct scan *s, const Skep__Network *network)
 {
     for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_SERVICE); o != NULL;

@@ -84,12 +84,13 @@ struct peer {
     const Skep__NodeHealth *health;
     size_t silent_paths; /* from and to it */
     struct few unreached;
-    const char *network;
+    const char *network, *conflict;
 };
 
 struct path {
     struct peer *from, *to;
     const char *network;
+    const char *conflict; /* NULL: both ends have the network's ports */
 };
 
 static int compare_peers(const void *a, const void *b)
@@ -112,26 +113,28 @@ static void blame_paths(const struct scan *s, struct path *paths, size_t count)
 
         if (p->to->silent_paths > p->from->silent_paths ||
             (p->to->silent_paths == p->from->silent_paths && p->to < p->from))
-            *p = (struct path){ p->to, p->from, p->network };
+            *p = (struct path){ p->to, p->from, p->network, p->conflict };
         while (first->from != p->from || first->to != p->to)
             first++;
         if (first == p)
             few_add(&p->from->unreached, scan_node_name(s, p->to->id));
         p->from->network = p->network;
+        p->from->conflict = p->conflict;
     }
 }
 
-/* Tells whether the network fails on the node because another program has its port. */
-static bool lacks_port(const struct scan *s, const char *node_id, const char *network_id)
+/* Says which port of the network another program has on the node. Returns NULL for none. */
+static const char *conflict_on(const struct scan *s, const char *node_id, const char *network_id)
 {
     const Skep__NodeDescription *d = store_node(s->store, node_id)->description;
     const Skep__NodeNetwork *n = d != NULL ? d->network : NULL;
 
-    for (size_t i = 0; n != NULL && n->error[0] != '\0' && i < n->n_closed_ports; i++) {
+    for (size_t i = 0; n != NULL && i < n->n_closed_ports; i++) {
         if (strcmp(n->closed_ports[i]->service_id, network_id) == 0)
-            return true;
+            return arena_printf(s->arena, "On %s, %s", scan_node_name(s, node_id),
+                                n->closed_ports[i]->reason);
     }
-    return false;
+    return NULL;
 }
 
 static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
@@ -151,10 +154,11 @@ static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
 
             if (to == NULL || network == NULL) /* a lost node is not a firewall's fault */
                 continue;
-            if (lacks_port(s, from->id, silent->network_id) ||
-                lacks_port(s, to->id, silent->network_id))
-                continue;
-            paths[count++] = (struct path){ from, to, object_name(network) };
+            const char *conflict = conflict_on(s, from->id, silent->network_id);
+
+            if (conflict == NULL)
+                conflict = conflict_on(s, to->id, silent->network_id);
+            paths[count++] = (struct path){ from, to, object_name(network), conflict };
             from->silent_paths++;
             to->silent_paths++;
         }
@@ -165,11 +169,16 @@ static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
             continue;
         s->id = p->id;
         s->name = scan_node_name(s, p->id);
-        scan_report(s, PROBLEM_PATH_FAILING,
-                    arena_printf(s->arena, "cannot reach %s", few_text(s->arena, &p->unreached)),
-                    "Packets are lost in the network %s. Run 'ctl network check %s', which names "
-                    "the port that firewalls must allow",
-                    p->network, p->network);
+        const char *summary =
+            arena_printf(s->arena, "cannot reach %s", few_text(s->arena, &p->unreached));
+
+        if (p->conflict != NULL)
+            scan_report(s, PROBLEM_PATH_FAILING, summary, "%s", p->conflict);
+        else
+            scan_report(s, PROBLEM_PATH_FAILING, summary,
+                        "Packets are lost in the network %s. Run 'ctl network check %s', which "
+                        "names the port that firewalls must allow",
+                        p->network, p->network);
     }
 }
 

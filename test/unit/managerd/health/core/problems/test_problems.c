@@ -118,9 +118,6 @@ static const struct row {
     { "certificate-expiring:m2!", .node = "certificate_expires_at=999h" },
     { "path-failing:m1!", .health = PATH(0, n2) PATH(1, n1) },
     { "path-failing:m3!", .health = PATH(0, n3) PATH(1, n3) },
-    { "node-impaired:m2", .health = PATH(0, n2) PATH(1, n1),
-      .node = "description.network.error=busy description.network.closed_ports[0].reason=busy "
-              "description.network.closed_ports[0].service_id=net" },
     { "port-conflict:web", .network = "encryption_port=51820", .service = UDP "51822" },
     { "", .network = "encryption_port=51820", .service = UDP "51823" },
     { "network-failed:back! network-impaired:back network-filling:back",
@@ -393,6 +390,15 @@ TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
     ck_assert_uint_eq(p.list->n_unchecked, r->unchecked != NULL);
     if (r->unchecked != NULL)
         ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
+}
+
+TEST(a_path_that_fails_for_a_port_in_use_is_not_blamed_on_a_firewall)
+{
+    build(&(struct row){ .health = PATH(0, n2) PATH(1, n1),
+                         .node = "description.network.closed_ports[0].reason=busy "
+                                 "description.network.closed_ports[0].service_id=net" });
+    expect(0, "path-failing:m1! node-impaired:m2", "");
+    ck_assert_str_eq(p.list->open[0]->detail, "On m2, busy.");
 }
 
 TEST(a_node_that_cannot_make_backups_is_a_warning_only_if_it_has_data)
