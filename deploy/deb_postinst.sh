@@ -3,9 +3,6 @@
 set -e
 getent group skep >/dev/null || groupadd --system skep
 sysctl -q -p /usr/lib/sysctl.d/60-skep.conf || :
-# Keeps the ports that are reserved already.
-reserved=$(sysctl -n net.ipv4.ip_local_reserved_ports 2>/dev/null) || :
-sed "s/^net.*/&${reserved:+,$reserved}/" /usr/lib/sysctl.d/00-skep-ports.conf | sysctl -q -p - || :
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # An upgrade restarts what runs; containers and the proxy go on without their agent. The playbook restarts managers itself, one by one.

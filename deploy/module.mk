@@ -15,7 +15,6 @@ install: programs
 	# A service for each socket: one for all would open those that nobody enabled.
 	for u in read-only tls; do \
 	    install -m 0644 $(DESTDIR)$(UNITDIR)/skep-api.service $(DESTDIR)$(UNITDIR)/skep-api-$$u.service || exit 1; done
-	install -D -m 0644 deploy/sysctl/00-skep-ports.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d/00-skep-ports.conf
 	install -D -m 0644 deploy/sysctl/60-skep.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf
 	deploy/install_docs.sh $(B) $(DESTDIR)$(SHARE) $(EMULATOR)
 	deploy/install_playbook.sh $(DESTDIR)$(SHARE)/skep

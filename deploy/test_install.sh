@@ -52,6 +52,15 @@ for u in skep-metrics skep-api skep-api-read-only skep-api-tls; do
 done
 prints_nothing "systemd accepts the proxy's units" systemd-analyze verify --man=no "$tree"/usr/lib/systemd/system/skep-proxy.{path,service}
 check "agentd activates the proxy's path unit" grep -q '^Wants=.* skep-proxy.path' "$tree/skep-agentd.service"
+# reserves LIST: prints what the agent's unit makes of a list of reserved ports, in a network namespace.
+reserves() {
+    local file=/proc/sys/net/ipv4/ip_local_reserved_ports step
+    step=$(sed -n 's/[$][$]/$/g; s/^ExecStartPre=-//p' "$tree/skep-agentd.service")
+    unshare -rn sh -c "echo $1 >$file && $step && $step && cat $file"
+}
+same "the agent's unit reserves the tunnels' ports" 51820-51999 "$(reserves '')"
+same "it keeps the ports that others have reserved" 8080,51820-51999,60000 "$(reserves 8080,60000)"
+says_not "no file replaces that list" reserved_ports cat "$tree"/usr/lib/sysctl.d/*
 # upgraded ENABLED: what the package makes of the port of an installed 0.1.0.
 upgraded() {
     local old
@@ -78,5 +87,5 @@ edited() {
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
 prints_nothing "one from there on does not" edited Type=notify
 prints_nothing "nothing unexpected is installed" eval "find $tree/usr -type f | matches -vE \
-    '/share/skep/(source\.tar\.gz|ansible/.*\.(yml|py|ini|sh|j2))\$|/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/(00-skep-ports|60-skep)\.conf\$'"
+    '/share/skep/(source\.tar\.gz|ansible/.*\.(yml|py|ini|sh|j2))\$|/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
 finish
