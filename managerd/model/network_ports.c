@@ -1,5 +1,7 @@
 #include "managerd/model/network_ports.h"
 
+#include <string.h>
+
 bool network_ports_in_range(uint32_t port, uint32_t first)
 {
     return port >= first && port + ENCRYPTION_BLOCK_PORTS <= first + ENCRYPTION_RANGE_PORTS;
@@ -43,22 +45,16 @@ static bool publishes(const Skep__ServiceSpec *spec, uint32_t port)
     return false;
 }
 
-static uint32_t first_new_conflict(const struct store *s, const Skep__Network *n,
-                                   const Skep__ServiceSpec *spec, const Skep__Service *old)
+uint32_t network_ports_published(const struct store *s, const Skep__Network *n,
+                                 const Skep__ServiceSpec *spec)
 {
     for (size_t i = 0; i < port_count(spec); i++) {
         uint32_t port = udp_port_at(spec, i);
 
-        if (port != 0 && has_port(s, n, port) && (old == NULL || !publishes(old->spec, port)))
+        if (port != 0 && has_port(s, n, port))
             return port;
     }
     return 0;
-}
-
-uint32_t network_ports_published(const struct store *s, const Skep__Network *n,
-                                 const Skep__ServiceSpec *spec)
-{
-    return first_new_conflict(s, n, spec, NULL);
 }
 
 const char *network_ports_advice(const Skep__Network *n)
@@ -67,18 +63,61 @@ const char *network_ports_advice(const Skep__Network *n)
                                    : "publish another port";
 }
 
+/* ESP uses only the last port of a block. */
+static bool some_node_uses_esp(const struct store *s)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__NodeDescription *d = ((const Skep__Node *)o)->description;
+
+        if (d != NULL && d->network != NULL && strcmp(d->network->encryption, "esp") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether the network has all UDP ports of the spec on every node. Only the ingress network
+ * is on every node. */
+static bool takes_all(const struct store *s, const Skep__Network *n, const Skep__ServiceSpec *spec)
+{
+    for (size_t i = 0; i < port_count(spec); i++) {
+        const Skep__PortConfig *p = spec->endpoint->ports[i];
+
+        if (p->protocol == SKEP__PROTOCOL__PROTOCOL_UDP && !has_port(s, n, p->published_port))
+            return false;
+    }
+    return n->spec->ingress && (n->encryption_port == 0 || !some_node_uses_esp(s));
+}
+
 int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                         const Skep__Service *old, struct err *e)
 {
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
          o = store_next(s, o)) {
         const Skep__Network *n = (const Skep__Network *)o;
-        uint32_t port = first_new_conflict(s, n, spec, old);
+        uint32_t port = network_ports_published(s, n, spec);
 
-        if (port != 0)
+        if (port != 0 && (old == NULL || !publishes(old->spec, port)) && takes_all(s, n, spec))
             return err_set(e, ERR_INVALID,
                            "endpoint.ports: port %u/udp carries the traffic of network %.64s; %s",
                            port, object_name(o), network_ports_advice(n));
     }
     return 0;
+}
+
+char *network_ports_warning(struct arena *a, const struct store *s, const Skep__ServiceSpec *spec)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Network *n = (const Skep__Network *)o;
+        uint32_t port = network_ports_published(s, n, spec);
+
+        if (port != 0)
+            return arena_printf(a,
+                                "port %u/udp carries the traffic of network %s, so service %s "
+                                "cannot use it on that network's nodes; %s",
+                                port, object_name(o), spec->annotations->name,
+                                network_ports_advice(n));
+    }
+    return NULL;
 }

@@ -14,10 +14,12 @@ uint32_t network_ports_first(const struct store *s);
 /* Returns the first port of the network that the spec publishes, or 0. */
 uint32_t network_ports_published(const struct store *s, const Skep__Network *n,
                                  const Skep__ServiceSpec *spec);
-/* Refuses a spec that publishes a network's port. The ports of the stored service `old`, which may
- * be NULL, pass: earlier versions accepted them, and the service must remain updatable. */
+/* Refuses a spec whose UDP ports cannot work on any node. A spec that works in part passes, such as
+ * a media server's range, and so do the ports of the stored service `old`, which may be NULL. */
 int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                         const Skep__Service *old, struct err *e) MUST_CHECK;
+/* Returns the warning for a spec that publishes a network's port, or NULL. */
+char *network_ports_warning(struct arena *a, const struct store *s, const Skep__ServiceSpec *spec);
 /* Says how to resolve a conflict with a published port. */
 const char *network_ports_advice(const Skep__Network *n);
 

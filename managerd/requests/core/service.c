@@ -107,6 +107,15 @@ static void warn_of_bypass(const struct control_env *env, const Skep__ServiceSpe
         subject->warnings[subject->warning_count++] = (char *)warning;
 }
 
+static void warn_of_ports(const struct control_env *env, const Skep__ServiceSpec *spec,
+                          struct control_subject *subject)
+{
+    char *warning = network_ports_warning(env->arena, env->core->store, spec);
+
+    if (warning != NULL && subject->warning_count < CONTROL_WARNINGS_MAX)
+        subject->warnings[subject->warning_count++] = warning;
+}
+
 static void warn_of_scaling(const struct control_env *env, const Skep__Service *old,
                             const Skep__Service *service, struct control_subject *subject)
 {
@@ -278,6 +287,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         keep_no_completions(req->spec, service.spec);
     subject->warning_count = 0; /* a change can be computed more than once */
     warn_of_bypass(env, service.spec, subject);
+    warn_of_ports(env, service.spec, subject);
     warn_of_preferences(env, service.spec, subject);
     warn_of_start_first(env, &service, subject);
     order_warn(env, service.spec, subject);
@@ -637,6 +647,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     subject->id = id_from_str(old->id);
     subject->warning_count = 0; /* a change can be computed more than once */
     warn_of_bypass(env, service.spec, subject);
+    warn_of_ports(env, service.spec, subject);
     if (req->only_changes && !retries && is_in_place(old, service.spec) &&
         (req->rollback || !order_is_stranded(env->core->store, old)))
         return 0;

@@ -552,19 +552,41 @@ static int set_encryption_port(uint32_t port, bool move)
     return change(SKEP__METHOD__METHOD_CLUSTER_UPDATE, &req);
 }
 
-TEST(the_ports_of_a_network_cannot_be_published)
+TEST(a_port_that_works_on_no_node_cannot_be_published)
 {
     ck_assert_int_eq(service("vpn", PORT "51820" UDP), 0);
     ck_assert_int_eq(service("vxlan", PORT "4789" UDP), -ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(err.message, "4789/udp carries the traffic of network ingress"));
-    ck_assert_int_eq(create("back", "driver.options[0].key=encrypted"), 0);
-    ck_assert_uint_eq(net("back")->encryption_port, 51823);
-    ck_assert_int_eq(
-        service("host", PORT "51825" UDP " endpoint.ports[0].publish_mode=PUBLISH_HOST"),
-        -ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(err.message, "network back"));
-    ck_assert_int_eq(service_update("vpn", PORT "51824" UDP), -ERR_INVALID);
-    ck_assert_int_eq(service("tcp", PORT "51824"), 0);
+    ck_assert_int_eq(service_update("vpn", PORT "4789" UDP), -ERR_INVALID);
+    ck_assert_int_eq(service("tcp", PORT "4789"), 0);
+    ck_assert_uint_eq(subject.warning_count, 0);
+}
+
+static void expect_warning(int rc, const char *text)
+{
+    ck_assert_int_eq(rc, 0);
+    ck_assert_uint_eq(subject.warning_count, 1);
+    ck_assert_ptr_nonnull(strstr(subject.warnings[0], text));
+}
+
+TEST(a_service_that_works_in_part_gets_a_warning)
+{
+    static const char range[] = PORT "51820" UDP " endpoint.ports[1].target_port=2 "
+                                     "endpoint.ports[1].published_port=51819 "
+                                     "endpoint.ports[1].protocol=PROTOCOL_UDP";
+
+    ck_assert_int_eq(encrypt_networks(true), 0);
+    ck_assert_int_eq(create("back", ""), 0);
+    expect_warning(service("media", range), "51820/udp carries the traffic of network ingress");
+    expect_warning(service_update("media", range), "network ingress");
+    expect_warning(service("edge", PORT "51823" UDP " endpoint.ports[0].publish_mode=PUBLISH_HOST"),
+                   "network back");
+    ck_assert_int_eq(service("vpn", PORT "51821" UDP), -ERR_INVALID);
+    Skep__Node *n = fixture_node(&rig.f, "n1", "n1");
+
+    spec_set(&n->base, &rig.f.arena, "description.network.encryption=esp");
+    core_rig_add(&rig, n);
+    expect_warning(service("vpn", PORT "51821" UDP), "network ingress");
 }
 
 TEST(a_stored_conflict_can_be_updated_and_moved_away)
