@@ -58,6 +58,8 @@ static void network_free(struct network *w, bool keep)
     net_paths_forget(w);
     if (w->net->dns != NULL)
         dns_close(w->net->dns, w->id);
+    if (w->overlay == NULL) /* an earlier agent process may have made its router */
+        w->net->pins_swept = false;
     if (w->balancer != NULL)
         w->net->balancer->close(w->balancer, keep);
     overlay_close(w->overlay, keep);
@@ -81,15 +83,6 @@ static void network_remove(struct net *n, size_t i)
     if (n->peers != NULL)
         peers_remove(n->peers, vni);
     n->egress_ready = n->ingress_ready = false;
-}
-
-void networks_free(struct net *n, bool keep)
-{
-    for (size_t i = 0; i < n->network_count; i++)
-        network_free(n->networks[i], keep);
-    free(n->networks);
-    n->networks = NULL;
-    n->network_count = 0;
 }
 
 /* Fills in this node's own addresses from an earlier plan when the managers leave them out, as they
@@ -423,6 +416,17 @@ static void sweep_pins(struct net *n)
             netns_unpin(path);
         }
     }
+}
+
+void networks_free(struct net *n, bool keep)
+{
+    for (size_t i = 0; i < n->network_count; i++)
+        network_free(n->networks[i], keep);
+    n->network_count = 0;
+    if (!keep && !n->pins_swept)
+        sweep_pins(n);
+    free(n->networks);
+    n->networks = NULL;
 }
 
 static void remove_gone(struct net *n)

@@ -164,6 +164,25 @@ TEST(the_rules_go_with_the_network)
     ck_assert_int_ne(netns_sh(h.hosts[0].ns, "nft list table ip skep-encrypt >/dev/null 2>&1"), 0);
 }
 
+/* A router that stayed would keep its VXLAN port from the next network that gets it. */
+TEST_LOOP(a_router_goes_although_its_network_has_failed_since_a_restart, 0, 2)
+{
+    const char *dir = h.hosts[0].run_dir;
+
+    nethost_apply(&h, 1,
+                  "network n1 front 10.10.1.0/24 vni=4097\n"
+                  "peer m1 one 192.168.77.1\ncomplete");
+    nethost_stop(&h, 1);
+    nethost_start(&h, 1);
+    nethost_apply(&h, 1, one);
+    ck_assert_int_eq(netns_sh(h.hosts[0].ns, "ls %s/netns | grep -q ^n1", dir), 0);
+    if (_i == 0)
+        nethost_apply(&h, 1, "peer m1 one 192.168.77.1\ncomplete");
+    else
+        net_clear(h.hosts[0].net);
+    ck_assert_int_ne(netns_sh(h.hosts[0].ns, "ls %s/netns 2>&1 | grep -q ^n1", dir), 0);
+}
+
 /* Everything that is not there yet has a reason. */
 TEST(without_an_encryption_nothing_is_attached)
 {
