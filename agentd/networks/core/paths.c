@@ -144,17 +144,20 @@ static size_t choose(struct paths *p, bool doubted_only, struct paths_probe *ret
     return count;
 }
 
+/* Takes the paths in turn, so that none is left out when the budget is short. */
 static size_t keep_open(struct paths *p, struct paths_probe *ret, size_t max)
 {
-    size_t count = 0;
+    size_t count = 0, start = p->open_cursor;
 
-    for (size_t i = 0; i < p->count && count < max; i++) {
-        struct path *x = &p->items[i];
+    for (size_t i = 0; i < p->count && count < MIN(max, (size_t)PATHS_OPEN_MAX); i++) {
+        size_t at = (start + i) % p->count;
+        struct path *x = &p->items[at];
 
         if (!x->kept_open || x->watched || is_testing(x) || p->tick < x->open_tick)
             continue;
         x->open_tick = p->tick + PATHS_OPEN_TICKS;
         ret[count++] = (struct paths_probe){ x, false };
+        p->open_cursor = at + 1;
     }
     return count;
 }

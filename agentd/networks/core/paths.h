@@ -23,6 +23,7 @@ enum {
     PATHS_TICK_MS = 250,
     PATHS_PERIOD_TICKS = 4, /* between two probes of a path that answers, or that is silent */
     PATHS_OPEN_TICKS = 20,  /* between two probes of a path that is only kept open */
+    PATHS_OPEN_MAX = 64,    /* of those per tick: 5 000 nodes in 20 s; a firewall forgets in 30 s */
     PATHS_MISSES = 10,      /* unanswered probes in a row that make a path silent */
     PATHS_ANSWERS = 3,      /* answers, less than a second apart, that end the silence */
     PATHS_TEST_TRIES = 10,  /* of each size; as patient as PATHS_MISSES, for busy hosts */
@@ -60,7 +61,7 @@ struct path {
 
 struct paths {          /* zero-initialise */
     struct path *items; /* in order of key and node */
-    size_t count, cursor;
+    size_t count, cursor, open_cursor;
     uint64_t tick, test_end_tick;
 };
 

@@ -77,6 +77,22 @@ TEST(a_path_that_is_kept_open_gets_rare_probes_and_no_verdict)
     ck_assert_uint_eq(changes, 0);
 }
 
+TEST(many_paths_are_kept_open_in_turn_with_few_probes)
+{
+    enum { TICKS = 25000 / PATHS_TICK_MS };
+    unsigned sum = 0;
+
+    set(NODES_MAX, false);
+    for (size_t i = 0; i < p.count; i++)
+        p.items[i].kept_open = true;
+    run(TICKS);
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        ck_assert_uint_ge(nodes[i].probes, 1);
+        sum += nodes[i].probes;
+    }
+    ck_assert_uint_le(sum, (size_t)TICKS * PATHS_OPEN_MAX);
+}
+
 TEST_LOOP(a_dead_node_is_silent_within_five_seconds_and_comes_back, 0, 4)
 {
     run(20 + (unsigned)_i); /* it dies at each point of the period */
