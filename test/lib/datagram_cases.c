@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <poll.h>
 #include <sched.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "agentd/networks/linux/nft.h"
 #include "test/lib/expect.h"
 #include "test/lib/networks_text.h"
 
@@ -77,6 +79,19 @@ static struct nettask *start(const char *task, const char *service, unsigned hos
     announce(task, service, host, networks);
     attach(t, task, host, networks);
     return t;
+}
+
+/* Removes the tasks of a case, t1 and up, so that the next case can use the same hosts. */
+static void remove_tasks(void)
+{
+    for (; h.task_count > 0; h.task_count--) {
+        const char *task = arena_printf(&h.arena, "t%zu", h.task_count);
+
+        for (size_t i = 0; i < h.count; i++)
+            net_detach(h.hosts[i].net, networks_id(&h.arena, task));
+        nettask_stop(&h.tasks[h.task_count - 1]);
+        nethosts_apply(&h, arena_printf(&h.arena, "removed endpoint %s", task));
+    }
 }
 
 /* ---- sockets ---- */
@@ -328,6 +343,40 @@ static void engine_network(void)
     expect_all_sizes((struct call){ h.underlay_ns, t->ns, at_host(2, PRESERVE), OUTSIDE });
 }
 
+/* The container translates the port to an address of its own, and routes the answers itself. */
+static void own_translation(void)
+{
+    const struct nettask *t = start("t1", "s1", 1, FRONT INGRESS);
+
+    EXPECT(netns_sh(t->ns, "ip address add 10.99.0.1/32 dev lo && "
+                           "ip route add " OUTSIDE " via 10.10.0.1 src 10.99.0.1 && "
+                           "nft 'table ip own { chain c { type nat hook prerouting priority -100; "
+                           "udp dport 8081 dnat to 10.99.0.1; }; }'") == 0,
+           "%s", "own rules");
+    CLEANUP_CLOSE int server = open_port(t->ns, PRESERVE);
+    CLEANUP_CLOSE int client = open_port(h.underlay_ns, next_port());
+
+    (void)exchange(client, at_host(1, PRESERVE), server, 1);
+}
+
+/* The kernel refuses the table for answers, because a socket in the task owns its name. */
+static void table_refused(void)
+{
+    struct nettask *t = nettask_start(&h);
+    struct err e = { 0 };
+    struct nft *owner = nft_open(t->ns, &e);
+
+    announce("t1", "s1", 1, FRONT INGRESS);
+    EXPECT(owner != NULL && nft_apply(owner, "table ip skep-answers { flags owner; }", &e) == 0,
+           "%s", e.message);
+    attach(t, "t1", 1, FRONT INGRESS);
+    CLEANUP_CLOSE int server = open_port(t->ns, SNAT);
+    CLEANUP_CLOSE int client = open_port(h.underlay_ns, next_port());
+
+    (void)exchange(client, at_host(1, SNAT), server, 1);
+    nft_close(owner);
+}
+
 /* The port leads into the task's first network, which does not have the default route. */
 static void host_mode(void)
 {
@@ -445,24 +494,32 @@ static void switch_balancer(void)
     await_path(client, to, next);
 }
 
-const struct datagram_case datagram_cases[] = {
-    { "only_ingress", only_ingress },
-    { "further_network", further_network },
-    { "replica", replica },
-    { "engine_network", engine_network },
-    { "host_mode", host_mode },
-    { "virtual_address", virtual_address },
-    { "sender_learns_mtu", sender_learns_mtu },
-    { "same_target", same_target },
-    { "errors_of_routers", errors_of_routers },
+static const struct datagram_case {
+    const char *name;
+    void (*run)(void);
+    bool also_encrypted; /* it takes every path between the hosts */
+    bool needs_ipvs;
+} cases[] = {
+    { "only_ingress", .run = only_ingress },
+    { "further_network", .run = further_network, .also_encrypted = true },
+    { "replica", .run = replica },
+    { "engine_network", .run = engine_network },
+    { "own_translation", .run = own_translation },
+    { "table_refused", .run = table_refused },
+    { "host_mode", .run = host_mode },
+    { "virtual_address", .run = virtual_address },
+    { "same_target", .run = same_target },
+    { "errors_of_routers", .run = errors_of_routers },
+    /* These change the hosts, so they come last. */
+    { "sender_learns_mtu", .run = sender_learns_mtu },
+    { "switch_balancer", .run = switch_balancer, .needs_ipvs = true },
 };
-const size_t datagram_case_count = ARRAY_LEN(datagram_cases);
-const struct datagram_case datagram_switch_case = { "switch_balancer", switch_balancer };
 
-bool datagram_case_run(const struct datagram_case *c, struct datagram_setup wanted)
+size_t datagram_cases_run(struct datagram_setup wanted)
 {
-    if (!nethosts_begin(&h, 2))
-        return false;
+    size_t count = 0;
+
+    EXPECT(nethosts_begin(&h, 2), "%s", "needs root");
     for (size_t i = 0; i < sizeof(pattern); i++)
         pattern[i] = (uint8_t)(i % 251);
     setup = wanted;
@@ -471,7 +528,15 @@ bool datagram_case_run(const struct datagram_case *c, struct datagram_setup want
     nethost_start(&h, 2);
     routers_fragment = may_clear_flag();
     describe_cluster("");
-    c->run();
+    for (const struct datagram_case *c = cases; c < cases + ARRAY_LEN(cases); c++) {
+        if ((setup.encrypted && !c->also_encrypted) ||
+            (c->needs_ipvs && setup.balancer != NET_BALANCER_IPVS))
+            continue;
+        (void)fprintf(stderr, "case %s\n", c->name);
+        c->run();
+        remove_tasks();
+        count++;
+    }
     nethosts_end(&h);
-    return true;
+    return count;
 }

@@ -6,23 +6,13 @@
 
 #include "test/lib/nethosts.h"
 
-struct datagram_case {
-    const char *name;
-    void (*run)(void);
-};
-
 struct datagram_setup {
     enum net_balancer balancer;
     bool encrypted; /* the ingress network only, so that a task's networks differ in their MTU */
 };
 
-extern const struct datagram_case datagram_cases[];
-extern const size_t datagram_case_count;
-/* Switches to the other balancer and back, so it needs a kernel with both. */
-extern const struct datagram_case datagram_switch_case;
-
-/* Runs a case on two new hosts. It fails by EXPECT. Returns false if this process may not make
- * namespaces. */
-bool datagram_case_run(const struct datagram_case *c, struct datagram_setup setup);
+/* Runs the cases that fit the setup on the same two hosts, because making hosts takes longer than
+ * any case. Fails by EXPECT, or returns the number of cases. Needs root. */
+size_t datagram_cases_run(struct datagram_setup setup);
 
 #endif

@@ -11,6 +11,7 @@
 #include "agentd/networks/overlay/replicas.h"
 #include "common/assert.h"
 #include "common/hash.h"
+#include "common/log.h"
 
 enum { TABLE_BASE = 7700, PREFERENCE_BASE = 7700, INTERFACES_MAX = 256 };
 
@@ -417,11 +418,12 @@ static bool has_default_route(const struct work *w, const struct leg *leg)
 }
 
 /* A new table does not count as a repair, because a port may be published after the task's start.
- */
-static int lead_answers(struct work *w, struct err *e)
+ * A failure does not stop the task, whose other traffic works without the table. */
+static void lead_answers(struct work *w)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(ATTACH_NETWORKS_MAX * 2048);
     struct answers_link links[ATTACH_NETWORKS_MAX];
+    struct err e = { 0 };
     size_t count = 0;
 
     for (const struct leg *leg = w->legs; leg < w->legs + w->count; leg++) {
@@ -437,12 +439,14 @@ static int lead_answers(struct work *w, struct err *e)
                                    .mark = published ? REPLICAS_MARK_PUBLISHED : 0 };
     }
     if (count == 0)
-        return 0;
-    if (answers_write(links, count, &text) < 0)
-        return err_set(e, ERR_TOO_BIG, "nftables: the task's table is too large");
-    int rc = keep_table(w, NAMES_ANSWERS_TABLE, buf_str(&text), e);
+        return;
+    int rc = answers_write(links, count, &text);
 
-    return MIN(rc, 0);
+    if (rc == 0)
+        rc = keep_table(w, NAMES_ANSWERS_TABLE, buf_str(&text), &e);
+    if (rc < 0)
+        log_warn("net.answers", "task=%s error=\"%s\" retry=yes", w->a->task_id,
+                 err_message(&e, rc));
 }
 
 /* ---- addresses and routes ---- */
@@ -518,7 +522,7 @@ static int attach_in(struct work *w, struct err *e)
     if (rc == 0)
         rc = program(w, e);
     if (rc == 0)
-        rc = lead_answers(w, e);
+        lead_answers(w);
     for (size_t i = 0; rc == 0 && i < w->count; i++) {
         const struct attach_network *n = &w->a->networks[i];
 

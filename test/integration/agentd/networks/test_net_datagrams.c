@@ -4,9 +4,9 @@
 #include "test/lib/datagram_cases.h"
 #include "test/lib/unit.h"
 
-TEST_LOOP(case_of_all, 0, datagram_case_count)
+TEST(all_cases)
 {
     SKIP_UNLESS(geteuid() == 0, "it needs root");
-    ck_assert(datagram_case_run(&datagram_cases[_i],
-                                (struct datagram_setup){ .balancer = NET_BALANCER_NFT }));
+    ck_assert_uint_gt(datagram_cases_run((struct datagram_setup){ .balancer = NET_BALANCER_NFT }),
+                      0);
 }
