@@ -14,7 +14,7 @@
 #include "common/message.h"
 #include "common/spawn.h"
 
-enum { CHECK_REPORT_MS_MAX = 10 * 1000, CHECK_DIFFERENCES_MAX = 256 };
+enum { CHECK_REPORT_MS_MAX = 10 * 1000, CHECK_DIFFERENCES_MAX = 256, CHECK_WARNINGS_MAX = 64 };
 
 struct networks {
     struct networks_options o;
@@ -107,6 +107,8 @@ static void report_check(void *ctx)
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_NETWORK_CHECK_REPORT,
                              .body = &m.base,
                              .deadline_ms = CHECK_REPORT_MS_MAX };
+    const Skep__NetworkDifference *warnings[CHECK_WARNINGS_MAX];
+    CLEANUP_ARENA struct arena arena = { 0 };
     struct err e = { 0 };
     size_t count = net_check(n->net, differences, CHECK_DIFFERENCES_MAX);
 
@@ -114,6 +116,8 @@ static void report_check(void *ctx)
     m.check = number;
     m.n_differences = MIN(count, (size_t)CHECK_DIFFERENCES_MAX);
     m.differences = (Skep__NetworkDifference **)differences;
+    m.n_warnings = net_closed_ports(n->net, &arena, warnings, ARRAY_LEN(warnings));
+    m.warnings = (Skep__NetworkDifference **)warnings;
     log_info("network.check", "number=%llu differences=%zu", (unsigned long long)number, count);
     if (link_call(n->o.link, &r, check_reported, n, &e) < 0)
         log_debug("network.check", "error=\"%s\"", e.message);

@@ -5,7 +5,8 @@
 #include "ctl/api/http/api.h"
 
 /* Answers {checked, unchecked: [{node, error}], problems: [{node, network, what, object, problem}],
- * omitted}. Nodes and networks are IDs; the network "" stands for the host's own tables. */
+ * warnings, omitted}. Warnings have the form of problems. Nodes and networks are IDs; the network
+ * "" stands for the host's own tables. */
 api_handler ui_network_check;
 
 #endif

@@ -39,10 +39,10 @@ closed_ports() {
     sed -nE 's/^(Warning: )?([a-z0-9]+).* ([0-9]+\/udp) of this node.*/\3 \2/p; s/.* ([0-9]+\/tcp) of ([a-z0-9]+) .*/\1 \2/p' <<<"$said"
     echo "exit $status"
 }
-# finds PORT/PROTOCOL HOST STATUS [LAST-RULE]
+# finds PORT/PROTOCOL HOST [LAST-RULE]: the cluster still works, so the check warns and succeeds.
 finds() {
-    { documented "${1%/*}" && echo "${4:+add rule inet host input $4}"; } | load "$2"
-    same "the check names $1 of $2${4:+ behind a $4}, and nothing else" "$1 $2 exit $3" "$(closed_ports | xargs)"
+    { documented "${1%/*}" && echo "${3:+add rule inet host input $3}"; } | load "$2"
+    same "the check names $1 of $2${3:+ behind a $3}, and nothing else" "$1 $2 exit 0" "$(closed_ports | xargs)"
     documented | load "$2"
 }
 has_note() { in_task keeper "$1" grep -x kept /notes/note; }
@@ -73,22 +73,22 @@ eventually 60 "w1 has the volume's data" has_note w1
 check "and the image" shows keeper w1 one
 eventually 30 "the check finds nothing" is_clean
 
-finds 2377/tcp m1 1
-finds 2378/tcp m1 0
-finds 4782/tcp w1 1
-finds 4782/tcp m1 1 reject
-finds 80/tcp w1 0
-finds 443/tcp m1 0
+finds 2377/tcp m1
+finds 2378/tcp m1
+finds 4782/tcp w1
+finds 4782/tcp m1 reject
+finds 80/tcp w1
+finds 443/tcp m1
 if $encrypted; then
     # The ingress network has the first three ports, of which one waits for the next change of keys.
-    finds 51820/udp w1 1
-    finds 51821/udp m1 1
-    finds 51822/udp m1 0
+    finds 51820/udp w1
+    finds 51821/udp m1
+    finds 51822/udp m1
     check "a table without the tunnels' third ports" protect 51822 51825
     eventually 60 "the node without tasks still serves the port" mesh_works
     check "the whole table" protect
 else
-    finds 4789/udp w1 1
+    finds 4789/udp w1
 fi
 eventually 30 "the check finds nothing again" is_clean
 finish

@@ -365,8 +365,12 @@ const char *nethost_check(struct nethosts *h, unsigned number, uint32_t stall_ms
     ASSERT(nethosts_until(h, is_tested, x));
     size_t count = net_check(x->net, all, ARRAY_LEN(all));
 
-    for (size_t i = 0; i < MIN(count, ARRAY_LEN(all)); i++)
-        text = arena_printf(&h->arena, "%s%s %s: %.*s\n", text, all[i]->what, all[i]->object,
-                            (int)strcspn(all[i]->problem, ";"), all[i]->problem);
+    count = MIN(count, ARRAY_LEN(all));
+    size_t closed = net_closed_ports(x->net, &h->arena, all + count, ARRAY_LEN(all) - count);
+
+    for (size_t i = 0; i < count + closed; i++)
+        text =
+            arena_printf(&h->arena, "%s%s %s: %.*s\n", text, i < count ? all[i]->what : "warning",
+                         all[i]->object, (int)strcspn(all[i]->problem, ";"), all[i]->problem);
     return text;
 }

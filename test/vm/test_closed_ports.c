@@ -91,12 +91,12 @@ int main(void)
     protect(1, "51820-51822");
     expect_findings("warning 51822/udp of this node: closed to one\n");
     protect(2, "51821, 51822"); /* the next key will use 51820 */
-    expect_findings("port 51820/udp of this node: closed to one\n");
+    expect_findings("warning 51820/udp of this node: closed to one\n");
     protect(2, "51820, 51822"); /* the tunnel's own packets keep 51821 open */
-    expect_findings("port 51821/udp of this node: closed to one\n");
+    expect_findings("warning 51821/udp of this node: closed to one\n");
     protect(2, "9");
-    expect_findings("port 51820/udp of this node: closed to one\n"
-                    "port 51821/udp of this node: closed to one\n");
+    expect_findings("warning 51820/udp of this node: closed to one\n"
+                    "warning 51821/udp of this node: closed to one\n");
     protect(2, "51820-51822");
     expect_findings("");
     expect_no_firewall_blamed();

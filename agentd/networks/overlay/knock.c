@@ -17,14 +17,13 @@
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/encrypt_internal.h"
 #include "common/clock.h"
-#include "common/model/network_check.h"
 #include "common/random.h"
 
 enum {
     TICK_MS = 250,
     TICKS = 20, /* TCP sends its first packet three times in that time */
     NODES_MAX = 2 * KNOCKS_NEIGHBOURS,
-    DIALS_MAX = 64,
+    DIALS_MAX = 5 * NODES_MAX,
     SOCKET_BYTES = 8 << 20, /* holds several rounds of all ports and nodes */
     READS_PER_TICK_MAX = 16384,
     SOURCE_PORT_FIRST = 32768,
@@ -50,16 +49,10 @@ struct neighbour {
     struct knocks_heard heard;
 };
 
-struct tcp_port {
-    uint16_t number;
-    const char *purpose;
-    bool needed; /* else a cluster can do without it between its nodes */
-};
-
 struct dial {
-    struct tcp_port port;
-    char name[HOSTNAME_BYTES];
-    struct ip address;
+    const struct neighbour *node;
+    uint16_t port;
+    const char *purpose;
     int fd; /* -1: the result is known */
     bool open;
 };
@@ -119,7 +112,7 @@ static void choose_neighbours(struct knock *k, const struct knock_options *o, co
 
 /* ---- TCP ---- */
 
-static void dial(struct knock *k, const char *name, const struct ip *address, struct tcp_port port)
+static void dial(struct knock *k, const struct neighbour *n, uint16_t port, const char *purpose)
 {
     const int on = 1;
     CLEANUP_CLOSE int fd = -1;
@@ -128,58 +121,56 @@ static void dial(struct knock *k, const char *name, const struct ip *address, st
         return;
     struct dial *d = &k->dials[k->dial_count++];
 
-    *d = (struct dial){ .port = port, .address = *address, .fd = -1 };
-    (void)snprintf(d->name, sizeof(d->name), "%s", name);
+    *d = (struct dial){ .node = n, .port = port, .purpose = purpose, .fd = -1 };
     (void)setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on));
-    if (dial_start(fd, address, port.number) == 0)
+    if (dial_start(fd, &n->address, port) == 0)
         d->fd = TAKE_FD(fd);
 }
 
-/* Connects to the managers that are not down. Returns false if none of them has its address in the
- * data path: the nodes then have a second network, whose addresses this one does not know. */
-static bool dial_managers(struct knock *k, const struct knock_options *o)
+/* Returns the port of the manager that has this address, or 0. */
+static uint16_t manager_port(const struct net_listeners *l, const char *address)
 {
-    bool found = false;
+    const size_t size = strlen(address);
 
-    for (const Skep__NetworkPeer *x = tables_peer_after(o->tables, ""); x != NULL;
-         x = tables_peer_after(o->tables, x->node_id)) {
-        const size_t size = strlen(x->address);
-        struct ip address;
-
-        for (size_t i = 0; i < o->listeners->manager_count; i++) {
-            const char *manager = o->listeners->managers[i];
-
-            if (strncmp(manager, x->address, size) != 0 || manager[size] != ':' ||
-                !address_of(x, &address))
-                continue;
-            uint16_t port = (uint16_t)strtoul(manager + size + 1, NULL, 10);
-
-            found = true;
-            if (strcmp(x->node_id, o->node_id) == 0)
-                continue;
-            dial(k, name_of(x), &address, (struct tcp_port){ port, "the managers", true });
-            dial(k, name_of(x), &address,
-                 (struct tcp_port){ (uint16_t)(port + 1), "hosts that join", false });
-        }
-    }
-    return found;
+    for (size_t i = 0; i < l->manager_count; i++)
+        if (strncmp(l->managers[i], address, size) == 0 && l->managers[i][size] == ':')
+            return (uint16_t)strtoul(l->managers[i] + size + 1, NULL, 10);
+    return 0;
 }
 
+/* Tells whether a manager has its address in the data path. If none has, the nodes have a second
+ * network, whose addresses this one does not know. */
+static bool has_one_network(const struct knock_options *o)
+{
+    for (const Skep__NetworkPeer *x = tables_peer_after(o->tables, ""); x != NULL;
+         x = tables_peer_after(o->tables, x->node_id))
+        if (manager_port(o->listeners, x->address) != 0)
+            return true;
+    return false;
+}
+
+/* Connects only to neighbours, or all nodes would call a manager in the same moment. */
 static void dial_all(struct knock *k, const struct knock_options *o)
 {
     bool routes = false;
 
-    if (!dial_managers(k, o))
+    if (!has_one_network(o))
         return;
     for (size_t i = 0; i < o->plan_count; i++)
         routes = routes || o->plans[i]->proxied;
     for (const struct neighbour *n = k->nodes; n < k->nodes + k->node_count; n++) {
-        dial(k, n->name, &n->address,
-             (struct tcp_port){ o->listeners->transfer_port, "volumes and images", true });
-        if (!routes)
-            continue;
-        dial(k, n->name, &n->address, (struct tcp_port){ HTTP_PORT, "routes", false });
-        dial(k, n->name, &n->address, (struct tcp_port){ HTTPS_PORT, "routes", false });
+        char address[IP_CHARS + 1];
+        const uint16_t manager = manager_port(o->listeners, ip_format(&n->address, address));
+
+        if (manager != 0) {
+            dial(k, n, manager, "the managers");
+            dial(k, n, (uint16_t)(manager + 1), "hosts that join");
+        }
+        dial(k, n, o->listeners->transfer_port, "volumes and images");
+        if (routes) {
+            dial(k, n, HTTP_PORT, "routes");
+            dial(k, n, HTTPS_PORT, "routes");
+        }
     }
 }
 
@@ -434,8 +425,6 @@ static bool is_closed(const struct knock *k, const struct neighbour *n, size_t a
     return knocks_closed(&n->heard, at);
 }
 
-/* The port inside a tunnel is only a warning: probes keep a stateful firewall open for it, and
- * behind another firewall the path fails too. */
 static void report_udp(const struct knock *k, size_t at, struct differences *d)
 {
     const struct use *use = &k->uses[at];
@@ -451,8 +440,7 @@ static void report_udp(const struct knock *k, size_t at, struct differences *d)
     (void)snprintf(problem, sizeof(problem), "closed to %s%s; open it in the firewall for %s",
                    first, count > 1 ? " and others" : "", use->purpose);
     d->network_id = use->network.s;
-    differences_add(d, use->tunnel != 0 ? NETWORK_CHECK_WARNING : "port", problem,
-                    "%u/udp of this node", k->ports.items[at]);
+    differences_add(d, "port", problem, "%u/udp of this node", k->ports.items[at]);
 }
 
 void knock_report(const struct knock *k, struct differences *d)
@@ -469,11 +457,10 @@ void knock_report(const struct knock *k, struct differences *d)
         if (x->open)
             continue;
         (void)snprintf(problem, sizeof(problem),
-                       "closed to this node; open it in the firewall for %s", x->port.purpose);
-        differences_add(d, x->port.needed ? "port" : NETWORK_CHECK_WARNING, problem,
-                        "%u/tcp of %s (%s)", x->port.number, x->name,
-                        ip_format(&x->address, address));
+                       "closed to this node; open it in the firewall for %s", x->purpose);
+        differences_add(d, "port", problem, "%u/tcp of %s (%s)", x->port, x->node->name,
+                        ip_format(&x->node->address, address));
     }
     if (k->error.message[0] != '\0')
-        differences_add(d, NETWORK_CHECK_WARNING, k->error.message, "ports that were not tested");
+        differences_add(d, "port", k->error.message, "ports that were not tested");
 }

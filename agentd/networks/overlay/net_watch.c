@@ -402,7 +402,6 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
     arena_reset(&n->check_arena);
     n->check = (struct differences){ .arena = &n->check_arena, .network_id = "" };
     report_host(n);
-    knock_report(n->knock, &n->check);
     for (size_t i = 0; i < n->network_count; i++)
         report_network(n, n->networks[i]);
     for (size_t i = 0; i < MIN(MIN(n->check.count, (size_t)DIFFERENCES_MAX), max); i++)

@@ -1,7 +1,6 @@
 /* Implements network create, rm, prune and check. */
 #include <string.h>
 
-#include "common/model/network_check.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/parse/parse.h"
@@ -124,26 +123,26 @@ static int check_print(struct ctl *c, const Skep__NetworkCheckResponse *answer,
     struct strings lines = { 0 };
 
     answer = (const Skep__NetworkCheckResponse *)terminal_lines(&c->arena, &answer->base);
-    int status = 0;
+    int status = answer->n_differences > 0 ? CMD_EXIT_FAILED : 0;
     uint64_t counted = 0;
 
     strings_add(&c->arena, &lines, "NODE\tNETWORK\tWHAT\tOBJECT\tPROBLEM");
     for (size_t i = 0; i < answer->n_differences; i++) {
         const Skep__NetworkDifference *d = answer->differences[i];
 
-        if (strcmp(d->what, NETWORK_CHECK_WARNING) == 0) {
-            (void)fprintf(c->err, "Warning: %s: %s: %s\n", hostname_of(answer, d->node_id),
-                          d->object, d->problem);
-            continue;
-        }
-        status = CMD_EXIT_FAILED;
         strings_add(&c->arena, &lines,
                     arena_printf(&c->arena, "%s\t%s\t%s\t%s\t%s", hostname_of(answer, d->node_id),
                                  network_name_of(networks, d->network_id), d->what, d->object,
                                  d->problem));
     }
-    if (status != 0)
+    if (answer->n_differences > 0)
         output_table(c->out, (const char *const *)lines.items, lines.count);
+    for (size_t i = 0; i < answer->n_warnings; i++) {
+        const Skep__NetworkDifference *d = answer->warnings[i];
+
+        (void)fprintf(c->err, "Warning: %s: %s: %s\n", hostname_of(answer, d->node_id), d->object,
+                      d->problem);
+    }
     for (size_t i = 0; i < answer->n_nodes; i++) {
         const Skep__NetworkCheckNode *n = answer->nodes[i];
 
@@ -227,7 +226,7 @@ const struct cmd command_network_check = {
     .name = "network check", .alias = "net check", .run = network_check, ARGS(0, 1, "[NETWORK]"), .complete = "network",
     .summary = "Compare every node's kernel with what it should have",
     .details = "Every node compares its routes, neighbours, forwarding entries, balancers, names and host tables with "
-               "the plan, and says what is missing or unexpected. It also names ports that a firewall closes. "
+               "the plan, and says what is missing or unexpected. It also warns of ports that a firewall closes. "
                "Nothing is changed by the check; nodes repair "
                "differences by themselves within seconds. Exits with 1 when there are differences or a node did not "
                "answer.",

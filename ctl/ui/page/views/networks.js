@@ -13,13 +13,14 @@ import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './recor
 /** @typedef {import('../types.js').Network} Network */
 /** @typedef {import('../types.js').Service} Service */
 /** @typedef {{node: string, network: string, what: string, object: string, problem: string}} Problem */
-/** @typedef {{checked: number, unchecked: {node: string, error: string}[], problems: Problem[], omitted: number}} Result */
+/** @typedef {{checked: number, unchecked: {node: string, error: string}[], problems: Problem[], warnings: Problem[], omitted: number}} Result */
 
 const HEADINGS = ['Name', 'Status', 'Subnets', 'Driver', 'Services'];
 // Every host probes every other one, so a larger cluster is checked only on request.
 const AUTOMATIC_HOSTS_MAX = 50;
 const FRESH_MS = 60000;
 const UNCHECKED_MAX = 5;
+const WARNINGS_MAX = 5;
 
 /** The last check, which outlives the view. */
 const check = { running: false, time: 0, error: '', paths: /** @type {string | null} */ (null), result: /** @type {Result | null} */ (null), onChange() {} };
@@ -79,11 +80,15 @@ function verdict(problems) {
 function checkCard(problems, limit, onMore) {
   const { result, running, error, time } = check;
   const unchecked = result?.unchecked ?? [];
+  const warnings = result?.warnings ?? [];
   const notes = [
     error && notice('bad', `The check has failed: ${error}`),
     ...unchecked.slice(0, UNCHECKED_MAX).map((host) =>
       notice('warn', hostLink(host.node, shortId(host.node)), ` was not checked: ${host.error}`)),
     unchecked.length > UNCHECKED_MAX && muted(`and ${plural(unchecked.length - UNCHECKED_MAX, 'more host')}`),
+    ...warnings.slice(0, WARNINGS_MAX).map(({ node, object, problem }) =>
+      notice('warn', hostLink(node, shortId(node)), `: ${object}: ${problem}`)),
+    warnings.length > WARNINGS_MAX && muted(`and ${plural(warnings.length - WARNINGS_MAX, 'more warning')}`),
     result?.omitted && muted(`The list leaves out ${plural(result.omitted, 'problem')}.`),
     problems.length === 0 && h('p', { class: 'muted' }, 'As with ', h('code', null, 'ctl network check'),
       ', each host probes the others with small and large packets, and compares its kernel’s configuration with the intended one.'),

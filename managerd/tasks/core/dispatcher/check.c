@@ -16,6 +16,7 @@ enum {
     CHECK_WAIT_MS_MAX = 60 * 1000,
     CHECK_NODE_DIFFERENCES_MAX = 200,      /* listed of one node; all are counted */
     CHECK_DIFFERENCES_BYTES_MAX = 2 << 20, /* listed in one answer */
+    CHECK_WARNINGS_MAX = 200,              /* in one answer; the others are left out */
     CHECK_WHAT_BYTES_MAX = 64,
     CHECK_TEXT_BYTES_MAX = 512,
 };
@@ -38,7 +39,9 @@ struct check {
     bool host_tables;              /* differences of no network are wanted, too */
     struct check_node *nodes;      /* in order of id */
     size_t node_count, waiting_count;
-    size_t bytes; /* of differences */
+    size_t bytes;                                          /* of differences */
+    Skep__NetworkDifference *warnings[CHECK_WARNINGS_MAX]; /* clones, in order of arrival */
+    size_t warning_count;
     struct check *prev, *next;
 };
 
@@ -51,6 +54,8 @@ static void check_free(struct dispatcher *d, struct check *c)
         free(c->nodes[i].differences);
         free(c->nodes[i].error);
     }
+    for (size_t i = 0; i < c->warning_count; i++)
+        free(c->warnings[i]);
     free(c->nodes);
     free(c);
 }
@@ -211,13 +216,12 @@ static int check_text(const char *at, const char *text, size_t bytes_max, struct
     return 0;
 }
 
-/* Validates an agent's report, which will be printed on an operator's terminal. */
-static int check_report(const Skep__NetworkCheckReport *req, struct err *e)
+static int check_findings(Skep__NetworkDifference *const *all, size_t count, struct err *e)
 {
-    int rc = check_text("error", req->error, CHECK_TEXT_BYTES_MAX, e);
+    int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < req->n_differences; i++) {
-        const Skep__NetworkDifference *x = req->differences[i];
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        const Skep__NetworkDifference *x = all[i];
 
         if (x->network_id[0] != '\0' && !id_valid(x->network_id))
             return err_set(e, ERR_INVALID, "differences[%zu].network_id: not an id", i);
@@ -228,6 +232,16 @@ static int check_report(const Skep__NetworkCheckReport *req, struct err *e)
             rc = check_text("differences.problem", x->problem, CHECK_TEXT_BYTES_MAX, e);
     }
     return rc;
+}
+
+/* Validates an agent's report, which will be printed on an operator's terminal. */
+static int check_report(const Skep__NetworkCheckReport *req, struct err *e)
+{
+    int rc = check_text("error", req->error, CHECK_TEXT_BYTES_MAX, e);
+
+    if (rc == 0)
+        rc = check_findings(req->differences, req->n_differences, e);
+    return rc == 0 ? check_findings(req->warnings, req->n_warnings, e) : rc;
 }
 
 static bool wanted(const struct check *c, const Skep__NetworkDifference *x)
@@ -253,6 +267,13 @@ static void take_report(struct check *c, struct check_node *n, const Skep__Netwo
             continue;
         c->bytes += bytes;
         n->differences[n->listed_count++] = (Skep__NetworkDifference *)message_clone(&x.base);
+    }
+    for (size_t i = 0; i < req->n_warnings && c->warning_count < CHECK_WARNINGS_MAX; i++) {
+        Skep__NetworkDifference x = *req->warnings[i];
+
+        x.node_id = n->id;
+        if (wanted(c, &x))
+            c->warnings[c->warning_count++] = (Skep__NetworkDifference *)message_clone(&x.base);
     }
     node_done(c, n, req->error[0] != '\0' ? xstrdup(req->error) : NULL);
 }
@@ -326,6 +347,10 @@ static void answer(const struct core_env *env, struct arena *a, const struct che
             ret->differences[ret->n_differences++] =
                 (Skep__NetworkDifference *)message_clone_arena(a, &n->differences[k]->base);
     }
+    ret->warnings = arena_array(a, c->warning_count, sizeof(Skep__NetworkDifference *));
+    for (size_t i = 0; i < c->warning_count; i++)
+        ret->warnings[ret->n_warnings++] =
+            (Skep__NetworkDifference *)message_clone_arena(a, &c->warnings[i]->base);
 }
 
 bool check_next_call(struct dispatcher *d, const struct core_env *env, struct arena *a,

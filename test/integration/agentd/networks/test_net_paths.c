@@ -177,3 +177,26 @@ TEST(a_check_names_the_host_and_what_is_lost)
     drop(3, "meta length > 1480");
     ck_assert_str_eq(check(), "");
 }
+
+/* Of ten nodes, m6 is the only one that is no neighbour of m1. Seven share m1's address, so it
+ * skips them. */
+TEST(closed_ports_are_no_differences_and_far_managers_are_not_called)
+{
+    char *managers[] = { arena_strdup(&h.arena, "192.168.77.2:2377"),
+                         arena_strdup(&h.arena, "192.168.77.3:2377") };
+    const char *peers = "peer m1 one 192.168.77.1\npeer m2 two 192.168.77.2\n"
+                        "peer m6 far 192.168.77.3\n";
+
+    for (const char *id = "345789a"; *id != '\0'; id++)
+        peers = arena_printf(&h.arena, "%speer m%c twin 192.168.77.1\n", peers, *id);
+    nethost_apply(&h, 1, arena_printf(&h.arena, "%scomplete", peers));
+    for (unsigned i = 1; i < 3; i++)
+        ck_assert_int_eq(netns_sh(h.hosts[i].ns,
+                                  "nft 'table ip t { chain c { type filter hook input priority 0; "
+                                  "tcp dport { 2378, 4782 } reject; }; }'"),
+                         0);
+    net_test_ports(h.hosts[0].net, &(struct net_listeners){ 4782, managers, ARRAY_LEN(managers) });
+    ck_assert_str_eq(nethost_check(&h, 1, 0),
+                     "warning 2378/tcp of two (192.168.77.2): closed to this node\n"
+                     "warning 4782/tcp of two (192.168.77.2): closed to this node\n");
+}

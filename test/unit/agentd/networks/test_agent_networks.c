@@ -218,6 +218,15 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
     return 1;
 }
 
+size_t net_closed_ports(const struct net *n, struct arena *a, const Skep__NetworkDifference **ret,
+                        size_t max)
+{
+    (void)n;
+    ck_assert_uint_ge(max, 1);
+    ret[0] = MESSAGE_NEW(a, network_difference);
+    return 1;
+}
+
 /* ---- the agent ---- */
 
 static char *hosts_path;
@@ -610,6 +619,7 @@ TEST(answers_are_applied_and_acknowledged)
     UNTIL(kernel.applies == 2 && fake_manager_networks_since(manager) == 2);
     ck_assert_uint_eq(fake_manager_check_report(manager)->check, 5);
     ck_assert_uint_eq(fake_manager_check_report(manager)->n_differences, 1);
+    ck_assert_uint_eq(fake_manager_check_report(manager)->n_warnings, 1);
     ck_assert_str_eq(fake_manager_check_report(manager)->differences[0]->what, "route");
     fake_manager_networks(manager, &r); /* the same check in a later answer is no new one */
     UNTIL(fake_manager_networks_since(manager) == 3);

@@ -158,7 +158,7 @@ TEST_LOOP(an_outdated_plan_is_not_applied, 0, 2)
 TEST(the_network_check_tells_what_it_has_left_out)
 {
     Skep__NetworkCheckNode one = SKEP__NETWORK_CHECK_NODE__INIT, two = one;
-    Skep__NetworkDifference path = SKEP__NETWORK_DIFFERENCE__INIT;
+    Skep__NetworkDifference path = SKEP__NETWORK_DIFFERENCE__INIT, port = path;
     Skep__NetworkCheckResponse check = SKEP__NETWORK_CHECK_RESPONSE__INIT;
 
     one.difference_count = 3;
@@ -167,10 +167,13 @@ TEST(the_network_check_tells_what_it_has_left_out)
     path.node_id = (char *)"one";
     path.what = (char *)"path";
     path.object = (char *)"to \xff";
+    port.what = (char *)"port";
     check.n_nodes = 2;
     check.nodes = (Skep__NetworkCheckNode *[]){ &one, &two };
     check.n_differences = 1;
     check.differences = (Skep__NetworkDifference *[]){ &path };
+    check.n_warnings = 1;
+    check.warnings = (Skep__NetworkDifference *[]){ &port };
     k.check = &check;
     ck_assert_int_eq(call(ui_network_check, "{}"), 0);
     CLEANUP_FREE char *text = json_dumps(a.json, JSON_COMPACT);
@@ -178,7 +181,9 @@ TEST(the_network_check_tells_what_it_has_left_out)
     ck_assert_str_eq(text,
                      "{\"checked\":1,\"unchecked\":[{\"node\":\"two\",\"error\":\"no answer\"}],"
                      "\"problems\":[{\"node\":\"one\",\"network\":\"\",\"what\":\"path\","
-                     "\"object\":\"to \\\\xff\",\"problem\":\"\"}],\"omitted\":2}");
+                     "\"object\":\"to \\\\xff\",\"problem\":\"\"}],"
+                     "\"warnings\":[{\"node\":\"\",\"network\":\"\",\"what\":\"port\","
+                     "\"object\":\"\",\"problem\":\"\"}],\"omitted\":2}");
 }
 
 static const char *health_at(uint64_t now_ms)

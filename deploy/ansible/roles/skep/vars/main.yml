@@ -26,4 +26,4 @@ skep_grows: "{{ skep_profiles.values() | selectattr('new') | list | length > 0 }
 skep_installs: "{{ skep_upgrade | bool or skep_profile.new }}"
 # A node that is "not connected" is a dedicated manager or no part of this run, because compare.yml found the others Ready.
 skep_network_faults: "{{ [] if skep_network.rc | default(0) == 0
-  else skep_network.stdout.splitlines() + skep_network.stderr.splitlines() | reject('search', ': not connected$') | list }}"
+  else skep_network.stdout.splitlines() + skep_network.stderr.splitlines() | reject('search', '^Warning: |: not connected$') | list }}"

@@ -618,7 +618,8 @@ static int check(struct world *w, const char *ref, uint32_t wait_ms, void *call)
     return dispatcher_check(w->r.d, &c, &req, &e);
 }
 
-/* With count differences, all of network a, and one of the host's tables. */
+/* With count differences, all of network a, and one of the host's tables. Each is also a warning.
+ */
 static int report(struct world *w, const struct net_agent *a, size_t count, const char *error)
 {
     struct core_env env = { .store = w->r.core.f.s, .now_ms = w->r.core.now_ms };
@@ -639,8 +640,8 @@ static int report(struct world *w, const struct net_agent *a, size_t count, cons
     list[count] = &host;
     req.session_id = (char *)(uintptr_t)a->session;
     req.check = a->check;
-    req.n_differences = count + 1;
-    req.differences = list;
+    req.n_warnings = req.n_differences = count + 1;
+    req.warnings = req.differences = list;
     req.error = (char *)(uintptr_t)error;
     return dispatcher_check_report(w->r.d, &c, &req, &e);
 }
@@ -679,6 +680,8 @@ TEST(check_gathers_reports)
     ck_assert_str_eq(answered_node(w, "n4")->error, "down");
     ck_assert_uint_eq(w->r.check.n_differences, 3 + 200 + 1);
     ck_assert_str_eq(w->r.check.differences[0]->node_id, "n1"); /* whatever the agent said */
+    ck_assert_uint_eq(w->r.check.n_warnings, 200);
+    ck_assert_str_eq(w->r.check.warnings[0]->node_id, "n1");
     uint64_t number = w->n1->check;
     dispatcher_rig_settle(&w->r);
     ck_assert_int_eq(check(w, "", 0, &call), DISPATCHER_PARKED);
@@ -732,6 +735,7 @@ TEST(check_of_one_network)
     ck_assert_ptr_eq(w->r.answered, &call);
     ck_assert_uint_eq(w->r.check.n_nodes, 1);
     ck_assert_uint_eq(w->r.check.n_differences, 5); /* not the host's tables */
+    ck_assert_uint_eq(w->r.check.n_warnings, 5);
     teardown(w);
 }
 
