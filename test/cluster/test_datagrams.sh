@@ -5,25 +5,17 @@
 . "$(dirname "$0")/lib/test.sh"
 m1=10.77.0.11 w1=10.77.0.101 client=10.77.0.200
 
-# calls FROM ADDRESS PORT SIZE...: each datagram comes back whole, from the address that was called. It is repeated only after an
-# error that names a smaller MTU, which kernels send that do not let nftables clear "don't fragment".
+# calls FROM ADDRESS PORT SIZE...: each datagram comes back whole, from the address that was called.
 calls() {
     lab exec "$1" python3 -c '
-import errno, os, socket, sys
+import os, socket, sys
 for size in sys.argv[3:]:
     s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.settimeout(10)
     s.connect((sys.argv[1], int(sys.argv[2])))
     data = os.urandom(int(size))
     print(size, "bytes", flush=True)
     s.send(data)
-    try:
-        answer = s.recv(65536)
-    except OSError as e:
-        if e.errno != errno.EMSGSIZE: raise
-        s.send(data)
-        answer = s.recv(65536)
-        os.system("ip route flush cache")
-    assert answer == data' "${@:2}"
+    assert s.recv(65536) == data' "${@:2}"
 }
 # seen_as ADDRESS PORT OWN_PORT: prints the source that the task sees.
 seen_as() {

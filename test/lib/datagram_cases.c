@@ -157,23 +157,6 @@ static void send_to(int fd, struct sockaddr_in to, size_t bytes)
            "%zu bytes to %s: %s", bytes, text_of(to), strerror(errno));
 }
 
-/* Tells whether this kernel lets nftables clear "don't fragment". If not, it skips the rest of the
- * rule. */
-static bool may_clear_flag(void)
-{
-    const int ns = h.hosts[0].ns;
-    const struct sockaddr_in to = at("127.0.0.1", SNAT);
-    CLEANUP_CLOSE int fd = open_port(ns, SNAT);
-
-    EXPECT(netns_sh(ns, "nft 'table ip trial { chain out { type filter hook output priority 0; "
-                        "ip frag-off set 0 drop; }; }'") == 0,
-           "%s", "nft");
-    bool dropped = sendto(fd, "", 0, 0, (const struct sockaddr *)&to, sizeof(to)) < 0;
-
-    EXPECT(netns_sh(ns, "nft delete table ip trial") == 0, "%s", "nft");
-    return dropped;
-}
-
 /* Sends a datagram. If the sender is told a smaller MTU, it sends the datagram again. */
 static void send_and_learn(int sender, struct sockaddr_in to, int receiver, size_t bytes)
 {
@@ -314,8 +297,7 @@ static void only_ingress(void)
     const struct nettask *t = start("t1", "s1", 1, INGRESS);
 
     expect_mesh(t, "src 10.10.0.5");
-    if (routers_fragment) /* a host learns no MTU for its own address */
-        expect_all_sizes((struct call){ h.hosts[1].ns, t->ns, at_host(2, SNAT), "10.10.0.3" });
+    expect_all_sizes((struct call){ h.hosts[1].ns, t->ns, at_host(2, SNAT), "10.10.0.3" });
 }
 
 static void further_network(void)
@@ -397,14 +379,25 @@ static void virtual_address(void)
     expect_all_sizes((struct call){ t->ns, t->ns, at(VIP, SNAT), "10.10.1.1" });
 }
 
-/* Stands for a kernel that does not let nftables clear "don't fragment". */
+/* The rules for large datagrams come back with a link to the host that was deleted. */
+static void new_uplink(void)
+{
+    const struct nettask *t = start("t1", "s1", 1, INGRESS);
+
+    EXPECT(netns_sh(h.own_ns, "nsenter --net=%s/netns/%s ip link delete up0", h.hosts[1].run_dir,
+                    networks_id(&h.arena, "n0")) == 0,
+           "%s", "delete");
+    expect_all_sizes((struct call){ h.underlay_ns, t->ns, at_host(2, SNAT), "10.10.0.3" });
+}
+
+/* Stands for a kernel without nftables' family netdev. */
 static void sender_learns_mtu(void)
 {
     const struct nettask *t = start("t1", "s1", 1, INGRESS);
 
     for (size_t i = 0; i < h.count; i++)
         EXPECT(netns_sh(h.own_ns,
-                        "nsenter --net=%s/netns/%s nft flush chain ip skep-router fragments",
+                        "nsenter --net=%s/netns/%s nft flush chain netdev skep-router fragments",
                         h.hosts[i].run_dir, networks_id(&h.arena, "n0")) == 0,
                "%s", "flush");
     routers_fragment = false;
@@ -511,6 +504,7 @@ static const struct datagram_case {
     { "same_target", .run = same_target },
     { "errors_of_routers", .run = errors_of_routers },
     /* These change the hosts, so they come last. */
+    { "new_uplink", .run = new_uplink },
     { "sender_learns_mtu", .run = sender_learns_mtu },
     { "switch_balancer", .run = switch_balancer, .needs_ipvs = true },
 };
@@ -526,7 +520,7 @@ size_t datagram_cases_run(struct datagram_setup wanted)
     h.balancer = setup.balancer;
     nethost_start(&h, 1);
     nethost_start(&h, 2);
-    routers_fragment = may_clear_flag();
+    routers_fragment = true;
     describe_cluster("");
     for (const struct datagram_case *c = cases; c < cases + ARRAY_LEN(cases); c++) {
         if ((setup.encrypted && !c->also_encrypted) ||

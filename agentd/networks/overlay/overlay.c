@@ -9,6 +9,7 @@
 #include "agentd/networks/overlay/isolation.h"
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/overlay/replicas.h"
+#include "common/log.h"
 
 enum { PIN_PATH_BYTES = 512, ROUTER_TABLE_BYTES_MAX = 32 << 20 };
 
@@ -57,6 +58,8 @@ int overlay_open(const struct overlay_host *host, const char *id, uint32_t index
         return rc;
     }
     static_table_init(&o->router_table, o->nft, NAMES_ROUTER_TABLE);
+    o->uplink_table = o->router_table;
+    o->uplink_table.family = "netdev";
     o->router_table.keeps_chains = true; /* it changes with every task of a replica */
     o->router_table6 = o->router_table;
     o->router_table6.family = "ip6";
@@ -90,6 +93,7 @@ void overlay_close(struct overlay *o, bool keep)
         return;
     static_table_deinit(&o->router_table);
     static_table_deinit(&o->router_table6);
+    static_table_deinit(&o->uplink_table);
     if (o->nft != NULL)
         nft_close(o->nft);
     if (!keep) {
@@ -194,16 +198,28 @@ static const char *proxy_rule(const struct net_plan *p, char ret[PROXY_RULE_BYTE
  * every datagram that fits its own link, and few programs send a lost one again. A sender that sets
  * this flag may leave the id 0 (RFC 6864), so the checksum then tells its fragments apart.
  *
- * Recent kernels skip a rule that writes the flag. The sender then gets an error with the MTU. */
-static int put_fragments(const struct net_plan *p, struct buf *text)
+ * Only the uplink brings larger packets. The chain is on that device, because recent kernels let no
+ * later hook write the flag. If the kernel refuses the chain, senders get an error with the MTU. */
+static void program_fragments(struct overlay *o, const struct net_plan *p)
 {
-    return buf_printf(text,
-                      "chain fragments { type filter hook prerouting priority filter; "
-                      "policy accept;\n"
-                      "ip length <= %u accept\n"
-                      "meta l4proto udp ip frag-off 0x4000 ip id 0 ip id set udp checksum\n"
-                      "meta l4proto udp ip frag-off 0x4000 ip frag-off set 0\n}\n",
-                      p->mtu);
+    if (o->fragments_up == o->up && o->fragments_mtu == p->mtu)
+        return;
+    CLEANUP_FREE char *text =
+        xasprintf("chain fragments { type filter hook ingress device \"" NAMES_UP "\" "
+                  "priority filter; policy accept;\n"
+                  "ip length <= %u accept\n"
+                  "ip protocol udp ip frag-off 0x4000 ip id 0 ip id set udp checksum\n"
+                  "ip protocol udp ip frag-off 0x4000 ip frag-off set 0\n}\n",
+                  p->mtu);
+    struct err e = { 0 };
+
+    o->fragments_up = o->up;
+    o->fragments_mtu = p->mtu;
+    static_table_deinit(&o->uplink_table); /* the chain may have gone with an earlier device */
+    if (static_table_apply(&o->uplink_table, text, &e) == 0)
+        return;
+    static_table_deinit(&o->uplink_table);
+    log_warn("net.fragments", "network=%s error=\"%s\"", o->id, e.message);
 }
 
 /* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
@@ -230,8 +246,7 @@ static int program_table(struct overlay *o, const struct net_plan *p, struct err
                         resolver_rule(p, resolver), silence_rules(p, silence),
                         p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan,
                         proxy_rule(p, proxy));
-    if (rc < 0 || put_fragments(p, &text) < 0 || replicas_write_router(p, &text) < 0 ||
-        isolation_write(p, IP_V4, &text) < 0)
+    if (rc < 0 || replicas_write_router(p, &text) < 0 || isolation_write(p, IP_V4, &text) < 0)
         return err_set(e, ERR_TOO_BIG, "nftables: the router's table is too large");
     return static_table_apply(&o->router_table, buf_str(&text), e);
 }
@@ -275,6 +290,7 @@ int overlay_apply(struct overlay *o, const struct net_plan *p, struct err *e)
     if (rc == 0 && p->ingress && o->v6)
         rc = program_table6(o, p, e);
     if (rc == 0) {
+        program_fragments(o, p);
         overlay_want(o, p);
         rc = reconcile_apply(&o->state, e);
     }
@@ -298,6 +314,10 @@ int overlay_check(struct overlay *o, const struct net_plan *p, struct difference
         rc = static_table_check(&o->router_table, d, e);
     if (rc == 0)
         rc = static_table_check(&o->router_table6, d, e);
+    if (rc == 0 && d->repair)
+        program_fragments(o, p);
+    if (rc == 0)
+        rc = static_table_check(&o->uplink_table, d, e);
     if (rc < 0 || (!d->repair && d->count > before))
         overlay_doubt(o);
     return rc;

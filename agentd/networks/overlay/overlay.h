@@ -27,7 +27,9 @@ struct overlay {
     int ns; /* R */
     struct nl nl;
     struct nft *nft;
-    struct static_table router_table, router_table6;
+    struct static_table router_table, router_table6, uplink_table;
+    int fragments_up; /* the device and the MTU for which uplink_table was made */
+    uint32_t fragments_mtu;
     struct links links; /* devices of R, as read last */
     int vxlan, up, lo;  /* indices of devices, 0 = none */
     int host_link;      /* index of the host's end */
