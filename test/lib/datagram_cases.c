@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agentd/networks/linux/nft.h"
 #include "test/lib/expect.h"
 #include "test/lib/networks_text.h"
 
@@ -341,22 +340,24 @@ static void own_translation(void)
     (void)exchange(client, at_host(1, PRESERVE), server, 1);
 }
 
-/* The kernel refuses the table for answers, because a socket in the task owns its name. */
+/* The kernel refuses the table for answers, because a program in the task owns its name. */
 static void table_refused(void)
 {
     struct nettask *t = nettask_start(&h);
-    struct err e = { 0 };
-    struct nft *owner = nft_open(t->ns, &e);
 
+    EXPECT(netns_sh(t->ns,
+                    "{ echo 'add table ip skep-answers { flags owner; }'; "
+                    "while [ -d /proc/%d ]; do sleep 1; done; } | nft -i >/dev/null & "
+                    "for i in $(seq 30); do nft list tables | grep -q answers && exit; sleep 1; "
+                    "done; false",
+                    (int)t->pid) == 0,
+           "%s", "owner");
     announce("t1", "s1", 1, FRONT INGRESS);
-    EXPECT(owner != NULL && nft_apply(owner, "table ip skep-answers { flags owner; }", &e) == 0,
-           "%s", e.message);
     attach(t, "t1", 1, FRONT INGRESS);
     CLEANUP_CLOSE int server = open_port(t->ns, SNAT);
     CLEANUP_CLOSE int client = open_port(h.underlay_ns, next_port());
 
     (void)exchange(client, at_host(1, SNAT), server, 1);
-    nft_close(owner);
 }
 
 /* The port leads into the task's first network, which does not have the default route. */
