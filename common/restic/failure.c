@@ -4,6 +4,7 @@
 
 #include "common/json_member.h"
 #include "common/restic/access.h"
+#include "common/restic/launch.h"
 #include "common/utf8.h"
 
 enum { SIGNS_MAX = 16 };
@@ -65,6 +66,9 @@ static const struct cause {
       "the creation of the repository was interrupted, or its file config is lost; use an empty "
       "place",
       { "already contains keys" } },
+    { ERR_IO,
+      "rclone cannot open the remote; check that " RCLONE_CONFIG " defines it on every host",
+      { "Failed to create file system", "error talking HTTP to rclone" } },
 };
 
 static size_t find_cause(const char *line)

@@ -26,7 +26,6 @@ static const char *const files[] = { "SSH_PRIVATE_KEY", "SSH_KNOWN_HOSTS", "CA_C
     "-o BatchMode=yes -o IdentitiesOnly=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 "       \
     "-s %s sftp 2>>/proc/$PPID/fd/2'"
 
-#define RCLONE_CONFIG "/etc/skep/rclone.conf"
 #define NOT_INSTALLED "%s is not installed; install the package %s on every host"
 
 struct launch {
@@ -169,6 +168,11 @@ static int check_folder(struct arena *a, const char *folder, struct err *e)
     return err_errno(e, errno, "root must be able to write to %.120s", folder);
 }
 
+bool restic_is_folder(const char *repository)
+{
+    return repository[0] == '/' || strncmp(repository, "local:/", strlen("local:/")) == 0;
+}
+
 int restic_check_host(const char *repository, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -177,7 +181,7 @@ int restic_check_host(const char *repository, struct err *e)
         return err_set(e, ERR_UNSUPPORTED, NOT_INSTALLED, "restic", "restic");
     if (restic_ssh_target(&a, repository) != NULL && find_program(&a, "ssh") == NULL)
         return err_set(e, ERR_UNSUPPORTED, NOT_INSTALLED, "ssh", "openssh-client");
-    if (repository[0] == '/' || strncmp(repository, "local:/", strlen("local:/")) == 0)
+    if (restic_is_folder(repository))
         return check_folder(&a, strchr(repository, '/'), e);
     if (strncmp(repository, "rclone:", strlen("rclone:")) != 0)
         return 0;

@@ -5,6 +5,9 @@
 #include "common/restic/restic.h"
 #include "common/spawn.h"
 
+#define RCLONE_CONFIG "/etc/skep/rclone.conf"
+
+bool restic_is_folder(const char *repository);
 int restic_launch(const struct restic_command *c, struct child *ret, struct err *e) MUST_CHECK;
 /* Checks that this process finds the programs and files that backups to a repository need. It
  * contacts no server, but blocks while a repository's file system does not answer. */

@@ -1,6 +1,7 @@
 /* Represents networks in the Engine API's shape. */
 #include "ctl/json/json.h"
 
+#include "common/model/encryption.h"
 #include "common/text.h"
 #include "ctl/model/specs.h"
 
@@ -72,6 +73,10 @@ json_t *json_network(const Skep__Network *n)
     json_set_string(o, "Warning", n->warning);
     if (n->fullness_percent > 0)
         json_set_integer(o, "FullnessPercent", n->fullness_percent);
+    if (n->encryption_port != 0)
+        (void)json_object_set_new(o, "EncryptionPorts",
+                                  json_sprintf("%u-%u/udp", n->encryption_port,
+                                               n->encryption_port + ENCRYPTION_BLOCK_PORTS - 1));
     return o;
 }
 

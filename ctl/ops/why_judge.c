@@ -338,7 +338,9 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
         json_t *details = why_add(w, "Problem", WHY_NOTE,
                                   arena_printf(w->a, "%s %s (%s)", p->name, p->summary, p->code));
 
-        if (p->detail[0] != '\0' && w->status < WHY_FAILED) /* else a check has given the cause */
+        /* A failed check has given the cause, but none knows the remedy of a conflict. */
+        if (p->detail[0] != '\0' &&
+            (w->status < WHY_FAILED || strcmp(p->code, "port-conflict") == 0))
             why_append(w, details, "%s", p->detail);
     }
 }

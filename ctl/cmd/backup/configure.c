@@ -2,6 +2,7 @@
 #include "common/model/backup_defaults.h"
 #include "common/model/level.h"
 #include "common/random.h"
+#include "common/restic/launch.h"
 #include "common/text.h"
 #include "ctl/cmd/backup/backup.h"
 #include "ctl/ops/problems.h"
@@ -53,6 +54,21 @@ static int generate_password(struct ctl *c, Skep__BackupAccess *access, struct e
     return 0;
 }
 
+/* Only the leader has tried the folder. */
+static void warn_of_folder(struct ctl *c, const Skep__BackupAccess *access)
+{
+    struct objects nodes = { 0 };
+    struct err e = { 0 };
+
+    if (access != NULL && restic_is_folder(access->repository) &&
+        object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e) == 0 &&
+        nodes.count > 1)
+        (void)fprintf(c->err,
+                      "Warning: all %zu nodes must mount this same folder. 'ctl status' will name "
+                      "those that lack it.\n",
+                      nodes.count);
+}
+
 static int send_settings(struct ctl *c, Skep__BackupConfigureRequest *body, bool first)
 {
     ProtobufCMessage *answer = NULL;
@@ -75,6 +91,7 @@ static int send_settings(struct ctl *c, Skep__BackupConfigureRequest *body, bool
         (void)fprintf(c->out, "The cluster makes no more backups. The repository is unchanged.\n");
     else /* A generated password is the only output, so that it can be sent to a file. */
         print_settings(&c->arena, generated ? c->err : c->out, (Skep__BackupRepository *)answer);
+    warn_of_folder(c, body->access);
     return 0;
 }
 

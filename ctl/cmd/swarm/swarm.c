@@ -480,6 +480,23 @@ static int read_binding(struct ctl *c, Skep__AcmeBinding **ret, struct err *e)
     return 0;
 }
 
+static void print_encryption_range(struct ctl *c, const Skep__ClusterSpec *s)
+{
+    const uint32_t first = encryption_first_port(s->encryption_port);
+    const uint32_t last = first + ENCRYPTION_RANGE_PORTS - 1;
+    bool moves = flags_bool(c->flags, "move-networks");
+
+    if (!moves && !flags_given(c->flags, "encryption-port"))
+        return;
+    (void)fprintf(c->out, "%s %u-%u/udp; open this range between the hosts.\n",
+                  moves ? "Encrypted networks move to" : "New encrypted networks get ports in",
+                  first, last);
+    if (s->data_path_port >= first && s->data_path_port <= last)
+        (void)fprintf(c->out, "They leave out %u/udp, which is the data path port.\n",
+                      s->data_path_port);
+    (void)fprintf(c->out, "'ctl network inspect' shows the ports of each.\n");
+}
+
 static int swarm_update(struct ctl *c)
 {
     Skep__AcmeBinding *binding = NULL;
@@ -525,6 +542,7 @@ static int swarm_update(struct ctl *c)
             return ctl_error(c, rc, &e);
         (void)fprintf(c->out, "%s updated.\n",
                       strcmp(c->cmd->name, "cluster update") == 0 ? "Cluster" : "Swarm");
+        print_encryption_range(c, cluster->spec);
         if (was_locked || !cluster->spec->autolock)
             return await_trusted_proxies(c);
         (void)fprintf(c->out, "\n");
@@ -551,7 +569,7 @@ static int swarm_update(struct ctl *c)
     STR("feature-level", 0, "N|auto", NULL,                                                        \
         "Highest feature level that the managers may go to by themselves (default auto)", "auto")
 #define FLAG_ENCRYPT_NETWORKS BOOL("encrypt-networks", 0, "Encrypt every overlay network, including ingress")
-#define FLAG_ENCRYPTION_PORT OPT("encryption-port", FLAG_U64, NULL, "First of the 180 UDP ports for new encrypted networks (default 51820)")
+#define FLAG_ENCRYPTION_PORT OPT("encryption-port", FLAG_U64, NULL, "First of the 180 UDP ports for new encrypted networks; 0 means the default (default 51820)")
 #define FLAG_FAST_FAILOVER                                                                         \
     BOOL("fast-failover", 0, "Give up a host that is silent altogether after one heartbeat period, not three (default true)")
 #define FLAG_VOLUME_POLICY                                                                         \
@@ -631,7 +649,6 @@ static const struct flag update_flags[] = {
     FLAG_HEARTBEAT,
     FLAG_ENCRYPT_NETWORKS,
     FLAG_ENCRYPTION_PORT,
-    BOOL("move-networks", 0, "Move encrypted networks to free ports in the range of --encryption-port; their traffic pauses for some seconds"),
     FLAG_EXTERNAL_CA,
     FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
@@ -640,6 +657,7 @@ static const struct flag update_flags[] = {
     STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none (\"\" for none)", NULL),
     LIST("log-opt", 0, NULL, "Options of the default logging driver (\"\" for none)", NULL),
     FLAG_MAX_SNAPSHOTS,
+    BOOL("move-networks", 0, "Move encrypted networks to free ports in the range of --encryption-port; their traffic pauses for some seconds"),
     FLAGS_CLUSTER,
     FLAG_VOLUME_POLICY,
     END,

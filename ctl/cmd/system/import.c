@@ -212,9 +212,10 @@ static int make_network(struct import *im, json_t *o, struct err *e)
 {
     /* These describe the network's state in the source swarm. Engines show EnableIPv4 as false for
      * networks that are not present on their host. */
-    static const char *const state[] = { "Created",  "Containers",      "Peers",
-                                         "Services", "Status",          "Error",
-                                         "Warning",  "FullnessPercent", "EnableIPv4" };
+    static const char *const state[] = { "Created",        "Containers",      "Peers",
+                                         "Services",       "Status",          "Error",
+                                         "Warning",        "FullnessPercent", "EnableIPv4",
+                                         "EncryptionPorts" };
     const Skep__Network *n;
     Skep__NetworkSpec spec;
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "common/model/encryption.h"
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -71,8 +72,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s, const Skep__Cl
         (void)fprintf(out, "   Strategy: %s\n", text_strategy(s->strategy));
     if (s->encrypt_networks)
         (void)fprintf(out, "  Encrypt Networks: true\n");
-    if (s->encryption_port != 0)
-        (void)fprintf(out, "  Encryption Port: %" PRIu32 "\n", s->encryption_port);
+    (void)fprintf(out, "  Encryption Port: %" PRIu32 "\n",
+                  encryption_first_port(s->encryption_port));
     (void)fprintf(out, "  Raft:\n   Snapshot Interval: %" PRIu64 "\n", s->snapshot_interval);
     (void)fprintf(out, "  Dispatcher:\n   Heartbeat Period: %s\n",
                   text_format_duration(text, s->heartbeat_period));

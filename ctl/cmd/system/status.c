@@ -9,6 +9,7 @@
 #include "ctl/show/output.h"
 
 enum { EXIT_FAULTY = 2, EXIT_UNSURE = 3 };
+enum { SHORT_LIST_MAX = 6 }; /* it fits on the screen with all details */
 enum { OPEN_MAX = 8, DETAILS_MAX = 4, RECENT_MAX = 3, UNCHECKED_MAX = 3, TEXT_WIDTH_MAX = 400 };
 
 static int exit_status(const Skep__ProblemListResponse *list)
@@ -65,6 +66,7 @@ static void print_rest(FILE *out, size_t count, size_t shown)
 static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
 {
     size_t shown = MIN(list->n_open, (size_t)OPEN_MAX);
+    size_t detailed = shown <= SHORT_LIST_MAX ? shown : DETAILS_MAX;
     char ago[TEXT_SHORT_MAX];
 
     if (shown > 0)
@@ -74,9 +76,11 @@ static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
 
         (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p), sentence_of(c, p),
                       text_format_ago(ago, MAX(list->now - p->started_at, 0)));
-        if (i < DETAILS_MAX && p->detail[0] != '\0')
+        if (i < detailed && p->detail[0] != '\0')
             (void)fprintf(c->out, "  %-9s %s\n", "", safe(c, p->detail));
     }
+    if (detailed < shown && shown == list->n_open + list->open_omitted)
+        (void)fprintf(c->out, "  for the other details, see 'ctl status --format json'\n");
     print_rest(c->out, list->n_open + list->open_omitted, shown);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "managerd/model/network_ports.h"
 #include "managerd/model/route_claims.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/secret_versions.h"
@@ -268,12 +269,30 @@ static bool shows_problem(const struct access_call *call, const Skep__Problem *p
     return shows_id(call, kind_find(p->kind), p->id);
 }
 
+/* The leader's text names a network that may be another stack's, and an admin's command. */
+static void reword_conflicts(const struct access_call *call, Skep__Problem **list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(list[i]->code, "port-conflict") != 0)
+            continue;
+        const Skep__Service *service = store_service(call->store, list[i]->id);
+        uint32_t port = service != NULL ? network_ports_of_any(call->store, service->spec) : 0;
+
+        list[i]->detail =
+            port != 0
+                ? arena_printf(call->arena, "Port %u/udp " NETWORK_PORTS_FOR_DEPLOYERS ".", port)
+                : arena_strdup(call->arena, "");
+    }
+}
+
 static void limit_problems(const struct access_call *call, void *answer)
 {
     Skep__ProblemListResponse *list = answer;
 
     KEEP(list, open, shows_problem(call, item));
     KEEP(list, recent, shows_problem(call, item));
+    reword_conflicts(call, list->open, list->n_open);
+    reword_conflicts(call, list->recent, list->n_recent);
     list->services = 0;
     for (const ProtobufCMessage *o = store_first(call->store, KIND(SERVICE)); o != NULL;
          o = store_next(call->store, o))

@@ -6,6 +6,7 @@
 #include "common/model/route.h"
 #include "common/model/service.h"
 #include "common/model/service_ports.h"
+#include "managerd/access/core/access.h"
 #include "managerd/model/anonymous.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/container_spec.h"
@@ -110,10 +111,18 @@ static void warn_of_bypass(const struct control_env *env, const Skep__ServiceSpe
 static void warn_of_ports(const struct control_env *env, const Skep__ServiceSpec *spec,
                           struct control_subject *subject)
 {
-    char *warning = network_ports_warning(env->arena, env->core->store, spec);
+    char *warning =
+        network_ports_warning(env->arena, env->core->store, spec, access_is_deployer(env->who));
+    uint32_t own = network_ports_of_skep(env->core->store, spec);
 
     if (warning != NULL && subject->warning_count < CONTROL_WARNINGS_MAX)
         subject->warnings[subject->warning_count++] = warning;
+    if (own != 0 && subject->warning_count < CONTROL_WARNINGS_MAX)
+        subject->warnings[subject->warning_count++] =
+            arena_printf(env->arena,
+                         "port %u/tcp is one of Skep's own, which service %s cannot share with it "
+                         "on a host; publish another port",
+                         own, spec->annotations->name);
 }
 
 static void warn_of_scaling(const struct control_env *env, const Skep__Service *old,
@@ -268,7 +277,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     if (rc == 0)
         rc = control_validate_with_stack(service.spec, store, "", stack_rolled_back(env), e);
     if (rc == 0 && env->rollback == NULL) /* a rollback brings back what was accepted before */
-        rc = network_ports_check(store, service.spec, NULL, e);
+        rc = network_ports_check(store, service.spec, NULL, access_is_deployer(env->who), e);
     if (rc == 0)
         rc = control_check_schedule(env, service.spec, e);
     if (rc == 0)
@@ -494,7 +503,8 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
     if (rc == 0)
         rc = control_validate_service_in(service->spec, env->core->store, old->id, e);
     if (rc == 0 && env->rollback == NULL)
-        rc = network_ports_check(env->core->store, service->spec, old, e);
+        rc = network_ports_check(env->core->store, service->spec, old, access_is_deployer(env->who),
+                                 e);
     if (rc == 0)
         rc = refuse_forbidden_changes(old->spec, service->spec, e);
     if (rc == 0)

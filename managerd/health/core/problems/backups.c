@@ -71,14 +71,17 @@ static void find_in_item(struct scan *s, const struct backup_item *it, const str
         return;
     const char *part = part_text(s->arena, it->item);
     const char *last = "No backup has succeeded yet";
+    const char *host = ""; /* errors speak of "this host" */
 
+    if (it->node_id[0] != '\0')
+        host = arena_printf(s->arena, " The data is on %s.", scan_node_name(s, it->node_id));
     if (r->succeeded_at > 0)
         last = arena_printf(s->arena, "The last good backup was made %s",
                             scan_when(s, r->succeeded_at));
     scan_subject(s, subject_of(s->store, it, &code));
     if (r->error[0] != '\0')
         scan_report(s, code, arena_printf(s->arena, "has a failed backup%s", part),
-                    "%s. %s. %s 'ctl backup run'", r->error, last,
+                    "%s.%s %s. %s 'ctl backup run'", r->error, host, last,
                     it->stopped ? "Start the service, and run" : "Run");
     else
         scan_report(s, code, arena_printf(s->arena, "has no recent backup%s", part),

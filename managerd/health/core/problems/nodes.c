@@ -5,6 +5,7 @@
 #include "common/model/node.h"
 #include "common/model/reason.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/model/network_ports.h"
 
 /* Nodes renew their certificates before 80 % of the lifetime has passed. */
 enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
@@ -12,6 +13,31 @@ enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
 bool node_is_retired(const Skep__Node *node)
 {
     return node_is_drained(node) && node_is_down(node) && node->manager == NULL;
+}
+
+/* Returns the sentence that names the services with closed ports and the remedy, or "". */
+static const char *advice_on_ports(const struct scan *s, const Skep__NodeNetwork *n)
+{
+    struct few services = { 0 };
+    uint32_t own = 0;
+
+    for (size_t i = 0; n != NULL && i < n->n_closed_ports; i++) {
+        const Skep__Service *service = store_service(s->store, n->closed_ports[i]->service_id);
+
+        if (service == NULL) /* a network's reason has its own advice */
+            continue;
+        few_add(&services, object_name(&service->base));
+        if (own == 0)
+            own = network_ports_of_skep(s->store, service->spec);
+    }
+    if (services.count == 0)
+        return "";
+    const char *remedy =
+        own != 0 ? arena_printf(s->arena, "%u/tcp is Skep's own, so publish another port", own)
+                 : "free the port, or publish another port or address";
+
+    return arena_printf(s->arena, ". This affects service%s %s; %s", services.count == 1 ? "" : "s",
+                        few_text(s->arena, &services), remedy);
 }
 
 /* `degraded` is the agent's first fault, which may be that of its disk or its network. */
@@ -35,7 +61,8 @@ static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
             few_add(&faults, reason);
     }
     if (faults.count > 0)
-        scan_report(s, PROBLEM_NODE_IMPAIRED, "is impaired", "%s", few_text(s->arena, &faults));
+        scan_report(s, PROBLEM_NODE_IMPAIRED, "is impaired", "%s%s", few_text(s->arena, &faults),
+                    advice_on_ports(s, d->network));
 }
 
 static void find_in_certificate(struct scan *s, int64_t issued_ns, int64_t expires_ns)

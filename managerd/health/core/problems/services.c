@@ -191,9 +191,11 @@ static void find_in_task_fault(struct scan *s, const char *node_id, const Skep__
         const char *who = fault->kind == SKEP__TASK_FAULT__KIND__PORT_CLOSED
                               ? "nothing listens"
                               : "the task listens only at localhost";
+        bool udp = fault->protocol == SKEP__PROTOCOL__PROTOCOL_UDP;
 
-        cause.text = arena_printf(s->arena, "%s on the target port %u", who, fault->port);
-        report(s, PROBLEM_PORT_CLOSED, "refuses connections", &cause);
+        cause.text = arena_printf(s->arena, "%s on the target port %u%s", who, fault->port,
+                                  udp ? "/udp" : "");
+        report(s, PROBLEM_PORT_CLOSED, udp ? "refuses datagrams" : "refuses connections", &cause);
     }
 }
 

@@ -83,3 +83,14 @@ TEST(an_access_names_no_program_and_errors_name_no_secret)
     restic_explain("Fatal: hu/sh hu%2Fsh\033" PASSWORD, own, &e);
     ck_assert_str_eq(e.message, "restic has failed (***** ******* ***********)");
 }
+
+TEST(a_remote_that_rclone_lacks_is_named_with_its_file)
+{
+    restic_explain("rclone: 2026/01/02 15:04:05 Failed to create file system for \"nas:skep\": "
+                   "didn't find section in config file\n"
+                   "Fatal: unable to open repository at rclone:nas:skep: error talking HTTP to "
+                   "rclone: context canceled\n",
+                   own, &e);
+    ck_assert_ptr_nonnull(strstr(e.message, "/etc/skep/rclone.conf"));
+    ck_assert_ptr_nonnull(strstr(e.message, "\"nas:skep\": didn't find"));
+}

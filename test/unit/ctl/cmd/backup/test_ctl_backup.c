@@ -243,3 +243,14 @@ TEST(an_older_leader_gets_no_request_that_it_would_misread)
     RUN_CTL(1, "level 6", "backup", "accept", "v");
     ck_assert_ptr_null(manager.sent_backup);
 }
+
+TEST(a_folder_for_several_nodes_gets_a_warning)
+{
+    RUN_CTL(0, "", CONFIGURE);
+    ck_assert_ptr_null(strstr(last.err, "must mount"));
+    add("node.id=second");
+    RUN_CTL(0, "", CONFIGURE);
+    ck_assert_ptr_nonnull(strstr(last.err, "all 2 nodes must mount"));
+    RUN_CTL(0, "", "backup", "configure", "--repository=s3:https://s3.test/r");
+    ck_assert_ptr_null(strstr(last.err, "must mount"));
+}

@@ -83,6 +83,16 @@ TEST(many_problems_fit_on_one_screen)
     ck_assert_uint_le(expect(NULL, 3, "and 49 more"), 24);
 }
 
+TEST(a_detail_is_shown_or_its_place_is_named)
+{
+    for (int i = 0; i < 6; i++)
+        spec_set_all(&list.base, &manager.arena,
+                     arena_printf(&manager.arena, "open[%d].detail=detail%d", i, i));
+    expect(NULL, 3, "detail5");
+    spec_set_all(&list.base, &manager.arena, "open[6].detail=x");
+    expect(NULL, 3, "other details, see");
+}
+
 TEST_LOOP(info_warns_of_a_frozen_state, 0, 2)
 {
     list.frozen = _i;

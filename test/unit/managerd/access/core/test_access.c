@@ -429,6 +429,25 @@ TEST(a_deployer_can_wait_for_the_tasks_of_a_removed_service)
     ck_assert(answer->resync || answer->n_events > 0);
 }
 
+TEST(a_port_conflict_names_no_network_to_a_deployer)
+{
+    Skep__ProblemListResponse *problems = NEW(problem_list_response);
+    Skep__Problem *conflict = NEW(problem);
+    const struct access_call call = { .store = f.s, .who = &deployer, .arena = &f.arena };
+
+    conflict->kind = TEXT("service");
+    conflict->code = TEXT("port-conflict");
+    conflict->id = TEXT("shop");
+    conflict->detail = TEXT("network wiki");
+    APPEND(problems, open, conflict);
+    APPEND(problems, recent, conflict);
+    const Skep__ProblemListResponse *view =
+        (const void *)access_answer_view(&call, &problems->base);
+
+    ck_assert_ptr_null(strstr(view->open[0]->detail, "wiki"));
+    ck_assert_ptr_null(strstr(view->recent[0]->detail, "wiki"));
+}
+
 TEST(problems_health_routes_and_lines_of_other_stacks_are_left_out)
 {
     Skep__ProblemListResponse *problems = NEW(problem_list_response);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "managerd/access/core/access.h"
 #include "managerd/model/control.h"
 #include "managerd/model/predefined_networks.h"
 #include "managerd/model/validation/validate.h"
@@ -128,10 +129,13 @@ static struct allocator *allocator;
 static struct err err;
 static struct control_subject subject;
 
+static const struct access *caller;
+
 static void setup(void)
 {
     struct arena *a;
 
+    caller = NULL;
     allocator = allocator_new();
     core_rig_init(&rig, &allocator_ops, allocator);
     a = &rig.f.arena;
@@ -156,7 +160,7 @@ static int change(Skep__Method method, const void *request)
     struct core_env core = {
         .store = rig.f.s, .now_ms = rig.now_ms, .wall_ns = rig.f.wall_ns, .prng = &rig.f.prng
     };
-    struct control_env env = { .core = &core, .arena = &rig.f.arena };
+    struct control_env env = { .core = &core, .who = caller, .arena = &rig.f.arena };
 
     err = (struct err){ 0 };
     memset(&subject, 0, sizeof(subject));
@@ -587,6 +591,35 @@ TEST(a_service_that_works_in_part_gets_a_warning)
     spec_set(&n->base, &rig.f.arena, "description.network.encryption=esp");
     core_rig_add(&rig, n);
     expect_warning(service("vpn", PORT "51821" UDP), "network ingress");
+}
+
+TEST(a_tcp_port_of_skep_gets_a_warning)
+{
+    Skep__Node *n = fixture_node(&rig.f, "n1", "n1");
+
+    spec_set(&n->base, &rig.f.arena, "manager.address=[fd00::1]:3377");
+    core_rig_add(&rig, n);
+    expect_warning(service("a", PORT "3377"), "3377/tcp is one of Skep's own");
+    expect_warning(service_update("a", PORT "3378"), "3378/tcp");
+    expect_warning(service("b", PORT "4782"), "4782/tcp");
+    ck_assert_int_eq(service("c", PORT "2377"), 0);
+    ck_assert_uint_eq(subject.warning_count, 0);
+    ck_assert_int_eq(service("d", PORT "3377" UDP), 0);
+    ck_assert_uint_eq(subject.warning_count, 0);
+}
+
+TEST(a_deployer_is_told_of_no_network_and_no_move)
+{
+    static const Skep__Grants grants = SKEP__GRANTS__INIT;
+    static const struct access deployer = { ACCESS_DEPLOYER, "ci", &grants };
+
+    ck_assert_int_eq(encrypt_networks(true), 0);
+    ck_assert_int_eq(create("back", ""), 0);
+    caller = &deployer;
+    expect_warning(service("edge", PORT "51823" UDP), "of an overlay network");
+    ck_assert_ptr_null(strstr(subject.warnings[0], "ctl"));
+    ck_assert_int_eq(service("vpn", PORT "51821" UDP), -ERR_INVALID);
+    ck_assert_ptr_null(strstr(err.message, "ctl"));
 }
 
 TEST(a_stored_conflict_can_be_updated_and_moved_away)

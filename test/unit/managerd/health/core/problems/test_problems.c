@@ -401,6 +401,33 @@ TEST(a_path_that_fails_for_a_port_in_use_is_not_blamed_on_a_firewall)
     ck_assert_str_eq(p.list->open[0]->detail, "On m2, busy.");
 }
 
+#define BUSY                                                                                       \
+    "description.network.closed_ports[0].reason=busy "                                             \
+    "description.network.closed_ports[0].service_id=s1"
+
+static const struct {
+    struct row row;
+    const char *text;
+} wordings[] = {
+    { { .node = BUSY }, "service web; free the port" },
+    { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
+      "service web; 4782/tcp is Skep's own" },
+    { { .health = FAULT "PORT_CLOSED nodes[0].task_faults[0].protocol=PROTOCOL_UDP" },
+      "refuses datagrams" },
+    { { .service = MOUNT, .repository = DATA BAD }, "Oops. The data is on m2. The last" },
+};
+
+TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
+{
+    build(&wordings[_i].row);
+    check_at(NOW_NS);
+    ck_assert_uint_eq(p.list->n_open, 1);
+    const char *text =
+        arena_printf(&f.arena, "%s: %s", p.list->open[0]->summary, p.list->open[0]->detail);
+
+    ck_assert_msg(strcasestr(text, wordings[_i].text) != NULL, "%s", text);
+}
+
 TEST(a_node_that_cannot_make_backups_is_a_warning_only_if_it_has_data)
 {
     build(&(struct row){
