@@ -116,7 +116,7 @@ static void report_check(void *ctx)
     m.check = number;
     m.n_differences = MIN(count, (size_t)CHECK_DIFFERENCES_MAX);
     m.differences = (Skep__NetworkDifference **)differences;
-    m.n_warnings = net_closed_ports(n->net, &arena, warnings, ARRAY_LEN(warnings));
+    m.n_warnings = net_warnings(n->net, &arena, warnings, ARRAY_LEN(warnings));
     m.warnings = (Skep__NetworkDifference **)warnings;
     log_info("network.check", "number=%llu differences=%zu", (unsigned long long)number, count);
     if (link_call(n->o.link, &r, check_reported, n, &e) < 0)

@@ -29,3 +29,10 @@ Skep__Reason engine_text_start_reason(const char *message)
 
     return about_program != NULL ? engine_text_reason(about_program) : REASON(NONE);
 }
+
+bool engine_text_lacks_chains(const char *message)
+{
+    /* The words depend on the version of iptables. */
+    return strstr(message, "No chain/target/match by that name") != NULL ||
+           strstr(message, "Chain 'DOCKER' does not exist") != NULL;
+}

@@ -213,10 +213,28 @@ static void add_dependency(struct why_answer *w, const struct why_facts *other)
             arena_printf(w->a, "the last failure of %s: %s", name, why_end_of(v.last_failure)));
 }
 
+static void advise_update(struct why_answer *w, const struct verdict *v, json_t *details)
+{
+    const char *stack = compose_label(w->f->service->spec, STACK_LABEL), *otherwise = "";
+
+    if (task_reason(v->update_cause.task) == REASON(START_FAILED)) {
+        why_append(w, details,
+                   "if the task's error names a fault of its node, repair that and run 'ctl "
+                   "service update --force %s'",
+                   service_name(w->f->service));
+        otherwise = "otherwise ";
+    }
+    if (stack != NULL)
+        why_append(w, details, "%sdeploy a corrected stack, or run 'ctl stack rollback %s'",
+                   otherwise, stack);
+    else
+        why_append(w, details, "%scorrect the service with 'ctl service update', or roll it back",
+                   otherwise);
+}
+
 static void add_update(struct why_answer *w, const struct verdict *v)
 {
     const char *name = service_name(w->f->service), *text = v->update_cause.text;
-    const char *stack = compose_label(w->f->service->spec, STACK_LABEL);
 
     /* The answer describes only the last failure in full. */
     if (v->update_cause.task != NULL && v->update_cause.task != v->last_failure)
@@ -228,12 +246,8 @@ static void add_update(struct why_answer *w, const struct verdict *v)
                             "the update is paused after its canaries; run 'ctl service "
                             "promote %s' or 'ctl service rollback %s'",
                             name, name);
-    if (v->update == UPDATE_FAILED && stack != NULL)
-        why_append(w, why_add(w, "Update", WHY_FAILED, text),
-                   "deploy a corrected stack, or run 'ctl stack rollback %s'", stack);
-    else if (v->update == UPDATE_FAILED)
-        why_append(w, why_add(w, "Update", WHY_FAILED, text),
-                   "correct the service with 'ctl service update', or roll it back");
+    if (v->update == UPDATE_FAILED)
+        advise_update(w, v, why_add(w, "Update", WHY_FAILED, text));
     else if (v->update == UPDATE_ROLLED_BACK)
         (void)why_add(w, "Update", WHY_NOTE, text);
     else if (v->update != UPDATE_NONE)

@@ -366,7 +366,7 @@ const char *nethost_check(struct nethosts *h, unsigned number, uint32_t stall_ms
     size_t count = net_check(x->net, all, ARRAY_LEN(all));
 
     count = MIN(count, ARRAY_LEN(all));
-    size_t closed = net_closed_ports(x->net, &h->arena, all + count, ARRAY_LEN(all) - count);
+    size_t closed = net_warnings(x->net, &h->arena, all + count, ARRAY_LEN(all) - count);
 
     for (size_t i = 0; i < count + closed; i++)
         text =

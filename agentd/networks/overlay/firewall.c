@@ -1,13 +1,16 @@
 #include "agentd/networks/overlay/firewall_internal.h"
 
+#include <net/if.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/names.h"
 #include "common/json_member.h"
+#include "common/model/engine_text.h"
 
 #define OUR_TABLES "skep"
+#define ENGINE_BRIDGE "docker0"
 
 enum { DEPTH_MAX = 16 };
 
@@ -190,12 +193,30 @@ bool firewall_nft_drops(const json_t *objects, const char *chain, const struct f
 
 struct looking {
     struct nft *nft;
-    struct firewall_packet out, in;
+    const struct firewall_packet *packets; /* none of them may be dropped */
+    size_t packet_count;
     char *ret;
 };
 
-static void say(struct looking *l, const char *family, const char *table, const char *chain)
+/* Chooses how to add rules to a chain. They come behind the operator's own rules, unless one of
+ * those would keep the packets from them. */
+static const char *verb_for(const json_t *objects, const char *chain, const struct looking *l)
 {
+    for (size_t i = 0; i < l->packet_count; i++) {
+        struct walk w = { objects, &l->packets[i], 0 };
+
+        if (walk_chain(&w, chain) != GOES_ON && firewall_nft_drops(objects, chain, w.packet))
+            return "insert";
+    }
+    return "add";
+}
+
+/* Gives all rules of the manual's forward chain, because tasks without an overlay network use the
+ * engine's bridges. */
+static void say(struct looking *l, const json_t *chain, const char *verb)
+{
+    const char *table = json_member_text(chain, "table");
+
     if (strcmp(table, "firewalld") == 0)
         (void)snprintf(l->ret, FIREWALL_TEXT_BYTES,
                        "firewalld drops what overlay networks forward: firewall-cmd --permanent "
@@ -203,9 +224,11 @@ static void say(struct looking *l, const char *family, const char *table, const 
                        "+ && firewall-cmd --reload");
     else
         (void)snprintf(l->ret, FIREWALL_TEXT_BYTES,
-                       "nftables' %.8s %.40s %.40s drops what overlay networks forward: accept "
-                       "iifname " NAMES_HOST_LINK "* and oifname " NAMES_HOST_LINK "* there",
-                       family, table, chain);
+                       "nftables drops forwarded packets: for r in 'ct state established,related' "
+                       "'ct status dnat' 'iifname " NAMES_HOST_LINK "*' 'iifname " ENGINE_BRIDGE
+                       "' 'iifname br-*'; do nft %.6s rule %.4s %.32s %.32s \"$r\" accept; done",
+                       verb, json_member_text(chain, "family"), table,
+                       json_member_text(chain, "name"));
 }
 
 /* Selects the chains at the forward hook, except Skep's own and iptables' FORWARD, which forward.c
@@ -232,8 +255,9 @@ static int look_at_chain(struct looking *l, const json_t *chain, struct err *e)
 
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? 0 : rc; /* the table was removed meanwhile */
-    if (firewall_nft_drops(objects, name, &l->out) || firewall_nft_drops(objects, name, &l->in))
-        say(l, family, table, name);
+    for (size_t i = 0; i < l->packet_count && l->ret[0] == '\0'; i++)
+        if (firewall_nft_drops(objects, name, &l->packets[i]))
+            say(l, chain, verb_for(objects, name, l));
     json_decref(objects);
     return 0;
 }
@@ -250,30 +274,94 @@ int firewall_look_legacy(int host_ns, const char *outside, char ret[FIREWALL_TEX
     if (legacy.drops)
         (void)snprintf(ret, FIREWALL_TEXT_BYTES,
                        "iptables-legacy drops what overlay networks forward: iptables-legacy -A "
-                       "FORWARD -i " NAMES_HOST_LINK "+ -j ACCEPT, and the same with -o");
+                       "FORWARD -i " NAMES_HOST_LINK
+                       "+ -j ACCEPT, and the same with -o " NAMES_HOST_LINK
+                       "+ and with -m conntrack --ctstate DNAT in place of -i; put them before a "
+                       "rule that refuses everything");
+    return rc;
+}
+
+static int look_at_chains(struct looking *l, struct err *e)
+{
+    json_t *chains = NULL;
+    const json_t *item;
+    size_t i;
+    int rc = nft_chains(l->nft, &chains, e);
+
+    l->ret[0] = '\0';
+    json_array_foreach(chains, i, item)
+    {
+        const json_t *chain = json_object_get(item, "chain");
+
+        if (rc == 0 && l->ret[0] == '\0' && chain != NULL && concerns(chain))
+            rc = look_at_chain(l, chain, e);
+    }
+    json_decref(chains);
     return rc;
 }
 
 int firewall_look_nft(struct nft *nft, const char *outside, char ret[FIREWALL_TEXT_BYTES],
                       struct err *e)
 {
-    struct looking l = { .nft = nft,
-                         .out = { NAMES_HOST_LINK "0", outside, false },
-                         .in = { outside, NAMES_HOST_LINK "0", true },
-                         .ret = ret };
-    json_t *chains = NULL;
-    const json_t *item;
-    size_t i;
-    int rc = nft_chains(nft, &chains, e);
+    const struct firewall_packet packets[] = { { NAMES_HOST_LINK "0", outside, false },
+                                               { outside, NAMES_HOST_LINK "0", true } };
 
-    ret[0] = '\0';
-    json_array_foreach(chains, i, item)
-    {
-        const json_t *chain = json_object_get(item, "chain");
+    return look_at_chains(&(struct looking){ nft, packets, ARRAY_LEN(packets), ret }, e);
+}
 
-        if (rc == 0 && ret[0] == '\0' && chain != NULL && concerns(chain))
-            rc = look_at_chain(&l, chain, e);
-    }
-    json_decref(chains);
-    return rc;
+/* ---- the engine's bridges ---- */
+
+struct engine_signs {
+    bool bridge, legacy_rules;
+};
+
+static int read_signs(void *ctx, struct err *e)
+{
+    struct engine_signs *signs = ctx;
+
+    (void)e;
+    signs->bridge = if_nametoindex(ENGINE_BRIDGE) != 0;
+    signs->legacy_rules = firewall_legacy_has_table("nat");
+    return 0;
+}
+
+/* Tells whether the engine's rules are in nftables, by iptables-nft or by its own backend. */
+static bool has_engine_rules(int host_ns, struct nft *nft)
+{
+    json_t *objects = NULL;
+    bool found = nft_has_chain(host_ns, "nat", "DOCKER") ||
+                 nft_dump(nft, "docker-bridges", &objects, NULL) != -ERR_NOT_FOUND;
+
+    json_decref(objects);
+    return found;
+}
+
+static bool engine_makes_rules(const char *engine_conf)
+{
+    json_t *conf = json_load_file(engine_conf, 0, NULL);
+    bool makes = !json_is_false(json_object_get(conf, "iptables"));
+
+    json_decref(conf);
+    return makes;
+}
+
+void firewall_warn(int host_ns, struct nft *nft, const char *outside, const char *engine_conf,
+                   struct differences *d)
+{
+    const struct firewall_packet in = { outside, ENGINE_BRIDGE, true };
+    struct engine_signs signs = { 0 };
+    char text[FIREWALL_TEXT_BYTES];
+
+    if (netns_inside(host_ns, read_signs, &signs, NULL) < 0 || !signs.bridge ||
+        !engine_makes_rules(engine_conf))
+        return;
+    if (!signs.legacy_rules && !has_engine_rules(host_ns, nft))
+        differences_add(d, "firewall",
+                        "missing, as after 'nft flush ruleset', so ports in host mode can fail. "
+                        "Unless dockerd has --iptables=false, " ENGINE_TEXT_RESTART_ADVICE,
+                        "the engine's firewall rules");
+    /* A chain that also drops for overlay networks is a difference, and has the same cure. */
+    if (firewall_look_nft(nft, outside, text, NULL) == 0 && text[0] == '\0' &&
+        look_at_chains(&(struct looking){ nft, &in, 1, text }, NULL) == 0 && text[0] != '\0')
+        differences_add(d, "firewall", text, "ports in host mode");
 }

@@ -16,8 +16,9 @@
 #include <stdint.h>
 
 #include "agentd/networks/linux/nft.h"
+#include "agentd/networks/reconcile/reconcile.h"
 
-enum { FIREWALL_TEXT_BYTES = 200 };
+enum { FIREWALL_TEXT_BYTES = 256 };
 
 struct firewall_packet {
     const char *in, *out; /* names of devices */
@@ -32,6 +33,10 @@ int firewall_look_legacy(int host_ns, const char *outside, char ret[FIREWALL_TEX
  * after a change. */
 int firewall_look_nft(struct nft *nft, const char *outside, char ret[FIREWALL_TEXT_BYTES],
                       struct err *e) MUST_CHECK;
+/* Warns of what harms only tasks on the engine's bridges: the engine has lost its own rules, or a
+ * chain drops packets to their ports. engine_conf is the path of its daemon.json. */
+void firewall_warn(int host_ns, struct nft *nft, const char *outside, const char *engine_conf,
+                   struct differences *d);
 
 /* ---- parts, pure ---- */
 

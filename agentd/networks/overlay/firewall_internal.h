@@ -11,5 +11,7 @@ struct firewall_legacy {
 };
 /* Sets drops when iptables-legacy drops one of the packets. Called by netns_inside(). */
 int firewall_legacy_look(void *legacy, struct err *e) MUST_CHECK;
+/* Tells whether the thread's namespace has this table of iptables-legacy, without creating it. */
+bool firewall_legacy_has_table(const char *name);
 
 #endif

@@ -123,13 +123,12 @@ bool firewall_legacy_drops(const struct firewall_entries *t, const struct firewa
 
 /* ---- reading ---- */
 
-/* Checks that the table exists: IPT_SO_GET_INFO would create it. */
-static bool has_table(void)
+bool firewall_legacy_has_table(const char *name)
 {
     CLEANUP_BUF struct buf names = BUF_INIT(NAMES_BYTES_MAX);
 
     return buf_read_file(&names, "/proc/thread-self/net/ip_tables_names", NULL) == 0 &&
-           strstr(buf_str(&names), "filter\n") != NULL;
+           strstr(buf_str(&names), name) != NULL;
 }
 
 int firewall_legacy_look(void *ctx, struct err *e)
@@ -138,7 +137,7 @@ int firewall_legacy_look(void *ctx, struct err *e)
     struct ipt_getinfo info = { .name = "filter" };
     socklen_t size = sizeof(info);
 
-    if (!has_table())
+    if (!firewall_legacy_has_table(info.name)) /* IPT_SO_GET_INFO would create it */
         return 0;
     CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
     if (fd < 0 || getsockopt(fd, IPPROTO_IP, IPT_SO_GET_INFO, &info, &size) < 0)

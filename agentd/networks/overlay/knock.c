@@ -437,8 +437,9 @@ static void report_udp(const struct knock *k, size_t at, struct differences *d)
             first = k->nodes[i].name;
     if (count == 0)
         return;
-    (void)snprintf(problem, sizeof(problem), "closed to %s%s; open it in the firewall for %s",
-                   first, count > 1 ? " and others" : "", use->purpose);
+    (void)snprintf(problem, sizeof(problem),
+                   "closed to %s%s; allow it for %s as input here, and as output there", first,
+                   count > 1 ? " and others" : "", use->purpose);
     d->network_id = use->network.s;
     differences_add(d, "port", problem, "%u/udp of this node", k->ports.items[at]);
 }
@@ -457,7 +458,8 @@ void knock_report(const struct knock *k, struct differences *d)
         if (x->open)
             continue;
         (void)snprintf(problem, sizeof(problem),
-                       "closed to this node; open it in the firewall for %s", x->purpose);
+                       "closed to this node; allow it for %s as input there, and as output here",
+                       x->purpose);
         differences_add(d, "port", problem, "%u/tcp of %s (%s)", x->port, x->node->name,
                         ip_format(&x->node->address, address));
     }

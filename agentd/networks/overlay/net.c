@@ -93,7 +93,7 @@ void net_set_data_path(struct net *n, const struct ip *address)
 static void open_dns(struct net *n)
 {
     const struct dns_options o = { .resolv_conf = "/etc/resolv.conf",
-                                   .engine_conf = "/etc/docker/daemon.json",
+                                   .engine_conf = NET_ENGINE_CONF,
                                    .find_asker = tasks_find_asker,
                                    .ctx = n };
 

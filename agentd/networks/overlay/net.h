@@ -138,10 +138,10 @@ void net_list_silent_paths(const struct net *n, struct arena *a, Skep__NodeHealt
 /* Compares plan and kernel without repairing anything. Fills up to max differences (owned by n,
  * valid until the next call) and returns how many there are in all. */
 size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max);
-/* Lists the closed ports that the last net_test_ports() has found, at most max. They are no
- * differences, because a cluster that does not use a port works without it. */
-size_t net_closed_ports(const struct net *n, struct arena *a, const Skep__NetworkDifference **ret,
-                        size_t max);
+/* Lists the closed ports that the last net_test_ports() has found, and the faults of the engine's
+ * bridges, at most max. They are no differences, because a cluster may work without these. */
+size_t net_warnings(struct net *n, struct arena *a, const Skep__NetworkDifference **ret,
+                    size_t max);
 
 struct net_stats {
     uint64_t applies, repairs, failures, dns_queries;

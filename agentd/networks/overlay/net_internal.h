@@ -32,6 +32,8 @@ enum {
     NET_STRANGERS_MS = 10 * 60 * 1000, /* between two warnings about packets from unknown nodes */
 };
 
+#define NET_ENGINE_CONF "/etc/docker/daemon.json"
+
 struct network {
     struct net *net;
     char *id;

@@ -244,19 +244,6 @@ void net_test_ports(struct net *n, const struct net_listeners *listeners)
     n->knock = knock_new(&o);
 }
 
-size_t net_closed_ports(const struct net *n, struct arena *a, const Skep__NetworkDifference **ret,
-                        size_t max)
-{
-    struct differences d = { .arena = a, .network_id = "" };
-
-    knock_report(n->knock, &d);
-    size_t count = MIN(MIN(d.count, (size_t)DIFFERENCES_MAX), max);
-
-    for (size_t i = 0; i < count; i++)
-        ret[i] = d.items[i];
-    return count;
-}
-
 void net_test_paths(struct net *n, void (*done)(void *ctx))
 {
     bool running = n->test_done != NULL;

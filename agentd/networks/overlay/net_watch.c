@@ -408,3 +408,18 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
         ret[i] = n->check.items[i];
     return n->check.count;
 }
+
+size_t net_warnings(struct net *n, struct arena *a, const Skep__NetworkDifference **ret, size_t max)
+{
+    struct differences d = { .arena = a, .network_id = "" };
+    char outside[NAMES_BYTES];
+
+    describe_outside(n, outside);
+    firewall_warn(n->host_ns, n->egress.nft, outside, NET_ENGINE_CONF, &d);
+    knock_report(n->knock, &d);
+    size_t count = MIN(MIN(d.count, (size_t)DIFFERENCES_MAX), max);
+
+    for (size_t i = 0; i < count; i++)
+        ret[i] = d.items[i];
+    return count;
+}

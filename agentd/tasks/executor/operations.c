@@ -179,7 +179,11 @@ static void started(void *ctx, const struct engine_response *r)
         return;
     }
     j->reason = engine_text_start_reason(r->err.message);
-    plain_format(text, sizeof(text), "starting container failed: %s", r->err.message);
+    plain_format(text, sizeof(text), "starting container failed: %s",
+                 engine_text_lacks_chains(r->err.message)
+                     ? "the engine has lost its firewall rules (iptables finds no "
+                       "chain); " ENGINE_TEXT_RESTART_ADVICE
+                     : r->err.message);
     job_end_inspecting(j, TASK_RESULT_FATAL, text);
 }
 

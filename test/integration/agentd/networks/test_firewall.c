@@ -4,8 +4,10 @@
 
 #include <net/if.h>
 #include <linux/netfilter_ipv4/ip_tables.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "common/mem.h"
@@ -39,17 +41,17 @@ static const struct firewall {
     { FIREWALLD("", ""), "firewalld drops" },
     { FIREWALLD("", "oifname \"eth0\" accept;"), "" }, /* its zones forward within themselves */
     { FIREWALLD("iifname \"sk*\" goto FWD_trusted;", ""), "" },
-    { OWN("drop", ""), "nftables' inet mine forward drops" },
+    { OWN("drop", ""), "nftables drops" },
     { OWN("accept", ""), "" },
     { OWN("drop", "ct state vmap { established : accept, related : accept, invalid : drop }; "
                   "iifname { \"lan0\", \"lan1\" } accept;"),
-      "nftables'" },
+      "nftables drops" },
     { OWN("drop", "iifname \"sk*\" accept; oifname \"sk*\" accept;"), "" },
     { OWN("drop", "iifname \"sk*\" accept; ct status dnat accept;"), "" },
-    { OWN("drop", "iifname \"sk*\" accept;"), "nftables'" }, /* published ports */
+    { OWN("drop", "iifname \"sk*\" accept;"), "nftables drops" }, /* published ports */
     { OWN("accept", "ip daddr 10.0.0.0/8 drop; tcp dport 25 drop;"), "" },
     { OWN("accept", "iifname \"sk*\" drop;"), "" }, /* as the operator wants it */
-    { OWN("accept", "iifname != \"eth0\" counter drop;"), "nftables'" },
+    { OWN("accept", "iifname != \"eth0\" counter drop;"), "nftables drops" },
     { "iptables -P FORWARD DROP", "" }, /* forward.c's */
     { "iptables-legacy -P FORWARD DROP", "iptables-legacy drops" },
     { "iptables-legacy -P FORWARD DROP; iptables-legacy -A FORWARD -i sk+ -j ACCEPT; "
@@ -89,7 +91,47 @@ TEST_LOOP(firewalls_that_drop_are_told, 0, ARRAY_LEN(firewalls))
                       (f->told[0] != '\0') == (text[0] != '\0'),
                   "%s: \"%s\"", f->commands, text);
     ck_assert_uint_lt(strlen(text), sizeof(text) - 1); /* the cure is whole */
+    if (strncmp(text, "nftables", strlen("nftables")) == 0) {
+        ck_assert_msg(netns_sh(ns, "%s", strchr(text, ':') + 1) == 0, "%s", text);
+        ck_assert_int_eq(firewall_look_nft(nft, "eth0", text, &e), 0);
+        ck_assert_str_eq(text, "");
+    }
     nft_close(nft);
+    (void)close(ns);
+}
+
+#define BRIDGE "ip link add docker0 type veth peer name other; "
+#define CHAINS "iptables -t nat -N DOCKER; "
+
+static const struct {
+    const char *commands, *conf, *object; /* object: of the only warning; NULL = none */
+} engines[] = {
+    { "true", "{}", NULL },
+    { BRIDGE, "{}", "the engine's firewall rules" },
+    { BRIDGE, "{\"iptables\": false}", NULL },
+    { BRIDGE CHAINS, "{}", NULL },
+    { BRIDGE "iptables-legacy -t nat -N DOCKER", "{}", NULL },
+    { BRIDGE "nft add table ip docker-bridges", "{}", NULL },
+    { BRIDGE CHAINS OWN("drop", ""), "{}", NULL }, /* it is a difference */
+    { BRIDGE CHAINS OWN("drop", "iifname \"sk*\" accept; oifname \"sk*\" accept;"), "{}",
+      "ports in host mode" },
+};
+
+TEST_LOOP(faults_of_the_engines_bridge_are_warnings, 0, ARRAY_LEN(engines))
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct differences d = { .arena = &a };
+    int ns = netns_lab_new(), conf = memfd_create("daemon.json", MFD_CLOEXEC);
+    struct nft *nft = nft_open(ns, NULL);
+
+    ck_assert_int_gt(dprintf(conf, "%s", engines[_i].conf), 0);
+    ck_assert_int_eq(netns_sh(ns, "%s", engines[_i].commands), 0);
+    firewall_warn(ns, nft, "eth0", arena_printf(&a, "/proc/self/fd/%d", conf), &d);
+    ck_assert_uint_eq(d.count, engines[_i].object != NULL);
+    if (d.count > 0)
+        ck_assert_str_eq(d.items[0]->object, engines[_i].object);
+    nft_close(nft);
+    (void)close(conf);
     (void)close(ns);
 }
 

@@ -218,8 +218,7 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
     return 1;
 }
 
-size_t net_closed_ports(const struct net *n, struct arena *a, const Skep__NetworkDifference **ret,
-                        size_t max)
+size_t net_warnings(struct net *n, struct arena *a, const Skep__NetworkDifference **ret, size_t max)
 {
     (void)n;
     ck_assert_uint_ge(max, 1);

@@ -353,6 +353,30 @@ TEST(ports)
     expect("ok", "not on w2: down");
 }
 
+TEST(ports_are_not_ok_over_a_known_fault)
+{
+    Skep__ProblemListResponse list = SKEP__PROBLEM_LIST_RESPONSE__INIT;
+    Skep__NodeDescription *w2 = add_node("w2")->description;
+
+    publish();
+    (void)add_task(1, S(RUNNING), "");
+    w2->degraded = w2->disk_full = fixture_str(&fx, "the disk is full");
+    expect("ok", "\"Ports\",\"Status\":\"ok\"");
+    w2->degraded = fixture_str(&fx, "nftables drops");
+    expect("ok", "1 task runs, but its ports may not work on w2");
+    expect("ok", "\"Ports\",\"Status\":\"note\",\"Text\":\"8080 is published");
+    web->endpoint->ports[0]->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_HOST;
+    expect("ok", "web works: 1 task runs\"");
+    w1->description->degraded = w2->degraded;
+    expect("ok", "may not work on w1: nftables drops");
+
+    w1->description->degraded = w2->degraded = fixture_str(&fx, "");
+    web->endpoint->ports[0]->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_INGRESS;
+    facts.problems = &list;
+    spec_set_all(&list.base, &fx.arena, "open[0].id=web open[0].code=port-conflict");
+    expect("ok", "\"Ports\",\"Status\":\"note\",\"Text\":\"8080 is published");
+}
+
 static void join_network(void)
 {
     static Skep__Annotations name = SKEP__ANNOTATIONS__INIT;
