@@ -40,9 +40,12 @@ closed_ports() {
     echo "exit $status"
 }
 # finds PORT/PROTOCOL HOST [LAST-RULE]: the cluster still works, so the check warns and succeeds.
+# Only without VXLAN's port does it fail, because the overlay networks then carry nothing.
 finds() {
+    local status=0
+    [ "$1" != 4789/udp ] || status=1
     { documented "${1%/*}" && echo "${3:+add rule inet host input $3}"; } | load "$2"
-    same "the check names $1 of $2${3:+ behind a $3}, and nothing else" "$1 $2 exit 0" "$(closed_ports | xargs)"
+    same "the check names $1 of $2${3:+ behind a $3}, and nothing else" "$1 $2 exit $status" "$(closed_ports | xargs)"
     documented | load "$2"
 }
 has_note() { in_task keeper "$1" grep -x kept /notes/note; }
