@@ -309,6 +309,7 @@ static struct sharing *new_sharing(struct agent *ag, struct err *e)
         .engine = ag->engine,
         .images = ag->images,
         .transfer = ag->transfer,
+        .description = ag->description,
         .state_dir = ag->o.state_dir,
         .run_dir = ag->o.run_dir,
         .engine_socket = ag->o.engine_socket,

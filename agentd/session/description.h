@@ -19,6 +19,7 @@ enum fault {
     FAULT_DISK,
     FAULT_OPERATION,
     FAULT_NETWORK,
+    FAULT_IMAGES,
     FAULT_COUNT
 };
 

@@ -1,10 +1,11 @@
 #!/bin/bash
-# An image counts only when it is on the disk, and a boot removes the layers that a power cut has damaged.
+# An image counts only when it is on the disk, and layers that a power cut has damaged are removed or start no task.
 # lab: own
-# seconds: 300
+# seconds: 360
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/sharing.sh"
-trap 'lab down 2>/dev/null' EXIT
+saved=$(mktemp)
+trap 'lab down 2>/dev/null; rm -f "$saved"' EXIT
 
 # with_failing_sync HOST COMMAND...: runs the command while every syncfs of that host's agent fails.
 with_failing_sync() {
@@ -41,6 +42,16 @@ cache_size() { lab exec w1 curl -sSf --unix-socket /run/docker.sock http://local
 push_as() { lab docker m1 tag listed:1 "$1" && lab exec m1 ctl image push "$1"; }
 has_logged() { lab logs w1 agentd | grep -E "$1"; }
 is_away() { ctl node ls | grep -w "$1" | grep -qv Ready; }
+is_reported() { { ctl status || true; } | tee /dev/stderr | grep -E "damaged the image.* $1" >/dev/null; }
+is_sound() { lacks "power cut" ctl node inspect w1; }
+is_only_on_m1() { [ "$(holders "$1")" = m1 ]; }
+# remove_as_advised NAME: follows the remedy on w1.
+remove_as_advised() {
+    # shellcheck disable=SC2016
+    lab exec w1 sh -ec 'docker rm -f $(docker ps -qaf "ancestor=$1"); docker rmi "$1"' - "$1"
+}
+copy_to_w1() { lab docker m1 save "$1" | lab docker w1 load; }
+save_only() { lab docker w1 save only:1 >"$saved"; }
 id_of() { lab docker m1 inspect -f '{{.Id}}' "$1"; }
 
 check "a cluster" lab up -m 1 -w 1 || finish
@@ -60,11 +71,21 @@ for name in listed unlinked orphan; do
     check "image $name is pushed" push_new "$name:1" "$name"
     check "and loaded on w1" receive "$name:1"
 done
+for name in pushed held; do
+    check "image $name is pushed" push_new "$name:1" "$name"
+    check "and w1's owner loads it by its own name" copy_to_w1 "$name:1"
+    check "with an empty file" empty_file "$name:1" version
+done
+check "the owner has a container of one" lab docker w1 create --name mine --network none held:1 true
+check "and an ended task has one of the other" lab docker w1 create -l io.skep.cluster=earlier --network none pushed:1 true
 check "the host's owner has a new image too" make_image w1 own:1 own
 check "and a build cache" build_cached built:1
 cached=$(cache_size)
 check "which has entries" test "$cached" -gt 0
 check "and an image that exists nowhere else" make_image w1 only:1 only
+check "which the owner has saved" save_only
+check "and has a container of" lab docker w1 create --network none only:1 true
+check "and was about to push" lab docker w1 tag only:1 skep.internal/only:1
 check "with an empty file" lab exec w1 truncate -s 0 "$(top_layer only:1)/version"
 check "one image has an empty file" empty_file listed:1 version
 check "one has an empty link" empty_file unlinked:1 ../link
@@ -79,8 +100,29 @@ done
 same "two images were removed" 2 "$(lab logs w1 agentd | grep -c 'image.damaged.*next=removed')"
 says "the whole image stays" "^own$" lab docker w1 run --rm --network none own:1 cat /version
 check "so does the only copy of a damaged one" lab docker w1 inspect only:1
-says "which is reported" "image.damaged.*next=kept" lab logs w1 agentd
+says "which is reported" "image.damaged.*next=kept.*only:1" lab logs w1 agentd
 same "the build cache stays" "$cached" "$(cache_size)"
+
+echo "damage that stays"
+check "the host boots again" lab kill w1
+check "with all its layers synced" lab start w1
+check "and has a session" lab settle
+eventually 60 "the status names the image" is_reported only:1
+check "a service of the only copy" run only "$(lab docker w1 inspect -f '{{.Id}}' only:1)" w1 --no-resolve-image
+eventually 60 "is rejected with the remedy" has_error only "damaged the image.* only:1.*remove all its containers.*load it again"
+check "a service of an image that the cluster has too" run pushed pushed:1 w1
+eventually 60 "gets whole files" shows pushed w1 pushed
+check "a service of one that the owner's container holds" run held held:1 w1
+eventually 60 "is rejected" has_error held "a power cut has damaged"
+eventually 30 "and w1 is no holder of it" is_only_on_m1 held:1
+check "the owner follows the remedy for the only copy" remove_as_advised only:1
+check "and loads it again" lab docker w1 load <"$saved"
+eventually 90 "its service gets whole files" shows only w1 only
+mine=$(lab docker w1 inspect -f '{{.Id}}' mine | cut -c 1-12)
+eventually 60 "the status names the owner's container" is_reported "held:1.*docker rm -f $mine"
+check "which the owner removes" lab docker w1 rm -f "$mine"
+eventually 90 "that service gets whole files too" shows held w1 held
+eventually 60 "and the node is sound" is_sound
 
 echo "only new layers cost a sync of the whole disk"
 check "a push under another name needs none" with_failing_sync m1 push_as again:1

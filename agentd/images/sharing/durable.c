@@ -3,6 +3,7 @@
  *
  * <state-dir>/synced-layers names what the engine had before the last sync. Only a difference from
  * that record costs a sync. After a boot, repair.c examines what the record lacks, whoever made it.
+ * <state-dir>/damaged-layers names what it could not remove, and every round looks at that again.
  * The work is done in rounds on a thread, and one round serves all callers that came before it. */
 #include "agentd/images/sharing/internal.h"
 
@@ -16,9 +17,11 @@
 #include <utlist.h>
 
 #include "common/folder.h"
+#include "common/image/digest.h"
 #include "common/log.h"
 
 #define RECORD "synced-layers"
+#define DAMAGE_RECORD "damaged-layers"
 #define CHECKED_MARK "layers-checked" /* in the run directory, which a boot empties */
 
 enum { RECORD_BYTES_MAX = 64 << 20, ROUND_MS = 30 * 1000, RETRY_MS = 1000, DISKS_MAX = 16 };
@@ -50,6 +53,7 @@ struct round {
     struct arena arena;
     const char **folders; /* the engine's root comes first; NULL-terminated */
     bool checks, forced;
+    json_t *damage, *fetched; /* as in struct sharing */
     dev_t synced[DISKS_MAX];
     size_t synced_count;
     int rc;
@@ -123,6 +127,27 @@ static int survey(struct round *r, const char *former, struct buf *record, struc
     return rc < 0 ? err_set(&r->why, ERR_TOO_BIG, "the engine has too many layers to list") : 0;
 }
 
+static json_t *read_damage(const char *state_dir)
+{
+    CLEANUP_FREE char *path = xasprintf("%s/" DAMAGE_RECORD, state_dir);
+    json_t *damage = json_load_file(path, 0, NULL);
+
+    if (json_object_size(damage) == 0)
+        json_decref(TAKE_PTR(damage));
+    return damage;
+}
+
+static int write_damage(const struct round *r, struct err *e)
+{
+    json_t *stored = read_damage(r->host.state_dir);
+    bool same = stored == r->damage || json_equal(stored, r->damage);
+    CLEANUP_FREE char *text = json_dumps(r->damage, JSON_COMPACT);
+
+    json_decref(stored);
+    return same ? 0
+                : buf_replace_file(r->host.state_dir, DAMAGE_RECORD, text != NULL ? text : "{}", e);
+}
+
 static void run(void *ctx, struct job *job)
 {
     struct round *r = ctx;
@@ -134,15 +159,22 @@ static void run(void *ctx, struct job *job)
 
     (void)job; /* host.stop ends it */
     r->rc = survey(r, buf_str(&former), &now, &u);
-    if (r->rc == 0 && r->checks && known)
-        r->rc = repair_images(&r->host, &u, &r->why);
+    u.after_boot = r->checks && known;
+    u.fetched = r->fetched;
+    if (r->rc == 0 && repair_images(&r->host, &u, &r->damage, &r->why) < 0 && r->checks)
+        r->rc = -ERR_UNAVAILABLE;
+    /* Damage that is not on record must be found again after the next boot. */
+    bool noted = write_damage(r, &e) == 0;
+
+    if (!noted)
+        log_warn("images.sync", "error=\"%s\"", e.message);
     for (size_t i = 0; r->rc == 0 && i < u.count; i++)
         r->rc =
             i < u.tree_count ? sync_disk(r, u.paths[i], &r->why) : sync_single(u.paths[i], &r->why);
     for (size_t i = 0; r->rc == 0 && (r->forced || u.tree_count > 0) && r->folders[i] != NULL; i++)
         r->rc = sync_disk(r, r->folders[i], &r->why);
     /* A record that stays behind only causes more syncs and a longer check. */
-    if (r->rc == 0 && (u.count > 0 || !known) &&
+    if (r->rc == 0 && noted && (u.count > 0 || !known) &&
         buf_replace_file(r->host.state_dir, RECORD, buf_str(&now), &e) < 0)
         log_debug("images.sync", "error=\"%s\"", e.message);
     free(u.paths);
@@ -154,6 +186,8 @@ static void on_timer(void *ctx, uint64_t now_ms);
 
 static void round_free(struct round *r)
 {
+    json_decref(r->damage);
+    json_decref(r->fetched);
     arena_deinit(&r->arena);
     free(r);
 }
@@ -168,6 +202,38 @@ static char *mark_path(const struct sharing *s)
     return xasprintf("%s/" CHECKED_MARK, s->o.run_dir);
 }
 
+const char *sharing_damage(const struct sharing *s)
+{
+    return s != NULL ? docker_json_str(s->damage, "text") : "";
+}
+
+bool sharing_is_sound(const struct sharing *s, const struct engine_response *r)
+{
+    json_t *image = r->status == 200 ? docker_json_parse(r->body, r->size, NULL) : NULL, *layer;
+    bool sound = image != NULL;
+    const char *path;
+
+    json_object_foreach(json_object_get(s->damage, "layers"), path, layer)
+    {
+        const json_t *chain = json_object_get(layer, "chain");
+
+        sound &= shared_layers(chain, image_layers(image)) < json_array_size(chain);
+    }
+    json_decref(image);
+    return sound;
+}
+
+static void set_damage(struct sharing *s, json_t *damage)
+{
+    const char *text = docker_json_str(damage, "text");
+
+    if (text[0] != '\0' && strcmp(text, sharing_damage(s)) != 0)
+        log_error("image.damaged", "next=kept remedy=\"%s\"", text);
+    json_decref(s->damage);
+    s->damage = damage;
+    description_set_fault(s->o.description, FAULT_IMAGES, text);
+}
+
 static void on_round(void *ctx)
 {
     struct round *r = ctx;
@@ -176,6 +242,7 @@ static void on_round(void *ctx)
     bool lacks_engine = r->checks && r->rc == -ERR_UNAVAILABLE;
 
     s->round = NULL;
+    set_damage(s, TAKE_PTR(r->damage));
     s->must_sync |= r->rc < 0 && r->forced;
     if (r->rc < 0)
         log_warn("images.sync", "error=\"%s\"", r->why.message);
@@ -207,6 +274,8 @@ static void on_timer(void *ctx, uint64_t now_ms)
     r->s = s;
     r->checks = s->unchecked;
     r->forced = s->must_sync;
+    r->damage = json_deep_copy(s->damage);
+    r->fetched = TAKE_PTR(s->fetched);
     host_init(&r->host, s);
     r->folders = arena_array(&r->arena, count + 1, sizeof(*r->folders));
     for (size_t i = 0; i <= count; i++)
@@ -263,11 +332,14 @@ void syncs_init(struct sharing *s)
     CLEANUP_FREE char *record = xasprintf("%s/" RECORD, s->o.state_dir), *mark = mark_path(s);
 
     s->unchecked = access(record, F_OK) == 0 && access(mark, F_OK) < 0;
+    set_damage(s, read_damage(s->o.state_dir));
 }
 
 void syncs_free(struct sharing *s)
 {
     loop_timer_cancel(s->o.loop, &s->sync_timer);
+    json_decref(s->damage);
+    json_decref(s->fetched);
     if (s->round == NULL)
         return;
     s->round->host.stop = true;

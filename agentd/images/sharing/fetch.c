@@ -19,6 +19,7 @@ enum {
     PAUSE_MS_MIN = 50,
     PAUSE_MS_MAX = 3000,
     SECOND_ROUND_MS = 1000,
+    RECEPTIONS_MAX = 2, /* the first one shows that a damaged image here may be removed */
     /* An image of the cluster has no other way to come, so its limits are generous. */
     CLUSTER_ASK_MS = 10 * 1000,
     CLUSTER_SOURCES_MAX = 8,
@@ -42,7 +43,9 @@ struct fetch {
     struct sharing *s;
     char *reference, tag[IMAGE_LOCAL_BYTES_MAX];
     bool of_cluster, for_pull, second_round;
-    bool closed; /* it takes no more callers */
+    bool closed;   /* it takes no more callers */
+    bool in_doubt; /* this host had damaged layers at the sync, which may remove the image */
+    unsigned receptions;
     struct sharing_wait *waits;
     uint64_t began_ms;
     struct outage outage;
@@ -118,21 +121,55 @@ static void reception_free(struct fetch *f)
     FAILPOINT_LEAVE("image.fetch");
 }
 
+static void end_present(struct fetch *f)
+{
+    if (f->of_cluster && f->source_id != NULL)
+        sharing_report(f->s, f->reference, SKEP__IMAGE_SOURCE_REQUEST__STATE__PRESENT);
+    end_later(f, 0);
+}
+
+static void on_rechecked(void *ctx, const struct engine_response *r)
+{
+    struct fetch *f = ctx;
+    const char *damage = sharing_damage(f->s);
+
+    f->call = NULL;
+    if (r->rc < 0)
+        end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "%s", r->err.message));
+    else if (sharing_is_sound(f->s, r))
+        end_present(f);
+    else if (f->receptions < RECEPTIONS_MAX || damage[0] == '\0')
+        ask_later(f, 0);
+    else
+        end_later(f, err_set(&f->why, ERR_CORRUPT, "%s", damage));
+}
+
+static void look_in_engine(struct fetch *f, engine_done_fn *done)
+{
+    f->call = image_inspect(f->s->o.engine, f->tag, (struct docker_reply){ done, f }, &f->why);
+    if (f->call == NULL)
+        end_later(f, -ERR_UNAVAILABLE);
+}
+
 static void on_synced(void *ctx, int rc, const struct err *why)
 {
     struct fetch *f = ctx;
 
     f->sync = NULL;
-    if (why != NULL && rc < 0)
+    if (why != NULL && rc < 0) {
         f->why = *why;
-    else if (f->of_cluster && f->source_id != NULL)
-        sharing_report(f->s, f->reference, SKEP__IMAGE_SOURCE_REQUEST__STATE__PRESENT);
-    end_later(f, rc);
+        end_later(f, rc);
+    } else if (f->in_doubt) {
+        look_in_engine(f, on_rechecked);
+    } else {
+        end_present(f);
+    }
 }
 
 /* An image counts as one of the cluster's copies only when it is on the disk. */
 static void end_synced(struct fetch *f)
 {
+    f->in_doubt = f->s->damage != NULL;
     f->sync = sharing_sync(f->s, on_synced, f);
     if (f->sync == NULL)
         on_synced(f, 0, NULL);
@@ -147,6 +184,10 @@ static void note_success(struct fetch *f)
     images_note_pull(f->s->o.images,
                      &(struct images_pull){ .reference = f->tag, .downloaded = true });
     sharing_note_write(f->s);
+    f->receptions++;
+    if (f->s->fetched == NULL)
+        f->s->fetched = json_object();
+    (void)json_object_set_new(f->s->fetched, f->tag, json_true());
     end_synced(f);
 }
 
@@ -332,10 +373,7 @@ static void inspect(void *ctx, int rc, const struct err *why)
 
     (void)rc, (void)why; /* the sync at the end fails likewise */
     f->sync = NULL;
-    f->call =
-        image_inspect(f->s->o.engine, f->tag, (struct docker_reply){ on_inspected, f }, &f->why);
-    if (f->call == NULL)
-        end_later(f, -ERR_UNAVAILABLE);
+    look_in_engine(f, on_inspected);
 }
 
 static struct fetch *fetch_new(struct sharing *s, const char *reference)

@@ -40,6 +40,8 @@ struct sharing {
     struct round *round;        /* under way */
     uint64_t rounds;            /* that have begun */
     struct loop_timer sync_timer;
+    json_t *damage;        /* see repair_images(); NULL: none */
+    json_t *fetched;       /* for the next round's `struct unsynced`; may be NULL */
     bool must_sync;        /* even if the record shows no difference */
     atomic_bool unchecked; /* since the boot; other threads read it */
 };
@@ -138,9 +140,16 @@ struct unsynced {
     size_t count, layer_count;
     size_t tree_count; /* of the paths that are not single files */
     bool has_build_cache;
+    bool after_boot; /* otherwise only the known damage is looked at */
+    json_t *fetched; /* its keys are tags whose images another node has just exported */
 };
-/* Fails only with -ERR_UNAVAILABLE, and must then be repeated. */
-int repair_images(const struct host *h, const struct unsynced *u, struct err *e) MUST_CHECK;
+/* Replaces *damage, which is NULL or an object with these members:
+ *   layers  by the folder that describes each: its "cache-id", its "chain" and an "image" name
+ *   images  by the id of each damaged one: whether it can be had again
+ *   text    for sharing_damage()
+ * Fails only with -ERR_UNAVAILABLE, and must then be repeated. */
+int repair_images(const struct host *h, const struct unsynced *u, json_t **damage,
+                  struct err *e) MUST_CHECK;
 
 /* durable.c: finds out whether the host has booted since the last check. */
 void syncs_init(struct sharing *s);

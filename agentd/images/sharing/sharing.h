@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 
 #include "agentd/images/space/images.h"
+#include "agentd/session/description.h"
 #include "agentd/transfer/transfer.h"
 #include "proto/dispatcher.pb-c.h"
 
@@ -23,6 +24,7 @@ struct sharing_options { /* pointers are borrowed */
     struct engine *engine;
     struct images *images;
     struct transfer *transfer;
+    struct description *description;
     const char *state_dir, *run_dir, *engine_socket;
     bool cluster_only; /* registries' images are neither taken nor given */
     /* Calls the leader. The owner ends such calls before sharing_free(). */
@@ -44,7 +46,7 @@ bool sharing_covers(const struct sharing *s, const char *reference);
 
 struct sharing_wait;
 /* With rc 0 the engine has the image under the tag of image_name_local(). -ERR_UNAVAILABLE means
- * that the leader or the engine did not answer. */
+ * that the leader or the engine did not answer, and -ERR_CORRUPT that a layer here is damaged. */
 typedef void sharing_done_fn(void *ctx, int rc, const struct err *why);
 /* Fetches an image unless the engine has it. done runs later, and the handle is gone then. */
 struct sharing_wait *sharing_fetch(struct sharing *s, const char *reference, sharing_done_fn *done,
@@ -80,6 +82,11 @@ void sharing_sync_cancel(struct sharing_sync *w);
 void sharing_note_write(struct sharing *s);
 /* Notes that images_set_engine() was called. */
 void sharing_note_engine(struct sharing *s);
+
+/* Says which images are damaged on this host, and what to do; "" if none is. s may be NULL. */
+const char *sharing_damage(const struct sharing *s);
+/* Returns whether the answer to image_inspect() shows an image without a damaged layer. */
+bool sharing_is_sound(const struct sharing *s, const struct engine_response *r);
 
 struct sharing_archive {
     const struct sharing *sharing; /* its check after a boot comes first; may be NULL */

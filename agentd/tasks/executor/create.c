@@ -6,6 +6,22 @@
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/core/volume.h"
 
+/* Inspects the image from which the container is created. */
+static void inspect_image(struct job *j, engine_done_fn *done)
+{
+    const char *image = j->entry->assignment->spec->task->container->image;
+    struct image_ref ref;
+    char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
+    struct err e = { 0 };
+
+    if (image_ref_parse(image, &ref, &e) < 0) {
+        job_end(j, TASK_RESULT_FATAL, e.message);
+        return;
+    }
+    image_ref_local(image, &ref, j->entry->image_is_copy, full, sizeof(full));
+    job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, done), &e), &e);
+}
+
 /* ---- files ---- */
 
 /* Maps the user and group ids of the plan's files, which are the container's, to those of the
@@ -72,16 +88,38 @@ static void volume_created(void *ctx, const struct engine_response *r)
     job_create_volumes(j);
 }
 
+static void take_container(struct job *j)
+{
+    if (j->entry->task.inherits)
+        job_inherit_container(j);
+    else
+        job_create_container(j);
+}
+
+/* An image that is missing now was removed for its damage. */
+static void layers_inspected(void *ctx, const struct engine_response *r)
+{
+    struct job *j = ctx;
+    const char *damage = sharing_damage(j->ex->o.sharing);
+
+    if (!job_answered(j, r))
+        return;
+    if (damage[0] == '\0' || sharing_is_sound(j->ex->o.sharing, r))
+        take_container(j);
+    else
+        job_end(j, TASK_RESULT_FATAL, damage);
+}
+
 static void on_synced(void *ctx, int rc, const struct err *why)
 {
     struct job *j = ctx;
 
     (void)rc, (void)why; /* a failure is logged, and the task may well run all the same */
     j->sync = NULL;
-    if (j->entry->task.inherits)
-        job_inherit_container(j);
+    if (sharing_damage(j->ex->o.sharing)[0] != '\0')
+        inspect_image(j, layers_inspected);
     else
-        job_create_container(j);
+        take_container(j);
 }
 
 void job_create_volumes(struct job *j)
@@ -235,20 +273,10 @@ static void image_inspected(void *ctx, const struct engine_response *r)
 void job_create(struct job *j)
 {
     const Skep__TaskAssignment *a = j->entry->assignment;
-    struct image_ref ref;
-    char full[IMAGE_REPO_BYTES_MAX + IMAGE_TAG_BYTES_MAX];
-    struct err e = { 0 };
 
     if ((!networks_has_overlay(a) && !a->task->keeps_volumes) || a->spec == NULL ||
-        a->spec->task == NULL || a->spec->task->container == NULL) {
+        a->spec->task == NULL || a->spec->task->container == NULL)
         create_planned(j, NULL);
-        return;
-    }
-    if (image_ref_parse(a->spec->task->container->image, &ref, &e) < 0) {
-        job_end(j, TASK_RESULT_FATAL, e.message);
-        return;
-    }
-    image_ref_local(a->spec->task->container->image, &ref, j->entry->image_is_copy, full,
-                    sizeof(full));
-    job_sent(j, image_inspect(j->ex->o.engine, full, job_reply(j, image_inspected), &e), &e);
+    else
+        inspect_image(j, image_inspected);
 }

@@ -493,6 +493,10 @@ static void on_fetched(void *ctx, int rc, const struct err *why)
         job_end(j, rc == 0 ? TASK_RESULT_OK : TASK_RESULT_RETRY, rc == 0 ? "" : why->message);
         return;
     }
+    if (rc == -ERR_CORRUPT) { /* the remedy needs all the room */
+        job_end(j, TASK_RESULT_FATAL, why->message);
+        return;
+    }
     plain_format(text, sizeof(text), "No such image: %.*s: %s", MIN(shown_size(image), 80), image,
                  why->message);
     job_end(j, TASK_RESULT_FATAL, text);
