@@ -251,10 +251,11 @@ static void on_round(void *ctx)
         (void)mknod(mark, S_IFREG | 0600, 0); /* or the next agent checks again */
     }
     for (uint64_t ended = s->rounds; !lacks_engine && s->syncs && s->syncs->round <= ended;) {
-        struct sharing_sync w = *s->syncs;
+        struct sharing_sync *w = s->syncs;
 
-        sharing_sync_cancel(s->syncs);
-        w.done(w.ctx, r->rc, &r->why);
+        DL_DELETE(s->syncs, w);
+        w->done(w->ctx, r->rc, &r->why);
+        free(w);
     }
     start_later(s, lacks_engine ? RETRY_MS : s->syncs != NULL ? 0 : ROUND_MS);
     round_free(r);
