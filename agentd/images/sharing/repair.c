@@ -113,7 +113,8 @@ static int ignore(void *ctx, const char *data, size_t size, struct err *e)
     return 0;
 }
 
-enum verdict { UNKNOWN, SOUND, DAMAGED };
+/* A SUSPECT image could not be read, and shares a layer with a damaged one. */
+enum verdict { UNKNOWN, SOUND, SUSPECT, DAMAGED };
 
 /* An export compares every file with its checksum. Other failures, such as a full disk, prove
  * nothing. */
@@ -154,7 +155,7 @@ static enum verdict examine(struct repair *r, const char *id, const json_t *laye
     /* A failed export does not say which layer it was, so a new image may clear those it shares. */
     enum verdict verdict = in_doubt ? try_export(r, id) : SOUND;
 
-    return known && verdict == UNKNOWN ? DAMAGED : verdict;
+    return known && verdict == UNKNOWN ? SUSPECT : verdict;
 }
 
 struct names {
@@ -219,11 +220,13 @@ static void find_damaged(struct repair *r)
         enum verdict verdict = examine(r, d->d_name, layers);
         struct names n = { 0 };
 
-        if (verdict == DAMAGED) {
+        if (verdict == DAMAGED || verdict == SUSPECT) {
             read_names(r); /* an export takes long, and the owner may have named it meanwhile */
             n = names_of(r, d->d_name);
-            (void)json_object_set_new(r->damaged, d->d_name,
-                                      json_boolean(can_be_had_again(r, d->d_name, &n)));
+            /* A suspect may be sound, and the only copy of a build. */
+            bool may_go = verdict == DAMAGED ? can_be_had_again(r, d->d_name, &n) : n.has_source;
+
+            (void)json_object_set_new(r->damaged, d->d_name, json_boolean(may_go));
         }
         for (size_t i = 0; i < r->layer_count; i++) {
             struct layer *l = &r->layers[i];
