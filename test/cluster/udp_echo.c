@@ -19,7 +19,7 @@ static size_t answers;
 
 static void echo(uint16_t port)
 {
-    struct sockaddr_in own = { .sin_family = AF_INET, .sin_port = htons(port) }, from;
+    struct sockaddr_in own = { .sin_family = AF_INET, .sin_port = htons(port) }, from = { 0 };
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
     char mem[65536];
 

@@ -17,7 +17,7 @@ TEST(a_port_is_closed_when_several_rounds_list_it_and_none_arrives)
 {
     struct knocks_heard h = { 0 };
 
-    for (uint8_t round = 0; round < KNOCKS_ROUNDS_MIN; round++) {
+    for (uint8_t round = 0; round < (uint8_t)KNOCKS_ROUNDS_MIN; round++) {
         ck_assert(!knocks_closed(&h, 1));
         hear(&h, 0, round);
         hear(&h, 4789, round);
