@@ -217,7 +217,7 @@ DEB_BUILD := gcc libc6-dev make pkg-config git libnng-dev libmbedtls-dev libprot
              libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev libarchive-dev libpcre2-dev
 DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
-            procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 kmod iperf3 jq \
+            procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 qemu-utils kmod iperf3 jq \
             systemd-container openssh-client openssh-server sudo openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm golang-cfssl \
             flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata \

@@ -96,9 +96,11 @@ run_test() {
     # Slow tests run alone, and so they keep Skep's default timeouts too.
     export LAB_PATIENT=''
     is_slow "$test" || [ "$(header failover "$test")" = yes ] || LAB_PATIENT=1
+    if [ "$(header vm "$test")" = yes ]; then local -x LAB_VM=1 LAB_ENCRYPT=1 LAB_PATIENT=1; fi
     # The limit only ends a test that hangs. A short test that mostly computes needs many times as long on a busy machine.
     seconds=$(($(header seconds "$test") * 3))
     [ "$seconds" -ge 900 ] || seconds=900
+    [ -z "${LAB_VM:-}" ] || seconds=$((seconds * 2))
     echo "== $name: $(sed -n 2p "$test" | sed 's/^# *//')"
     logs=$root/build/cluster/$name.$(date +%H%M%S)
     mkdir -p "$logs"

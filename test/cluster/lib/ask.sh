@@ -180,7 +180,7 @@ web_listens() {
     local all host container
     all=$(lab containers) || return
     while read -r host container; do
-        [[ $container != "$1".* ]] || lab docker "$host" exec "$container" netstat -ltn | grep -q ':80 ' || return
+        [[ $container != "$1".* ]] || lab docker "$host" exec "$container" netstat -ltn </dev/null | grep -q ':80 ' || return
     done <<<"$all"
 }
 

@@ -73,6 +73,7 @@ lab_build() {
     mkdir -p "$LAB" && : >"$LAB/storage-driver" || return 1
     mkdir -p "$LAB/hosts" "$DATA"
     storage_driver >"$LAB/storage-driver"
+    [ -z "${LAB_VM:-}" ] || vm_prepare || return 1
     net_up || return 1
     lab_define_nodes "$1" "$2" "${3:-$daemons}" "$daemons"
     host_define client client "$NET.200" ""
@@ -110,7 +111,7 @@ lab_replace() {
     [ -z "${SKEP_LAB_LOGS:-}" ] || lab_save_logs "$SKEP_LAB_LOGS/replaced"
     for host in $(hosts_of manager) $(hosts_of worker); do
         ! host_is_up "$host" || host_kill "$host" || return 1
-        rm -rf --one-file-system "$LAB/hosts/$host" "${DATA:?}/$host"
+        rm -rf --one-file-system "$LAB/hosts/$host" "${DATA:?}/$host" "${MACHINES:?}/$host"
     done
     lab_define_nodes "$1" "$2" "$daemons" "$daemons"
     for host in $(all_hosts); do
@@ -119,16 +120,18 @@ lab_replace() {
     image_busybox "$LAB/busybox.tar" || return 1
     for host in $(hosts_with agentd); do
         echo "$config" >"$DATA/$host/etc-docker/daemon.json"
-        { host_boot "$host" && daemon_start_wait "$host" dockerd && image_load "$LAB/busybox.tar" "$host"; } &
+        { host_boot "$host" && lab_start_engine "$host"; } &
         jobs+=($!)
     done
     wait_all "${jobs[@]}" && lab_start_cluster
 }
 
+lab_start_engine() { daemon_bring_up "$1" dockerd && daemon_wait "$1" dockerd && image_load "$LAB/busybox.tar" "$1"; }
+
 lab_start_engines() {
     local host jobs=()
     for host in $(hosts_with dockerd); do
-        { daemon_start_wait "$host" dockerd && image_load "$LAB/busybox.tar" "$host"; } &
+        lab_start_engine "$host" &
         jobs+=($!)
     done
     for host in $(hosts_with registry); do
@@ -143,13 +146,13 @@ lab_start_engines() {
 
 lab_start_cluster() {
     local host first token jobs=()
-    for host in $(hosts_with managerd); do daemon_start "$host" managerd || return 1; done
+    for host in $(hosts_with managerd); do daemon_bring_up "$host" managerd || return 1; done
     for host in $(hosts_with managerd); do daemon_wait "$host" managerd || return 1; done
-    for host in $(hosts_with agentd); do daemon_start "$host" agentd || return 1; done
+    for host in $(hosts_with agentd); do daemon_bring_up "$host" agentd || return 1; done
     for host in $(hosts_with agentd); do daemon_wait "$host" agentd || return 1; done
     first=$NET.11
     host_exec m1 ctl swarm init --advertise-addr "$first" ${LAB_PATIENT:+--fast-failover=false --dispatcher-heartbeat 10s} \
-        >/dev/null || { warn "swarm init failed on m1"; return 1; }
+        ${LAB_ENCRYPT:+--encrypt-networks} >/dev/null || { warn "swarm init failed on m1"; return 1; }
     ! acme_exists || host_exec m1 ctl swarm update --acme-directory "$ACME_DIRECTORY" >/dev/null || return 1
     token=$(host_exec m1 ctl swarm join-token -q manager) || return 1
     for host in $(hosts_of manager); do
@@ -189,12 +192,20 @@ lab_is_ready() {
     [ "$(grep -cE ' (Leader|Reachable)$' <<<"$nodes")" -eq "$(hosts_of manager | wc -l)" ]
 }
 
+host_has_identity() {
+    if is_vm "$1"; then
+        vm_is_up "$1" && ! host_is_frozen "$1" && vm_exec "$1" test -e /var/lib/skep/identity/node.pem </dev/null
+    else
+        [ -e "$DATA/$1/skep/identity/node.pem" ]
+    fi
+}
+
 # lab_is_settled: sets `unsettled` to what is missing. A host that has left or was removed is no node.
 lab_is_settled() {
     local host nodes unchecked names='' old=''
     nodes=$(lab_ctl node ls --format '{{.Hostname}} {{.Status}}' 2>&1) || { unsettled=$nodes && return 1; }
     for host in $(hosts_with managerd); do
-        [ -e "$DATA/$host/skep/identity/node.pem" ] || continue
+        host_has_identity "$host" || continue
         grep -q "^$host " <<<"$nodes" || continue
         if [ "$(daemon_state "$host" agentd)" = running ]; then
             unsettled="$host has no session, or is not Ready"
@@ -228,7 +239,7 @@ lab_ctl() {
             [ "$(daemon_state "$host" managerd)" = running ] && candidates="$candidates $host"
         done
         for host in $candidates; do
-            if host_exec "$host" timeout 3 ctl node ls -q >/dev/null 2>&1; then
+            if host_exec "$host" timeout 3 ctl node ls -q </dev/null >/dev/null 2>&1; then
                 echo "$host" >"$LAB/ctl-host"
                 break
             fi
@@ -281,6 +292,7 @@ lab_remove() {
         [ -z "$rest" ] || { kill -9 $rest; cgroup_thaw_all ""; false; }
     }
     wait_until 15 lab_is_dead
+    for host in $(all_hosts); do ! is_vm "$host" || vm_remove_private_tmp "$host"; done
     [ -z "${SKEP_LAB_USAGE:-}" ] || usage_ms "$LAB_NAME" >>"$SKEP_LAB_USAGE"
     cgroup_remove ""
     # What an interrupted `up` had mounted for a look (storage_driver), innermost first.
@@ -312,7 +324,7 @@ lab_down() {
 lab_processes() {
     {
         host_processes ""
-        pgrep -f "^lab-switch $LAB infinity|lib/init\.sh $LAB "
+        pgrep -f "^lab-switch $LAB infinity|lib/init\.sh $LAB |^ssh(: | -F )$MACHINES/"
     } | sort -u
 }
 
@@ -339,6 +351,7 @@ lab_ui() {
     (
         close_fds
         echo 0 >"$(cgroup_dir "$host")/init/cgroup.procs" || exit 1
+        ! is_vm "$host" || { vm_ui "$host" "$out" "$@"; exit; }
         unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST
         PATH=$HOST_PATH exec setsid nsenter -t "$(host_init_pid "$host")" -m -u -i -p -- ctl ui "$@"
     ) </dev/null >"$out" 2>&1 &

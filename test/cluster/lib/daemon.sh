@@ -11,7 +11,9 @@ daemon_pids() {
     return $rc
 } 2>/dev/null
 
-daemon_is_up() { daemon_pids "$1" "$2" >/dev/null; }
+daemon_is_up() {
+    if is_vm "$1"; then [ -n "$(vm_daemon_status "$1" "$2")" ]; else daemon_pids "$1" "$2" >/dev/null; fi
+}
 daemon_is_down() { ! daemon_is_up "$1" "$2"; }
 
 # daemon_state HOST DAEMON: running, paused, dead, or - when the host is not meant to run it.
@@ -19,7 +21,11 @@ daemon_state() {
     local pid daemons stat=''
     read -r daemons <"$LAB/hosts/$1/daemons" || daemons=''
     [[ " $daemons " == *" $2 "* ]] || { echo - && return; }
-    pid=$(daemon_pids "$1" "$2") && pid=${pid%%[!0-9]*} && read -r stat <"/proc/$pid/stat"
+    if is_vm "$1"; then
+        stat=$(vm_daemon_status "$1" "$2") && stat=${stat:+") $stat "}
+    else
+        pid=$(daemon_pids "$1" "$2") && pid=${pid%%[!0-9]*} && read -r stat <"/proc/$pid/stat"
+    fi
     if [ -z "$stat" ]; then
         echo dead
     elif host_is_frozen "$1" || [[ $stat == *') T '* ]]; then
@@ -91,6 +97,7 @@ daemon_start() {
     *) warn "$host is not meant to run $daemon" && return 1 ;;
     esac
     rm -f "$LAB/ctl-host"
+    ! is_vm "$host" || { vm_daemon_start "$host" "$daemon"; return; }
     daemon_command "$host" "$daemon"
     (
         close_fds
@@ -134,6 +141,7 @@ daemon_serves() {
 # Waits until a started daemon serves; gives up early on one that has ended.
 daemon_wait() {
     local end=$((SECONDS + 180)) first=${EPOCHREALTIME/./}
+    ! is_vm "$1" || { vm_daemon_wait "$1" "$2"; return; }
     while [ $SECONDS -lt $end ]; do
         daemon_serves "$1" "$2" && return
         pause_since "$first"
@@ -144,16 +152,18 @@ daemon_wait() {
     warn "$2 on $1 does not serve; see: lab logs $1 $2"
 }
 
+# daemon_bring_up HOST DAEMON: starts it on a host that has just booted, unless systemd does.
+daemon_bring_up() { is_vm "$1" || daemon_start "$1" "$2"; }
+
 daemon_start_wait() { daemon_start "$1" "$2" && daemon_wait "$1" "$2"; }
 
 # daemon_signal HOST DAEMON SIGNAL
 daemon_signal() {
-    local pids
-    pids=$(daemon_pids "$1" "$2")
-    [ -n "$pids" ] || { warn "$2 does not run on $1"; return 1; }
+    daemon_is_up "$1" "$2" || { warn "$2 does not run on $1"; return 1; }
     rm -f "$LAB/ctl-host"
-    # shellcheck disable=SC2086
-    kill "-$3" $pids
+    ! is_vm "$1" || { vm_daemon_signal "$@"; return; }
+    # shellcheck disable=SC2046
+    kill "-$3" $(daemon_pids "$1" "$2")
 }
 
 daemon_kill() {
@@ -191,12 +201,21 @@ lab_engines() {
     done
 }
 
+# engine_get HOST PATH
+engine_get() {
+    if is_vm "$1"; then
+        vm_exec "$1" curl -fsS -m 60 --unix-socket /run/docker.sock "http://docker$2" </dev/null
+    else
+        curl -fsS -m 30 --unix-socket "/proc/$(host_init_pid "$1")/root/run/docker.sock" "http://docker$2"
+    fi
+}
+
 # "HOST NAME" of every running container, as the engines say: one question each.
 lab_containers() {
     local host list jobs=()
     for host in $(lab_engines); do
         {
-            list=$(curl -fsS -m 30 --unix-socket "/proc/$(host_init_pid "$host")/root/run/docker.sock" http://docker/containers/json) &&
+            list=$(engine_get "$host" /containers/json) &&
                 grep -oE '"Names":\["/[^"]*' <<<"$list" | sed "s|.*/|$host |"
         } &
         jobs+=($!)

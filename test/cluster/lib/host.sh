@@ -9,6 +9,7 @@ host_init_pid() {
 
 host_is_up() {
     local pid mark
+    ! is_vm "$1" || { vm_is_up "$1"; return; }
     read -r pid <"$LAB/hosts/$1/init.pid" && read -r mark <"/proc/$pid/root/run/lab-host" &&
         [ "$mark" = "$LAB $1" ]
 } 2>/dev/null
@@ -79,6 +80,7 @@ host_define() {
     echo "$2" >"$dir/role"
     echo "$3" >"$dir/addr"
     echo "$4" >"$dir/daemons"
+    [[ -z ${LAB_VM:-} || ($2 != manager && $2 != worker) ]] || : >"$dir/vm"
 }
 
 # /etc/hosts of every host, written when all are defined.
@@ -90,6 +92,7 @@ hosts_file() {
 
 host_boot() {
     local host=$1 dir=$LAB/hosts/$1 outer pid
+    ! is_vm "$host" || { vm_boot "$host"; return; }
     cgroup_make "$host"
     hosts_file >"$dir/hosts-file"
     (
@@ -121,6 +124,7 @@ host_boot() {
 host_kill() {
     local host=$1 pid
     host_is_up "$host" || { warn "$host is down already"; return 1; }
+    ! is_vm "$host" || { vm_kill "$host"; return; }
     rm -f "$LAB/ctl-host"
     net_detach "$host"
     pid=$(host_init_pid "$host")
@@ -146,6 +150,7 @@ host_stop() {
     local host=$1 daemon
     host_is_up "$host" || { warn "$host is down already"; return 1; }
     host_is_frozen "$host" && { warn "$host is paused; resume it first"; return 1; }
+    ! is_vm "$host" || { vm_stop "$host"; return; }
     for daemon in agentd managerd dockerd registry; do
         [ -z "$(daemon_pids "$host" $daemon)" ] || daemon_stop "$host" $daemon || return 1
     done
@@ -153,12 +158,15 @@ host_stop() {
 }
 
 host_start() {
-    local host=$1 daemon rc=0
+    local host=$1 daemon rc=0 booted=''
     rm -f "$LAB/ctl-host"
-    host_is_up "$host" || host_boot "$host" || return 1
-    for daemon in $(cat "$LAB/hosts/$host/daemons"); do
-        [ -n "$(daemon_pids "$host" "$daemon")" ] || daemon_start "$host" "$daemon" || rc=1
-    done
+    host_is_up "$host" || { host_boot "$host" && booted=1; } || return 1
+    # A virtual machine's boot starts the daemons. The lab does not help, so that a test shows whether that works.
+    if [ -z "$booted" ] || ! is_vm "$host"; then
+        for daemon in $(cat "$LAB/hosts/$host/daemons"); do
+            daemon_is_up "$host" "$daemon" || daemon_start "$host" "$daemon" || rc=1
+        done
+    fi
     for daemon in $(cat "$LAB/hosts/$host/daemons"); do
         daemon_wait "$host" "$daemon" || rc=1
     done
@@ -185,6 +193,7 @@ host_exec() {
     local host=$1 pid=''
     shift
     [ $# -gt 0 ] || die "exec what?"
+    ! is_vm "$host" || { vm_exec "$host" "$@"; return; }
     # Tests come here many times a second, so this does without the subshells of host_init_pid and cgroup_dir.
     read -r pid 2>/dev/null <"$LAB/hosts/$host/init.pid"
     (

@@ -54,7 +54,8 @@ image_load() {
     local file=$1 host jobs=()
     shift
     for host; do
-        lab_docker "$host" load -q <"$file" >/dev/null &
+        # The engine does not flush what it loads, and the lab's own images must outlast a power cut.
+        { lab_docker "$host" load -q <"$file" >/dev/null && { ! is_vm "$host" || vm_exec "$host" sync </dev/null; }; } &
         jobs+=($!)
     done
     wait_all "${jobs[@]}"

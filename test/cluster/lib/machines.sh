@@ -1,16 +1,21 @@
-# Machines that boot a systemd of their own, reached by ssh: for what installs Skep on a host, where the lab
-# starts the daemons itself. Each is a container of systemd-nspawn whose disk is this machine's, with what it
-# changes in memory. Sourced; MACHINES is an empty folder. MACHINE_DISKS[HOST] may name another system's folder as
-# the disk of a host.
-declare -A MACHINE_DISKS=()
+# Machines that boot a systemd of their own, reached by ssh. They serve the tests of what installs Skep on a host, and
+# they are the nodes of a lab with LAB_VM=1. With that variable they are virtual machines, and otherwise containers. Both
+# kinds define machine_boot, machine_start, machine_cut and machine_discard. Sourced; MACHINES is an empty folder.
+# MACHINE_DISKS[HOST] may name the system of a host, as machines/empty_disk.sh or machines/vm_disk.sh prints it.
+# shellcheck disable=SC2034 # the two kinds use it
+declare -gA MACHINE_DISKS=()
 
 NETS=skep-$$ # its network namespaces begin so
-NSPAWN_OPTIONS=(--register=no --keep-unit --capability=all '--system-call-filter=@keyring bpf') # as Docker needs
+if [ -n "${LAB_VM:-}" ]; then . "$here/machines/qemu.sh"; else . "$here/machines/nspawn.sh"; fi
+
+# The lab has a switch of its own, and replaces these two.
+MACHINE_GATEWAY=10.78.0.254
+in_switch() { ip netns exec "$NETS-switch" "$@"; }
 
 on() { # HOST COMMAND...
     local host=$1
     shift
-    ip netns exec "$NETS-switch" ssh -F "$MACHINES/ssh_config" "$host" "$@"
+    in_switch ssh -F "$MACHINES/ssh_config" "$host" "$@"
 }
 
 # play ARGUMENTS...: runs the playbook with the inventory $MACHINES/hosts.ini.
@@ -20,95 +25,44 @@ play() {
         "$here/../../deploy/ansible/skep.yml"
 }
 
+# machines_prepare: writes the key and the configuration with which `on` logs in.
+machines_prepare() {
+    ssh-keygen -q -t ed25519 -N '' -f "$MACHINES/key" &&
+        printf '%s\n' 'Host *' 'User root' "IdentityFile $MACHINES/key" 'StrictHostKeyChecking no' \
+            "UserKnownHostsFile $MACHINES/known" 'LogLevel ERROR' "ConnectTimeout $MACHINE_CONNECT_S" 'ControlMaster auto' \
+            "ControlPath $MACHINES/%h" 'ControlPersist 600' >>"$MACHINES/ssh_config"
+}
+
+# machine_declare HOST ADDRESS: lets `on` find the host.
+machine_declare() { printf 'Host %s\n  HostName %s\n' "$1" "$2" >>"$MACHINES/ssh_config"; }
+
+# machine_name HOST ROOT: gives the system in that folder a name and a machine ID of its own.
+machine_name() { echo "$1" >"$2/etc/hostname" && systemd-id128 new >"$2/etc/machine-id"; }
+
+# machine_admit ROOT: lets `on` log in to the system in that folder. Without PAM, no user manager starts for a command.
+machine_admit() {
+    mkdir -p "$1/root/.ssh" "$1/etc/ssh/sshd_config.d" && chmod 0700 "$1/root" "$1/root/.ssh" &&
+        cp "$MACHINES/key.pub" "$1/root/.ssh/authorized_keys" &&
+        printf '%s\n' 'UsePAM no' 'MaxSessions 100' >"$1/etc/ssh/sshd_config.d/test.conf"
+}
+
 # machines_up NAME...: 10.78.0.1, .2, … at a bridge in a network namespace of its own.
 machines_up() {
     local host i=0
-    mount -t tmpfs tmpfs "$MACHINES" || return 1
-    ssh-keygen -q -t ed25519 -N '' -f "$MACHINES/key"
+    mount -t tmpfs tmpfs "$MACHINES" && machines_prepare || return 1
     ip netns add "$NETS-switch" && ip -n "$NETS-switch" link add br0 address 02:00:00:00:00:fe type bridge &&
-        ip -n "$NETS-switch" addr add 10.78.0.254/24 dev br0 && ip -n "$NETS-switch" link set br0 up || return 1
+        ip -n "$NETS-switch" addr add $MACHINE_GATEWAY/24 dev br0 && ip -n "$NETS-switch" link set br0 up || return 1
     for host; do
         i=$((i + 1))
-        printf 'Host %s\n  HostName 10.78.0.%d\n' "$host" $i >>"$MACHINES/ssh_config"
-        machine_boot "$host" 10.78.0.$i || return 1
+        machine_declare "$host" 10.78.0.$i && machine_boot "$host" 10.78.0.$i || return 1
     done
-    printf '%s\n' 'Host *' 'User root' "IdentityFile $MACHINES/key" 'StrictHostKeyChecking no' \
-        "UserKnownHostsFile $MACHINES/known" 'LogLevel ERROR' 'ConnectTimeout 5' 'ControlMaster auto' \
-        "ControlPath $MACHINES/%h" 'ControlPersist 60' >>"$MACHINES/ssh_config"
     for host; do machine_ready "$host" || return 1; done
 }
 
-# machine_mount HOST SYSTEM: mounts the host's disk, and gives it a name and a machine ID of its own.
-machine_mount() {
-    local dir=$MACHINES/$1
-    mkdir -p "$dir/work" "$dir/root" &&
-        mount -t overlay overlay -o "lowerdir=$2,upperdir=$dir/up,workdir=$dir/work" "$dir/root" &&
-        echo "$1" >"$dir/root/etc/hostname" && systemd-id128 new >"$dir/root/etc/machine-id"
-}
-
-# machine_clone ORIGINAL HOST ADDRESS: boots a copy of a running host's whole disk.
-machine_clone() {
-    mkdir "$MACHINES/$2" || return 1
-    cp -a "$MACHINES/$1"/{up,engine} "$MACHINES/$2" # temporary files may vanish meanwhile
-    printf 'Host %s\n  HostName %s\n' "$2" "$3" >>"$MACHINES/ssh_config"
-    machine_mount "$2" "${MACHINE_DISKS[$1]:-/}" && machine_start "$2" "$3"
-}
-
-machine_boot() { # HOST ADDRESS
-    local dir=$MACHINES/$1 root=$MACHINES/$1/root
-    mkdir -p "$dir/up" "$dir/engine"
-    mknod "$dir/up/root" c 0 0 # an overlayfs whiteout: removing a large home folder file by file takes minutes
-    machine_mount "$1" "${MACHINE_DISKS[$1]:-/}" || return 1
-    # A fresh host: nothing of this one's services, data and identity.
-    rm -rf "$root"/etc/systemd/system/*.wants "$root"/etc/skep "$root"/var/lib/skep "$root"/var/lib/docker \
-        "$root"/root "$root"/usr/sbin/policy-rc.d "$root"/var/lib/man-db/auto-update # an index of all pages takes a minute
-    rm -rf "$root"/etc/apt/sources.list* # no Internet: asking for it takes minutes
-    mkdir -p "$root/etc/systemd/system/multi-user.target.wants"
-    mkdir -p "$root/root/.ssh" && chmod 0700 "$root/root/.ssh"
-    ln -s /lib/systemd/system/ssh.service "$root/etc/systemd/system/multi-user.target.wants/"
-    cp "$MACHINES/key.pub" "$root/root/.ssh/authorized_keys"
-    # The table of emulators belongs to the kernel, so this service would change it for this machine too.
-    ln -sf /dev/null "$root/etc/systemd/system/systemd-binfmt.service"
-    echo 'UsePAM no' >"$root/etc/ssh/sshd_config.d/test.conf" # no user manager for each command
-    # The engine writes to its control groups.
-    mkdir -p "$root/etc/systemd/system/docker.service.d"
-    cat >"$root/etc/systemd/system/docker.service.d/cgroups.conf" <<'UNIT'
-[Service]
-ExecStartPre=-/bin/sh -c 'for g in /sys/fs/cgroup /sys/fs/cgroup/*/; do mount -o remount,bind,rw $$g; done'
-UNIT
-    machine_start "$1" "$2"
-}
-
-# machine_cgroups HOST: prints the host's control groups. In shared ones, a systemd would wait for the others' processes.
-machine_cgroups() {
-    local tree
-    for tree in /sys/fs/cgroup{,/systemd,/unified,/pids,/devices}; do
-        [ ! -e "$tree/cgroup.procs" ] || echo "$tree/$NETS-$1"
-    done
-}
-
-# machine_start HOST ADDRESS: switches on a host that has a disk.
-machine_start() {
-    local dir=$MACHINES/$1 net=$NETS-$1 group
-    ip netns add "$net" && ip -n "$net" link add eth0 address "$(printf '02:00:00:00:00:%02x' "${2##*.}")" \
-        type veth peer "$1" netns "$NETS-switch" &&
-        ip -n "$net" addr add "$2/24" dev eth0 && ip -n "$net" link set lo up && ip -n "$net" link set eth0 up &&
-        ip -n "$net" route add default via 10.78.0.254 &&
-        ip -n "$NETS-switch" link set "$1" master br0 up || return 1
-    (
-        for group in $(machine_cgroups "$1"); do mkdir -p "$group" && echo "$BASHPID" >"$group/cgroup.procs"; done
-        # The engine's overlays cannot lie on the disk's overlay.
-        SYSTEMD_NSPAWN_API_VFS_WRITABLE=yes exec systemd-nspawn -q -D "$dir/root" -M "$1-$NETS" --hostname "$1" \
-            "${NSPAWN_OPTIONS[@]}" --bind "$dir/engine:/var/lib/docker" --network-namespace-path="/run/netns/$net" -b
-    ) >"$dir/console" 2>&1 </dev/null &
-    echo $! >"$dir/pid"
-}
-
 machine_ready() { # HOST
-    local i
-    for ((i = 0; i < 90; i++)); do
-        kill -0 "$(cat "$MACHINES/$1/pid")" 2>/dev/null || break
-        on "$1" true 2>/dev/null && return
+    local end=$((SECONDS + MACHINE_BOOT_S))
+    while [ $SECONDS -lt $end ] && ! machine_is_off "$1"; do
+        on "$1" true </dev/null 2>/dev/null && return
         sleep 1
     done
     tail -n 20 "$MACHINES/$1/console"
@@ -116,32 +70,6 @@ machine_ready() { # HOST
 }
 
 machine_is_off() { ! kill -0 "$(cat "$MACHINES/$1/pid")" 2>/dev/null; }
-
-# machine_cut HOST: cuts the power, or clears up after a shutdown. The disk stays.
-machine_cut() {
-    local group
-    ssh -F "$MACHINES/ssh_config" -O exit "$1"
-    # The link goes first. Otherwise the kernel would close the host's connections, as if only its programs had ended.
-    ip -n "$NETS-switch" link del "$1"
-    kill -9 "$(cat "$MACHINES/$1/pid")"
-    wait "$(cat "$MACHINES/$1/pid")"
-    : >"$MACHINES/$1/pid"
-    ip netns pids "$NETS-$1" | xargs -r kill -9
-    while [ -n "$(ip netns pids "$NETS-$1")" ]; do sleep 0.1; done
-    ip netns del "$NETS-$1"
-    for group in $(machine_cgroups "$1"); do
-        for _ in {1..50}; do # the host's containers end a moment later
-            [ -d "$group" ] || break
-            find "$group" -depth -type d -exec rmdir {} + || sleep 0.1
-        done
-    done
-} 2>/dev/null
-
-# machine_discard HOST: removes the host with its disk.
-machine_discard() {
-    machine_cut "$1"
-    umount -R "$MACHINES/$1/root" && rm -rf --one-file-system "${MACHINES:?}/$1"
-}
 
 machines_down() {
     local pid

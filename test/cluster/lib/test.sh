@@ -3,7 +3,8 @@
 #   # lab: -m 3 -w 2   the runner makes a new lab with these arguments of `lab up`; with `own`, the test makes its hosts itself
 #   # seconds: 90      its expected duration. The longest tests start first, and a test is ended after three times that, or 15 minutes
 #   # failover: yes    its labs keep Skep's default timeouts. The labs of the other tests are patient (LAB_PATIENT in `lab help`)
-#   # alone: yes       it makes several labs, so no other test runs beside it. The tests in slow/ always run alone
+#   # vm: yes          its hosts are virtual machines, and its labs are patient and encrypt (LAB_VM in `lab help`)
+#   # alone: yes       it needs the whole machine, so no other test runs beside it. The tests in slow/ always run alone
 #   # gate: SUBJECT    it is the test of that subject in .ci/run; with `# check: SUBJECT`, in `make check`
 set -u
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -11,6 +12,7 @@ PATH=$here:$PATH
 . "$here/lib/ask.sh"
 passed=0 failed=0 skipped=0
 PATIENCE=3
+[ -z "${LAB_VM:-}" ] || PATIENCE=12 # an emulated processor is slow
 
 # raise_session_priority: for a test that does all its work in the session that the runner made for it. The kernel may share
 # the processors out by session, and each of the other tests' daemons has its own.

@@ -61,8 +61,8 @@ SCRIPT
 set_up() {
     local host old
     [ -n "${PROOF_PACKAGES:-}" ] || check "the packages for Debian 12" make -s -C "$root" deb || finish
-    old=$("$here/lib/empty_disk.sh" debian12) &&
-        MACHINE_DISKS=([h1]=$old [h2]=$("$here/lib/empty_disk.sh" "$second") [h3]=$old [h4]=$old) &&
+    old=$("$here/machines/empty_disk.sh" debian12) &&
+        MACHINE_DISKS=([h1]=$old [h2]=$("$here/machines/empty_disk.sh" "$second") [h3]=$old [h4]=$old) &&
         machines_up h1 h2 h3 h4 laptop
     report $? "five machines boot"
     [ "$failed" -eq 0 ] || finish
