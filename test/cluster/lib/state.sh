@@ -40,6 +40,7 @@ warn() {
 # because on a busy machine the attempts take the processors from what they wait for.
 pause_since() {
     local ms=$((50 + (${EPOCHREALTIME/./} - $1) / 8000))
+    [ -z "${LAB_VM:-}" ] || sleep 1 # An attempt costs a virtual machine far more.
     sleep "$((ms < 50 ? 50 : ms > 500 ? 500 : ms))e-3"
 }
 

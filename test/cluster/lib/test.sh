@@ -111,6 +111,7 @@ eventually() {
         fi
         pause=$((took < 7200 ? 100 + took / 8 : 1000))
         took=$(((${EPOCHREALTIME/./} - began) / 1000))
+        [ -z "${LAB_VM:-}" ] || took=$((took * 2 + 1000))
         sleep "$((took > pause ? took : pause))e-3"
     done
     took=$(((${EPOCHREALTIME/./} - start) / 1000))

@@ -133,9 +133,10 @@ UNIT
     vm_exec "$1" systemctl start --job-mode=ignore-requirements "$(vm_unit "$2")" </dev/null
 }
 
-# The units say when they serve.
+# The units say when they serve. Asking again and again would slow the boot down.
 vm_daemon_wait() {
-    wait_until 600 vm_exec "$1" systemctl -q is-active "$(vm_unit "$2")" </dev/null ||
+    on "$1" "timeout 900 systemctl -q is-system-running --wait
+        for _ in {1..60}; do systemctl -q is-active $(vm_unit "$2") && exit; sleep 2; done; false" </dev/null ||
         warn "$2 on $1 does not serve; see: lab logs $1 $2"
 }
 

@@ -23,7 +23,9 @@ KERNEL_TOOLS='kmod udev apparmor wireguard-tools'
 BOOT_MODULES=(virtio_pci virtio_blk virtio_net virtio_console crc32c_generic ext4)
 # Under emulation these take most of a boot, or would wait for devices that nobody announces.
 MASKED_UNITS=(systemd-udev-trigger.service systemd-hwdb-update.service systemd-logind.service getty.target haproxy.service
-    {apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim,systemd-tmpfiles-clean}.timer e2scrub_reap.service tmp.mount)
+    {apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim,systemd-tmpfiles-clean}.timer e2scrub_reap.service tmp.mount
+    modprobe@.service {sys-kernel-{debug,tracing,config},sys-fs-fuse-connections,dev-hugepages,dev-mqueue}.mount ldconfig.service
+    systemd-{update-utmp,update-utmp-runlevel,user-sessions,random-seed,sysusers,journal-catalog-update,journal-flush,binfmt}.service)
 
 # in_root COMMAND...: runs it in the system from which the disks of nodes are made.
 in_root() { SKEP_ROOTS=$cache deploy/debian_root.sh "$system" "$@"; }
