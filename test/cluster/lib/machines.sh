@@ -6,10 +6,11 @@
 declare -gA MACHINE_DISKS=()
 
 NETS=skep-$$ # its network namespaces begin so
+MACHINE_NET=${MACHINE_NET:-10.78.0}
 if [ -n "${LAB_VM:-}" ]; then . "$here/machines/qemu.sh"; else . "$here/machines/nspawn.sh"; fi
 
 # The lab has a switch of its own, and replaces these two.
-MACHINE_GATEWAY=10.78.0.254
+MACHINE_GATEWAY=$MACHINE_NET.254
 in_switch() { ip netns exec "$NETS-switch" "$@"; }
 
 on() { # HOST COMMAND...
@@ -46,15 +47,15 @@ machine_admit() {
         printf '%s\n' 'UsePAM no' 'MaxSessions 100' >"$1/etc/ssh/sshd_config.d/test.conf"
 }
 
-# machines_up NAME...: 10.78.0.1, .2, … at a bridge in a network namespace of its own.
+# machines_up NAME...: $MACHINE_NET.1, .2, … at a bridge in a network namespace of its own.
 machines_up() {
     local host i=0
     mount -t tmpfs tmpfs "$MACHINES" && machines_prepare || return 1
     ip netns add "$NETS-switch" && ip -n "$NETS-switch" link add br0 address 02:00:00:00:00:fe type bridge &&
-        ip -n "$NETS-switch" addr add $MACHINE_GATEWAY/24 dev br0 && ip -n "$NETS-switch" link set br0 up || return 1
+        ip -n "$NETS-switch" addr add "$MACHINE_GATEWAY/24" dev br0 && ip -n "$NETS-switch" link set br0 up || return 1
     for host; do
         i=$((i + 1))
-        machine_declare "$host" 10.78.0.$i && machine_boot "$host" 10.78.0.$i || return 1
+        machine_declare "$host" "$MACHINE_NET.$i" && machine_boot "$host" "$MACHINE_NET.$i" || return 1
     done
     for host; do machine_ready "$host" || return 1; done
 }

@@ -1,0 +1,78 @@
+#!/bin/bash
+# The README's three commands and the tutorial are true on virtual machines with Debian's kernel, IPVS and WireGuard.
+# The README's addresses count as public, so that every network is encrypted. They exist only on the machines' bridge.
+# lab: own
+# vm: yes
+# seconds: 3600
+. "$(dirname "$0")/../lib/test.sh"
+MACHINE_NET=203.0.113
+. "$here/lib/manual.sh"
+. "$here/lib/backups.sh"
+CLIENT_ADDRESS=$MACHINE_GATEWAY
+trap 's3_kill 2>/dev/null; manual_down; rm -rf "$outside"' EXIT
+
+# backups.sh starts its S3 server on the lab's client, whose place the workstation takes here.
+lab() { in_switch "${@:3}"; }
+s3_kill() { ip netns pids "$NETS-switch" | while read -r pid; do [ "$(cat "/proc/$pid/comm")" != weed ] || kill -9 "$pid"; done; }
+ctl() { on_workstation "ctl ${*@Q}"; }
+
+# readme_says N [SED-SCRIPT]: runs the README's Nth command.
+readme_says() {
+    local command
+    command=$(sed -n '/^## From three hosts/,/^The hosts/{/^ctl /p}' "$root/README.md" | sed -n "$1{${2:-};p}")
+    check "README: ${command%%  *}" run workstation "$command" </dev/null
+}
+
+networks_of() { ctl node inspect --pretty "$1" | sed -nE 's/^ (Balancer|Encryption):\s*//p' | xargs; }
+all_are_encrypted() {
+    local ids
+    ids=$(ctl network ls -q --filter driver=overlay) || return
+    # shellcheck disable=SC2086 # an ID is one word
+    ctl network inspect --format '{{.Name}} {{json .Options}}' $ids | tee /dev/stderr | awk '!/"encrypted"/ { bad = 1 } END { exit bad || !NR }'
+}
+# shellcheck disable=SC2016 # the host expands it
+tunnels_carry() { on "$1" 'wg show all transfer' | awk '{ bytes += $3 } END { print bytes; exit !bytes }'; }
+has_shipped_units() { on "$1" 'dpkg --verify skep | grep systemd; systemctl show -P DropInPaths skep-{managerd,agentd,proxy} | grep .; :'; }
+
+judge_hosts() {
+    local host
+    check "every network is encrypted" all_are_encrypted
+    for host in m1 m2 m3; do
+        same "$host balances and encrypts with the kernel's means" "ipvs wireguard" "$(networks_of $host)"
+        eventually 30 "its tunnels have carried traffic" tunnels_carry $host
+        prints_nothing "its units are as the package ships them" has_shipped_units $host
+    done
+}
+
+use_s3
+manual_up
+# Without a package, one of the hosts would compile Skep, which takes hours under emulation.
+check "the packages" run workstation 'make -j2 deb' &&
+    check "the client" run workstation "apt install ./build/packages/skep-client_*+$platform.deb" || finish
+echo "skep_packages: $root/build/packages" >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml"
+mkdir "$MACHINES/site" && echo "$MACHINES/site" >"$MACHINES/workstation.folder"
+cat >"$MACHINES/site/compose.yaml" <<'END'
+services:
+  web:
+    image: nginx:lab
+    pull_policy: never
+    volumes: ["pages:/usr/share/nginx/html"]
+    x-skep: {https: shop.example.com:80}
+volumes:
+  pages:
+END
+cp "$outside/s3.env" "$MACHINES/site"
+
+readme_says 1 || finish
+check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
+prepare_all 'domain shop.example.com; registry-images' && readme_says 2 || finish
+for host in 1 2 3; do
+    eventually 30 "m$host serves the site by HTTPS" on_workstation "curl -fsS --connect-to ::$NET.$host: https://shop.example.com/"
+done
+s3_start && readme_says 3 "s|s3:https://s3.example.com/shop|$repository|" && says "a backup" 'is complete' ctl backup run
+judge_hosts
+check "the site makes way for the shop" ctl compose down -v || finish
+
+echo "$root" >"$MACHINES/workstation.folder"
+follow tutorial.md '## 2\.' && judge_hosts
+finish
