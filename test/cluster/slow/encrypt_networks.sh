@@ -20,7 +20,7 @@ says "the cluster shows it" "Encrypt Networks: true" ctl info
 if [ -n "$(ctl node inspect m1 | jq -r '.. | .Encryption? // empty')" ]; then
     check "the project runs again" compose up -d
 else
-    skip "this kernel cannot encrypt, so the project does not run again"
+    # real_machines.sh runs a project on a kernel that encrypts.
     refuses "up says why it cannot" "neither WireGuard nor ESP" compose up -d
     check "a service has only the ingress network" ctl service create -d --no-resolve-image --name alone -p 8081:80 busybox httpd -f
     alone_says_why() { ctl service ps --no-trunc alone | grep "neither WireGuard nor ESP"; }
