@@ -1,6 +1,6 @@
 #!/bin/bash
 # On Debian's kernel, with the package's units, requests reach a real task through IPVS and WireGuard.
-# lab: -m 1 -w 1
+# lab: own
 # vm: yes
 # alone: yes
 # seconds: 150
@@ -12,6 +12,8 @@ answers() { lab exec client curl -fsS -m 30 --noproxy '*' "http://$1:8080/hostna
 received() { lab exec "$1" wg show all transfer | awk '{ bytes += $3 } END { print bytes + 0 }'; }
 download() { [ "$(lab exec client curl -fsS -m 120 --noproxy '*' http://m1:8080/big | wc -c)" -eq 1000000 ]; }
 
+[ "$(dpkg --print-architecture)" = amd64 ] || { skip "the lab has virtual machines only on amd64" && finish; }
+check "two virtual machines" lab up -m 1 -w 1 || finish
 check "a server on w1" ctl service create -d --no-resolve-image --name web --hostname web -p 8080:80 --constraint node.hostname==w1 \
     busybox sh -c 'head -c 1000000 /dev/zero >/etc/big; exec httpd -f -h /etc' || finish
 eventually 30 "it answers through m1" answers m1 || finish

@@ -106,14 +106,14 @@ s3_serves() {
 s3_start() {
     # shellcheck disable=SC2016 # the host expands it
     lab exec client env -i unshare -m sh -ec 'mount --bind "$0" /tmp; cd /tmp/s3
-        setsid "$@" >>../s3.log 2>&1 </dev/null & echo $! >/run/s3.pid' "$outside" \
+        setsid "$@" >>../s3.log 2>&1 </dev/null & echo $! >../s3.pid' "$outside" \
         "$WEED" server -dir=. -ip=127.0.0.1 -master.telemetry=false -master.volumeSizeLimitMB=1024 -volume.max=100 \
-        -volume.port=8090 -filer.localSocket=/run/filer.sock -s3 -s3.ip.bind="$CLIENT_ADDRESS" -s3.localSocket=/run/s3.sock \
+        -volume.port=8090 -filer.localSocket=/tmp/filer.sock -s3 -s3.ip.bind="$CLIENT_ADDRESS" -s3.localSocket=/tmp/s3.sock \
         -s3.config=/tmp/s3.json -metricsPort=9327
     eventually 60 "the S3 server runs" s3_serves
 }
 
-s3_kill() { lab exec client xargs -a /run/s3.pid kill -9; }
+s3_kill() { lab exec client xargs -a "$outside/s3.pid" kill -9; }
 
 # s3_writes: prints how many requests to change a bucket the server has had since its start.
 s3_writes() {

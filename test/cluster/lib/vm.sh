@@ -29,7 +29,8 @@ vm_install() {
         [[ " $(host_fact "$1" daemons) " == *" $daemon "* ]] || ln -s /dev/null "$units/$(vm_unit $daemon)"
     done
     {
-        printf '%s\n' '[Unit]' DefaultDependencies=no After=systemd-tmpfiles-setup.service Before=sysinit.target '[Service]' Type=oneshot
+        printf '%s\n' '[Unit]' DefaultDependencies=no After=systemd-tmpfiles-setup.service Before=sysinit.target \
+            '[Service]' Type=oneshot RemainAfterExit=yes
         for i in "${!VM_SHARES[@]}"; do
             echo "ExecStart=mount -t 9p -o X-mount.mkdir,trans=virtio,version=9p2000.L,msize=512000 share$i \"${VM_SHARES[i]}\""
         done
@@ -117,8 +118,8 @@ vm_unit() { if [ "$1" = dockerd ]; then echo docker.service; else echo "skep-$1.
 vm_daemon_status() {
     vm_is_up "$1" || return 0
     host_is_frozen "$1" && echo T && return
-    on "$1" "read -r pid </sys/fs/cgroup/system.slice/$(vm_unit "$2")/cgroup.procs && read -r _ _ state _ </proc/\$pid/stat &&
-        echo \$state" </dev/null 2>/dev/null
+    on "$1" "for pid in \$(</sys/fs/cgroup/system.slice/$(vm_unit "$2")/cgroup.procs); do
+        read -r _ name state _ </proc/\$pid/stat && [ \$name = '($2)' ] && echo \$state && break; done" </dev/null 2>/dev/null
 }
 
 vm_daemon_start() {
@@ -130,7 +131,8 @@ Environment=SKEP_HOLDS=$HOLDS
 ExecStart=
 ExecStart="$SKEP_BUILD/failpoints/agentd"
 UNIT
-    vm_exec "$1" systemctl start --job-mode=ignore-requirements "$(vm_unit "$2")" </dev/null
+    # The agent's unit would start an engine that the lab has stopped.
+    on "$1" "systemctl start $([ "$2" != agentd ] || echo --job-mode=ignore-requirements) $(vm_unit "$2")" </dev/null
 }
 
 # The units say when they serve. Asking again and again would slow the boot down.
@@ -140,14 +142,15 @@ vm_daemon_wait() {
         warn "$2 on $1 does not serve; see: lab logs $1 $2"
 }
 
-# vm_daemon_signal HOST DAEMON SIGNAL: a daemon that is ended stays down, although its unit would restart it.
+# vm_daemon_signal HOST DAEMON SIGNAL: a daemon that is ended stays down, although its unit would restart it. One that is
+# paused for half a minute is restarted by its unit's watchdog.
 vm_daemon_signal() {
     local unit socket='' signal
     unit=$(vm_unit "$2") && signal="systemctl kill --kill-whom=main $unit -s"
     [ "$2" != dockerd ] || socket=docker.socket
     case $3 in
     TERM) on "$1" "systemctl stop $socket $unit" ;;
-    KILL) on "$1" "$signal KILL && systemctl stop $socket $unit" ;;
+    KILL) on "$1" "$signal STOP && systemctl stop --no-block $socket $unit && $signal KILL" ;;
     *) on "$1" "$signal $3" ;;
     esac </dev/null
 }

@@ -8,6 +8,8 @@ QEMU_OPTIONS=(-accel 'tcg,tb-size=512' -cpu 'qemu64,+ssse3,+sse4.1,+sse4.2,+popc
 # These spare the emulator work, and keep the kernel from taking a busy machine for a broken one.
 KERNEL_OPTIONS='console=ttyS0 quiet panic=-1 mitigations=off nokaslr norandmaps init_on_alloc=0 tsc=reliable no_timer_check'
 KERNEL_OPTIONS+=' nosoftlockup cryptomgr.notests rcupdate.rcu_cpu_stall_suppress=1 audit=0 systemd.log_level=notice systemd.show_status=no'
+# The kernel writes data back by itself after 30 s. That would hide a missing flush on a machine that is twenty times slower.
+KERNEL_OPTIONS+=' sysctl.vm.dirty_expire_centisecs=60000 sysctl.vm.dirty_background_ratio=15'
 
 # machine_install HOST: gives the host its disk.
 machine_install() {
@@ -15,7 +17,9 @@ machine_install() {
     [ -n "$system" ] || system=$("$here/machines/vm_disk.sh" empty) || return 1
     mkdir -p "$dir"/{up/etc,log} && machine_name "$1" "$dir/up" && machine_admit "$dir/up" || return 1
     [ -e "$dir/up/etc/hosts" ] || echo "127.0.0.1 localhost $1" >"$dir/up/etc/hosts"
-    ln -s "$system" "$dir/system" && qemu-img create -q -f qcow2 -F raw -b "$system/disk" "$dir/disk" &&
+    # The links keep the files when the cache drops them.
+    mkdir "$dir/system" && { cp -l "$system"/* "$dir/system" 2>/dev/null || cp -s "$system"/* "$dir/system"; } &&
+        qemu-img create -q -f qcow2 -F raw -b system/disk "$dir/disk" &&
         (cd "$dir" && cp -a up seed && find seed | busybox cpio -o -H newc 2>/dev/null | cat system/initramfs - >initramfs && rm -r seed)
 }
 
@@ -63,7 +67,7 @@ machine_start() {
 # machine_cut HOST: cuts the power, or clears up after a shutdown. The disk stays.
 machine_cut() {
     local dir=$MACHINES/$1 pid
-    pid=$(cat "$dir/pid") && kill -9 "$pid"
+    pid=$(cat "$dir/pid") && grep -qzxF "$dir/pid" "/proc/$pid/cmdline" && kill -9 "$pid" || pid=''
     # qemu holds a lock on the disk until its last thread has ended.
     while [ -n "$pid" ] && [ "$(find "/proc/$pid/task/"*/fd -mindepth 1 -print -quit)" ]; do sleep 0.05; done
     : >"$dir/pid"

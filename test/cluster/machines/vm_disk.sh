@@ -91,7 +91,7 @@ make_disk() {
     chroot "$root" sh -c 'for group in input kvm render sgx; do groupadd -f -r $group; done' # as udev's installation does
     for unit in "${MASKED_UNITS[@]}"; do ln -sf /dev/null "$root/etc/systemd/system/$unit"; done
     rm -rf "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin "$root"/etc/dpkg/dpkg.cfg.d/skep "$root"/root/.bashrc \
-        "$root"/var/lib/dbus/machine-id "$root"/usr/share/{locale,man}/* "$root"/boot
+        "$root"/var/lib/dbus/machine-id "$root"/usr/share/{locale,man}/* "${root:?}"/boot
     : >"$root/etc/resolv.conf"
     # The journal is also written to a port of qemu, where it outlasts a power cut and can be read while the machine is off.
     printf '%s\n' '[Journal]' ForwardToConsole=yes TTYPath=/dev/hvc0 MaxLevelConsole=debug RateLimitBurst=0 |
@@ -128,8 +128,8 @@ flock 9
 if [ ! -e "$folder" ]; then
     echo "lab: making the disk of a virtual machine in $cache" >&2
     rm -rf "$cache"/work.* # of builds that were killed
-    # Every build of Skep has a disk of its own, so one goes a day after its last use.
-    find "$cache" -maxdepth 1 -name 'disk-*' -mmin +1440 -exec rm -r {} +
+    # Every build of Skep has a disk of its own, so only the three that were used last are kept.
+    find "$cache" -maxdepth 1 -name "disk-$kind-*" -printf '%T@ %p\0' | sort -zrn | tail -zn +3 | cut -zd ' ' -f 2- | xargs -0r rm -r
     work=$(mktemp -d "$cache/work.XXXXXX")
     trap '[ $? -eq 0 ] || tail -n 20 "$cache/log" >&3; rm -rf "$work"' EXIT
     exec 3>&2

@@ -46,7 +46,9 @@ write_version() {
             cp $work/file new && sync new && mv new file && sync ."
 }
 
-is_at_rest() { [ "$(volume '{{.Status}} {{json .Operation}} {{.Node}}' | tee /dev/stderr)" = "claimed null $(running web)" ]; }
+is_at_rest() {
+    [ "$(ctl volume inspect data | jq -r '.[] | "\(.Status) \(.Operation) \(.Node)"' | tee /dev/stderr)" = "claimed null $(running web)" ]
+}
 
 # ---- the operations ----------------------------------------------------------------------------------
 # NAME_prepare sets `victim`. NAME_run succeeds when Skep has acknowledged the operation, and NAME_judge runs after the boot.
@@ -118,23 +120,36 @@ image_prepare() {
     # The cluster makes a second copy. With the third host paused, the victim gets it.
     spare=$(others "$source" "$victim")
     ctl node update --availability pause "$spare" >/dev/null
+    repaired=$(repairs)
     make_archive "$image" && check "$source has a new image" lab docker "$source" load -q -i "$work/image.tar"
 }
 image_run() {
     lab exec "$source" ctl image push "$image" && lab exec "$source" ctl service create -q --name "read$cuts" \
         --mode replicated-job --constraint "node.hostname==$victim" "$image" true
 }
-# image_is_whole HOST: a task there reads the image's files.
-image_is_whole() {
+# task_reads HOST: a task there finds the image's files whole.
+task_reads() {
     ctl service rm reader >/dev/null 2>&1
     lab exec "$source" ctl service create -q --wait-timeout 10m --name reader --mode replicated-job --restart-condition none \
         --constraint "node.hostname==$1" "$image" sh -c "cat /a /b | sha256sum | grep $sum"
 }
+# copy_is_whole HOST: the engine packs the image from the layers' files, and fails if one differs.
+copy_is_whole() (
+    set -o pipefail
+    id=sha256:$(digest <"$work/image/config.json")
+    lab docker "$1" save "$id" | tar -xO --wildcards '*/layer.tar' | tar -xiO a b | wc -c | grep -x $((6 << 20))
+)
+repairs() { for host in "$source" "$victim"; do lab logs "$host" agentd; done | grep -c "image\.damaged"; }
 image_judge() {
     local host
     ctl node update --availability active "$spare" >/dev/null
-    was_acknowledged || eventually 30 "the push works again" lab exec "$source" ctl image push "$image" || return
-    for host in "${cut_hosts[@]}"; do check "a task on $host finds the image whole" image_is_whole "$host"; done
+    if [ -z "$done_before_cut" ]; then
+        eventually 30 "the push works again" lab exec "$source" ctl image push "$image" || return
+        check "a task on $victim finds the image whole" task_reads "$victim"
+        return
+    fi
+    for host in "$source" "$victim"; do check "the copy on $host is whole" copy_is_whole "$host" || return; done
+    same "none had to be fetched again" "$repaired" "$(repairs)"
 }
 
 move_prepare() {
@@ -158,13 +173,15 @@ copied_since() {
 refresh_every() { ctl service update -d --no-resolve-image --volume-standby "$1" web; }
 
 standby_prepare() {
-    check "the volume wants a standby copy" refresh_every 1h && eventually 60 "and has one" copied_since 0 || return
+    changed=$(lab exec m1 date +%s)
+    standby_run >/dev/null && check "a current standby copy, and then no refresh" refresh_every 1h || return
+    former=$(newest)
     source=$(volume '{{.Node}}') victim=$(standby '{{.Node}}')
     check "the data changes" write_version && changed=$(lab exec "$source" date +%s)
 }
 standby_run() {
     refresh_every 10s || return
-    until copied_since "$changed"; do sleep 1; done
+    eventually 60 "the copy is refreshed" copied_since "$changed"
 }
 # A further refresh would replace a broken copy before anybody reads it.
 standby_after_cut() {
@@ -176,8 +193,7 @@ standby_judge() {
     eventually 60 "its node is down" node_is "$source" Down && check "the refreshes pause" refresh_every 1h &&
         check "fail over to the copy on $victim" ctl volume failover -q --from "$victim" data &&
         check "the agent returns" lab start "$source" agentd || return
-    # shellcheck disable=SC2207 # a digest is one word
-    was_acknowledged || accepted=($(<"$work/versions"))
+    was_acknowledged || accepted+=("$former")
 }
 
 restore_prepare() {
@@ -214,8 +230,8 @@ has_ended() { ! kill -0 "$operation" 2>/dev/null; }
 
 # cut_and_boot NAME HOST...: the lab starts nothing in a machine that boots.
 cut_and_boot() {
-    cut_hosts=("${@:2}")
-    check "cut ${cut_hosts[*]} after $(elapsed_ms) ms; acknowledged: $(was_acknowledged && echo yes || echo no)" lab kill "${cut_hosts[@]}"
+    cut_hosts=("${@:2}") done_before_cut=$(was_acknowledged && echo yes)
+    check "cut ${cut_hosts[*]} after $(elapsed_ms) ms; acknowledged: ${done_before_cut:-no}" lab kill "${cut_hosts[@]}"
     ! declare -F "$1_after_cut" >/dev/null || "$1_after_cut"
     check "the daemons start at the boot" lab start "${cut_hosts[@]}"
 }
@@ -233,7 +249,7 @@ judge() {
 
 # prove NAME [all]: with `all`, every host is cut after the undisturbed run.
 prove() {
-    local name=$1 duration round moment
+    local name=$1 duration round moment interrupted=0
     echo "  -- $name"
     "${name}_prepare" && start "$name" && wait "$operation"
     duration=$(elapsed_ms)
@@ -245,8 +261,11 @@ prove() {
         moment=$((duration * (round * 1000 + RANDOM % 1000) / 4000))
         "${name}_prepare" && start "$name" || return
         until has_ended || ((round < 4 && $(elapsed_ms) >= moment)); do sleep 0.05; done
+        # An operation is quicker the second time, and the later cuts must still fall into it.
+        if has_ended; then duration=$(elapsed_ms); else interrupted=$((interrupted + 1)); fi
         cut_and_boot "$name" "$victim" && judge "$name" || return
     done
+    check "$interrupted of the cuts came before the operation had ended" test $interrupted -gt 0
 }
 
 # The test itself: an agent whose flushes do nothing must lose a moved volume's data, and the same judge must notice.

@@ -26,12 +26,11 @@ check "cut a link" lab partition m1 w1
 refuses "nothing passes" unreachable reach w1 m1
 check "heal" lab heal
 eventually 10 "all is well again" reach w1 m1
-check "pause the host" lab pause w1
-same "all of it is paused" "paused paused paused paused" "$(state w1)"
-check "resume it" lab resume w1
-check "pause a daemon" lab pause w1 agentd
-same "only that is paused" "up running running paused" "$(state w1)"
-check "resume it" lab resume w1 agentd
+check "pause an engine" lab pause w1 dockerd
+same "only that is paused" "up paused running running" "$(state w1)"
+check "resume it" lab resume w1 dockerd
+check "kill it" lab kill w1 dockerd
+check "start it" lab start w1 dockerd
 check "kill a daemon" lab kill w1 agentd
 check "stop another" lab stop w1 managerd
 same "their units do not restart them" "up running dead dead" "$(state w1)"
@@ -54,6 +53,9 @@ says "the lab lists its container" '^w1 talk\.1' lab containers
 check "the host shuts down" lab stop w1
 check "after its task has stopped in order" test -e "$shared/stopped"
 
+check "pause a host" lab pause m1
+same "all of it is paused" "paused paused paused paused" "$(state m1)"
+check "resume it" lab resume m1
 check "a new cluster" lab replace 1 0
 same "has one node" "m1 Ready Leader" "$(nodes)"
 check "down" lab down

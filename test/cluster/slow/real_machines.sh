@@ -13,7 +13,6 @@ trap 's3_kill 2>/dev/null; manual_down; rm -rf "$outside"' EXIT
 
 # backups.sh starts its S3 server on the lab's client, whose place the workstation takes here.
 lab() { in_switch "${@:3}"; }
-s3_kill() { ip netns pids "$NETS-switch" | while read -r pid; do [ "$(cat "/proc/$pid/comm")" != weed ] || kill -9 "$pid"; done; }
 ctl() { on_workstation "ctl ${*@Q}"; }
 
 # readme_says N [SED-SCRIPT]: runs the README's Nth command.
@@ -28,7 +27,7 @@ all_are_encrypted() {
     local ids
     ids=$(ctl network ls -q --filter driver=overlay) || return
     # shellcheck disable=SC2086 # an ID is one word
-    ctl network inspect --format '{{.Name}} {{json .Options}}' $ids | tee /dev/stderr | awk '!/"encrypted"/ { bad = 1 } END { exit bad || !NR }'
+    ctl network inspect --format '{{.Name}} {{json .Options}}' $ids | tee /dev/stderr | awk '!/"encrypted": ?"cluster"/ { bad = 1 } END { exit bad || !NR }'
 }
 # shellcheck disable=SC2016 # the host expands it
 tunnels_carry() { on "$1" 'wg show all transfer' | awk '{ bytes += $3 } END { print bytes; exit !bytes }'; }
