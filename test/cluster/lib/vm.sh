@@ -25,6 +25,7 @@ vm_install() {
     hosts_file >"$up/etc/hosts"
     printf 'nameserver %s\noptions timeout:1 attempts:1\n' "$NET.1" >"$up/etc/resolv.conf"
     cp "$DATA/$1/etc-docker/daemon.json" "$up/etc/docker/"
+    [ -z "${LAB_PATIENT:-}" ] || printf '%s\n' 'raft-heartbeat 500ms' 'raft-election 5s' | install -Dm 644 /dev/stdin "$up/etc/skep/managerd.conf"
     for daemon in dockerd managerd agentd; do
         [[ " $(host_fact "$1" daemons) " == *" $daemon "* ]] || ln -s /dev/null "$units/$(vm_unit $daemon)"
     done

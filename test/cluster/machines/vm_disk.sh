@@ -90,11 +90,11 @@ make_disk() {
     fi
     chroot "$root" sh -c 'for group in input kvm render sgx; do groupadd -f -r $group; done' # as udev's installation does
     for unit in "${MASKED_UNITS[@]}"; do ln -sf /dev/null "$root/etc/systemd/system/$unit"; done
-    rm -rf "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin "$root"/etc/dpkg/dpkg.cfg.d/skep "$root"/root/.bashrc \
+    rm -rf "$root"/usr/lib/systemd/system-generators/* "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin "$root"/etc/dpkg/dpkg.cfg.d/skep "$root"/root/.bashrc \
         "$root"/var/lib/dbus/machine-id "$root"/usr/share/{locale,man}/* "${root:?}"/boot
     : >"$root/etc/resolv.conf"
     # The journal is also written to a port of qemu, where it outlasts a power cut and can be read while the machine is off.
-    printf '%s\n' '[Journal]' ForwardToConsole=yes TTYPath=/dev/hvc0 MaxLevelConsole=debug RateLimitBurst=0 |
+    printf '%s\n' '[Journal]' Storage=volatile ForwardToConsole=yes TTYPath=/dev/hvc0 MaxLevelConsole=debug RateLimitBurst=0 |
         install -D -m 0644 /dev/stdin "$root/etc/systemd/journald.conf.d/lab.conf"
     mke2fs -q -t ext4 -O ^has_journal -E nodiscard,lazy_itable_init=0 -N 200000 -d "$root" "$work/new/disk" 16G
     tune2fs -J size=64 "$work/new/disk"

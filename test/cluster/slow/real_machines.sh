@@ -48,7 +48,10 @@ manual_up
 # Without a package, one of the hosts would compile Skep, which takes hours under emulation.
 check "the packages" run workstation 'make -j2 deb' &&
     check "the client" run workstation "apt install ./build/packages/skep-client_*+$platform.deb" || finish
-echo "skep_packages: $root/build/packages" >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml"
+cat >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml" <<END
+skep_packages: $root/build/packages
+skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}
+END
 mkdir "$MACHINES/site" && echo "$MACHINES/site" >"$MACHINES/workstation.folder"
 cat >"$MACHINES/site/compose.yaml" <<'END'
 services:
