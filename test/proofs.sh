@@ -1,6 +1,7 @@
 #!/bin/bash
-# `make proofs`: the run before a release. It has the slow cluster tests, one at a time, the simulator's planted bugs and
-# more fuzzing. A test that cannot run here fails, so that a release does not rest on a test that never ran.
+# `make proofs`: the run before a release. It has the slow cluster tests, one at a time, tests of networks on
+# virtual machines, the simulator's planted bugs and more fuzzing.
+# A test that cannot run here fails, so that a release does not rest on a test that never ran.
 #   test/proofs.sh [slow/x.sh ...]     only these cluster tests
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -10,6 +11,11 @@ part build make -s -j"$(nproc)" all torture || summary
 if [ $# -eq 0 ]; then
     part fuzz env FUZZ_RUNS=50000 test/fuzz/run.sh
     part mutants test/sim/mutants.sh
+    # `make check-all` runs these on this machine's kernel, which may have neither IPVS nor WireGuard.
+    on_vm='env SKIPS_FAIL=1 LAB_VM=1'
+    part_in "$on_vm LAB_ENCRYPT=1" "vm datagrams" test/cluster/run.sh test_datagrams.sh
+    part_in "$on_vm" "vm firewall" test/cluster/run.sh test_closed_ports.sh
+    part_in "$on_vm" "vm tunnel ports" test/cluster/run.sh test_network_ports.sh
 fi
 # Each is a part of its own, so that a run of hours shows its progress.
 slow=$(test/cluster/run.sh -l "${@:-slow}") || exit
