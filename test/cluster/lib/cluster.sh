@@ -351,7 +351,7 @@ lab_ui() {
     (
         close_fds
         echo 0 >"$(cgroup_dir "$host")/init/cgroup.procs" || exit 1
-        ! is_vm "$host" || { vm_ui "$host" "$out" "$@"; exit; }
+        ! is_vm "$host" || { vm_ui "$host" "$@"; exit; }
         unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST
         PATH=$HOST_PATH exec setsid nsenter -t "$(host_init_pid "$host")" -m -u -i -p -- ctl ui "$@"
     ) </dev/null >"$out" 2>&1 &

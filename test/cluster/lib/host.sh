@@ -163,7 +163,7 @@ host_start() {
     host_is_up "$host" || { host_boot "$host" && booted=1; } || return 1
     # A virtual machine's boot starts the daemons. The lab does not help, so that a test shows whether that works.
     if [ -z "$booted" ] || ! is_vm "$host"; then
-        for daemon in $(cat "$LAB/hosts/$host/daemons"); do
+        for daemon in $(host_fact "$host" daemons); do
             daemon_is_up "$host" "$daemon" || daemon_start "$host" "$daemon" || rc=1
         done
     fi

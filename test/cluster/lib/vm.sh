@@ -12,8 +12,9 @@ is_vm() { [ -e "$LAB/hosts/$1/vm" ]; }
 # vm_prepare: makes what all machines of a lab need, which the first time takes some minutes.
 vm_prepare() {
     need_tools qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils ssh:openssh-client systemd-id128:systemd depmod:kmod
-    [ "$SKEP_BUILD" -ef "$root/build/release" ] && ! compgen -v SKEP_BUILD_ >/dev/null ||
+    if [ ! "$SKEP_BUILD" -ef "$root/build/release" ] || compgen -v SKEP_BUILD_ >/dev/null; then
         die "virtual machines run the package of this checkout; unset SKEP_BUILD and the like, or LAB_VM"
+    fi
     mkdir -p "$MACHINES" && machines_prepare && "$here/machines/vm_disk.sh" node >"$LAB/vm-disk"
 }
 
@@ -25,7 +26,8 @@ vm_install() {
     hosts_file >"$up/etc/hosts"
     printf 'nameserver %s\noptions timeout:1 attempts:1\n' "$NET.1" >"$up/etc/resolv.conf"
     cp "$DATA/$1/etc-docker/daemon.json" "$up/etc/docker/"
-    [ -z "${LAB_PATIENT:-}" ] || printf '%s\n' 'raft-heartbeat 500ms' 'raft-election 5s' | install -Dm 644 /dev/stdin "$up/etc/skep/managerd.conf"
+    [ -z "${LAB_PATIENT:-}" ] ||
+        printf '%s\n' 'raft-heartbeat 500ms' 'raft-election 5s' | install -Dm 644 /dev/stdin "$up/etc/skep/managerd.conf"
     for daemon in dockerd managerd agentd; do
         [[ " $(host_fact "$1" daemons) " == *" $daemon "* ]] || ln -s /dev/null "$units/$(vm_unit $daemon)"
     done
@@ -65,7 +67,8 @@ vm_boot() {
     (
         close_fds
         echo 0 >"$(cgroup_dir "$host")/init/cgroup.procs" && machine_start "$host" "$(host_addr "$host")" "${shares[@]}"
-    ) && machine_ready "$host" >&2 || { warn "$host did not boot"; return 1; }
+    ) || { warn "qemu did not start for $host"; return 1; }
+    machine_ready "$host" >&2 || { warn "$host did not boot"; return 1; }
     [ ! -e "$LAB/acme-root.pem" ] || acme_attach "$host"
 }
 
@@ -104,7 +107,7 @@ lab_advance() {
     set -- $(($(machines_time) - EPOCHSECONDS + $1))
     echo "$1" >"$MACHINES/ahead"
     for host in $(all_hosts); do
-        is_vm "$host" && vm_is_up "$host" || continue
+        vm_is_up "$host" || continue
         vm_exec "$host" date -s "@$(machines_time)" </dev/null >/dev/null &
         jobs+=($!)
     done
@@ -156,15 +159,16 @@ vm_daemon_signal() {
     esac </dev/null
 }
 
-# vm_ui HOST OUTPUT-FILE [OPTION...]: ssh forwards the server's port from this machine's network, where ssh itself runs.
+# vm_ui HOST [OPTION...]: ssh forwards the server's port from this machine's network, where this ssh itself runs.
 vm_ui() {
-    local port
-    vm_exec "$1" ctl ui "${@:3}" >"$2.start" 2>&1 &
-    until port=$(sed -n 's|^https\?://127\.0\.0\.1:\([0-9]*\).*|\1|p' "$2.start") && [ -n "$port" ]; do
-        kill -0 $! || { cat "$2.start" && return 1; }
+    local port said
+    said=$(mktemp "$MACHINES/$1/ui.XXXX") || return 1
+    vm_exec "$1" ctl ui "${@:2}" >"$said" 2>&1 &
+    until port=$(sed -n 's|^https\?://127\.0\.0\.1:\([0-9]*\).*|\1|p' "$said") && [ -n "$port" ]; do
+        kill -0 $! || { cat "$said" && return 1; }
         sleep 0.2
     done
     ssh -F "$MACHINES/ssh_config" -o ControlPath=none -o ExitOnForwardFailure=yes -fN -L "127.0.0.1:$port:127.0.0.1:$port" \
-        -o "ProxyCommand=nsenter -t $(switch_pid) -n busybox nc %h 22" "$1" && cat "$2.start"
+        -o "ProxyCommand=nsenter -t $(switch_pid) -n busybox nc %h 22" "$1" && cat "$said"
     wait
 }

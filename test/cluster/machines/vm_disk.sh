@@ -90,7 +90,8 @@ make_disk() {
     fi
     chroot "$root" sh -c 'for group in input kvm render sgx; do groupadd -f -r $group; done' # as udev's installation does
     for unit in "${MASKED_UNITS[@]}"; do ln -sf /dev/null "$root/etc/systemd/system/$unit"; done
-    rm -rf "$root"/usr/lib/systemd/system-generators/* "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin "$root"/etc/dpkg/dpkg.cfg.d/skep "$root"/root/.bashrc \
+    rm -rf "$root"/usr/lib/systemd/system-generators/* # they would only lengthen the boot
+    rm -rf "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin "$root"/etc/dpkg/dpkg.cfg.d/skep "$root"/root/.bashrc \
         "$root"/var/lib/dbus/machine-id "$root"/usr/share/{locale,man}/* "${root:?}"/boot
     : >"$root/etc/resolv.conf"
     # The journal is also written to a port of qemu, where it outlasts a power cut and can be read while the machine is off.

@@ -21,7 +21,9 @@ draw() { shift $((RANDOM % $#)) && drawn=$1; }
 others() { printf '%s\n' "${HOSTS[@]}" | grep -vxF "$(printf '%s\n' "$@")"; }
 was_acknowledged() { [ -e "$work/acknowledged" ]; }
 digest() { sha256sum | cut -c 1-64; }
-members() { ctl node ls --format '{{.Hostname}} {{.ID}} {{.Status}} {{.ManagerStatus}}' | sed -nE 's/ Ready (Leader|Reachable)$//p' | sort; }
+members() {
+    ctl node ls --format '{{.Hostname}} {{.ID}} {{.Status}} {{.ManagerStatus}}' | sed -nE 's/ Ready (Leader|Reachable)$//p' | sort
+}
 are_members() { [ "$(members | tee /dev/stderr)" = "$1" ]; }
 configs() { ctl config ls --format '{{.Name}}' | sort | xargs; }
 has_configs() { [ "$(configs | tee /dev/stderr)" = "$(sort "$work/configs" | xargs)" ]; }
@@ -272,7 +274,8 @@ prove() {
 part_no_flush() {
     local unit=/etc/systemd/system/skep-agentd.service.d
     echo "  -- a move to an agent that does not flush"
-    move_prepare && victim=$target || return
+    move_prepare || return
+    victim=$target
     printf '%s\n' '[Service]' SystemCallFilter= 'SystemCallFilter=~fsync:0 fdatasync:0 syncfs:0' >"$work/no-flush.conf"
     check "the kernel of $victim ignores its agent's flushes" lab exec "$victim" sh -ec \
         "mkdir -p $unit; cp $work/no-flush.conf $unit; sync; systemctl daemon-reload; systemctl restart skep-agentd"

@@ -27,7 +27,8 @@ all_are_encrypted() {
     local ids
     ids=$(ctl network ls -q --filter driver=overlay) || return
     # shellcheck disable=SC2086 # an ID is one word
-    ctl network inspect --format '{{.Name}} {{json .Options}}' $ids | tee /dev/stderr | awk '!/"encrypted": ?"cluster"/ { bad = 1 } END { exit bad || !NR }'
+    ctl network inspect --format '{{.Name}} {{json .Options}}' $ids | tee /dev/stderr |
+        awk '!/"encrypted": ?"cluster"/ { bad = 1 } END { exit bad || !NR }'
 }
 # shellcheck disable=SC2016 # the host expands it
 tunnels_carry() { on "$1" 'wg show all transfer' | awk '{ bytes += $3 } END { print bytes; exit !bytes }'; }
@@ -46,8 +47,8 @@ judge_hosts() {
 use_s3
 manual_up
 # Without a package, one of the hosts would compile Skep, which takes hours under emulation.
-check "the packages" run workstation 'make -j2 deb' &&
-    check "the client" run workstation "apt install ./build/packages/skep-client_*+$platform.deb" || finish
+check "the packages" run workstation 'make -j2 deb' || finish
+check "the client" run workstation "apt install ./build/packages/skep-client_*+$platform.deb" || finish
 cat >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml" <<END
 skep_packages: $root/build/packages
 skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}
@@ -67,7 +68,8 @@ cp "$outside/s3.env" "$MACHINES/site"
 
 readme_says 1 || finish
 check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
-prepare_all 'domain shop.example.com; registry-images' && readme_says 2 || finish
+prepare_all 'domain shop.example.com; registry-images' || finish
+readme_says 2 || finish
 for host in 1 2 3; do
     eventually 30 "m$host serves the site by HTTPS" on_workstation "curl -fsS --connect-to ::$NET.$host: https://shop.example.com/"
 done
