@@ -253,7 +253,8 @@ judge() {
 prove() {
     local name=$1 duration round moment interrupted=0
     echo "  -- $name"
-    "${name}_prepare" && start "$name" && wait "$operation"
+    "${name}_prepare" || return
+    start "$name" && wait "$operation"
     duration=$(elapsed_ms)
     check "undisturbed, it takes $duration ms" was_acknowledged || { cat "$work/output" && return 1; }
     [ "${2:-}" != all ] || cut_and_boot "$name" "${HOSTS[@]}"
@@ -261,7 +262,8 @@ prove() {
     for round in ${PROOF_ROUNDS:-0 1 2 3 4}; do
         echo "  -- $name, cut $((++cuts))"
         moment=$((duration * (round * 1000 + RANDOM % 1000) / 4000))
-        "${name}_prepare" && start "$name" || return
+        "${name}_prepare" || return
+        start "$name"
         until has_ended || ((round < 4 && $(elapsed_ms) >= moment)); do sleep 0.05; done
         # An operation is quicker the second time, and the later cuts must still fall into it.
         if has_ended; then duration=$(elapsed_ms); else interrupted=$((interrupted + 1)); fi
