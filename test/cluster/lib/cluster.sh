@@ -178,8 +178,12 @@ hosts_of() {
 }
 
 lab_join() {
-    host_exec "$1" ctl swarm join --token "$2" --advertise-addr "$(host_addr "$1")" "$NET.11:2377" \
-        >/dev/null || warn "$1 could not join"
+    join() { host_exec "$1" ctl swarm join --token "$2" --advertise-addr "$(host_addr "$1")" "$NET.11:2377" >/dev/null; }
+    has_joined() { host_has_identity "$1" || join "$@"; }
+    join "$@" && return
+    # An emulated host on a busy machine can be too slow for the command's time limits. Its daemon then goes on with the join.
+    is_vm "$1" && wait_until 300 has_joined "$@" && return
+    warn "$1 could not join"
 }
 
 # Every host that runs a node is listed as Ready. A dedicated manager has no agent, hence no state.

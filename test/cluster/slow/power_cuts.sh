@@ -246,7 +246,7 @@ judge() {
     eventually 60 "the cluster has all acknowledged writes" has_configs && "$1_judge" &&
         eventually 60 "every host is the manager that it was" are_members "$expected" &&
         eventually 60 "the data is whole, through $victim" serves "$victim" "${accepted[@]}" || return
-    [ ${#accepted[@]} -eq 1 ] && [ "${accepted[0]}" = "$(newest)" ] || served "$victim" >>"$work/versions"
+    [ "${accepted[*]}" = "$(newest)" ] || served "$victim" >>"$work/versions"
 }
 
 # prove NAME [all]: with `all`, every host is cut after the undisturbed run.
