@@ -194,7 +194,7 @@ standby_judge() {
     [ ${#cut_hosts[@]} -gt 0 ] || { check "the refreshes pause" refresh_every 1h; return; }
     eventually 60 "its node is down" node_is "$source" Down && eventually 60 "$victim is back" node_is "$victim" Ready &&
         check "the refreshes pause" refresh_every 1h &&
-        check "fail over to the copy on $victim" ctl volume failover -q --from "$victim" data &&
+        check "fail over to the copy on $victim" ctl volume failover -q --from "$(standby '{{.ID}}')" data &&
         check "the agent returns" lab start "$source" agentd || return
     was_acknowledged || accepted+=("$former")
 }
