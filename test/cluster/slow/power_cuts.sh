@@ -273,19 +273,18 @@ prove() {
     check "$interrupted of the cuts came before the operation had ended" test $interrupted -gt 0
 }
 
-# The test itself: an agent whose flushes do nothing must lose a moved volume's data, and the same judge must notice.
+# The test itself: the same judge must fail when an agent's flushes do nothing. A move would not show that, because the engine
+# unmounts an overlay when it creates the task's container, and so flushes its whole file system.
 part_no_flush() {
     local unit=/etc/systemd/system/skep-agentd.service.d
-    echo "  -- a move to an agent that does not flush"
-    move_prepare || return
-    victim=$target
+    echo "  -- a standby copy that is not flushed"
+    standby_prepare || return
     printf '%s\n' '[Service]' SystemCallFilter= 'SystemCallFilter=~fsync:0 fdatasync:0 syncfs:0' >"$work/no-flush.conf"
     check "the kernel of $victim ignores its agent's flushes" lab exec "$victim" sh -ec \
         "mkdir -p $unit; cp $work/no-flush.conf $unit; sync; systemctl daemon-reload; systemctl restart skep-agentd"
-    check "the cluster settles" lab settle && start move && wait "$operation"
-    check "the move is acknowledged" was_acknowledged && cut_and_boot move "$victim" || return
-    eventually 60 "the task serves something" served "$victim" &&
-        refuses "which is not the data" 'it serves' serves "$victim" "$(newest)"
+    check "the cluster settles" lab settle && start standby && wait "$operation"
+    check "the copy is reported" was_acknowledged && cut_and_boot standby "$victim" &&
+        refuses "the judge finds it broken" 'other or earlier data|FAILED +the data is whole' judge standby
 }
 
 part_join() { prove join; }
