@@ -25,7 +25,8 @@ check "the default returns" ctl cluster update --encryption-port 51820
 check "the host has a VPN of its own" occupy 51820
 eventually 30 "the cluster is encrypted" ctl cluster update --encrypt-networks
 if [ "$(ctl node inspect m1 | jq -r '.. | .Encryption? // empty')" = wireguard ]; then
-    eventually 30 "the conflict is named before the first rotation" status_says "network ingress: port 51820/udp is in use"
+    check "a published port brings the ingress network to the host" echo_service first -p 9000:9090/udp
+    eventually 30 "the conflict is named before the first rotation" status_says "Network ingress: port 51820/udp is in use"
 else
     skip "this kernel has no WireGuard, so no tunnel meets the VPN"
 fi
