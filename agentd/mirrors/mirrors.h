@@ -1,0 +1,70 @@
+/* Keeps this host's sides of mirrors as the leader assigns them, and mounts those that are active.
+ * The kernel's state is adopted at the start, and left as it is at the end. README.md has the
+ * design.
+ *
+ * Functions and callbacks run on the loop thread, unless their comment says otherwise. No callback
+ * runs inside a function of this header. */
+#ifndef SKEP_AGENTD_MIRRORS_MIRRORS_H
+#define SKEP_AGENTD_MIRRORS_MIRRORS_H
+
+#include "common/arena.h"
+#include "common/id.h"
+#include "common/loop.h"
+#include "proto/mirrors.pb-c.h"
+#include "proto/types.pb-c.h"
+
+enum { MIRRORS_MAX = 256 }; /* disks on one host */
+
+struct mirrors;
+
+struct mirrors_options { /* strings are borrowed for the life of the part */
+    struct loop *loop;
+    const char *run_dir;
+    /* The mirror has become usable. This is also said of one that an earlier agent has mounted. */
+    void (*on_mounted)(void *ctx, const char *id);
+    /* The mirror is no longer usable. Whatever holds its file system must end: containers, jobs and
+     * the engine's volumes. Waiting I/O fails soon, but nobody may wait for that on the loop. The
+     * call is repeated every few seconds until the file system is free. */
+    void (*on_let_go)(void *ctx, const char *id);
+    /* The result of mirrors_report() or of mirrors_support() has changed. */
+    void (*on_status)(void *ctx);
+    void *ctx;
+};
+
+struct mirrors *mirrors_new(const struct mirrors_options *o);
+/* No callback follows. NULL is allowed. */
+void mirrors_free(struct mirrors *m);
+
+/* ---- for those who use the file systems; m may be NULL, which has no mirrors ---- */
+
+/* Returns the folder at which the mirror is or would be mounted, to be freed. It does not exist, or
+ * is empty, while the mirror is not mounted. Any thread. */
+char *mirrors_path(const struct mirrors *m, const char *id);
+/* Returns whether the mirror is mounted and active here. Its I/O may still wait for as long as the
+ * link is broken and no leader decides, so the loop must not touch its files. Any thread. */
+bool mirrors_is_usable(struct mirrors *m, const char *id);
+/* Fills ret, which has room for MIRRORS_MAX, with the usable mirrors, and returns their number. Any
+ * thread. */
+size_t mirrors_list_usable(struct mirrors *m, struct id *ret);
+/* Returns whether the disks of an earlier agent have been looked at. Until then, a mirror that is
+ * mounted may not count as usable yet. Any thread. */
+bool mirrors_are_known(struct mirrors *m);
+
+/* ---- for parts.c ---- */
+
+/* Names the engine's data folder, which also holds the disks. */
+void mirrors_set_engine_folder(struct mirrors *m, const char *path);
+/* Takes the leader's list, which is copied. A disk that is not listed stays as it is. */
+void mirrors_assign(struct mirrors *m, Skep__MirrorAssignment *const *list, size_t count);
+/* Takes all disks out of the kernel and keeps their files, because the host has left its cluster or
+ * shuts down. */
+void mirrors_close(struct mirrors *m);
+/* Returns whether mirrors_close() has done its work. */
+bool mirrors_are_closed(const struct mirrors *m);
+
+/* Returns the statuses of all disks, without a session's id. */
+Skep__MirrorReport *mirrors_report(const struct mirrors *m, struct arena *a);
+/* Returns NULL before the first look. The result is valid until the loop goes on. */
+const Skep__MirrorSupport *mirrors_support(const struct mirrors *m);
+
+#endif
