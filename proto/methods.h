@@ -247,6 +247,10 @@ enum {
     X(VOLUME_STEP_REPORT, PB(volume_step_report), NULL, 0, \
       AGENTS, REDIRECT, NO_USER, ROLE, "volume step report", CALL(volume_step_report_call))
 
+#define MIRRORS_METHODS(X) \
+    X(MIRROR_REPORT, PB(mirror_report), NULL, 0, \
+      AGENTS, REDIRECT, NO_USER, ROLE, "mirror report", CALL(mirror_report_call))
+
 #define IMAGES_METHODS(X) \
     X(IMAGE_PUT, PB(image_put_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
       OPERATORS, FORWARD, DEPLOYER, MAY(image_put), "image push", CHANGE(control_image_put)) \
@@ -307,7 +311,7 @@ enum {
 #define ALL_METHODS(X) \
     TASKS_METHODS(X) CLUSTER_METHODS(X) STREAMS_METHODS(X) REQUESTS_METHODS(X) \
     ACCESS_METHODS(X) VOLUMES_METHODS(X) IMAGES_METHODS(X) PLANS_METHODS(X) \
-    HEALTH_METHODS(X) BACKUPS_METHODS(X) HTTPS_METHODS(X)
+    HEALTH_METHODS(X) BACKUPS_METHODS(X) HTTPS_METHODS(X) MIRRORS_METHODS(X)
 /* clang-format on */
 
 #endif

@@ -35,7 +35,7 @@ my @layers = (
     ['' => 'proto < common < agentd ctl managerd < test'],
     ['common' => '. < model < restic template tls < image rpc state_file < identity'],
     ['managerd' => 'store < model < consensus < access/core < host < access < requests < tasks < cluster < streams
-                    < volumes < images < backups < https < plans < * < health < .'],
+                    < mirrors < volumes < images < backups < https < plans < * < health < .'],
     ['managerd/consensus' => 'raft < core disk < . < replica < peers'],
     ['managerd/tasks/core' => 'allocator dispatcher orchestrator scheduler'],
     ['managerd/tasks/core/orchestrator' => 'base < rules < modes < .'],

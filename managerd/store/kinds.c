@@ -111,6 +111,14 @@ static const void *redact_backup_run(struct arena *a, const void *object)
     return copy;
 }
 
+static const void *redact_mirror(struct arena *a, const void *object)
+{
+    Skep__Mirror *copy = arena_dup(a, object, sizeof(*copy));
+
+    copy->link_key = (ProtobufCBinaryData){ 0 };
+    return copy;
+}
+
 static Skep__RootCa *root_redacted(struct arena *a, Skep__RootCa *root)
 {
     if (root == NULL)
@@ -186,6 +194,7 @@ static const struct kind_info kinds[] = {
     KIND(BACKUP_REPOSITORY, backup_repository, 0, 0,           redact_backup_repository),
     KIND(BACKUP_RUN, backup_run, 0,         0,                 redact_backup_run),
     KIND(AUDIT_PAGE, audit_page, 0,         0,                 redact_nothing),
+    KIND(MIRROR,   mirror,   SPEC(Mirror),  KIND_UNIQUE_NAMES, redact_mirror),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");

@@ -1,0 +1,112 @@
+#include "common/model/mirror.h"
+
+#include <string.h>
+
+#include "common/model/node.h"
+
+const Skep__MirrorSide *mirror_side_on(const Skep__Mirror *m, const char *node_id)
+{
+    for (size_t i = 0; i < m->n_sides; i++) {
+        if (strcmp(m->sides[i]->node_id, node_id) == 0)
+            return m->sides[i];
+    }
+    return NULL;
+}
+
+const Skep__MirrorSide *mirror_active_side(const Skep__Mirror *m)
+{
+    return mirror_side_on(m, m->active_node_id);
+}
+
+const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m)
+{
+    for (size_t i = 0; i < m->n_sides; i++) {
+        if (strcmp(m->sides[i]->node_id, m->active_node_id) != 0)
+            return m->sides[i];
+    }
+    return NULL;
+}
+
+bool mirror_side_is_current(const Skep__MirrorSide *side)
+{
+    return side != NULL && side->state == MIRROR_STATE(CURRENT);
+}
+
+bool mirror_holds_tasks(const Skep__Mirror *m)
+{
+    return m->next_node_id[0] != '\0';
+}
+
+/* Says what keeps the side's node from using its disk, or returns NULL. */
+static const char *trouble_of(const Skep__MirrorSide *side, const Skep__Node *node)
+{
+    if (node == NULL)
+        return "was removed";
+    if (node_is_down(node))
+        return "is down";
+    if (node_is_shutting_down(node))
+        return "is shutting down";
+    if (!node_is_ready(node))
+        return "does not answer";
+    return mirror_side_is_current(side) && side->created && !side->whole ? "cannot use its copy"
+                                                                         : NULL;
+}
+
+enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *active,
+                                    const Skep__Node *standby)
+{
+    const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
+
+    if (m->in_doubt)
+        return MIRROR_UNAVAILABLE;
+    if (first == NULL || !m->formatted)
+        return MIRROR_CREATING;
+    if (node_is_down(active) || !first->whole)
+        return MIRROR_UNAVAILABLE;
+    if (second == NULL || trouble_of(second, standby) != NULL || trouble_of(first, active) != NULL)
+        return MIRROR_ONE_COPY;
+    if (!mirror_side_is_current(second))
+        return second->error[0] != '\0' ? MIRROR_ONE_COPY : MIRROR_SYNCING;
+    /* The tasks could not run on a drained node. */
+    return node_is_drained(standby) ? MIRROR_ONE_COPY : MIRROR_SAFE;
+}
+
+const char *mirror_safety_str(enum mirror_safety safety)
+{
+    static const char *const words[] = { "two copies", "creating", "syncing", "one copy",
+                                         "unavailable" };
+
+    return words[safety];
+}
+
+static const char *cause_at(struct arena *a, const Skep__MirrorSide *side, const Skep__Node *node)
+{
+    const char *trouble = side != NULL ? trouble_of(side, node) : NULL;
+
+    if (side != NULL && side->error[0] != '\0' && node_is_ready(node))
+        return arena_printf(a, "node %s reports: %s", side->hostname, side->error);
+    return trouble != NULL ? arena_printf(a, "node %s %s", side->hostname, trouble) : NULL;
+}
+
+const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Skep__Node *active,
+                                const Skep__Node *standby)
+{
+    const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
+    const char *cause = cause_at(a, first, active);
+
+    if (m->in_doubt)
+        return "the managers were restored, and not all of its hosts have reported since";
+    if (cause == NULL)
+        cause = cause_at(a, second, standby);
+    if (cause != NULL)
+        return cause;
+    if (first == NULL || second == NULL)
+        return m->error[0] != '\0' ? m->error : "it has no second host yet";
+    if (!m->formatted)
+        return arena_printf(a, "node %s is creating the disk", first->hostname);
+    if (!mirror_side_is_current(second))
+        return arena_printf(a, "the copy on node %s is catching up", second->hostname);
+    if (node_is_drained(standby))
+        return arena_printf(a, "node %s is drained", second->hostname);
+    return arena_printf(a, "nodes %s and %s have every write", first->hostname, second->hostname);
+}

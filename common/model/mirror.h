@@ -1,0 +1,41 @@
+/* Says what a Mirror's sides mean, for managerd and ctl. Pure. */
+#ifndef SKEP_COMMON_MODEL_MIRROR_H
+#define SKEP_COMMON_MODEL_MIRROR_H
+
+#include <stdbool.h>
+
+#include "common/arena.h"
+#include "proto/objects.pb-c.h"
+
+#define MIRROR_STATE(NAME) SKEP__MIRROR_SIDE__STATE__##NAME
+
+/* Each mirror has one TCP port of this range on both of its hosts. */
+enum { MIRROR_PORT_FIRST = 7800, MIRROR_PORT_COUNT = 100 };
+
+/* These return NULL if there is no such side. */
+const Skep__MirrorSide *mirror_side_on(const Skep__Mirror *m, const char *node_id);
+const Skep__MirrorSide *mirror_active_side(const Skep__Mirror *m);
+const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m);
+
+/* Tells whether the side, which may be NULL, has every acknowledged write. */
+bool mirror_side_is_current(const Skep__MirrorSide *side);
+/* Tells whether a change of sides keeps the mirror's tasks from running. */
+bool mirror_holds_tasks(const Skep__Mirror *m);
+
+enum mirror_safety {
+    MIRROR_SAFE,        /* either host may be lost right now */
+    MIRROR_CREATING,    /* no task has used it yet */
+    MIRROR_SYNCING,     /* the second copy is catching up */
+    MIRROR_ONE_COPY,    /* there is no second copy, or it is out of reach */
+    MIRROR_UNAVAILABLE, /* no host can serve the data right now */
+};
+/* The nodes are those of the two sides. NULL: there is no such side, or its node was removed. */
+enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *active,
+                                    const Skep__Node *standby);
+/* Returns a word or two for a table, such as "one copy". */
+const char *mirror_safety_str(enum mirror_safety safety);
+/* Returns the cause as a clause, such as "node b is down". */
+const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Skep__Node *active,
+                                const Skep__Node *standby);
+
+#endif
