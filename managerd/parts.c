@@ -13,6 +13,7 @@
     X(volumes_part) \
     X(images_part) \
     X(plans_part) \
+    X(entrance_part) \
     X(health_part) \
     X(backups_part) \
     X(https_part)

@@ -156,6 +156,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("encrypt_networks", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("encryption_port", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
+    INTERNAL_FIELD("floating", "only `ctl cluster update` sets it"),
     INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
     FIELD("", "https", .fields = https_settings_fields, .internal = "only `ctl cluster update` sets it"),
     { 0 },

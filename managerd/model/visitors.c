@@ -1,0 +1,33 @@
+#include "managerd/model/visitors.h"
+
+#include "common/model/node.h"
+#include "managerd/model/routes.h"
+
+const char *visitors_obstacle(const Skep__Node *node, bool has_routes)
+{
+    if (node_is_down(node))
+        return "is down";
+    if (node_is_shutting_down(node))
+        return "is shutting down";
+    if (!node_is_ready(node) || node->description == NULL)
+        return "is not ready";
+    const Skep__NodeDescription *d = node->description;
+
+    if (node_is_drained(node))
+        return "is drained";
+    if (d->network == NULL || d->network->error[0] != '\0')
+        return "has no working ingress network";
+    if (has_routes && (d->no_proxy[0] != '\0' || d->proxy_fails))
+        return "has no working proxy";
+    return NULL;
+}
+
+bool visitors_have_routes(const struct store *s)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        if (routes_in_spec(((const Skep__Service *)o)->spec))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,14 @@
+/* Says which hosts visitors may be sent to, by a floating address or by DNS records. Pure. */
+#ifndef SKEP_MANAGERD_MODEL_VISITORS_H
+#define SKEP_MANAGERD_MODEL_VISITORS_H
+
+#include "managerd/store/store.h"
+
+/* Returns NULL if the node can take visitors now. Otherwise it returns why not, in words that
+ * continue its name: "is drained". The node may be NULL. `has_routes` is visitors_have_routes(),
+ * because a cluster without routes needs no proxy. */
+const char *visitors_obstacle(const Skep__Node *node, bool has_routes);
+/* Tells whether any service has a route. It visits every service. */
+bool visitors_have_routes(const struct store *s);
+
+#endif
