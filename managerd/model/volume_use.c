@@ -8,6 +8,7 @@
 #include "common/model/reason.h"
 #include "common/template/task_template.h"
 #include "managerd/model/anonymous.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/store/levels.h"
@@ -172,6 +173,44 @@ static struct volume_use *find_use(const struct volume_uses *uses, const char *n
     return NULL;
 }
 
+/* A mirror replaces the policy and the standby copy, but only once the data has arrived on it. */
+static void apply_mirror(const struct store *s, struct volume_use *use)
+{
+    bool arrived = mirrors_volume_named(s, use->name) != NULL;
+
+    if (arrived || (use->mirror != NULL && use->policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH))
+        use->policy = SKEP__VOLUME_POLICY__VOLUME_POLICY_WAIT;
+    if (arrived)
+        use->standby_ns = 0;
+}
+
+/* The service's current spec decides also for tasks of earlier ones, which a new wish leaves
+ * running.
+ */
+static const char *mirror_of(const Skep__Service *service, const Skep__Mount *m)
+{
+    const Skep__ContainerSpec *c = service->spec->task->container;
+
+    for (size_t i = 0; service->spec->mirror != NULL && i < c->n_mounts; i++) {
+        if (strcmp(c->mounts[i]->source, m->source) == 0 && c->mounts[i]->volume_unmirrored)
+            return NULL;
+    }
+    return mirrors_name_of_spec(service->spec);
+}
+
+static const char *mirror_of_anonymous(const Skep__ServiceSpec *spec, const char *target)
+{
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    if (!mirrors_take_anonymous(spec))
+        return NULL;
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        if (strcmp(c->mounts[i]->target, target) == 0 && c->mounts[i]->volume_unmirrored)
+            return NULL;
+    }
+    return mirrors_name_of_spec(spec);
+}
+
 static struct volume_uses uses_of(struct arena *a, const struct store *s,
                                   const Skep__Service *service, const Skep__ServiceSpec *spec,
                                   uint64_t slot)
@@ -194,6 +233,8 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
         use.one_writer = use.writes && !use.together &&
                          use.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
                          (has_own_policy(service, &use) || use.standby_ns > 0);
+        use.mirror = mirror_of(service, m);
+        apply_mirror(s, &use);
         struct volume_use *same = find_use(&uses, use.name);
 
         if (same == NULL) {
@@ -242,6 +283,8 @@ static void add_anonymous(const struct store *s, const Skep__Service *service,
     if (use.anonymous && v->slot != 0 && !has_own_policy(service, &use) &&
         is_lost_empty(s, service, v))
         use.policy = SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
+    use.mirror = mirror_of_anonymous(service->spec, v->target);
+    apply_mirror(s, &use);
     uses->items[uses->count++] = use;
 }
 
@@ -640,6 +683,7 @@ struct volume_settings volume_settings_of(const struct store *s, const Skep__Vol
         if (use == NULL)
             continue;
         settings.in_use = true;
+        settings.mirror = settings.mirror != NULL ? settings.mirror : use->mirror;
         merge_settings(use, &settings.policy, &settings.standby_ns);
     }
     return settings;

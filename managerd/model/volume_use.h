@@ -24,6 +24,7 @@ struct volume_use {
     const Skep__Mount *mount;
     Skep__VolumePolicy policy; /* never UNSET */
     int64_t standby_ns;        /* 0: no standby copy */
+    const char *mirror;        /* the name of the mirror that the service asks for, or NULL */
     bool per_slot;             /* the name depends on the slot */
     bool writes;
     bool anonymous;
@@ -132,6 +133,7 @@ struct volume_settings {
     bool in_use;               /* such a service exists and still mounts the volume */
     Skep__VolumePolicy policy; /* failover before wait before fresh; UNSET unless in_use */
     int64_t standby_ns;        /* the shortest; 0: none */
+    const char *mirror;        /* the name of the mirror that any of them asks for, or NULL */
 };
 struct volume_settings volume_settings_of(const struct store *s, const Skep__Volume *v);
 

@@ -732,6 +732,7 @@ static const struct level_rule rules[] = {
     { FIELD(object, "mirror"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "a mirror" },
     { VALUE(kind, "KIND_MIRROR"), .level = LEVEL_6, .below = LEVEL_REFUSE, .text = "a mirror" },
     { FIELD(volume, "mirror_id"), .level = LEVEL_6, .below = LEVEL_OMIT },
+    { FIELD(volume, "mirror_error"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(volume_copy, "mirror_id"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(volume_operation, "target_mirror_id"), .level = LEVEL_6, .below = LEVEL_OMIT },
     { FIELD(node_description, "mirrors"), .level = LEVEL_6, .below = LEVEL_KEEP },

@@ -1,0 +1,136 @@
+#include "managerd/model/mirrors.h"
+
+#include <string.h>
+
+#include "common/model/compose_rules.h"
+#include "common/model/service.h"
+#include "managerd/model/spec.h"
+#include "managerd/model/volume_use.h"
+
+/* ---- what specs ask for ---- */
+
+const char *mirrors_name_of_spec(const Skep__ServiceSpec *spec)
+{
+    if (spec->mirror == NULL)
+        return NULL;
+    return spec->mirror->name[0] != '\0' ? spec->mirror->name : spec->annotations->name;
+}
+
+const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mount *m)
+{
+    return m->volume_unmirrored || !volume_mount_may_bind(m) ? NULL : mirrors_name_of_spec(spec);
+}
+
+/* A global service has such volumes on every node, and a bound one cannot follow the mirror. */
+bool mirrors_take_anonymous(const Skep__ServiceSpec *spec)
+{
+    return spec->mirror != NULL && compose_keeps_replicas(spec) && !service_is_global(spec) &&
+           compose_label(spec, BINDS_LABEL_NODE) == NULL;
+}
+
+/* ---- finding mirrors ---- */
+
+const Skep__Mirror *mirrors_get(const struct store *s, const char *id)
+{
+    return id[0] != '\0' ? (const Skep__Mirror *)store_get(s, SKEP__KIND__KIND_MIRROR, id) : NULL;
+}
+
+const Skep__Mirror *mirrors_named(const struct store *s, const char *name)
+{
+    const Skep__Mirror *m =
+        name != NULL ? (const Skep__Mirror *)store_find_name(s, SKEP__KIND__KIND_MIRROR, name)
+                     : NULL;
+
+    return m != NULL && !m->removing ? m : NULL;
+}
+
+const Skep__Volume *mirrors_volume_named(const struct store *s, const char *name)
+{
+    if (store_count(s, SKEP__KIND__KIND_MIRROR) == 0)
+        return NULL;
+    const Skep__Volume *v = volume_first_named(s, name);
+
+    while (v != NULL && (v->mirror_id[0] == '\0' || v->released))
+        v = volume_next_named(s, v);
+    return v;
+}
+
+const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v)
+{
+    return volume_settings_of(s, v).mirror;
+}
+
+const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m)
+{
+    if (m == NULL || m->active_node_id[0] == '\0' || m->next_node_id[0] != '\0' || m->releasing)
+        return NULL;
+    return store_node(s, m->active_node_id);
+}
+
+bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m)
+{
+    for (size_t i = 0; i < m->n_sides; i++) {
+        if (m->sides[i]->state == SKEP__MIRROR_SIDE__STATE__CURRENT &&
+            store_node(s, m->sides[i]->node_id) != NULL)
+            return false;
+    }
+    return m->formatted;
+}
+
+/* ---- what belongs to a mirror ---- */
+
+static bool is_named(const Skep__Mirror *m, const char *name)
+{
+    return name != NULL && strcmp(name, m->spec->annotations->name) == 0;
+}
+
+static bool lies_on(const Skep__Mirror *m, const Skep__Volume *v)
+{
+    return v != NULL && v->mirror_id[0] != '\0' && strcmp(v->mirror_id, m->id) == 0;
+}
+
+struct mirrors_volumes mirrors_volumes_of(struct arena *a, const struct store *s,
+                                          const Skep__Mirror *m, bool coming)
+{
+    struct mirrors_volumes all = {
+        arena_array(a, store_count(s, SKEP__KIND__KIND_VOLUME) + 1, sizeof(const Skep__Volume *)), 0
+    };
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Volume *v = (const Skep__Volume *)o;
+
+        if (lies_on(m, v) ||
+            (coming && v->n_claims > 0 && is_named(m, mirrors_name_of_volume(s, v))))
+            all.items[all.count++] = v;
+    }
+    return all;
+}
+
+static bool needs_mirror(const struct store *s, const Skep__Service *service, const Skep__Mirror *m)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct volume_uses uses = volume_uses_of_slot(&a, s, service, 1);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        if (is_named(m, uses.items[i].mirror) ||
+            lies_on(m, mirrors_volume_named(s, uses.items[i].name)))
+            return true;
+    }
+    return false;
+}
+
+struct mirrors_services mirrors_services_of(struct arena *a, const struct store *s,
+                                            const Skep__Mirror *m)
+{
+    struct mirrors_services all = { arena_array(a, store_count(s, SKEP__KIND__KIND_SERVICE) + 1,
+                                                sizeof(const Skep__Service *)),
+                                    0 };
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        if (needs_mirror(s, (const Skep__Service *)o, m))
+            all.items[all.count++] = (const Skep__Service *)o;
+    }
+    return all;
+}

@@ -1,0 +1,55 @@
+/* Tells which volumes lie on which mirror, and which ones should. Pure.
+ *
+ * Services ask for a mirror by its name. A volume lies on the mirror that Volume.mirror_id names,
+ * and gets there by a move unless it is new. */
+#ifndef SKEP_MANAGERD_MODEL_MIRRORS_H
+#define SKEP_MANAGERD_MODEL_MIRRORS_H
+
+#include "common/arena.h"
+#include "managerd/store/store.h"
+
+/* ---- what specs ask for ---- */
+
+/* Return the name of the mirror that a service asks for, or that one of its mounts does; or NULL.
+ */
+const char *mirrors_name_of_spec(const Skep__ServiceSpec *spec);
+const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mount *m);
+/* Tells whether the service's new anonymous volumes belong on its mirror. */
+bool mirrors_take_anonymous(const Skep__ServiceSpec *spec);
+
+/* ---- finding mirrors; all return NULL if there is none ---- */
+
+const Skep__Mirror *mirrors_get(const struct store *s, const char *id);
+/* Accepts NULL. A mirror that is being removed has lost its name. */
+const Skep__Mirror *mirrors_named(const struct store *s, const char *name);
+/* Returns the volume of this name that lies on a mirror and was not released. */
+const Skep__Volume *mirrors_volume_named(const struct store *s, const char *name);
+/* Returns the name of the mirror that v's services ask for, or NULL. */
+const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v);
+/* Returns the active side's node, unless the mirror, which may be NULL, is changing sides. The node
+ * need not be ready. */
+const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
+/* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
+bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
+
+/* ---- what belongs to a mirror; both read all objects of a kind ---- */
+
+struct mirrors_volumes {
+    const Skep__Volume **items;
+    size_t count;
+};
+/* Returns the volumes that lie on the mirror, and with `coming` also those that have yet to move
+ * there. m may be one that is not stored yet. */
+struct mirrors_volumes mirrors_volumes_of(struct arena *a, const struct store *s,
+                                          const Skep__Mirror *m, bool coming);
+
+struct mirrors_services {
+    const Skep__Service **items;
+    size_t count;
+};
+/* Returns the services that have to run on the active host: they mount a volume that lies on the
+ * mirror or belongs there. */
+struct mirrors_services mirrors_services_of(struct arena *a, const struct store *s,
+                                            const Skep__Mirror *m);
+
+#endif
