@@ -26,6 +26,7 @@
 #include "proto/ca.pb-c.h"
 #include "proto/control.pb-c.h"
 #include "proto/dispatcher.pb-c.h"
+#include "proto/dns.pb-c.h"
 #include "proto/exchange.pb-c.h"
 #include "proto/file_versions.pb-c.h"
 #include "proto/health.pb-c.h"
@@ -308,9 +309,13 @@ enum {
     X(TRAFFIC_REPORT, PB(traffic_report_request), PB(traffic_report_response), 0, \
       AGENTS, REDIRECT, NO_USER, ROLE, "traffic report", CALL(traffic_report_call))
 
+#define DNS_METHODS(X) \
+    X(DNS_CONFIGURE, PB(dns_configure_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
+      OPERATORS, FORWARD, ADMIN, ROLE, "dns configure", CALL(dns_configure_call))
+
 #define ALL_METHODS(X) \
     TASKS_METHODS(X) CLUSTER_METHODS(X) STREAMS_METHODS(X) REQUESTS_METHODS(X) \
-    ACCESS_METHODS(X) VOLUMES_METHODS(X) IMAGES_METHODS(X) PLANS_METHODS(X) \
+    ACCESS_METHODS(X) VOLUMES_METHODS(X) IMAGES_METHODS(X) PLANS_METHODS(X) DNS_METHODS(X) \
     HEALTH_METHODS(X) BACKUPS_METHODS(X) HTTPS_METHODS(X) MIRRORS_METHODS(X)
 /* clang-format on */
 

@@ -150,6 +150,11 @@ static const void *redact_cluster(struct arena *a, const void *object)
     copy->n_former_addresses = 0; /* large, and of use to the allocator only */
     copy->former_addresses = NULL;
     copy->acme_account = account_redacted(a, cluster->acme_account);
+    if (cluster->dns != NULL) {
+        copy->dns = arena_dup(a, cluster->dns, sizeof(*cluster->dns));
+        copy->dns->n_env = 0;
+        copy->dns->env = NULL;
+    }
     copy->root_ca = root_redacted(a, cluster->root_ca);
     copy->next_root_ca = root_redacted(a, cluster->next_root_ca);
     copy->registry_logins =
@@ -195,6 +200,7 @@ static const struct kind_info kinds[] = {
     KIND(BACKUP_RUN, backup_run, 0,         0,                 redact_backup_run),
     KIND(AUDIT_PAGE, audit_page, 0,         0,                 redact_nothing),
     KIND(MIRROR,   mirror,   SPEC(Mirror),  KIND_UNIQUE_NAMES, redact_mirror),
+    KIND(DNS_NAME, dns_name, 0,             0,                 redact_nothing),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");
