@@ -1,13 +1,147 @@
-/* Registers mirrors: their sides, their hosts' assignments and reports. */
-#include "managerd/consensus/part.h"
+/* Registers mirrors, and connects their keeper (core/keeper.h) with the agents. A host's mirrors
+ * travel in every answer about its assignments. */
+#include <inttypes.h>
+
+#include "common/log.h"
+#include "common/model/mirror.h"
+#include "managerd/mirrors/core/keeper.h"
+#include "managerd/model/exposition.h"
+#include "managerd/tasks/part.h"
 
 MIRRORS_METHODS(METHOD_DECLARE)
 
+static struct keeper *keeper_of(const struct calls *calls)
+{
+    return replica_core(calls->replica, &keeper_ops);
+}
+
+/* ---- agents ---- */
+
+static bool session_is_valid(void *replica, const char *node_id, const char *session_id)
+{
+    return dispatcher_session_valid(replica_dispatcher(replica), node_id, session_id);
+}
+
 void mirror_report_call(struct incoming *in)
 {
+    struct calls *calls = calls_of(in);
+    const Skep__MirrorReport *req = (const Skep__MirrorReport *)in->request;
+    struct err e = { 0 };
+
+    if (!session_is_valid(calls->replica, in->caller.node_id, req->session_id)) {
+        incoming_fail(in, err_set(&e, ERR_STALE, "session invalid: register again"), &e);
+        return;
+    }
+    keeper_check_sessions(keeper_of(calls), session_is_valid, calls->replica);
+    if (keeper_report(keeper_of(calls), in->caller.node_id, req))
+        replica_wake_cores(calls->replica);
     incoming_reply(in, NULL);
 }
 
+static void assign(struct incoming *in, Skep__AssignmentsResponse *answer)
+{
+    answer->n_mirrors = keeper_assignments(replica_store(calls_of(in)->replica), in->caller.node_id,
+                                           &in->arena, &answer->mirrors);
+}
+
+static bool next_changed(struct calls *calls, struct id *ret_node)
+{
+    return keeper_next_changed(keeper_of(calls), ret_node);
+}
+
+/* ---- the log and the metrics ---- */
+
+static void on_event(struct calls *calls, const struct store_event *ev)
+{
+    static const char *const states[] = { "stale", "joining", "current" };
+    const Skep__Mirror *before = (const Skep__Mirror *)ev->before;
+    const Skep__Mirror *m = (const Skep__Mirror *)ev->after;
+
+    (void)calls;
+    if (ev->kind != SKEP__KIND__KIND_MIRROR || before == NULL || m == NULL)
+        return;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+
+    if (m->in_doubt && !before->in_doubt)
+        log_warn("mirror.doubt", "mirror=%s", object_name(&m->base));
+    if (m->epoch != before->epoch && active != NULL)
+        log_info("mirror.sides", "mirror=%s epoch=%" PRIu64 " active=%s standby=%s state=%s",
+                 object_name(&m->base), m->epoch, m->releasing ? "none" : active->hostname,
+                 standby != NULL ? standby->hostname : "none",
+                 standby != NULL ? states[standby->state] : "none");
+}
+
+static double is_safe(const struct store *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
+
+    return mirror_safety_of(m, store_node(s, m->active_node_id),
+                            standby != NULL ? store_node(s, standby->node_id) : NULL) ==
+           MIRROR_SAFE;
+}
+
+static double free_bytes(const struct store *s, const Skep__Mirror *m)
+{
+    (void)s;
+    return (double)m->free_bytes;
+}
+
+static double size_bytes(const struct store *s, const Skep__Mirror *m)
+{
+    (void)s;
+    return (double)m->size_bytes;
+}
+
+static void put_each(struct exposition *x, const struct store *s,
+                     double (*value)(const struct store *s, const Skep__Mirror *m))
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(s, o)) {
+        if (!((const Skep__Mirror *)o)->removing)
+            exposition_sample(x, value(s, (const Skep__Mirror *)o), "mirror", object_name(o), NULL);
+    }
+}
+
+static void put_metrics(struct calls *calls, struct exposition *x)
+{
+    if (replica_raft(calls->replica) == NULL)
+        return;
+    const struct store *s = replica_store(calls->replica);
+
+    exposition_family(x, "skep_mirror_safe",
+                      "1 if a mirror's data would survive the loss of either host right now.");
+    put_each(x, s, is_safe);
+    exposition_family(x, "skep_mirror_size_bytes", "Size of a mirror's disk.");
+    put_each(x, s, size_bytes);
+    exposition_family(x, "skep_mirror_free_bytes", "Space left on a mirror, in steps of 1 %.");
+    put_each(x, s, free_bytes);
+}
+
+/* ---- the part ---- */
+
+static void *create_keeper(void)
+{
+    return keeper_new();
+}
+
+static void destroy_keeper(void *core)
+{
+    keeper_free(core);
+}
+
+static const struct part_core cores[] = {
+    { .ops = &keeper_ops, .create = create_keeper, .destroy = destroy_keeper },
+};
+
 static const struct method methods[] = { MIRRORS_METHODS(METHOD_ROW) };
 
-const struct part mirrors_part = { .methods = methods, .method_count = ARRAY_LEN(methods) };
+const struct part mirrors_part = {
+    .cores = cores,
+    .core_count = ARRAY_LEN(cores),
+    .methods = methods,
+    .method_count = ARRAY_LEN(methods),
+    .on_event = on_event,
+    .next_changed = next_changed,
+    .assign = assign,
+    .put_metrics = put_metrics,
+};

@@ -139,6 +139,16 @@ static bool takes_all(const struct store *s, const Skep__Network *n, const Skep_
 int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                         const Skep__Service *old, bool deployer, struct err *e)
 {
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(s, o)) {
+        uint32_t port = ((const Skep__Mirror *)o)->port;
+
+        if (port != 0 && (publishes_tcp(spec, port) || publishes(spec, port)))
+            return err_set(e, ERR_INVALID,
+                           "endpoint.ports: port %u carries the traffic of a mirror; publish "
+                           "another port",
+                           port);
+    }
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
          o = store_next(s, o)) {
         const Skep__Network *n = (const Skep__Network *)o;

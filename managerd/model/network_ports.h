@@ -24,7 +24,8 @@ uint32_t network_ports_of_any(const struct store *s, const Skep__ServiceSpec *sp
 /* Returns the first of Skep's own TCP ports that the spec publishes, or 0. */
 uint32_t network_ports_of_skep(const struct store *s, const Skep__ServiceSpec *spec);
 /* Refuses a spec whose UDP ports cannot work on any node. A spec that works in part passes, such as
- * a media server's range, and so do the ports of the stored service `old`, which may be NULL. */
+ * a media server's range, and so do the ports of the stored service `old`, which may be NULL.
+ * It also refuses the port of a mirror. */
 int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                         const Skep__Service *old, bool deployer, struct err *e) MUST_CHECK;
 /* Returns the warning for a spec that publishes a network's port, or NULL. */

@@ -69,19 +69,45 @@ bool volume_moves_for(const struct store *s, const Skep__Task *t)
     return false;
 }
 
+bool volume_is_change_of_sides(const Skep__VolumeOperation *op)
+{
+    return op != NULL && op->target_mirror_id[0] != '\0' && op->copy_id[0] == '\0';
+}
+
+bool volume_outruns_fence(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Revision *r = store_task_revision(s, t);
+
+    if (r == NULL || r->spec->mirror == NULL)
+        return false;
+    const Skep__ContainerSpec *c = r->spec->task->container;
+
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+
+        if (!m->read_only && m->source[0] != '\0' && !volume_mount_may_bind(m))
+            return true;
+    }
+    return false;
+}
+
 bool volume_is_unsettled(const Skep__Volume *v)
 {
     for (size_t i = 0; v != NULL && i < v->n_copies; i++) {
         if (v->copies[i]->in_engine)
             return true;
     }
-    return v != NULL && volume_holds_tasks(v);
+    return v != NULL && (volume_holds_tasks(v) || v->mirror_id[0] != '\0');
 }
 
-static bool leaves(const Skep__Volume *v, const char *node_id)
+static bool leaves(const struct store *s, const Skep__Volume *v, const char *node_id)
 {
     if (strcmp(v->holder->node_id, node_id) == 0)
         return volume_holds_tasks(v);
+    /* A mirror leaves nothing behind on its former host. */
+    if (v->mirror_id[0] != '\0' && v->n_claims > 0 &&
+        volume_on_node(s, volume_name(v), node_id) == NULL)
+        return true;
     for (size_t i = 0; i < v->n_copies; i++) {
         if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
             return true;
@@ -97,7 +123,7 @@ bool volume_evicts_task(const struct store *s, const Skep__Task *t)
     for (size_t i = 0; i < uses.count; i++) {
         for (const Skep__Volume *v = volume_first_named(s, uses.items[i].name); v != NULL;
              v = volume_next_named(s, v)) {
-            if (leaves(v, t->node_id))
+            if (leaves(s, v, t->node_id))
                 return true;
         }
     }

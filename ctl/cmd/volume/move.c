@@ -182,7 +182,7 @@ static int conclude(const struct follower *f, bool cancelled)
         return 0;
     if (f->error[0] != '\0')
         (void)fprintf(f->c->out, "Volume %s stays on node %s.\n", name, host_of(op->source));
-    else if (f->volume->missing)
+    else if (f->volume->missing || (op->target_mirror_id[0] != '\0' && op->copy_id[0] == '\0'))
         (void)fprintf(f->c->out, "Volume %s is now on node %s.\n", name, host_of(op->target));
     else
         (void)fprintf(

@@ -4,6 +4,8 @@
 
 #include "common/hash.h"
 #include "common/map.h"
+#include "common/model/mirror.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/spec.h"
 
 struct ideal_agents {
@@ -146,6 +148,49 @@ bool ideal_agents_move_volumes(struct mover *m, const struct core_env *env)
             report.n_statuses = 1;
             due |= mover_report(m, node.s, &report);
         }
+    }
+    return due;
+}
+
+/* A copy catches up at once, but only while both hosts are up. */
+static Skep__MirrorStatus *ideal_status(struct arena *a, const struct store *s,
+                                        const Skep__MirrorAssignment *as)
+{
+    const Skep__Mirror *m = mirrors_get(s, as->id);
+    const Skep__MirrorSide *own = mirror_side_on(m, as->own->node_id);
+    Skep__MirrorStatus *status = MESSAGE_NEW(a, mirror_status);
+
+    status->id = as->id;
+    status->disk_id = as->own->disk_id;
+    status->epoch = as->epoch;
+    status->connected = status->in_sync = as->peer != NULL && is_up(s, as->peer->node_id);
+    bool whole = own != NULL && (own->whole || status->connected || !m->formatted);
+
+    status->disk = whole ? SKEP__MIRROR_STATUS__DISK__WHOLE : SKEP__MIRROR_STATUS__DISK__PARTIAL;
+    status->primary = status->mounted = as->active && whole;
+    status->frozen = as->active && as->peer != NULL && !status->connected &&
+                     as->peer->state != MIRROR_STATE(STALE);
+    status->used_bytes = m->used_bytes;
+    status->free_bytes = m->free_bytes;
+    return status;
+}
+
+bool ideal_agents_keep_mirrors(struct keeper *k, const struct store *s)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct id node;
+    bool due = false;
+
+    while (keeper_next_changed(k, &node)) {
+        Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
+        Skep__MirrorAssignment **list;
+        size_t count = keeper_assignments(s, node.s, &a, &list);
+
+        for (size_t i = 0; i < count; i++) {
+            if (!list[i]->remove)
+                LIST_ADD(&a, report.n_statuses, report.statuses, ideal_status(&a, s, list[i]));
+        }
+        due |= is_up(s, node.s) && keeper_report(k, node.s, &report);
     }
     return due;
 }

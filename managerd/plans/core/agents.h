@@ -3,6 +3,7 @@
 #ifndef SKEP_MANAGERD_PLANS_CORE_AGENTS_H
 #define SKEP_MANAGERD_PLANS_CORE_AGENTS_H
 
+#include "managerd/mirrors/core/keeper.h"
 #include "managerd/volumes/core/mover.h"
 
 struct ideal_agents;
@@ -18,5 +19,8 @@ void ideal_agents_notice(struct ideal_agents *a, const Skep__Task *t);
 void ideal_agents_report(struct ideal_agents *a, const struct core_env *env, struct store_tx *tx);
 /* Reports the mover's new steps as done. Returns true when the mover has to run. */
 bool ideal_agents_move_volumes(struct mover *m, const struct core_env *env);
+/* Reports that every host that is up has done what its mirrors ask for. Returns true when the
+ * keeper has to run. */
+bool ideal_agents_keep_mirrors(struct keeper *k, const struct store *s);
 
 #endif

@@ -18,7 +18,7 @@ enum {
 #define TIME_MS_MAX (UINT64_C(3650) * 24 * 3600 * 1000)
 
 /* In the order of managerd/parts.c. */
-enum { ORCHESTRATOR, ALLOCATOR, SCHEDULER, MOVER, CORE_COUNT };
+enum { ORCHESTRATOR, ALLOCATOR, SCHEDULER, KEEPER, MOVER, CORE_COUNT };
 
 struct core_slot {
     const struct core_ops *ops;
@@ -171,6 +171,10 @@ static bool run_agents(struct sandbox *b)
         b->cores[MOVER].wake_ms = b->now_ms + STEP_MS;
         acted = false;
     }
+    if (ideal_agents_keep_mirrors(b->cores[KEEPER].core, b->store)) {
+        b->cores[KEEPER].wake_ms = 0;
+        acted = true;
+    }
     ideal_agents_report(b->agents, &env, b->tx);
     return (store_tx_action_count(b->tx) > 0 && commit(b) == 0) || acted;
 }
@@ -257,6 +261,7 @@ struct sandbox *sandbox_new(const struct sandbox_setup *setup)
     b->cores[ORCHESTRATOR] = (struct core_slot){ &orchestrator_ops, orchestrator_new(), 0 };
     b->cores[ALLOCATOR] = (struct core_slot){ &allocator_ops, allocator_new(), 0 };
     b->cores[SCHEDULER] = (struct core_slot){ &scheduler_ops, scheduler_new(), 0 };
+    b->cores[KEEPER] = (struct core_slot){ &keeper_ops, keeper_new(), 0 };
     b->cores[MOVER] = (struct core_slot){ &mover_ops, mover_new(), 0 };
     struct core_env env = sandbox_env(b);
 
@@ -272,6 +277,7 @@ void sandbox_free(struct sandbox *b)
     orchestrator_free(b->cores[ORCHESTRATOR].core);
     allocator_free(b->cores[ALLOCATOR].core);
     scheduler_free(b->cores[SCHEDULER].core);
+    keeper_free(b->cores[KEEPER].core);
     mover_free(b->cores[MOVER].core);
     ideal_agents_free(b->agents);
     store_tx_free(b->tx);

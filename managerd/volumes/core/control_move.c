@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/mirrors/core/requests.h"
 #include "managerd/model/control.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/volumes/core/plan.h"
@@ -67,6 +68,8 @@ int control_volume_move(const struct control_env *env, const ProtobufCMessage *r
         return rc;
     if (strcmp(object_id(node), v->holder->node_id) == 0 && volume_moving(v) == NULL)
         return 0;
+    if (v->mirror_id[0] != '\0')
+        return mirror_request_move(env, v, (const Skep__Node *)node, tx, e);
     struct plan p = plan_gather(env->core, env->arena, v);
 
     rc = plan_move(&p, (const Skep__Node *)node, e);
@@ -85,6 +88,8 @@ int control_volume_failover(const struct control_env *env, const ProtobufCMessag
 
     if (rc < 0)
         return rc;
+    if (mirror_is_meant(env->core->store, v, req->from))
+        return mirror_request_failover(env, v, req->from, tx, e);
     struct plan p = plan_gather(env->core, env->arena, v);
 
     failover.type = VOLUME_TYPE(FAILOVER);

@@ -1,10 +1,12 @@
-/* Makes the target of a move, and the node of a standby copy, get the images of the tasks that may
- * start there. */
+/* Makes the target of a move, and the node of a standby copy or side, get the images of the tasks
+ * that may start there. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "common/crc32c.h"
+#include "common/model/mirror.h"
 #include "common/model/node.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/registry_logins.h"
 #include "managerd/volumes/core/internal.h"
 
@@ -72,7 +74,11 @@ static bool is_live_copy(const Skep__VolumeOperation *op)
 void images_want_steps(struct run *r, const Skep__Volume *v)
 {
     const Skep__VolumeCopy *standby = volume_standby(v);
+    const Skep__Mirror *m = mirrors_get(r->env->store, v->mirror_id);
+    const Skep__MirrorSide *side = m != NULL ? mirror_standby_side(m) : NULL;
 
+    if (side != NULL && !node_is_down(store_node(r->env->store, side->node_id)))
+        want_images(r, v, side->node_id, side->node_id);
     if (is_live_copy(v->operation))
         want_images(r, v, v->operation->target->node_id, v->operation->id);
     /* These steps belong to no refresh, so a slow or failed pull does not affect the copy. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_owner.h"
 #include "managerd/store/levels.h"
 
@@ -25,7 +26,7 @@ static void list_volumes(struct run *r)
             v->drain_error[0] == '\0')
             continue;
         r->volumes[r->volume_count++] = v;
-        if (v->operation != NULL)
+        if (v->operation != NULL && !volume_is_change_of_sides(v->operation))
             r->busy[r->busy_count++] = v;
     }
 }
@@ -215,7 +216,7 @@ bool mover_report(struct mover *m, const char *node_id, const Skep__VolumeStepRe
 void mover_progress(const struct mover *m, const struct store *s, const Skep__Volume *v,
                     Skep__VolumeProgressResponse *ret)
 {
-    if (m->steps == NULL || v->operation == NULL)
+    if (m->steps == NULL || v->operation == NULL || volume_is_change_of_sides(v->operation))
         return;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(s, o)) {

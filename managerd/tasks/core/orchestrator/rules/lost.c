@@ -103,7 +103,7 @@ bool lost_waits_for_data(struct pass *p, const Skep__Task *t)
         return true;
     if (node_reason(node) == REASON(NODE_LEFT) || !settings_write_volume(service_spec_of(p, t)))
         return false;
-    if (task_follows_volume(p, t))
+    if (task_follows_volume(p, t) && !volume_outruns_fence(p->env->store, t))
         return false; /* a failover has given the host up */
     /* The limit only keeps the products below from overflowing. */
     int64_t period = MIN(cluster->spec->heartbeat_period, INT64_MAX / 16);

@@ -1,0 +1,84 @@
+/* Derives the hosts' assignments from the store alone, so that no host hears of a decision that is
+ * not committed. */
+#include "managerd/mirrors/core/internal.h"
+
+static char *address_of(const struct store *s, const Skep__MirrorSide *side)
+{
+    const Skep__Node *node = node_of(s, side);
+
+    return node != NULL && node->status != NULL ? node->status->address : (char *)"";
+}
+
+/* Leaves out what the host has reported itself, because it stores every change. */
+static Skep__MirrorSide *side_for_host(struct arena *a, const Skep__MirrorSide *side)
+{
+    Skep__MirrorSide *copy = arena_dup(a, side, sizeof(*side));
+
+    copy->error = (char *)"";
+    copy->whole = false;
+    return copy;
+}
+
+static Skep__MirrorAssignment *assignment_of(const struct store *s, struct arena *a,
+                                             const Skep__Mirror *m, const Skep__MirrorSide *own)
+{
+    Skep__MirrorAssignment *as = MESSAGE_NEW(a, mirror_assignment);
+
+    as->id = m->id;
+    as->name = (char *)object_name(&m->base);
+    as->epoch = m->epoch;
+    as->size_bytes = m->size_bytes;
+    as->port = m->port;
+    as->encrypted = store_cluster(s)->spec->encrypt_networks;
+    as->own = side_for_host(a, own);
+    as->own_address = address_of(s, own);
+    as->formatted = m->formatted;
+    return as;
+}
+
+static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *a,
+                                           const Skep__Mirror *m, const Skep__MirrorSide *own)
+{
+    const Skep__MirrorSide *active = mirror_active_side(m);
+    const Skep__MirrorSide *peer = own == active ? mirror_standby_side(m) : active;
+    Skep__MirrorAssignment *as = assignment_of(s, a, m, own);
+
+    as->link_key = m->link_key;
+    as->active = own == active && !m->releasing;
+    as->peer = peer != NULL ? side_for_host(a, peer) : NULL;
+    as->peer_address = address_of(s, peer);
+    return as;
+}
+
+/* While no host serves the data, a former copy may be all that is left of it. */
+static bool former_may_go(const struct store *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *active = mirror_active_side(m);
+
+    return !m->formatted || (active != NULL && active->whole && node_is_ready(node_of(s, active)));
+}
+
+size_t keeper_assignments(const struct store *s, const char *node_id, struct arena *a,
+                          Skep__MirrorAssignment ***ret)
+{
+    Skep__MirrorAssignment **list = NULL;
+    size_t count = 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Mirror *m = (const Skep__Mirror *)o;
+
+        if (doubt_applies(s, m))
+            continue;
+        if (mirror_side_on(m, node_id) != NULL)
+            LIST_ADD(a, count, list, assign_side(s, a, m, mirror_side_on(m, node_id)));
+        for (size_t i = 0; i < m->n_former_sides; i++) {
+            if (!same(m->former_sides[i]->node_id, node_id))
+                continue;
+            LIST_ADD(a, count, list, assignment_of(s, a, m, m->former_sides[i]));
+            list[count - 1]->remove = former_may_go(s, m);
+        }
+    }
+    *ret = list;
+    return count;
+}

@@ -1,0 +1,195 @@
+/* Gathers the facts that the rule (rule.h) needs: where the tasks should run, and what has lasted
+ * too long. */
+#include "common/text.h"
+#include "managerd/mirrors/core/internal.h"
+#include "managerd/model/lag.h"
+#include "managerd/model/volume_moves.h"
+
+enum { TOGETHER_BEATS = 2 }; /* after an outage, agents reconnect within this many periods */
+
+/* ---- time ---- */
+
+static uint64_t together_ms(const struct look *l)
+{
+    int64_t period_ns = store_cluster(l->env->store)->spec->heartbeat_period;
+
+    return TOGETHER_BEATS * (uint64_t)(MAX(period_ns, (int64_t)0) / TEXT_NS_PER_MS);
+}
+
+/* Tells whether something has held for wait_ms, and keeps its beginning in *since_ms. */
+static bool has_lasted(const struct look *l, bool holds, uint64_t *since_ms, uint64_t wait_ms)
+{
+    uint64_t now_ms = l->env->now_ms;
+
+    if (!holds || *since_ms == 0)
+        *since_ms = holds ? MAX(now_ms, UINT64_C(1)) : 0;
+    return holds && look_reached(l, lag_due_ms(l->env->lag, (int64_t)*since_ms, wait_ms, now_ms));
+}
+
+/* ---- the hosts ---- */
+
+static bool is_just_back(const struct look *l, const Skep__Node *node, const Skep__Node *other)
+{
+    if (!node_is_ready(node) || other == NULL || !node_is_down(other) ||
+        node->status->since <= other->status->since)
+        return false;
+    int64_t age_ms = (l->env->wall_ns - node->status->since) / TEXT_NS_PER_MS;
+
+    return age_ms >= 0 && (uint64_t)age_ms < together_ms(l) &&
+           !look_reached(l, l->env->now_ms + together_ms(l) - (uint64_t)age_ms);
+}
+
+static struct mirror_host host_of(const struct look *l, const Skep__MirrorSide *side,
+                                  const Skep__MirrorSide *other)
+{
+    const Skep__Node *node = node_of(l->env->store, side);
+
+    return (struct mirror_host){
+        .presence = node_is_down(node)            ? HOST_AWAY
+                    : node_is_ready(node)         ? HOST_READY
+                    : node_is_shutting_down(node) ? HOST_LEAVING
+                                                  : HOST_SILENT,
+        .status = look_status(l, side),
+        .just_back = is_just_back(l, node, node_of(l->env->store, other)),
+    };
+}
+
+/* ---- where the tasks should run ---- */
+
+/* An ordinary move onto the mirror or off it needs the active side where it is. */
+static bool volume_is_in_transit(const struct look *l)
+{
+    const struct mirrors_volumes all = mirrors_volumes_of(l->arena, l->env->store, l->stored, true);
+
+    for (size_t i = 0; i < all.count; i++) {
+        const Skep__VolumeOperation *op = all.items[i]->operation;
+
+        if (op != NULL && op->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH &&
+            !volume_is_change_of_sides(op))
+            return true;
+    }
+    return false;
+}
+
+static bool is_cancelled(const struct look *l)
+{
+    for (size_t i = 0; i < l->volumes.count; i++) {
+        const Skep__VolumeOperation *op = l->volumes.items[i]->operation;
+
+        if (volume_is_change_of_sides(op) && op->cancelled)
+            return true;
+    }
+    return false;
+}
+
+static void check_wish(struct look *l, const struct mirror_facts *f)
+{
+    Skep__Mirror *m = l->m;
+    const Skep__Node *wished = store_node(l->env->store, m->wished_node_id);
+    const Skep__MirrorSide *side = mirror_side_on(m, m->wished_node_id);
+    struct err e = { 0 };
+
+    if (m->wished_node_id[0] == '\0' || m->releasing)
+        return;
+    if (is_cancelled(l))
+        l->failure = "an operator cancelled it";
+    else if (wished == NULL || f->active.presence == HOST_AWAY)
+        l->failure = "one of its nodes was lost";
+    else if (sides_check(l, wished, &e) < 0)
+        l->failure = arena_strdup(l->arena, e.message);
+    else if (side != NULL && side->error[0] != '\0')
+        l->failure = arena_printf(l->arena, "node %s: %s", side->hostname, side->error);
+    else
+        return;
+    m->wished_node_id = (char *)"";
+}
+
+static bool must_leave(const struct look *l, const Skep__Node *node)
+{
+    struct err e = { 0 };
+
+    return node_is_ready(node) &&
+           (node_is_drained(node) || mirror_host_check_constraints(l->env, &l->need, node, &e) < 0);
+}
+
+/* A full copy is expensive, so a side that is of no use gets the time for a reboot or for a short
+ * maintenance, unless the tasks have to leave their host. */
+static void judge_standby(struct look *l, struct mirror_facts *f)
+{
+    const Skep__Mirror *m = l->m;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    const Skep__Node *node = node_of(l->env->store, standby);
+    struct err why = { 0 }, e = { 0 };
+    bool fits = node != NULL && sides_check(l, node, &why) == 0;
+    bool leaves = must_leave(l, node_of(l->env->store, active));
+    bool wished = m->wished_node_id[0] != '\0';
+    /* A paused node takes back the tasks whose data it has. */
+    bool paused = node_is_ready(node) &&
+                  node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE;
+    bool useless =
+        standby != NULL &&
+        ((!fits && !paused) || (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
+    bool overdue = has_lasted(l, useless, &l->memo->useless_ms, KEEPER_REPLACE_MS);
+    bool urgent = leaves && !fits && f->standby.presence != HOST_SILENT;
+
+    if (wished ? mirror_side_on(m, m->wished_node_id) == NULL : node == NULL || overdue || urgent)
+        f->wants_replace = sides_choose(l, &e) != NULL;
+    if (urgent && !f->wants_replace && !wished)
+        l->drain_error = arena_printf(l->arena, "its mirror cannot change sides: %s",
+                                      why.message[0] != '\0' ? why.message : e.message);
+    if (!fits || f->wants_replace || !m->formatted)
+        return;
+    if (f->active.presence == HOST_LEAVING)
+        f->wants_change = true;
+    else if (wished ? same(m->wished_node_id, node->id)
+                    : leaves && look_reached(l, l->memo->retry_ms))
+        f->wants_change = mirror_holds_tasks(m) || !volume_is_in_transit(l);
+}
+
+/* ---- the step ---- */
+
+static const char *failure_of(const struct look *l, const struct mirror_facts *f)
+{
+    const Skep__MirrorSide *active = mirror_active_side(l->m), *standby = mirror_standby_side(l->m);
+
+    if (f->standby.presence != HOST_READY)
+        return arena_printf(l->arena, "node %s was lost", standby->hostname);
+    if (f->release_late)
+        return arena_printf(l->arena, "node %s has not let go of the disk%s%s", active->hostname,
+                            active->error[0] != '\0' ? ": " : "", active->error);
+    return f->wants_change || l->m->releasing ? "the two copies were no longer in step"
+                                              : "it is no longer needed, or no longer possible";
+}
+
+void decide_step(struct look *l)
+{
+    Skep__Mirror *m = l->m;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    struct mirror_facts f = { .active = host_of(l, active, standby),
+                              .standby = host_of(l, standby, active) };
+    const Skep__MirrorStatus *a = mirror_status_now(m, &f.active);
+
+    f.stalled = has_lasted(l, a != NULL && !m->releasing && !a->primary && !a->connected,
+                           &l->memo->stalled_ms, together_ms(l));
+    f.release_late = has_lasted(l, m->releasing, &l->memo->releasing_ms, KEEPER_RELEASE_MS);
+    if (mirror_holds_tasks(m) || f.active.presence == HOST_LEAVING) {
+        f.tasks_run = volumes_are_in_use(l);
+        l->k->watches_tasks |= f.tasks_run;
+    }
+    check_wish(l, &f);
+    judge_standby(l, &f);
+    enum mirror_step step = mirror_rule(m, &f);
+
+    if (step == STEP_GIVE_UP && l->failure[0] == '\0') {
+        l->failure = failure_of(l, &f);
+        l->memo->retry_ms = l->env->now_ms + KEEPER_RETRY_MS;
+    }
+    if (step == STEP_FAIL_OVER || step == STEP_START_ANEW)
+        l->failure = arena_printf(l->arena, "node %s was lost", active->hostname);
+    if (step == STEP_GIVE_UP || step == STEP_CHANGE || step == STEP_FAIL_OVER ||
+        step == STEP_START_ANEW)
+        m->wished_node_id = (char *)"";
+    if (step == STEP_DROP_STANDBY)
+        l->memo->useless_ms = 0;
+    mirror_take_step(l->env, l->arena, m, step);
+}

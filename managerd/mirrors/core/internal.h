@@ -1,0 +1,110 @@
+/* Declares what the files of the keeper (keeper.h) share. */
+#ifndef SKEP_MANAGERD_MIRRORS_CORE_INTERNAL_H
+#define SKEP_MANAGERD_MIRRORS_CORE_INTERNAL_H
+
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/node.h"
+#include "managerd/mirrors/core/keeper.h"
+#include "managerd/mirrors/core/rule.h"
+#include "managerd/model/mirror_hosts.h"
+#include "managerd/model/mirrors.h"
+#include "managerd/model/volume_use.h"
+
+/* After a restore, the epoch skips all that the former managers may have told a host. */
+#define EPOCH_GAP (UINT64_C(1) << 32)
+
+struct report {
+    struct id node;
+    Skep__MirrorReport *message;
+};
+
+/* These are times of this leader, since when something has been so; 0: it is not. */
+struct memo {
+    struct id mirror;
+    uint64_t stalled_ms, useless_ms, releasing_ms;
+    uint64_t retry_ms;   /* no automatic change of sides begins before */
+    uint64_t figures_ms; /* the figures are not stored again before */
+};
+
+struct keeper {
+    struct report *reports;
+    size_t report_count, report_capacity;
+    struct memo *memos;
+    size_t memo_count, memo_capacity;
+    struct id *changed;
+    size_t changed_count, changed_capacity;
+    keeper_session_fn *session_is_valid;
+    void *session_ctx;
+    uint64_t wake_ms;
+    bool due, tell_all;
+    bool watches_tasks; /* something waits for a task to end */
+};
+
+/* One look at one mirror. An operator's request has no keeper and no memo. */
+struct look {
+    struct keeper *k;
+    struct memo *memo;
+    const struct core_env *env;
+    struct arena *arena;
+    const Skep__Mirror *stored;
+    Skep__Mirror *m; /* the draft */
+    struct mirror_need need;
+    struct mirrors_volumes volumes;
+    const char *failure;     /* why a change of sides ends without success */
+    const char *drain_error; /* why the volumes cannot leave their host */
+    int64_t data_at;         /* of a failover: the time up to which the data is complete */
+};
+
+static inline bool same(const char *a, const char *b)
+{
+    return strcmp(a, b) == 0;
+}
+
+/* Accepts NULL. */
+static inline const Skep__Node *node_of(const struct store *s, const Skep__MirrorSide *side)
+{
+    return side != NULL ? store_node(s, side->node_id) : NULL;
+}
+
+/* ---- look.c ---- */
+
+struct look look_begin(const struct core_env *env, struct arena *a, const Skep__Mirror *m);
+/* Tells whether a time has come; if not, the core runs again then. */
+bool look_reached(const struct look *l, uint64_t at_ms);
+/* Returns the node's report, or NULL. */
+const Skep__MirrorReport *look_report(const struct look *l, const char *node_id);
+/* Returns what the side's host has last said of its disk, or NULL. */
+const Skep__MirrorStatus *look_status(const struct look *l, const Skep__MirrorSide *side);
+/* Copies to the draft what the hosts have said of their disks. */
+void look_take_reports(struct look *l);
+void look_take_figures(struct look *l);
+
+/* ---- doubt.c ---- */
+
+bool doubt_applies(const struct store *s, const Skep__Mirror *m);
+/* Adopts what the hosts know better. Returns false if the rule may decide. */
+bool doubt_settle(struct look *l);
+
+/* ---- sides.c ---- */
+
+int sides_check(const struct look *l, const Skep__Node *node, struct err *e) MUST_CHECK;
+/* Returns the best node for a further side, or NULL and the reason. */
+const Skep__Node *sides_choose(const struct look *l, struct err *e);
+/* Gives the mirror the port, the sides and the size that it lacks. */
+void sides_complete(struct look *l);
+void sides_forget_deleted(struct look *l);
+
+/* ---- decide.c ---- */
+
+/* Gathers the facts, and takes the rule's step. */
+void decide_step(struct look *l);
+
+/* ---- volumes.c ---- */
+
+bool volumes_are_in_use(const struct look *l);
+/* Adds the draft to tx if it has changed, and the volumes that do not agree with it. */
+void volumes_commit(const struct look *l, struct store_tx *tx);
+
+#endif

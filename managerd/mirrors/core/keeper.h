@@ -1,0 +1,36 @@
+/* Keeps the mirrors: chooses their hosts, applies the rule (rule.h) to what those report, and takes
+ * the volumes along to the active side. A leader core (managerd/model/core.h). It carries no data,
+ * and a new leader needs only the store and the hosts' next reports. */
+#ifndef SKEP_MANAGERD_MIRRORS_CORE_KEEPER_H
+#define SKEP_MANAGERD_MIRRORS_CORE_KEEPER_H
+
+#include "common/arena.h"
+#include "managerd/model/core.h"
+
+enum {
+    KEEPER_REPLACE_MS = 600 * 1000, /* a standby side that is of no use is kept for so long */
+    KEEPER_RELEASE_MS = 60 * 1000,  /* the time to unmount in a planned change of sides */
+    KEEPER_RETRY_MS = 30 * 1000,    /* after such a change has failed */
+    KEEPER_DISKS_MAX = 256,         /* of one host's report */
+};
+
+struct keeper;
+extern const struct core_ops keeper_ops;
+
+struct keeper *keeper_new(void);
+void keeper_free(struct keeper *k);
+
+/* Lets a report count only as long as its session, because the host may have booted since. Without
+ * this call, it counts until the next one. */
+typedef bool keeper_session_fn(void *ctx, const char *node_id, const char *session_id);
+void keeper_check_sessions(struct keeper *k, keeper_session_fn *is_valid, void *ctx);
+/* Takes a node's report. Returns true when the core has to run. */
+bool keeper_report(struct keeper *k, const char *node_id, const Skep__MirrorReport *report);
+/* Takes a node whose assignments may have changed. Returns false when there is none. */
+bool keeper_next_changed(struct keeper *k, struct id *ret_node);
+
+/* Returns all assignments of a node. They point into the store. */
+size_t keeper_assignments(const struct store *s, const char *node_id, struct arena *a,
+                          Skep__MirrorAssignment ***ret);
+
+#endif

@@ -1,0 +1,155 @@
+/* Reads the hosts' reports for one mirror. */
+#include "common/text.h"
+#include "managerd/mirrors/core/internal.h"
+
+enum {
+    FIGURES_MS = 5000, /* between two writes for figures or errors alone */
+    USE_STEPS = 100,
+    SYNC_STEPS = 20,
+    ERROR_CHARS = 200,
+};
+
+struct look look_begin(const struct core_env *env, struct arena *a, const Skep__Mirror *m)
+{
+    const struct mirrors_services services = mirrors_services_of(a, env->store, m);
+    Skep__Mirror *draft = (Skep__Mirror *)message_clone_arena(a, &m->base);
+
+    return (struct look){
+        .env = env,
+        .arena = a,
+        .stored = m,
+        .m = draft,
+        .need = { draft, object_name(&m->base), MAX(m->spec->size_bytes, m->size_bytes),
+                  services.items, services.count },
+        .volumes = mirrors_volumes_of(a, env->store, m, false),
+        .failure = "",
+        .drain_error = "",
+        .data_at = env->wall_ns,
+    };
+}
+
+bool look_reached(const struct look *l, uint64_t at_ms)
+{
+    if (at_ms <= l->env->now_ms)
+        return true;
+    l->k->wake_ms = MIN(l->k->wake_ms, at_ms);
+    return false;
+}
+
+const Skep__MirrorReport *look_report(const struct look *l, const char *node_id)
+{
+    for (size_t i = 0; i < l->k->report_count; i++) {
+        if (same(l->k->reports[i].node.s, node_id))
+            return l->k->reports[i].message;
+    }
+    return NULL;
+}
+
+static const Skep__MirrorStatus *status_in(const Skep__MirrorReport *report, const Skep__Mirror *m,
+                                           const Skep__MirrorSide *side)
+{
+    for (size_t i = 0; report != NULL && i < report->n_statuses; i++) {
+        const Skep__MirrorStatus *status = report->statuses[i];
+
+        if (same(status->id, m->id) && same(status->disk_id, side->disk_id))
+            return status;
+    }
+    return NULL;
+}
+
+const Skep__MirrorStatus *look_status(const struct look *l, const Skep__MirrorSide *side)
+{
+    return side != NULL ? status_in(look_report(l, side->node_id), l->m, side) : NULL;
+}
+
+/* Finds the disk on the node that its host has become by joining again. */
+static void follow_host(struct look *l, Skep__MirrorSide *side)
+{
+    const struct store *s = l->env->store;
+    Skep__VolumeHost host = SKEP__VOLUME_HOST__INIT;
+
+    host.node_id = side->node_id;
+    host.hostname = side->hostname;
+    host.host_id = side->host_id;
+    for (size_t i = 0; i < l->k->report_count && node_is_down(node_of(s, side)); i++) {
+        const Skep__Node *node = store_node(s, l->k->reports[i].node.s);
+
+        if (node == NULL || status_in(l->k->reports[i].message, l->m, side) == NULL ||
+            !volume_host_is_back(s, &host, node, true) ||
+            (mirror_side_on(l->m, side->node_id) == side && mirror_side_on(l->m, node->id) != NULL))
+            continue;
+        if (mirror_active_side(l->m) == side)
+            l->m->active_node_id = node->id;
+        if (same(l->m->next_node_id, side->node_id))
+            l->m->next_node_id = node->id;
+        side->node_id = node->id;
+    }
+}
+
+void look_take_reports(struct look *l)
+{
+    for (size_t i = 0; i < l->m->n_former_sides; i++)
+        follow_host(l, l->m->former_sides[i]);
+    for (size_t i = 0; i < l->m->n_sides; i++) {
+        Skep__MirrorSide *side = l->m->sides[i];
+
+        follow_host(l, side);
+        const Skep__MirrorStatus *status = look_status(l, side);
+        const Skep__Node *node = node_of(l->env->store, side);
+
+        /* An agent that has just started does not know yet. */
+        if (status == NULL || node == NULL ||
+            (status->disk == MIRROR_DISK(UNKNOWN) && status->error[0] == '\0'))
+            continue;
+        side->hostname = volume_host_of(node).hostname;
+        side->host_id = volume_host_of(node).host_id;
+        side->whole = status->disk == MIRROR_DISK(WHOLE);
+        side->created |= side->whole || status->disk == MIRROR_DISK(PARTIAL);
+    }
+}
+
+static bool differs(uint64_t stored, uint64_t now, uint64_t step)
+{
+    return (stored == 0) != (now == 0) || MAX(stored, now) - MIN(stored, now) >= step;
+}
+
+static char *error_of(const struct look *l, const Skep__MirrorStatus *status)
+{
+    if (!text_printable(status->error))
+        return (char *)"an error that cannot be shown";
+    return arena_printf(l->arena, "%.*s", (int)text_prefix(status->error, ERROR_CHARS),
+                        status->error);
+}
+
+void look_take_figures(struct look *l)
+{
+    Skep__Mirror *m = l->m;
+    const Skep__MirrorStatus *a = look_status(l, mirror_active_side(m));
+    uint64_t step = m->size_bytes / USE_STEPS + 1;
+    bool use = a != NULL && a->mounted &&
+               (differs(m->used_bytes, a->used_bytes, step) ||
+                differs(m->free_bytes, a->free_bytes, step));
+    bool sync =
+        a != NULL && differs(m->unsynced_bytes, a->unsynced_bytes, m->size_bytes / SYNC_STEPS + 1);
+    bool errors = false;
+
+    for (size_t i = 0; i < m->n_sides; i++) {
+        const Skep__MirrorStatus *status = look_status(l, m->sides[i]);
+
+        errors |= status != NULL && !same(m->sides[i]->error, error_of(l, status));
+    }
+    if (!(use || sync || errors) ||
+        (message_equal(&m->base, &l->stored->base) && !look_reached(l, l->memo->figures_ms)))
+        return;
+    l->memo->figures_ms = l->env->now_ms + FIGURES_MS;
+    if (use) {
+        m->used_bytes = a->used_bytes;
+        m->free_bytes = a->free_bytes;
+    }
+    if (sync)
+        m->unsynced_bytes = a->unsynced_bytes;
+    for (size_t i = 0; i < m->n_sides; i++) {
+        if (look_status(l, m->sides[i]) != NULL)
+            m->sides[i]->error = error_of(l, look_status(l, m->sides[i]));
+    }
+}

@@ -1,0 +1,145 @@
+#include "managerd/mirrors/core/requests.h"
+
+#include <stdio.h>
+
+#include "common/text.h"
+#include "managerd/mirrors/core/internal.h"
+#include "managerd/model/restores.h"
+
+static int find_mirror(const struct store *s, const Skep__Volume *v, const Skep__Mirror **ret,
+                       struct err *e)
+{
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+
+    if (m == NULL || mirror_active_side(m) == NULL || !m->formatted)
+        return err_set(e, ERR_PRECONDITION,
+                       "the mirror of volume %s is not ready; 'ctl status' says why",
+                       volume_name(v));
+    *ret = m;
+    return 0;
+}
+
+static bool is_usable(const struct store *s, const Skep__MirrorSide *side)
+{
+    return side != NULL && side->whole && node_is_ready(node_of(s, side));
+}
+
+/* ---- moves ---- */
+
+static int check_idle(const struct look *l, struct err *e)
+{
+    for (size_t i = 0; i < l->volumes.count; i++) {
+        const Skep__VolumeOperation *op = l->volumes.items[i]->operation;
+        const char *name = volume_name(l->volumes.items[i]);
+        int rc = restore_check_volume(l->env->store, name, e);
+
+        if (rc < 0)
+            return rc;
+        if (op != NULL && op->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %s is already moving to node %s; wait for that", name,
+                           op->target->hostname);
+    }
+    return 0;
+}
+
+int mirror_request_move(const struct control_env *env, const Skep__Volume *v,
+                        const Skep__Node *node, struct store_tx *tx, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__Mirror *m = NULL;
+    int rc = find_mirror(s, v, &m, e);
+
+    if (rc < 0 || m == NULL)
+        return rc;
+    const Skep__MirrorSide *active = mirror_active_side(m);
+    struct look l = look_begin(env->core, env->arena, m);
+
+    if (doubt_applies(s, m) || !is_usable(s, active))
+        return err_set(e, ERR_PRECONDITION, "volume %s cannot move now: %s", volume_name(v),
+                       mirror_safety_cause(env->arena, m, node_of(s, active),
+                                           node_of(s, mirror_standby_side(m))));
+    rc = check_idle(&l, e);
+    if (rc == 0)
+        rc = sides_check(&l, node, e);
+    if (rc < 0)
+        return rc;
+    l.m->wished_node_id = node->id;
+    volumes_commit(&l, tx);
+    return 0;
+}
+
+/* ---- failovers ---- */
+
+static bool is_named(const Skep__MirrorSide *side, const char *from)
+{
+    return same(from, side->hostname) || same(from, side->node_id);
+}
+
+bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *from)
+{
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+
+    if (m == NULL || (mirrors_is_lost(s, m) && !is_usable(s, mirror_standby_side(m))))
+        return false;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+
+    if (from[0] == '\0')
+        return !volume_is_missing(v) || !is_usable(s, active);
+    return (standby != NULL && is_named(standby, from)) ||
+           (active != NULL && is_named(active, from) && doubt_applies(s, m));
+}
+
+static int ask_for_consent(const Skep__Volume *v, const Skep__MirrorSide *chosen,
+                           const Skep__MirrorSide *other, struct err *e)
+{
+    char time[TEXT_TIME_MAX], loss[2 * TEXT_TIME_MAX] = "may lack writes since the backup";
+
+    if (!mirror_side_is_current(chosen))
+        (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
+                       text_format_time(time, chosen->since));
+    return err_set(e, ERR_PRECONDITION,
+                   "the copy on %s %s; start node %s, or switch it off and run 'ctl volume "
+                   "failover %s --from %s' to lose them for good, in all volumes of the mirror",
+                   chosen->hostname, loss, other->hostname, volume_name(v), chosen->hostname);
+}
+
+int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,
+                            struct store_tx *tx, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__Mirror *m = NULL;
+    int rc = find_mirror(s, v, &m, e);
+
+    if (rc < 0 || m == NULL)
+        return rc;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    bool doubt = doubt_applies(s, m), stays = is_usable(s, active);
+    const Skep__MirrorSide *chosen = stays ? active : standby, *other = stays ? standby : active;
+
+    if ((stays && !doubt) || other == NULL || (other->whole && !node_is_down(node_of(s, other))))
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s is mirrored, and node %s is not down; 'ctl volume move' loses no "
+                       "data",
+                       volume_name(v), (other != NULL && doubt ? other : active)->hostname);
+    if (!is_usable(s, chosen))
+        return err_set(e, ERR_PRECONDITION,
+                       "no host that is ready has a whole copy of volume %s; start node %s, or "
+                       "restore a backup",
+                       volume_name(v), active->hostname);
+    if ((doubt || !mirror_side_is_current(chosen)) && !is_named(chosen, from))
+        return ask_for_consent(v, chosen, other, e);
+    struct look l = look_begin(env->core, env->arena, m);
+
+    if (!mirror_side_is_current(chosen))
+        l.data_at = chosen->since;
+    l.failure = "an operator began a failover";
+    l.m->active_node_id = other->node_id;
+    l.m->wished_node_id = (char *)"";
+    mirror_take_step(env->core, env->arena, l.m, STEP_FAIL_OVER);
+    l.m->epoch += doubt ? EPOCH_GAP : 0;
+    l.m->in_doubt = false;
+    l.m->generation = store_cluster(s)->generation;
+    volumes_commit(&l, tx);
+    return 0;
+}

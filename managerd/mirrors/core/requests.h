@@ -1,0 +1,16 @@
+/* Carries out `volume move` and `volume failover` for a volume that lies on a mirror. Pure. */
+#ifndef SKEP_MANAGERD_MIRRORS_CORE_REQUESTS_H
+#define SKEP_MANAGERD_MIRRORS_CORE_REQUESTS_H
+
+#include "managerd/model/control.h"
+
+/* Makes the node the active side; a third host first replaces the standby side. */
+int mirror_request_move(const struct control_env *env, const Skep__Volume *v,
+                        const Skep__Node *node, struct store_tx *tx, struct err *e) MUST_CHECK;
+/* Tells whether a failover is to the mirror's other side, and not to one of the volume's copies. */
+bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *from);
+/* Goes on with a copy that may lack writes. `from` has to name its node. */
+int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,
+                            struct store_tx *tx, struct err *e) MUST_CHECK;
+
+#endif

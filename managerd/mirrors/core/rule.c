@@ -1,0 +1,230 @@
+#include "managerd/mirrors/core/rule.h"
+
+enum { LINK_KEY_BYTES = 32 };
+
+/* ---- what the hosts have said ---- */
+
+const Skep__MirrorStatus *mirror_status_now(const Skep__Mirror *m, const struct mirror_host *host)
+{
+    return host->presence <= HOST_LEAVING && host->status != NULL && host->status->epoch == m->epoch
+               ? host->status
+               : NULL;
+}
+
+bool mirror_disk_is_lost(const Skep__MirrorSide *side, const Skep__MirrorStatus *status)
+{
+    return side->created && status != NULL && status->disk == MIRROR_DISK(ABSENT);
+}
+
+static bool is_whole(const Skep__MirrorStatus *status)
+{
+    return status != NULL && status->disk == MIRROR_DISK(WHOLE);
+}
+
+static bool standby_is_whole(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    return f->standby.presence == HOST_READY && is_whole(mirror_status_now(m, &f->standby));
+}
+
+static bool standby_can_take_over(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    return mirror_side_is_current(mirror_standby_side(m)) && standby_is_whole(m, f);
+}
+
+static bool active_is_lost(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
+
+    if (f->active.presence == HOST_AWAY || mirror_disk_is_lost(mirror_active_side(m), a))
+        return true;
+    return m->formatted && f->stalled && a != NULL && !is_whole(a) &&
+           (a->disk == MIRROR_DISK(PARTIAL) || a->error[0] != '\0');
+}
+
+/* A host that shuts down may let go by itself, and then answers no more. */
+static bool active_has_left(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    const Skep__MirrorStatus *a = f->active.status;
+
+    if (f->active.presence != HOST_LEAVING || f->tasks_run || a == NULL || a->primary)
+        return false;
+    return !(m->releasing && a->epoch == m->epoch && a->in_sync);
+}
+
+/* ---- the rule ---- */
+
+static enum mirror_step continue_change(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
+    const Skep__MirrorStatus *b = mirror_status_now(m, &f->standby);
+
+    if (f->standby.presence != HOST_READY || (b != NULL && !is_whole(b)))
+        return STEP_GIVE_UP;
+    /* Once it has let go, a host that shuts down is replaced by a failover. */
+    if (m->releasing && f->active.presence == HOST_LEAVING && a != NULL && !a->in_sync)
+        return STEP_NONE;
+    if ((a != NULL && !a->in_sync) || (m->releasing ? f->release_late : !f->wants_change))
+        return STEP_GIVE_UP;
+    if (!m->releasing)
+        return f->tasks_run ? STEP_NONE : STEP_RELEASE;
+    return a != NULL && !a->primary && standby_can_take_over(m, f) ? STEP_CHANGE : STEP_NONE;
+}
+
+/* Tells whether the active side, whose status is `a`, should stop waiting for the other one. */
+static bool should_go_alone(const Skep__Mirror *m, const struct mirror_facts *f,
+                            const Skep__MirrorStatus *a)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
+    bool away = f->standby.presence == HOST_AWAY || f->standby.presence == HOST_LEAVING;
+
+    /* Hosts that boot together get the time to find each other. */
+    if (a->frozen)
+        return a->primary || f->stalled || (away && !f->active.just_back);
+    if (f->standby.presence == HOST_LEAVING)
+        return f->active.presence == HOST_READY;
+    return f->wants_replace || mirror_disk_is_lost(standby, mirror_status_now(m, &f->standby)) ||
+           (away && standby->state == MIRROR_STATE(JOINING));
+}
+
+/* Every step here relies on the active side's copy, so its host must have vouched for it. */
+static enum mirror_step tend_standby(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
+    const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
+
+    if (standby == NULL || !is_whole(a))
+        return STEP_NONE;
+    if (standby->state == MIRROR_STATE(STALE)) {
+        if (f->wants_replace || mirror_disk_is_lost(standby, mirror_status_now(m, &f->standby)))
+            return STEP_DROP_STANDBY;
+        return a->in_sync && standby_is_whole(m, f) ? STEP_JOIN : STEP_NONE;
+    }
+    if (should_go_alone(m, f, a))
+        return STEP_GO_ALONE;
+    if (standby->state == MIRROR_STATE(JOINING))
+        return a->in_sync ? STEP_JOINED : STEP_NONE;
+    return f->wants_change && a->in_sync && standby_can_take_over(m, f) ? STEP_STOP_TASKS
+                                                                        : STEP_NONE;
+}
+
+enum mirror_step mirror_rule(const Skep__Mirror *m, const struct mirror_facts *f)
+{
+    const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
+
+    if (!m->formatted && active_is_lost(m, f))
+        return STEP_START_ANEW;
+    if (!m->formatted && a != NULL && a->mounted)
+        return STEP_FORMATTED;
+    if (m->formatted && (active_is_lost(m, f) || active_has_left(m, f)) &&
+        standby_can_take_over(m, f) && !f->standby.just_back)
+        return STEP_FAIL_OVER;
+    return mirror_holds_tasks(m) ? continue_change(m, f) : tend_standby(m, f);
+}
+
+/* ---- the steps ---- */
+
+static void set_state(const struct core_env *env, const Skep__MirrorSide *of_draft,
+                      Skep__MirrorSide__State state)
+{
+    Skep__MirrorSide *side = (Skep__MirrorSide *)of_draft;
+
+    if (side == NULL)
+        return;
+    side->state = state;
+    side->since = env->wall_ns;
+}
+
+static void renew_key(const struct core_env *env, struct arena *a, Skep__Mirror *draft)
+{
+    draft->link_key = (ProtobufCBinaryData){ LINK_KEY_BYTES, arena_alloc(a, LINK_KEY_BYTES) };
+    core_random(env, draft->link_key.data, LINK_KEY_BYTES);
+}
+
+static void end_change(Skep__Mirror *draft)
+{
+    draft->next_node_id = (char *)"";
+    draft->releasing = false;
+}
+
+static void retire(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
+                   const Skep__MirrorSide *side)
+{
+    set_state(env, side, MIRROR_STATE(STALE));
+    LIST_ADD(a, draft->n_former_sides, draft->former_sides, (Skep__MirrorSide *)side);
+    if (draft->sides[0] == side)
+        draft->sides[0] = draft->sides[draft->n_sides - 1];
+    draft->n_sides--;
+}
+
+void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
+                      enum mirror_step step)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(draft);
+
+    /* The hosts' assignments stay as they are while only the tasks are concerned. */
+    draft->epoch +=
+        step != STEP_NONE && step != STEP_STOP_TASKS && (step != STEP_GIVE_UP || draft->releasing);
+    switch (step) {
+    case STEP_NONE:
+        break;
+    case STEP_FORMATTED:
+        draft->formatted = true;
+        break;
+    case STEP_START_ANEW:
+        while (draft->n_sides > 0)
+            retire(env, a, draft, draft->sides[0]);
+        end_change(draft);
+        draft->active_node_id = (char *)"";
+        draft->formatted = false;
+        break;
+    case STEP_GO_ALONE:
+        set_state(env, standby, MIRROR_STATE(STALE));
+        break;
+    case STEP_JOIN:
+        set_state(env, standby, MIRROR_STATE(JOINING));
+        break;
+    case STEP_JOINED:
+        set_state(env, standby, MIRROR_STATE(CURRENT));
+        break;
+    case STEP_DROP_STANDBY:
+        retire(env, a, draft, standby);
+        break;
+    case STEP_FAIL_OVER:
+        set_state(env, mirror_active_side(draft), MIRROR_STATE(STALE));
+        if (!mirror_side_is_current(standby)) /* only an operator takes such a side */
+            set_state(env, standby, MIRROR_STATE(CURRENT));
+        renew_key(env, a, draft);
+        draft->active_node_id = standby->node_id;
+        end_change(draft);
+        break;
+    case STEP_STOP_TASKS:
+        draft->next_node_id = standby->node_id;
+        break;
+    case STEP_RELEASE:
+        draft->releasing = true;
+        break;
+    case STEP_CHANGE:
+        draft->active_node_id = standby->node_id;
+        end_change(draft);
+        break;
+    case STEP_GIVE_UP:
+        end_change(draft);
+        break;
+    }
+}
+
+Skep__MirrorSide *mirror_add_side(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
+                                  const char *node_id)
+{
+    Skep__MirrorSide *side = MESSAGE_NEW(a, mirror_side);
+
+    side->node_id = arena_strdup(a, node_id);
+    side->disk_id = arena_strdup(a, id_from_prng(env->prng).s);
+    set_state(env, side, draft->n_sides == 0 ? MIRROR_STATE(CURRENT) : MIRROR_STATE(STALE));
+    if (draft->n_sides == 0)
+        draft->active_node_id = side->node_id;
+    LIST_ADD(a, draft->n_sides, draft->sides, side);
+    renew_key(env, a, draft);
+    draft->epoch++;
+    return side;
+}
