@@ -1,19 +1,7 @@
 #include "managerd/https/core/check.h"
 
 #include "common/model/node.h"
-
-static bool is_public(const struct ip *ip)
-{
-    static const char *const others[] = { "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16",
-                                          "100.64.0.0/10", "fc00::/7" };
-    struct ip_net net;
-
-    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        if (ip_net_parse(others[i], &net, NULL) == 0 && ip_net_has(&net, ip))
-            return false;
-    }
-    return !ip_is_loopback(ip) && !ip_is_link_local(ip) && !ip_is_any(ip);
-}
+#include "managerd/model/dns_names.h"
 
 struct owner {
     const char *node_name; /* NULL: no node is known by this address */
@@ -39,10 +27,10 @@ static struct owner find_owner(const struct store *s, const struct ip *ip)
         if (ip_equal(&own, ip) && (owner.node_name == NULL || owner.is_down))
             owner = (struct owner){ .node_name = object_name(o),
                                     .is_down = node_is_down((const Skep__Node *)o) };
-        has_private_node |= !is_public(&own) && !ip_is_loopback(&own);
+        has_private_node |= !address_is_public(&own) && !ip_is_loopback(&own);
     }
     if (owner.node_name == NULL)
-        owner.may_forward = has_outer_proxy || (has_private_node && is_public(ip));
+        owner.may_forward = has_outer_proxy || (has_private_node && address_is_public(ip));
     return owner;
 }
 
