@@ -42,11 +42,15 @@ int context_send(struct context *c, Skep__Method method, const ProtobufCMessage 
     return context_call(c, &r, ret, e);
 }
 
-/* A manager of 0.2.0 cannot decode a request that names this kind. */
+/* An earlier manager cannot decode a request that names a later kind. */
 static int explain_unknown_kind(Skep__Kind kind, int rc, struct err *e)
 {
-    if (kind != SKEP__KIND__KIND_VOLUME || rc != -ERR_PROTO || e == NULL ||
-        e->reason != REASON(UNKNOWN_KIND))
+    if (rc != -ERR_PROTO || e == NULL || e->reason != REASON(UNKNOWN_KIND))
+        return rc;
+    if (kind == SKEP__KIND__KIND_MIRROR)
+        return err_set(e, ERR_UNSUPPORTED,
+                       "the managers are too old for mirrors; upgrade them to 0.5.0");
+    if (kind != SKEP__KIND__KIND_VOLUME)
         return rc;
     return err_set(e, ERR_UNSUPPORTED,
                    "the managers are too old to manage volumes; upgrade them to 0.3.0");

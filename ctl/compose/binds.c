@@ -243,6 +243,49 @@ static void bind_to(const struct placer *pl, size_t service, const struct home *
                       name, name);
 }
 
+/* Tells whether the service's group asks for a mirror, and has no path that would keep it on a
+ * host. A command leaves the folders of a host to `up`. */
+static bool follows_mirror(const struct placer *pl, size_t service)
+{
+    const struct storage *st = pl->cluster->storage;
+    bool asked = false;
+
+    for (size_t i = 0; i < pl->p->service_count; i++) {
+        const Skep__ServiceSpec *spec = placer_planned(pl, i);
+
+        asked |= pl->group[i] == pl->group[service] && spec != NULL && spec->mirror != NULL;
+    }
+    for (size_t i = 0; asked && i < pl->paths.count; i++) {
+        const struct bind_path *b = pl->paths.items[i];
+
+        if (b->kind == BIND_STAYS && pl->group[b->service] == pl->group[service])
+            asked = stored_can_hold(st, b) &&
+                    (!pl->cluster->one_off ||
+                     folder_record_find_tie(&st->record, pl->p, b->bind->source) == NULL);
+    }
+    return asked;
+}
+
+/* A folder of one host cannot follow a mirror, so it is stored in a volume. */
+static int store_mirrored(const struct placer *pl, struct err *e)
+{
+    struct storage *st = pl->cluster->storage;
+    struct bind_paths taken = { 0 };
+    int rc = 0;
+
+    for (size_t i = 0; i < pl->paths.count; i++) {
+        struct bind_path *b = pl->paths.items[i];
+
+        if (b->kind == BIND_STAYS && follows_mirror(pl, b->service))
+            LIST_ADD(&pl->c->arena, taken.count, taken.items, b);
+    }
+    for (size_t i = 0; i < taken.count; i++)
+        stored_offer(st, taken.items[i]);
+    for (size_t i = 0; rc == 0 && i < taken.count; i++)
+        rc = stored_bring(st, &pl->paths, taken.items[i], pl->cluster->asked, e);
+    return rc;
+}
+
 int binds_place(const struct project *p, const struct binds_cluster *cluster,
                 struct stack_plan *plan, struct err *e)
 {
@@ -258,6 +301,9 @@ int binds_place(const struct project *p, const struct binds_cluster *cluster,
     if (rc < 0)
         return rc;
     placer_find_groups(&pl);
+    rc = store_mirrored(&pl, e);
+    if (rc < 0)
+        return rc;
     bind_home_store_homeless(&pl);
     rc = stored_mount(cluster->storage, &pl.paths, plan, e);
     if (rc < 0)

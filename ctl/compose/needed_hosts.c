@@ -6,6 +6,7 @@
 #include "common/model/image_name.h"
 #include "common/model/siblings.h"
 #include "common/model/task.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/ops/what_if.h"
 #include "ctl/show/terminal.h"
 #include "ctl/stack/objects.h"
@@ -63,10 +64,18 @@ static bool is_wholly_on_node(const struct part *part)
     return part->tasks > 0 && part->on_node == part->tasks;
 }
 
-static bool any_is_wholly_on_node(const struct judge *j)
+/* Only a leader lets a mirror go on with one host. */
+static bool is_mirrored_on(const struct judge *j, const struct part *part, const Skep__Node *node)
+{
+    const Skep__Mirror *m = mirror_view_asked(&j->q->mirrors, part->service->spec);
+
+    return part->tasks > 0 && m != NULL && mirror_side_on(m, node->id) != NULL;
+}
+
+static bool any_depends_on(const struct judge *j, const Skep__Node *node)
 {
     for (size_t i = 0; i < j->count; i++) {
-        if (is_wholly_on_node(&j->parts[i]))
+        if (is_wholly_on_node(&j->parts[i]) || is_mirrored_on(j, &j->parts[i], node))
             return true;
     }
     return false;
@@ -98,7 +107,8 @@ static int judge_loss(const struct judge *j, const Skep__Node *node)
 
     if (m.total > 0 && m.remaining < m.needed) {
         for (size_t i = 0; i < j->count; i++)
-            j->parts[i].ends = is_wholly_on_node(&j->parts[i]);
+            j->parts[i].ends =
+                is_wholly_on_node(&j->parts[i]) || is_mirrored_on(j, &j->parts[i], node);
         return 0;
     }
     int rc = j->q->plan(j->q->ctx, node->id, &plan);
@@ -241,7 +251,7 @@ const char *needed_hosts_describe(const struct needed_hosts *q)
         size_t spared = j.spared.count;
 
         runs |= find_parts(&j, node->id);
-        if (!any_is_wholly_on_node(&j))
+        if (!any_depends_on(&j, node))
             continue;
         int rc = judge_loss(&j, node);
 
@@ -301,13 +311,13 @@ void needed_hosts_tell(struct ctl *c, const char *project, const struct objects 
 {
     struct objects services = { 0 }, tasks = { 0 };
     struct asker asker = { c, client_now_ms(c->client) + ASKING_MS };
-    const struct needed_hosts q = {
-        &c->arena, project, nodes, &services, &tasks, ask_leader, &asker
-    };
+    struct needed_hosts q = { &c->arena, project,    nodes,  &services,
+                              &tasks,    ask_leader, &asker, { 0 } };
     struct err e = { 0 };
 
     if (stack_list(c, SKEP__KIND__KIND_SERVICE, project, &services, &e) < 0 ||
-        compose_tasks(ctl_context(c), &services, &tasks, &e) < 0)
+        compose_tasks(ctl_context(c), &services, &tasks, &e) < 0 ||
+        mirror_view_list(ctl_context(c), &q.mirrors, &e) < 0)
         return;
     const char *text = needed_hosts_describe(&q);
 

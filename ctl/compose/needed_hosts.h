@@ -15,6 +15,7 @@ struct needed_hosts {
     const struct objects *nodes, *services, *tasks;
     needed_hosts_plan_fn *plan;
     void *ctx;
+    struct objects mirrors;
 };
 
 /* Returns the sentence, or NULL if nothing of the project runs, or after Ctrl-C. */

@@ -6,6 +6,7 @@
 #include "common/model/node.h"
 #include "common/model/service.h"
 #include "ctl/compose/containers.h"
+#include "ctl/stack/mirrors.h"
 
 enum { NODES_ASKED_MAX = 5 };
 
@@ -77,5 +78,16 @@ void stateless_find(struct ctl *c, const struct objects *nodes, struct deploymen
         if (known[at].volumes == VOLUMES_NONE ||
             (known[at].volumes == VOLUMES_UNKNOWN && !has_dependents(plan, name)))
             strings_add(&c->arena, &d->stateless, name);
+    }
+}
+
+void stateless_leave_mirror(struct ctl *c, const struct objects *nodes, struct deployment *d)
+{
+    for (size_t i = 0; i < d->plan.services.count; i++) {
+        Skep__ServiceSpec *spec = d->plan.services.items[i];
+
+        if (stack_mirrors_is_guess(d, spec) &&
+            ask_engines(c, nodes, spec->task->container->image) == VOLUMES_NONE)
+            spec->mirror = NULL;
     }
 }

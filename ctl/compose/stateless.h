@@ -7,5 +7,7 @@
 
 /* Fills d->stateless. The plan's images must have been chosen. */
 void stateless_find(struct ctl *c, const struct objects *nodes, struct deployment *d);
+/* Takes the file's mirror from the services that are known to have no volume. */
+void stateless_leave_mirror(struct ctl *c, const struct objects *nodes, struct deployment *d);
 
 #endif

@@ -21,7 +21,7 @@ static mode_t type_of(const char *path)
     return stat(path, &s) == 0 ? s.st_mode & S_IFMT : 0;
 }
 
-static bool can_be_stored(const struct storage *st, const struct bind_path *b)
+bool stored_can_hold(const struct storage *st, const struct bind_path *b)
 {
     mode_t type = type_of(b->real);
 
@@ -184,7 +184,7 @@ static int find_asked(struct storage *st, const struct bind_paths *paths, const 
     struct bind_path *named = NULL;
 
     for (size_t i = 0; i < paths->count; i++) {
-        if (is_named(st, value, paths->items[i]->key) && can_be_stored(st, paths->items[i]) &&
+        if (is_named(st, value, paths->items[i]->key) && stored_can_hold(st, paths->items[i]) &&
             paths->items[i]->kind != BIND_TRAVELS)
             named = paths->items[i];
     }
@@ -216,7 +216,7 @@ int stored_find(struct storage *st, const struct bind_paths *paths, struct err *
         rc = find_asked(st, paths, st->store.items[i], e);
     for (size_t i = 0; rc == 0 && i < paths->count; i++) {
         struct bind_path *b = paths->items[i];
-        const char *root = can_be_stored(st, b) ? existing_root(st, b) : NULL;
+        const char *root = stored_can_hold(st, b) ? existing_root(st, b) : NULL;
         const struct folder_tie *tie =
             root != NULL ? folder_record_find_tie(&st->record, st->p, b->bind->source) : NULL;
 
@@ -233,11 +233,12 @@ int stored_find(struct storage *st, const struct bind_paths *paths, struct err *
 
 void stored_offer(const struct storage *st, struct bind_path *b)
 {
-    if (st->available && b->kind == BIND_STAYS && can_be_stored(st, b))
+    if (st->available && b->kind == BIND_STAYS && stored_can_hold(st, b))
         b->kind = BIND_STORED;
 }
 
-static void add_new(struct storage *st, const struct bind_paths *paths, const struct bind_path *b)
+/* Returns the outermost marked path around b. */
+static const char *root_of(const struct bind_paths *paths, const struct bind_path *b)
 {
     const char *root = b->key;
 
@@ -247,7 +248,36 @@ static void add_new(struct storage *st, const struct bind_paths *paths, const st
         if (other->kind == BIND_STORED && bind_path_below(root, other->key) != NULL)
             root = other->key;
     }
-    (void)add(st, describe(st, root));
+    return root;
+}
+
+int stored_bring(struct storage *st, const struct bind_paths *paths, const struct bind_path *b,
+                 const Skep__Node *asked, struct err *e)
+{
+    const struct folder_tie *tie = folder_record_find_tie(&st->record, st->p, b->bind->source);
+
+    if (holder_of(st, b->key) != NULL || strcmp(root_of(paths, b), b->key) != 0 ||
+        is_listed(st, &st->send, b->key) || (tie == NULL && asked == NULL))
+        return 0;
+    if (tie == NULL) {
+        const struct folder_tie there = { .path = b->bind->source,
+                                          .node_id = asked->id,
+                                          .hostname = node_name(asked),
+                                          .dir = st->p->dir };
+
+        tie = arena_dup(arena_of(st), &there, sizeof(there));
+    }
+    const Skep__Node *node = node_of_tie(st, tie);
+    const char *path = bind_path_rebase(st->p, b->bind->source, tie->dir);
+    enum host_path_state state =
+        node != NULL ? st->look(st->p->ctl, node, path) : HOST_PATH_UNKNOWN;
+
+    if (state == HOST_PATH_UNKNOWN)
+        return err_set(e, ERR_PRECONDITION,
+                       "the mirror needs the data of %.40s on %.30s; that needs an admin, and a "
+                       "ready node whose agentd is 0.5.0 or later and has \"engine-calls all\"",
+                       path, tie->hostname);
+    return state == HOST_PATH_MISSING ? 0 : convert(st, b, tie, e);
 }
 
 /* ---- no empty start ---- */
@@ -502,7 +532,7 @@ int stored_mount(struct storage *st, const struct bind_paths *paths, struct stac
 
     for (size_t i = 0; i < paths->count; i++) {
         if (paths->items[i]->kind == BIND_STORED && holder_of(st, paths->items[i]->key) == NULL)
-            add_new(st, paths, paths->items[i]);
+            (void)add(st, describe(st, root_of(paths, paths->items[i])));
     }
     for (size_t i = 0; rc == 0 && i < paths->count; i++)
         rc = change_mounts(st, paths->items[i], plan, e);

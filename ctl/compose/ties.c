@@ -218,7 +218,7 @@ void ties_tell_anonymous(struct ctl *c, const Skep__ServiceSpec *spec, const cha
 
     for (size_t i = 0; i < k->n_mounts; i++)
         tied |= k->mounts[i]->type == SKEP__MOUNT__TYPE__VOLUME && k->mounts[i]->source[0] != '\0';
-    if (tied || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+    if (tied || spec->mirror != NULL || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
         spec->replicated->replicas != 1 ||
         spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         return;

@@ -12,6 +12,7 @@
 #include "ctl/compose/stateless.h"
 #include "ctl/compose/ties.h"
 #include "ctl/ops/service.h"
+#include "ctl/stack/mirrors.h"
 
 int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct err *e)
 {
@@ -37,6 +38,27 @@ Skep__ServiceSpec *up_spec(const struct up *u, const char *name)
             return u->deployment.plan.services.items[i];
     }
     return NULL;
+}
+
+/* A take-over must be able to give the volumes back, and the data of a service that is not updated
+ * stays where it is. */
+static int limit_mirrors(struct up *u, struct err *e)
+{
+    const struct stack_plan *plan = &u->deployment.plan;
+    struct ctl *c = u->project.ctl;
+
+    if (!stack_mirrors_asked(plan))
+        return 0;
+    if (u->foreign.node != NULL)
+        (void)fprintf(c->err, "Not mirrored yet: run 'ctl compose up' again after the take-over\n");
+    for (size_t i = 0; i < plan->services.count; i++) {
+        Skep__ServiceSpec *spec = plan->services.items[i];
+        bool exists = deployment_find(&u->deployment, spec->annotations->name) != NULL;
+
+        if (u->foreign.node != NULL || (exists && u->no_recreate))
+            spec->mirror = NULL;
+    }
+    return cluster_need_level(ctl_context(c), LEVEL_6, "a mirror", e);
 }
 
 static int place_services(struct up *u, const Skep__Node *here, struct err *e)
@@ -154,7 +176,11 @@ int up_prepare(struct up *u, struct err *e)
     if (rc == 0)
         rc = compose_tasks(ctl_context(c), &u->deployment.there, &u->tasks, e);
     if (rc == 0)
+        rc = limit_mirrors(u, e);
+    if (rc == 0)
         rc = place_services(u, u->images.here, e);
+    if (rc == 0)
+        rc = stack_mirrors_choose(&u->deployment, e);
     if (rc == 0)
         rc = take_over_prepare(&u->taking, e);
     if (rc == 0 && u->rehearses && !client_is_dry(c->client))
@@ -163,8 +189,12 @@ int up_prepare(struct up *u, struct err *e)
         rc = images_choose(&u->images, e);
     if (rc == 0 && !u->one_off)
         stateless_find(u->project.ctl, u->images.nodes, &u->deployment);
-    if (rc == 0)
+    if (rc == 0) {
+        stateless_leave_mirror(c, u->images.nodes, &u->deployment);
+        if (!u->no_recreate)
+            stack_mirrors_announce(&u->deployment);
         rc = fill_volumes(u, e);
+    }
     /* Where a task can run also depends on its image, so this check comes after the builds. */
     if (rc == 0 && u->taking.phase == TAKE_OVER_PREPARED)
         rc = deployment_check_start(&u->deployment, start_copy, u, e);

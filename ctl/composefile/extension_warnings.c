@@ -74,6 +74,33 @@ static void check_schedules(struct compose *c, const struct value *settings, con
     }
 }
 
+static bool is_like_mirror(const char *key)
+{
+    struct alike alike = { .typed = key, .size = strlen(key) };
+
+    alike_try(&alike, "mirror");
+    return alike.best != NULL || strcmp(key, "volume_mirror") == 0;
+}
+
+/* Returns false if the member at the top of a file has nothing to do with a mirror. */
+static bool check_top(struct compose *c, const struct member *m)
+{
+    bool meant = false;
+
+    for (size_t i = 0; m->value->kind == VALUE_MAP && i < m->value->count; i++)
+        meant |= is_like_mirror(m->value->members[i].key);
+    for (size_t i = 0; meant && i < m->value->count; i++) {
+        const struct member *setting = &m->value->members[i];
+
+        if (strcmp(m->key, "x-skep") != 0 || strcmp(setting->key, "mirror") != 0)
+            compose_warn(c, setting,
+                         "%s.%s has no effect; the top of a file takes only \"x-skep: {mirror: "
+                         "SIZE}\"",
+                         terminal_line(c->arena, m->key), terminal_line(c->arena, setting->key));
+    }
+    return meant;
+}
+
 void extension_warn(struct compose *c, const struct key *parent, const struct member *m,
                     const char *where)
 {
@@ -82,6 +109,8 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
     const char *here = arena_printf(c->arena, "%s%s%s", where, where[0] != '\0' ? "." : "", m->key);
     bool exact = strcmp(m->key, "x-skep") == 0;
 
+    if (where[0] == '\0' && is_misspelled(c->arena, m) && check_top(c, m))
+        return;
     if (exact && is_read)
         check_schedules(c, m->value, here);
     else if (is_read && is_misspelled(c->arena, m))

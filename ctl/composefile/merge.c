@@ -138,10 +138,10 @@ static const struct value *merge_value(struct arena *a, const struct key *key,
     return over;
 }
 
-/* DEVIATION: Compose replaces an extension as a whole, which would silently drop a route or its
- * password. */
-static const struct value *keep_https_keys(struct arena *a, const struct value *base,
-                                           const struct value *over)
+/* DEVIATION: Compose replaces an extension as a whole, which would silently drop a route, its
+ * password or a mirror. */
+static const struct value *keep_guarding_keys(struct arena *a, const struct value *base,
+                                              const struct value *over)
 {
     if (base->kind != VALUE_MAP || over->kind != VALUE_MAP)
         return over;
@@ -150,7 +150,8 @@ static const struct value *keep_https_keys(struct arena *a, const struct value *
     for (size_t i = 0; i < base->count; i++) {
         const struct member *m = &base->members[i];
 
-        if (strncmp(m->key, "https", strlen("https")) == 0 && value_get(over, m->key) == NULL)
+        if ((strncmp(m->key, "https", strlen("https")) == 0 || strcmp(m->key, "mirror") == 0) &&
+            value_get(over, m->key) == NULL)
             value_set(a, to, m);
     }
     return to;
@@ -173,7 +174,7 @@ const struct value *merge_records(struct arena *a, const struct key *keys, const
         if (there != NULL && key != NULL)
             m.value = merge_value(a, key, there, m.value);
         else if (there != NULL && strcmp(m.key, "x-skep") == 0)
-            m.value = keep_https_keys(a, there, m.value);
+            m.value = keep_guarding_keys(a, there, m.value);
         value_set(a, to, &m);
     }
     return to;

@@ -287,6 +287,7 @@ static void plan_all(struct planner *p)
                      "most 63 characters; set another with -p",
                      p->project->name);
     value_put(p->loader.arena, p->file, "volumes", value_at(p->project->model, "volumes"), NULL);
+    value_put(p->loader.arena, p->file, "x-skep", value_at(p->project->model, "x-skep"), NULL);
     convert_services(p);
     plan_networks(p);
     plan_files(p, SKEP__KIND__KIND_SECRET);

@@ -31,18 +31,20 @@ static int add_settings(struct arena *a, const struct value *volume, const char 
     if (settings == NULL || settings->kind == VALUE_NULL)
         return 0;
     if (settings->kind != VALUE_MAP)
-        return err_set(e, ERR_INVALID,
-                       "x-skep of its volume must be a mapping with policy, standby or backup");
+        return err_set(
+            e, ERR_INVALID,
+            "x-skep of its volume must be a mapping with policy, standby, backup or mirror");
     for (size_t i = 0; i < settings->count; i++) {
         const struct member *m = &settings->members[i];
 
         if (strcmp(m->key, "backup") == 0) /* see extension_put() */
             continue;
-        if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0)
-            return err_set(
-                e, ERR_INVALID,
-                "x-skep of its volume has the unknown key \"%.60s\"; use policy, standby or backup",
-                m->key);
+        if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0 &&
+            strcmp(m->key, "mirror") != 0)
+            return err_set(e, ERR_INVALID,
+                           "x-skep of its volume has the unknown key \"%.60s\"; use policy, "
+                           "standby, backup or mirror",
+                           m->key);
         *text = options_field(a, *text, arena_printf(a, "volume-%s", m->key), m->value->text);
     }
     return 0;

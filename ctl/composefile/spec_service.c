@@ -510,6 +510,8 @@ static int set_rest(struct service *s, struct err *e)
 
     if (rc == 0)
         rc = read_bool(s, s->from->value, "stdin_open", &open_stdin, e);
+    if (rc == 0)
+        rc = stack_mirror_wish(s->stack, s->from->value, s->spec, e);
     k->open_stdin = open_stdin;
     scope_affinities(s);
     strings_sort(&(struct strings){ k->n_env, k->env }); /* another order is no change */

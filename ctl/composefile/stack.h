@@ -90,6 +90,9 @@ const char *stack_network_differs(struct arena *a, const Skep__Network *there,
  */
 int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defined *d,
                       struct file_object *ret, struct err *e) MUST_CHECK;
+/* spec_mirror.c: `service` is the spec's record in the file, whose own `mirror` has precedence. */
+int stack_mirror_wish(const struct stack *s, const struct value *service, Skep__ServiceSpec *spec,
+                      struct err *e) MUST_CHECK;
 /* spec_mount.c: the value of --mount for a volume of a service. */
 int stack_mount_text(const struct stack *s, const struct value *volume, const char **ret,
                      struct err *e) MUST_CHECK;

@@ -23,7 +23,11 @@ static int interpolate_file(struct compose *c, const struct value **root, struct
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < to->count; i++) {
-        if (to->kind == VALUE_MAP && strncmp(to->members[i].key, "x-", 2) != 0)
+        const struct member *m = &to->members[i];
+
+        if (to->kind == VALUE_MAP &&
+            (strncmp(m->key, "x-", 2) != 0 ||
+             (strcmp(m->key, "x-skep") == 0 && value_find(m->value, "mirror") != NULL)))
             rc = interpolate_tree(c->arena, &to->members[i], &c->variables, &to->members[i].value,
                                   e);
     }

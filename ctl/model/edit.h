@@ -93,6 +93,11 @@ field_apply_fn apply_schedule;
 /* edit_backup.c */
 field_apply_fn apply_backup;
 field_parse_fn parse_backup_volume;
+/* edit_mirror.c */
+field_apply_fn apply_mirror;
+field_read_fn read_mirror;
+/* Reads a size, or "false" as 0. */
+int parse_mirror_size(const char *text, uint64_t *ret_bytes, struct err *e) MUST_CHECK;
 /* edit_order.c */
 field_apply_fn apply_dependencies, apply_restart_mode;
 

@@ -30,6 +30,7 @@ static const struct field volume_fields[] = {
     FIELD("DriverConfig", "volume_driver", .fields = driver_fields),
     FIELD("Policy", "volume_policy", .words = words_volume_policies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION),
     FIELD("Standby", "volume_standby", .flags = FIELD_EXTENSION),
+    FIELD("NoMirror", "volume_unmirrored", .flags = FIELD_EXTENSION),
     { 0 },
 };
 static const struct field tmpfs_fields[] = {
@@ -601,6 +602,12 @@ const struct field backup_fields[] = {
     { 0 },
 };
 
+const struct field mirror_fields[] = {
+    FIELD("Name", "name"),
+    FIELD("SizeBytes", "size_bytes"),
+    { 0 },
+};
+
 const struct field service_spec_fields[] = {
     FIELD("Annotations", "annotations", .fields = service_annotation_fields, .flags = FIELD_INLINE, .apply = apply_annotations),
     FIELD("TaskTemplate", "task", .fields = task_spec_fields, .flags = FIELD_ALWAYS, .type = "s"),
@@ -631,6 +638,9 @@ const struct field service_spec_fields[] = {
                  "Keep a copy of each local volume on a second node, refreshed at this interval (0 for none)")),
     FIELD("VolumeFailoverAfter", "volume_failover_after", .flags = FIELD_EXTENSION, .x_skep = "volume_failover_after",
           OPTION("volume-failover-after", FLAG_DURATION, "How long a node is down before the volume policy \"failover\" acts (default 2m)")),
+    FIELD("VolumeMirror", "mirror", .fields = mirror_fields, .flags = FIELD_EXTENSION, .x_skep = "mirror",
+          .read = read_mirror, .apply = apply_mirror, .flag.value_name = "size",
+          OPTION("volume-mirror", FLAG_STRING, "Keep the local volumes on a disk of this size that two nodes hold (0 for none)")),
     FIELD("DependsOn", "depends_on", .fields = dependency_fields, .flags = FIELD_EXTENSION, .apply = apply_dependencies,
           LIST_OPTION("depends-on", "Start after another service (NAME[:started|healthy|completed][:optional])",
                       "Add or update a dependency (NAME[:started|healthy|completed][:optional])",

@@ -11,7 +11,7 @@
 #define PROGRESS_HELP "Format of the progress: \"auto\", or \"json\" for one object per line"
 
 /* service_fields.c */
-extern const struct field backup_fields[], container_fields[], https_fields[];
+extern const struct field backup_fields[], mirror_fields[], container_fields[], https_fields[];
 extern const struct field service_spec_fields[], task_spec_fields[], endpoint_spec_fields[],
     port_fields[], reservation_fields[], restart_fields[], mode_fields[], update_fields[];
 /* Returns the row with this Compose key, or NULL. */

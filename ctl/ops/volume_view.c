@@ -6,6 +6,7 @@
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
+#include "ctl/ops/mirror_view.h"
 
 bool volume_is_whole(const Skep__Object *o)
 {
@@ -84,6 +85,18 @@ const char *volume_view_status(const struct volume_view *view, const Skep__Volum
             return "claimed";
     }
     return v->released ? "released" : "unused";
+}
+
+const char *volume_view_mirror(struct arena *a, const struct volume_view *view,
+                               const Skep__Volume *v)
+{
+    const Skep__Mirror *m = mirror_view_get(&view->mirrors, v->mirror_id);
+
+    if (m != NULL)
+        return mirror_view_state(a, m, &view->nodes).brief;
+    if (v->mirror_id[0] != '\0')
+        return "unknown";
+    return mirror_view_any_wants(&view->services, v) ? "not yet" : "";
 }
 
 /* The members below are left out when they are 0 or empty. */
@@ -173,5 +186,9 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
     }
     json_set_string(o, "StandbyError", v->standby_error);
     json_set_string(o, "DrainError", v->drain_error);
+    const Skep__Mirror *m = mirror_view_get(&view->mirrors, v->mirror_id);
+
+    if (m != NULL)
+        (void)json_object_set_new(o, "Mirror", mirror_view_json(m, &view->nodes));
     return o;
 }

@@ -7,7 +7,7 @@
 #include "ctl/client/objects.h"
 
 struct volume_view {
-    struct objects nodes, services;
+    struct objects nodes, services, mirrors;
 };
 
 /* Tells whether o is a local volume with a name and a holder; the functions below need both. */
@@ -21,6 +21,9 @@ bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v);
 /* Returns a word or two, such as "in use" or "node down". */
 const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v);
+/* Says whether v's mirror would survive a loss. Returns "" if no mirror has it, and none should. */
+const char *volume_view_mirror(struct arena *a, const struct volume_view *view,
+                               const Skep__Volume *v);
 /* Returns what `volume inspect` shows; the caller owns it. */
 json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v);
 

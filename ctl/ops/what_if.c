@@ -7,6 +7,7 @@
 #include "ctl/ops/lost_files.h"
 #include "ctl/ops/plan_report.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ops/what_if_mirrors.h"
 
 enum { TEXT_WIDTH = 400 };
 
@@ -166,5 +167,10 @@ int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t
         return rc;
     *ret = what_if_report(c->arena, &nodes, &body, (const Skep__PlanResponse *)m);
     (void)json_object_set_new(*ret, "Containers", containers);
+    rc = what_if_ask_mirrors(c, &nodes, &body, *ret, e);
+    if (rc < 0) {
+        json_decref(TAKE_PTR(*ret));
+        return rc;
+    }
     return 0;
 }

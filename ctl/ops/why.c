@@ -6,6 +6,7 @@
 
 #include "common/rpc/exchange_local.h"
 #include "ctl/client/engine.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/ops/problems.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/routes.h"
@@ -258,6 +259,10 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
         rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &f.nodes, e);
     if (rc == 0 && service->spec->task->n_networks > 0)
         rc = list_networks(c, &f, e);
+    if (rc == 0 && service->spec->mirror != NULL)
+        rc = mirror_view_list(c, &f.mirrors, e);
+    if (rc == 0 && service->spec->mirror != NULL)
+        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &f.volumes, e);
     if (rc < 0)
         return rc;
     for (size_t i = 0; task_id != NULL && i < f.tasks.count; i++) {

@@ -35,6 +35,7 @@ struct why_facts {
     struct objects tasks;            /* all of the service */
     const Skep__ServiceSpec **specs; /* of each task; NULL where its revision is gone */
     struct objects nodes, networks;
+    struct objects mirrors, volumes;           /* only if the service asks for a mirror */
     const struct why_facts *dependency;        /* the service that it waits for, or NULL */
     const Skep__ProblemListResponse *problems; /* of the cluster; NULL with problems_error */
     const char *problems_error;

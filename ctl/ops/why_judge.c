@@ -8,8 +8,10 @@
 #include "common/model/route.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/routes.h"
+#include "ctl/ops/volume_view.h"
 #include "ctl/ops/why_internal.h"
 
 enum { TEXT_WIDTH_MAX = 600 };
@@ -359,6 +361,34 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
     }
 }
 
+/* A service works with one copy too, so its mirror only qualifies the verdict. */
+static void add_mirror(struct why_answer *w)
+{
+    const struct why_facts *f = w->f;
+    const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
+    const char *text = NULL;
+    bool is_safe = false, has_data = false;
+
+    for (size_t i = 0; i < f->volumes.count; i++) {
+        const Skep__Volume *v = f->volumes.items[i]->volume;
+
+        if (!volume_is_whole(f->volumes.items[i]) || !mirror_view_wants(f->service, v))
+            continue;
+        has_data = true;
+        if (v->mirror_id[0] == '\0')
+            text = arena_printf(w->a, "volume %s is not mirrored yet", v->spec->annotations->name);
+    }
+    if (text == NULL && m != NULL && has_data) {
+        text = mirror_view_sentence(w->a, m, &f->nodes);
+        is_safe = mirror_view_state(w->a, m, &f->nodes).safety == MIRROR_SAFE;
+    }
+    if (text == NULL)
+        return;
+    (void)why_add(w, "Mirror", is_safe ? WHY_OK : WHY_NOTE, text);
+    if (!is_safe && w->caveat == NULL)
+        w->caveat = "its data would not survive the loss of its host";
+}
+
 /* Returns why nothing is meant to run, or NULL. */
 static const char *stopped_text(struct arena *a, const struct why_facts *f, const struct verdict *v)
 {
@@ -461,6 +491,7 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         why_add_network(&w, &slots);
         add_routes(&w);
         add_requests(&w);
+        add_mirror(&w);
     }
     if (f->problems != NULL)
         add_problems(&w, f->problems);

@@ -172,6 +172,17 @@ static int mount_volume_field(struct mount_state *s, const struct field *f, stru
     }
     if (key_is(f, "volume-policy"))
         return mount_policy(s->mount, f->value, e);
+    if (key_is(f, "volume-mirror")) {
+        bool mirrored = true;
+
+        if (text_parse_bool(f->value, &mirrored, NULL) < 0)
+            return err_set(e, ERR_INVALID,
+                           "invalid volume-mirror \"%.40s\"; a volume takes true or false, and its "
+                           "service or file the size",
+                           f->value);
+        s->mount->volume_unmirrored = !mirrored;
+        return 0;
+    }
     if (key_is(f, "volume-standby")) {
         int rc = text_parse_duration(f->value, &s->mount->volume_standby, e);
 

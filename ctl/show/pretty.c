@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/model/specs.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/schedule.h"
 #include "ctl/show/terminal.h"
@@ -346,6 +347,16 @@ static void pretty_endpoint(FILE *out, const Skep__Service *s)
                       ep->ports[i]->target_port, text_publish_mode(ep->ports[i]->publish_mode));
 }
 
+static void pretty_mirror(FILE *out, const Skep__ServiceSpec *spec)
+{
+    char size[TEXT_SHORT_MAX];
+
+    if (spec->mirror != NULL)
+        (void)fprintf(
+            out, "Mirror:\t\t%s, %s\n", mirror_view_name(spec),
+            text_format_bytes(size, (int64_t)MIN(spec->mirror->size_bytes, (uint64_t)INT64_MAX)));
+}
+
 void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
 {
     s = (const Skep__Service *)terminal_lines(&c->arena, &s->base);
@@ -367,6 +378,7 @@ void pretty_service(struct ctl *c, FILE *out, const Skep__Service *s)
     if (t != NULL)
         pretty_task(c, out, t);
     pretty_rows(out, service_spec_fields, &s->spec->base);
+    pretty_mirror(out, s->spec);
     pretty_endpoint(out, s);
     if (s->spec->https != NULL) {
         (void)fprintf(out, "HTTPS:\n");

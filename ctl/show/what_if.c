@@ -167,6 +167,9 @@ static const char *standby_text(struct printer *p, const json_t *volume)
     const json_t *copy = json_object_get(volume, "Standby");
     const char *node = json_member_text(copy, "Node");
 
+    if (json_member_text(volume, "Mirror")[0] != '\0')
+        return arena_printf(&p->arena, "it would wait with its mirror %s",
+                            json_member_text(volume, "Mirror"));
     if (!json_is_object(copy))
         return "it has no standby copy";
     if (!json_is_true(json_object_get(copy, "Reachable")))
@@ -235,6 +238,34 @@ static void print_containers(struct printer *p, const json_t *list)
     print_more(p, (long long)(count - shown));
 }
 
+static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
+{
+    const char *outcome = json_member_text(m, "Outcome"), *node = json_member_text(m, "Node");
+
+    (void)fprintf(p->out, "  %s ", json_member_text(m, "Name"));
+    if (node[0] == '\0')
+        (void)fprintf(p->out, "would wait, because no remaining host has all its writes\n");
+    else if (strcmp(outcome, "wait") == 0)
+        (void)fprintf(p->out, "would wait, although %s has all its writes\n", node);
+    else
+        (void)fprintf(p->out, "would %s %s with all its writes and only one copy%s\n",
+                      strcmp(outcome, "stay") == 0 ? "stay on" : "fail over to", node,
+                      has_leader ? "" : ", but take no writes until there is a majority");
+}
+
+static void print_mirrors(struct printer *p, const json_t *report)
+{
+    const json_t *list = json_object_get(report, "Mirrors");
+    const json_t *keep = json_object_get(json_object_get(report, "Managers"), "KeepMajority");
+    size_t count = json_array_size(list), shown = MIN(count, (size_t)LINES_MAX);
+
+    if (count > 0)
+        (void)fprintf(p->out, "\n%zu mirror%s would lose a host:\n", count, count == 1 ? "" : "s");
+    for (size_t i = 0; i < shown; i++)
+        print_mirror(p, json_array_get(list, i), json_is_true(keep));
+    print_more(p, (long long)(count - shown));
+}
+
 void what_if_print(FILE *out, const json_t *report)
 {
     const json_t *nodes = json_object_get(report, "Nodes");
@@ -255,6 +286,7 @@ void what_if_print(FILE *out, const json_t *report)
         moves += fate == FATE_MOVES ? count : 0;
     }
     print_containers(&p, json_object_get(report, "Containers"));
+    print_mirrors(&p, report);
     print_data(&p, json_object_get(report, "Volumes"), volumes, "volume", print_volume);
     print_data(&p, json_object_get(report, "Images"), images, "image", print_image);
     if (tasks == 0 || volumes + images == 0)

@@ -6,18 +6,20 @@
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/message.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/ui/rows.h"
 #include "ctl/ops/volume_view.h"
 
 #define JUDGE_AGAIN_NS INT64_C(5000000000) /* a verdict also changes as time passes */
 
-enum { REVISIONS = UI_KINDS }; /* the specs of tasks; they have no rows */
+/* These have no rows: the specs of tasks, and the mirrored disks of volumes. */
+enum { REVISIONS = UI_KINDS, DISKS };
 
 const Skep__Kind ui_mirror_kinds[UI_MIRROR_KINDS] = {
     [UI_NODES] = SKEP__KIND__KIND_NODE,      [UI_SERVICES] = SKEP__KIND__KIND_SERVICE,
     [UI_TASKS] = SKEP__KIND__KIND_TASK,      [UI_NETWORKS] = SKEP__KIND__KIND_NETWORK,
     [UI_VOLUMES] = SKEP__KIND__KIND_VOLUME,  [UI_CLUSTER] = SKEP__KIND__KIND_CLUSTER,
-    [REVISIONS] = SKEP__KIND__KIND_REVISION,
+    [REVISIONS] = SKEP__KIND__KIND_REVISION, [DISKS] = SKEP__KIND__KIND_MIRROR,
 };
 
 struct entry {
@@ -66,6 +68,8 @@ static struct key key_of(const Skep__Object *o)
     if (o->object_case == SKEP__OBJECT__OBJECT_REVISION)
         return (struct key){ REVISIONS, o->revision->id,
                              o->revision->spec != NULL && o->revision->spec->task != NULL };
+    if (o->object_case == SKEP__OBJECT__OBJECT_MIRROR)
+        return (struct key){ DISKS, o->mirror->id, true };
     return (struct key){ 0 };
 }
 
@@ -276,6 +280,37 @@ static json_t *service_row(const struct ui_mirror *m, const struct entry *servic
     return ui_service_row(in.service, &verdict);
 }
 
+static const Skep__Node *node_of_side(const struct ui_mirror *m, const Skep__MirrorSide *side)
+{
+    return side != NULL ? find_node(m, side->node_id) : NULL;
+}
+
+static json_t *volume_row(const struct ui_mirror *m, const Skep__Volume *v)
+{
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    const struct entry *found = find(m, DISKS, v->mirror_id);
+    json_t *row = ui_volume_row(v);
+
+    if (found == NULL)
+        return row;
+    const Skep__Mirror *disk = found->object->mirror;
+    const struct mirror_state s =
+        mirror_view_state_on(&scratch, disk, node_of_side(m, mirror_active_side(disk)),
+                             node_of_side(m, mirror_standby_side(disk)));
+
+    (void)json_object_set_new(
+        row, "mirror",
+        json_pack("{sssbss}", "id", disk->id, "safe", s.safety == MIRROR_SAFE, "state", s.brief));
+    return row;
+}
+
+/* Tells whether a row depends on objects of other kinds, whose changes do not mark it. */
+static bool is_derived(size_t kind, const struct entry *v)
+{
+    return kind == UI_SERVICES ||
+           (kind == UI_VOLUMES && v->object != NULL && v->object->volume->mirror_id[0] != '\0');
+}
+
 static json_t *row_of(const struct ui_mirror *m, size_t kind, const struct entry *v)
 {
     const Skep__Object *o = v->object;
@@ -286,7 +321,7 @@ static json_t *row_of(const struct ui_mirror *m, size_t kind, const struct entry
            : kind == UI_SERVICES ? service_row(m, v)
            : kind == UI_NODES    ? ui_node_row(o->node, &v->totals)
            : kind == UI_NETWORKS ? ui_network_row(o->network)
-           : kind == UI_VOLUMES  ? ui_volume_row(o->volume)
+           : kind == UI_VOLUMES  ? volume_row(m, o->volume)
                                  : ui_cluster_row(o->cluster);
 }
 
@@ -298,8 +333,8 @@ static void publish_kind(struct ui_mirror *m, size_t kind, struct ui_feed *f)
     struct entry *v;
 
     for (size_t at = 0; (v = map_each(entries, &at)) != NULL;) {
-        if (kind != REVISIONS && (v->changed || kind == UI_SERVICES ||
-                                  memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
+        if (kind < UI_KINDS && (v->changed || is_derived(kind, v) ||
+                                memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
             ui_feed_put(f, (enum ui_kind)kind, v->id, row_of(m, kind, v));
         v->changed = false;
         v->next_task = NULL;

@@ -5,8 +5,8 @@
 
 #include "ctl/ui/feed.h"
 
-enum { UI_MIRROR_KINDS = 7 };
-/* The kinds that it keeps. */
+enum { UI_MIRROR_KINDS = 8 };
+/* The kinds that it keeps. Managers before 0.5.0 do not know the last one. */
 extern const Skep__Kind ui_mirror_kinds[UI_MIRROR_KINDS];
 
 struct ui_mirror;

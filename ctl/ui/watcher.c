@@ -22,8 +22,9 @@ struct watcher {
     struct ui_mirror *mirror;
     struct arena arena;
     struct context c;
-    bool published; /* the feed has rows */
-    bool following; /* the mirror is complete up to version */
+    bool published;   /* the feed has rows */
+    bool following;   /* the mirror is complete up to version */
+    bool has_mirrors; /* the managers know that kind */
     uint64_t version;
     uint64_t check_due_ms;
 };
@@ -51,7 +52,7 @@ static int watch(struct watcher *w, uint32_t wait_ms, const Skep__WatchResponse 
     memcpy(kinds, ui_mirror_kinds, sizeof(kinds));
     body.since = w->version;
     body.kinds = kinds;
-    body.n_kinds = UI_MIRROR_KINDS;
+    body.n_kinds = w->has_mirrors ? UI_MIRROR_KINDS : UI_MIRROR_KINDS - 1;
     body.wait_ms = wait_ms;
     int rc = context_call(&w->c, &r, &m, e);
 
@@ -66,6 +67,7 @@ static int load(struct watcher *w, struct err *e)
     const Skep__WatchResponse *now = NULL;
 
     w->version = 0;
+    w->has_mirrors = false;
     int rc = watch(w, 0, &now, e);
 
     if (rc < 0)
@@ -74,9 +76,11 @@ static int load(struct watcher *w, struct err *e)
     ui_mirror_clear(w->mirror);
     for (size_t i = 0; rc == 0 && i < UI_MIRROR_KINDS; i++) {
         rc = list(w, ui_mirror_kinds[i], NULL, e);
-        if (ui_mirror_kinds[i] == SKEP__KIND__KIND_VOLUME &&
+        w->has_mirrors = rc == 0 && ui_mirror_kinds[i] == SKEP__KIND__KIND_MIRROR;
+        if ((ui_mirror_kinds[i] == SKEP__KIND__KIND_VOLUME ||
+             ui_mirror_kinds[i] == SKEP__KIND__KIND_MIRROR) &&
             (rc == -ERR_UNSUPPORTED || rc == -ERR_INVALID))
-            rc = 0; /* old managers have no volumes */
+            rc = 0; /* old managers have neither */
     }
     arena_deinit(&w->arena);
     if (rc < 0)

@@ -127,6 +127,8 @@ static void keep_mount_settings(const json_t *sent, const Skep__ContainerSpec *o
             m->volume_policy = was->volume_policy;
         if (json_member(options, "Standby") == NULL)
             m->volume_standby = was->volume_standby;
+        if (json_member(options, "NoMirror") == NULL)
+            m->volume_unmirrored = was->volume_unmirrored;
     }
 }
 

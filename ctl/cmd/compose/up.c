@@ -8,6 +8,7 @@
 #include "ctl/compose/up.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
+#include "ctl/stack/mirrors.h"
 
 enum { EXIT_INTERRUPTED = 130, LOGS_WAIT_MS = 250 };
 
@@ -157,9 +158,26 @@ static int follow_start(void *ctx, bool started, struct err *e)
 
     if (rc == 0 && started && f->tells_hosts) {
         f->tells_hosts = false;
+        rc = stack_mirrors_wait(&f->u->deployment, STACK_MIRRORS_NOTHING, 0, e);
         needed_hosts_tell(f->u->project.ctl, f->u->project.name, &f->u->nodes);
     }
     return rc;
+}
+
+static int await_mirrors(const struct up *u, enum stack_mirrors_goal goal, struct err *e)
+{
+    uint64_t timeout_s = MIN(flags_u64(u->project.ctl->flags, "wait-timeout"), UINT32_MAX);
+
+    return stack_mirrors_wait(&u->deployment, goal, (int64_t)timeout_s * TEXT_NS_PER_S, e);
+}
+
+/* Only the first tasks show which volumes their images declare, and a move restarts them. */
+static int await_data(const struct up *u, struct wait_options *o, int *ret_status, struct err *e)
+{
+    int rc = await_mirrors(u, o->verify ? STACK_MIRRORS_FILLED : STACK_MIRRORS_NOTHING, e);
+
+    o->shows_routes = false;
+    return rc > 0 ? wait_started(u->project.ctl, o, ret_status, e) : rc;
 }
 
 static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
@@ -196,7 +214,11 @@ static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
         rc = is_attached(c) ? project_logs_open(c, &logs, &o.logs, e) : 0;
 
     if (rc == 0)
+        rc = await_mirrors(u, STACK_MIRRORS_CREATED, e);
+    if (rc == 0)
         rc = wait_started(c, &o, ret_status, e);
+    if (rc == 0 && !is_attached(c) && !u->deployment.scales)
+        rc = await_data(u, &o, ret_status, e);
     project_logs_free(o.logs);
     return rc;
 }
@@ -357,7 +379,7 @@ const struct cmd command_compose_up = {
                "are healthy. Exits with 1 and the reason when one cannot start. Without --detach it follows the logs; "
                "Ctrl-C leaves the project running.\n\n"
                "A small read-only bind of the project travels to any host. Any other bind keeps its service on one "
-               "host: this one, or --node. From a machine that is not a node, a relative folder or file is instead "
+               "host: this one, or --node. From a machine that is not a node, or with a mirror, a relative folder or file is instead "
                "stored in a volume, which starts with the local content.",
     .flags = compose_up_flags,
 };

@@ -8,6 +8,7 @@
 #include "ctl/stack/deployment.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/service.h"
+#include "ctl/stack/mirrors.h"
 
 static bool is_planned(const struct deployment *d, const Skep__Service *service)
 {
@@ -69,6 +70,17 @@ static bool resolve_is_known(const struct ctl *c)
            strcmp(when, "never") == 0;
 }
 
+static int await_mirrors(const struct deployment *d)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    struct err e = { 0 };
+    int rc = stack_mirrors_wait(
+        d, flags_bool(c->flags, "detach") ? STACK_MIRRORS_NOTHING : STACK_MIRRORS_FILLED,
+        flags_duration(c->flags, "wait-timeout"), &e);
+
+    return rc < 0 ? ctl_error(c, rc, &e) : 0;
+}
+
 static int stack_deploy(struct ctl *c)
 {
     struct strings notices = { 0 };
@@ -93,14 +105,20 @@ static int stack_deploy(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     rc = deployment_look(&d, &e);
+    if (rc == 0)
+        rc = stack_mirrors_choose(&d, &e);
     if (rc == 0 && !client_is_dry(c->client))
         rc = deployment_rehearse(&d, make, "never", &e);
-    if (rc == 0)
+    if (rc == 0) {
+        stack_mirrors_announce(&d);
         rc = make(&d, flags_string(c->flags, "resolve-image"), &e);
+    }
     if (rc < 0)
         return ctl_error(c, rc, &e);
     uint64_t changed_ms = client_now_ms(c->client);
 
+    /* A move restarts the tasks, so it is awaited before them. */
+    status = await_mirrors(&d);
     for (size_t i = 0; i < d.made_count && !flags_bool(c->flags, "detach"); i++) {
         struct progress_options o = { .service_id = d.made[i]->id,
                                       .notices = &notices,

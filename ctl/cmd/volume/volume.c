@@ -9,6 +9,7 @@
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/ops/volume_remove.h"
 #include "ctl/ops/volume_view.h"
 #include "ctl/ops/filter.h"
@@ -52,28 +53,28 @@ static int fetch_view(struct ctl *c, struct volume_view *ret, struct err *e)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &ret->nodes, e);
     if (rc == 0)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &ret->services, e);
-    return rc;
+    return rc < 0 ? rc : mirror_view_list(ctl_context(c), &ret->mirrors, e);
 }
 
 /* ---- ls ---- */
 
-static const struct column columns[] = {
-    { "ID", "ID" },
-    { "Name", "NAME" },
-    { "Node", "NODE" },
-    { "Size", "SIZE" },
-    { "Status", "STATUS" },
-    { "Users", "USED BY" },
-    { "Backup", "LAST BACKUP" },
-    { "Standby", "STANDBY" },
-    { 0 },
-};
-static const struct listing listing = {
-    .columns = columns,
-    .table = "{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.Status}}\t{{.Users}}\t{{.Backup}}\t{{.Standby}}",
-    .raw = "id: {{.ID}}\nname: {{.Name}}\nnode: {{.Node}}\nsize: {{.Size}}\nstatus: {{.Status}}\n"
-           "users: {{.Users}}\nbackup: {{.Backup}}\nstandby: {{.Standby}}\n",
-};
+/* clang-format off */
+#define COLUMNS                                                                                    \
+    { "ID", "ID" }, { "Name", "NAME" }, { "Node", "NODE" }, { "Size", "SIZE" },                    \
+    { "Status", "STATUS" }, { "Users", "USED BY" }, { "Backup", "LAST BACKUP" },                   \
+    { "Standby", "STANDBY" }
+/* clang-format on */
+#define TABLE "{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.Status}}\t{{.Users}}\t{{.Backup}}\t{{.Standby}}"
+#define RAW                                                                                        \
+    "id: {{.ID}}\nname: {{.Name}}\nnode: {{.Node}}\nsize: {{.Size}}\nstatus: {{.Status}}\n"        \
+    "users: {{.Users}}\nbackup: {{.Backup}}\nstandby: {{.Standby}}\n"
+
+static const struct column columns[] = { COLUMNS, { 0 } };
+static const struct listing listing = { columns, TABLE, RAW };
+/* Scripts read the columns, so the last one appears only with mirrors, or when it is asked for. */
+static const struct column mirror_columns[] = { COLUMNS, { "Mirror", "MIRROR" }, { 0 } };
+static const struct listing mirror_listing = { mirror_columns, TABLE "\t{{.Mirror}}",
+                                               RAW "mirror: {{.Mirror}}\n" };
 
 static const char *ago(struct ctl *c, int64_t at)
 {
@@ -212,9 +213,18 @@ int volume_ls_of(struct ctl *c, const struct objects *services)
             volumes[count++] = list.items[i]->volume;
     }
     qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(rows, row(c, &view, volumes[i]));
-    return output_rows(c, &listing, rows);
+    bool mirrors =
+        view.mirrors.count > 0 || strstr(flags_string(c->flags, "format"), ".Mirror") != NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        json_t *o = row(c, &view, volumes[i]);
+
+        if (mirrors)
+            (void)json_object_set_new(
+                o, "Mirror", json_string(volume_view_mirror(&c->arena, &view, volumes[i])));
+        (void)json_array_append_new(rows, o);
+    }
+    return output_rows(c, mirrors ? &mirror_listing : &listing, rows);
 }
 
 /* ---- inspect ---- */

@@ -137,6 +137,7 @@
  * @property {string} standbyId The ID of that copy.
  * @property {number} standbyAt When that copy was taken.
  * @property {string} standbyError
+ * @property {{id: string, safe: boolean, state: string}} [mirror] The mirror that it lies on, and whether that would survive the loss of a host.
  * @property {string} move "", move or failover: what is under way.
  * @property {string} movePhase copying, stopping, syncing or activating.
  * @property {string} moveTo A host name.

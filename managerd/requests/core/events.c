@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/mirror.h"
 #include "common/model/reason.h"
 #include "common/model/task.h"
 #include "common/text.h"
@@ -135,6 +136,36 @@ static Skep__Event *make(struct arena *a, const struct store_event *ev)
     else if (ev->kind == SKEP__KIND__KIND_SERVICE)
         add_service(&m, (const Skep__Service *)ev->before, (const Skep__Service *)ev->after);
     return m.event;
+}
+
+static const char *side_name(const Skep__MirrorSide *side)
+{
+    return side != NULL ? side->hostname : "";
+}
+
+static const char *current_copies(struct arena *a, const Skep__Mirror *m)
+{
+    return arena_printf(a, "%d",
+                        mirror_side_is_current(mirror_active_side(m)) +
+                            mirror_side_is_current(mirror_standby_side(m)));
+}
+
+/* Returns NULL for a change that only counts bytes. */
+static Skep__Event *make_mirror_news(struct arena *a, const struct store_event *ev)
+{
+    const Skep__Mirror *was = (const Skep__Mirror *)ev->before,
+                       *is = (const Skep__Mirror *)ev->after;
+    struct maker m = { a, make(a, ev) };
+
+    if (was == NULL || is == NULL)
+        return m.event;
+    add_change(&m, "active", side_name(mirror_active_side(was)), side_name(mirror_active_side(is)));
+    add_change(&m, "second", side_name(mirror_standby_side(was)),
+               side_name(mirror_standby_side(is)));
+    add_change(&m, "copies", current_copies(a, was), current_copies(a, is));
+    add_change(&m, "size", arena_printf(a, "%" PRIu64, was->size_bytes),
+               arena_printf(a, "%" PRIu64, is->size_bytes));
+    return m.event->n_attributes > 1 ? m.event : NULL;
 }
 
 static struct maker volume_event(struct arena *a, const struct store_event *ev, const char *action,
@@ -345,6 +376,7 @@ static void collect(void *ctx, const struct store_event *ev)
         return;
     Skep__Event *event = ev->kind == SKEP__KIND__KIND_TASK     ? make_fresh(c->env, ev)
                          : ev->kind == SKEP__KIND__KIND_VOLUME ? make_volume_news(c->env->arena, ev)
+                         : ev->kind == SKEP__KIND__KIND_MIRROR ? make_mirror_news(c->env->arena, ev)
                          : kind_has(ev->kind, KIND_EVENTS)     ? make(c->env->arena, ev)
                                                                : NULL;
     if (c->req->explained && event == NULL && ev->kind == SKEP__KIND__KIND_TASK)

@@ -75,7 +75,7 @@ function problemRow({ Code, Severity, Kind, ID, Name: name, Summary, Detail: rea
   const tone = EndedAt ? 'idle' : TONES[Severity];
   const kind = Kind === 'node' ? 'Host' : capitalize(Kind);
   const what = EndedAt ? `${Summary} (ended ${ago(EndedAt)})` : Summary;
-  const path = { node: ['hosts', ID], service: ['services', ID], volume: ['volumes'], network: ['networks'] }[Kind] ?? [];
+  const path = { node: ['hosts', ID], service: ['services', ID], volume: ['volumes'], mirror: ['volumes'], network: ['networks'] }[Kind] ?? [];
   const link = Code === 'path-failing' ? href('networks') : href(...path);
   return h('li', { key: `${Code} ${ID} ${EndedAt}` },
     h('a', { class: `problem ${tone}`, href: link }, icon(tone),

@@ -1,4 +1,4 @@
-// Volumes: which host holds each, and how recent its standby copy and its backup are.
+// Volumes: which host holds each, whether its mirror is safe, and how recent its standby copy and its backup are.
 
 import { failoverAction } from '../actions.js';
 import { h, patch } from '../dom.js';
@@ -36,7 +36,7 @@ function allRows() {
   return [...state.volumes.values()].map((volume) => {
     const users = [...new Set(volume.services)].flatMap((name) => services.get(name) ?? []);
     const [tone, status] = statusOf(volume, users.length > 0);
-    return { volume, users, tone, status, findings: findingsOf(volume) };
+    return { volume, users, tone, status, findings: [...findingsOf(volume), ...(volume.mirror ? findingsOf(volume.mirror) : [])] };
   }).sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a))
     || compareNames(a.volume.name, b.volume.name) || compareNames(a.volume.holderName, b.volume.holderName));
 }
@@ -51,7 +51,9 @@ function rowView({ volume, users, tone, status, findings }) {
       // An empty volume is recorded as one byte.
       cell('Size', volume.size > 0 ? bytes(volume.size > 1 ? volume.size : 0) : muted('Not measured')),
       cell('Used by', serviceLinks(users)),
-      cell('Standby', volume.standby || muted('None'),
+      cell('Standby', volume.mirror
+        ? badge(volume.mirror.safe ? 'ok' : 'warn', `Mirror: ${volume.mirror.state}`)
+        : volume.standby || muted('None'),
         volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt)), failoverAction(volume)),
       cell('Last backup', volume.backedUpAt > 0 ? timeAgo(volume.backedUpAt) : muted('Never'))),
     findings[0] && h('tr', { key: `${volume.id} errors`, class: 'detail' },
@@ -69,7 +71,9 @@ function summary(rows) {
   const ofAll = ` of ${number(rows.length)}`;
   return h('div', { class: 'stats', key: 'summary' },
     stat('Data', bytes(size), ` in ${plural(rows.length, 'volume')}`),
-    stat('With a standby copy', count((row) => row.volume.standbyAt), ofAll),
+    rows.some((row) => row.volume.mirror)
+      ? stat('Safe on a mirror', count((row) => row.volume.mirror?.safe), ofAll)
+      : stat('With a standby copy', count((row) => row.volume.standbyAt), ofAll),
     stat('With a backup', count((row) => row.volume.backedUpAt), ofAll),
     stat('Need attention', count(needsAttention)));
 }

@@ -26,6 +26,13 @@
     X(RESTORE_UNFINISHED, "restore-unfinished", "cluster", WARNING)                                \
     X(RESTORE_RUNNING, "restore-running", "cluster", NOTICE)                                       \
     X(REHEARSAL, "rehearsal", "cluster", NOTICE)                                                   \
+    X(MIRROR_UNAVAILABLE, "mirror-unavailable", "mirror", CRITICAL)                                \
+    X(MIRROR_ONE_COPY, "mirror-one-copy", "mirror", WARNING)                                       \
+    X(MIRROR_SYNCING, "mirror-syncing", "mirror", WARNING)                                         \
+    X(MIRROR_FILLING, "mirror-filling", "mirror", WARNING)                                         \
+    X(MIRROR_NOT_GROWN, "mirror-not-grown", "mirror", WARNING)                                     \
+    X(MIRROR_CREATING, "mirror-creating", "mirror", NOTICE)                                        \
+    X(VOLUME_NOT_MIRRORED, "volume-not-mirrored", "volume", WARNING)                               \
     X(VOLUME_MISSING, "volume-missing", "volume", CRITICAL)                                        \
     X(VOLUME_UNAVAILABLE, "volume-unavailable", "volume", CRITICAL)                                \
     X(VOLUME_NOT_MOVED, "volume-not-moved", "volume", WARNING)                                     \

@@ -24,6 +24,8 @@ static const struct source {
     { SKEP__KIND__KIND_NODE, find_in_node },
     { SKEP__KIND__KIND_NETWORK, find_in_network },
     { SKEP__KIND__KIND_VOLUME, find_in_volume },
+    { SKEP__KIND__KIND_VOLUME, find_in_unmirrored },
+    { SKEP__KIND__KIND_MIRROR, find_in_mirror },
     { SKEP__KIND__KIND_SERVICE, find_in_service },
     { SKEP__KIND__KIND_CLUSTER, find_in_task_faults },
     { SKEP__KIND__KIND_CLUSTER, find_in_routes },
@@ -64,6 +66,7 @@ static void find_without_leader(struct scan *s)
     p->started_at = s->facts->no_leader_since_ns;
     find_in_managers(s, cluster);
     scan_unchecked(s, "These cannot be checked without a leader", &rest);
+    find_leaderless_mirrors(s);
     s->list.frozen = true;
 }
 

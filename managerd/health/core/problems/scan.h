@@ -62,11 +62,14 @@ source_fn find_in_receiver, find_in_load;                                       
 source_fn find_in_node, find_in_heartbeats;                                        /* nodes.c */
 source_fn find_in_service, find_in_task_faults;                                    /* services.c */
 source_fn find_in_volume;                                                          /* volumes.c */
+source_fn find_in_mirror, find_in_unmirrored;                                      /* mirrors.c */
 source_fn find_in_routes;                                                          /* routes.c */
 source_fn find_in_requests;                                                        /* requests.c */
 source_fn find_in_backups;                                                         /* backups.c */
 source_fn find_in_restore;                                                         /* restores.c */
 
+/* Says that mirrors may be frozen, which a manager without a leader cannot know. */
+void find_leaderless_mirrors(struct scan *s);
 /* Makes the next check judge every service. */
 void services_unsettle(struct problems *p);
 /* Tells whether the node was switched off on purpose. */

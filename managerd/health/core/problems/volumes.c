@@ -143,7 +143,8 @@ void find_in_volume(struct scan *s, const void *object)
     if (volume_is_missing(v))
         scan_report(s, PROBLEM_VOLUME_MISSING, "is missing", "The node %s no longer has it%s",
                     v->holder->hostname, advice(s, v, settings.in_use));
-    else if (node_is_down(holder) && !is_dispensable(v, &settings) &&
+    else if (node_is_down(holder) && v->mirror_id[0] == '\0' && /* its mirror says more */
+             !is_dispensable(v, &settings) &&
              (settings.in_use || (holder != NULL && !node_is_retired(holder))))
         scan_report(s, PROBLEM_VOLUME_UNAVAILABLE, "is not available",
                     "Its data is on %s, which %s%s", v->holder->hostname,

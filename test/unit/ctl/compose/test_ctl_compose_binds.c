@@ -481,6 +481,34 @@ TEST(a_stored_folder_does_not_start_empty_beside_its_data)
     ck_assert_int_eq(place(DATA, ""), 0);
 }
 
+#define MIRROR ", x-skep: {mirror: 1G}"
+
+TEST(a_mirror_stores_the_folders_of_a_host_with_their_data)
+{
+    storage.available = true;
+    ck_assert_int_eq(place(DATA, DATA), 0);
+    deploy();
+    ck_assert_int_eq(place(DATA MIRROR, DATA), -ERR_PRECONDITION);
+    assert_has(e.message, "the mirror needs the data of");
+    on_hosts = HOST_PATH_FILLED;
+    ck_assert_int_eq(place(DATA MIRROR, DATA), 0);
+    ck_assert_uint_eq(storage.count, 1);
+    ck_assert_str_eq(storage.items[0]->tie->node_id, "m1id");
+    ck_assert_str_eq(mount_of("b")->source, storage.items[0]->volume);
+    ck_assert_str_eq(node_of("a"), "");
+}
+
+TEST(a_mirror_takes_a_new_folder_from_the_named_node_and_leaves_a_bound_service_alone)
+{
+    storage.available = true;
+    on_hosts = HOST_PATH_FILLED;
+    ck_assert_int_eq(place("volumes: ['./data:/d', '/srv/media:/m']" MIRROR, ""), 0);
+    ck_assert_uint_eq(storage.count, 0);
+    cluster.asked = nodes.items[1]->node;
+    ck_assert_int_eq(place(DATA MIRROR, ""), 0);
+    ck_assert_str_eq(storage.items[0]->tie->node_id, "w1id");
+}
+
 static struct folder_sent *remember_volume(const char *path, bool is_file)
 {
     struct folder_sent *sent = folder_record_add_sent(&storage.record, path);

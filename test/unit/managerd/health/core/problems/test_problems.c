@@ -54,19 +54,24 @@
 #define LEFT "left_volume.name=anon left_volume.hostname=m2"
 #define LACKS "nodes[1].lacks.text=oops"
 #define UDP "spec.endpoint.ports[0].protocol=PROTOCOL_UDP spec.endpoint.ports[0].published_port="
+#define SIDE(n, node)                                                                              \
+    "sides[" #n "].node_id=n" #node " sides[" #n "].hostname=m" #node " sides[" #n                 \
+    "].state=CURRENT sides[" #n "].whole=true "
+#define MIRRORED MOUNT "spec.mirror.size_bytes=1000"
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
 static const struct row {
     const char *open;
     const char *cluster, *node, *network, *volume, *service, *task, *health, *certificate;
-    const char *left; /* a released volume on m2, whose successor is on m1 */
+    const char *mirror; /* changes a mirror that m1 and m2 hold */
+    const char *left;   /* a released volume on m2, whose successor is on m1 */
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *manager_lacks, *unchecked, *receiver, *repository, *run;
     struct dispatcher_load load;
     unsigned full, reserve, unreachable, silent; /* a bit per manager */
-    bool frozen, peers_short, requests_fail;
+    bool frozen, peers_short, requests_fail, mirror_is_new;
 } rows[] = {
     { .open = "" },
     { "no-leader:default!", .no_leader = "1 of 3", .node = DOWN, .frozen = true,
@@ -122,6 +127,19 @@ static const struct row {
     { "", .network = "encryption_port=51820", .service = UDP "51823" },
     { "network-failed:back! network-impaired:back network-filling:back",
       .network = "error=a warning=b fullness_percent=75" },
+    { "", .mirror = "used_bytes=900 free_bytes=100", .service = MIRRORED, .volume = "mirror_id=d" },
+    { "node-disconnected:m2 mirror-one-copy:web", .mirror = "",
+      .node = "status.state=NODE_DISCONNECTED" },
+    { "node-down:m2! mirror-unavailable:web!", .mirror = "active_node_id=n2", .node = DOWN,
+      .service = MIRRORED, .volume = "mirror_id=d" },
+    { "mirror-syncing:web", .mirror = "sides[1].state=STALE" },
+    { "mirror-unavailable:web!", .mirror = "formatted=false" },
+    { "mirror-creating:web", .mirror = "formatted=false", .mirror_is_new = true },
+    { "mirror-filling:web", .mirror = "used_bytes=9100 free_bytes=900" },
+    { "mirror-filling:web!", .mirror = "used_bytes=1000" },
+    { "mirror-not-grown:web", .mirror = "spec.size_bytes=2000 error=oops" },
+    { "", .mirror = "removing=true sides[1].state=STALE" },
+    { "volume-not-mirrored:data", .mirror = "", .service = MIRRORED },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
     { "volume-not-moved:data", .volume = "drain_error=oops" },
     { "volume-not-moved:data", .volume = MOVE "999h30m" },
@@ -299,6 +317,15 @@ static void fail_requests(void)
     traffic_advance(&traffic, facts.now_ms);
 }
 
+static void add_mirror(const struct row *r)
+{
+    f.wall_ns = r->mirror_is_new ? NOW_NS : f.wall_ns;
+    add(with(MESSAGE_NEW(&f.arena, mirror),
+             SIDE(0, 1) SIDE(1, 2) "id=d spec.annotations.name=web active_node_id=n1 "
+                                   "formatted=true size_bytes=1000 spec.size_bytes=1000"),
+        r->mirror);
+}
+
 static void build(const struct row *r)
 {
     Skep__Network network = SKEP__NETWORK__INIT;
@@ -348,6 +375,8 @@ static void build(const struct row *r)
         add(with(MESSAGE_NEW(&f.arena, backup_repository), "id=b"), r->repository);
     if (r->run != NULL)
         add(with(MESSAGE_NEW(&f.arena, backup_run), "id=run"), r->run);
+    if (r->mirror != NULL)
+        add_mirror(r);
     if (r->requests_fail)
         fail_requests();
     if (r->own_left_ns != 0)
@@ -410,6 +439,7 @@ static const struct {
     const char *text;
 } wordings[] = {
     { { .node = BUSY }, "service web; free the port" },
+    { { .mirror = "sides[1].state=STALE unsynced_bytes=3MiB" }, "m2 is catching up, with 3MiB" },
     { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
       "service web; 4782/tcp is Skep's own" },
     { { .health = FAULT "PORT_CLOSED nodes[0].task_faults[0].protocol=PROTOCOL_UDP" },

@@ -1,0 +1,193 @@
+/* Follows the mirrors of a deployment until they hold its data, and says how safe that is. */
+#include <string.h>
+
+#include "ctl/ops/mirror_view.h"
+#include "ctl/ops/volume_view.h"
+#include "ctl/show/terminal.h"
+#include "ctl/stack/mirrors.h"
+#include "ctl/watch/watch.h"
+
+enum {
+    LOOK_MS = 500,
+    STALL_MS = 2 * 60 * 1000, /* without a move, and without a change of the mirrors */
+};
+
+/* ---- judging ---- */
+
+static bool is_claimed(const struct objects *services, const Skep__Volume *v)
+{
+    const struct volume_view view = { .services = *services };
+
+    return volume_view_is_mounted(&view, v);
+}
+
+static void judge_volume(struct arena *a, const struct stack_mirrors_facts *f,
+                         const Skep__Volume *v, struct stack_mirrors_state *s)
+{
+    const char *name = terminal_line(a, v->spec->annotations->name);
+    const Skep__VolumeOperation *op = v->operation, *last = v->last_move;
+    bool moving = op != NULL && op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE &&
+                  strcmp(op->target_mirror_id, v->mirror_id) != 0;
+
+    if (v->mirror_id[0] != '\0' ? !moving || !is_claimed(&f->services, v)
+                                : !mirror_view_any_wants(&f->services, v))
+        return;
+    s->moving |= moving;
+    s->lacking |= v->mirror_id[0] == '\0';
+    if (v->mirror_id[0] != '\0') {
+        strings_add(a, &s->lines, arena_printf(a, "volume %s is leaving its mirror", name));
+    } else if (!moving && last != NULL && last->target_mirror_id[0] != '\0' &&
+               last->error[0] != '\0' && last->started_at >= f->since_ns) {
+        s->error = terminal_line(a, last->error);
+        strings_add(a, &s->lines,
+                    arena_printf(a, "volume %s has not reached its mirror: %s", name, s->error));
+    } else {
+        strings_add(a, &s->lines,
+                    arena_printf(a,
+                                 "volume %s is not mirrored until it has moved; 'ctl volume ls' "
+                                 "shows when",
+                                 name));
+    }
+}
+
+struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct stack_mirrors_facts *f)
+{
+    struct stack_mirrors_state s = { 0 };
+    struct strings seen = { 0 };
+
+    for (size_t i = 0; i < f->volumes.count; i++) {
+        if (volume_is_whole(f->volumes.items[i]))
+            judge_volume(a, f, f->volumes.items[i]->volume, &s);
+    }
+    for (size_t i = 0; i < f->services.count; i++) {
+        const Skep__ServiceSpec *spec = f->services.items[i]->service->spec;
+        const char *name = mirror_view_name(spec);
+
+        if (name == NULL || strings_has(&seen, name))
+            continue;
+        strings_add(a, &seen, name);
+        const Skep__Mirror *m = mirror_view_asked(&f->mirrors, spec);
+        enum mirror_safety safety =
+            m != NULL ? mirror_view_state(a, m, &f->nodes).safety : MIRROR_CREATING;
+
+        s.creating |= safety == MIRROR_CREATING;
+        s.syncing |= safety == MIRROR_SYNCING;
+        /* A safe mirror says nothing about data that has yet to reach it. */
+        if (m == NULL)
+            strings_add(a, &s.lines,
+                        arena_printf(a, "mirror %s does not exist yet", terminal_line(a, name)));
+        else if (safety != MIRROR_SAFE || !s.lacking)
+            strings_add(a, &s.lines, mirror_view_sentence(a, m, &f->nodes));
+    }
+    return s;
+}
+
+/* ---- waiting ---- */
+
+struct waiter {
+    const struct deployment *d;
+    enum stack_mirrors_goal goal;
+    bool is_new; /* the deployment gives a service a mirror */
+    bool moved, told;
+    uint64_t version, progress_ms; /* the sum of the mirrors' versions, and when it last changed */
+};
+
+static int read_facts(const struct deployment *d, struct context *c, struct stack_mirrors_facts *f,
+                      struct err *e)
+{
+    int rc = 0;
+
+    f->since_ns = INT64_MAX;
+    for (size_t i = 0; rc == 0 && i < d->made_count; i++) {
+        Skep__Object *o = NULL;
+
+        rc = object_get(c, SKEP__KIND__KIND_SERVICE, d->made[i]->id, &o, e);
+        if (rc == 0)
+            LIST_ADD(c->arena, f->services.count, f->services.items, o);
+        if (rc == 0 && o->service->spec->mirror != NULL && o->service->meta != NULL)
+            f->since_ns = MIN(f->since_ns, d->made[i]->meta->updated_at);
+    }
+    if (rc == 0)
+        rc = mirror_view_list(c, &f->mirrors, e);
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &f->volumes, e);
+    return rc < 0 ? rc : object_list(c, SKEP__KIND__KIND_NODE, NULL, &f->nodes, e);
+}
+
+static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, bool moving)
+{
+    uint64_t now_ms = client_now_ms(w->d->plan.stack.ctl->client), version = 1;
+
+    for (size_t i = 0; i < f->services.count; i++) {
+        const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->services.items[i]->service->spec);
+
+        version += m != NULL && m->meta != NULL ? m->meta->version : 0;
+    }
+    if (moving || version != w->version)
+        w->progress_ms = now_ms;
+    w->version = version;
+    return now_ms - w->progress_ms >= STALL_MS;
+}
+
+static void print_lines(struct ctl *c, const struct strings *lines)
+{
+    (void)fflush(c->out);
+    for (size_t i = 0; i < lines->count; i++)
+        (void)fprintf(c->err, "The %s.\n", lines->items[i]);
+}
+
+static int look(struct watch *watch, struct context *scratch, struct err *e)
+{
+    struct waiter *w = watch->ctx;
+    struct ctl *c = w->d->plan.stack.ctl;
+    struct stack_mirrors_facts f = { 0 };
+    int rc = read_facts(w->d, scratch, &f, e);
+
+    if (rc < 0)
+        return rc;
+    const struct stack_mirrors_state s = stack_mirrors_judge(scratch->arena, &f);
+    bool fills = w->goal == STACK_MIRRORS_FILLED;
+    bool waits = (w->goal != STACK_MIRRORS_NOTHING && s.creating) ||
+                 (fills && (s.moving || s.lacking || (s.syncing && w->is_new)));
+
+    w->moved |= fills && (s.moving || s.lacking);
+    watch->done = !waits || watch->overdue || (fills && s.error != NULL) ||
+                  has_stalled(w, &f, s.moving && fills);
+    if (!watch->done && !w->told) {
+        (void)fprintf(c->err, "Waiting for the mirror\n");
+        w->told = true;
+    }
+    if (!watch->done || (w->goal == STACK_MIRRORS_CREATED && !s.creating))
+        return 0;
+    print_lines(c, &s.lines);
+    if (fills && (s.lacking || s.creating))
+        return err_set(e, ERR_PRECONDITION,
+                       "the data is not mirrored yet; the managers keep trying, and 'ctl status' "
+                       "says what is in the way");
+    return 0;
+}
+
+int stack_mirrors_wait(const struct deployment *d, enum stack_mirrors_goal goal, int64_t timeout_ns,
+                       struct err *e)
+{
+    struct ctl *c = d->plan.stack.ctl;
+    struct waiter w = { .d = d, .goal = goal };
+    struct watch watch = { .look = look, .ctx = &w, .pause_ms = LOOK_MS };
+    bool concerned = false;
+
+    for (size_t i = 0; i < d->made_count; i++) {
+        const Skep__Service *there = deployment_find(d, service_name(d->made[i]));
+        bool had = there != NULL && there->spec->mirror != NULL;
+
+        concerned |= had || d->made[i]->spec->mirror != NULL;
+        w.is_new |= !had && d->made[i]->spec->mirror != NULL;
+    }
+    if (!concerned || client_is_dry(c->client))
+        return 0;
+    watch.deadline_ms = watch_deadline(client_now_ms(c->client), timeout_ns);
+    int rc = watch_run(ctl_context(c), &watch, e);
+
+    if (rc == WATCH_TIMED_OUT)
+        rc = watch.outage;
+    return rc < 0 ? rc : w.moved;
+}

@@ -1,0 +1,150 @@
+/* Finds the problems of mirrors, and of volumes that should lie on one. */
+#include "common/model/mirror.h"
+#include "common/model/node.h"
+#include "managerd/health/core/problems/scan.h"
+#include "managerd/model/mirrors.h"
+#include "managerd/model/volume_use.h"
+
+#define CREATION_NS (2 * MINUTE_NS)
+enum { FREE_WARNING_PERCENT = 10, FREE_CRITICAL_PERCENT = 2 };
+
+static const char *bytes_text(const struct scan *s, uint64_t bytes)
+{
+    return text_format_bytes(arena_alloc(s->arena, TEXT_SHORT_MAX),
+                             (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
+}
+
+static const Skep__Node *node_of(const struct scan *s, const Skep__MirrorSide *side)
+{
+    return side != NULL ? store_node(s->store, side->node_id) : NULL;
+}
+
+static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
+
+    if (m->in_doubt)
+        return "Start them, or remove those that are gone with 'ctl node rm --force'";
+    if (mirrors_is_lost(s->store, m))
+        return "No host with all its writes is left; use 'ctl backup restore'";
+    if (!mirror_side_is_current(second) || node_of(s, second) == NULL)
+        return arena_printf(s->arena,
+                            "Only %s has all its writes, so bring that host back. If it is gone, "
+                            "remove its node, and use 'ctl backup restore'",
+                            first != NULL ? first->hostname : "its former host");
+    if (node_is_ready(node_of(s, second)) && second->whole && !node_is_drained(node_of(s, second)))
+        return arena_printf(s->arena, "The copy on %s has all writes, and is about to take over",
+                            second->hostname);
+    return arena_printf(s->arena,
+                        "The copy on %s has all writes too, and the tasks go on when either host "
+                        "can run them",
+                        second->hostname);
+}
+
+static const char *advice_if_alone(const struct scan *s, const Skep__Mirror *m)
+{
+    if (mirror_standby_side(m) == NULL)
+        return "It gets a second copy when another node can hold one";
+    if (m->error[0] != '\0')
+        return arena_printf(s->arena, "Repair that host, or add one: %s", m->error);
+    return "Switch off no other host until that one works again, or a third has taken its place";
+}
+
+static void find_in_copies(struct scan *s, const Skep__Mirror *m)
+{
+    const Skep__Node *active = node_of(s, mirror_active_side(m));
+    const Skep__Node *standby = node_of(s, mirror_standby_side(m));
+    const char *cause = mirror_safety_cause(s->arena, m, active, standby);
+
+    switch (mirror_safety_of(m, active, standby)) {
+    case MIRROR_SAFE:
+        break;
+    case MIRROR_CREATING:
+        if (s->now_ns - m->meta->created_at < CREATION_NS)
+            scan_report(s, PROBLEM_MIRROR_CREATING, "is being created", "%s", cause);
+        else
+            scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "has not been created", "%s", cause);
+        break;
+    case MIRROR_SYNCING:
+        scan_report(s, PROBLEM_MIRROR_SYNCING, "has only one complete copy",
+                    "%s%s. Switch off neither host until that has ended", cause,
+                    m->unsynced_bytes > 0 ? arena_printf(s->arena, ", with %s left to copy",
+                                                         bytes_text(s, m->unsynced_bytes))
+                                          : "");
+        break;
+    case MIRROR_ONE_COPY:
+        scan_report(s, PROBLEM_MIRROR_ONE_COPY, "would not survive the loss of a host", "%s. %s",
+                    cause, advice_if_alone(s, m));
+        break;
+    case MIRROR_UNAVAILABLE:
+        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause,
+                    advice_if_unavailable(s, m));
+        break;
+    }
+}
+
+static void find_in_size(struct scan *s, const Skep__Mirror *m)
+{
+    uint64_t percent = m->used_bytes / 100 + m->free_bytes / 100;
+
+    if (m->formatted && m->spec->size_bytes > m->size_bytes)
+        scan_report(s, PROBLEM_MIRROR_NOT_GROWN, "has not grown", "It has %s instead of %s%s%s",
+                    bytes_text(s, m->size_bytes), bytes_text(s, m->spec->size_bytes),
+                    m->error[0] != '\0' ? ": " : "", m->error);
+    if (m->free_bytes >= percent * FREE_WARNING_PERCENT)
+        return;
+    Skep__Problem *p = scan_report(
+        s, PROBLEM_MIRROR_FILLING, "is nearly full",
+        "It has %s free of %s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
+        bytes_text(s, m->size_bytes),
+        m->stack[0] != '\0'
+            ? "under x-skep in its file, and deploy that"
+            : arena_printf(s->arena, "with 'ctl service update --volume-mirror SIZE %s'", s->name));
+
+    if (m->free_bytes < percent * FREE_CRITICAL_PERCENT)
+        p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
+}
+
+void find_in_mirror(struct scan *s, const void *object)
+{
+    const Skep__Mirror *m = object;
+
+    if (m->removing)
+        return;
+    find_in_copies(s, m);
+    find_in_size(s, m);
+}
+
+void find_in_unmirrored(struct scan *s, const void *object)
+{
+    const Skep__Volume *v = object;
+    const Skep__VolumeOperation *last = v->last_move;
+
+    if (v->remote || v->n_claims == 0 || v->mirror_id[0] != '\0' || volume_is_missing(v))
+        return;
+    const char *name = mirrors_name_of_volume(s->store, v);
+
+    if (name == NULL)
+        return;
+    const char *why = "It moves there when the mirror and that host are ready";
+
+    if (v->operation != NULL && v->operation->target_mirror_id[0] != '\0')
+        why = "It is moving there";
+    else if (last != NULL && last->target_mirror_id[0] != '\0' && last->error[0] != '\0')
+        why = arena_printf(s->arena, "The last move failed, and will be repeated: %s", last->error);
+    s->name = volume_name(v);
+    scan_report(s, PROBLEM_VOLUME_NOT_MIRRORED, "is not mirrored yet",
+                "Its data is only on %s, and belongs on the mirror %s. %s", v->holder->hostname,
+                name, why);
+}
+
+void find_leaderless_mirrors(struct scan *s)
+{
+    struct few names = { 0 };
+
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(s->store, o))
+        few_add(&names, object_name(o));
+    scan_unchecked(s, "Without a leader, the writes to these mirrors freeze if one host is lost",
+                   &names);
+}
