@@ -28,21 +28,40 @@ static bool has_files_mirror(const Skep__ServiceSpec *spec)
     return spec->mirror != NULL && spec->mirror->name[0] != '\0';
 }
 
+static void tell_of_mount(struct ctl *c, const Skep__ServiceSpec *spec, const Skep__Mount *m,
+                          const char *why)
+{
+    (void)fprintf(c->err, "Not mirrored: %s of %s %s\n",
+                  terminal_line(&c->arena, m->source[0] != '\0' ? m->source : m->target),
+                  spec->annotations->name, why);
+}
+
 /* Outside projects, an anonymous volume ends with its task. */
 static bool is_lasting(const Skep__ServiceSpec *spec, const Skep__Mount *m)
 {
     return mirror_view_is_local(m) && (m->source[0] != '\0' || compose_keeps_replicas(spec));
 }
 
-/* On a mirror, a cache would cost its service start-first and the freedom to run anywhere. */
-static void keep_caches_off(const Skep__ServiceSpec *spec)
+static bool has_several_replicas(const Skep__ServiceSpec *spec)
 {
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas > 1;
+}
+
+/* On a mirror, a cache would cost its service start-first and the freedom to run anywhere. For the
+ * replicas of a stack, the policy is instead what allows them to share a mirrored volume. */
+static void keep_caches_off(struct ctl *c, const Skep__ServiceSpec *spec)
+{
+    if (has_several_replicas(spec) && !compose_rules_apply(spec))
+        return;
     for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
         Skep__Mount *m = spec->task->container->mounts[i];
         bool is_own = m->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET;
 
-        if (is_lasting(spec, m) && (is_own ? m->volume_policy : spec->volume_policy) == FRESH)
-            m->volume_unmirrored = true;
+        if (!is_lasting(spec, m) || m->volume_unmirrored ||
+            (is_own ? m->volume_policy : spec->volume_policy) != FRESH)
+            continue;
+        m->volume_unmirrored = true;
+        tell_of_mount(c, spec, m, "has the policy fresh");
     }
 }
 
@@ -78,8 +97,7 @@ static const char *obstacle_of(struct arena *a, const Skep__ServiceSpec *spec,
         return "it has its own volumes on every host";
     if (host != NULL)
         return arena_printf(a, "it is bound to %s", host);
-    if (!mounts_data(spec, true) && !had_mirror(there) &&
-        spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas > 1)
+    if (!mounts_data(spec, true) && !had_mirror(there) && has_several_replicas(spec))
         return "its replicas would all run on one host; name its volume if they should";
     return NULL;
 }
@@ -97,9 +115,7 @@ static void tell_of_mounts(struct ctl *c, const Skep__ServiceSpec *spec)
         else if (m->type == SKEP__MOUNT__TYPE__VOLUME && !is_lasting(spec, m))
             why = "is an anonymous volume, which ends with its task";
         if (why != NULL && !m->read_only && !m->volume_unmirrored && !mount_is_engine_socket(m))
-            (void)fprintf(c->err, "Not mirrored: %s of %s %s\n",
-                          terminal_line(&c->arena, m->source[0] != '\0' ? m->source : m->target),
-                          spec->annotations->name, why);
+            tell_of_mount(c, spec, m, why);
     }
 }
 
@@ -109,7 +125,7 @@ static int choose(const struct deployment *d, Skep__ServiceSpec *spec, struct er
     const char *name = spec->annotations->name;
     const Skep__Service *there = deployment_find(d, name);
 
-    keep_caches_off(spec);
+    keep_caches_off(c, spec);
     tell_of_mounts(c, spec);
     const char *obstacle = obstacle_of(&c->arena, spec, there);
     bool has_data = mounts_data(spec, true) || has_anonymous(spec, there);
@@ -166,15 +182,12 @@ static void announce(const struct deployment *d, const Skep__ServiceSpec *spec,
     const char *how = there != NULL ? "; its data moves there, which restarts it" : "";
 
     if (mirror != NULL && former != NULL && strcmp(mirror, former) == 0) {
-        if (spec->mirror->size_bytes == there->spec->mirror->size_bytes ||
+        if (spec->mirror->size_bytes <= there->spec->mirror->size_bytes ||
             strings_has(resized, mirror))
             return;
         strings_add(&c->arena, resized, mirror);
-        (void)fprintf(c->err,
-                      spec->mirror->size_bytes > there->spec->mirror->size_bytes
-                          ? "Mirror %s grows to %s\n"
-                          : "Mirror %s does not shrink to %s, because a mirror only grows\n",
-                      mirror, size_text(&c->arena, spec->mirror->size_bytes));
+        (void)fprintf(c->err, "Mirror %s grows to %s\n", mirror,
+                      size_text(&c->arena, spec->mirror->size_bytes));
     } else if (mirror != NULL && !stack_mirrors_is_guess(d, spec)) {
         (void)fprintf(c->err, "%s gets the mirror %s of %s%s\n", name, mirror,
                       size_text(&c->arena, spec->mirror->size_bytes), how);

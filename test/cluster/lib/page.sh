@@ -57,10 +57,10 @@ prepare_all() { # STEP; STEP...
     done
 }
 
-# follow PAGE [HEADING]: begins at the line that starts so. It stops at the first failure, because each step builds on the earlier ones.
+# follow PAGE [HEADING [END]]: begins and ends at the lines that start so. It stops at the first failure, because each step builds on the earlier ones.
 follow() {
     local lines line state=text host='' command='' wanted='' before=$passed
-    mapfile -t lines < <(sed -n "/^${2:-}/,\$p" "$here/../../docs/$1")
+    mapfile -t lines < <(sed -n "/^${2:-}/,\${p;/^${3:-NO END}/q}" "$here/../../docs/$1")
     for line in "${lines[@]}"; do
         case $state:$line in
         'text:#'*) echo "  $line" ;;

@@ -11,8 +11,10 @@ trap manual_down EXIT
 manual_up
 pages=(tutorial how-to/{database,back-up,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,remote-access}
     how-to/{upgrade,install,recover-the-cluster})
+# Only the kernel of virtual machines has DRBD. The tests of the entrance follow the rest of that page.
+[ -z "${LAB_VM:-}" ] || pages=(tutorial how-to/survive-a-host "${pages[@]:1}")
 for page in ${PAGES:-${pages[*]}}; do
     echo "$root" >"$MACHINES/workstation.folder"
-    follow "$page.md" || break
+    follow "$page.md" '' '## One entrance' || break
 done
 finish

@@ -131,10 +131,11 @@ static const struct {
     { TOP SERVICE(DATA ", x-skep: {mirror: 5G}"), NULL, "p_a:5", "p_a:5", "mirror p_a of 5GiB" },
     { TOP SERVICE(DATA ", x-skep: {mirror: false}"), "services: {a: {x-skep: {rebalance: auto}}}",
       "", "", "" },
-    { TOP SERVICE(DATA ", x-skep: {volume_policy: fresh}"), NULL, "", "", "" },
+    { TOP SERVICE(DATA ", x-skep: {volume_policy: fresh}"), NULL, "", "", "has the policy fresh" },
+    { TOP SERVICE("volumes: ['cache:/c'], deploy: {replicas: 2}"), NULL, "", "p:2", "p_a" },
     { TOP SERVICE(DATA ", deploy: {mode: global}"), NULL, "", "", "own volumes on every host" },
     /* Only a project keeps the volumes of an image. */
-    { TOP SERVICE("volumes: ['off:/d', 'cache:/c']"), NULL, "p:2", "", "" },
+    { TOP SERVICE("volumes: ['off:/d', 'cache:/c']"), NULL, "p:2", "", "p_cache of p_a has" },
     { TOP SERVICE("volumes: ['nfs:/d']"), NULL, "p:2", "", "p_nfs of p_a has a driver" },
     { TOP SERVICE("volumes: ['/srv/x:/d']"), NULL, "p:2", "", "/srv/x of p_a is a path" },
     { TOP SERVICE("volumes: ['/d'], deploy: {replicas: 2}"), NULL, "", "", "Not mirrored: " },
