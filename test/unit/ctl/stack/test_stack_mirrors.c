@@ -4,6 +4,7 @@
 
 #include "ctl/commands.h"
 #include "ctl/composefile/project.h"
+#include "ctl/model/specs.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/stack/mirrors.h"
 #include "test/lib/spec_text.h"
@@ -180,6 +181,26 @@ TEST(changes_are_announced_and_no_mirror_ends_by_accident)
         plan(false, TOP SERVICE(DATA ", deploy: {labels: {" BINDS_LABEL_HOSTNAME ": m1}}"), NULL),
         -ERR_PRECONDITION);
     assert_has(e.message, "because it is bound to m1");
+}
+
+static const struct {
+    const char *sent, *wish;
+} updates[] = {
+    { "{}", "p:2" },
+    { "{\"VolumeMirror\": {\"SizeBytes\": 0}}", "" },
+    { "{\"VolumeMirror\": {\"Name\": \"p\", \"SizeBytes\": 4294967296}}", "p:4" },
+};
+
+TEST_LOOP(only_a_client_that_names_the_mirror_changes_it, 0, ARRAY_LEN(updates))
+{
+    json_auto_t *sent = json_loads(updates[_i].sent, 0, NULL);
+    Skep__ServiceSpec spec = SKEP__SERVICE_SPEC__INIT;
+
+    ck_assert_int_eq(plan(true, TOP SERVICE(DATA), NULL), 0);
+    ck_assert_int_eq(fields_read(&c.arena, sent, service_spec_fields, &spec.base, &e), 0);
+    fields_keep_extensions(sent, service_spec_fields, &d.plan.services.items[0]->base, &spec.base);
+    d.plan.services.items[0]->mirror = spec.mirror;
+    ck_assert_str_eq(wish(), updates[_i].wish);
 }
 
 /* ---- afterwards ---- */
