@@ -49,14 +49,19 @@ void agent_stop(struct agent *ag)
     membership_stop_loop(ag->membership);
 }
 
-enum { POLL_MS = 100 };
+enum { POLL_MS = 100, MIRRORS_CLOSE_MS = 15 * 1000 };
 
-/* systemd would end the proxy at once, and cut the requests that it passes to other hosts. */
+/* systemd would end the proxy at once, and cut the requests that it passes to other hosts. It would
+ * also unmount the mirrors only after the network has gone, when they are frozen. */
 static void stop_after_proxy(void *ctx, uint64_t now_ms)
 {
     struct agent *ag = ctx;
 
-    if (routes_shut_down(ag->routes))
+    if (ag->mirrors_until_ms == 0)
+        ag->mirrors_until_ms = now_ms + MIRRORS_CLOSE_MS;
+    bool mirrors_done = mirrors_shut_down(ag->mirrors) || now_ms >= ag->mirrors_until_ms;
+
+    if (routes_shut_down(ag->routes) && mirrors_done)
         agent_stop(ag);
     else
         loop_timer_set(ag->loop, &ag->shutdown_timer, now_ms + POLL_MS, stop_after_proxy, ag);

@@ -47,6 +47,7 @@ static void on_poll(void *ctx, uint64_t now_ms, bool outside)
     if (outside) {
         attached_turn_away(ag->attached);
         routes_clear(ag->routes); /* the host may have left while no agent ran */
+        mirrors_leave(ag->mirrors);
     }
     link_tick(ag->link, now_ms);
 }
@@ -86,6 +87,7 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
     struct agent *ag = ctx;
     bool was_complete = ag->table.complete;
 
+    mirrors_assign(ag->mirrors, resp->mirrors, resp->n_mirrors);
     tasks_apply(ag->tasks, resp);
     if (!was_complete && ag->table.complete)
         link_describe(ag->link); /* sends a heartbeat now, because `ctl status` waits for it */
@@ -94,6 +96,7 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
     if (resp->complete) { /* a new session */
         step_reports_due(ag->step_reports);
         step_reports_due(ag->backup_reports);
+        step_reports_due(ag->mirror_reports);
     }
     inventory_start(ag->inventory, resp->complete);
 }
@@ -166,6 +169,7 @@ static void on_removed(void *ctx)
     backups_set_jobs(ag->backups, NULL, 0);
     routes_clear(ag->routes);
     networks_revoke(ag->networks);
+    mirrors_leave(ag->mirrors);
 }
 
 static struct link *new_link(struct agent *ag)
@@ -205,6 +209,59 @@ static struct relay *new_relay(struct agent *ag)
     };
 
     return relay_new(&o);
+}
+
+/* ---- mirrors ---- */
+
+static void on_mirror_mounted(void *ctx, const char *id)
+{
+    struct agent *ag = ctx;
+
+    (void)id;
+    inventory_due(ag->inventory);
+}
+
+static void on_mirror_let_go(void *ctx, const char *id)
+{
+    struct agent *ag = ctx;
+
+    (void)id;
+    inventory_due(ag->inventory);
+}
+
+static void on_mirror_status(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    description_set_mirrors(ag->description, mirrors_support(ag->mirrors));
+    if (link_epoch(ag->link) != 0) /* a new session gets a report anyway */
+        step_reports_due(ag->mirror_reports);
+}
+
+static const ProtobufCMessage *report_mirrors(const void *mirrors, char *session_id,
+                                              struct arena *a)
+{
+    Skep__MirrorReport *report = mirrors_report(mirrors, a);
+
+    if (report == NULL)
+        return NULL;
+    report->session_id = session_id;
+    return &report->base;
+}
+
+static struct mirrors *new_mirrors(struct agent *ag)
+{
+    const struct mirrors_options o = {
+        .loop = ag->loop,
+        .run_dir = ag->o.run_dir,
+        .state_dir = ag->o.state_dir,
+        .on_mounted = on_mirror_mounted,
+        .on_let_go = on_mirror_let_go,
+        .on_status = on_mirror_status,
+        .ctx = ag,
+    };
+
+    return mirrors_new(&o);
 }
 
 /* ---- transfers and volumes ---- */
@@ -383,6 +440,7 @@ static void on_info(void *ctx, const char *info, size_t size)
 
     images_set_engine(ag->images, info, size, p->paths, p->count);
     sharing_note_engine(ag->sharing);
+    mirrors_set_engine_folder(ag->mirrors, p->root);
 }
 
 static struct watch *new_watch(struct agent *ag)
@@ -596,6 +654,7 @@ static void on_drained(void *ctx)
 
     attached_drop(ag->attached);
     networks_leave(ag->networks);
+    mirrors_leave(ag->mirrors);
     executor_sweep_networks(ag->executor); /* while the cluster's id is still known */
     membership_finish_leave(ag->membership);
     watch_restart(ag->watch);
@@ -660,6 +719,9 @@ bool parts_create(struct agent *ag, struct err *e)
     ag->relay = new_relay(ag);
     ag->transfer = new_transfer(ag);
     ag->pauses = pauses_new(ag->o.run_dir);
+    ag->mirrors = new_mirrors(ag);
+    ag->mirror_reports = step_reports_new(ag->loop, ag->link, SKEP__METHOD__METHOD_MIRROR_REPORT,
+                                          report_mirrors, ag->mirrors);
     ag->volumes = new_volumes(ag, e);
     if (ag->volumes == NULL)
         return false;
@@ -715,6 +777,8 @@ void parts_free(struct agent *ag)
     networks_destroy(ag->networks);
     watch_free(ag->watch);
     inventory_free(ag->inventory);
+    step_reports_free(ag->mirror_reports);
+    mirrors_free(ag->mirrors);
     relay_free(ag->relay);
     request_log_free(ag->requests);
     link_free(ag->link);

@@ -8,6 +8,7 @@
 #include "agentd/https/routes.h"
 #include "agentd/images/sharing/sharing.h"
 #include "agentd/images/space/images.h"
+#include "agentd/mirrors/mirrors.h"
 #include "agentd/networks/attached/attached.h"
 #include "agentd/networks/networks.h"
 #include "agentd/options.h"
@@ -36,6 +37,7 @@ struct agent {
     struct host_usage usage;
     struct shutdown shutdown;
     struct loop_timer shutdown_timer;
+    uint64_t mirrors_until_ms; /* the shutdown waits no longer for them */
     /* The parts, in the order of their creation. Each uses only parts that come before it. */
     struct membership *membership;
     struct description *description;
@@ -44,6 +46,8 @@ struct agent {
     struct relay *relay;
     struct transfer *transfer;
     struct pauses *pauses;
+    struct mirrors *mirrors;
+    struct step_reports *mirror_reports;
     struct volumes *volumes;
     struct step_reports *step_reports;
     struct inventory *inventory;

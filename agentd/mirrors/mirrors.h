@@ -19,7 +19,7 @@ struct mirrors;
 
 struct mirrors_options { /* strings are borrowed for the life of the part */
     struct loop *loop;
-    const char *run_dir;
+    const char *run_dir, *state_dir;
     /* The mirror has become usable. This is also said of one that an earlier agent has mounted. */
     void (*on_mounted)(void *ctx, const char *id);
     /* The mirror is no longer usable. Whatever holds its file system must end: containers, jobs and
@@ -43,6 +43,8 @@ char *mirrors_path(const struct mirrors *m, const char *id);
 /* Returns whether the mirror is mounted and active here. Its I/O may still wait for as long as the
  * link is broken and no leader decides, so the loop must not touch its files. Any thread. */
 bool mirrors_is_usable(struct mirrors *m, const char *id);
+/* Returns whether its I/O was waiting a moment ago. on_status follows a change. Any thread. */
+bool mirrors_is_frozen(struct mirrors *m, const char *id);
 /* Fills ret, which has room for MIRRORS_MAX, with the usable mirrors, and returns their number. Any
  * thread. */
 size_t mirrors_list_usable(struct mirrors *m, struct id *ret);
@@ -52,17 +54,18 @@ bool mirrors_are_known(struct mirrors *m);
 
 /* ---- for parts.c ---- */
 
-/* Names the engine's data folder, which also holds the disks. */
+/* Names the engine's data folder, which also holds the disks. Only the first call counts. */
 void mirrors_set_engine_folder(struct mirrors *m, const char *path);
 /* Takes the leader's list, which is copied. A disk that is not listed stays as it is. */
 void mirrors_assign(struct mirrors *m, Skep__MirrorAssignment *const *list, size_t count);
-/* Takes all disks out of the kernel and keeps their files, because the host has left its cluster or
- * shuts down. */
-void mirrors_close(struct mirrors *m);
-/* Returns whether mirrors_close() has done its work. */
-bool mirrors_are_closed(const struct mirrors *m);
+/* Takes all disks out of the kernel until the next list comes, because the host is in no cluster.
+ * Their files stay. */
+void mirrors_leave(struct mirrors *m);
+/* Does the same for good, because the host shuts down. Returns true when that is done. */
+bool mirrors_shut_down(struct mirrors *m);
 
-/* Returns the statuses of all disks, without a session's id. */
+/* Returns the statuses of all disks, without a session's id. Returns NULL before they are known,
+ * and on a host that has none and can hold none. */
 Skep__MirrorReport *mirrors_report(const struct mirrors *m, struct arena *a);
 /* Returns NULL before the first look. The result is valid until the loop goes on. */
 const Skep__MirrorSupport *mirrors_support(const struct mirrors *m);

@@ -17,6 +17,8 @@ struct description {
     void *ctx;
     char fault[FAULT_COUNT][FAULT_BYTES_MAX]; /* the reason for each; "" while it works */
     char no_proxy[FAULT_BYTES_MAX];
+    char mirrors_lack[FAULT_BYTES_MAX];
+    Skep__MirrorSupport mirrors;
     struct arena arena;
     Skep__NodeDescription *message;
     uint64_t seq;
@@ -104,6 +106,7 @@ void description_set_engine(struct description *ds, struct arena *a, Skep__NodeD
     d->disk_full = ds->message->disk_full;
     d->disk_unknown = ds->message->disk_unknown;
     d->network = ds->message->network;
+    d->mirrors = ds->message->mirrors;
     d->no_proxy = ds->message->no_proxy;
     d->engine_down = ds->message->engine_down;
     d->shutting_down = ds->message->shutting_down;
@@ -140,6 +143,18 @@ void description_set_no_proxy(struct description *ds, const char *why)
         return;
     plain_format(ds->no_proxy, sizeof(ds->no_proxy), "%s", text);
     ds->message->no_proxy = ds->no_proxy;
+    changed(ds);
+}
+
+void description_set_mirrors(struct description *ds, const Skep__MirrorSupport *support)
+{
+    if (support == NULL ||
+        (ds->message->mirrors != NULL && message_equal(&support->base, &ds->mirrors.base)))
+        return;
+    plain_format(ds->mirrors_lack, sizeof(ds->mirrors_lack), "%s", support->lack);
+    ds->mirrors = *support;
+    ds->mirrors.lack = ds->mirrors_lack;
+    ds->message->mirrors = &ds->mirrors;
     changed(ds);
 }
 

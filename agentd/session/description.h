@@ -47,6 +47,8 @@ void description_set_shutting_down(struct description *ds);
 void description_set_disk(struct description *ds, const char *why);
 /* why says why this host cannot serve HTTPS, or is "". */
 void description_set_no_proxy(struct description *ds, const char *why);
+/* support is copied. NULL changes nothing. */
+void description_set_mirrors(struct description *ds, const Skep__MirrorSupport *support);
 /* network is borrowed until the next call, and may be NULL. */
 void description_set_network(struct description *ds, Skep__NodeNetwork *network);
 

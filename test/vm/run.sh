@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs test/vm/test_* in a virtual machine with a Debian kernel, without hardware support (qemu's TCG):
-# for kernel parts that this machine's own kernel may lack (IPVS, WireGuard, ESP). See README.md here.
+# for kernel parts that this machine's own kernel may lack (IPVS, WireGuard, ESP, DRBD). See README.md here.
 # Arguments: names of tests; for one test, after --, its own arguments.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
@@ -14,8 +14,8 @@ modules='ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_mh
     nft_fib_ipv6 nft_reject_inet nft_reject_ipv4 nft_objref nft_xfrm nf_conntrack nf_conntrack_netlink
     veth bridge br_netfilter vxlan dummy tun wireguard sctp
     esp4 esp6 xfrm_user gcm seqiv echainiv ghash_generic ghash_clmulni_intel aesni_intel ctr cryptd hmac
-    sha512_generic sha256_generic drbg authenc'
-programs='ip bridge nft nsenter unshare tcpdump wg ethtool conntrack ipvsadm ping'
+    sha512_generic sha256_generic drbg authenc crc32c_generic loop ext4 drbd'
+programs='ip bridge nft nsenter unshare tcpdump wg ethtool conntrack ipvsadm ping drbdmeta mke2fs resize2fs e2fsck lsattr'
 
 fail() {
     echo "vm: $*" >&2
@@ -91,6 +91,9 @@ make_initramfs() {
         rm -f "$root/bin/$p"
         copy "$path" "/usr/bin/$p"
     done
+    for p in /lib/drbd/drbdsetup-84 /etc/mke2fs.conf; do [ ! -e "$p" ] || copy "$p" "$p"; done
+    mkdir -p "$root/var/lock"
+    ln -s /proc/mounts "$root/etc/mtab"
     copy test/vm/init /init
     chmod 755 "$root/init"
     copy_modules "$version"

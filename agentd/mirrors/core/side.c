@@ -1,0 +1,298 @@
+#include "agentd/mirrors/core/side.h"
+
+#include "common/hash.h"
+#include "common/message.h"
+#include "common/model/mirror.h"
+
+enum { SIZE_STEP_BYTES = 1 << 20 };
+
+/* ---- what the assignments mean ---- */
+
+static bool is_accepted(const struct side_facts *f)
+{
+    return f->given != NULL && (f->stored == NULL || f->given->epoch >= f->stored->epoch);
+}
+
+/* A removal is not stored, so that it works on a disk that is full or broken. */
+static bool is_removed(const struct side_facts *f)
+{
+    return is_accepted(f) && f->given->remove;
+}
+
+const Skep__MirrorAssignment *side_confirmed(const struct side_facts *f)
+{
+    if (f->given == NULL || f->stored == NULL)
+        return NULL;
+    Skep__MirrorAssignment keyless = *f->given;
+
+    keyless.link_key = (ProtobufCBinaryData){ 0 };
+    return message_equal(&keyless.base, &f->stored->base) ? f->given : NULL;
+}
+
+const Skep__MirrorAssignment *side_to_store(const struct side_facts *f)
+{
+    return is_accepted(f) && !is_removed(f) ? f->given : f->stored;
+}
+
+static bool is_stale(const Skep__MirrorSide *side)
+{
+    return side == NULL || side->state == MIRROR_STATE(STALE);
+}
+
+static bool is_active(const struct side_facts *f)
+{
+    return f->stored != NULL && f->stored->active &&
+           f->stored->own->state == MIRROR_STATE(CURRENT) && !is_removed(f);
+}
+
+/* This is the rule: nothing else allows a write that the other side does not have. */
+static bool may_write_alone(const struct side_facts *f)
+{
+    return is_active(f) && is_stale(f->stored->peer);
+}
+
+uint64_t side_size_bytes(const Skep__MirrorAssignment *a)
+{
+    return (a->size_bytes + SIZE_STEP_BYTES - 1) / SIZE_STEP_BYTES * SIZE_STEP_BYTES;
+}
+
+uint64_t side_link_digest(const Skep__MirrorAssignment *a)
+{
+    uint64_t digest = hash_bytes(a->link_key.data, a->link_key.len, a->port * 2 + a->encrypted);
+
+    digest = hash_str(a->peer_address, hash_str(a->own_address, digest));
+    return hash_str(a->peer != NULL ? a->peer->disk_id : "", digest);
+}
+
+/* ---- what the facts mean ---- */
+
+static bool is_linked(const struct side_facts *f)
+{
+    return f->drbd.link >= DRBD_SYNCING;
+}
+
+static bool is_whole(const struct side_facts *f)
+{
+    return f->drbd.disk >= DRBD_CONSISTENT;
+}
+
+static bool has_link_of(const struct side_facts *f, const Skep__MirrorAssignment *a)
+{
+    return a != NULL && a->peer != NULL && f->link_digest == side_link_digest(a);
+}
+
+/* The agent itself detaches a disk only when the link is off. The only current copy is tried again,
+ * because it cannot have missed anything. */
+bool side_has_failed(const struct side_facts *f)
+{
+    if (f->drbd.disk == DRBD_DISKLESS && f->drbd.link != DRBD_OFF)
+        return true;
+    return f->failed && (f->drbd.exists || !may_write_alone(f));
+}
+
+static bool must_go_down(const struct side_facts *f)
+{
+    bool is_former = f->stored == NULL || (is_stale(f->stored->own) && f->stored->peer == NULL);
+
+    return f->closing || is_former || is_removed(f) || side_has_failed(f) || !f->has_files ||
+           f->drbd.disk == DRBD_DISKLESS;
+}
+
+static bool serves(const struct side_facts *f)
+{
+    return is_active(f) && !must_go_down(f);
+}
+
+bool side_is_usable(const struct side_facts *f)
+{
+    return serves(f) && f->drbd.primary && f->mounted;
+}
+
+bool side_must_let_go(const struct side_facts *f)
+{
+    return f->drbd.primary && !serves(f);
+}
+
+bool side_peer_is_silent(const struct side_facts *f)
+{
+    return f->drbd.exists && !must_go_down(f) && f->stored->peer != NULL && !is_linked(f) &&
+           f->unlinked_ms >= SIDE_SILENT_MS;
+}
+
+/* ---- the device's lane ---- */
+
+static bool rests(const struct side_facts *f, enum side_action action)
+{
+    return (f->resting & (UINT32_C(1) << action)) != 0;
+}
+
+static enum side_action tend_link(const struct side_facts *f)
+{
+    const Skep__MirrorAssignment *a = side_confirmed(f);
+
+    if (f->drbd.link != DRBD_OFF) {
+        bool is_old = f->drbd.link == DRBD_WAITING && f->waiting_ms >= SIDE_REDIAL_MS;
+
+        return a != NULL && (is_old || !has_link_of(f, a)) ? SIDE_DISCONNECT : SIDE_NONE;
+    }
+    if (a == NULL || a->peer == NULL || a->link_key.len == 0)
+        return SIDE_NONE;
+    /* Between two secondaries, DRBD copies from the one that has crashed as a primary, which may be
+     * the stale one. */
+    return is_stale(a->peer) && !f->drbd.primary && is_whole(f) ? SIDE_NONE : SIDE_CONNECT;
+}
+
+static enum side_action let_go(const struct side_facts *f)
+{
+    if (f->drbd.disk == DRBD_DISKLESS && f->drbd.link != DRBD_OFF)
+        return SIDE_DISCONNECT;
+    if (!f->drbd.suspended)
+        return f->mounted || f->file_system_busy ? SIDE_NONE : SIDE_DEMOTE;
+    if (f->drbd.link != DRBD_OFF)
+        return SIDE_DISCONNECT;
+    bool may_thaw = is_whole(f) && f->stored != NULL && !is_stale(f->stored->own) && !is_removed(f);
+    uint64_t wait_ms = f->closing ? SIDE_CLOSE_WAIT_MS : SIDE_RELEASE_WAIT_MS;
+
+    return may_thaw && f->suspended_ms < wait_ms ? SIDE_NONE : SIDE_ABORT;
+}
+
+static enum side_action keep_primary(const struct side_facts *f)
+{
+    bool grows = f->device_bytes < f->file_bytes && !rests(f, SIDE_RESIZE);
+
+    /* A frozen primary does not wait for its peer. If that has rebooted, DRBD would acknowledge the
+     * waiting writes without it. */
+    if (!may_write_alone(f) && (!is_linked(f) || f->drbd.peer_disk == DRBD_DISKLESS)) {
+        if (f->drbd.link != DRBD_OFF)
+            return SIDE_DISCONNECT;
+        return f->drbd.suspended ? SIDE_NONE : SIDE_SUSPEND;
+    }
+    if (grows && !f->drbd.suspended && f->drbd.link != DRBD_SYNCING)
+        return SIDE_RESIZE;
+    return tend_link(f);
+}
+
+static enum side_action become_primary(const struct side_facts *f)
+{
+    if (is_whole(f) && may_write_alone(f))
+        return f->drbd.link != DRBD_OFF ? SIDE_DISCONNECT : SIDE_PROMOTE_ALONE;
+    if (is_linked(f) && f->drbd.disk == DRBD_UP_TO_DATE && !f->drbd.peer_primary &&
+        f->drbd.peer_disk != DRBD_DISKLESS)
+        return SIDE_PROMOTE;
+    return tend_link(f);
+}
+
+static enum side_action go_down(const struct side_facts *f)
+{
+    /* Taking a connected secondary down would mark its disk as Outdated. */
+    if (f->drbd.link != DRBD_OFF)
+        return SIDE_DISCONNECT;
+    if (f->drbd.exists || f->has_loops)
+        return SIDE_DOWN;
+    if (is_removed(f))
+        return f->has_files || f->stored != NULL ? SIDE_DELETE : SIDE_NONE;
+    const Skep__MirrorAssignment *a = side_confirmed(f);
+    bool is_new = a != NULL && !a->own->created && (a->active || a->peer != NULL);
+
+    return is_new && !f->has_files && !f->closing && !side_has_failed(f) ? SIDE_CREATE : SIDE_NONE;
+}
+
+static enum side_action next_for_device(const struct side_facts *f)
+{
+    bool is_news = is_accepted(f) && side_confirmed(f) == NULL;
+
+    /* Going on under the stored assignment is as safe as not having heard the leader. */
+    if (!is_removed(f) && !rests(f, SIDE_STORE) && side_to_store(f) != NULL &&
+        (is_news || side_has_failed(f) != f->stored_failed))
+        return SIDE_STORE;
+    if (f->drbd.suspended && is_whole(f) && may_write_alone(f))
+        return f->drbd.link != DRBD_OFF ? SIDE_DISCONNECT : SIDE_RESUME;
+    if (side_must_let_go(f))
+        return let_go(f);
+    if (must_go_down(f))
+        return go_down(f);
+    if (f->file_bytes < side_size_bytes(f->stored) && !rests(f, SIDE_GROW_FILES))
+        return SIDE_GROW_FILES;
+    if (!f->drbd.exists)
+        return side_confirmed(f) != NULL ? SIDE_ATTACH : SIDE_NONE;
+    if (f->drbd.primary)
+        return keep_primary(f);
+    return is_active(f) ? become_primary(f) : tend_link(f);
+}
+
+enum side_action side_next_for_device(const struct side_facts *f)
+{
+    enum side_action action = next_for_device(f);
+
+    return rests(f, action) ? SIDE_NONE : action;
+}
+
+/* ---- the file system's lane ---- */
+
+static enum side_action next_for_file_system(const struct side_facts *f)
+{
+    if (!f->drbd.primary || f->drbd.suspended)
+        return SIDE_NONE;
+    if (!serves(f))
+        return f->has_mount_point ? SIDE_UNMOUNT : SIDE_NONE;
+    if (!f->mounted)
+        return f->drbd.disk == DRBD_UP_TO_DATE ? SIDE_MOUNT : SIDE_NONE;
+    return f->grown_bytes != f->device_bytes ? SIDE_GROW_FILE_SYSTEM : SIDE_NONE;
+}
+
+enum side_action side_next_for_file_system(const struct side_facts *f)
+{
+    enum side_action action = next_for_file_system(f);
+
+    return rests(f, action) ? SIDE_NONE : action;
+}
+
+/* ---- the report ---- */
+
+static Skep__MirrorStatus__Disk disk_of(const struct side_facts *f)
+{
+    if (!f->has_files || side_has_failed(f))
+        return SKEP__MIRROR_STATUS__DISK__ABSENT;
+    if (is_whole(f))
+        return SKEP__MIRROR_STATUS__DISK__WHOLE;
+    return f->drbd.disk == DRBD_PARTIAL ? SKEP__MIRROR_STATUS__DISK__PARTIAL
+                                        : SKEP__MIRROR_STATUS__DISK__UNKNOWN;
+}
+
+static bool waits_for_leader(const struct side_facts *f)
+{
+    if (!is_whole(f) || is_linked(f) || f->stored == NULL || is_stale(f->stored->own) ||
+        is_stale(f->stored->peer))
+        return false;
+    return f->drbd.primary ? f->drbd.suspended : serves(f);
+}
+
+bool side_status(const struct side_facts *f, Skep__MirrorStatus *ret)
+{
+    const Skep__MirrorAssignment *a = is_removed(f) ? f->given : f->stored;
+    /* A side that cannot store its first assignment must still be able to say why. */
+    const Skep__MirrorAssignment *named = a != NULL ? a : f->given;
+
+    if (named == NULL)
+        return false;
+    skep__mirror_status__init(ret);
+    ret->id = named->id;
+    ret->disk_id = named->own->disk_id;
+    ret->epoch = a != NULL ? a->epoch : 0;
+    ret->disk = disk_of(f);
+    /* A link of another assignment may lead to another host. */
+    ret->connected =
+        is_linked(f) && is_accepted(f) && f->given->epoch == ret->epoch && has_link_of(f, f->given);
+    ret->in_sync = ret->connected && f->drbd.link == DRBD_CONNECTED && !f->drbd.suspended &&
+                   f->drbd.disk == DRBD_UP_TO_DATE && f->drbd.peer_disk == DRBD_UP_TO_DATE;
+    ret->primary = f->drbd.primary;
+    ret->mounted = f->mounted;
+    ret->frozen = waits_for_leader(f);
+    ret->unsynced_bytes = ret->in_sync ? 0 : f->drbd.unsynced_bytes;
+    ret->size_bytes = f->file_bytes;
+    ret->stored = is_accepted(f) ? NULL : (Skep__MirrorAssignment *)f->stored;
+    /* The leader forgets a disk that is absent, so a removal counts only when it is complete. */
+    if (is_removed(f) && f->stored != NULL && ret->disk == SKEP__MIRROR_STATUS__DISK__ABSENT)
+        ret->disk = SKEP__MIRROR_STATUS__DISK__UNKNOWN;
+    return true;
+}

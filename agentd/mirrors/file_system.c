@@ -1,0 +1,130 @@
+/* Creates, checks, mounts and grows the ext4 on a mirror. Programs do even the mounting, because a
+ * thread that waits for a frozen disk would keep the agent from restarting. */
+#include "agentd/mirrors/internal.h"
+
+#include <ctype.h>
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include "common/folder.h"
+
+enum {
+    SUPERBLOCK_MAGIC_AT = 1024 + 56,
+    EXT4_MAGIC = 0xef53,
+    EXT4_HAS_ERRORS = 2,
+    E2FSCK_REPAIRED = 1,
+    DECIMAL = 10,
+};
+
+struct superblock {
+    uint16_t magic, state;
+};
+
+static const char *device_of(struct work *w)
+{
+    return arena_printf(&w->arena, "/dev/drbd%" PRIu32, minor_of(&w->found));
+}
+
+static bool is_on_device(const struct work *w, const struct stat *st)
+{
+    return st->st_dev == makedev(DRBD_MAJOR, minor_of(&w->found));
+}
+
+/* Reads the file, because that never freezes. */
+static int read_superblock(struct work *w, struct superblock *ret, struct err *e)
+{
+    const char *path = arena_printf(&w->arena, "%s/data", w->folder);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    if (fd < 0 || pread(fd, ret, sizeof(*ret), SUPERBLOCK_MAGIC_AT) != sizeof(*ret))
+        return err_errno(e, errno, "read %s", path);
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    return 0;
+}
+
+/* mke2fs writes the superblock last, so a file system that has one is complete, and is kept even if
+ * the leader has not heard of it. The options keep ext4 from zeroing or discarding blocks, which
+ * would punch holes into the file. */
+int file_system_mount(struct work *w, struct err *e)
+{
+    const char *device = device_of(w);
+    struct superblock sb = { 0 };
+    int rc = read_superblock(w, &sb, e);
+    bool exists = le16toh(sb.magic) == EXT4_MAGIC;
+
+    if (rc == 0 && !exists && !w->assignment->formatted)
+        rc = RUN(w, e, "mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-i", "16384", "-I", "256",
+                 "-m", "0", "-E", "nodiscard,assume_storage_prezeroed=1", device);
+    if (rc == 0 && exists && (le16toh(sb.state) & EXT4_HAS_ERRORS) != 0 &&
+        (rc = program_run(w, (const char *const[]){ "e2fsck", "-p", device, NULL }, NULL,
+                          E2FSCK_REPAIRED, e)) < 0)
+        return err_wrap(e, rc, "the file system is damaged; run 'e2fsck %s' on the host", device);
+    if (rc == 0)
+        rc = folder_make(w->mount_point, 0700, e);
+    if (rc < 0)
+        return rc;
+    return RUN(w, e, "mount", "-t", "ext4", "-o", "nodiscard,noinit_itable,errors=remount-ro",
+               device, w->mount_point);
+}
+
+int file_system_grow(struct work *w, struct err *e)
+{
+    return RUN(w, e, "resize2fs", device_of(w));
+}
+
+/* Removing the mount point also ends the copies of the mount in other namespaces, such as that of a
+ * container which mounts the host's root. */
+int file_system_unmount(struct work *w, struct err *e)
+{
+    struct stat st;
+    int rc = stat(w->mount_point, &st) < 0 || is_on_device(w, &st)
+                 ? RUN(w, e, "umount", w->mount_point)
+                 : 0;
+
+    if (rmdir(w->mount_point) == 0 || errno == ENOENT)
+        return 0;
+    return rc < 0 ? rc : err_errno(e, errno, "remove %s", w->mount_point);
+}
+
+/* ---- users ---- */
+
+/* Asks no file system for fresh attributes, because one may be dead. */
+static bool has_file_open(const struct work *w, const char *pid)
+{
+    CLEANUP_FREE char *path = xasprintf("/proc/%s/fd", pid);
+    CLEANUP_DIR DIR *fds = opendir(path);
+    struct statx st;
+
+    for (const struct dirent *d = folder_next(fds); d != NULL; d = folder_next(fds))
+        if (statx(dirfd(fds), d->d_name, AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+            st.stx_dev_major == DRBD_MAJOR && st.stx_dev_minor == minor_of(&w->found))
+            return true;
+    return false;
+}
+
+/* The engine and this agent are in the host's mount namespace, and are spared. */
+int file_system_kill_users(const struct work *w, struct err *e)
+{
+    CLEANUP_DIR DIR *processes = opendir("/proc");
+    struct stat own, other;
+
+    if (processes == NULL || stat("/proc/self/ns/mnt", &own) < 0)
+        return err_errno(e, errno, "list the processes");
+    for (const struct dirent *d = folder_next(processes); d != NULL; d = folder_next(processes)) {
+        CLEANUP_FREE char *space = xasprintf("/proc/%s/ns/mnt", d->d_name);
+
+        if (isdigit((unsigned char)d->d_name[0]) && stat(space, &other) == 0 &&
+            other.st_ino != own.st_ino && has_file_open(w, d->d_name) &&
+            kill((pid_t)strtol(d->d_name, NULL, DECIMAL), SIGKILL) < 0 && errno != ESRCH)
+            return err_errno(e, errno, "kill process %s", d->d_name);
+    }
+    return 0;
+}

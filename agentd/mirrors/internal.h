@@ -1,0 +1,213 @@
+/* Joins the files of this folder. mirrors.c has the list of disks, and disk.c drives one of them,
+ * both on the loop. The other files do the work on the threads of jobs. */
+#ifndef SKEP_AGENTD_MIRRORS_INTERNAL_H
+#define SKEP_AGENTD_MIRRORS_INTERNAL_H
+
+#include <pthread.h>
+
+#include "agentd/mirrors/core/side.h"
+#include "agentd/mirrors/mirrors.h"
+#include "common/buf.h"
+#include "common/ip.h"
+#include "common/job.h"
+
+#define DRBDSETUP "/lib/drbd/drbdsetup-84" /* drbdsetup would only start this program */
+#define DRBD_PROC "/proc/drbd"
+#define RESOURCE_PREFIX "skep-"
+
+enum {
+    /* A device's minor is this plus the number of its loop device, which makes it unique. */
+    MINOR_FIRST = 700000,
+    MINOR_COUNT = 100000,
+    DRBD_MAJOR = 147,
+    SECTOR_BYTES = 512,
+    NAME_BYTES = 64,
+    PROC_BYTES_MAX = 4 << 20,
+    ABANDON_MS = 100,
+};
+
+/* What a job has seen of a disk. Only the actions of the device's lane change it. */
+struct found {
+    bool has_files;
+    uint64_t file_bytes;
+    int data_loop, meta_loop; /* -1: none */
+    uint64_t link_digest;
+};
+
+/* The content of a disk's file "assignment". */
+struct record {
+    Skep__MirrorAssignment *assignment; /* for message_free(); may be NULL */
+    uint64_t serial;
+    bool failed;
+};
+
+/* One action. It owns all that it points to, because it may outlive the agent's parts. */
+struct work {
+    struct arena arena;
+    enum side_action action;
+    const char *folder, *mount_point, *link_file, *state_dir, *resource;
+    const Skep__MirrorAssignment *assignment; /* has the key only for SIDE_CONNECT */
+    struct drbd_state drbd;
+    struct found found;
+    struct record record; /* SIDE_STORE writes it */
+    uint64_t device_bytes;
+    struct disk *disk; /* the loop's */
+    struct job *job;
+    int cancel_fd;
+    int rc;
+    struct err err;
+};
+
+struct attempts {
+    uint32_t failures; /* in a row */
+    uint64_t rest_until_ms;
+    char error[ERR_MESSAGE_BYTES_MAX];
+};
+
+struct disk {
+    struct mirrors *mirrors;
+    struct id id, mirror;
+    Skep__MirrorAssignment *given;
+    struct record record;
+    struct found found;
+    bool failed;
+    struct work *device_work, *file_system_work;
+    struct attempts attempts[SIDE_ACTION_COUNT];
+    uint64_t grown_bytes;
+    uint64_t unlinked_since_ms, waiting_since_ms, suspended_since_ms; /* 0: it is not so */
+    uint64_t let_go_ms, measure_ms;                                   /* when these are due */
+    Skep__MirrorStatus *status;                                       /* may be NULL */
+    bool usable, frozen; /* written under the lock, as `mirror` is */
+};
+
+struct mirrors {
+    struct mirrors_options o;
+    char *run;    /* holds the mount points */
+    char *folder; /* holds the disks; NULL until it is known */
+    struct loop_timer timer;
+    struct survey *survey;
+    uint64_t survey_ms; /* when the next one is due */
+    Skep__MirrorSupport support;
+    char lack[ERR_MESSAGE_BYTES_MAX];
+    bool has_disks; /* the first survey has listed them */
+    bool has_news, is_outside, shuts_down, guards_tunnels;
+    pthread_mutex_t lock; /* for the changes of the following, and for other threads' reads */
+    bool known;
+    struct disk *disks[MIRRORS_MAX];
+    size_t count;
+};
+
+static inline uint32_t minor_of(const struct found *found)
+{
+    return MINOR_FIRST + (uint32_t)found->data_loop;
+}
+
+/* ---- disk.c ---- */
+
+struct disk *disk_new(struct mirrors *m, const char *id);
+void disk_free(struct disk *d);
+/* Starts the actions that are due, given the text of /proc/drbd. Returns whether the status has
+ * changed. */
+bool disk_drive(struct disk *d, const char *proc, uint64_t now_ms);
+/* Tells whether the disk has no action, and nothing in the kernel. */
+bool disk_is_down(const struct disk *d);
+
+/* ---- programs.c ---- */
+
+/* Fails unless the program ends with a status up to status_max. input may be NULL. */
+int program_run(const struct work *w, const char *const *argv, const char *input, int status_max,
+                struct err *e) MUST_CHECK;
+#define RUN(w, e, ...) program_run(w, (const char *const[]){ __VA_ARGS__, NULL }, NULL, 0, e)
+/* Returns the number in a file of /sys, or 0. */
+uint64_t sysfs_number(const char *format, ...) PRINTF(1, 2);
+int sysfs_write(const char *path, const char *text, struct err *e) MUST_CHECK;
+
+/* ---- record.c ---- */
+
+struct record record_read(const char *folder);
+int record_write(const char *folder, const struct record *r, struct err *e) MUST_CHECK;
+
+/* ---- files.c ---- */
+
+struct found files_find(const char *folder, const char *link_file);
+/* Returns what new files may take of the file system of a folder. */
+uint64_t files_room_bytes(const char *folder);
+int files_store(struct work *w, struct err *e) MUST_CHECK;
+int files_create(struct work *w, struct err *e) MUST_CHECK;
+int files_grow(struct work *w, struct err *e) MUST_CHECK;
+int files_delete(struct work *w, struct err *e) MUST_CHECK;
+/* Sets the loop devices of w->found. */
+int files_open_loops(struct work *w, struct err *e) MUST_CHECK;
+int files_close_loops(struct work *w, struct err *e) MUST_CHECK;
+
+/* ---- drbd.c ---- */
+
+/* Returns the digest in a link's file, or 0. */
+uint64_t drbd_link_digest(const char *link_file);
+int drbd_attach(struct work *w, struct err *e) MUST_CHECK;
+int drbd_connect(struct work *w, struct err *e) MUST_CHECK;
+int drbd_disconnect(struct work *w, struct err *e) MUST_CHECK;
+int drbd_promote_alone(struct work *w, struct err *e) MUST_CHECK;
+/* Does an action that is one plain command. */
+int drbd_change(struct work *w, struct err *e) MUST_CHECK;
+int drbd_resize(struct work *w, struct err *e) MUST_CHECK;
+int drbd_abort(struct work *w, struct err *e) MUST_CHECK;
+int drbd_down(struct work *w, struct err *e) MUST_CHECK;
+uint64_t drbd_device_bytes(const struct found *found);
+
+/* ---- helper.c ---- */
+
+/* Call it after a device was made, and helper_remove() after one was deleted. */
+int helper_install(const char *state_dir, struct err *e) MUST_CHECK;
+void helper_remove(void);
+
+/* ---- tunnel.c ---- */
+
+/* Makes the disk's WireGuard device anew, and returns the addresses of its two ends. */
+int tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer,
+                struct err *e) MUST_CHECK;
+int tunnel_close(const struct work *w, struct err *e) MUST_CHECK;
+/* Keeps the tunnels' addresses off all other devices, or stops that. Loop thread. */
+int tunnel_guard(bool on, struct err *e) MUST_CHECK;
+/* Derives a key for one purpose from the assignment's. */
+void tunnel_derive(const Skep__MirrorAssignment *a, const char *purpose, uint8_t *ret, size_t size);
+
+/* ---- file_system.c ---- */
+
+int file_system_mount(struct work *w, struct err *e) MUST_CHECK;
+int file_system_grow(struct work *w, struct err *e) MUST_CHECK;
+int file_system_unmount(struct work *w, struct err *e) MUST_CHECK;
+/* Kills the processes of containers that have a file of it open. */
+int file_system_kill_users(const struct work *w, struct err *e) MUST_CHECK;
+
+/* ---- survey.c ---- */
+
+struct surveyed_disk {
+    struct id id;
+    struct record record;
+    struct found found;
+};
+
+/* A look at the host, and the first time also at its disks. */
+struct survey {
+    struct mirrors *mirrors; /* the loop's */
+    struct job *job;
+    char *folder, *run;
+    bool lists_disks;
+    struct err lack;
+    uint64_t room_bytes;
+    struct surveyed_disk disks[MIRRORS_MAX];
+    size_t count;
+};
+
+void survey_run(void *survey, struct job *job);
+void survey_free(void *survey);
+/* Returns the path of the file that describes a disk's link, to be freed. */
+char *link_file_of(const char *run, const char *disk_id);
+
+/* ---- mirrors.c ---- */
+
+/* Has the disks driven as soon as the loop goes on. */
+void mirrors_wake(struct mirrors *m);
+
+#endif

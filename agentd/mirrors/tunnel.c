@@ -1,0 +1,156 @@
+/* Encrypts a mirror's link with a WireGuard device, because DRBD 8.4 cannot. The device is in the
+ * host's namespace, which is the only one that DRBD knows, and uses the mirror's port by UDP. */
+#include "agentd/mirrors/internal.h"
+
+#include <string.h>
+
+#include <linux/rtnetlink.h>
+
+#include "agentd/networks/linux/link.h"
+#include "agentd/networks/linux/nft.h"
+#include "agentd/networks/linux/wireguard.h"
+#include "common/tls/crypto.h"
+
+#define DEVICE "skm" /* followed by the number of the disk's loop device */
+#define SUBNET "169.254.8.0/24"
+#define NO_TABLE "table ip skep-mirrors\ndelete table ip skep-mirrors\n"
+
+enum { TUNNEL_MTU = 1420, PAIRS = 128, HOST_PREFIX = 32 };
+
+void tunnel_derive(const Skep__MirrorAssignment *a, const char *purpose, uint8_t *ret, size_t size)
+{
+    hkdf_derive(&(struct hkdf_input){ .key = a->link_key.data,
+                                      .key_size = a->link_key.len,
+                                      .salt = a->id,
+                                      .salt_size = strlen(a->id),
+                                      .info = purpose,
+                                      .info_size = strlen(purpose) },
+                ret, size);
+}
+
+/* Each port has a pair of addresses, of which the disk with the lower id gets the first. */
+static struct ip address_of(const Skep__MirrorAssignment *a, const Skep__MirrorSide *side,
+                            const Skep__MirrorSide *other)
+{
+    struct ip_net subnet = { .prefix = 0 };
+
+    (void)!ip_net_parse(SUBNET, &subnet, NULL);
+    return ip_add(&subnet.address,
+                  a->port % PAIRS * 2 + (strcmp(side->disk_id, other->disk_id) > 0));
+}
+
+static void name_device(const struct work *w, char ret[LINK_NAME_BYTES])
+{
+    (void)snprintf(ret, LINK_NAME_BYTES, DEVICE "%d", w->found.data_loop);
+}
+
+static int delete_device(struct nl *rt, const char *name, struct err *e)
+{
+    struct link device;
+    int rc = link_find(rt, name, &device, e);
+
+    if (rc < 0)
+        return rc == -ERR_NOT_FOUND ? 0 : rc;
+    link_put_delete(rt, device.index, 0);
+    return nl_commit_all(rt, e, "delete %s", name);
+}
+
+static int set_keys(const Skep__MirrorAssignment *a, const char *name, struct err *e)
+{
+    struct wg_state none = { .port = 0 }, want = { .port = (uint16_t)a->port };
+    struct wg_peer *peer = wg_add_peer(&want);
+    uint8_t key[X25519_BYTES];
+    struct genl g = { .nl = NL_CLOSED };
+
+    tunnel_derive(a, a->own->disk_id, want.private_key, sizeof(want.private_key));
+    x25519_clamp(want.private_key);
+    tunnel_derive(a, a->peer->disk_id, key, sizeof(key));
+    x25519_clamp(key);
+    x25519_public_key(key, peer->public_key);
+    explicit_bzero(key, sizeof(key));
+    peer->port = want.port;
+    peer->allowed = address_of(a, a->peer, a->own);
+    int rc = ip_parse(a->peer_address, &peer->endpoint, e);
+
+    if (rc == 0)
+        rc = wg_open(&g, -1, e);
+    if (rc == 0)
+        rc = wg_program(&g, name, &none, &want, true, e);
+    genl_close(&g);
+    wg_deinit(&want);
+    return MIN(rc, 0);
+}
+
+static int bring_up(struct nl *rt, const char *name, const struct ip *own, const struct ip *peer,
+                    struct err *e)
+{
+    struct link device;
+    int rc = link_find(rt, name, &device, e);
+
+    if (rc < 0)
+        return rc;
+    const struct ifaddrmsg address = { .ifa_family = AF_INET,
+                                       .ifa_prefixlen = HOST_PREFIX,
+                                       .ifa_scope = RT_SCOPE_LINK,
+                                       .ifa_index = (uint32_t)device.index };
+    struct nlmsghdr *h = nl_message(rt, RTM_NEWADDR, NLM_F_CREATE, &address, sizeof(address), 0);
+
+    mnl_attr_put(h, IFA_LOCAL, ip_bytes(own), own->bytes);
+    mnl_attr_put(h, IFA_ADDRESS, ip_bytes(peer), peer->bytes);
+    link_put_change(rt, &(struct link_change){ .index = device.index, .up = true }, 0);
+    return nl_commit_all(rt, e, "bring %s up", name);
+}
+
+int tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer, struct err *e)
+{
+    const Skep__MirrorAssignment *a = w->assignment;
+    struct nl rt = NL_CLOSED;
+    char name[LINK_NAME_BYTES];
+    int rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
+
+    name_device(w, name);
+    *ret_own = address_of(a, a->own, a->peer);
+    *ret_peer = address_of(a, a->peer, a->own);
+    if (rc == 0)
+        rc = delete_device(&rt, name, e);
+    if (rc == 0)
+        rc = wg_create(&rt, name, TUNNEL_MTU, e);
+    if (rc == 0)
+        rc = set_keys(a, name, e);
+    if (rc == 0)
+        rc = bring_up(&rt, name, ret_own, ret_peer, e);
+    nl_close(&rt);
+    return rc < 0 ? err_wrap(e, rc, "the encrypted link needs WireGuard and %u/udp", a->port) : 0;
+}
+
+int tunnel_close(const struct work *w, struct err *e)
+{
+    struct nl rt = NL_CLOSED;
+    char name[LINK_NAME_BYTES];
+    int rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
+
+    name_device(w, name);
+    if (rc == 0)
+        rc = delete_device(&rt, name, e);
+    nl_close(&rt);
+    return rc;
+}
+
+int tunnel_guard(bool on, struct err *e)
+{
+    struct nft *nft = nft_open(-1, e);
+
+    if (nft == NULL)
+        return -ERR_IO;
+    int rc = nft_apply(nft,
+                       !on ? NO_TABLE
+                           : NO_TABLE "table ip skep-mirrors {\n"
+                                      "chain in { type filter hook input priority -10\n"
+                                      "ip daddr " SUBNET " iifname != \"" DEVICE "*\" drop\n}\n"
+                                      "chain out { type filter hook output priority -10\n"
+                                      "ip saddr " SUBNET " oifname != \"" DEVICE "*\" drop\n}\n}\n",
+                       e);
+
+    nft_close(nft);
+    return rc;
+}
