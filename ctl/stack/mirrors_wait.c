@@ -104,7 +104,7 @@ static int read_facts(const struct deployment *d, struct context *c, struct stac
         rc = object_get(c, SKEP__KIND__KIND_SERVICE, d->made[i]->id, &o, e);
         if (rc == 0)
             LIST_ADD(c->arena, f->services.count, f->services.items, o);
-        if (rc == 0 && o->service->spec->mirror != NULL && o->service->meta != NULL)
+        if (rc == 0 && mirror_view_name(d->made[i]->spec) != NULL && d->made[i]->meta != NULL)
             f->since_ns = MIN(f->since_ns, d->made[i]->meta->updated_at);
     }
     if (rc == 0)
@@ -177,10 +177,11 @@ int stack_mirrors_wait(const struct deployment *d, enum stack_mirrors_goal goal,
 
     for (size_t i = 0; i < d->made_count; i++) {
         const Skep__Service *there = deployment_find(d, service_name(d->made[i]));
-        bool had = there != NULL && there->spec->mirror != NULL;
+        bool had = there != NULL && mirror_view_name(there->spec) != NULL;
+        bool has = mirror_view_name(d->made[i]->spec) != NULL;
 
-        concerned |= had || d->made[i]->spec->mirror != NULL;
-        w.is_new |= !had && d->made[i]->spec->mirror != NULL;
+        concerned |= had || has;
+        w.is_new |= !had && has;
     }
     if (!concerned || client_is_dry(c->client))
         return 0;

@@ -10,12 +10,14 @@
     "task.placement.soft_constraints[0].weight=1 task.placement.soft_constraints[0].value="
 
 static struct arena arena;
+static struct objects mirrors;
 static unsigned managers; /* one bit for each node */
 
 static void teardown_all(void)
 {
     teardown();
     managers = 0;
+    mirrors = (struct objects){ 0 };
     arena_deinit(&arena);
 }
 
@@ -84,8 +86,14 @@ static const char *describe(bool omits_loss)
         if ((managers >> i & 1) != 0)
             spec_set_all(&o->node->base, &arena, "manager.reachability=REACHABILITY_REACHABLE");
     }
+    for (size_t i = 0; mirrors.count > 0 && i < services.count; i++) {
+        Skep__Object *o = services.items[i];
+
+        o->service = (Skep__Service *)message_clone_arena(&arena, &o->service->base);
+        spec_set_all(&o->service->base, &arena, "spec.mirror.name=app");
+    }
     return needed_hosts_describe(&(struct needed_hosts){ &arena, "app", &hosts, &services, &tasks,
-                                                         plan_as_deployer, &omits_loss });
+                                                         plan_as_deployer, &omits_loss, mirrors });
 }
 
 FIXTURE(setup, teardown_all);
@@ -136,6 +144,19 @@ TEST(nothing_is_replaced_without_a_majority_of_managers)
     managers = 7;
     ck_assert_str_eq(describe(true), "Project app can lose any one host, if a registry still "
                                      "supplies the image of web.");
+}
+
+TEST(a_mirror_cannot_lose_the_only_manager)
+{
+    Skep__Object o = SKEP__OBJECT__INIT;
+
+    spec_set_all(&o.base, &arena,
+                 arena_printf(&arena, "mirror.spec.annotations.name=app mirror.sides[0].node_id=%s",
+                              nodes[0]));
+    LIST_ADD(&arena, mirrors.count, mirrors.items, &o);
+    add("db", "db", ON "n1");
+    managers = 1;
+    ck_assert_str_eq(describe(true), "Project app cannot lose n0 (db).");
 }
 
 TEST(an_image_that_another_host_runs_needs_no_registry)

@@ -477,3 +477,18 @@ TEST(a_large_cluster_gets_a_short_answer)
 
     ck_assert_uint_lt(size, 2500);
 }
+
+TEST(a_service_whose_data_is_on_one_host_works_with_a_caveat)
+{
+    Skep__Object *volume = append(&facts.volumes, SKEP__OBJECT__OBJECT__NOT_SET);
+
+    (void)add_task(1, S(RUNNING), "");
+    spec_set_all(&web->spec->base, &fx.arena,
+                 "mirror.size_bytes=1 task.container.mounts[0].type=VOLUME "
+                 "task.container.mounts[0].source=v");
+    spec_set_all(&volume->base, &fx.arena,
+                 "volume.spec.annotations.name=v volume.holder.node_id=w1 "
+                 "volume.claims[0].service=web");
+    (void)expect("ok", "volume v is not mirrored yet");
+    (void)expect("ok", "but its data would not survive");
+}

@@ -6,6 +6,7 @@
 
 #include "ctl/ui/rows.h"
 #include "test/lib/situations.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 static struct arena arena;
@@ -257,6 +258,33 @@ TEST(a_volume_shows_its_standby_and_its_move)
     has(event, "\"move\":\"move\",\"movePhase\":\"copying\",\"moveTo\":\"w2\"");
     v->operation->type = SKEP__VOLUME_OPERATION__TYPE__REFRESH;
     has(change(o), "\"move\":\"\"");
+}
+
+static Skep__Object *object_of(const char *assignments)
+{
+    Skep__Object *o = NEW(object);
+
+    spec_set_all(&o->base, &arena, assignments);
+    return o;
+}
+
+TEST(a_mirrored_volume_is_not_safe_while_a_host_is_silent)
+{
+    Skep__Object *second =
+        object_of("node.id=b node.spec.annotations.name=b node.status.state=NODE_READY");
+
+    node->node->status->state = SKEP__NODE_STATE__NODE_READY;
+    ui_mirror_put(mirror, node);
+    ui_mirror_put(mirror, second);
+    ui_mirror_put(mirror, object_of("mirror.id=m mirror.formatted=true mirror.active_node_id=n "
+                                    "mirror.sides[0].node_id=n mirror.sides[0].state=CURRENT "
+                                    "mirror.sides[0].whole=true mirror.sides[1].node_id=b "
+                                    "mirror.sides[1].state=CURRENT mirror.sides[1].whole=true"));
+    has(change(object_of("volume.id=v volume.spec.annotations.name=v volume.holder.node_id=n "
+                         "volume.mirror_id=m")),
+        "\"safe\":true");
+    second->node->status->state = SKEP__NODE_STATE__NODE_DISCONNECTED;
+    has(change(second), "\"safe\":false,\"state\":\"one copy\"");
 }
 
 TEST_LOOP(a_page_that_falls_behind_gets_a_snapshot, 0, 2)

@@ -6,6 +6,7 @@
 #include "managerd/model/control.h"
 #include "managerd/requests/core/requests.h"
 #include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 static struct fixture f;
@@ -162,4 +163,22 @@ TEST(explained_events_name_a_failure_once_and_omit_bare_updates)
     req.explained = true;
     ck_assert_str_eq(ask(), "task fail task (message=killed, name=web.2, node=host-1, "
                             "reason=out-of-memory, service=web, service.id=web01)\n");
+}
+
+TEST(a_mirror_has_events_for_its_hosts_and_none_for_its_usage)
+{
+    Skep__Mirror m = SKEP__MIRROR__INIT;
+
+    spec_set_all(&m.base, &f.arena,
+                 "id=m spec.annotations.name=shop active_node_id=a sides[0].node_id=a "
+                 "sides[0].hostname=a sides[0].state=CURRENT sides[1].node_id=b "
+                 "sides[1].hostname=b sides[1].state=CURRENT");
+    ck_assert_int_eq(fixture_add(&f, &m), 0);
+    req.since = store_version(f.s);
+    m.used_bytes = 5;
+    ck_assert_int_eq(fixture_update(&f, &m), 0);
+    spec_set_all(&m.base, &f.arena, "active_node_id=b sides[0].state=STALE");
+    ck_assert_int_eq(fixture_update(&f, &m), 0);
+    ck_assert_str_eq(ask(), "mirror update m (active.new=b, active.old=a, copies.new=1, "
+                            "copies.old=2, name=shop, second.new=a, second.old=b)\n");
 }
