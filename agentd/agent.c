@@ -61,7 +61,8 @@ static void stop_after_proxy(void *ctx, uint64_t now_ms)
         ag->mirrors_until_ms = now_ms + MIRRORS_CLOSE_MS;
     bool mirrors_done = mirrors_shut_down(ag->mirrors) || now_ms >= ag->mirrors_until_ms;
 
-    if (routes_shut_down(ag->routes) && mirrors_done)
+    if (!entrance_delays_shutdown(ag->entrance, ag->shutdown.began_ms) &&
+        routes_shut_down(ag->routes) && mirrors_done)
         agent_stop(ag);
     else
         loop_timer_set(ag->loop, &ag->shutdown_timer, now_ms + POLL_MS, stop_after_proxy, ag);

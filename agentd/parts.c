@@ -29,6 +29,7 @@ static void on_leave(void *ctx)
     struct agent *ag = ctx;
 
     link_stop(ag->link);
+    entrance_assign(ag->entrance, NULL, 0);
     routes_clear(ag->routes);
     inventory_stop(ag->inventory);
     exchange_drop(ag->exchange);
@@ -46,6 +47,7 @@ static void on_poll(void *ctx, uint64_t now_ms, bool outside)
 
     if (outside) {
         attached_turn_away(ag->attached);
+        entrance_assign(ag->entrance, NULL, 0);
         routes_clear(ag->routes); /* the host may have left while no agent ran */
         mirrors_leave(ag->mirrors);
     }
@@ -88,6 +90,7 @@ static void on_assignments(void *ctx, const Skep__AssignmentsResponse *resp)
     bool was_complete = ag->table.complete;
 
     mirrors_assign(ag->mirrors, resp->mirrors, resp->n_mirrors);
+    entrance_assign(ag->entrance, resp->floating, resp->n_floating);
     tasks_apply(ag->tasks, resp);
     if (!was_complete && ag->table.complete)
         link_describe(ag->link); /* sends a heartbeat now, because `ctl status` waits for it */
@@ -151,6 +154,7 @@ static void on_repository(void *ctx, const char *address)
     struct agent *ag = ctx;
 
     backups_check_host(ag->backups, address);
+    entrance_confirm(ag->entrance); /* every heartbeat's answer comes here */
 }
 
 static void on_disconnect(void *ctx)
@@ -158,6 +162,7 @@ static void on_disconnect(void *ctx)
     struct agent *ag = ctx;
 
     relay_drop(ag->relay);
+    entrance_doubt(ag->entrance);
 }
 
 static void on_removed(void *ctx)
@@ -165,6 +170,7 @@ static void on_removed(void *ctx)
     struct agent *ag = ctx;
 
     tasks_revoke_all(ag->tasks);
+    entrance_assign(ag->entrance, NULL, 0);
     volumes_set_steps(ag->volumes, NULL, 0);
     backups_set_jobs(ag->backups, NULL, 0);
     routes_clear(ag->routes);
@@ -741,7 +747,9 @@ bool parts_create(struct agent *ag, struct err *e)
     if (networks_net(ag->networks) != NULL)
         link_enable_networks(ag->link);
     ag->routes = new_routes(ag, e);
-    if (ag->routes == NULL)
+    if (ag->routes != NULL)
+        ag->entrance = entrance_new(ag->loop, ag->description, e);
+    if (ag->entrance == NULL)
         return false;
     ag->attached = new_attached(ag, e);
     if (ag->attached == NULL)
@@ -773,6 +781,7 @@ void parts_free(struct agent *ag)
     sharing_free(ag->sharing);
     transfer_free(ag->transfer);
     attached_free(ag->attached);
+    entrance_free(ag->entrance);
     routes_free(ag->routes);
     networks_destroy(ag->networks);
     watch_free(ag->watch);

@@ -4,6 +4,7 @@
 
 #include "agentd/backups/backups.h"
 #include "agentd/engine/watch.h"
+#include "agentd/entrance/entrance.h"
 #include "agentd/exchange/exchange.h"
 #include "agentd/https/routes.h"
 #include "agentd/images/sharing/sharing.h"
@@ -58,6 +59,7 @@ struct agent {
     struct step_reports *backup_reports;
     struct networks *networks;
     struct routes *routes;
+    struct entrance *entrance;
     struct attached *attached;
     struct executor *executor;
     struct fence *fence;

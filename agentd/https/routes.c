@@ -49,9 +49,11 @@ static void on_proxy_changed(void *ctx)
 {
     struct routes *r = ctx;
     CLEANUP_ARENA struct arena a = { 0 };
-    const ProtobufCMessage *health = (const ProtobufCMessage *)proxy_health(r->proxy, &a);
+    const Skep__ProxyHealth *proxy = proxy_health(r->proxy, &a);
+    const ProtobufCMessage *health = (const ProtobufCMessage *)proxy;
 
     describe(r);
+    description_set_proxy_fails(r->o.description, proxy != NULL && proxy->error[0] != '\0');
     if (r->confirmation_waits && is_applied(r)) {
         r->confirmation_waits = false;
         link_confirm_networks(r->o.link);

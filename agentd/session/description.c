@@ -108,6 +108,8 @@ void description_set_engine(struct description *ds, struct arena *a, Skep__NodeD
     d->network = ds->message->network;
     d->mirrors = ds->message->mirrors;
     d->no_proxy = ds->message->no_proxy;
+    d->proxy_fails = ds->message->proxy_fails;
+    d->floating = ds->message->floating;
     d->engine_down = ds->message->engine_down;
     d->shutting_down = ds->message->shutting_down;
     if (message_equal(&d->base, &ds->message->base)) {
@@ -158,6 +160,23 @@ void description_set_mirrors(struct description *ds, const Skep__MirrorSupport *
     changed(ds);
 }
 
+void description_set_proxy_fails(struct description *ds, bool fails)
+{
+    if (ds->message->proxy_fails == fails)
+        return;
+    ds->message->proxy_fails = fails;
+    changed(ds);
+}
+
+void description_set_floating(struct description *ds, const Skep__FloatingReport *report)
+{
+    if (message_equal((const ProtobufCMessage *)ds->message->floating, &report->base))
+        return;
+    free(ds->message->floating);
+    ds->message->floating = (Skep__FloatingReport *)message_clone(&report->base);
+    changed(ds);
+}
+
 void description_set_engine_down(struct description *ds, bool down)
 {
     if (ds->message->engine_down == down)
@@ -191,6 +210,7 @@ void description_free(struct description *ds)
 {
     if (ds == NULL)
         return;
+    free(ds->message->floating);
     arena_deinit(&ds->arena);
     free(ds);
 }

@@ -49,6 +49,9 @@ void description_set_disk(struct description *ds, const char *why);
 void description_set_no_proxy(struct description *ds, const char *why);
 /* support is copied. NULL changes nothing. */
 void description_set_mirrors(struct description *ds, const Skep__MirrorSupport *support);
+void description_set_proxy_fails(struct description *ds, bool fails);
+/* Copies the report. */
+void description_set_floating(struct description *ds, const Skep__FloatingReport *report);
 /* network is borrowed until the next call, and may be NULL. */
 void description_set_network(struct description *ds, Skep__NodeNetwork *network);
 

@@ -9,6 +9,7 @@
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/floating.h"
 #include "proto/ca.pb-c.h"
 
 static const char *const states[] = { "inactive", "pending", "active", "error", "locked" };
@@ -79,6 +80,8 @@ static void set_own_settings(json_t *cluster, const Skep__ClusterSpec *s)
     json_object_set_new(cluster, "EncryptNetworks", json_boolean(s->encrypt_networks));
     json_object_set_new(cluster, "EncryptionPort",
                         json_integer(encryption_first_port(s->encryption_port)));
+    if (s->floating != NULL)
+        json_set_string(cluster, "FloatingHook", s->floating->hook);
 }
 
 json_t *system_info_json(struct context *c, const Skep__InfoResponse *info)
@@ -120,6 +123,8 @@ json_t *system_info_json(struct context *c, const Skep__InfoResponse *info)
         json_set_string(cluster, "FeatureLevelWaits", info->feature_level_waits);
         if (info->cluster != NULL)
             set_own_settings(cluster, info->cluster);
+        if (info->swarm != NULL)
+            floating_set_json(c->arena, cluster, info->swarm->floating, info->swarm->n_floating);
         json_object_set_new(swarm, "Cluster", cluster);
     }
     all = json_pack("{ssssssso}", "Name", info->hostname, "ClientVersion", SKEP_VERSION,

@@ -2,6 +2,7 @@
 
 #include "common/text.h"
 #include "ctl/client/role.h"
+#include "ctl/ops/floating.h"
 #include "ctl/ops/redact.h"
 
 enum { TEXT_WIDTH_MAX = 1000 };
@@ -109,5 +110,6 @@ json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bo
     (void)json_object_set_new(o, "Nodes", json_integer(list->nodes));
     (void)json_object_set_new(o, "Services", json_integer(list->services));
     (void)json_object_set_new(o, "NoBackups", json_boolean(no_backups));
+    floating_set_json(a, o, list->floating, list->n_floating);
     return o;
 }

@@ -116,6 +116,30 @@ static json_t *image_json(struct arena *a, const Skep__LostImage *m)
                      names_json(a, m->services, m->n_services));
 }
 
+static json_t *entrances_json(struct arena *a, const Skep__PlanLoss *loss)
+{
+    static const char *const outcomes[] = {
+        [SKEP__LOST_ENTRANCE__FATE__FAILS] = "fail",
+        [SKEP__LOST_ENTRANCE__FATE__DNS_FOLLOWS] = "dns",
+        [SKEP__LOST_ENTRANCE__FATE__MOVES] = "move",
+        [SKEP__LOST_ENTRANCE__FATE__STRANDED] = "strand",
+        [SKEP__LOST_ENTRANCE__FATE__STAYS] = "stay",
+    };
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < loss->n_entrances; i++) {
+        const Skep__LostEntrance *n = loss->entrances[i];
+        const char *outcome = outcomes[(size_t)n->fate < ARRAY_LEN(outcomes) ? n->fate : 0];
+
+        (void)json_array_append_new(
+            list, json_pack("{sososssosIsb}", "Address", text_json(a, n->address), "Node",
+                            text_json(a, n->hostname), "Outcome", outcome, "NextNode",
+                            text_json(a, n->next_hostname), "TTLSeconds",
+                            (json_int_t)n->ttl_seconds, "ByHook", n->by_hook));
+    }
+    return list;
+}
+
 json_t *what_if_report(struct arena *a, const struct objects *nodes,
                        const Skep__PlanRequest *request, const Skep__PlanResponse *plan)
 {
@@ -128,11 +152,11 @@ json_t *what_if_report(struct arena *a, const struct objects *nodes,
         (void)json_array_append_new(volumes, volume_json(a, loss->volumes[i], loss->now));
     for (size_t i = 0; i < loss->n_images; i++)
         (void)json_array_append_new(images, image_json(a, loss->images[i]));
-    return json_pack("{sosososIsosIsoso}", "Nodes", nodes_json(a, nodes, request), "Managers",
+    return json_pack("{sosososIsosIsososo}", "Nodes", nodes_json(a, nodes, request), "Managers",
                      managers_json(nodes, request), "Services", services, "VolumeCount",
                      (json_int_t)loss->volume_count, "Volumes", volumes, "ImageCount",
                      (json_int_t)loss->image_count, "Images", images, "Incomplete",
-                     text_json(a, plan->incomplete));
+                     text_json(a, plan->incomplete), "Entrances", entrances_json(a, loss));
 }
 
 int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t **ret,

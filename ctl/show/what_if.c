@@ -263,6 +263,43 @@ static void print_mirrors(struct printer *p, const json_t *report)
         (void)fprintf(p->out, "\n%zu mirror%s would lose a host:\n", count, count == 1 ? "" : "s");
     for (size_t i = 0; i < shown; i++)
         print_mirror(p, json_array_get(list, i), json_is_true(keep));
+}
+
+/* ---- visitors ---- */
+
+static const char *entrance_text(struct arena *a, const json_t *entrance)
+{
+    const char *outcome = json_member_text(entrance, "Outcome");
+    const char *address = json_member_text(entrance, "Address");
+    const char *node = json_member_text(entrance, "Node");
+    const char *next = json_member_text(entrance, "NextNode");
+    bool by_hook = json_is_true(json_object_get(entrance, "ByHook"));
+
+    if (strcmp(outcome, "stay") == 0)
+        return arena_printf(a, "The floating address %s would stay on %s", address, next);
+    if (strcmp(outcome, "move") == 0)
+        return arena_printf(
+            a, "The floating address %s would move to %s%s, and its open connections would end",
+            address, next, by_hook ? " if the hook succeeds" : "");
+    if (strcmp(outcome, "strand") == 0)
+        return arena_printf(
+            a, "No host could take the floating address %s, so its visitors would FAIL", address);
+    const char *own = arena_printf(a, "Visitors who use the address of %s itself would fail", node);
+
+    if (strcmp(outcome, "dns") != 0)
+        return own;
+    return arena_printf(
+        a, "%s; those of routes would find other hosts after the DNS records' TTL of %lld s", own,
+        number_at(entrance, "TTLSeconds"));
+}
+
+static void print_entrances(struct printer *p, const json_t *list)
+{
+    size_t count = json_array_size(list), shown = MIN(count, (size_t)LINES_MAX);
+
+    for (size_t i = 0; i < shown; i++)
+        (void)fprintf(p->out, "%s%s.\n", i == 0 ? "\n" : "",
+                      entrance_text(&p->arena, json_array_get(list, i)));
     print_more(p, (long long)(count - shown));
 }
 
@@ -295,6 +332,7 @@ void what_if_print(FILE *out, const json_t *report)
     if (moves > 0)
         (void)fprintf(out, "The report assumes that the registries still supply the images that no "
                            "remaining node has.\n");
+    print_entrances(&p, json_object_get(report, "Entrances"));
     if (json_member_text(report, "Incomplete")[0] != '\0')
         (void)fprintf(out, "The report is incomplete: %s\n",
                       json_member_text(report, "Incomplete"));

@@ -16,4 +16,9 @@ static inline struct entrance_state *entrance_of(const struct calls *calls)
     return calls_state(calls, &entrance_part);
 }
 
+/* floating_calls.c */
+void floating_attach(struct incoming *in, Skep__AssignmentsResponse *answer);
+bool floating_next_agent(struct calls *calls, struct id *ret_node);
+void floating_log_moves(const struct store_event *ev);
+
 #endif

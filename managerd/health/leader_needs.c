@@ -12,6 +12,7 @@
 #include "managerd/https/acme/uacme.h"
 #include "managerd/images/logins/helper.h"
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/floating.h"
 #include "managerd/model/receivers.h"
 #include "managerd/model/routes.h"
 
@@ -82,6 +83,15 @@ static void add_certificates(struct need_list *l, struct arena *a, const struct 
                  purpose);
 }
 
+static void add_floating_hook(struct need_list *l, struct arena *a, const struct store *s)
+{
+    const char *hook = floating_settings(s)->hook;
+
+    if (hook[0] != '\0')
+        need_add(l, helper_check_program, arena_printf(a, "%s/%s", FLOATING_HOOK_DIR, hook),
+                 "move the floating address");
+}
+
 /* A receiver that fails is a problem already, and a missing heartbeat is its monitor's alarm. */
 static void add_receivers(struct need_list *l, struct arena *a, const struct store *s)
 {
@@ -138,6 +148,7 @@ Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a)
 
         add_backups(l, s);
         add_certificates(l, a, s);
+        add_floating_hook(l, a, s);
         add_credentials(l, a, calls);
         add_receivers(l, a, s);
         add_schedules(l, a, s);

@@ -528,6 +528,8 @@ static int swarm_update(struct ctl *c)
         if (rc == 0)
             rc = apply_https_settings(c, cluster->spec, &e);
         if (rc == 0)
+            rc = swarm_apply_floating(c, cluster->spec, &e);
+        if (rc == 0)
             rc = swarm_check_external_cas(cluster->spec, cluster, &e);
         if (rc < 0)
             return ctl_error(c, rc, &e);
@@ -652,6 +654,8 @@ static const struct flag update_flags[] = {
     FLAG_EXTERNAL_CA,
     FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
+    LIST("floating-address", 0, "address", "Address that one healthy host holds for visitors; replaces that of its IP version (\"\" removes both)", NULL),
+    STR("floating-hook", 0, "name", NULL, "Program on the managers that moves the floating address at a cloud provider (\"\" for none)", NULL),
     BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
     LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
     STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none (\"\" for none)", NULL),

@@ -13,5 +13,7 @@ int swarm_check_external_cas(const Skep__ClusterSpec *sent, const Skep__Cluster 
                              struct err *e) MUST_CHECK;
 /* "To unlock a swarm manager …" with the key. Returns the exit status. */
 int swarm_print_unlock_key(struct ctl *c);
+/* Applies --floating-address and --floating-hook. */
+int swarm_apply_floating(struct ctl *c, Skep__ClusterSpec *s, struct err *e) MUST_CHECK;
 
 #endif

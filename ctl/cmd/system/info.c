@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/client/objects.h"
+#include "ctl/ops/floating.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 #include "ctl/cmd/cmd.h"
@@ -33,6 +34,16 @@ static void print_https(FILE *out, const Skep__HttpsSettings *s, const Skep__Clu
         (void)fprintf(out, "   Trusted Proxy: %s\n", s->trusted_proxies[i]);
     if (s->proxy_protocol)
         (void)fprintf(out, "   PROXY Protocol: true\n");
+}
+
+static void print_floating(FILE *out, const Skep__FloatingSettings *s, const Skep__Cluster *cluster)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    for (size_t i = 0; cluster != NULL && i < cluster->n_floating; i++)
+        (void)fprintf(out, "  Floating Address: %s\n", floating_text(&a, cluster->floating[i]));
+    if (s->hook[0] != '\0')
+        (void)fprintf(out, "  Floating Hook: %s\n", s->hook);
 }
 
 static const char *member_status(struct ctl *c, const Skep__InfoResponse *info,
@@ -85,6 +96,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s, const Skep__Cl
         (void)fprintf(out, "  Volume Policy: %s\n", text_volume_policy(s->volume_policy));
     if (s->https != NULL)
         print_https(out, s->https, cluster);
+    if (s->floating != NULL)
+        print_floating(out, s->floating, cluster);
     (void)fprintf(out, "  Autolock Managers: %s\n", s->autolock ? "true" : "false");
 }
 

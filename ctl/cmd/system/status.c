@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "ctl/client/role.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/floating.h"
 #include "ctl/ops/problems.h"
 #include "ctl/ops/redact.h"
 #include "ctl/show/output.h"
@@ -89,6 +90,9 @@ static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, b
     char ago[TEXT_SHORT_MAX];
 
     print_headline(c->out, list, role_is_deployer(c->client));
+    for (size_t i = 0; i < list->n_floating; i++)
+        (void)fprintf(c->out, "The floating address %s.\n",
+                      floating_text(&c->arena, list->floating[i]));
     if (no_backups)
         (void)fprintf(c->out, PROBLEMS_NO_BACKUPS_TEXT "\n");
     print_open(c, list);

@@ -10,14 +10,15 @@ import { capitalize } from './format.js';
 export const TONES = /** @type {const} */ ({ notice: 'busy', warning: 'warn', critical: 'bad' });
 const STALE_MS = 20000;
 
-/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number}} */
-export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0 };
+/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number,
+ *   FloatingAddresses: {Address: string, Node: string, State: 'held' | 'moving' | 'unheld'}[]}} */
+export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0, FloatingAddresses: [] };
 
 export async function loadProblems() {
   try {
-    Object.assign(report, await getJson('/api/problems', AbortSignal.timeout(STALE_MS)), { at: Date.now() });
+    Object.assign(report, { FloatingAddresses: [] }, await getJson('/api/problems', AbortSignal.timeout(STALE_MS)), { at: Date.now() });
   } catch (error) {
-    Object.assign(report, { at: 0, Unchecked: [errorText(error)] });
+    Object.assign(report, { at: 0, FloatingAddresses: [], Unchecked: [errorText(error)] });
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/state_file/unlock_key.h"
 #include "managerd/access/core/control_user.h"
+#include "managerd/cluster/core/control_floating.h"
 #include "managerd/model/control.h"
 #include "managerd/model/validation/validate.h"
 #include "managerd/requests/core/https.h"
@@ -102,6 +103,8 @@ static int change_spec(const struct control_env *env, const Skep__ClusterSpec *g
         cluster->spec->encrypt_networks |= old->encrypt_networks;
     if (given->encryption_port == 0) /* older clients and Docker's do not know it */
         cluster->spec->encryption_port = old->encryption_port;
+    if (given->floating == NULL) /* likewise */
+        cluster->spec->floating = old->floating;
     uint32_t level = level_of_cluster(env->core->store), max = cluster->spec->feature_level_max;
 
     if (max != 0 && max < level)
@@ -147,6 +150,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
         rc = change_binding(env, req->acme_binding, &cluster, e);
     if (rc == 0)
         rc = https_check_cluster(env, &cluster, e);
+    if (rc == 0)
+        rc = control_floating_check(env, cluster.spec, subject, e);
     if (rc == 0 && req->move_networks)
         rc = control_networks_may_move(env->core->store, e);
     if (rc == 0)

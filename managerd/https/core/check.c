@@ -2,10 +2,12 @@
 
 #include "common/model/node.h"
 #include "managerd/model/dns_names.h"
+#include "managerd/model/floating.h"
 
 struct owner {
     const char *node_name; /* NULL: no node is known by this address */
     bool is_down;
+    bool is_unheld;   /* it is a floating address that has yet to arrive at a holder */
     bool may_forward; /* it may be a router with NAT or an outer proxy */
 };
 
@@ -15,7 +17,11 @@ static struct owner find_owner(const struct store *s, const struct ip *ip)
     bool has_outer_proxy = https != NULL && https->n_trusted_proxies > 0;
     bool has_private_node = false;
     struct owner owner = { 0 };
+    char address[IP_CHARS + 1];
+    const Skep__FloatingAddress *floating = floating_find(s, ip_format(ip, address));
 
+    if (floating != NULL)
+        return (struct owner){ .node_name = floating->hostname, .is_unheld = !floating->arrived };
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(s, o)) {
         const Skep__NodeStatus *status = ((const Skep__Node *)o)->status;
@@ -44,7 +50,13 @@ static struct check_verdict judge_address(struct arena *a, const struct store *s
     char address[IP_CHARS + 1];
 
     (void)ip_format(&failed->ip, address);
-    if (owner.is_down) {
+    if (owner.is_unheld) {
+        v.reason = REASON(HTTP_PORT_CLOSED);
+        v.error = arena_printf(a,
+                               "the DNS record (%s) leads to the floating address %s, which no "
+                               "host serves yet; see 'ctl status'",
+                               type, address);
+    } else if (owner.is_down) {
         v.error = arena_printf(a,
                                "the DNS record (%s) leads to %s (%s), which is down; start that "
                                "host, or remove its record",

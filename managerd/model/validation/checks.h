@@ -58,6 +58,10 @@ int validate_volumes(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 /* Routes and HTTPS settings (validate_https.c). Both functions unset an empty message. */
 int validate_https(Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 int validate_https_settings(Skep__ClusterSpec *spec, struct err *e) MUST_CHECK;
+/* The name may be "". */
+int validate_hook_name(const char *at, const char *name, struct err *e) MUST_CHECK;
+/* Sorts the floating addresses and spells them alike, and unsets empty settings. */
+int validate_floating(Skep__ClusterSpec *spec, struct arena *a, struct err *e) MUST_CHECK;
 /* Every template can be filled in (validate_template.c). The rest of spec is valid. */
 int validate_templates(const Skep__ServiceSpec *spec, struct err *e) MUST_CHECK;
 

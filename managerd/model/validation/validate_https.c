@@ -86,10 +86,15 @@ static bool is_directory_url(const char *url)
            validate_chars(url, VALIDATE_ALNUM "-._~:/[]%?=&+");
 }
 
-static bool is_hook_name(const char *name)
+int validate_hook_name(const char *at, const char *name, struct err *e)
 {
-    return strspn(name, VALIDATE_ALNUM) > 0 && strlen(name) <= HOOK_CHARS_MAX &&
-           validate_chars(name, VALIDATE_ALNUM "-._");
+    if (name[0] == '\0' || (strspn(name, VALIDATE_ALNUM) > 0 && strlen(name) <= HOOK_CHARS_MAX &&
+                            validate_chars(name, VALIDATE_ALNUM "-._")))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "%s: give the hook's name without a path, in at most %d letters, digits or any "
+                   "of . _ -",
+                   at, HOOK_CHARS_MAX);
 }
 
 int validate_https_settings(Skep__ClusterSpec *spec, struct err *e)
@@ -105,11 +110,10 @@ int validate_https_settings(Skep__ClusterSpec *spec, struct err *e)
                        "https.acme_directory: give a URL of at most %d bytes without a password, "
                        "such as https://ca.example.com/directory",
                        URL_BYTES_MAX);
-    if (https->acme_dns_hook[0] != '\0' && !is_hook_name(https->acme_dns_hook))
-        return err_set(e, ERR_INVALID,
-                       "https.acme_dns_hook: give the hook's name without a path, in at most %d "
-                       "letters, digits or any of . _ -",
-                       HOOK_CHARS_MAX);
+    int rc = validate_hook_name("https.acme_dns_hook", https->acme_dns_hook, e);
+
+    if (rc < 0)
+        return rc;
     if (https->proxy_protocol && https->n_trusted_proxies == 0)
         return err_set(e, ERR_INVALID,
                        "https.proxy_protocol: only trusted proxies may use the PROXY protocol; "

@@ -161,6 +161,8 @@ int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
     if (rc == 0)
         rc = validate_https_settings(spec, e);
     if (rc == 0)
+        rc = validate_floating(spec, a, e);
+    if (rc == 0)
         *ret_spec = spec;
     return rc;
 }

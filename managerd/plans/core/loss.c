@@ -9,6 +9,7 @@
 #include "managerd/model/image_use.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/plans/core/lost_entrances.h"
 #include "managerd/plans/core/slots.h"
 #include "managerd/volumes/core/plan.h"
 
@@ -73,6 +74,8 @@ static int fail_node(struct sandbox *b, const char *id, struct err *e)
 
     status.state = SKEP__NODE_STATE__NODE_DOWN;
     status.since = sandbox_env(b).wall_ns;
+    if (old->status != NULL)
+        status.address = old->status->address;
     node.status = &status;
     return replace_object(b, &node.base, e);
 }
@@ -307,6 +310,7 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
     l->found->now = sandbox_env(l->sandbox).wall_ns;
     find_volumes(l);
     find_images(l);
+    lost_entrances_find(l);
     return l->fills_volumes ? fill_volumes(l, e) : 0;
 }
 

@@ -90,6 +90,8 @@ function healthCard(busy, limit, onMore) {
   return h('section', { class: 'card health' },
     h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone)),
       h('div', { role: 'status' }, h('h2', null, title), text && h('p', { class: 'muted' }, text),
+        ...report.FloatingAddresses.map(({ Address, Node, State }) => h('p', { class: 'muted' }, 'The floating address ', h('code', null, Address),
+          { held: ` is held by ${Node}.`, moving: ` is moving to ${Node}.`, unheld: ' has no holder.' }[State])),
         report.NoBackups && h('p', { class: 'muted' }, 'The cluster makes no backups by itself. Set them up with ', h('code', null, 'ctl backup configure'), '.'))),
     found.length > 0 && h('ul', { class: 'problems' }, found.slice(0, limit).map(problemRow)),
     showMore(limit, found.length, onMore),

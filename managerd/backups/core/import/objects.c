@@ -30,6 +30,7 @@ static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *form
     spec->data_path_port = own.data_path_port;
     spec->encrypt_networks = own.encrypt_networks;
     spec->encryption_port = own.encryption_port;
+    spec->floating = own.floating; /* the former cluster may still hold its own */
     spec->autolock = own.autolock;
     spec->feature_level_max = own.feature_level_max;
     spec->force_rotate = own.force_rotate;
@@ -121,6 +122,11 @@ static void import_cluster(struct import *im, const void *object)
     if (former->spec->encrypt_networks && !cluster->spec->encrypt_networks)
         import_note(im, "the former cluster encrypted all networks, but this one does not; see "
                         "--encrypt-networks of 'ctl cluster update'");
+    if (former->n_floating > 0 && cluster->spec->floating == NULL)
+        import_note(im,
+                    "the former cluster had the floating address %s; when that cluster is gone, "
+                    "see --floating-address of 'ctl cluster update'",
+                    former->floating[0]->address);
     if (former->spec->n_external_cas > cluster->spec->n_external_cas)
         import_note(im, "this cluster does not use the former external CAs");
     if (former->spec->https != NULL &&
@@ -374,9 +380,9 @@ static const struct {
     { KIND(BACKUP_RUN), false, NULL },        /* the repository lists the backups */
     { KIND(AUDIT_PAGE), false, NULL },        /* it records what was done to the former cluster */
     { KIND(DNS_NAME), false, NULL },
-    { KIND(MIRROR), false, NULL },            /* the leader derives it from the services */
-    { KIND(REVISION), false, NULL },          /* the store derives it from a service */
-    { KIND(HISTORY), false, NULL },           /* likewise */
+    { KIND(MIRROR), false, NULL },   /* the leader derives it from the services */
+    { KIND(REVISION), false, NULL }, /* the store derives it from a service */
+    { KIND(HISTORY), false, NULL },  /* likewise */
 };
 
 void import_objects(struct import *im)

@@ -20,6 +20,9 @@
     X(NODE_UNPREPARED, "node-unprepared", "node", WARNING)                                         \
     X(CERTIFICATE_EXPIRING, "certificate-expiring", "node", WARNING)                               \
     X(PATH_FAILING, "path-failing", "node", CRITICAL)                                              \
+    X(FLOATING_UNSERVED, "floating-address-unserved", "cluster", CRITICAL)                         \
+    X(FLOATING_HOOK_FAILED, "floating-hook-failed", "cluster", CRITICAL)                           \
+    X(FLOATING_AT_RISK, "floating-address-at-risk", "cluster", WARNING)                            \
     X(NETWORK_FAILED, "network-failed", "network", CRITICAL)                                       \
     X(NETWORK_IMPAIRED, "network-impaired", "network", WARNING)                                    \
     X(NETWORK_FILLING, "network-filling", "network", WARNING)                                      \

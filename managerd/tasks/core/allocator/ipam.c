@@ -1,4 +1,5 @@
 /* Allocates subnets and the addresses in them. */
+#include "managerd/model/floating.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
 #include <string.h>
@@ -286,6 +287,8 @@ static void gather(const struct allocator *a, struct spans *s, bool routes)
     }
     for (o = store_first(a->store, SKEP__KIND__KIND_NODE); o != NULL; o = store_next(a->store, o))
         add_node(s, (const Skep__Node *)o, routes);
+    for (size_t i = 0; i < floating_settings(a->store)->n_addresses; i++)
+        add_text(s, floating_settings(a->store)->addresses[i]);
     merge(s);
 }
 

@@ -1,6 +1,8 @@
 /* Filters a node's description of itself before it is stored. Workers are not fully trusted: names
  * are sanitized, the bytes that managers store per node are rate-limited, and a worker cannot
  * choose to which host other nodes send their VXLAN packets. */
+#include "managerd/model/floating.h"
+#include "managerd/store/levels.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
 #include <string.h>
@@ -11,7 +13,7 @@
 #include "managerd/model/host_name.h"
 #include "managerd/model/spec.h"
 
-enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16, NO_PROXY_BYTES_MAX = 256 };
+enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16, TEXT_BYTES_MAX = 256 };
 
 bool allowance_take(struct allowance *a, size_t bytes, int64_t full, int64_t per_second,
                     uint64_t now_ms)
@@ -90,6 +92,38 @@ static char *address_problem(const struct core_env *env, const Skep__Node *old,
                               address);
 }
 
+/* ---- floating addresses ---- */
+
+static char *clean_text(struct arena *a, const char *text)
+{
+    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, TEXT_BYTES_MAX), text);
+
+    utf8_clean(copy);
+    return copy;
+}
+
+/* An agent that has just started does not know the addresses yet, and must not lose them for it. */
+static Skep__FloatingReport *floating_of(const Skep__NodeDescription *old,
+                                         const Skep__FloatingReport *sent, struct arena *a)
+{
+    Skep__FloatingReport *r = MESSAGE_NEW(a, floating_report);
+
+    for (size_t i = 0; i < MIN(sent->n_own_addresses, (size_t)FLOATING_OWN_ADDRESSES_MAX); i++)
+        LIST_ADD(a, r->n_own_addresses, r->own_addresses, clean_text(a, sent->own_addresses[i]));
+    if (!sent->assigned && old != NULL && old->floating != NULL)
+        sent = old->floating;
+    for (size_t i = 0; i < MIN(sent->n_statuses, (size_t)FLOATING_ADDRESSES_MAX); i++) {
+        Skep__FloatingStatus *status = MESSAGE_NEW(a, floating_status);
+
+        status->address = clean_text(a, sent->statuses[i]->address);
+        status->held = sent->statuses[i]->held;
+        status->error = clean_text(a, sent->statuses[i]->error);
+        status->link_address = clean_text(a, sent->statuses[i]->link_address);
+        LIST_ADD(a, r->n_statuses, r->statuses, status);
+    }
+    return r;
+}
+
 /* ---- the whole ---- */
 
 /* Merges a new node description with the stored one. An agent that has just started describes only
@@ -111,9 +145,9 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         old != NULL) /* or a full node would get tasks whenever its agent starts */
         d->disk_full = old->disk_full;
     d->disk_unknown = false;
-    d->no_proxy =
-        arena_printf(a, "%.*s", (int)utf8_head(new->no_proxy, NO_PROXY_BYTES_MAX), new->no_proxy);
-    utf8_clean(d->no_proxy);
+    d->no_proxy = clean_text(a, new->no_proxy);
+    if (new->floating != NULL)
+        d->floating = floating_of(old, new->floating, a);
     if (old == NULL || strcmp(old->hostname, new->hostname) != 0) {
         d->hostname = arena_alloc(a, HOST_NAME_CHARS + 1);
         host_name_clean(new->hostname, d->hostname);
@@ -145,6 +179,11 @@ Skep__NodeDescription *describe_node(struct dispatcher *d, const struct core_env
     Skep__NodeDescription *now = described(old->description, c->description, a);
     char *problem = address_problem(env, old, c, a);
 
+    if (level_of_cluster(env->store) <
+        LEVEL_6) { /* they are omitted, and would count as a change */
+        now->floating = NULL;
+        now->proxy_fails = false;
+    }
     if (problem != NULL) {
         now->network = arena_dup(a, now->network, sizeof(*now->network));
         now->network->data_path_address = (char *)(uintptr_t)claimed(old->description);

@@ -58,6 +58,11 @@
     "sides[" #n "].node_id=n" #node " sides[" #n "].hostname=m" #node " sides[" #n                 \
     "].state=CURRENT sides[" #n "].whole=true "
 #define MIRRORED MOUNT "spec.mirror.size_bytes=1000"
+#define FLOATS                                                                                     \
+    "spec.floating.addresses[0]=192.0.2.9 floating[0].address=192.0.2.9 floating[0].node_id=n2 "
+#define FLOAT                                                                                      \
+    "description.network.mtu=1500 description.floating.statuses[0].address=192.0.2.9 "             \
+    "description.floating.statuses[0]."
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
@@ -96,6 +101,12 @@ static const struct row {
     { "root-ca-expiring:default!", .health = "root_ca_expires_at=1719h" },
     { "", .health = "root_ca_expires_at=1721h backup.taken_at=953h" },
     { "cluster-backup-old:default", .health = "backup.taken_at=951h" },
+    { "floating-address-unserved:default!", .cluster = FLOATS, .node = FLOAT "error=oops" },
+    { "floating-address-unserved:default", .cluster = FLOATS, .node = FLOAT "held=true " DRAINED },
+    { "floating-address-at-risk:default", .cluster = FLOATS, .node = FLOAT "held=true" },
+    { "", .cluster = FLOATS "spec.floating.hook=h", .node = FLOAT "held=true" },
+    { "floating-hook-failed:default!", .node = FLOAT "held=true",
+      .cluster = FLOATS "spec.floating.hook=h floating[0].hook_error=oops" },
     { "user-expiring:ci", .cluster = USER "1010h" },
     { "receiver-failing:chat", .receiver = "error=oops" },
     { "", .receiver = "type=json" },

@@ -1,0 +1,366 @@
+#include "agentd/entrance/entrance.h"
+
+#include <linux/netlink.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agentd/entrance/addresses.h"
+#include "agentd/entrance/handover.h"
+#include "common/log.h"
+#include "common/message.h"
+
+#define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
+
+enum {
+    CHECK_MS = 250,       /* between comparisons with the kernel on a host that has an address */
+    STAND_BY_MS = 1000,   /* on the other hosts */
+    IDLE_MS = 5000,       /* in a cluster without floating addresses */
+    ANNOUNCEMENTS = 8,    /* after a change, one with each comparison */
+    RETRY_MS = 30 * 1000, /* a host that failed to add an address offers itself again */
+    OWN_REPORTED_MAX = 32,
+    /* A shutdown waits so long for the leader to choose another holder, for the address to arrive
+     * there, and then for the open connections. */
+    SHUTDOWN_CHOICE_MS = 3000,
+    SHUTDOWN_ARRIVAL_MS = 20 * 1000,
+    SHUTDOWN_FINISH_MS = 3000,
+};
+
+/* Holds the floating address of one family. */
+struct slot {
+    struct ip ip; /* none: the cluster has no such address */
+    Skep__FloatingAssignment__Role role;
+    uint64_t role_ms;
+    struct ip former;
+    uint32_t rivals, announcements_left;
+    bool confirmed; /* the role comes from the present session */
+    bool wanted;    /* the address belongs on this host */
+    int device;     /* that has it; 0 = none */
+    struct ip link_address;
+    struct err error, failure; /* the second lasts until retry_ms */
+    uint64_t retry_ms;
+    bool announcing_fails;
+};
+
+struct entrance {
+    struct loop *loop;
+    struct description *description;
+    struct nl nl;
+    struct loop_timer timer;
+    struct slot slots[2];
+    bool assigned;
+    struct handover handover;
+    struct addresses found;
+};
+
+static struct slot *slot_of(struct entrance *en, const struct ip *ip)
+{
+    return &en->slots[ip->family == IP_V6];
+}
+
+/* ---- where an address goes ---- */
+
+static bool is_edge(const struct ip_net *link, const struct ip *ip)
+{
+    const struct ip first = ip_net_base(link).address, last = ip_net_last(link);
+
+    return ip_net_size(link) > 2 &&
+           (ip_equal(ip, &first) || (ip->family == IP_V4 && ip_equal(ip, &last)));
+}
+
+/* Returns the device whose subnet has the address, or else that of the default route. It returns 0
+ * with s->error if the host cannot have the address. */
+static int choose_device(struct entrance *en, struct slot *s)
+{
+    const struct gateway gateway = addresses_gateway(&en->nl, s->ip.family);
+    const struct host_address *link = NULL;
+    const char *mistake = ip_equal(&gateway.address, &s->ip) ? "it is the host's gateway" : NULL;
+
+    for (const struct host_address *a = en->found.items; a < en->found.items + en->found.count;
+         a++) {
+        if (a->floats || !ip_net_has(&a->net, &s->ip))
+            continue;
+        if (ip_equal(&a->net.address, &s->ip))
+            mistake = "it is the host's own address";
+        if (a->device != DEVICE_LOOPBACK && (link == NULL || a->net.prefix > link->net.prefix))
+            link = a;
+    }
+    int device = link != NULL ? link->device : gateway.device;
+
+    s->link_address = link != NULL ? link->net.address : (struct ip){ 0 };
+    if (link != NULL && is_edge(&link->net, &s->ip))
+        mistake = "it is the first or the last address of its subnet";
+    if (device == 0)
+        mistake = "no subnet of the host has it, and there is no default route";
+    if (mistake == NULL)
+        return device;
+    (void)err_set(&s->error, ERR_INVALID, "%s", mistake);
+    return 0;
+}
+
+/* The first IPv4 address of a device may become the source of the host's own connections. Ours is
+ * the first when the host's own was added again, as by DHCP. */
+static bool is_ahead(const struct addresses *found, const struct host_address *ours)
+{
+    bool before = false, after = false;
+
+    for (const struct host_address *a = found->items; a < found->items + found->count; a++) {
+        if (a->floats || a->device != ours->device || a->net.address.family != IP_V4)
+            continue;
+        before |= a < ours;
+        after |= a > ours;
+    }
+    return ours->net.address.family == IP_V4 && after && !before;
+}
+
+/* ---- comparing with the kernel ---- */
+
+static void add(struct entrance *en, struct slot *s, int device)
+{
+    char text[IP_CHARS + 1];
+
+    if (addresses_add(&en->nl, &s->ip, device, &s->failure) < 0) {
+        s->retry_ms = loop_now_ms(en->loop) + RETRY_MS;
+        return;
+    }
+    s->device = device;
+    s->announcements_left = ANNOUNCEMENTS;
+    if (device != DEVICE_LOOPBACK)
+        log_info("floating.added", "address=%s", ip_format(&s->ip, text));
+}
+
+static void take_off(struct entrance *en, const struct host_address *a)
+{
+    char text[IP_CHARS + 1];
+    struct err e = { 0 };
+
+    (void)ip_format(&a->net.address, text);
+    if (addresses_remove(&en->nl, &a->net.address, a->device, &e) < 0)
+        log_warn("floating.failed", "address=%s error=\"%s\"", text, e.message);
+    else if (slot_of(en, &a->net.address)->device != DEVICE_LOOPBACK)
+        log_info("floating.removed", "address=%s", text);
+}
+
+/* Puts the slot's address on this device, which may be 0, and takes it and any other floating
+ * address of the family off all others. It adds first, so that no connection notices. */
+static void put_on(struct entrance *en, struct slot *s, int device)
+{
+    const struct host_address *const end = en->found.items + en->found.count;
+
+    s->device = 0;
+    for (const struct host_address *a = en->found.items; a < end; a++) {
+        if (!a->floats || !ip_equal(&a->net.address, &s->ip) || a->device != device)
+            continue;
+        if (is_ahead(&en->found, a))
+            take_off(en, a);
+        else
+            s->device = device;
+    }
+    if (s->device != device && loop_now_ms(en->loop) >= s->retry_ms)
+        add(en, s, device);
+    for (const struct host_address *a = en->found.items; a < end; a++) {
+        if (a->floats && slot_of(en, &a->net.address) == s &&
+            (!ip_equal(&a->net.address, &s->ip) || a->device != device))
+            take_off(en, a);
+    }
+}
+
+static void announce(struct entrance *en, struct slot *s)
+{
+    char text[IP_CHARS + 1];
+    struct err e = { 0 };
+
+    if (s->role != ROLE(HOLD) || !s->confirmed || s->device == 0)
+        return;
+    bool fails = addresses_announce(&en->nl, &s->ip, s->device, &e) < 0;
+
+    if (fails && !s->announcing_fails)
+        log_warn("floating.failed", "address=%s error=\"%s\"", ip_format(&s->ip, text), e.message);
+    s->announcing_fails = fails;
+}
+
+/* The rules are there before the address comes, and go after it has gone. */
+static void compare(struct entrance *en, struct slot *s)
+{
+    const struct ip none = { .family = s == &en->slots[0] ? IP_V4 : IP_V6 };
+
+    s->error = (struct err){ 0 };
+    int device = s->ip.family != 0 ? choose_device(en, s) : 0;
+    bool is_on_link = device != 0 && s->link_address.family != 0;
+    bool relays = is_on_link && s->role == ROLE(HOLD) && s->former.family == s->ip.family;
+    bool hides = is_on_link && s->role == ROLE(FINISH) && s->wanted;
+
+    if (device != 0 && addresses_check_device(&en->nl, device, &s->error) < 0)
+        s->announcements_left = ANNOUNCEMENTS; /* for when the carrier is back */
+    if (relays)
+        handover_relay(&en->handover, &s->ip, &s->former);
+    if (hides && none.family == IP_V4)
+        handover_hide(&en->handover, &s->ip, &s->link_address);
+    if (hides && none.family == IP_V6) /* NDP answers only for the addresses of the device */
+        device = DEVICE_LOOPBACK;
+    put_on(en, s, s->wanted ? device : 0);
+    if (s->announcements_left > 0) {
+        s->announcements_left--;
+        announce(en, s);
+    }
+    if (!relays && en->assigned)
+        handover_relay(&en->handover, &none, NULL);
+    if (!hides && en->assigned && none.family == IP_V4)
+        handover_hide(&en->handover, &none, NULL);
+    if (s->error.code == 0 && loop_now_ms(en->loop) < s->retry_ms)
+        s->error = s->failure;
+}
+
+static void report(struct entrance *en)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__FloatingReport r = SKEP__FLOATING_REPORT__INIT;
+    char text[IP_NET_CHARS + 1];
+
+    r.assigned = en->assigned;
+    for (size_t i = 0; i < en->found.count && r.n_own_addresses < OWN_REPORTED_MAX; i++) {
+        if (!en->found.items[i].floats)
+            LIST_ADD(&a, r.n_own_addresses, r.own_addresses,
+                     arena_strdup(&a, ip_net_format(&en->found.items[i].net, text)));
+    }
+    for (struct slot *s = en->slots; s < en->slots + ARRAY_LEN(en->slots); s++) {
+        if (s->ip.family == 0)
+            continue;
+        Skep__FloatingStatus *status = MESSAGE_NEW(&a, floating_status);
+
+        status->address = arena_strdup(&a, ip_format(&s->ip, text));
+        status->held = s->device != 0;
+        status->error = s->error.message;
+        if (s->link_address.family != 0)
+            status->link_address = arena_strdup(&a, ip_format(&s->link_address, text));
+        LIST_ADD(&a, r.n_statuses, r.statuses, status);
+    }
+    description_set_floating(en->description, &r);
+}
+
+static void check(void *ctx, uint64_t now_ms)
+{
+    struct entrance *en = ctx;
+    bool loaded = addresses_load(&en->nl, &en->found, NULL) == 0;
+    uint64_t pause_ms = IDLE_MS;
+
+    for (struct slot *s = en->slots; s < en->slots + ARRAY_LEN(en->slots); s++) {
+        if (loaded)
+            compare(en, s);
+        if (s->ip.family != 0)
+            pause_ms = MIN(pause_ms, (uint64_t)(s->wanted ? CHECK_MS : STAND_BY_MS));
+    }
+    if (loaded)
+        report(en);
+    loop_timer_set(en->loop, &en->timer, now_ms + pause_ms, check, en);
+}
+
+/* ---- the leader's word ---- */
+
+/* Returns whether anything has changed. The assignment is NULL if the family has no address. */
+static bool assign(struct slot *s, const Skep__FloatingAssignment *given, const struct ip *ip,
+                   uint64_t now_ms)
+{
+    bool changed = !ip_equal(&s->ip, ip);
+    struct ip former = { 0 };
+
+    if (changed)
+        *s = (struct slot){ .ip = *ip };
+    if (given == NULL)
+        return changed;
+    if (ip_parse(given->former_address, &former, NULL) < 0)
+        former = (struct ip){ 0 };
+    if (s->confirmed && s->role == given->role && s->rivals == given->rivals &&
+        ip_equal(&s->former, &former))
+        return false;
+    if (s->role != given->role)
+        s->role_ms = now_ms;
+    s->role = given->role;
+    s->rivals = given->rivals;
+    s->former = former;
+    s->confirmed = true;
+    s->wanted = s->role == ROLE(HOLD) || (s->wanted && s->role != ROLE(STAND_BY));
+    s->announcements_left = ANNOUNCEMENTS;
+    return true;
+}
+
+void entrance_assign(struct entrance *en, Skep__FloatingAssignment *const *assignments,
+                     size_t count)
+{
+    const Skep__FloatingAssignment *given[ARRAY_LEN(en->slots)] = { NULL };
+    struct ip ips[ARRAY_LEN(en->slots)] = { { 0 } }, ip;
+    bool changed = !en->assigned;
+
+    for (size_t i = 0; i < count; i++) {
+        if (ip_parse(assignments[i]->address, &ip, NULL) < 0)
+            continue;
+        given[slot_of(en, &ip) - en->slots] = assignments[i];
+        ips[slot_of(en, &ip) - en->slots] = ip;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
+        changed |= assign(&en->slots[i], given[i], &ips[i], loop_now_ms(en->loop));
+    en->assigned = true;
+    if (changed)
+        check(en, loop_now_ms(en->loop));
+}
+
+void entrance_confirm(struct entrance *en)
+{
+    for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
+        announce(en, &en->slots[i]);
+}
+
+void entrance_doubt(struct entrance *en)
+{
+    for (size_t i = 0; en != NULL && i < ARRAY_LEN(en->slots); i++)
+        en->slots[i].confirmed = false;
+}
+
+bool entrance_delays_shutdown(const struct entrance *en, uint64_t began_ms)
+{
+    for (const struct slot *s = en->slots; s < en->slots + ARRAY_LEN(en->slots); s++) {
+        uint64_t until_ms = s->role == ROLE(HOLD)   ? began_ms + SHUTDOWN_CHOICE_MS
+                            : s->role == ROLE(KEEP) ? began_ms + SHUTDOWN_ARRIVAL_MS
+                                                    : s->role_ms + SHUTDOWN_FINISH_MS;
+
+        if (s->device != 0 && s->confirmed && loop_now_ms(en->loop) < until_ms)
+            return true;
+    }
+    return false;
+}
+
+/* ---- life ---- */
+
+struct entrance *entrance_new(struct loop *loop, struct description *description, struct err *e)
+{
+    struct entrance *en = xcalloc(1, sizeof(*en));
+
+    en->loop = loop;
+    en->description = description;
+    en->nl = (struct nl)NL_CLOSED;
+    if (nl_open(&en->nl, NETLINK_ROUTE, -1, e) < 0 || addresses_load(&en->nl, &en->found, e) < 0) {
+        entrance_free(en);
+        return NULL;
+    }
+    for (const struct host_address *a = en->found.items; a < en->found.items + en->found.count;
+         a++) {
+        if (!a->floats)
+            continue;
+        *slot_of(en, &a->net.address) =
+            (struct slot){ .ip = a->net.address,
+                           .role = a->device == DEVICE_LOOPBACK ? ROLE(FINISH) : ROLE(KEEP),
+                           .wanted = true };
+        handover_distrust(&en->handover, a->net.address.family);
+    }
+    check(en, loop_now_ms(loop));
+    return en;
+}
+
+void entrance_free(struct entrance *en)
+{
+    if (en == NULL)
+        return;
+    loop_timer_cancel(en->loop, &en->timer);
+    handover_deinit(&en->handover);
+    nl_close(&en->nl);
+    free(en);
+}

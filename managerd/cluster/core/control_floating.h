@@ -1,0 +1,12 @@
+/* Checks an operator's change of the floating addresses against the cluster. Pure. */
+#ifndef SKEP_MANAGERD_CLUSTER_CORE_CONTROL_FLOATING_H
+#define SKEP_MANAGERD_CLUSTER_CORE_CONTROL_FLOATING_H
+
+#include "managerd/model/control.h"
+
+/* Refuses a new address that a host or a network has already, and warns of one that may not reach
+ * the hosts. The spec is valid. */
+int control_floating_check(const struct control_env *env, const Skep__ClusterSpec *spec,
+                           struct control_subject *subject, struct err *e) MUST_CHECK;
+
+#endif

@@ -1,0 +1,321 @@
+#include "managerd/entrance/core/floating.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/backoff.h"
+#include "common/message.h"
+#include "common/model/node.h"
+#include "managerd/model/floating.h"
+#include "managerd/model/routes.h"
+#include "managerd/model/visitors.h"
+
+#define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
+
+enum { CALL_KEY_BYTES = 160 };
+
+/* Holds what only this leader knows of an address. The next leader therefore calls the hook again,
+ * which repairs a call that its predecessor did not finish. */
+struct memo {
+    char call[CALL_KEY_BYTES]; /* identifies the hook's last call */
+    bool ended;
+    char error[ERR_MESSAGE_BYTES_MAX];
+    uint32_t failures;
+    uint64_t retry_ms;
+    struct id former; /* finishes its connections until finish_ms */
+    uint64_t finish_ms;
+};
+
+struct floating {
+    bool due, routes_known, has_routes;
+    uint64_t wake_ms;
+    struct memo memos[FLOATING_ADDRESSES_MAX]; /* in the order of the records */
+    struct memo *calling;
+    /* These say who has yet to be told: every node after an id, and the last few holders. */
+    bool tells_all;
+    struct id told_until;
+    size_t holders_left;
+};
+
+/* ---- agents ---- */
+
+static Skep__FloatingAssignment__Role role_of(const Skep__FloatingAddress *record,
+                                              const char *node_id)
+{
+    if (strcmp(record->node_id, node_id) == 0)
+        return ROLE(HOLD);
+    if (strcmp(record->former_node_id, node_id) == 0)
+        return record->arrived ? ROLE(FINISH) : ROLE(KEEP);
+    return record->node_id[0] == '\0' ? ROLE(KEEP) : ROLE(STAND_BY);
+}
+
+static uint32_t count_rivals(const struct store *s, const Skep__FloatingAddress *record)
+{
+    uint32_t count = 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o))
+        count += strcmp(object_id(o), record->node_id) != 0 &&
+                 floating_is_on((const Skep__Node *)o, record->address);
+    return count;
+}
+
+size_t floating_assignments(struct arena *a, const struct store *s, const char *node_id,
+                            Skep__FloatingAssignment ***ret)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+    size_t count = 0;
+
+    *ret = NULL;
+    for (size_t i = 0; cluster != NULL && i < cluster->n_floating; i++) {
+        const Skep__FloatingAddress *record = cluster->floating[i];
+        const Skep__FloatingStatus *former =
+            floating_status(store_node(s, record->former_node_id), record->address);
+        Skep__FloatingAssignment *one = MESSAGE_NEW(a, floating_assignment);
+
+        one->address = record->address;
+        one->role = role_of(record, node_id);
+        if (one->role == ROLE(HOLD))
+            one->rivals = count_rivals(s, record);
+        if (one->role == ROLE(HOLD) && former != NULL && former->held)
+            one->former_address = former->link_address;
+        LIST_ADD(a, count, *ret, one);
+    }
+    return count;
+}
+
+bool floating_next_changed(struct floating *f, const struct store *s, struct id *ret_node)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+
+    while (f->holders_left > 0) {
+        size_t at = --f->holders_left;
+
+        if (cluster != NULL && at < cluster->n_floating &&
+            cluster->floating[at]->node_id[0] != '\0') {
+            *ret_node = id_from_str(cluster->floating[at]->node_id);
+            return true;
+        }
+    }
+    const ProtobufCMessage *node =
+        f->tells_all ? store_after(s, SKEP__KIND__KIND_NODE, f->told_until.s) : NULL;
+
+    f->tells_all = node != NULL;
+    if (node != NULL)
+        *ret_node = f->told_until = id_from_str(object_id(node));
+    return node != NULL;
+}
+
+/* ---- the hook ---- */
+
+static void name_call(const struct store *s, const Skep__FloatingAddress *record,
+                      char ret[CALL_KEY_BYTES])
+{
+    (void)snprintf(ret, CALL_KEY_BYTES, "%s %s %s", floating_settings(s)->hook, record->address,
+                   record->node_id);
+}
+
+static bool is_last_call(const struct memo *m, const struct store *s,
+                         const Skep__FloatingAddress *record)
+{
+    char call[CALL_KEY_BYTES];
+
+    name_call(s, record, call);
+    return strcmp(m->call, call) == 0;
+}
+
+uint64_t floating_next_call(struct floating *f, const struct core_env *env, struct arena *a,
+                            struct floating_call *ret)
+{
+    const struct store *s = env->store;
+    const Skep__Cluster *cluster = store_cluster(s);
+    const Skep__FloatingAddress *record = NULL;
+    struct memo *next = NULL;
+    uint64_t next_ms = CORE_NEVER;
+
+    if (floating_settings(s)->hook[0] == '\0')
+        return CORE_NEVER;
+    for (size_t i = 0; i < MIN(cluster->n_floating, ARRAY_LEN(f->memos)); i++) {
+        const Skep__FloatingAddress *r = cluster->floating[i];
+        const Skep__Node *holder = store_node(s, r->node_id);
+        struct memo *m = &f->memos[i];
+        uint64_t at_ms = is_last_call(m, s, r) ? m->retry_ms : 0;
+
+        /* The provider must not send visitors to a host before that has the address. */
+        if (at_ms < next_ms && !node_is_down(holder) && floating_is_on(holder, r->address)) {
+            next = m;
+            next_ms = at_ms;
+            record = r;
+        }
+    }
+    if (next == NULL || next_ms > env->now_ms)
+        return next_ms;
+    const Skep__NodeStatus *status = store_node(s, record->node_id)->status;
+
+    if (!is_last_call(next, s, record)) {
+        name_call(s, record, next->call);
+        next->ended = false;
+        next->failures = 0;
+    }
+    f->calling = next;
+    *ret = (struct floating_call){
+        .hook = arena_strdup(a, floating_settings(s)->hook),
+        .address = arena_strdup(a, record->address),
+        .node_id = arena_strdup(a, record->node_id),
+        .hostname = arena_strdup(a, record->hostname),
+        .node_address = arena_strdup(a, status != NULL ? status->address : ""),
+    };
+    return 0;
+}
+
+void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)
+{
+    struct memo *m = TAKE_PTR(f->calling);
+
+    if (m == NULL) /* the call belongs to an earlier leadership */
+        return;
+    m->ended = true;
+    (void)snprintf(m->error, sizeof(m->error), "%s", error);
+    m->retry_ms = CORE_NEVER;
+    if (error[0] != '\0')
+        m->retry_ms =
+            now_ms + backoff_ms(m->failures++, FLOATING_RETRY_MS_FIRST, FLOATING_RETRY_MS_MAX);
+    f->due = true;
+}
+
+/* ---- the core ---- */
+
+static void note_arrival(struct memo *m, const struct store *s, Skep__FloatingAddress *record)
+{
+    bool routed = floating_settings(s)->hook[0] == '\0';
+
+    if (routed) {
+        record->hook_error = (char *)"";
+    } else if (m->ended && is_last_call(m, s, record)) {
+        record->hook_error = m->error;
+        routed = m->error[0] == '\0';
+    }
+    /* An address that returns to the host of the last call gets a call of its own. */
+    if (!is_last_call(m, s, record))
+        m->call[0] = '\0';
+    record->arrived |= routed && floating_is_on(store_node(s, record->node_id), record->address);
+}
+
+/* Returns when the former holder's time is over. */
+static uint64_t time_former(struct memo *m, Skep__FloatingAddress *record, uint64_t now_ms)
+{
+    const char *former = record->arrived ? record->former_node_id : "";
+
+    if (strcmp(m->former.s, former) != 0) {
+        m->former = id_from_str(former);
+        m->finish_ms = now_ms + FLOATING_FINISH_MS;
+    }
+    if (former[0] == '\0')
+        return CORE_NEVER;
+    if (now_ms < m->finish_ms)
+        return m->finish_ms;
+    record->former_node_id = (char *)"";
+    return CORE_NEVER;
+}
+
+static bool same_records(const Skep__Cluster *a, const Skep__Cluster *b)
+{
+    bool same = a->n_floating == b->n_floating;
+
+    for (size_t i = 0; same && i < a->n_floating; i++)
+        same = message_equal(&a->floating[i]->base, &b->floating[i]->base);
+    return same;
+}
+
+static uint64_t core_run(void *core, const struct core_env *env, struct store_tx *tx)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Cluster *old = store_cluster(env->store);
+    struct floating *f = core;
+
+    if (old == NULL || old->n_floating + floating_settings(env->store)->n_addresses == 0)
+        return CORE_NEVER;
+    if (!f->due && env->now_ms < f->wake_ms)
+        return f->wake_ms;
+    Skep__Cluster cluster = *old;
+
+    if (!f->routes_known)
+        f->has_routes = visitors_have_routes(env->store);
+    f->routes_known = true;
+    f->due = false;
+    f->wake_ms = CORE_NEVER;
+    cluster.n_floating = floating_place(&a, env->store, f->has_routes, &cluster.floating);
+    for (size_t i = 0; i < cluster.n_floating; i++) {
+        note_arrival(&f->memos[i], env->store, cluster.floating[i]);
+        uint64_t finish_ms = time_former(&f->memos[i], cluster.floating[i], env->now_ms);
+
+        f->wake_ms = MIN(f->wake_ms, finish_ms);
+    }
+    if (!same_records(old, &cluster))
+        store_tx_update(tx, &cluster.base, old->meta->version, 0);
+    return f->wake_ms;
+}
+
+static const ProtobufCMessage *report_of(const ProtobufCMessage *object)
+{
+    const Skep__Node *node = (const Skep__Node *)object;
+
+    if (node == NULL || node->description == NULL)
+        return NULL;
+    return (const ProtobufCMessage *)node->description->floating;
+}
+
+static void core_on_event(void *core, const struct store_event *ev)
+{
+    struct floating *f = core;
+    bool is_node = ev->kind == SKEP__KIND__KIND_NODE;
+    bool is_cluster = ev->kind == SKEP__KIND__KIND_CLUSTER;
+
+    if (ev->kind == SKEP__KIND__KIND_SERVICE && routes_touched(ev))
+        f->routes_known = false;
+    f->due |= is_node || is_cluster || !f->routes_known;
+    if (is_node && !message_equal(report_of(ev->before), report_of(ev->after)))
+        f->holders_left = FLOATING_ADDRESSES_MAX;
+    if (is_cluster && ev->before != NULL && ev->after != NULL &&
+        !same_records((const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after)) {
+        f->holders_left = FLOATING_ADDRESSES_MAX; /* they come first in a large cluster */
+        f->tells_all = true;
+        f->told_until = (struct id){ "" };
+    }
+}
+
+static void core_on_result(void *core, int rc)
+{
+    ((struct floating *)core)->due |= rc < 0;
+}
+
+static void core_stop(void *core)
+{
+    *(struct floating *)core = (struct floating){ .due = true };
+}
+
+static void core_start(void *core, const struct core_env *env)
+{
+    (void)env; /* every run reads the whole state */
+    core_stop(core);
+}
+
+const struct core_ops floating_ops = {
+    .name = "floating",
+    .start = core_start,
+    .stop = core_stop,
+    .on_event = core_on_event,
+    .run = core_run,
+    .on_result = core_on_result,
+};
+
+struct floating *floating_new(void)
+{
+    return xcalloc(1, sizeof(struct floating));
+}
+
+void floating_free(struct floating *f)
+{
+    free(f);
+}

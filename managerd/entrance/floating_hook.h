@@ -1,0 +1,15 @@
+/* Runs the program that tells a cloud provider who holds a floating address, as a job on the
+ * leader. core/floating.h decides when. Loop thread. */
+#ifndef SKEP_MANAGERD_ENTRANCE_FLOATING_HOOK_H
+#define SKEP_MANAGERD_ENTRANCE_FLOATING_HOOK_H
+
+#include "managerd/consensus/replica/replica.h"
+
+struct floating_hook *floating_hook_new(struct loop *loop, struct replica *replica);
+void floating_hook_free(struct floating_hook *h);
+/* Starts the next call, if one is due and none runs. */
+void floating_hook_run(struct floating_hook *h);
+/* Ends the running call, because the next leader makes its own. */
+void floating_hook_cancel(struct floating_hook *h);
+
+#endif

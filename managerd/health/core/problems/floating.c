@@ -1,0 +1,124 @@
+/* Finds the problems of floating addresses. */
+#include <string.h>
+
+#include "common/model/node.h"
+#include "managerd/health/core/problems/scan.h"
+#include "managerd/model/floating.h"
+#include "managerd/model/visitors.h"
+
+#define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
+
+enum { REASONS_MAX = 3 };
+
+/* Says of the first few nodes, other than the holder, why they cannot take the address. */
+static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
+{
+    const char *text = "";
+    size_t count = 0;
+
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE);
+         o != NULL && count < REASONS_MAX; o = store_next(s->store, o)) {
+        const char *why =
+            floating_obstacle(s->arena, s->store, (const Skep__Node *)o, f->address, has_routes);
+
+        if (why != NULL && strcmp(object_id(o), f->node_id) != 0)
+            text = arena_printf(s->arena, "%s%s%s %s", text, count++ > 0 ? "; " : ": ",
+                                object_name(o), why);
+    }
+    return text;
+}
+
+/* Tells whether a host that takes visitors was left out for a reason of this address. The reasons
+ * of other hosts are problems of their own, or an operator's wish. */
+static bool has_unfit_host(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
+{
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s->store, o)) {
+        if (strcmp(object_id(o), f->node_id) != 0 &&
+            visitors_obstacle((const Skep__Node *)o, has_routes) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const char *why,
+                          bool has_routes)
+{
+    const char *holder =
+        f->node_id[0] != '\0' ? arena_printf(s->arena, "Its holder %s %s. ", f->hostname, why) : "";
+    Skep__Problem *p = scan_report(s, PROBLEM_FLOATING_UNSERVED,
+                                   arena_printf(s->arena, "has no host for %s", f->address),
+                                   "%sNo %shost can take the floating address%s", holder,
+                                   holder[0] != '\0' ? "other " : "", reasons(s, f, has_routes));
+    const Skep__Node *node = store_node(s->store, f->node_id);
+    const Skep__FloatingStatus *status = floating_status(node, f->address);
+    const Skep__FloatingAddress *stored = floating_find(s->store, f->address);
+    bool is_checked = false;
+
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s->store, o))
+        is_checked |= floating_status((const Skep__Node *)o, f->address) != NULL;
+    if (node_is_ready(node) && node_is_drained(node) && status != NULL && status->error[0] == '\0')
+        p->severity = SKEP__PROBLEM__SEVERITY__WARNING; /* it still serves */
+    else if (stored == NULL ||
+             (!is_checked &&
+              s->now_ns - store_cluster(s->store)->meta->updated_at < FIRST_REPORTS_NS))
+        p->severity = SKEP__PROBLEM__SEVERITY__NOTICE;
+}
+
+static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
+{
+    const char *summary = arena_printf(s->arena, "may lose the visitors of %s", f->address);
+    const Skep__Node *owner = NULL;
+    struct ip ip;
+
+    if (ip_parse(f->address, &ip, NULL) == 0)
+        owner = floating_owner(s->store, &ip);
+    if (owner != NULL && !node_is_down(owner))
+        scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
+                    "Node %s has the floating address as its own. Remove it from that host's "
+                    "configuration",
+                    object_name(&owner->base));
+    else if (floating_settings(s->store)->hook[0] == '\0' &&
+             !floating_has_link(s->store, f->address))
+        scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
+                    "No host has an address in its subnet, so it may not reach %s. Give the hosts "
+                    "such addresses, or run 'ctl cluster update --floating-hook NAME'",
+                    f->hostname);
+    else if (floating_successor(s->store, f->address, "", has_routes) == NULL &&
+             has_unfit_host(s, f, has_routes))
+        scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
+                    "No host could take the floating address over from %s%s", f->hostname,
+                    reasons(s, f, has_routes));
+}
+
+/* It judges the addresses as the leader is about to store them, so that a move is no problem. */
+void find_in_floating(struct scan *s, const void *object)
+{
+    (void)object;
+    if (floating_settings(s->store)->n_addresses == 0)
+        return;
+    bool has_routes = visitors_have_routes(s->store);
+
+    s->list.n_floating = floating_place(s->arena, s->store, has_routes, &s->list.floating);
+    for (size_t i = 0; i < s->list.n_floating; i++) {
+        const Skep__FloatingAddress *f = s->list.floating[i];
+        const char *why = floating_obstacle(s->arena, s->store, store_node(s->store, f->node_id),
+                                            f->address, has_routes);
+
+        if (why != NULL)
+            find_unserved(s, f, why, has_routes);
+        else
+            find_risk(s, f, has_routes);
+        if (f->hook_error[0] == '\0')
+            continue;
+        Skep__Problem *p =
+            scan_report(s, PROBLEM_FLOATING_HOOK_FAILED,
+                        arena_printf(s->arena, "cannot send %s to %s", f->address, f->hostname),
+                        "The leader keeps calling " FLOATING_HOOK_DIR "/%s, but %s",
+                        floating_settings(s->store)->hook, f->hook_error);
+
+        if (f->arrived) /* an earlier call has succeeded */
+            p->severity = SKEP__PROBLEM__SEVERITY__WARNING;
+    }
+}

@@ -1,0 +1,224 @@
+#include "managerd/model/floating.h"
+
+#include <string.h>
+
+#include "common/model/level.h"
+#include "common/model/node.h"
+#include "managerd/model/visitors.h"
+
+static const Skep__Node *next_node(const struct store *s, const Skep__Node *node)
+{
+    return (const Skep__Node *)(node == NULL ? store_first(s, SKEP__KIND__KIND_NODE)
+                                             : store_next(s, &node->base));
+}
+
+static const Skep__FloatingReport *report_of(const Skep__Node *node)
+{
+    static const Skep__FloatingReport none = SKEP__FLOATING_REPORT__INIT;
+
+    if (node == NULL || node->description == NULL || node->description->floating == NULL)
+        return &none;
+    return node->description->floating;
+}
+
+const Skep__FloatingSettings *floating_settings(const struct store *s)
+{
+    static const Skep__FloatingSettings none = SKEP__FLOATING_SETTINGS__INIT;
+    const Skep__Cluster *cluster = store_cluster(s);
+
+    if (cluster == NULL || cluster->spec == NULL || cluster->spec->floating == NULL)
+        return &none;
+    return cluster->spec->floating;
+}
+
+const Skep__FloatingAddress *floating_find(const struct store *s, const char *address)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+
+    for (size_t i = 0; cluster != NULL && i < cluster->n_floating; i++) {
+        if (strcmp(cluster->floating[i]->address, address) == 0)
+            return cluster->floating[i];
+    }
+    return NULL;
+}
+
+const Skep__FloatingStatus *floating_status(const Skep__Node *node, const char *address)
+{
+    const Skep__FloatingReport *report = report_of(node);
+
+    for (size_t i = 0; i < report->n_statuses; i++) {
+        if (strcmp(report->statuses[i]->address, address) == 0)
+            return report->statuses[i];
+    }
+    return NULL;
+}
+
+bool floating_is_on(const Skep__Node *node, const char *address)
+{
+    const Skep__FloatingStatus *status = floating_status(node, address);
+
+    return status != NULL && status->held;
+}
+
+static bool names(const char *text, const struct ip *ip)
+{
+    struct ip_net net;
+
+    return ip_net_parse_host(text, &net, NULL) == 0 && ip_equal(&net.address, ip);
+}
+
+const Skep__Node *floating_owner(const struct store *s, const struct ip *ip)
+{
+    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+        const Skep__FloatingReport *report = report_of(node);
+        const Skep__NodeDescription *d = node->description;
+        bool owns = (node->status != NULL && names(node->status->address, ip)) ||
+                    (d != NULL && d->network != NULL && names(d->network->data_path_address, ip));
+
+        for (size_t i = 0; i < report->n_own_addresses; i++)
+            owns |= names(report->own_addresses[i], ip);
+        if (owns)
+            return node;
+    }
+    return NULL;
+}
+
+bool floating_has_link(const struct store *s, const char *address)
+{
+    struct ip_net link;
+    struct ip ip;
+
+    if (ip_parse(address, &ip, NULL) < 0)
+        return false;
+    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+        const Skep__FloatingReport *report = report_of(node);
+
+        for (size_t i = 0; i < report->n_own_addresses; i++) {
+            if (ip_net_parse(report->own_addresses[i], &link, NULL) == 0 && ip_net_has(&link, &ip))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* ---- who can hold an address ---- */
+
+/* A hook brings the address to any host. Without one, a host outside the address's subnet may still
+ * be on its cable, but it is only tried if no host is inside. */
+static bool needs_link(const struct store *s, const char *address)
+{
+    return floating_settings(s)->hook[0] == '\0' && floating_has_link(s, address);
+}
+
+static const char *obstacle_of(struct arena *a, const Skep__Node *node, const char *address,
+                               bool has_routes, bool link_needed)
+{
+    const Skep__FloatingStatus *status = floating_status(node, address);
+    const char *why = visitors_obstacle(node, has_routes);
+
+    if (why != NULL)
+        return why;
+    if (status == NULL)
+        return node->description->feature_level < LEVEL_6 ? "has an agent that is too old"
+                                                          : "has not checked the address yet";
+    if (status->error[0] != '\0')
+        return arena_printf(a, "cannot have it: %s", status->error);
+    return link_needed && status->link_address[0] == '\0' ? "is not on its link" : NULL;
+}
+
+const char *floating_obstacle(struct arena *a, const struct store *s, const Skep__Node *node,
+                              const char *address, bool has_routes)
+{
+    return obstacle_of(a, node, address, has_routes, needs_link(s, address));
+}
+
+/* A host that still has the address needs no move. A worker's loss is noticed sooner than a
+ * manager's, which may take an election first. */
+static int rank_of(const Skep__Node *node, const char *address, const char *beside)
+{
+    bool is_active = node->spec == NULL ||
+                     node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+
+    return 8 * floating_is_on(node, address) + 4 * is_active + 2 * (strcmp(node->id, beside) == 0) +
+           (node->manager == NULL);
+}
+
+const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
+                                     bool has_routes)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__FloatingAddress *f = floating_find(s, address);
+    const Skep__Node *best = NULL;
+    bool link_needed = needs_link(s, address);
+
+    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+        if ((f != NULL && strcmp(f->node_id, node->id) == 0) ||
+            obstacle_of(&a, node, address, has_routes, link_needed) != NULL)
+            continue;
+        if (best == NULL || rank_of(node, address, beside) > rank_of(best, address, beside))
+            best = node;
+    }
+    return best;
+}
+
+/* ---- where it belongs ---- */
+
+/* Tells whether the node still serves the connections that it has accepted on the address. */
+static bool still_serves(const Skep__Node *node, const char *address)
+{
+    return (node_is_ready(node) || node_is_shutting_down(node)) && floating_is_on(node, address) &&
+           floating_status(node, address)->error[0] == '\0';
+}
+
+static void give(const struct store *s, Skep__FloatingAddress *f, const Skep__Node *next)
+{
+    /* Until the address has arrived at a holder, visitors still go to the one before. */
+    bool former_stays = !f->arrived && f->former_node_id[0] != '\0';
+
+    if (!former_stays && still_serves(store_node(s, f->node_id), f->address))
+        f->former_node_id = f->node_id;
+    f->node_id = next != NULL ? next->id : (char *)"";
+    f->arrived = false;
+    f->hook_error = (char *)"";
+}
+
+static void place(struct arena *a, const struct store *s, Skep__FloatingAddress *f,
+                  const char *beside, bool has_routes)
+{
+    const Skep__Node *holder = store_node(s, f->node_id);
+
+    if (floating_obstacle(a, s, holder, f->address, has_routes) != NULL) {
+        const Skep__Node *next = floating_successor(s, f->address, beside, has_routes);
+
+        /* A holder that still runs is better than none. */
+        if (next != NULL || node_is_down(holder)) {
+            give(s, f, next);
+            holder = next;
+        }
+    }
+    f->hostname = (char *)(holder != NULL ? object_name(&holder->base) : "");
+    if (strcmp(f->former_node_id, f->node_id) == 0 ||
+        !still_serves(store_node(s, f->former_node_id), f->address))
+        f->former_node_id = (char *)"";
+}
+
+size_t floating_place(struct arena *a, const struct store *s, bool has_routes,
+                      Skep__FloatingAddress ***ret)
+{
+    const Skep__FloatingSettings *settings = floating_settings(s);
+    size_t count = MIN(settings->n_addresses, (size_t)FLOATING_ADDRESSES_MAX);
+    Skep__FloatingAddress **all = arena_array(a, count + 1, sizeof(Skep__FloatingAddress *));
+
+    for (size_t i = 0; i < count; i++) {
+        const Skep__FloatingAddress *old = floating_find(s, settings->addresses[i]);
+
+        all[i] = MESSAGE_NEW(a, floating_address);
+        if (old != NULL)
+            *all[i] = *old;
+        all[i]->address = settings->addresses[i];
+    }
+    for (size_t i = 0; i < count; i++)
+        place(a, s, all[i], all[count - 1 - i]->node_id, has_routes);
+    *ret = all;
+    return count;
+}

@@ -1,0 +1,39 @@
+/* Says which hosts can hold a floating address, and where each address belongs. Pure.
+ * `has_routes` is visitors_have_routes(). Results point into the arena and the store. */
+#ifndef SKEP_MANAGERD_MODEL_FLOATING_H
+#define SKEP_MANAGERD_MODEL_FLOATING_H
+
+#include "common/arena.h"
+#include "common/ip.h"
+#include "managerd/store/store.h"
+
+#define FLOATING_HOOK_DIR "/etc/skep/floating-hooks"
+
+enum { FLOATING_ADDRESSES_MAX = 2, FLOATING_OWN_ADDRESSES_MAX = 32 };
+
+/* Returns empty settings if the cluster has none. */
+const Skep__FloatingSettings *floating_settings(const struct store *s);
+/* Returns the cluster's record of the address, or NULL. */
+const Skep__FloatingAddress *floating_find(const struct store *s, const char *address);
+/* Returns what the node, which may be NULL, has said about the address, or NULL. */
+const Skep__FloatingStatus *floating_status(const Skep__Node *node, const char *address);
+bool floating_is_on(const Skep__Node *node, const char *address);
+/* Returns a node whose host has this address as its own, or NULL. */
+const Skep__Node *floating_owner(const struct store *s, const struct ip *ip);
+/* Tells whether any node has said that it is on the address's link. */
+bool floating_has_link(const struct store *s, const char *address);
+
+/* Returns NULL if the node can hold the address now. Otherwise it returns why not, in words that
+ * continue the node's name. */
+const char *floating_obstacle(struct arena *a, const struct store *s, const Skep__Node *node,
+                              const char *address, bool has_routes);
+/* Returns the node that can best take the address over from its holder, or NULL. `beside` is the id
+ * of a node that holds another address, or "". */
+const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
+                                     bool has_routes);
+/* Returns a record for each address of the settings, as it shall be now: an address moves only if
+ * its holder has an obstacle. The caller may change the records, but not their texts. */
+size_t floating_place(struct arena *a, const struct store *s, bool has_routes,
+                      Skep__FloatingAddress ***ret);
+
+#endif
