@@ -1,11 +1,14 @@
 #include "managerd/model/mirrors.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "common/model/compose_rules.h"
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
+#include "common/model/mirror.h"
+#include "common/message.h"
 
 /* ---- what specs ask for ---- */
 
@@ -21,11 +24,44 @@ const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mou
     return m->volume_unmirrored || !volume_mount_may_bind(m) ? NULL : mirrors_name_of_spec(spec);
 }
 
+const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec)
+{
+    const char *stack = compose_label(spec, STACK_LABEL);
+
+    return stack != NULL ? stack : "";
+}
+
+Skep__Mirror *mirrors_new(struct arena *a, const char *name, uint64_t size_bytes)
+{
+    Skep__Mirror *m = MESSAGE_NEW(a, mirror);
+
+    m->spec = MESSAGE_NEW(a, mirror_spec);
+    m->spec->annotations = MESSAGE_NEW(a, annotations);
+    m->spec->annotations->name = (char *)name;
+    m->spec->size_bytes = size_bytes;
+    return m;
+}
+
+/* Such a service replicates itself, and must not be drawn to the mirror by a VOLUME of its image.
+ */
+static bool has_opted_out(const Skep__ServiceSpec *spec)
+{
+    const Skep__ContainerSpec *c = spec->task->container;
+    bool any = false;
+
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        if (mirrors_name_of_mount(spec, c->mounts[i]) != NULL)
+            return false;
+        any |= c->mounts[i]->volume_unmirrored;
+    }
+    return any;
+}
+
 /* A global service has such volumes on every node, and a bound one cannot follow the mirror. */
 bool mirrors_take_anonymous(const Skep__ServiceSpec *spec)
 {
     return spec->mirror != NULL && compose_keeps_replicas(spec) && !service_is_global(spec) &&
-           compose_label(spec, BINDS_LABEL_NODE) == NULL;
+           compose_label(spec, BINDS_LABEL_NODE) == NULL && !has_opted_out(spec);
 }
 
 /* ---- finding mirrors ---- */
@@ -62,7 +98,7 @@ const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v)
 
 const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m)
 {
-    if (m == NULL || m->active_node_id[0] == '\0' || m->next_node_id[0] != '\0' || m->releasing)
+    if (m == NULL || !m->formatted || mirror_holds_tasks(m))
         return NULL;
     return store_node(s, m->active_node_id);
 }
@@ -77,11 +113,17 @@ bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m)
     return m->formatted;
 }
 
+uint64_t mirrors_free_bytes(const Skep__Mirror *m)
+{
+    /* The file system keeps some room for itself. */
+    return m->used_bytes + m->free_bytes > 0 ? m->free_bytes : m->spec->size_bytes / 10 * 9;
+}
+
 /* ---- what belongs to a mirror ---- */
 
 static bool is_named(const Skep__Mirror *m, const char *name)
 {
-    return name != NULL && strcmp(name, m->spec->annotations->name) == 0;
+    return name != NULL && strcasecmp(name, m->spec->annotations->name) == 0;
 }
 
 static bool lies_on(const Skep__Mirror *m, const Skep__Volume *v)
@@ -112,6 +154,8 @@ static bool needs_mirror(const struct store *s, const Skep__Service *service, co
     CLEANUP_ARENA struct arena a = { 0 };
     const struct volume_uses uses = volume_uses_of_slot(&a, s, service, 1);
 
+    if (compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
+        return false;
     for (size_t i = 0; i < uses.count; i++) {
         if (is_named(m, uses.items[i].mirror) ||
             lies_on(m, mirrors_volume_named(s, uses.items[i].name)))

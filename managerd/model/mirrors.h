@@ -8,12 +8,19 @@
 #include "common/arena.h"
 #include "managerd/store/store.h"
 
+#define MIRRORS_BYTES_MIN (UINT64_C(64) << 20)
+#define MIRRORS_BYTES_MAX (UINT64_C(16) << 40) /* ext4 with blocks of 4 KiB grows no further */
+
 /* ---- what specs ask for ---- */
 
 /* Return the name of the mirror that a service asks for, or that one of its mounts does; or NULL.
  */
 const char *mirrors_name_of_spec(const Skep__ServiceSpec *spec);
 const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mount *m);
+/* Returns the stack that would own the service's mirror; "" = none. */
+const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec);
+/* Returns a mirror without an id or sides. */
+Skep__Mirror *mirrors_new(struct arena *a, const char *name, uint64_t size_bytes);
 /* Tells whether the service's new anonymous volumes belong on its mirror. */
 bool mirrors_take_anonymous(const Skep__ServiceSpec *spec);
 
@@ -26,11 +33,14 @@ const Skep__Mirror *mirrors_named(const struct store *s, const char *name);
 const Skep__Volume *mirrors_volume_named(const struct store *s, const char *name);
 /* Returns the name of the mirror that v's services ask for, or NULL. */
 const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v);
-/* Returns the active side's node, unless the mirror, which may be NULL, is changing sides. The node
- * need not be ready. */
+/* Returns the active side's node, unless the mirror, which may be NULL, has no file system yet or
+ * is changing sides. The node need not be ready. */
 const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
 /* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
+
+/* Returns the room for further data; an estimate until the host has reported it. */
+uint64_t mirrors_free_bytes(const Skep__Mirror *m);
 
 /* ---- what belongs to a mirror; both read all objects of a kind ---- */
 
@@ -48,7 +58,7 @@ struct mirrors_services {
     size_t count;
 };
 /* Returns the services that have to run on the active host: they mount a volume that lies on the
- * mirror or belongs there. */
+ * mirror or belongs there. A `compose run` does not count. */
 struct mirrors_services mirrors_services_of(struct arena *a, const struct store *s,
                                             const Skep__Mirror *m);
 

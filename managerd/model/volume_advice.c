@@ -6,6 +6,7 @@
 #include "common/text.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/mirrors.h"
 
 #define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
 
@@ -137,7 +138,13 @@ static void add_release(struct ways *w)
 static char *list_ways(struct ways *w, size_t length_max)
 {
     const Skep__Volume *twin = volume_twin(w->store, w->volume);
+    const Skep__Mirror *m = mirrors_get(w->store, w->volume->mirror_id);
 
+    /* Anything else would give up writes that one of the mirror's hosts has. */
+    if (m != NULL && !mirrors_is_lost(w->store, m) && !volume_is_missing(w->volume))
+        return arena_printf(w->arena,
+                            "run 'ctl volume failover %.64s' if mirror %.40s does not fail over by itself",
+ volume_name(w->volume), object_name(&m->base));
     if (twin != NULL)
         return arena_printf(w->arena,
                             "remove the node with 'ctl node rm' to use the same volume on %s",

@@ -104,6 +104,7 @@ Skep__VolumeCopy *volume_supersede(const struct core_env *env, struct arena *a, 
 
     copy->role = ROLE(SUPERSEDED);
     copy->in_engine = true;
+    copy->mirror_id = from->mirror_id;
     copy->size_bytes = from->size_bytes;
     copy->taken_at = env->wall_ns;
     copy->identity = volume_mark_of(from).identity;

@@ -683,6 +683,7 @@ struct volume_settings volume_settings_of(const struct store *s, const Skep__Vol
         if (use == NULL)
             continue;
         settings.in_use = true;
+        settings.written |= use->writes;
         settings.mirror = settings.mirror != NULL ? settings.mirror : use->mirror;
         merge_settings(use, &settings.policy, &settings.standby_ns);
     }

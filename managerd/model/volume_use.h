@@ -131,6 +131,7 @@ bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, u
 /* What the existing services that claim a volume ask for. */
 struct volume_settings {
     bool in_use;               /* such a service exists and still mounts the volume */
+    bool written;              /* one of them writes to it */
     Skep__VolumePolicy policy; /* failover before wait before fresh; UNSET unless in_use */
     int64_t standby_ns;        /* the shortest; 0: none */
     const char *mirror;        /* the name of the mirror that any of them asks for, or NULL */

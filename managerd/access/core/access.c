@@ -122,6 +122,8 @@ const char *access_stack_of(const struct store *s, const ProtobufCMessage *objec
         return STACK_OF_SPEC(Skep__Config, object);
     if (type == &skep__volume__descriptor)
         return ((const Skep__Volume *)object)->stack;
+    if (type == &skep__mirror__descriptor)
+        return ((const Skep__Mirror *)object)->stack;
     if (type == &skep__image__descriptor)
         return ((const Skep__Image *)object)->stack;
     if (type == &skep__task__descriptor) {
@@ -149,6 +151,7 @@ bool access_sees(const struct access *who, const struct store *s, const Protobuf
         SKEP__KIND__KIND_TASK,   SKEP__KIND__KIND_SERVICE,  SKEP__KIND__KIND_NETWORK,
         SKEP__KIND__KIND_SECRET, SKEP__KIND__KIND_CONFIG,   SKEP__KIND__KIND_VOLUME,
         SKEP__KIND__KIND_IMAGE,  SKEP__KIND__KIND_REVISION, SKEP__KIND__KIND_HISTORY,
+        SKEP__KIND__KIND_MIRROR,
     };
 
     if (who == NULL || who->role == ACCESS_ADMIN)

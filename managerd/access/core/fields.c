@@ -15,7 +15,8 @@ static const struct {
     { "Driver", "name options" },
     { "ServiceSpec", "annotations task replicated global replicated_job global_job update rollback "
                      "endpoint schedule rebalance depends_on form fixed_restart_delay "
-                     "volume_policy volume_standby volume_failover_after https backup" },
+                     "volume_policy volume_standby volume_failover_after https backup mirror" },
+    { "MirrorWish", "name size_bytes" },
     { "TaskSpec", "container resources restart placement log_driver networks force_update "
                   "stop_after_disconnect network_of restart_count volume_generation" },
     { "ContainerSpec",
@@ -27,7 +28,7 @@ static const struct {
     { "Mount", "type source target read_only bind_create bind_nonrecursive "
                "bind_read_only_force_recursive volume_nocopy volume_labels volume_driver "
                "volume_subpath volume_policy volume_standby tmpfs_size_bytes tmpfs_mode "
-               "tmpfs_options tmpfs_kernel_options" },
+               "tmpfs_options tmpfs_kernel_options volume_unmirrored" },
     { "SecretReference", "secret_id secret_name file" },
     { "ConfigReference", "config_id config_name file" },
     { "FileTarget", "name uid gid mode" },

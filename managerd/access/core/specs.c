@@ -84,13 +84,22 @@ static int check_log_driver(const struct scope *c, const Skep__ServiceSpec *spec
     return 0;
 }
 
+static int check_mirror(const struct scope *c, const Skep__ServiceSpec *spec, struct err *e)
+{
+    (void)c; /* no grant allows more */
+    if (spec->mirror == NULL || spec->mirror->name[0] == '\0' ||
+        strcmp(spec->mirror->name, access_stack_label(spec->annotations)) == 0)
+        return 0;
+    return scope_refuse("mirror.name", "another mirror than that of its stack", e);
+}
+
 static int check_one(const struct store *s, const Skep__Grants *grants,
                      const Skep__ServiceSpec *spec, const Skep__ServiceSpec *old, struct err *e)
 {
     static scope_check_fn *const checks[] = {
         check_labels,         check_privileges,   check_log_driver,     scope_check_mounts,
         scope_check_networks, scope_check_files,  scope_check_services, scope_check_image,
-        scope_check_ports,    scope_check_routes,
+        scope_check_ports,    scope_check_routes, check_mirror,
     };
     CLEANUP_ARENA struct arena a = { 0 };
     const struct scope c = {

@@ -16,6 +16,7 @@
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/mirrors.h"
 
 #define PATIENCE_NS (BACKUP_WAIT_TIMEOUT_MS * TEXT_NS_PER_MS)
 
@@ -86,6 +87,11 @@ static bool is_half_restored(const struct store *s, const struct backup_item *it
     return false;
 }
 
+static bool is_changing_sides(const struct store *s, const Skep__Volume *v)
+{
+    return v->mirror_id[0] != '\0' && mirrors_host(s, mirrors_get(s, v->mirror_id)) == NULL;
+}
+
 static struct readiness blocked(const char *text, int64_t timeout_ns)
 {
     return (struct readiness){ BLOCKED, text, timeout_ns };
@@ -109,12 +115,18 @@ static struct readiness readiness_of(const struct backup_pass *p, const struct b
         return blocked("it is being restored", HOUR_NS);
     if (is_half_restored(p->env->store, it))
         return blocked("it is not completely restored; run the restore again", 0);
-    if (v != NULL && volume_holds_tasks(v))
+    if (v != NULL && (volume_holds_tasks(v) || is_changing_sides(p->env->store, v)))
         return blocked("it is being moved", HOUR_NS);
     if (v != NULL && volume_is_missing(v))
         return blocked(
             arena_printf(p->arena, "it %s %s", volume_loss_text(v->loss), v->holder->hostname), 0);
     return (struct readiness){ .state = READY };
+}
+
+/* Tells whether the volume is leaving its disk for another one of the same node. */
+static bool is_changing_disks(const Skep__Volume *v)
+{
+    return volume_holds_tasks(v) && v->operation->aside_id[0] != '\0';
 }
 
 /* A node sets data aside when it has moved or is restored, so an upload may have read only a part
@@ -127,7 +139,8 @@ static void repeat_displaced(struct backup_pass *p, Skep__BackupStep *step)
         backup_interrupt(p, step, STEP_SKIPPED, "");
     else if (is_being_restored(p, it->item) ||
              (it->volume != NULL &&
-              (strcmp(it->node_id, step->node_id) != 0 || volume_is_missing(it->volume))))
+              (strcmp(it->node_id, step->node_id) != 0 || volume_is_missing(it->volume) ||
+               is_changing_sides(p->env->store, it->volume) || is_changing_disks(it->volume))))
         backup_repeat_group(p, step->group);
 }
 

@@ -262,6 +262,9 @@ static void fill_for_node(struct arena *a, const struct store *s, const Skep__Ba
         job->step = at_stored_path(a, job->step);
     if (v != NULL)
         job->expected = volume_expected(a, v);
+    if (v != NULL && job->step->action != ACTION(VERIFY) &&
+        strcmp(v->holder->node_id, job->step->node_id) == 0)
+        job->mirror_id = v->mirror_id;
     if (job->step->action != ACTION(UPLOAD))
         return;
     const Skep__BackupRecord *record =

@@ -20,6 +20,7 @@
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/mirrors.h"
 
 enum phase {
     FETCHING,   /* the nodes put the data beside the present data, while the services run */
@@ -248,6 +249,24 @@ static bool is_given_up(const struct pass *p, const Skep__BackupStep *step)
         has_step(p, step, ACTION(ACTIVATE), STEP_FAILED))
         return true;
     return p->run->cancelled && !must_go_on(p, step);
+}
+
+/* What was fetched or activated on a mirror goes with it to its next host, which repeats the job.
+ */
+static void follow_mirrors(struct pass *p)
+{
+    const struct store *s = p->env->store;
+
+    for (size_t i = 0; i < p->run->n_steps; i++) {
+        Skep__BackupStep *step = p->run->steps[i];
+        const Skep__Volume *v = store_volume(s, step->volume_id);
+        const Skep__Mirror *m = v != NULL ? mirrors_get(s, v->mirror_id) : NULL;
+
+        if (m == NULL || mirrors_is_lost(s, m) || strcmp(step->node_id, v->holder->node_id) == 0)
+            continue;
+        step->node_id = arena_strdup(p->arena, v->holder->node_id);
+        step->attempts++;
+    }
 }
 
 static void advance_fetches(struct pass *p)
@@ -608,6 +627,7 @@ void restore_advance(const struct core_env *env, struct arena *a, Skep__BackupRu
     enum phase phase = phase_of(&p);
 
     ASSERT(phase != ENDED);
+    follow_mirrors(&p);
     advance_fetches(&p); /* in every phase, because it also gives up what cannot be activated */
     phase = phase_after(&p, phase);
     switch (phase) {

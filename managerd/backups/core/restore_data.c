@@ -250,6 +250,8 @@ const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct
 
     (void)volume_edit_mark(a, &v);
     volume_start_anew(env, a, &v);
+    if (old != NULL && strcmp(old->holder->node_id, step->node_id) != 0)
+        v.mirror_id = (char *)""; /* its mirror was lost */
     v.holder = &holder;
     /* The activation has also set aside what an earlier move had left in this engine. */
     for (size_t i = 0; i < v.n_copies; i++)
@@ -296,6 +298,8 @@ void restore_record_leftover(const struct core_env *env, struct arena *a,
     Skep__VolumeCopy *copy = volume_add_copy(env, a, &v, &host);
 
     copy->id = step->copy_id;
+    if (strcmp(old->holder->node_id, node->id) == 0)
+        copy->mirror_id = old->mirror_id;
     /* An incoming copy would be kept for a failover if the volume were lost. */
     copy->role = SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
     copy->identity = step->copy_id;

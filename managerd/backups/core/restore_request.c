@@ -8,6 +8,8 @@
 #include "managerd/model/restores.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/plan.h"
+#include "managerd/model/mirrors.h"
+#include "common/text.h"
 
 /* ---- from which backup ---- */
 
@@ -172,6 +174,15 @@ static int choose_node(struct planner *p, const struct backup_item *it, const Sk
         *ret = node;
         return 0;
     }
+    const Skep__Mirror *m =
+        it->volume != NULL ? mirrors_get(p->env->store, it->volume->mirror_id) : NULL;
+
+    if (m != NULL && !mirrors_is_lost(p->env->store, m))
+        return err_set(
+            e, ERR_PRECONDITION,
+            "node %.40s has its mirror and is down; wait for the failover, or remove the "
+            "mirror's hosts with 'ctl node rm' if they are gone for good",
+            it->volume->holder->hostname);
     if (it->item->type == ITEM(FOLDER))
         return err_set(e, ERR_PRECONDITION,
                        "node %.60s is down; start it, or first deploy the project on another host",
@@ -293,6 +304,29 @@ static void add_left_stopped(struct planner *p, struct restore_plan *plan)
     }
 }
 
+/* The present data stays on the mirror as a superseded copy, so both versions need room. */
+static int check_mirror_room(const struct planner *p, const Skep__Mirror *m, struct err *e)
+{
+    char has[TEXT_SHORT_MAX], needs[TEXT_SHORT_MAX];
+    uint64_t bytes = 0;
+
+    for (const struct restore_part *part = p->parts; part < p->parts + p->part_count; part++) {
+        const Skep__Volume *v =
+            part->volume_id != NULL ? store_volume(p->env->store, part->volume_id) : NULL;
+
+        if (v != NULL && same(v->mirror_id, m->id) && same(v->holder->node_id, part->node_id))
+            bytes += MIN(part->snapshot->size_bytes, MIRRORS_BYTES_MAX);
+    }
+    if (bytes <= mirrors_free_bytes(m))
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "mirror %.40s has %s free, but the backup needs %s beside the present data; give "
+        "the mirror a larger size, or free room with 'ctl volume prune'",
+        object_name(&m->base), text_format_bytes(has, (int64_t)mirrors_free_bytes(m)),
+        text_format_bytes(needs, (int64_t)bytes));
+}
+
 static int add_parts(struct planner *p, struct err *e)
 {
     char **groups = NULL;
@@ -307,6 +341,13 @@ static int add_parts(struct planner *p, struct err *e)
 
         if (rc < 0)
             return err_wrap(e, rc, "cannot restore %.80s", p->targets[i].item->name);
+    }
+    for (const ProtobufCMessage *o = store_first(p->env->store, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(p->env->store, o)) {
+        int rc = check_mirror_room(p, (const Skep__Mirror *)o, e);
+
+        if (rc < 0)
+            return rc;
     }
     for (size_t i = 0; i < p->all.count; i++) {
         if (p->all.items[i].item->type == ITEM(IMAGE))

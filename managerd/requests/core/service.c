@@ -31,6 +31,7 @@
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/secret_versions.h"
+#include "managerd/requests/core/mirror_checks.h"
 
 static int name_is_free(const struct store *s, const char *name, struct err *e)
 {
@@ -310,8 +311,11 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
     rc = take_over_volumes(env, req, &service, e);
     if (rc == 0)
         rc = take_over_identities(env, req, &service, e);
+    if (rc == 0)
+        rc = mirror_check_service(env, NULL, &service, env->rollback != NULL, e);
     if (rc < 0)
         return rc;
+    mirror_warn(env, &service, subject);
     store_tx_create(tx, &service.base);
     for (size_t i = 0; i < service.n_volumes; i++)
         anonymous_claim(env->core, &service, service.volumes[i], tx);
@@ -611,6 +615,16 @@ static void begin_rollback(const struct control_env *env, const Skep__Service *o
         service->deployed_version = 1;
 }
 
+static void warn_of_change(const struct control_env *env, const Skep__Service *old,
+                           const Skep__Service *service, struct control_subject *subject)
+{
+    warn_of_preferences(env, service->spec, subject);
+    warn_of_start_first(env, service, subject);
+    warn_of_scaling(env, old, service, subject);
+    warn_of_new_volume(env, old, service, subject);
+    mirror_warn(env, service, subject);
+}
+
 int control_service_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -640,6 +654,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         rc = rollback(env, &keep, &service, e);
     if (rc == 0)
         rc = https_check_service(env, old, service.spec, e);
+    if (rc == 0)
+        rc = mirror_check_service(env, old, &service, req->rollback, e);
     if (rc < 0)
         return rc;
     if (req->rollback)
@@ -661,10 +677,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
     if (req->only_changes && !retries && is_in_place(old, service.spec) &&
         (req->rollback || !order_is_stranded(env->core->store, old)))
         return 0;
-    warn_of_preferences(env, service.spec, subject);
-    warn_of_start_first(env, &service, subject);
-    warn_of_scaling(env, old, &service, subject);
-    warn_of_new_volume(env, old, &service, subject);
+    warn_of_change(env, old, &service, subject);
     if (req->rollback)
         rollback_warn(env, old->spec, service.spec, subject);
     else

@@ -1,6 +1,6 @@
 /* Begins the operations that no operator asks for: moves off nodes that are drained or that
- * constraints exclude, moves that separate siblings again, failovers by policy, and refreshes of
- * standby copies. */
+ * constraints exclude, moves that separate siblings again, moves onto and off mirrors, failovers by
+ * policy, and refreshes of standby copies. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -304,6 +304,32 @@ static void fail_over(struct round *o, const Skep__Volume *v)
     (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
 }
 
+/* ---- mirrors ---- */
+
+/* Returns whether such a move is possible, so that no other one is needed. */
+static bool follow_mirror(struct round *o, const Skep__Volume *v)
+{
+    struct run *r = o->r;
+    struct plan p;
+    struct err e = { 0 };
+    int rc = mirror_moves_plan(r->env, &r->arena, v, &p, &e);
+    const char *error = rc < 0 ? e.message : "";
+
+    if (strcmp(v->mirror_error, error) != 0 && run_may_change(r, &v, 1)) {
+        Skep__Volume *draft = draft_of(&r->arena, v);
+
+        draft->mirror_error = (char *)error;
+        run_commit(r, draft);
+    }
+    if (rc < 0)
+        (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
+    if (rc < 0 || p.target == NULL)
+        return false;
+    if (retry_is_due(r, v, VOLUME_TYPE(MOVE)) && source_has_room(o, v, VOLUME_TYPE(MOVE)))
+        begin(o, &p, VOLUME_TYPE(MOVE));
+    return true;
+}
+
 /* ---- standby copies ---- */
 
 static void drop_standby(struct run *r, const Skep__Volume *v)
@@ -406,6 +432,19 @@ static int oldest_first(const void *a, const void *b)
 
 /* ---- all volumes ---- */
 
+static void choose_node(struct round *o, const Skep__Volume *v, const Skep__Node *holder)
+{
+    struct run *r = o->r;
+
+    if ((!node_is_drained(holder) && !plan_is_misplaced(r->env, v)) ||
+        !volume_follows_drain(r->env->store, v))
+        set_errors(r, v, v->standby_error, "");
+    else if (node_is_ready(holder))
+        leave_node(o, v);
+    if (siblings_want_parting(r->env, v))
+        separate(o, v);
+}
+
 static void look_at(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
@@ -419,12 +458,9 @@ static void look_at(struct round *o, const Skep__Volume *v)
         draft->returned = false;
         run_commit(r, draft);
     }
-    if ((!node_is_drained(holder) && !plan_is_misplaced(r->env, v)) || !volume_follows_drain(s, v))
-        set_errors(r, v, v->standby_error, "");
-    else if (node_is_ready(holder))
-        leave_node(o, v);
-    if (siblings_want_parting(r->env, v))
-        separate(o, v);
+    if (!follow_mirror(o, v) && !mirror_moves_govern(s, v))
+        choose_node(o, v, holder);
+    mirror_moves_clear_way(r, v);
     if (v->operation != NULL || !settings.in_use)
         return;
     if (node_is_down(holder)) {

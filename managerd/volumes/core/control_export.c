@@ -9,6 +9,7 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
+#include "managerd/model/mirrors.h"
 
 static bool is_down(const Skep__Node *node)
 {
@@ -183,8 +184,15 @@ static int find_replaced(const struct control_env *env, const Skep__VolumeRestor
 {
     const struct store *s = env->core->store;
     const Skep__Volume *other = NULL;
+    const Skep__Volume *mirrored = mirrors_volume_named(s, req->name);
     size_t claimed_count = 0;
 
+    if (mirrored != NULL && strcmp(mirrored->holder->node_id, req->node_id) != 0 &&
+        store_node(s, mirrored->holder->node_id) != NULL)
+        return err_set(e, ERR_EXISTS,
+                       "volume %.60s lies on a mirror, which node %.40s has at present; restore it "
+                       "on that node, or under another name",
+                       req->name, mirrored->holder->hostname);
     for (const Skep__Volume *v = volume_first_named(s, req->name); v != NULL;
          v = volume_next_named(s, v)) {
         bool elsewhere = strcmp(v->holder->node_id, req->node_id) != 0;

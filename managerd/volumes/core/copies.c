@@ -21,7 +21,17 @@ static bool is_claimed_there(const struct run *r, const Skep__Volume *v, const S
 {
     const Skep__Volume *there = volume_on_node(r->env->store, volume_name(v), c->host->node_id);
 
-    return there != NULL && (there == v || there->n_claims > 0);
+    return there != NULL && strcmp(there->mirror_id, c->mirror_id) == 0 &&
+           (there == v || there->n_claims > 0);
+}
+
+/* Tasks on the holder use the volume's own disk, and so not what lies on another one. */
+static bool is_in_use(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    if (strcmp(c->host->node_id, v->holder->node_id) == 0 &&
+        strcmp(c->mirror_id, v->mirror_id) != 0)
+        return false;
+    return is_claimed_there(r, v, c) || run_in_use(r, v, c->host->node_id);
 }
 
 /* A move may have failed because its source has lost the data, and then its copy is the last. The
@@ -50,12 +60,13 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
         if ((!c->in_engine && !c->removing) || volume_spares_copy(r->env->store, v, c) ||
             node_is_down(store_node(r->env->store, c->host->node_id)) || awaits_source(r, v, c))
             continue;
-        if (c->in_engine && (is_claimed_there(r, v, c) || run_in_use(r, v, c->host->node_id)))
+        if (c->in_engine && is_in_use(r, v, c))
             continue;
         step.id = key_of(r, c);
         step.action = c->in_engine ? STEP_ACTION(SET_ASIDE) : STEP_ACTION(REMOVE_COPY);
         step.volume = (char *)volume_name(v);
         step.copy_id = c->id;
+        step.copy_mirror_id = c->mirror_id;
         former.identity = c->identity;
         former.generation = c->generation;
         former.wanted_generation = strcmp(c->identity, volume_mark_of(v).identity) == 0

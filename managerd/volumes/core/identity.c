@@ -43,6 +43,7 @@ static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
             c->role = VOLUME_ROLE(SUPERSEDED);
     }
     draft->holder = twin->holder;
+    draft->mirror_id = twin->mirror_id;
     draft->seen_on = twin->seen_on;
     draft->size_bytes = twin->size_bytes;
     draft->missing = false;
@@ -72,13 +73,6 @@ static bool settle_twin(struct run *r, Skep__Volume *draft, const Skep__Volume *
     return true;
 }
 
-static void absorb(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
-{
-    volume_take_copies(r->env, &r->arena, draft, twin);
-    run_memo(r, twin)->changed_in = r->m->run_count;
-    store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, twin->id, twin->meta->version);
-}
-
 void identity_advance(struct run *r, const Skep__Volume *v)
 {
     if (v->mark == NULL || v->n_claims == 0 || volume_moving(v) != NULL)
@@ -94,7 +88,7 @@ void identity_advance(struct run *r, const Skep__Volume *v)
         return;
     Skep__Volume *draft = draft_of(&r->arena, v);
     if (twin != NULL && settle_twin(r, draft, twin))
-        absorb(r, draft, twin);
+        run_absorb(r, draft, twin);
     else if (outranks && twin != NULL)
         draft->mark->wanted_generation = volume_generation_max(v) + 1;
     else if (outranks)

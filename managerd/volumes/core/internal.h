@@ -52,6 +52,8 @@ struct memo *run_memo(struct run *r, const Skep__Volume *v);
 /* Tells whether tx can take a change of these volumes: it has room, and none of them is in it. */
 bool run_may_change(struct run *r, const Skep__Volume *const *volumes, size_t count);
 void run_commit(struct run *r, const Skep__Volume *draft);
+/* Removes the record `other`, whose copies become the draft's. */
+void run_absorb(struct run *r, Skep__Volume *draft, const Skep__Volume *other);
 /* Calls plan_begin() unless the volumes cannot be changed in this run. Returns whether it did. */
 bool run_begin(struct run *r, const struct plan *p, const Skep__VolumeOperation *like);
 /* Tells whether a time has come; if not, the core runs again then. */
@@ -111,6 +113,32 @@ bool siblings_want_parting(const struct core_env *env, const Skep__Volume *v);
 bool siblings_plan_parting(struct plan *p);
 /* Tells whether these services can be spared now, for a move that only separates them. */
 bool siblings_allow_move(const struct plan *p, const Skep__Node *target);
+
+/* ---- mirror_objects.c ---- */
+
+void mirror_objects_run(struct run *r);
+
+/* ---- mirror_moves.c ---- */
+
+/* Tells whether a mirror decides v's node: v lies on one, or is used together with such a volume.
+ */
+bool mirror_moves_govern(const struct store *s, const Skep__Volume *v);
+/* Plans v's move onto its mirror, off it, or to its host. ret->target is NULL if none is due. */
+int mirror_moves_plan(const struct core_env *env, struct arena *a, const Skep__Volume *v,
+                      struct plan *ret, struct err *e) MUST_CHECK;
+/* Tells whether one of the plan's volumes has to move to this node because of a mirror. */
+bool mirror_moves_demand(const struct plan *p, const char *node_id);
+/* Sets unused volumes of v's name aside on the hosts of its mirror. They would block a failover. */
+void mirror_moves_clear_way(struct run *r, const Skep__Volume *v);
+/* Tells whether the target of v's operation needs a mirror that it does not have at present. */
+bool mirror_moves_lack_host(const struct store *s, const Skep__Volume *v);
+/* Tells whether v's operation may have set the only volume aside. It then cannot be given up when
+ * its node is lost, and ends on the mirror's next host. */
+bool mirror_moves_must_go_on(const struct store *s, const Skep__Volume *v);
+/* Sends such an operation to that host. Returns whether that has changed v. */
+bool mirror_moves_redirect(struct run *r, const Skep__Volume *v);
+/* Tells whether the operation now only brings back what it has set aside. */
+bool mirror_moves_turned_back(const Skep__VolumeOperation *op);
 
 /* ---- automatic.c: begins what no operator asks for ---- */
 

@@ -10,9 +10,12 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
+#include "managerd/model/mirrors.h"
+#include "common/text_list.h"
+#include "common/model/mirror.h"
 
 struct entry {
-    const char *name;
+    const char *name, *mirror_id;
     uint64_t size_bytes;
     const Skep__FoundMark *mark; /* NULL: the agent or the cluster is too old */
     bool remote, recorded;
@@ -26,14 +29,34 @@ struct recorder {
     Skep__VolumeHost host;
     struct arena *arena;
     bool knows_marks;
-    struct entry *entries; /* sorted by name */
+    struct entry *entries; /* sorted by name and mirror */
     size_t count;
     size_t record_count; /* of this node */
 };
 
 static int compare_entries(const void *a, const void *b)
 {
-    return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
+    const struct entry *x = a, *y = b;
+    int order = strcmp(x->name, y->name);
+
+    return order != 0 ? order : strcmp(x->mirror_id, y->mirror_id);
+}
+
+static struct entry *find_entry(const struct recorder *r, const char *name, const char *mirror_id)
+{
+    const struct entry key = { .name = name, .mirror_id = mirror_id };
+
+    return bsearch(&key, r->entries, r->count, sizeof(key), compare_entries);
+}
+
+bool inventory_covers(const struct store *s, const struct inventory *in, const char *mirror_id)
+{
+    const Skep__Mirror *m = mirrors_get(s, mirror_id);
+
+    if (m == NULL)
+        return mirror_id[0] == '\0';
+    return !m->removing && strcmp(m->active_node_id, in->node_id) == 0 &&
+           text_list_has(in->request->mounted_mirrors, in->request->n_mounted_mirrors, mirror_id);
 }
 
 static bool is_here(const struct recorder *r, const Skep__VolumeHost *host)
@@ -212,7 +235,7 @@ static void rebind_copies(struct recorder *r, Skep__Volume *v, struct arena *a)
     if (v->n_copies > 0)
         v->copies = arena_dup(a, v->copies, v->n_copies * sizeof(Skep__VolumeCopy *));
     for (size_t i = 0; i < v->n_copies; i++) {
-        if (v->copies[i]->host == NULL ||
+        if (v->copies[i]->host == NULL || v->copies[i]->mirror_id[0] != '\0' ||
             !volume_host_is_back(r->env->store, v->copies[i]->host, r->node, false))
             continue;
         v->copies[i] = arena_dup(a, v->copies[i], sizeof(Skep__VolumeCopy));
@@ -235,15 +258,74 @@ static void note_copies(struct recorder *r, Skep__Volume *v)
         r->in->again = true;
 }
 
+/* Returns what the node lists under v's name on another of its disks, unless that is a recorded
+ * copy which has yet to be set aside; or NULL. */
+static struct entry *find_namesake(const struct recorder *r, const Skep__Volume *v)
+{
+    const Skep__VolumeInventoryRequest *req = r->in->request;
+    struct entry *found = v->mirror_id[0] != '\0' ? find_entry(r, volume_name(v), "") : NULL;
+
+    for (size_t i = 0; v->mirror_id[0] == '\0' && found == NULL && i < req->n_mounted_mirrors; i++)
+        found = find_entry(r, volume_name(v), req->mounted_mirrors[i]);
+    for (size_t i = 0; found != NULL && i < v->n_copies; i++) {
+        if (v->copies[i]->in_engine && is_here(r, v->copies[i]->host))
+            return NULL;
+    }
+    return found != NULL && !found->remote && found->mark != NULL ? found : NULL;
+}
+
+/* The data may lie on another disk than the record says: a task has created it there, or restored
+ * managers have missed its move. Other data of a mirrored volume's name is set aside. */
+static void note_namesake(struct recorder *r, Skep__Volume *v)
+{
+    const struct store *s = r->env->store;
+    const struct entry *other = find_namesake(r, v);
+    const Skep__VolumeMark own = volume_mark_of(v);
+    bool is_new = !volume_has_existed(v);
+
+    /* The mirror may have failed over before an anonymous volume was listed. */
+    if (other == NULL || !inventory_covers(s, r->in, v->mirror_id) ||
+        (!is_here(r, v->holder) && !(is_new && v->anonymous)))
+        return;
+    bool same = own.identity[0] != '\0' && strcmp(own.identity, other->mark->identity) == 0 &&
+                other->mark->generation >= own.generation;
+
+    if (is_inconclusive(r, v)) {
+        r->in->again = true;
+    } else if ((is_new || same) && find_entry(r, volume_name(v), v->mirror_id) == NULL) {
+        v->mirror_id = (char *)other->mirror_id;
+        v->holder = &r->host;
+    } else if (v->mirror_id[0] != '\0' && v->n_claims > 0 && v->n_copies < INVENTORY_COPIES_MAX) {
+        Skep__VolumeCopy *c = volume_supersede(r->env, r->arena, v, v);
+
+        c->mirror_id = (char *)"";
+        c->size_bytes = other->size_bytes;
+        c->identity = other->mark->identity;
+        c->generation = other->mark->generation;
+    }
+}
+
+static void store_changes(struct recorder *r, const Skep__Volume *old, const Skep__Volume *v)
+{
+    if (!message_equal(&v->base, &old->base))
+        store_tx_update(r->tx, &v->base, v->meta->version, 0);
+}
+
 static void update_record(struct recorder *r, const Skep__Volume *old)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const struct entry key = { .name = volume_name(old) };
-    struct entry *listed = bsearch(&key, r->entries, r->count, sizeof(key), compare_entries);
     Skep__Volume v = *old;
 
     rebind_copies(r, &v, &a);
     note_copies(r, &v);
+    note_namesake(r, &v);
+    struct entry *listed = find_entry(r, volume_name(old), v.mirror_id);
+
+    if (v.mirror_id[0] != '\0' &&
+        (!is_here(r, v.holder) || !inventory_covers(r->env->store, r->in, v.mirror_id))) {
+        store_changes(r, old, &v);
+        return;
+    }
     if (volume_host_is_back(r->env->store, v.holder, r->node, listed != NULL)) {
         if (strcmp(v.seen_on, v.holder->node_id) == 0)
             v.seen_on = r->node->id;
@@ -269,8 +351,23 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
         return;
     }
     r->in->missing |= is_here(r, v.holder) && v.missing && v.n_claims > 0;
-    if (!message_equal(&v.base, &old->base))
-        store_tx_update(r->tx, &v.base, v.meta->version, 0);
+    store_changes(r, old, &v);
+}
+
+/* Tells whether the entry's name is taken: a node has one record for each name, and so has a
+ * mirror. The record may just be changing its holder. */
+static bool has_record(const struct recorder *r, const struct entry *listed)
+{
+    const struct store *s = r->env->store;
+
+    for (const Skep__Volume *v = volume_first_named(s, listed->name); v != NULL;
+         v = volume_next_named(s, v)) {
+        if (strcmp(v->mirror_id, listed->mirror_id) == 0 ? v->mirror_id[0] != '\0'
+                                                         : is_here(r, v->holder))
+            return true;
+    }
+    /* Of two new ones, the mirror's comes later, and is recorded. */
+    return listed + 1 < r->entries + r->count && strcmp(listed[1].name, listed->name) == 0;
 }
 
 /* Tells whether a volume of this name is, or was when the list was made, on its way to or from the
@@ -328,6 +425,7 @@ static void add_record(struct recorder *r, struct entry *listed)
     v.spec = &spec;
     v.anonymous = r->knows_marks && is_named_by_agent(r->env->store, listed->name);
     v.holder = &r->host;
+    v.mirror_id = (char *)listed->mirror_id;
     note_present(r, &v, listed);
     store_tx_create(r->tx, &v.base);
     r->record_count++;
@@ -355,20 +453,23 @@ static int read_entries(struct recorder *r, struct arena *a, struct err *e)
 
     if (req->n_volumes > INVENTORY_LISTED_MAX || req->n_anonymous > INVENTORY_LISTED_MAX)
         return err_set(e, ERR_TOO_BIG, "volumes: more than %d", INVENTORY_LISTED_MAX);
+    if (req->n_mounted_mirrors > MIRROR_PORT_COUNT)
+        return err_set(e, ERR_TOO_BIG, "mounted_mirrors: more than %d", MIRROR_PORT_COUNT);
     r->entries = arena_array(a, req->n_volumes + req->n_anonymous + 1, sizeof(*r->entries));
     for (size_t i = 0; i < req->n_volumes + req->n_anonymous; i++) {
         bool named = i < req->n_volumes;
         const Skep__InventoryVolume *v =
             named ? req->volumes[i] : req->anonymous[i - req->n_volumes];
 
-        if (volume_name_valid(v->name))
+        if (volume_name_valid(v->name) && inventory_covers(r->env->store, r->in, v->mirror_id))
             r->entries[r->count++] =
                 (struct entry){ .name = v->name,
+                                .mirror_id = v->mirror_id,
                                 .size_bytes = v->size_bytes,
                                 .remote = v->remote,
                                 .mark = r->knows_marks && mark_is_valid(v->mark) ? v->mark : NULL,
-                                .recorded =
-                                    !named && (v->mark == NULL || v->mark->identity[0] == '\0') };
+                                .recorded = !named && v->mirror_id[0] == '\0' &&
+                                            (v->mark == NULL || v->mark->identity[0] == '\0') };
     }
     qsort(r->entries, r->count, sizeof(*r->entries), compare_entries);
     for (size_t i = 1; i < r->count; i++) {
@@ -406,7 +507,8 @@ int inventory_record(const struct core_env *env, struct inventory *in, struct st
     for (size_t i = 0; i < r.count && !store_tx_full(tx); i++) {
         if (r.record_count >= INVENTORY_NODE_MAX || total >= INVENTORY_CLUSTER_MAX)
             break;
-        if (!r.entries[i].recorded && !is_in_transit(&r, r.entries[i].name)) {
+        if (!r.entries[i].recorded && !has_record(&r, &r.entries[i]) &&
+            !is_in_transit(&r, r.entries[i].name)) {
             add_record(&r, &r.entries[i]);
             total++;
         }

@@ -9,6 +9,7 @@ enum {
     INVENTORY_LISTED_MAX = 10000,  /* in one request */
     INVENTORY_NODE_MAX = 1000,     /* a node with so many records gets no more unclaimed ones */
     INVENTORY_CLUSTER_MAX = 50000, /* the same for the whole store */
+    INVENTORY_COPIES_MAX = 32,     /* of one volume; a node cannot add more */
     INVENTORY_NEW_SERVICE_S = 10,  /* a younger service cannot have lost data */
 };
 
@@ -22,6 +23,9 @@ struct inventory {
 /* Adds the changes to tx; none when the store is right. */
 int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
                      struct err *e) MUST_CHECK;
+/* Tells whether the list is the truth about a mirror, or with "" about the node's own disk. A
+ * former host may still list a mirror, and the present one may not have mounted it yet. */
+bool inventory_covers(const struct store *s, const struct inventory *in, const char *mirror_id);
 /* For inventory_record(): updates v, a shallow copy, from the node's copies. */
 void inventory_copies(const struct core_env *env, struct inventory *in, struct arena *a,
                       Skep__Volume *v);

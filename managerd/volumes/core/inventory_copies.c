@@ -7,8 +7,6 @@
 
 #define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
 
-enum { COPIES_MAX = 32 }; /* of one volume; a node cannot add more */
-
 static const Skep__InventoryCopy *find_listed(const Skep__VolumeInventoryRequest *req,
                                               const char *id)
 {
@@ -71,6 +69,10 @@ static void update_recorded(const struct store *s, struct inventory *in, struct 
 
         bool is_here = strcmp(c->host->node_id, in->node_id) == 0;
 
+        if (!inventory_covers(s, in, c->mirror_id))
+            continue;
+        if (listed != NULL && strcmp(listed->mirror_id, c->mirror_id) != 0)
+            listed = NULL;
         if (is_here && listed != NULL && c->role == ROLE(INCOMING) && volume_spares_copy(s, v, c)) {
             c->role = ROLE(MOVED_AWAY);
             c->removing = false;
@@ -98,11 +100,12 @@ void inventory_copies(const struct core_env *env, struct inventory *in, struct a
 
     volume_edit_copies(a, v);
     update_recorded(env->store, in, a, v);
-    for (size_t i = 0; i < in->request->n_copies && v->n_copies < COPIES_MAX; i++) {
+    for (size_t i = 0; i < in->request->n_copies && v->n_copies < INVENTORY_COPIES_MAX; i++) {
         const Skep__InventoryCopy *listed = in->request->copies[i];
         const Skep__VolumeMark own = volume_mark_of(v);
 
-        if (strcmp(listed->volume, volume_name(v)) != 0 || is_recorded(env->store, v, listed->id))
+        if (strcmp(listed->volume, volume_name(v)) != 0 || is_recorded(env->store, v, listed->id) ||
+            !inventory_covers(env->store, in, listed->mirror_id))
             continue;
         bool same = v->n_claims > 0 && own.identity[0] != '\0' &&
                     strcmp(own.identity, listed->mark->identity) == 0;
@@ -112,6 +115,7 @@ void inventory_copies(const struct core_env *env, struct inventory *in, struct a
          */
         Skep__VolumeCopy *c = volume_add_copy(env, a, v, &here);
         c->id = listed->id;
+        c->mirror_id = listed->mirror_id;
         c->taken_at = MIN(MAX(listed->taken_at, (int64_t)1), env->wall_ns);
         c->role = ROLE(SUPERSEDED);
         take_mark(env->store, a, v, c, listed);

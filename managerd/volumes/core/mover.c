@@ -23,7 +23,7 @@ static void list_volumes(struct run *r)
 
         /* Most records are of volumes that nobody uses. */
         if (v->n_claims == 0 && v->n_copies == 0 && v->operation == NULL &&
-            v->drain_error[0] == '\0')
+            v->drain_error[0] == '\0' && v->mirror_error[0] == '\0')
             continue;
         r->volumes[r->volume_count++] = v;
         if (v->operation != NULL && !volume_is_change_of_sides(v->operation))
@@ -89,6 +89,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         identity_advance(&r, r.volumes[i]);
     }
     automatic_run(&r);
+    mirror_objects_run(&r);
     for (size_t i = 0; i < r.volume_count; i++)
         record_stack(&r, r.volumes[i]);
     arena_deinit(&r.arena);

@@ -7,6 +7,8 @@
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
 
+#define MIRROR_CHANGED "the mirror has changed its host"
+
 /* ---- steps ---- */
 
 struct key {
@@ -67,7 +69,11 @@ static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep
     step.id = from.s;
     step.action = STEP_ACTION(SERVE);
     step.expected = volume_expected(&r->arena, v);
-    steps_want(r->m->steps, source->id, &step);
+    if (op->aside_id[0] != '\0')
+        step.grant = NULL; /* the node reads its own volume */
+    else
+        steps_want(r->m->steps, source->id, &step);
+    step.copy_mirror_id = op->target_mirror_id;
     step.id = to.s;
     step.action = STEP_ACTION(FETCH);
     steps_want(r->m->steps, op->target->node_id, &step);
@@ -92,12 +98,15 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
 
     step.volume = (char *)volume_name(v);
     step.copy_id = op->copy_id;
-    if (op->phase == VOLUME_PHASE(STOPPING) || in_the_way(v) != NULL || is_from_backup(r, op))
+    if (op->phase == VOLUME_PHASE(STOPPING) || in_the_way(v) != NULL || is_from_backup(r, op) ||
+        mirror_moves_lack_host(r->env->store, v))
         return;
     if (op->phase == VOLUME_PHASE(ACTIVATING)) {
         step.id = key.s;
         step.action = STEP_ACTION(ACTIVATE);
-        step.aside_id = op->aside_id;
+        step.copy_mirror_id = op->target_mirror_id;
+        if (strcmp(v->holder->node_id, op->target->node_id) == 0 && !mirror_moves_turned_back(op))
+            step.aside_id = op->aside_id;
         step.expected = &of_copy;
         if (copy_find(v, op->copy_id) != NULL) {
             of_copy.identity = copy_find(v, op->copy_id)->identity;
@@ -129,6 +138,10 @@ static const char *needless_trouble(struct run *r, const Skep__Volume *v, const 
 {
     const struct plan p = plan_gather(r->env, &r->arena, v);
 
+    if (mirror_moves_demand(&p, target->id))
+        return NULL;
+    if (v->operation->target_mirror_id[0] != '\0' || mirror_moves_govern(r->env->store, v))
+        return "its services no longer ask for this move";
     if (!v->displaced || !siblings_gain_by(&p, target))
         return arena_printf(&r->arena, "node %s is no longer drained",
                             v->operation->source->hostname);
@@ -176,7 +189,11 @@ static const char *volume_trouble(struct run *r, const Skep__Volume *v)
         return "the managers were restored";
     if (copy == NULL || copy->removing)
         return "the copy was removed";
-    if (strcmp(v->holder->node_id, op->source->node_id) != 0)
+    bool goes_on = mirror_moves_must_go_on(r->env->store, v);
+
+    if (!goes_on && mirror_moves_lack_host(r->env->store, v))
+        return MIRROR_CHANGED;
+    if (!goes_on && strcmp(v->holder->node_id, op->source->node_id) != 0)
         return arena_printf(&r->arena, "node %s has joined again", op->source->hostname);
     if (in_the_way(v) != NULL)
         to = copies_result(r, in_the_way(v));
@@ -195,6 +212,8 @@ static const char *plan_trouble(struct run *r, const Skep__Volume *v)
     struct plan p = plan_gather(r->env, &r->arena, v);
     struct err e = { 0 };
 
+    if (op->aside_id[0] != '\0')
+        return NULL; /* they stay on their node */
     if (plan_check_target(&p, store_node(s, op->target->node_id), &e) < 0)
         return arena_strdup(&r->arena, e.message);
     for (size_t i = 0; i < p.volume_count; i++) {
@@ -284,7 +303,9 @@ static void finish_refresh(struct run *r, Skep__Volume *draft)
 /* The source has everything up to the move, so it is the best standby copy that there can be. */
 static void leave_after_move(struct run *r, Skep__Volume *draft)
 {
-    bool standby = volume_settings_of(r->env->store, draft).standby_ns > 0;
+    const Skep__VolumeOperation *op = draft->operation;
+    bool standby =
+        volume_settings_of(r->env->store, draft).standby_ns > 0 && op->target_mirror_id[0] == '\0';
 
     for (size_t i = 0; i < draft->n_copies; i++) {
         Skep__VolumeCopy *older = draft->copies[i];
@@ -294,8 +315,13 @@ static void leave_after_move(struct run *r, Skep__Volume *draft)
         if (older->role == VOLUME_ROLE(STANDBY))
             older->role = VOLUME_ROLE(MOVED_AWAY);
     }
-    volume_supersede(r->env, &r->arena, draft, draft)->role =
-        standby ? VOLUME_ROLE(STANDBY) : VOLUME_ROLE(MOVED_AWAY);
+    Skep__VolumeCopy *left = volume_supersede(r->env, &r->arena, draft, draft);
+
+    left->role = standby ? VOLUME_ROLE(STANDBY) : VOLUME_ROLE(MOVED_AWAY);
+    left->removing = left->mirror_id[0] != '\0'; /* it would keep the mirror from being removed */
+    if (op->aside_id[0] != '\0')
+        left->id = op->aside_id;
+    left->in_engine = strcmp(draft->holder->node_id, op->target->node_id) != 0;
 }
 
 /* Whatever has writes that the chosen copy lacks must never be overwritten. */
@@ -324,7 +350,13 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
     const Skep__VolumeOperation *op = draft->operation;
     const Skep__VolumeCopy chosen = *copy_find(draft, op->copy_id);
 
-    draft->displaced = siblings_displace(r, store_volume(r->env->store, draft->id));
+    if (mirror_moves_turned_back(op)) {
+        draft_drop_copy(draft, op->copy_id);
+        end(r, draft, MIRROR_CHANGED);
+        return;
+    }
+    draft->displaced = op->target_mirror_id[0] == '\0' &&
+                       siblings_displace(r, store_volume(r->env->store, draft->id));
     volume_outrank(r->env, &r->arena, draft);
     draft_drop_copy(draft, op->copy_id);
     if (op->type == VOLUME_TYPE(MOVE))
@@ -338,6 +370,7 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
     if (draft->mark != NULL && chosen.identity[0] != '\0')
         draft->mark->filled = false; /* not known until the target lists it */
     draft->holder = op->target;
+    draft->mirror_id = op->target_mirror_id;
     draft->seen_on = (char *)""; /* an inventory from before the switch says nothing about it */
     draft->missing = draft->returned = false;
     draft->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
@@ -389,7 +422,7 @@ void operation_advance(struct run *r, const Skep__Volume *v)
     const Skep__Volume *members[PLAN_VOLUMES_MAX];
     size_t count = 0;
     const char *error = NULL;
-    bool done = true, cancelled = false;
+    bool done = true, cancelled = false, redirected = false, goes_on = true;
 
     for (size_t i = 0; i < r->busy_count && count < PLAN_VOLUMES_MAX; i++) {
         if (strcmp(r->busy[i]->operation->id, op->id) == 0)
@@ -397,13 +430,18 @@ void operation_advance(struct run *r, const Skep__Volume *v)
     }
     if (count == 0 || members[0] != v || !run_may_change(r, members, count))
         return;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         cancelled |= members[i]->operation->cancelled;
+        goes_on &= mirror_moves_must_go_on(r->env->store, members[i]);
+        redirected |= mirror_moves_redirect(r, members[i]);
+    }
+    if (redirected)
+        return;
     for (size_t i = 0; i < count && error == NULL; i++) {
         error = volume_trouble(r, members[i]);
         done = phase_is_done(r, members[i]) && done;
     }
-    if (error == NULL)
+    if (error == NULL && !goes_on)
         error = node_trouble(r, v);
     bool has_images = error != NULL || images_ready(r, v, &error);
 

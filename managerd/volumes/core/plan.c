@@ -10,6 +10,7 @@
 #include "managerd/model/volume_advice.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/draft.h"
+#include "managerd/model/mirrors.h"
 
 enum { REASONS_MAX = 2 }; /* nodes that an error names when none fits */
 
@@ -18,14 +19,16 @@ const Skep__VolumeOperation *volume_moving(const Skep__Volume *v)
     return v->operation != NULL && v->operation->type != VOLUME_TYPE(REFRESH) ? v->operation : NULL;
 }
 
+/* With op, only a copy on the disk that it goes to counts. */
 static const Skep__VolumeCopy *find_role(const Skep__Volume *v, Skep__VolumeCopy__Role role,
-                                         const char *node_id)
+                                         const Skep__VolumeOperation *op)
 {
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
 
         if (c->role == role && !c->removing && !c->absent &&
-            (node_id == NULL || strcmp(c->host->node_id, node_id) == 0))
+            (op == NULL || (strcmp(c->host->node_id, op->target->node_id) == 0 &&
+                            strcmp(c->mirror_id, op->target_mirror_id) == 0)))
             return c;
     }
     return NULL;
@@ -310,13 +313,30 @@ static void drop_volume(struct plan *p, size_t i)
     p->volumes[i] = p->volumes[--p->volume_count];
 }
 
+static int check_unmirrored(const struct plan *p, struct err *e)
+{
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const Skep__Volume *v = p->volumes[i];
+
+        if (v->mirror_id[0] != '\0')
+            return err_set(
+                e, ERR_PRECONDITION,
+                "volume %.64s lies on a mirror; run 'ctl volume move %.64s NODE', and the other volumes follow",
+                volume_name(v), volume_name(v));
+    }
+    return 0;
+}
+
 int plan_move(struct plan *p, const Skep__Node *target, struct err *e)
 {
+    bool leaves = strcmp(target->id, p->volumes[0]->holder->node_id) != 0;
     int rc = check_idle(p, e);
 
     if (rc == 0)
         rc = check_movable(p, e);
-    if (rc == 0)
+    if (rc == 0 && leaves)
+        rc = check_unmirrored(p, e);
+    if (rc == 0 && leaves)
         rc = plan_check_target(p, target, e);
     if (rc < 0)
         return rc;
@@ -367,6 +387,13 @@ static int choose_copy(struct plan *p, bool down, struct err *e)
     return volume_advise(p->env->store, v, rc, e);
 }
 
+static bool is_safe_on_mirror(const struct plan *p, const Skep__Volume *v)
+{
+    const Skep__Mirror *m = mirrors_get(p->env->store, v->mirror_id);
+
+    return m != NULL && !mirrors_is_lost(p->env->store, m) && !volume_is_missing(v);
+}
+
 /* Tells whether a further volume fails over together with the first. */
 static bool fails_over_too(const struct plan *p, const Skep__Volume *other, bool down)
 {
@@ -380,6 +407,8 @@ static bool fails_over_too(const struct plan *p, const Skep__Volume *other, bool
     if (beside->role == VOLUME_ROLE(SUPERSEDED) && beside->taken_at == p->from->taken_at &&
         !volume_is_missing(v))
         return true;
+    if (is_safe_on_mirror(p, other))
+        return false;
     /* A move loses nothing of an intact volume, so it comes along only if the operator goes back.
      */
     if (!down && !volume_is_missing(other))
@@ -426,7 +455,7 @@ int plan_failover(struct plan *p, struct err *e)
                        volume_name(v), copy->host->hostname);
     for (size_t i = p->volume_count; i-- > 1;) {
         const Skep__Volume *other = p->volumes[i];
-        bool can_follow = (!down && !volume_is_missing(other)) ||
+        bool can_follow = (!down && !volume_is_missing(other)) || is_safe_on_mirror(p, other) ||
                           (named && volume_best_copy(p->env->store, other) != NULL);
 
         if (fails_over_too(p, other, down))
@@ -528,16 +557,20 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
 static const Skep__VolumeCopy *take_copy(const struct plan *p, Skep__Volume *draft,
                                          const Skep__VolumeOperation *op)
 {
-    const Skep__VolumeCopy *copy = find_role(draft, VOLUME_ROLE(STANDBY), p->target->id);
+    const Skep__VolumeCopy *copy = find_role(draft, VOLUME_ROLE(STANDBY), op);
 
     if (op->type == VOLUME_TYPE(FAILOVER))
         return strcmp(draft->id, p->volumes[0]->id) == 0 ? p->from : copy_beside(p, draft);
     if (copy == NULL)
-        copy = find_role(draft, VOLUME_ROLE(MOVED_AWAY), p->target->id);
+        copy = find_role(draft, VOLUME_ROLE(MOVED_AWAY), op);
     if (copy == NULL)
-        copy = find_role(draft, VOLUME_ROLE(INCOMING), p->target->id);
-    if (copy == NULL)
-        copy = volume_add_copy(p->env, p->arena, draft, op->target);
+        copy = find_role(draft, VOLUME_ROLE(INCOMING), op);
+    if (copy == NULL) {
+        Skep__VolumeCopy *added = volume_add_copy(p->env, p->arena, draft, op->target);
+
+        added->mirror_id = op->target_mirror_id;
+        copy = added;
+    }
     for (size_t i = 0; i < draft->n_copies; i++) {
         if (draft->copies[i]->role == VOLUME_ROLE(INCOMING) && draft->copies[i] != copy)
             draft->copies[i]->removing = true;
@@ -569,6 +602,14 @@ static void raise_generation(Skep__Volume *draft)
     }
 }
 
+const char *plan_mirror_for(const struct plan *p, const Skep__Volume *v)
+{
+    const struct store *s = p->env->store;
+    const Skep__Mirror *m = mirrors_named(s, mirrors_name_of_volume(s, v));
+
+    return v->mirror_id[0] == '\0' && m != NULL && mirrors_host(s, m) == p->target ? m->id : "";
+}
+
 void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx)
 {
     Skep__VolumeHost target = volume_host_of(p->target);
@@ -584,6 +625,8 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
         op.started_at = p->env->wall_ns;
         if (op.type == VOLUME_TYPE(FAILOVER))
             volume_cancel_refresh(p->arena, draft);
+        if (op.type == VOLUME_TYPE(MOVE))
+            op.target_mirror_id = (char *)plan_mirror_for(p, p->volumes[i]);
         const Skep__VolumeCopy *copy = take_copy(p, draft, &op);
         absorb_dormant(p, p->volumes[i], draft, tx);
         /* The first standby copy must carry the mark, or a failover would change the identity. */
@@ -595,6 +638,7 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
         if (op.type == VOLUME_TYPE(FAILOVER)) {
             op.phase = VOLUME_PHASE(STOPPING);
             op.taken_at = copy->taken_at;
+            op.target_mirror_id = copy->mirror_id;
         }
         if (strcmp(target.node_id, draft->holder->node_id) == 0)
             op.aside_id = arena_strdup(p->arena, id_from_prng(p->env->prng).s);

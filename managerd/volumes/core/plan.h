@@ -36,7 +36,7 @@ struct plan plan_gather(const struct core_env *env, struct arena *a, const Skep_
 struct project_peers plan_peers(const struct plan *p);
 
 /* Set the target if the operation is possible, and drop the volumes that stay behind: those with
- * policy fresh that cannot come along. */
+ * policy fresh that cannot come along. A move to the holder itself only changes the disk. */
 int plan_move(struct plan *p, const Skep__Node *target, struct err *e) MUST_CHECK;
 /* Takes p->from if the caller has set it, whatever the state of the holder, and else the best copy.
  */
@@ -51,6 +51,8 @@ int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *
 int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
                 struct err *e) MUST_CHECK;
 
+/* Returns the id of the mirror onto which a move to the plan's target puts v, or "". */
+const char *plan_mirror_for(const struct plan *p, const Skep__Volume *v);
 /* Adds the start of an operation on all of the plan's volumes to tx. It replaces a refresh that is
  * under way. `like` gives type, automatic and failures. */
 void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx);

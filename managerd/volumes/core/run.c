@@ -38,6 +38,13 @@ void run_commit(struct run *r, const Skep__Volume *draft)
     draft_commit(r->tx, draft);
 }
 
+void run_absorb(struct run *r, Skep__Volume *draft, const Skep__Volume *other)
+{
+    volume_take_copies(r->env, &r->arena, draft, other);
+    run_memo(r, other)->changed_in = r->m->run_count;
+    store_tx_remove(r->tx, SKEP__KIND__KIND_VOLUME, other->id, other->meta->version);
+}
+
 bool run_begin(struct run *r, const struct plan *p, const Skep__VolumeOperation *like)
 {
     const Skep__Volume *changed[2 * PLAN_VOLUMES_MAX] = { NULL };

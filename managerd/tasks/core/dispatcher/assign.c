@@ -10,6 +10,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/mirrors.h"
 
 /* Tells whether the node's agent has to run t: the task is at least ASSIGNED to that node. Leaves
  * out attached containers, which the agent knows by itself. */
@@ -216,20 +217,40 @@ static bool waits_for_delay(const struct store *s, const Skep__Task *t)
     return true;
 }
 
+/* Returns the mirror that gets the task's new anonymous volumes, or NULL. */
+static const Skep__Mirror *mirror_for_anonymous(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Service *service = t->keeps_volumes ? store_service(s, t->service_id) : NULL;
+
+    if (service == NULL || service->likely_stateless || !mirrors_take_anonymous(service->spec))
+        return NULL;
+    const Skep__Mirror *m = mirrors_named(s, mirrors_name_of_spec(service->spec));
+
+    return mirrors_host(s, m) != NULL && strcmp(m->active_node_id, t->node_id) == 0 ? m : NULL;
+}
+
 /* Lists the task's volumes that must be on its node already. The engine would create them empty. */
 static void add_volumes(const struct assignments *an, Skep__TaskAssignment *as)
 {
     const struct store *s = an->env->store;
     struct volume_uses uses = volume_uses_of_task(an->arena, s, as->task);
+    const Skep__Mirror *m = mirror_for_anonymous(s, as->task);
 
-    if (uses.count > 0)
-        as->volumes = arena_array(an->arena, uses.count, sizeof(Skep__ExpectedVolume *));
+    if (uses.count > 0 || m != NULL)
+        as->volumes = arena_array(an->arena, uses.count + 1, sizeof(Skep__ExpectedVolume *));
+    if (m != NULL) {
+        as->volumes[as->n_volumes] = MESSAGE_NEW(an->arena, expected_volume);
+        as->volumes[as->n_volumes++]->mirror_id = m->id;
+    }
     for (size_t i = 0; i < uses.count; i++) {
-
+        const Skep__Volume *mirrored = mirrors_volume_named(s, uses.items[i].name);
         Skep__ExpectedVolume expected = SKEP__EXPECTED_VOLUME__INIT;
 
+        /* A task that the mirror has left behind must not get a volume on its host's own disk. */
+        if (mirrored != NULL)
+            expected.mirror_id = mirrored->mirror_id;
         expected.mark = volume_expected_on(an->arena, s, uses.items[i].name, as->task->node_id);
-        if (expected.mark == NULL)
+        if (expected.mark == NULL && mirrored == NULL)
             continue;
         expected.name = (char *)uses.items[i].name;
         as->volumes[as->n_volumes++] = arena_dup(an->arena, &expected, sizeof(expected));
@@ -251,7 +272,8 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
 
     as->task = (Skep__Task *)t;
     as->waits_for_delay = waits_for_delay(an->env->store, t);
-    if (store_count(an->env->store, SKEP__KIND__KIND_VOLUME) > 0)
+    if (store_count(an->env->store, SKEP__KIND__KIND_VOLUME) > 0 ||
+        store_count(an->env->store, SKEP__KIND__KIND_MIRROR) > 0)
         add_volumes(an, as);
     const char *login = logins_for_task(an->env->store, t);
 

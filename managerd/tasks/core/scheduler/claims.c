@@ -180,6 +180,15 @@ static struct claimed_volume *create(struct claims *c, struct volume_name *named
     return add_volume(c, named, &v);
 }
 
+void claims_create_on(struct claims *c, const char *name, const Skep__Node *node,
+                      const Skep__Mirror *m)
+{
+    struct volume_name *named = claims_named(c, name);
+
+    if (claims_on_node(named, node->id) == NULL)
+        create(c, named, node)->v.mirror_id = m->id;
+}
+
 static void end_claim(struct claims *c, struct claimed_volume *cv, const Skep__VolumeClaim *claim)
 {
     size_t kept = 0;

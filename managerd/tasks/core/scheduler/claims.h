@@ -53,6 +53,9 @@ enum claimed_by claims_users(const struct claims *c, struct claimed_volume *cv);
  * is set, the slot's claims on other nodes end. */
 void claims_take(struct claims *c, const struct volume_use *use, const Skep__VolumeClaim *claim,
                  const Skep__Node *node, bool only);
+/* Comes before claims_take(): a volume that the node does not have yet will lie on this mirror. */
+void claims_create_on(struct claims *c, const char *name, const Skep__Node *node,
+                      const Skep__Mirror *m);
 /* Tells whether the transaction can take another task with its volumes. */
 bool claims_have_room(struct claims *c);
 /* Adds all changes so far to the transaction. */

@@ -311,7 +311,7 @@ static void scheduler_on_event(void *core, const struct store_event *ev)
     upkeep_on_event(s->upkeep, s->store, ev);
     s->volume_epoch +=
         ev->kind == SKEP__KIND__KIND_VOLUME || ev->kind == SKEP__KIND__KIND_SERVICE ||
-        ev->kind == SKEP__KIND__KIND_CLUSTER ||
+        ev->kind == SKEP__KIND__KIND_CLUSTER || ev->kind == SKEP__KIND__KIND_MIRROR ||
         ev->kind == SKEP__KIND__KIND_BACKUP_REPOSITORY; /* for the advice to waiting tasks */
     if (ev->kind == SKEP__KIND__KIND_TASK)
         on_task(s, (const Skep__Task *)ev->before, (const Skep__Task *)ev->after);

@@ -5,6 +5,7 @@
 
 #include "managerd/model/volume_identity.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
+#include "managerd/model/mirrors.h"
 
 struct upkeep {
     bool claims_due, records_due;
@@ -132,6 +133,11 @@ static bool is_obsolete(const struct store *s, const Skep__Volume *v)
     if (volume_is_missing(v))
         return !volume_settings_of(s, v).in_use &&
                (v->n_claims == 0 || volume_mark_of(v).identity[0] == '\0');
+    /* Without its record, nothing would keep the volume's mirror from being removed. */
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+
+    if (m != NULL && !mirrors_is_lost(s, m))
+        return false;
     if (store_node(s, v->holder->node_id) == NULL)
         return only_global_claims(s, v);
     return v->n_claims == 0 && has_twin(s, v);
@@ -142,7 +148,7 @@ static bool is_obsolete(const struct store *s, const Skep__Volume *v)
 static const Skep__Node *old_agent_of(const struct store *s, const Skep__Volume *v)
 {
     if (store_node(s, v->holder->node_id) != NULL || v->seen_on[0] != '\0' || v->n_copies > 0 ||
-        v->mark != NULL)
+        v->mark != NULL || v->mirror_id[0] != '\0')
         return NULL;
     const Skep__Node *node =
         (const Skep__Node *)store_find_name(s, SKEP__KIND__KIND_NODE, v->holder->hostname);

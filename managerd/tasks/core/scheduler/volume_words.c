@@ -3,6 +3,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_advice.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
+#include "managerd/model/mirrors.h"
 
 static char *move_hint(struct arena *a, const Skep__Volume *v)
 {
@@ -96,6 +97,27 @@ char *volume_words_container(struct arena *a, const Skep__Node *node)
                         "its container is on %s, which is not ready; bring the node back, or run "
                         "'ctl node update --availability drain %s' to start without its files",
                         object_name(&node->base), object_name(&node->base));
+}
+
+char *volume_words_mirror(struct arena *a, const struct scheduler *s, const struct group *g,
+                          const char *name, const Skep__Mirror *m)
+{
+    const Skep__Node *host = mirrors_host(s->store, m);
+    const struct snode *n = host != NULL ? nodeset_find(&s->nodes, host->id) : NULL;
+
+    if (m != NULL && !m->formatted && m->error[0] != '\0')
+        return arena_printf(a, "mirror %s cannot be created: %s", name, m->error);
+    if (m == NULL || !m->formatted)
+        return arena_printf(a, "mirror %s is being created; the task starts when that is done",
+                            name);
+    if (n == NULL)
+        return arena_printf(a, "mirror %s is changing its host; the task starts when that is done",
+                            name);
+    enum scheduler_filter filter = filter_all(s, g, n, 0);
+    CLEANUP_FREE char *why = filter != SCHEDULER_PASS ? explain_one(filter, &g->needs, host) : NULL;
+
+    return arena_printf(a, "mirror %s is on %s, which cannot run the task (%s)", name,
+                        object_name(&host->base), why != NULL ? why : "it needs another node");
 }
 
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,

@@ -11,6 +11,8 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_moves.h"
 #include "managerd/tasks/core/scheduler/wants.h"
+#include "managerd/model/mirrors.h"
+#include "managerd/model/project.h"
 
 enum { RELATIVES_MAX = 64 }; /* services that are considered when a new volume gets its node */
 
@@ -334,6 +336,93 @@ static void avoid_writers(struct planner *p, const struct want *w)
     }
 }
 
+/* ---- mirrors ---- */
+
+static void wait_for_mirror(struct planner *p, const char *name, const Skep__Mirror *m)
+{
+    wait_for(p, volume_words_mirror(p->a, p->r->s, p->item->group, name, m));
+    p->plan.moving = m == NULL || (m->error[0] == '\0' && mirrors_host(p->r->s->store, m) == NULL);
+}
+
+static bool slot_has_run(const struct planner *p)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t =
+             store_slot_tasks(p->r->s->store, p->plan.service->id, p->item->slot, &it);
+         t != NULL && t->slot == p->item->slot; t = store_iter_next(&it)) {
+        if (t->running_at != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Lets a slot's first task wait until data from a host's own disk has moved onto the mirror, which
+ * needs the claim. The move would otherwise stop a database while it sets itself up. */
+static void await_arrival(struct planner *p, const struct want *w, const struct claimed_volume *cv)
+{
+    const Skep__Volume *v = cv != NULL ? &cv->v : NULL;
+    const struct snode *n = cv != NULL ? holder_of(p, cv) : NULL;
+    bool only;
+    const Skep__VolumeClaim claim = volumes_claim_of(w->service, w->use, p->item->slot, &only);
+
+    if (n == NULL || !n->ready || v->mirror_id[0] != '\0' || v->remote || !volume_has_existed(v) ||
+        volume_is_missing(v) || v->n_claims >= CLAIMS_MAX || v->mirror_error[0] != '\0' ||
+        (v->last_move != NULL && v->last_move->error[0] != '\0') || slot_has_run(p))
+        return;
+    if (!volume_has_claim(v, claim.service, claim.slot))
+        claims_take(p->claims, w->use, &claim, n->object, only);
+    wait_for(p, arena_printf(
+                    p->a, "volume %s is moving onto mirror %s; the task starts when that is done",
+                    w->use->name, w->use->mirror));
+    p->plan.moving = true;
+}
+
+/* Keeps a task off a mirror without a host, and sends one with a new volume to that host. node_id
+ * is the node that the task has already, or NULL. */
+static void follow_mirror(struct planner *p, const struct want *w, const char *node_id)
+{
+    const struct store *s = p->r->s->store;
+    const Skep__Volume *v = w->data.count > 0 ? &w->data.items[0]->v : NULL;
+    const Skep__Mirror *m =
+        wants_mirrored(w) ? mirrors_get(s, v->mirror_id) : mirrors_named(s, w->use->mirror);
+    const Skep__Node *host = mirrors_host(s, m);
+
+    if (wants_mirrored(w)) {
+        if (m != NULL && !mirrors_is_lost(s, m) &&
+            (host == NULL || strcmp(host->id, v->holder->node_id) != 0))
+            wait_for_mirror(p, object_name(&m->base), m);
+    } else if (w->use->mirror == NULL || w->data.count > 1) {
+        return;
+    } else if (v != NULL) {
+        await_arrival(p, w, w->data.items[0]);
+    } else if (host == NULL || (node_id != NULL ? strcmp(node_id, host->id) != 0
+                                                : !narrow_by(p, is_node, host->id))) {
+        wait_for_mirror(p, w->use->mirror, m);
+    } else {
+        await_arrival(p, w, claims_on_node(claims_named(p->claims, w->use->name), host->id));
+    }
+}
+
+/* Only an agent knows whether an image declares volumes. On another node they would have to move.
+ */
+static void prefer_mirror(struct planner *p)
+{
+    const struct store *s = p->r->s->store;
+    const Skep__Service *service = p->plan.service;
+
+    if (!mirrors_take_anonymous(service->spec) || project_of(service) == NULL ||
+        !project_lacks_home(s, service))
+        return;
+    const char *name = mirrors_name_of_spec(service->spec);
+    const Skep__Mirror *m = mirrors_named(s, name);
+
+    if (m == NULL || (!m->formatted && m->error[0] == '\0'))
+        wait_for_mirror(p, name, m);
+    else if (mirrors_host(s, m) != NULL)
+        (void)narrow_by(p, is_node, m->active_node_id);
+}
+
 /* ---- services that are connected by shared volumes ---- */
 
 struct relatives {
@@ -426,7 +515,12 @@ static void plan_unbound(struct planner *p)
     struct want *wants;
     size_t count = wants_find_all(p, &wants);
 
-    if (count == 0 || (count == p->plan.uses.count && returns_to_container(p)))
+    if (count == 0)
+        prefer_mirror(p);
+    for (size_t i = 0; i < count && !p->plan.waits; i++)
+        follow_mirror(p, &wants[i], NULL);
+    if (count == 0 || p->plan.waits ||
+        (count == p->plan.uses.count && p->plan.nodes == NULL && returns_to_container(p)))
         return;
     for (int rank = 0; rank < RANK_COUNT; rank++) {
         for (size_t i = 0; i < count && !p->plan.waits; i++) {
@@ -472,10 +566,14 @@ static void plan_bound(struct planner *p, const char *node_id)
             claims_on_node(claims_named(p->claims, use->name), node_id);
         struct want w = { .service = p->plan.service, .use = use };
 
-        if (wants_one_volume(&w))
+        if (wants_one_volume(&w) || use->mirror != NULL ||
+            mirrors_volume_named(p->r->s->store, use->name) != NULL)
             w = wants_find(p, w.service, use);
         else
             wants_find_own(p, &w);
+        follow_mirror(p, &w, node_id);
+        if (p->plan.waits)
+            return;
         if (w.data.count > 0 && !is_among(&w.data, cv) && !is_fresh(use))
             wait_for(p, volume_words_bound(p->a, &w.data.items[0]->v));
         else if (w.own && w.data.items[0] != cv)
@@ -519,7 +617,10 @@ Skep__LeftVolume *volumes_claim(const struct round *r, const struct item *item,
         bool only;
         const struct volume_use *use = &plan->uses.items[i];
         const Skep__VolumeClaim claim = volumes_claim_of(plan->service, use, item->slot, &only);
+        const Skep__Mirror *m = mirrors_named(r->s->store, use->mirror);
 
+        if (m != NULL && strcmp(m->active_node_id, n->object->id) == 0)
+            claims_create_on(r->s->claims, use->name, n->object, m);
         claims_take(r->s->claims, use, &claim, n->object, only);
     }
     return plan->left;

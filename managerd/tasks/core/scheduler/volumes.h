@@ -54,6 +54,9 @@ char *volume_words_bound(struct arena *a, const Skep__Volume *v);
 char *volume_words_one_writer(struct arena *a, const Skep__Volume *v);
 /* The task waits for the node of its container. */
 char *volume_words_container(struct arena *a, const Skep__Node *node);
+/* The task cannot go to the host of a mirror, which is NULL until it is created. */
+char *volume_words_mirror(struct arena *a, const struct scheduler *s, const struct group *g,
+                          const char *name, const Skep__Mirror *m);
 /* Nothing tells which of `count` volumes of one name has the task's data. */
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
                              size_t count);

@@ -173,7 +173,7 @@ bool wants_adoption(const struct planner *p, const struct want *w)
 
     return cv != NULL && !w->own && w->service == p->plan.service && wants_one_volume(w) &&
            compose_keeps_replicas(w->service->spec) && holder_of(p, cv) != NULL &&
-           !is_allowed(p, cv) && !volume_is_missing(&cv->v) &&
+           !wants_mirrored(w) && !is_allowed(p, cv) && !volume_is_missing(&cv->v) &&
            claims_users(p->claims, cv) <= CLAIMED_BY_REMOVED;
 }
 
@@ -271,18 +271,39 @@ static void choose_unused(const struct planner *p, struct want *w)
         w->better = all;
 }
 
+bool wants_mirrored(const struct want *w)
+{
+    return w->data.count > 0 && w->data.items[0]->v.mirror_id[0] != '\0';
+}
+
+/* A mirrored volume is the only one of its name, for all who mount it. */
+static void find_mirrored(const struct planner *p, struct want *w)
+{
+    struct volume_name *named = claims_named(p->claims, w->use->name);
+
+    for (size_t i = 0; i < named->count && !wants_mirrored(w); i++) {
+        if (named->volumes[i]->v.mirror_id[0] != '\0' && !named->volumes[i]->v.released) {
+            w->data = (struct volume_list){ &named->volumes[i], 1 };
+            w->own = false;
+        }
+    }
+}
+
 struct want wants_find(const struct planner *p, const Skep__Service *service,
                        const struct volume_use *use)
 {
     struct want w = { .service = service, .use = use };
 
     wants_find_own(p, &w);
+    find_mirrored(p, &w);
+    if (wants_mirrored(&w))
+        return w;
     if (w.own && service == p->plan.service && !service_is_job(service->spec) &&
         was_never_used(p, &w.data.items[0]->v))
         return (struct want){ .service = service, .use = use, .void_claim = true };
     if (w.own)
         return w;
-    if (!volume_use_is_exclusive(service, use) && !use->together) {
+    if (!volume_use_is_exclusive(service, use) && !use->together && use->mirror == NULL) {
         find_for_replica(p, &w);
         return w;
     }

@@ -63,6 +63,9 @@ bool wants_is_shared(const struct planner *p, const struct volume_use *use);
  * that the constraints exclude. The mover then brings the volume to the task. */
 bool wants_adoption(const struct planner *p, const struct want *w);
 
+/* Tells whether the want's data lies on a mirror. */
+bool wants_mirrored(const struct want *w);
+
 /* Sets w->own and w->data if the slot has a claim. */
 void wants_find_own(const struct planner *p, struct want *w);
 struct want wants_find(const struct planner *p, const Skep__Service *service,

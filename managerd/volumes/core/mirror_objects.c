@@ -1,0 +1,142 @@
+/* Keeps the Mirror objects in line with what services ask for. managerd/mirrors gives them hosts.
+ */
+#include <string.h>
+#include <strings.h>
+
+#include "common/model/compose_rules.h"
+#include "managerd/model/mirrors.h"
+#include "managerd/store/levels.h"
+#include "managerd/volumes/core/internal.h"
+#include "common/message.h"
+
+/* A volume may be on its way into the store when its mirror loses its name. */
+enum { RETIRED_MS = 5000 };
+
+struct wish {
+    const char *name, *stack;
+    uint64_t size_bytes;
+};
+
+struct wishes {
+    struct wish *items;
+    size_t count;
+};
+
+static struct wish *find_wish(const struct wishes *all, const char *name)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (strcasecmp(all->items[i].name, name) == 0)
+            return &all->items[i];
+    }
+    return NULL;
+}
+
+static struct wishes gather_wishes(struct run *r)
+{
+    const struct store *s = r->env->store;
+    struct wishes all = {
+        arena_array(&r->arena, store_count(s, SKEP__KIND__KIND_SERVICE) + 1, sizeof(struct wish)), 0
+    };
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+        const char *name = mirrors_name_of_spec(spec);
+
+        if (name == NULL)
+            continue;
+        struct wish *w = find_wish(&all, name);
+
+        if (w == NULL) {
+            w = &all.items[all.count++];
+            *w = (struct wish){ name, mirrors_stack_of_spec(spec), 0 };
+        }
+        w->size_bytes = MAX(w->size_bytes, spec->mirror->size_bytes);
+    }
+    return all;
+}
+
+static void create(struct run *r, const struct wish *w)
+{
+    Skep__Mirror *m = mirrors_new(&r->arena, w->name, w->size_bytes);
+
+    m->id = arena_strdup(&r->arena, id_from_prng(r->env->prng).s);
+    m->stack = (char *)w->stack;
+    store_tx_create(r->tx, &m->base);
+}
+
+static bool names(const char *mirror_id, const Skep__Mirror *m)
+{
+    return strcmp(mirror_id, m->id) == 0;
+}
+
+/* The copies include those that moves are filling. */
+static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_claimed)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Volume *v = (const Skep__Volume *)o;
+
+        if (names(v->mirror_id, m) && (v->n_claims > 0 || !only_claimed))
+            return true;
+        for (size_t i = 0; i < v->n_copies && !only_claimed; i++) {
+            if (names(v->copies[i]->mirror_id, m))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool has_rested(struct run *r, const Skep__Mirror *m)
+{
+    int64_t age_ms = (r->env->wall_ns - m->meta->updated_at) / NS_PER_MS;
+
+    return age_ms < 0 || age_ms >= RETIRED_MS ||
+           run_reached(r, r->env->now_ms + (uint64_t)(RETIRED_MS - age_ms));
+}
+
+/* A mirror gives its name up before it goes, because its removal may wait for a host that is down.
+ */
+static void keep(struct run *r, const Skep__Mirror *old, const struct wish *w)
+{
+    const struct store *s = r->env->store;
+    const char *name = old->spec->annotations->name, *dot = strrchr(name, '.');
+    bool retired =
+        dot != NULL && strlen(dot) > 1 && strncmp(dot + 1, old->id, strlen(dot + 1)) == 0;
+    bool needless =
+        w == NULL ? !has_data(s, old, false) : mirrors_is_lost(s, old) && !has_data(s, old, true);
+    Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&r->arena, &old->base);
+
+    if (needless && (!retired || w != NULL))
+        m->spec->annotations->name = arena_printf(&r->arena, "%.40s.%.12s", name, m->id);
+    else if (needless && has_rested(r, old))
+        m->removing = true;
+    else if (w != NULL && w->size_bytes > m->spec->size_bytes)
+        m->spec->size_bytes = w->size_bytes;
+    else
+        return;
+    store_tx_update(r->tx, &m->base, old->meta->version, 0);
+}
+
+void mirror_objects_run(struct run *r)
+{
+    const struct store *s = r->env->store;
+
+    if (level_of_cluster(s) < LEVEL_6)
+        return;
+    const struct wishes all = gather_wishes(r);
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR);
+         o != NULL && run_may_change(r, NULL, 0); o = store_next(s, o)) {
+        const Skep__Mirror *m = (const Skep__Mirror *)o;
+        const struct wish *w = find_wish(&all, object_name(o));
+
+        /* Restored managers may not know yet what lies on it. */
+        if (!m->removing && (w != NULL || !m->in_doubt))
+            keep(r, m, w);
+    }
+    for (size_t i = 0; i < all.count && run_may_change(r, NULL, 0); i++) {
+        if (store_find_name(s, SKEP__KIND__KIND_MIRROR, all.items[i].name) == NULL)
+            create(r, &all.items[i]);
+    }
+}
