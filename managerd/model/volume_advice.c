@@ -142,9 +142,10 @@ static char *list_ways(struct ways *w, size_t length_max)
 
     /* Anything else would give up writes that one of the mirror's hosts has. */
     if (m != NULL && !mirrors_is_lost(w->store, m) && !volume_is_missing(w->volume))
-        return arena_printf(w->arena,
-                            "run 'ctl volume failover %.64s' if mirror %.40s does not fail over by itself",
- volume_name(w->volume), object_name(&m->base));
+        return arena_printf(
+            w->arena,
+            "run 'ctl volume failover %.64s' if mirror %.40s does not fail over by itself",
+            volume_name(w->volume), object_name(&m->base));
     if (twin != NULL)
         return arena_printf(w->arena,
                             "remove the node with 'ctl node rm' to use the same volume on %s",

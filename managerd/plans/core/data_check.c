@@ -112,6 +112,9 @@ static bool is_under_way(const struct check *c, const Skep__Volume *v)
     const struct store *s = c->env.store;
     const Skep__Node *holder = store_node(s, v->holder->node_id);
 
+    /* A mirror's sides follow the constraints of its services. */
+    if (v->mirror_id[0] != '\0' && compose_label(c->service->spec, COMPOSE_LABEL_ONE_OFF) == NULL)
+        return true;
     return volume_moving(v) != NULL || node_is_disconnected(holder) ||
            (node_is_down(holder) &&
             volume_settings_of(s, v).policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FAILOVER);

@@ -29,11 +29,13 @@ static int cancel(const struct core_env *env, const Skep__Volume *v, struct stor
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is being switched to node %s; it is too late to cancel",
                        volume_name(v), op->target->hostname);
-    if (op->automatic && op->copy_id[0] != '\0' && (op->target_mirror_id[0] != '\0' || v->mirror_id[0] != '\0'))
-        return err_set(e, ERR_PRECONDITION,
-                       "volume %s is moving because its services' mirror was changed; changing that "
-                       "back cancels the move",
-                       volume_name(v));
+    if (op->automatic && op->copy_id[0] != '\0' &&
+        (op->target_mirror_id[0] != '\0' || v->mirror_id[0] != '\0'))
+        return err_set(
+            e, ERR_PRECONDITION,
+            "volume %s is moving because its services' mirror was changed; changing that "
+            "back cancels the move",
+            volume_name(v));
     if (op->automatic && op->type == VOLUME_TYPE(MOVE) && plan_is_misplaced(env, v))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is moving because a service's constraints exclude node %s; "

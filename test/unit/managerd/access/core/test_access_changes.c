@@ -15,6 +15,7 @@
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
+#include "managerd/model/validation/validate.h"
 
 #define METHOD(name) SKEP__METHOD__METHOD_##name
 #define C " task.container."
@@ -631,4 +632,22 @@ TEST(an_attached_config_shows_only_its_name)
 
     ck_assert_str_eq(shown->spec->annotations->name, "blog_one");
     ck_assert_uint_eq(shown->spec->data.len + shown->spec->annotations->n_labels, 0);
+}
+
+TEST(a_deployer_has_only_the_mirror_of_its_stack)
+{
+    Skep__ServiceSpec *spec = NULL;
+    const struct access who = { .role = ACCESS_DEPLOYER, .name = "", .grants = deployer };
+
+    ALLOWED(control_validate_service(
+        spec_service(&f.arena, "shop_db",
+                     LABEL(0, STACK_LABEL, "shop") VOLUME
+                     "shop_v" MOUNT
+                     "volume_unmirrored=true mirror.size_bytes=1000000000 mirror.name=shop"),
+        &f.arena, &spec, &e));
+    ALLOWED(access_check_spec(f.s, deployer, spec, NULL, &e));
+    spec->mirror->name = (char *)"blog";
+    REFUSED(access_check_spec(f.s, deployer, spec, NULL, &e), "mirror.name");
+    ck_assert(access_sees(&who, f.s, make(&skep__mirror__descriptor, "stack=shop")));
+    ck_assert(!access_sees(&who, f.s, make(&skep__mirror__descriptor, "stack=blog")));
 }

@@ -577,3 +577,29 @@ TEST(an_item_that_fails_for_good_does_not_prevent_pruning)
     contains(run(""), "it broke");
     ck_assert_uint_eq(STARTED(PRUNE), 1);
 }
+
+static void change_object(const void *stored, const char *assignments)
+{
+    ProtobufCMessage *object = message_clone_arena(&b.arena, stored);
+
+    spec_set_all(object, &b.arena, assignments);
+    store_tx_update(w->tx, object, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+TEST(an_upload_names_its_mirror_and_waits_for_a_change_of_sides)
+{
+    Skep__Mirror *m = MESSAGE_NEW(&b.arena, mirror);
+    Skep__BackupJob **jobs;
+
+    hang_at(OF(UPLOAD));
+    spec_set_all(&m->base, &b.arena,
+                 "id=m spec.annotations.name=db formatted=true active_node_id=n0 stack=other");
+    store_tx_create(w->tx, &m->base);
+    change_object(volume("data"), "mirror_id=m");
+    change_object(volume("wal"), "mirror_id=m");
+    ck_assert_str_eq(job_of("n0")->mirror_id, "m");
+    change_object(store_first(w->store, SKEP__KIND__KIND_MIRROR), "next_node_id=n1");
+    run_ms(1000);
+    ck_assert_uint_eq(backups_core_jobs(b.core, w->store, "n0", &b.arena, &jobs), 0);
+}

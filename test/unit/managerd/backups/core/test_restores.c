@@ -402,3 +402,60 @@ TEST(what_a_lost_node_may_have_set_aside_is_recorded_and_kept)
     ck_assert_str_eq(v->copies[1]->identity, "old");
     ck_assert(v->copies[1]->absent && !v->copies[1]->removing && !v->copies[1]->in_engine);
 }
+
+/* ---- mirrors ---- */
+
+static void put_on_mirror(const char *node)
+{
+    for (size_t i = 0; i < 2; i++)
+        change(SKEP__KIND__KIND_VOLUME, volume_first_named(f.s, i == 0 ? "data" : "wal")->id,
+               arena_printf(&f.arena, "mirror_id=m holder.node_id=%s", node));
+}
+
+static void add_mirror(void)
+{
+    store_tx_raise(f.tx, LEVEL_6);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    add(MESSAGE_NEW(&f.arena, mirror),
+        "id=m spec.annotations.name=db formatted=true active_node_id=n0 sides[0].node_id=n0 "
+        "sides[0].state=CURRENT used_bytes=100 free_bytes=100");
+    put_on_mirror("n0");
+}
+
+TEST(a_mirror_needs_room_for_both_versions)
+{
+    add_mirror();
+    snapshots[1]->size_bytes = snapshots[2]->size_bytes = 60;
+    ck_assert_int_lt(plan("volume=data"), 0);
+    ck_assert_ptr_nonnull(strstr(f.e.message, "beside the present data"));
+}
+
+TEST_LOOP(a_restore_follows_a_failover_of_the_mirror, 1, HALF_ACTIVATED + 1)
+{
+    add_mirror();
+    begin();
+    succeed(_i);
+    put_on_mirror("n1");
+    advance();
+    succeed(ALL);
+    ck_assert_str_eq(run->error, "");
+    const Skep__Volume *v = volume_first_named(f.s, "data");
+
+    ck_assert(is_new("data") && is_new("wal"));
+    ck_assert_str_eq(v->holder->node_id, "n1");
+    ck_assert_str_eq(v->mirror_id, "m");
+    ck_assert_str_eq(v->copies[0]->mirror_id, "m");
+}
+
+TEST(a_restore_leaves_a_mirror_only_when_its_hosts_are_removed)
+{
+    add_mirror();
+    change(SKEP__KIND__KIND_NODE, "n0", "status.state=NODE_DOWN");
+    ck_assert_int_lt(plan("volume=data"), 0);
+    ck_assert_ptr_nonnull(strstr(f.e.message, "ctl node rm"));
+    ck_assert_int_eq(fixture_remove(&f, SKEP__KIND__KIND_NODE, "n0"), 0);
+    begin();
+    succeed(ALL);
+    ck_assert_str_eq(volume_first_named(f.s, "data")->holder->node_id, "n1");
+    ck_assert_str_eq(volume_first_named(f.s, "data")->mirror_id, "");
+}

@@ -591,3 +591,17 @@ TEST(data_that_stays_in_the_repository_is_named)
     recover_fully(NULL);
     ck_assert(has_note("--volume pages@b --at first --as NAME") && !has_note("orders"));
 }
+
+TEST(a_mirrored_volume_comes_back_without_its_former_mirror)
+{
+    add_service(&old, "db", MOUNT("data") "mirror.size_bytes=1000000000");
+    add(&old, MESSAGE_NEW(&old.arena, mirror), "id=m spec.annotations.name=db formatted=true");
+    add_volume("data", "a", "db", 1);
+    edit(&old, KIND(VOLUME), volume_first_named(old.s, "data")->id, "mirror_id=m");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert(is_started("db"));
+    ck_assert_ptr_nonnull(store_service(now->s, "db")->spec->mirror);
+    ck_assert_uint_eq(store_count(now->s, KIND(MIRROR)), 0);
+    ck_assert_str_eq(volume_first_named(now->s, "data")->mirror_id, "");
+}

@@ -7,6 +7,10 @@
 #include "managerd/tasks/core/dispatcher/dispatcher.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
+#include "test/lib/spec_text.h"
+#include "managerd/store/volume_index.h"
+#include "common/model/level.h"
+#include "common/message.h"
 
 #define NODE "node000000000000000000000"
 #define OTHER "other00000000000000000000"
@@ -260,4 +264,31 @@ TEST(large_ones_come_in_several_answers)
         ck_assert_uint_eq(table.count, 1);
         open_session();
     }
+}
+
+/* The second case is a task that a failover has left on the mirror's former host. */
+TEST_LOOP(a_task_is_told_the_mirror_of_its_volume, 0, 2)
+{
+    Skep__Service *service = fixture_service(&f, "db", "db", 1);
+    Skep__Mirror *m = MESSAGE_NEW(&f.arena, mirror);
+    Skep__Volume *v = MESSAGE_NEW(&f.arena, volume);
+    Skep__AssignmentsResponse answer;
+
+    store_tx_raise(f.tx, LEVEL_6);
+    add(fixture_cluster(&f, "cluster"));
+    spec_set_all(&service->spec->task->container->base, &f.arena,
+                 "mounts[0].type=VOLUME mounts[0].source=data");
+    spec_set_all(&m->base, &f.arena, "id=m spec.annotations.name=db");
+    spec_set_all(&v->base, &f.arena,
+                 arena_printf(&f.arena,
+                              "id=%s spec.annotations.name=data mirror_id=m holder.node_id=%s",
+                              volume_new_id("data", &f.prng).s, _i == 0 ? NODE : OTHER));
+    add(service);
+    add(m);
+    add(v);
+    add_task(TASK("1"), "db", NODE);
+    ck_assert_int_eq(ask(&answer), 1);
+    ck_assert_uint_eq(answer.tasks[0]->n_volumes, 1);
+    ck_assert_str_eq(answer.tasks[0]->volumes[0]->mirror_id, "m");
+    ck_assert_ptr_null(answer.tasks[0]->volumes[0]->mark);
 }
