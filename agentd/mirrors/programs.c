@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdarg.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "common/fd.h"
 #include "common/spawn.h"
@@ -33,15 +34,16 @@ int program_run(const struct work *w, const char *const *argv, const char *input
                 struct err *e)
 {
     char output[OUTPUT_BYTES_MAX + 1] = "";
-    const struct spawn s = {
-        .argv = argv,
-        .streams = { input != NULL ? SPAWN_PIPE : SPAWN_NULL, SPAWN_NULL, SPAWN_PIPE },
-        .input = input,
-    };
+    /* drbdmeta cannot read a pipe, because it seeks. */
+    CLEANUP_CLOSE int fd = input != NULL ? memfd_create("input", MFD_CLOEXEC) : SPAWN_NULL;
+    const struct spawn s = { .argv = argv, .streams = { fd, SPAWN_NULL, SPAWN_PIPE } };
     const struct spawn_watch watch = { .cancel_fd = &w->cancel_fd,
                                        .on_data = collect,
                                        .ctx = output };
     struct child child;
+
+    if (input != NULL && !fd_write_all(fd, input, strlen(input)))
+        return err_errno(e, errno, "write the input of %s", argv[0]);
     int rc = spawn_run(&s, &watch, &child, e);
 
     if (rc < 0 || child.status <= status_max)
