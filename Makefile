@@ -221,7 +221,7 @@ DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libcla
             systemd-container openssh-client openssh-server sudo openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
             chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm golang-cfssl \
             flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata \
-            ca-certificates haproxy uacme pebble wrk python3-grpcio python3-websockets lintian
+            ca-certificates haproxy uacme pebble wrk python3-grpcio python3-websockets lintian drbd-utils
 deps:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
 

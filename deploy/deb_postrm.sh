@@ -11,6 +11,7 @@ if [ "$1" = remove ] || [ "$1" = purge ]; then
     stays "$engine/volumes" "the engine's volumes"
     stays "$engine/skep-copies" "copies of volumes"
     stays "$engine/volumes/.skep-copies" "copies of volumes"
+    stays "$engine/skep-mirrors" "the disks of mirrors"
 fi
 [ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf /var/lib/skep-ui
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

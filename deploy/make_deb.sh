@@ -72,10 +72,11 @@ needs=$(libraries_of skep)
 # After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
 [ "${version##*+}" = debian12 ] || needs="$needs, tzdata-legacy"
 for script in preinst postinst prerm postrm; do install -D -m 0755 "deploy/deb_$script.sh" "$work/skep/DEBIAN/$script"; done
+# drbd-utils is only suggested, because it recommends a mail server, which apt would then install on every host.
 pack skep <<CONTROL
 Depends: $needs, nftables, iproute2, rsync, tzdata
-Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client
-Suggests: docker-buildx | docker-buildx-plugin, ansible-core
+Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client, e2fsprogs
+Suggests: docker-buildx | docker-buildx-plugin, ansible-core, drbd-utils
 Conflicts: skep-client
 Replaces: skep-client
 Description: container orchestrator

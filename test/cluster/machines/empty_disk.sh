@@ -8,7 +8,7 @@ export SKEP_ROOTS=${SKEP_ROOTS:-/var/cache/skep-roots}/empty
 disk=$(deploy/debian_root.sh "$1")
 # shellcheck disable=SC2016
 wanted=$(deploy/debian_root.sh "$1" make -s --eval 'wanted: ; @echo $(DEB_BUILD)' wanted 2>/dev/null)
-wanted+=" dpkg-dev docker.io rsync tzdata haproxy uacme ca-certificates restic"
+wanted+=" dpkg-dev docker.io rsync tzdata haproxy uacme ca-certificates restic drbd-utils e2fsprogs"
 [ "$1" = debian12 ] || wanted+=" docker-cli tzdata-legacy"
 
 if ! grep -qsxF "$wanted" "$disk/srv/packages/wanted"; then

@@ -16,7 +16,7 @@ cache=${SKEP_LAB_CACHE:-/var/cache/skep-lab}/vm
 kernel=$cache/kernel-$system
 
 NODE_PACKAGES=(systemd systemd-sysv dbus openssh-server iproute2 nftables procps curl docker.io rsync tzdata haproxy uacme restic
-    ca-certificates python3-minimal)
+    drbd-utils e2fsprogs ca-certificates python3-minimal)
 [ "$system" = debian12 ] || NODE_PACKAGES+=(docker-cli tzdata-legacy)
 # A real machine has these beside its kernel, where a container has none of them.
 KERNEL_TOOLS='kmod udev apparmor wireguard-tools'

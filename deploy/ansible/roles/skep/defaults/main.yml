@@ -24,7 +24,8 @@ skep_ssh_access: "{{ skep_role_is_open }}"
 skep_skip_checks: []
 # The package that provides the Docker Engine on hosts without one.
 skep_engine_package: docker.io
-# Whether the host runs tasks. A dedicated manager does not, and needs no engine.
+# Whether the host runs tasks. A dedicated manager does not, and needs no engine. The others also get DRBD, and can hold
+# mirrors if their firewalls admit 7800-7899/tcp and 7800-7899/udp from each other. The playbook does not check that.
 skep_agent: true
 # Whether managers serve Prometheus metrics on port 4781 (9323 on hosts where 0.1.0 had metrics enabled).
 skep_metrics: false

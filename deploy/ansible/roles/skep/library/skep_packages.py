@@ -89,6 +89,16 @@ class Packages:
         except Failure as failure:
             self.module.warn(f"The host lacks programs for HTTPS or backups. {failure}")
 
+    def prepare_mirrors(self) -> None:
+        """Debian's package has the usage count switched off, and loads the module only at the next boot."""
+        try:
+            self.add_missing(["drbd-utils", "e2fsprogs"])
+        except Failure as failure:
+            self.module.warn(f"The host lacks programs for mirrors. {failure}")
+        # Skep names a missing module when a mirror is asked for.
+        if shutil.which("modprobe") and not self.module.check_mode:
+            subprocess.run(["modprobe", "-qa", "drbd", "loop"], capture_output=True)
+
     def install(self, file: str) -> None:
         version = run("dpkg-deb", "--field", file, "Version").strip()
         present = installed_versions().get("skep", "")
@@ -127,6 +137,7 @@ def main() -> None:
         "step": {"required": True, "choices": ["prepare", "install", "build"]},
         "engine": {"type": "list", "elements": "str", "default": []},
         "optional": {"type": "list", "elements": "str", "default": []},
+        "mirrors": {"type": "bool", "default": False},
         "file": {},
     })
     params, packages, result = module.params, Packages(module), {}
@@ -134,6 +145,8 @@ def main() -> None:
     try:
         if params["step"] == "prepare":
             packages.prepare(params["engine"], params["optional"])
+            if params["mirrors"]:
+                packages.prepare_mirrors()
         elif params["step"] == "install":
             packages.install(params["file"])
         elif not module.check_mode:

@@ -1,9 +1,10 @@
 # An offline host works without the optional programs. Skep names a missing program when it needs one.
-- name: Install Docker and the programs for HTTPS and backups
+- name: Install Docker and the programs for HTTPS, backups and mirrors
   skep_packages:
     step: prepare
     engine: "{{ skep_engine_package if skep_agent | bool and skep_engine_package else [] }}"
     optional: "{{ ['uacme', 'ca-certificates', 'restic', 'openssh-client'] + (['haproxy'] if skep_agent | bool else []) }}"
+    mirrors: "{{ skep_agent | bool }}"
 
 - name: Copy the package to the host
   ansible.builtin.copy:
