@@ -1,0 +1,49 @@
+/* Gives the hosts of a world (cluster_world.h) the disks of mirrors: a small model of DRBD, and
+ * agents that follow their assignments. Both assignments and reports may be late. Whoever has a
+ * mirror mounted writes to it in every tick.
+ *
+ * Two rules are checked all the time. A host acknowledges a write only on top of all earlier ones,
+ * so there are never two that do. A side that the store calls CURRENT has all of them. */
+#ifndef SKEP_TEST_SIM_CLUSTER_MIRRORS_H
+#define SKEP_TEST_SIM_CLUSTER_MIRRORS_H
+
+#include "managerd/mirrors/core/keeper.h"
+#include "test/sim/cluster_world.h"
+
+enum { DRBD_HOSTS_MAX = 4 };
+#define DRBD_ROOM_BYTES (UINT64_C(100) << 30)
+
+/* The hosts are the world's first agents, and are named by their place there. */
+struct drbd;
+
+/* Adds the product's keeper to the world, and makes its nodes support mirrors. */
+struct drbd *drbd_attach(struct world *w, uint64_t seed);
+/* Comes after world_deinit(). */
+void drbd_free(struct drbd *d);
+/* Returns the first rule that was ever broken, or "". */
+const char *drbd_tick(struct drbd *d);
+
+/* Sets how many in a million of the hosts' actions and messages wait for a later tick. */
+void drbd_set_delay(struct drbd *d, uint32_t ppm);
+/* None of these tells the managers. */
+void drbd_set_power(struct drbd *d, size_t host, bool on);
+void drbd_set_agent(struct drbd *d, size_t host, bool reaches_leader);
+void drbd_set_link(struct drbd *d, size_t host, bool works);
+void drbd_lose_disks(struct drbd *d, size_t host);
+/* Makes the host keep its mirrors mounted whatever it is told, or ends that. */
+void drbd_set_busy(struct drbd *d, size_t host, bool busy);
+/* Makes the host an agent of the world's that was added later. */
+void drbd_rejoin(struct drbd *d, size_t host, const char *node_id);
+/* Hands the host an earlier answer, as a deposed leader would. */
+void drbd_replay(struct drbd *d, size_t host);
+/* Follows world_change_leader(): the agents open new sessions. */
+void drbd_new_sessions(struct drbd *d);
+/* Gives up the writes that the host lacks, as an operator's failover does. */
+void drbd_accept_loss(struct drbd *d, size_t host);
+
+uint64_t drbd_acknowledged(const struct drbd *d);
+size_t drbd_disk_count(const struct drbd *d, size_t host);
+/* Returns in how many ticks a mounted mirror could not be written to. */
+uint64_t drbd_frozen_ticks(const struct drbd *d);
+
+#endif

@@ -1,0 +1,639 @@
+/* managerd/mirrors/core: the keeper and its rule, with the orchestrator, the scheduler and the hosts
+ * of test/sim/cluster_mirrors.h. The mirror begins on n0 and n1. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/level.h"
+#include "common/model/mirror.h"
+#include "managerd/model/mirror_hosts.h"
+#include "managerd/model/mirrors.h"
+#include "managerd/model/volume_use.h"
+#include "proto/volume_moves.pb-c.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+#include "test/sim/cluster_mirrors.h"
+
+#define GIB (UINT64_C(1) << 30)
+#define DRAIN SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN
+#define ACTIVE SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE
+#define DB                                                                                         \
+    "mirror.size_bytes=1073741824 task.container.mounts[0].type=VOLUME "                           \
+    "task.container.mounts[0].target=/data task.container.mounts[0].source=data"
+
+static const char *const nodes[] = { "n0", "n1", "n2" };
+static struct world world, *w = &world;
+static struct drbd *d;
+static struct arena arena;
+static uint64_t seed;
+
+static void run_ms(uint64_t ms)
+{
+    for (uint64_t end = w->now_ms + ms; w->now_ms < end;) {
+        world_tick(w);
+        const char *broken = drbd_tick(d);
+
+        if (broken[0] != '\0')
+            ck_abort_msg("seed %" PRIu64 " at %" PRIu64 " ms: %s", seed, w->now_ms, broken);
+    }
+}
+
+static const Skep__Mirror *mirror(void)
+{
+    const Skep__Mirror *m = (const Skep__Mirror *)store_first(w->store, SKEP__KIND__KIND_MIRROR);
+
+    if (m == NULL)
+        abort();
+    return m;
+}
+
+static const Skep__Volume *data(void)
+{
+    return volume_first_named(w->store, "data");
+}
+
+static void *copy_of(const ProtobufCMessage *object)
+{
+    return message_clone_arena(&arena, object);
+}
+
+static void put(const ProtobufCMessage *object)
+{
+    store_tx_update(w->tx, object, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+static void create_mirror(const char *id, const char *name)
+{
+    Skep__Mirror *m = MESSAGE_NEW(&arena, mirror);
+
+    m->id = (char *)id;
+    m->spec = MESSAGE_NEW(&arena, mirror_spec);
+    m->spec->annotations = MESSAGE_NEW(&arena, annotations);
+    m->spec->annotations->name = (char *)name;
+    m->spec->size_bytes = GIB;
+    store_tx_create(w->tx, &m->base);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+static void begin(uint64_t number)
+{
+    seed = number;
+    world_init(w, seed);
+    world_raise_level(w, LEVEL_NEWEST);
+    world_use_scheduler(w);
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+        world_node_add(w, nodes[i]);
+    d = drbd_attach(w, seed);
+    create_mirror("m1", "db");
+}
+
+static void teardown(void)
+{
+    world_deinit(w);
+    drbd_free(d);
+    arena_deinit(&arena);
+    arena = (struct arena){ 0 };
+}
+
+static void setup(void)
+{
+    begin(1);
+    run_ms(3000);
+    ck_assert_msg(world_service_create(w, spec_service(&arena, "db", DB)) == 0, "%s", w->e.message);
+    run_ms(20000);
+}
+
+static enum mirror_safety safety(void)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(mirror());
+
+    return mirror_safety_of(mirror(), store_node(w->store, mirror()->active_node_id),
+                            standby != NULL ? store_node(w->store, standby->node_id) : NULL);
+}
+
+/* Returns the node of the newest task that runs and is wanted, or "". */
+static const char *task_node(void)
+{
+    struct store_iter it;
+    const char *node = "";
+
+    for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, "db")->id, &it);
+         t != NULL; t = store_iter_next(&it)) {
+        if (t->status->state != SKEP__TASK_STATE__TASK_RUNNING ||
+            t->desired_state != SKEP__TASK_STATE__TASK_RUNNING)
+            continue;
+        ck_assert_str_eq(node, "");
+        node = t->node_id;
+    }
+    return node;
+}
+
+static bool writes(void)
+{
+    uint64_t before = drbd_acknowledged(d);
+
+    run_ms(500);
+    return drbd_acknowledged(d) > before;
+}
+
+static void expect_serving(const char *active)
+{
+    ck_assert_str_eq(mirror()->active_node_id, active);
+    ck_assert_str_eq(data()->holder->node_id, active);
+    ck_assert_ptr_null(data()->operation);
+    ck_assert_str_eq(task_node(), active);
+    ck_assert(writes());
+}
+
+static void expect_safe(const char *active, const char *standby)
+{
+    expect_serving(active);
+    ck_assert_str_eq(mirror_standby_side(mirror())->node_id, standby);
+    ck_assert_str_eq(mirror_safety_str(safety()), "two copies");
+}
+
+static void power(size_t host, bool on)
+{
+    drbd_set_power(d, host, on);
+    world_node_connect(w, nodes[host], on);
+}
+
+static void change_leader(void)
+{
+    world_change_leader(w);
+    drbd_new_sessions(d);
+}
+
+static void restore(const Skep__Mirror *backup)
+{
+    Skep__Cluster *cluster = copy_of(&store_cluster(w->store)->base);
+
+    cluster->generation++;
+    put(&cluster->base);
+    put(&backup->base);
+    change_leader();
+}
+
+static void shut_down(size_t host)
+{
+    Skep__Node *node = copy_of(&store_node(w->store, nodes[host])->base);
+
+    node->description->shutting_down = true;
+    put(&node->base);
+    world_node_shut_down(w, nodes[host]);
+}
+
+static int move_to(const char *node)
+{
+    Skep__VolumeMoveRequest request = SKEP__VOLUME_MOVE_REQUEST__INIT;
+
+    request.ref = (char *)"data";
+    request.node = (char *)(node != NULL ? node : "");
+    request.cancel = node == NULL;
+    return world_change(w, control_volume_move, &request.base);
+}
+
+static int fail_over(const char *from)
+{
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+
+    request.ref = (char *)"data";
+    request.from = (char *)from;
+    return world_change(w, control_volume_failover, &request.base);
+}
+
+static void contains(const char *text, const char *part)
+{
+    ck_assert_msg(strstr(text, part) != NULL, "\"%s\" lacks \"%s\"", text, part);
+}
+
+static void refused(int rc, const char *why)
+{
+    ck_assert_int_lt(rc, 0);
+    contains(w->e.message, why);
+}
+
+/* ---- any accidents ---- */
+
+static void have_accident(struct prng *p, const Skep__Mirror **backup)
+{
+    size_t host = prng_below(p, ARRAY_LEN(nodes));
+    bool good = prng_below(p, 3) > 0;
+
+    switch (prng_below(p, 12)) {
+    case 0:
+        drbd_set_power(d, host, good);
+        break;
+    case 1:
+        power(host, good);
+        break;
+    case 2:
+        drbd_set_agent(d, host, good);
+        break;
+    case 3:
+    case 4:
+        drbd_set_link(d, host, good);
+        break;
+    case 5: /* the verdict need not be true */
+    case 6:
+        world_node_connect(w, nodes[host], good);
+        break;
+    case 7:
+        world_node_availability(w, nodes[host], good ? ACTIVE : DRAIN);
+        break;
+    case 8:
+        drbd_replay(d, host);
+        break;
+    case 9:
+        change_leader();
+        break;
+    case 10: /* the link flaps between two looks of the agent */
+        drbd_set_link(d, host, false);
+        drbd_set_link(d, host, true);
+        break;
+    default:
+        if (good)
+            *backup = copy_of(&mirror()->base);
+        else if (*backup != NULL && (*backup)->formatted && seed % 4 == 0)
+            restore(*backup);
+    }
+}
+
+TEST_LOOP(no_acknowledged_write_is_lost, 0, 10)
+{
+    for (uint64_t n = 0; n < 30; n++) {
+        const Skep__Mirror *backup = NULL;
+        struct prng p;
+
+        begin(1 + 30 * (uint64_t)_i + n);
+        prng_init(&p, ~seed);
+        w->flight_ticks_max = (uint32_t)prng_below(&p, 4);
+        drbd_set_delay(d, (uint32_t)prng_below(&p, 700000));
+        for (int i = 0; i < 200; i++) {
+            have_accident(&p, &backup);
+            run_ms(WORLD_TICK_MS * prng_below(&p, 12));
+        }
+        drbd_set_delay(d, 0);
+        for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+            power(i, true);
+            drbd_set_agent(d, i, true);
+            drbd_set_link(d, i, true);
+            world_node_availability(w, nodes[i], ACTIVE);
+        }
+        run_ms(30000);
+        ck_assert_msg(safety() == MIRROR_SAFE && writes(), "seed %" PRIu64 " ends %s", seed,
+                      mirror_safety_str(safety()));
+        teardown();
+    }
+}
+
+FIXTURE(setup, teardown);
+
+/* ---- failures ---- */
+
+TEST(the_task_follows_a_failover_without_a_wait)
+{
+    expect_safe("n0", "n1");
+    power(0, false);
+    run_ms(2000);
+    expect_serving("n1");
+    ck_assert_int_eq(data()->last_move->type, SKEP__VOLUME_OPERATION__TYPE__FAILOVER);
+    ck_assert_int_eq(safety(), MIRROR_ONE_COPY);
+    power(0, true);
+    run_ms(3000);
+    expect_safe("n1", "n0");
+}
+
+TEST(a_task_that_also_writes_elsewhere_keeps_the_wait)
+{
+    ck_assert_int_eq(
+        world_service_update(w, "db",
+                             spec_service(&arena, "db",
+                                          DB " task.container.mounts[1].type=BIND "
+                                             "task.container.mounts[1].source=/nfs "
+                                             "task.container.mounts[1].target=/nfs")),
+        0);
+    run_ms(20000);
+    power(0, false);
+    run_ms(2000);
+    ck_assert_str_eq(task_node(), "n0");
+    run_ms(40000);
+    expect_serving("n1");
+}
+
+TEST(a_host_whose_agent_alone_is_dead_is_fenced)
+{
+    drbd_set_agent(d, 0, false);
+    world_node_connect(w, "n0", false);
+    run_ms(2000);
+    expect_serving("n1");
+    ck_assert_uint_gt(drbd_frozen_ticks(d), 0);
+}
+
+TEST(a_broken_link_keeps_the_active_side)
+{
+    drbd_set_link(d, 0, false);
+    run_ms(1000);
+    expect_serving("n0");
+    ck_assert_int_ne(safety(), MIRROR_SAFE);
+    drbd_set_link(d, 0, true);
+    run_ms(2000);
+    expect_safe("n0", "n1");
+}
+
+TEST_LOOP(hosts_that_boot_together_keep_their_roles, 0, 2)
+{
+    uint64_t epoch = mirror()->epoch;
+
+    power(0, false);
+    power(1, false);
+    run_ms(60000);
+    power((size_t)_i, true);
+    run_ms(4000);
+    power(1 - (size_t)_i, true);
+    run_ms(30000);
+    expect_safe("n0", "n1");
+    ck_assert_uint_eq(mirror()->epoch, epoch);
+}
+
+TEST_LOOP(of_two_hosts_without_power_either_goes_on, 0, 2)
+{
+    power(0, false);
+    power(1, false);
+    run_ms(60000);
+    power((size_t)_i, true);
+    run_ms(30000);
+    expect_serving(nodes[_i]);
+}
+
+TEST(a_host_that_stays_away_is_replaced)
+{
+    power(1, false);
+    run_ms(KEEPER_REPLACE_MS - 5000);
+    ck_assert_str_eq(mirror_standby_side(mirror())->node_id, "n1");
+    run_ms(10000);
+    expect_safe("n0", "n2");
+    power(1, true);
+    run_ms(2000);
+    ck_assert_uint_eq(drbd_disk_count(d, 1), 0);
+    ck_assert_uint_eq(mirror()->n_former_sides, 0);
+}
+
+TEST_LOOP(a_lost_disk_is_replaced_at_once, 0, 2)
+{
+    world_node_availability(w, "n2", DRAIN);
+    drbd_lose_disks(d, (size_t)_i);
+    run_ms(5000);
+    expect_safe(nodes[1 - _i], nodes[_i]);
+}
+
+TEST(a_host_that_joins_again_keeps_its_copy)
+{
+    const char *disk_id = arena_strdup(&arena, mirror_standby_side(mirror())->disk_id);
+
+    world_node_availability(w, "n2", DRAIN);
+    power(1, false);
+    world_node_remove(w, "n1");
+    run_ms(2000);
+    world_node_add(w, "again");
+    Skep__Node *node = copy_of(&store_node(w->store, "again")->base);
+
+    node->description->hostname = (char *)"n1";
+    put(&node->base);
+    drbd_rejoin(d, 1, "again");
+    run_ms(500);
+    drbd_set_power(d, 1, true);
+    run_ms(3000);
+    expect_safe("n0", "again");
+    ck_assert_str_eq(mirror_standby_side(mirror())->disk_id, disk_id);
+}
+
+TEST(only_an_operator_takes_a_stale_copy)
+{
+    refused(fail_over(""), "node n0 is not down");
+    power(1, false);
+    run_ms(2000);
+    power(0, false);
+    refused(fail_over(""), "no host that is ready has a whole copy");
+    power(1, true);
+    run_ms(KEEPER_REPLACE_MS + 5000);
+    ck_assert_int_eq(safety(), MIRROR_UNAVAILABLE);
+    refused(fail_over(""), "the copy on n1 lacks the writes since");
+    contains(w->e.message, "'ctl volume failover data --from n1'");
+    ck_assert_int_eq(fail_over("n1"), 0);
+    drbd_accept_loss(d, 1);
+    run_ms(3000);
+    expect_serving("n1");
+}
+
+/* ---- restored managers ---- */
+
+TEST(restored_managers_wait_for_the_host_that_knows_better)
+{
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    power(0, false);
+    run_ms(3000);
+    power(1, false);
+    restore(backup);
+    power(0, true);
+    run_ms(60000);
+    ck_assert(mirror()->in_doubt && !writes());
+    refused(fail_over(""), "the copy on n0 may lack writes");
+    power(1, true);
+    run_ms(30000);
+    expect_safe("n1", "n0");
+}
+
+TEST(an_operator_ends_a_doubt)
+{
+    power(0, false);
+    restore(copy_of(&mirror()->base));
+    run_ms(60000);
+    ck_assert(!writes());
+    ck_assert_int_eq(fail_over("n1"), 0);
+    run_ms(3000);
+    power(0, true);
+    run_ms(3000);
+    expect_safe("n1", "n0");
+}
+
+/* ---- planned changes ---- */
+
+TEST(a_short_drain_changes_sides_and_copies_nothing)
+{
+    int64_t since = mirror_active_side(mirror())->since;
+
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(60000);
+    expect_serving("n1");
+    ck_assert(data()->last_move->automatic);
+    ck_assert_str_eq(data()->last_move->error, "");
+    world_node_availability(w, "n0", ACTIVE);
+    expect_safe("n1", "n0");
+    ck_assert_int_eq(mirror_standby_side(mirror())->since, since);
+    ck_assert_uint_eq(drbd_frozen_ticks(d), 0);
+}
+
+TEST(a_drain_of_both_hosts_takes_a_third)
+{
+    world_node_availability(w, "n1", DRAIN);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(10000);
+    expect_serving("n2");
+    world_node_availability(w, "n2", DRAIN);
+    run_ms(1000);
+    contains(data()->drain_error, "node n0 is drained");
+}
+
+TEST(the_disk_is_released_only_after_the_task_has_stopped)
+{
+    ck_assert_int_eq(
+        world_service_update(
+            w, "db", spec_service(&arena, "db", DB " task.container.image=db:stubborn-20")),
+        0);
+    run_ms(20000);
+    ck_assert_int_eq(move_to("n1"), 0);
+    run_ms(10000);
+    ck_assert(mirror_holds_tasks(mirror()) && writes());
+    ck_assert_int_eq(move_to(NULL), 0);
+    run_ms(30000);
+    expect_safe("n0", "n1");
+    ck_assert_str_eq(data()->last_move->error, "an operator cancelled it");
+}
+
+TEST_LOOP(a_move_ends_on_the_named_host, 1, 3)
+{
+    ck_assert_int_eq(move_to(nodes[_i]), 0);
+    const char *id = arena_strdup(&arena, data()->operation->id);
+
+    refused(move_to("n2"), "already moving");
+    run_ms(1000);
+    change_leader();
+    run_ms(10000);
+    expect_safe(nodes[_i], "n0");
+    ck_assert_str_eq(data()->last_move->id, id);
+    ck_assert_str_eq(data()->last_move->error, "");
+}
+
+TEST(a_host_that_does_not_let_go_keeps_the_task)
+{
+    drbd_set_busy(d, 0, true);
+    ck_assert_int_eq(move_to("n1"), 0);
+    run_ms(KEEPER_RELEASE_MS + 10000);
+    expect_safe("n0", "n1");
+    contains(data()->last_move->error, "node n0 has not let go");
+}
+
+TEST_LOOP(a_shutdown_freezes_no_write, 0, 2)
+{
+    shut_down((size_t)_i);
+    run_ms(5000);
+    power((size_t)_i, false);
+    run_ms(1000);
+    expect_serving(nodes[1 - _i]);
+    ck_assert_uint_eq(drbd_frozen_ticks(d), 0);
+}
+
+TEST(changed_constraints_move_the_mirror)
+{
+    ck_assert_int_eq(
+        world_service_update(w, "db",
+                             spec_service(&arena, "db",
+                                          DB " task.placement.constraints[0].key=node.hostname "
+                                             "task.placement.constraints[0].not_equal=true "
+                                             "task.placement.constraints[0].value=n0")),
+        0);
+    run_ms(30000);
+    expect_serving("n1");
+    run_ms(KEEPER_REPLACE_MS);
+    expect_safe("n1", "n2");
+}
+
+/* ---- size, port and removal ---- */
+
+static void ask_for(uint64_t bytes)
+{
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    m->spec->size_bytes = bytes;
+    put(&m->base);
+    run_ms(1000);
+}
+
+TEST(it_grows_only_with_room_on_both_hosts)
+{
+    ask_for(2 * GIB);
+    ck_assert_uint_eq(mirror()->size_bytes, 2 * GIB);
+    ask_for(2 * DRBD_ROOM_BYTES);
+    ck_assert_uint_eq(mirror()->size_bytes, 2 * GIB);
+    contains(mirror()->error, "node n0 has no room");
+    expect_safe("n0", "n1");
+}
+
+TEST(a_wish_that_no_two_hosts_can_hold_is_refused)
+{
+    const struct core_env env = world_env(w);
+    struct mirror_need need = { .name = "big", .size_bytes = 2 * DRBD_ROOM_BYTES };
+    Skep__Node *node = copy_of(&store_node(w->store, "n1")->base);
+
+    refused(mirror_hosts_check(&env, &need, &w->e), "needs two hosts; node n0 has no room");
+    need.size_bytes = GIB;
+    ck_assert_int_eq(mirror_hosts_check(&env, &need, &w->e), 0);
+    world_node_remove(w, "n2");
+    node->description->mirrors->lack = (char *)"no module";
+    put(&node->base);
+    refused(mirror_hosts_check(&env, &need, &w->e), "node n1: no module");
+    world_node_remove(w, "n1");
+    refused(mirror_hosts_check(&env, &need, &w->e), "the cluster has one");
+}
+
+TEST(its_port_meets_no_other)
+{
+    Skep__Cluster *cluster = copy_of(&store_cluster(w->store)->base);
+
+    refused(world_service_create(w, spec_service(&arena, "web",
+                                                 "endpoint.ports[0].target_port=80 "
+                                                 "endpoint.ports[0].published_port=7800")),
+            "carries the traffic of a mirror");
+    ck_assert_int_eq(world_service_create(w, spec_service(&arena, "web",
+                                                          "endpoint.ports[0].target_port=80 "
+                                                          "endpoint.ports[0].published_port=7801")),
+                     0);
+    create_mirror("m2", "other");
+    run_ms(1000);
+    ck_assert_uint_eq(mirrors_get(w->store, "m2")->port, 7802);
+    cluster->spec->data_path_port = 7800;
+    put(&cluster->base);
+    run_ms(3000);
+    ck_assert_uint_eq(mirror()->port, 7803);
+    expect_safe("n0", "n1");
+}
+
+TEST(a_removal_waits_for_every_disk)
+{
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    power(1, false);
+    m->removing = true;
+    put(&m->base);
+    run_ms(3000);
+    ck_assert_uint_eq(mirror()->n_former_sides, 1);
+    power(1, true);
+    run_ms(3000);
+    ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_MIRROR), 0);
+    ck_assert_uint_eq(drbd_disk_count(d, 0) + drbd_disk_count(d, 1), 0);
+}
+
+TEST(at_rest_it_writes_nothing_and_reads_show_no_key)
+{
+    uint64_t version = store_version(w->store);
+    const Skep__Mirror *shown = kind_info(SKEP__KIND__KIND_MIRROR)->redact(&arena, mirror());
+
+    ck_assert(mirror()->link_key.len > 0 && shown->link_key.len == 0);
+    change_leader();
+    run_ms(60000);
+    ck_assert_uint_eq(store_version(w->store), version);
+}
