@@ -183,8 +183,10 @@ static void connect_hosts(struct drbd *d, struct host *h, struct host *other)
 {
     if (h->off || other->off || h->cut || other->cut)
         return;
-    EACH_DISK (a, h) {
-        EACH_DISK (b, other) {
+    EACH_DISK(a, h)
+    {
+        EACH_DISK(b, other)
+        {
             if (acts(d))
                 try_connect(a, b);
         }
@@ -226,7 +228,8 @@ static void take_assignment(struct host *h, const Skep__MirrorAssignment *as)
 {
     struct disk *k = NULL;
 
-    EACH_DISK (known, h) {
+    EACH_DISK(known, h)
+    {
         if (strcmp(known->stored->own->disk_id, as->own->disk_id) == 0)
             k = known;
     }
@@ -296,6 +299,20 @@ static Skep__MirrorStatus *status_of(struct arena *a, const struct disk *k)
     return s;
 }
 
+/* A deleted disk is reported as absent for as long as its removal is assigned. */
+static void report_removals(struct arena *a, const struct host *h, Skep__MirrorReport *report)
+{
+    const Skep__AssignmentsResponse *answer =
+        h->history.count > 0 ? (const void *)h->history.items[h->history.count - 1] : NULL;
+
+    for (size_t i = 0; answer != NULL && i < answer->n_mirrors; i++) {
+        const struct disk gone = { .stored = answer->mirrors[i], .lost = true };
+
+        if (gone.stored->remove)
+            LIST_ADD(a, report->n_statuses, report->statuses, status_of(a, &gone));
+    }
+}
+
 static void talk_to_leader(struct drbd *d, struct host *h)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -311,8 +328,9 @@ static void talk_to_leader(struct drbd *d, struct host *h)
         take_answer(h, h->history.items[h->history.count - 1]);
     }
     report.session_id = h->session;
-    EACH_DISK (k, h)
-        LIST_ADD(&a, report.n_statuses, report.statuses, status_of(&a, k));
+    EACH_DISK(k, h)
+    LIST_ADD(&a, report.n_statuses, report.statuses, status_of(&a, k));
+    report_removals(&a, h, &report);
     post(&h->reports, &h->last_report, &report.base);
     if (h->reports.count > 0 && acts(d)) {
         CLEANUP_FREE ProtobufCMessage *m = pop(&h->reports);
@@ -344,7 +362,8 @@ const char *drbd_tick(struct drbd *d)
             connect_hosts(d, h, other);
         if (!h->off && !h->silent)
             talk_to_leader(d, h);
-        EACH_DISK (k, h) {
+        EACH_DISK(k, h)
+        {
             if (!h->off && acts(d))
                 follow_assignment(h, k);
             if (!h->off)
@@ -352,8 +371,8 @@ const char *drbd_tick(struct drbd *d)
         }
     }
     for (struct host *h = d->hosts; h < d->hosts + d->host_count; h++) {
-        EACH_DISK (k, h)
-            check_disk(d, h, k);
+        EACH_DISK(k, h)
+        check_disk(d, h, k);
     }
     return d->broken;
 }
@@ -396,8 +415,8 @@ void drbd_free(struct drbd *d)
     for (struct host *h = d->hosts; h < d->hosts + d->host_count; h++) {
         new_session(d, h);
         clear(&h->history);
-        EACH_DISK (k, h)
-            delete_disk(k);
+        EACH_DISK(k, h)
+        delete_disk(k);
     }
     keeper_free(d->keeper);
     free(d);
@@ -417,7 +436,8 @@ void drbd_set_power(struct drbd *d, size_t host, bool on)
     if (h->off && on)
         new_session(d, h);
     h->off = !on;
-    EACH_DISK (k, h) {
+    EACH_DISK(k, h)
+    {
         if (on)
             continue;
         disconnect(k);
@@ -433,7 +453,8 @@ void drbd_set_agent(struct drbd *d, size_t host, bool reaches_leader)
 void drbd_set_link(struct drbd *d, size_t host, bool works)
 {
     d->hosts[host].cut = !works;
-    EACH_DISK (k, &d->hosts[host]) {
+    EACH_DISK(k, &d->hosts[host])
+    {
         if (!works)
             disconnect(k);
     }
@@ -441,7 +462,8 @@ void drbd_set_link(struct drbd *d, size_t host, bool works)
 
 void drbd_lose_disks(struct drbd *d, size_t host)
 {
-    EACH_DISK (k, &d->hosts[host]) {
+    EACH_DISK(k, &d->hosts[host])
+    {
         disconnect(k);
         k->lost = true;
         k->whole = k->primary = k->alone = false;
@@ -476,8 +498,8 @@ void drbd_new_sessions(struct drbd *d)
 
 void drbd_accept_loss(struct drbd *d, size_t host)
 {
-    EACH_DISK (k, &d->hosts[host])
-        *truth_of(d, k->stored->id) = k->writes;
+    EACH_DISK(k, &d->hosts[host])
+    *truth_of(d, k->stored->id) = k->writes;
 }
 
 uint64_t drbd_acknowledged(const struct drbd *d)

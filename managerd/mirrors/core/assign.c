@@ -50,8 +50,7 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     return as;
 }
 
-/* While no host serves the data, a former copy may be all that is left of it. */
-static bool former_may_go(const struct store *s, const Skep__Mirror *m)
+bool assign_removes_former(const struct store *s, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *active = mirror_active_side(m);
 
@@ -76,7 +75,7 @@ size_t keeper_assignments(const struct store *s, const char *node_id, struct are
             if (!same(m->former_sides[i]->node_id, node_id))
                 continue;
             LIST_ADD(a, count, list, assignment_of(s, a, m, m->former_sides[i]));
-            list[count - 1]->remove = former_may_go(s, m);
+            list[count - 1]->remove = assign_removes_former(s, m);
         }
     }
     *ret = list;

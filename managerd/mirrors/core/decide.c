@@ -129,7 +129,9 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     bool useless =
         standby != NULL &&
         ((!fits && !paused) || (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
-    bool overdue = has_lasted(l, useless, &l->memo->useless_ms, KEEPER_REPLACE_MS);
+    /* An outage of both hosts does not count. */
+    bool overdue = has_lasted(l, useless && f->active.presence != HOST_AWAY, &l->memo->useless_ms,
+                              KEEPER_REPLACE_MS);
     bool urgent = leaves && !fits && f->standby.presence != HOST_SILENT;
 
     if (wished ? mirror_side_on(m, m->wished_node_id) == NULL : node == NULL || overdue || urgent)
@@ -172,7 +174,7 @@ void decide_step(struct look *l)
     f.stalled = has_lasted(l, a != NULL && !m->releasing && !a->primary && !a->connected,
                            &l->memo->stalled_ms, together_ms(l));
     f.release_late = has_lasted(l, m->releasing, &l->memo->releasing_ms, KEEPER_RELEASE_MS);
-    if (mirror_holds_tasks(m) || f.active.presence == HOST_LEAVING) {
+    if (mirror_holds_tasks(m)) {
         f.tasks_run = volumes_are_in_use(l);
         l->k->watches_tasks |= f.tasks_run;
     }

@@ -64,6 +64,7 @@ static void adopt_side(struct look *l, const Skep__MirrorSide *told)
 {
     Skep__MirrorSide *side = (Skep__MirrorSide *)message_clone_arena(l->arena, &told->base);
 
+    side->whole = mirror_side_is_current(side);
     LIST_ADD(l->arena, l->m->n_sides, l->m->sides, side);
 }
 

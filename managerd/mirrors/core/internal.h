@@ -54,6 +54,7 @@ struct look {
     struct mirrors_volumes volumes;
     const char *failure;     /* why a change of sides ends without success */
     const char *drain_error; /* why the volumes cannot leave their host */
+    bool forced;             /* an operator fails over */
     int64_t data_at;         /* of a failover: the time up to which the data is complete */
 };
 
@@ -77,9 +78,16 @@ bool look_reached(const struct look *l, uint64_t at_ms);
 const Skep__MirrorReport *look_report(const struct look *l, const char *node_id);
 /* Returns what the side's host has last said of its disk, or NULL. */
 const Skep__MirrorStatus *look_status(const struct look *l, const Skep__MirrorSide *side);
+/* Tells whether the node seems to be the side's host, which has joined the cluster again. */
+bool look_host_is_back(const struct look *l, const Skep__MirrorSide *side, const Skep__Node *node);
 /* Copies to the draft what the hosts have said of their disks. */
 void look_take_reports(struct look *l);
 void look_take_figures(struct look *l);
+
+/* ---- assign.c ---- */
+
+/* While no host serves the data, a former copy may be all that is left of it. */
+bool assign_removes_former(const struct store *s, const Skep__Mirror *m);
 
 /* ---- doubt.c ---- */
 

@@ -62,20 +62,26 @@ const Skep__MirrorStatus *look_status(const struct look *l, const Skep__MirrorSi
     return side != NULL ? status_in(look_report(l, side->node_id), l->m, side) : NULL;
 }
 
-/* Finds the disk on the node that its host has become by joining again. */
-static void follow_host(struct look *l, Skep__MirrorSide *side)
+bool look_host_is_back(const struct look *l, const Skep__MirrorSide *side, const Skep__Node *node)
 {
-    const struct store *s = l->env->store;
     Skep__VolumeHost host = SKEP__VOLUME_HOST__INIT;
 
     host.node_id = side->node_id;
     host.hostname = side->hostname;
     host.host_id = side->host_id;
+    return volume_host_is_back(l->env->store, &host, node, true);
+}
+
+/* Finds the disk on the node that its host has become by joining again. */
+static void follow_host(struct look *l, Skep__MirrorSide *side)
+{
+    const struct store *s = l->env->store;
+
     for (size_t i = 0; i < l->k->report_count && node_is_down(node_of(s, side)); i++) {
         const Skep__Node *node = store_node(s, l->k->reports[i].node.s);
 
         if (node == NULL || status_in(l->k->reports[i].message, l->m, side) == NULL ||
-            !volume_host_is_back(s, &host, node, true) ||
+            !look_host_is_back(l, side, node) ||
             (mirror_side_on(l->m, side->node_id) == side && mirror_side_on(l->m, node->id) != NULL))
             continue;
         if (mirror_active_side(l->m) == side)
@@ -97,9 +103,10 @@ void look_take_reports(struct look *l)
         const Skep__MirrorStatus *status = look_status(l, side);
         const Skep__Node *node = node_of(l->env->store, side);
 
-        /* An agent that has just started does not know yet. */
+        /* An agent that has just started does not know yet, nor one without an assignment. */
         if (status == NULL || node == NULL ||
-            (status->disk == MIRROR_DISK(UNKNOWN) && status->error[0] == '\0'))
+            (status->disk == MIRROR_DISK(UNKNOWN) &&
+             (status->error[0] == '\0' || status->stored != NULL)))
             continue;
         side->hostname = volume_host_of(node).hostname;
         side->host_id = volume_host_of(node).host_id;

@@ -133,7 +133,7 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
 
     if (!mirror_side_is_current(chosen))
         l.data_at = chosen->since;
-    l.failure = "an operator began a failover";
+    l.forced = true;
     l.m->active_node_id = other->node_id;
     l.m->wished_node_id = (char *)"";
     mirror_take_step(env->core, env->arena, l.m, STEP_FAIL_OVER);

@@ -46,7 +46,7 @@ static bool active_has_left(const Skep__Mirror *m, const struct mirror_facts *f)
 {
     const Skep__MirrorStatus *a = f->active.status;
 
-    if (f->active.presence != HOST_LEAVING || f->tasks_run || a == NULL || a->primary)
+    if (f->active.presence != HOST_LEAVING || a == NULL || a->primary)
         return false;
     return !(m->releasing && a->epoch == m->epoch && a->in_sync);
 }

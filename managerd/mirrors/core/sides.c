@@ -34,6 +34,15 @@ static bool has_former_disk(const Skep__Mirror *m, const char *node_id)
     return false;
 }
 
+/* A host that has joined again is ready before it has said which disks it has. */
+static bool may_have_copy(const struct look *l, const Skep__Node *node)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(l->m);
+
+    return standby != NULL && look_host_is_back(l, standby, node) &&
+           look_report(l, node->id) == NULL;
+}
+
 /* Higher is better: the data that has to get onto the mirror, then few active mirrors, then few
  * copies. */
 static uint64_t merit_of(const struct look *l, struct mirrors_volumes coming,
@@ -73,6 +82,8 @@ const Skep__Node *sides_choose(const struct look *l, struct err *e)
 
         if (mirror_side_on(l->m, node->id) != NULL ||
             (l->m->wished_node_id[0] != '\0' && !same(l->m->wished_node_id, node->id)))
+            continue;
+        if (may_have_copy(l, node))
             continue;
         if (has_former_disk(l->m, node->id))
             (void)err_set(&refusal, ERR_PRECONDITION, "node %s has yet to delete its former copy",
@@ -219,7 +230,12 @@ static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
 {
     if (node_of(l->env->store, side) == NULL)
         return l->m->removing; /* otherwise its host may join again */
-    return look_report(l, side->node_id) != NULL && look_status(l, side) == NULL;
+    const Skep__MirrorStatus *status = look_status(l, side);
+
+    if (status == NULL)
+        return look_report(l, side->node_id) != NULL;
+    return status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch &&
+           assign_removes_former(l->env->store, l->stored);
 }
 
 void sides_forget_deleted(struct look *l)

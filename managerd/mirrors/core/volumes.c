@@ -68,15 +68,15 @@ static void change_holder(const struct look *l, Skep__Volume *draft)
     Skep__VolumeOperation *op =
         volume_is_change_of_sides(draft->operation) ? draft->operation : NULL;
 
-    if (op != NULL && same(op->target->node_id, node_id)) {
+    if (op != NULL && same(op->target->node_id, node_id) && !l->forced) {
         end(l, draft, op, "");
-    } else if (l->m->formatted && before != NULL &&
-               !same(before->disk_id, mirror_active_side(l->m)->disk_id)) {
+    } else if (l->forced || (l->m->formatted && before != NULL &&
+                             !same(before->disk_id, mirror_active_side(l->m)->disk_id))) {
         if (op != NULL)
             draft->operation = NULL;
         op = new_operation(l, draft, node_id);
         op->type = SKEP__VOLUME_OPERATION__TYPE__FAILOVER;
-        op->automatic = l->k != NULL;
+        op->automatic = !l->forced;
         op->taken_at = l->data_at;
         end(l, draft, op, "");
     }
@@ -130,7 +130,7 @@ static void follow(const struct look *l, const Skep__Volume *v, struct store_tx 
             copy->host = host_of(l, m->active_node_id);
     }
     if (same(v->mirror_id, m->id)) {
-        if (has_host && !same(v->holder->node_id, m->active_node_id))
+        if (l->forced || (has_host && !same(v->holder->node_id, m->active_node_id)))
             change_holder(l, draft);
         show_change(l, draft);
         draft->drain_error = (char *)l->drain_error;

@@ -6,6 +6,7 @@
 #include "managerd/mirrors/core/requests.h"
 #include "managerd/model/control.h"
 #include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/volumes/core/plan.h"
 
 static int find_volume(const struct control_env *env, const char *ref,
@@ -140,6 +141,12 @@ int control_volume_moving(const struct control_env *env, const ProtobufCMessage 
         return err_set(e, ERR_NOT_FOUND, "volume %s was removed meanwhile", subject->id.s);
     skep__volume_move_response__init(answer);
     answer->volume = (Skep__Volume *)v;
+    /* A mirror fails over at once, but the client still has to follow the tasks. */
+    if (request->descriptor == &skep__volume_failover_request__descriptor && v->operation == NULL &&
+        volume_is_change_of_sides(v->last_move)) {
+        answer->volume = arena_dup(env->arena, v, sizeof(*v));
+        answer->volume->operation = v->last_move;
+    }
     if (volume_moving(v) == NULL && v->last_move != NULL && !is_fulfilled(s, request, v))
         answer->error = v->last_move->error;
     answer->together = arena_array(env->arena, PLAN_VOLUMES_MAX, sizeof(char *));

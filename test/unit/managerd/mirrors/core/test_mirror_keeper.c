@@ -1,5 +1,5 @@
-/* managerd/mirrors/core: the keeper and its rule, with the orchestrator, the scheduler and the hosts
- * of test/sim/cluster_mirrors.h. The mirror begins on n0 and n1. */
+/* managerd/mirrors/core: the keeper and its rule, with the orchestrator, the scheduler and the
+ * hosts of test/sim/cluster_mirrors.h. The mirror begins on n0 and n1. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -308,13 +308,12 @@ TEST(the_task_follows_a_failover_without_a_wait)
 
 TEST(a_task_that_also_writes_elsewhere_keeps_the_wait)
 {
-    ck_assert_int_eq(
-        world_service_update(w, "db",
-                             spec_service(&arena, "db",
-                                          DB " task.container.mounts[1].type=BIND "
-                                             "task.container.mounts[1].source=/nfs "
-                                             "task.container.mounts[1].target=/nfs")),
-        0);
+    ck_assert_int_eq(world_service_update(w, "db",
+                                          spec_service(&arena, "db",
+                                                       DB " task.container.mounts[1].type=BIND "
+                                                          "task.container.mounts[1].source=/nfs "
+                                                          "task.container.mounts[1].target=/nfs")),
+                     0);
     run_ms(20000);
     power(0, false);
     run_ms(2000);
@@ -349,7 +348,7 @@ TEST_LOOP(hosts_that_boot_together_keep_their_roles, 0, 2)
 
     power(0, false);
     power(1, false);
-    run_ms(60000);
+    run_ms(KEEPER_REPLACE_MS + 5000);
     power((size_t)_i, true);
     run_ms(4000);
     power(1 - (size_t)_i, true);
@@ -491,8 +490,8 @@ TEST(a_drain_of_both_hosts_takes_a_third)
 TEST(the_disk_is_released_only_after_the_task_has_stopped)
 {
     ck_assert_int_eq(
-        world_service_update(
-            w, "db", spec_service(&arena, "db", DB " task.container.image=db:stubborn-20")),
+        world_service_update(w, "db",
+                             spec_service(&arena, "db", DB " task.container.image=db:stubborn-20")),
         0);
     run_ms(20000);
     ck_assert_int_eq(move_to("n1"), 0);
