@@ -396,7 +396,7 @@ static void become_node(struct drbd *d, struct host *h, const char *node_id)
     new_session(d, h);
 }
 
-struct drbd *drbd_attach(struct world *w, uint64_t seed)
+struct drbd *drbd_new(struct world *w, uint64_t seed)
 {
     struct drbd *d = xcalloc(1, sizeof(*d));
 

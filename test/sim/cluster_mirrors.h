@@ -17,7 +17,7 @@ enum { DRBD_HOSTS_MAX = 4 };
 struct drbd;
 
 /* Adds the product's keeper to the world, and makes its nodes support mirrors. */
-struct drbd *drbd_attach(struct world *w, uint64_t seed);
+struct drbd *drbd_new(struct world *w, uint64_t seed);
 /* Comes after world_deinit(). */
 void drbd_free(struct drbd *d);
 /* Returns the first rule that was ever broken, or "". */

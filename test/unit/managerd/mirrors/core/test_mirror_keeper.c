@@ -85,7 +85,7 @@ static void begin(uint64_t number)
     world_use_scheduler(w);
     for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
         world_node_add(w, nodes[i]);
-    d = drbd_attach(w, seed);
+    d = drbd_new(w, seed);
     create_mirror("m1", "db");
 }
 
