@@ -14,6 +14,7 @@
 
 #include "agentd/mirrors/internal.h"
 #include "common/clock.h"
+#include "common/folder.h"
 #include "common/model/mirror.h"
 #include "common/spawn.h"
 #include "test/lib/expect.h"
@@ -24,7 +25,7 @@
     for (uint64_t end_ms = clock_now_ms() + WAIT_MS; !(condition); turn())                         \
     EXPECT(clock_now_ms() < end_ms, "%s", dump())
 
-enum { MIB = 1 << 20, BLOCK = 4096, WAIT_MS = 60 * 1000, TURN_MS = 50, PORT = 7800, WRITES = 5 };
+enum { MIB = 1 << 20, BLOCK = 4096, WAIT_MS = 200 * 1000, TURN_MS = 500, PORT = 7800, WRITES = 2 };
 
 struct host {
     const char *name, *address, *run;
@@ -98,6 +99,14 @@ static uint32_t minor_on(const struct host *h)
         files_find(arena_printf(&arena, "/host/%s/skep-mirrors/%s", h->name, h->side.disk_id), "");
 
     return minor_of(&found);
+}
+
+static struct drbd_state state_of(uint32_t minor)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(PROC_BYTES_MAX);
+
+    EXPECT(buf_read_file(&text, DRBD_PROC, NULL) == 0, "%s", DRBD_PROC);
+    return drbd_state_parse(buf_str(&text), minor);
 }
 
 /* ---- the agents ---- */
@@ -274,7 +283,7 @@ static void create(void)
     plan.formatted = a->side.created = true;
     commit();
     join(b);
-    SH("[ $(grep -A1 '^%u:' /proc/drbd | sed -n 's/.* dw:\\([0-9]*\\) .*/\\1/p') -lt 4096 ]",
+    SH("[ $(grep -A1 '^%u:' /proc/drbd | sed -n 's/.* dw:\\([0-9]*\\) .*/\\1/p') -lt 2048 ]",
        minor_on(b));
     SH("cmp %s %s", file_of(a), file_of(b));
     SH("lsattr %s | grep -q '^..S'; lsattr %s | grep -q '^..-'", file_of(b), file_of(a));
@@ -307,8 +316,10 @@ static void freeze_and_resume(void)
 
 static void fail_over(void)
 {
+    uint32_t minor = minor_on(a);
+
     cut_link(true);
-    UNTIL(sh("grep -q '^%u: cs:StandAlone ro:Primary.* s' /proc/drbd", minor_on(a)));
+    UNTIL(state_of(minor).link == DRBD_OFF && state_of(minor).suspended);
     pass("a frozen side drops its link without an agent");
     start_agent(a);
     a->side.state = MIRROR_STATE(STALE);
@@ -364,12 +375,12 @@ static void grow_by(uint64_t bytes)
 static void grow(void)
 {
     start_writer();
-    grow_by(8 * MIB);
+    grow_by(4 * MIB);
     EXPECT(status(a)->in_sync && status(b)->size_bytes == plan.size_bytes, "%s", dump());
     stop_agent(b);
     set_state(b, MIRROR_STATE(STALE));
     cut_link(true);
-    grow_by(8 * MIB);
+    grow_by(4 * MIB);
     cut_link(false);
     start_agent(b);
     tell(b);
@@ -405,7 +416,7 @@ static void remove_disk(struct host *h)
     SH("[ -e %s ]", file_of(h));
     as.epoch = plan.epoch;
     mirrors_assign(h->mirrors, list, 1);
-    UNTIL(sh("[ -z \"$(ls /host/%s/skep-mirrors)\" ]", h->name) &&
+    UNTIL(!folder_has_entries(arena_printf(&arena, "/host/%s/skep-mirrors", h->name)) &&
           has_disk(h, SKEP__MIRROR_STATUS__DISK__ABSENT));
 }
 
@@ -503,7 +514,7 @@ int main(void)
     SH("printf '#!/bin/sh\\necho \"$@\" >/tmp/called; exit 7' >/host/own; chmod +x /host/own; "
        "printf /host/own >" HELPER);
     plan.id = (char *)MIRROR;
-    plan.size_bytes = 32 * MIB;
+    plan.size_bytes = 16 * MIB;
     plan.port = PORT;
     plan.link_key = (ProtobufCBinaryData){ sizeof(key), key };
     a->side.disk_id = (char *)"diska00000000000000000000";

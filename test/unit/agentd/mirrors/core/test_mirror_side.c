@@ -1,0 +1,225 @@
+/* Checks what a side does in given situations, and the rule over all combinations of facts. */
+#include "agentd/mirrors/core/side.h"
+
+#include "common/model/mirror.h"
+#include "test/lib/unit.h"
+
+enum { MIB = 1 << 20, EPOCH = 5, MINOR = 700001 };
+
+static Skep__MirrorSide own, peer;
+static Skep__MirrorAssignment stored, given;
+static struct side_facts f;
+static uint8_t key[] = { 1, 2, 3 };
+
+static struct drbd_state state(const char *line)
+{
+    char text[256];
+
+    (void)snprintf(text, sizeof(text),
+                   "version: 8.4.11 (api:1/proto:86-101)\nsrcversion: 700001 \n"
+                   " 0: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----\n"
+                   "    ns:0 oos:1\n\n%d: %s\n    ns:0 wo:f oos:8\n",
+                   MINOR, line);
+    return drbd_state_parse(text, MINOR);
+}
+
+static void confirm(void)
+{
+    given = stored;
+    given.link_key = (ProtobufCBinaryData){ sizeof(key), key };
+}
+
+/* The side is active and mounted, and both are current. */
+static void setup(void)
+{
+    skep__mirror_side__init(&own);
+    own.state = MIRROR_STATE(CURRENT);
+    own.created = true;
+    peer = own;
+    skep__mirror_assignment__init(&stored);
+    stored.epoch = EPOCH;
+    stored.size_bytes = MIB;
+    stored.own = &own;
+    stored.peer = &peer;
+    stored.active = true;
+    confirm();
+    f = (struct side_facts){ .stored = &stored, .given = &given };
+    f.has_files = f.has_loops = f.has_mount_point = f.mounted = true;
+    f.file_bytes = f.device_bytes = f.grown_bytes = MIB;
+    f.link_digest = side_link_digest(&given);
+    f.drbd = state("cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----");
+}
+
+static Skep__MirrorStatus status(void)
+{
+    Skep__MirrorStatus s;
+
+    ck_assert(side_status(&f, &s));
+    return s;
+}
+
+FIXTURE(setup, NULL);
+
+TEST(the_kernels_lines_are_read)
+{
+    const struct drbd_state s =
+        state("cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s---d-");
+
+    ck_assert(s.exists && s.primary && s.suspended && s.link == DRBD_WAITING);
+    ck_assert(s.disk == DRBD_UP_TO_DATE && s.peer_disk == DRBD_UNKNOWN && s.unsynced_bytes == 8192);
+    ck_assert(!state("cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown   r----s").suspended);
+    ck_assert_int_eq(state("cs:Unconfigured").disk, DRBD_DISKLESS);
+    ck_assert_uint_eq(state("cs:Unconfigured").unsynced_bytes, 0);
+    ck_assert(!drbd_state_parse("", MINOR).exists && !drbd_state_parse("\n", MINOR).exists);
+    ck_assert(!drbd_state_has_any(" 0: cs:Unconfigured\n", MINOR, 9));
+}
+
+#define S MIRROR_STATE(STALE)
+#define J MIRROR_STATE(JOINING)
+#define C MIRROR_STATE(CURRENT)
+static const struct {
+    const char *line;
+    Skep__MirrorSide__State own, peer;
+    bool active, frozen;
+    enum side_action next;
+} cases[] = {
+    { "cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r", C, C, 1, 0, SIDE_NONE },
+    { "cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s", C, C, 1, 1, SIDE_DISCONNECT },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s", C, C, 1, 1, SIDE_NONE },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s", C, J, 1, 1, SIDE_NONE },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s", C, S, 1, 0, SIDE_RESUME },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown r", C, J, 1, 0, SIDE_SUSPEND },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown r", C, S, 1, 0, SIDE_CONNECT },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s", S, C, 0, 0, SIDE_ABORT },
+    { "cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s", C, C, 0, 1, SIDE_NONE },
+    { "cs:Connected ro:Primary/Secondary ds:UpToDate/Diskless C r", C, C, 1, 0, SIDE_DISCONNECT },
+    { "cs:Connected ro:Primary/Secondary ds:Diskless/UpToDate C r", C, C, 1, 0, SIDE_STORE },
+    { "cs:Connected ro:Secondary/Primary ds:UpToDate/UpToDate C r", C, S, 1, 0, SIDE_DISCONNECT },
+    { "cs:Connected ro:Secondary/Primary ds:UpToDate/UpToDate C r", C, C, 1, 0, SIDE_NONE },
+    { "cs:Connected ro:Secondary/Secondary ds:UpToDate/UpToDate C r", C, C, 1, 0, SIDE_PROMOTE },
+    { "cs:StandAlone ro:Secondary/Unknown ds:Consistent/DUnknown r", C, S, 1, 0,
+      SIDE_PROMOTE_ALONE },
+    { "cs:StandAlone ro:Secondary/Unknown ds:Consistent/DUnknown r", C, C, 1, 1, SIDE_CONNECT },
+    { "cs:StandAlone ro:Secondary/Unknown ds:Consistent/DUnknown r", C, S, 0, 0, SIDE_NONE },
+    { "cs:WFConnection ro:Secondary/Unknown ds:Outdated/DUnknown C r", C, S, 1, 0, SIDE_NONE },
+    { "cs:WFConnection ro:Secondary/Unknown ds:Inconsistent/DUnknown C r", C, C, 1, 0, SIDE_NONE },
+    { "cs:Unconfigured", S, C, 0, 0, SIDE_DOWN },
+};
+
+TEST_LOOP(each_situation_has_its_step, 0, ARRAY_LEN(cases))
+{
+    own.state = cases[_i].own;
+    peer.state = cases[_i].peer;
+    stored.active = cases[_i].active;
+    confirm();
+    f.drbd = state(cases[_i].line);
+    ck_assert_int_eq(side_next_for_device(&f), cases[_i].next);
+    ck_assert_int_eq(status().frozen, cases[_i].frozen);
+}
+
+TEST(an_assignment_counts_only_when_it_is_stored)
+{
+    Skep__MirrorSide stale = peer;
+
+    stale.state = S;
+    given.peer = &stale;
+    given.epoch++;
+    f.drbd = state("cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s");
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_STORE);
+    f.resting = 1 << SIDE_STORE;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_NONE);
+    ck_assert_uint_eq(status().epoch, EPOCH);
+    ck_assert_ptr_null(status().stored);
+}
+
+TEST(a_lower_epoch_is_ignored_and_answered)
+{
+    given.epoch--;
+    given.remove = true;
+    ck_assert(side_next_for_device(&f) == SIDE_NONE && side_is_usable(&f));
+    ck_assert_ptr_eq(status().stored, &stored);
+}
+
+TEST(a_link_to_a_former_peer_is_not_in_sync)
+{
+    ck_assert(status().in_sync);
+    peer.disk_id = (char *)"another";
+    ck_assert(!status().in_sync && side_next_for_device(&f) == SIDE_DISCONNECT);
+}
+
+TEST(a_lost_disk_is_not_made_again)
+{
+    f = (struct side_facts){ .stored = &stored, .given = &given };
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_NONE);
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__ABSENT);
+    own.created = false;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_CREATE);
+}
+
+TEST(only_the_only_current_disk_gets_another_try)
+{
+    f.drbd = (struct drbd_state){ .exists = false };
+    f.failed = true;
+    ck_assert(side_has_failed(&f));
+    peer.state = S;
+    ck_assert(!side_has_failed(&f));
+}
+
+TEST(no_room_to_grow_keeps_nothing_else_waiting)
+{
+    stored.size_bytes++;
+    confirm();
+    f.drbd = state("cs:Connected ro:Secondary/Secondary ds:UpToDate/UpToDate C r");
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_GROW_FILES);
+    f.resting = 1 << SIDE_GROW_FILES;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_PROMOTE);
+}
+
+static unsigned take(unsigned *number, unsigned choices)
+{
+    unsigned choice = *number % choices;
+
+    *number /= choices;
+    return choice;
+}
+
+/* Returns false after the last combination. */
+static bool combine(unsigned n)
+{
+    own.state = take(&n, 3);
+    peer.state = take(&n, 3);
+    stored.active = take(&n, 2);
+    confirm();
+    given.remove = take(&n, 2);
+    given.epoch += take(&n, 3) - UINT64_C(1);
+    f.given = take(&n, 2) ? &given : NULL;
+    f.closing = take(&n, 2);
+    f.mounted = take(&n, 2);
+    f.resting = take(&n, 2) << SIDE_STORE;
+    f.drbd.primary = take(&n, 2);
+    f.drbd.suspended = take(&n, 2);
+    f.drbd.link = take(&n, DRBD_CONNECTED + 1);
+    f.drbd.disk = take(&n, DRBD_UP_TO_DATE + 1);
+    f.drbd.exists = f.has_loops = take(&n, 2);
+    if (!f.drbd.exists)
+        f.drbd = (struct drbd_state){ .exists = false, .peer_disk = DRBD_UP_TO_DATE };
+    return n == 0;
+}
+
+TEST(no_facts_lead_to_a_step_against_the_rule)
+{
+    for (unsigned n = 0; combine(n); n++) {
+        enum side_action next = side_next_for_device(&f);
+        bool writes = stored.active && own.state == C;
+
+        if (next == SIDE_RESUME || next == SIDE_PROMOTE_ALONE)
+            EXPECT(writes && peer.state == S && f.drbd.disk >= DRBD_CONSISTENT, "%u", n);
+        if (next == SIDE_PROMOTE || side_next_for_file_system(&f) == SIDE_MOUNT)
+            EXPECT(writes && f.drbd.disk == DRBD_UP_TO_DATE, "%u", n);
+        if (next == SIDE_DELETE)
+            EXPECT(f.given != NULL && given.remove && given.epoch >= EPOCH && !f.has_loops, "%u",
+                   n);
+        if (next == SIDE_DOWN || next == SIDE_ABORT)
+            EXPECT(f.drbd.link == DRBD_OFF, "%u", n);
+    }
+}
