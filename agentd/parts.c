@@ -521,6 +521,13 @@ static void on_networks_changed(void *ctx)
     tasks_hint_unheld(ag->tasks);
 }
 
+static uint16_t mirror_port(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    return mirrors_port_to_check(ag->mirrors);
+}
+
 static struct networks *new_networks(struct agent *ag)
 {
     const struct networks_options o = {
@@ -534,6 +541,7 @@ static struct networks *new_networks(struct agent *ag)
         .balancer = ag->o.balancer,
         .no_overlays = ag->o.no_overlays,
         .transfer_port = ag->o.transfer_port != 0 ? ag->o.transfer_port : TRANSFER_PORT_DEFAULT,
+        .mirror_port = mirror_port,
         .on_change = on_networks_changed,
         .ctx = ag,
     };

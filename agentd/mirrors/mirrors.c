@@ -8,6 +8,7 @@
 
 #include "agentd/session/core/plain.h"
 #include "common/message.h"
+#include "common/model/mirror.h"
 
 enum { POLL_MS = 200, IDLE_MS = 1000, SURVEY_MS = 10 * 1000, ROOM_STEPS = 16 };
 
@@ -222,6 +223,15 @@ Skep__MirrorReport *mirrors_report(const struct mirrors *m, struct arena *a)
             LIST_ADD(a, report->n_statuses, report->statuses,
                      (Skep__MirrorStatus *)message_clone_arena(a, &m->disks[i]->status->base));
     return m->known && (report->n_statuses > 0 || m->lack[0] == '\0') ? report : NULL;
+}
+
+/* The last port is the least likely to have a DRBD that a probe could disturb. */
+uint16_t mirrors_port_to_check(const struct mirrors *m)
+{
+    for (size_t i = 0; i < m->count; i++)
+        if (m->disks[i]->given != NULL && !m->disks[i]->given->encrypted)
+            return MIRROR_PORT_FIRST + MIRROR_PORT_COUNT - 1;
+    return 0;
 }
 
 const Skep__MirrorSupport *mirrors_support(const struct mirrors *m)

@@ -135,7 +135,8 @@ void networks_apply(struct networks *n, const Skep__NetworksResponse *resp)
     const struct identity *id = link_identity(n->o.link);
 
     net_test_ports(n->net,
-                   &(struct net_listeners){ n->o.transfer_port, id->managers, id->manager_count });
+                   &(struct net_listeners){ n->o.transfer_port, id->managers, id->manager_count,
+                                            n->o.mirror_port(n->o.ctx) });
     net_test_paths(n->net, report_check);
 }
 

@@ -23,7 +23,7 @@ enum {
     TICK_MS = 250,
     TICKS = 20, /* TCP sends its first packet three times in that time */
     NODES_MAX = 2 * KNOCKS_NEIGHBOURS,
-    DIALS_MAX = 5 * NODES_MAX,
+    DIALS_MAX = 6 * NODES_MAX,
     SOCKET_BYTES = 8 << 20, /* holds several rounds of all ports and nodes */
     READS_PER_TICK_MAX = 16384,
     SOURCE_PORT_FIRST = 32768,
@@ -167,6 +167,8 @@ static void dial_all(struct knock *k, const struct knock_options *o)
             dial(k, n, (uint16_t)(manager + 1), "hosts that join");
         }
         dial(k, n, o->listeners->transfer_port, "volumes and images");
+        if (o->listeners->mirror_port != 0)
+            dial(k, n, o->listeners->mirror_port, "mirrors, which need 7800-7899");
         if (routes) {
             dial(k, n, HTTP_PORT, "routes");
             dial(k, n, HTTPS_PORT, "routes");

@@ -126,6 +126,7 @@ struct net_listeners { /* the cluster's TCP ports */
     uint16_t transfer_port;
     char *const *managers; /* each as ADDRESS:PORT */
     size_t manager_count;
+    uint16_t mirror_port; /* stands for the mirrors' range; 0: they need none here */
 };
 /* Begins to look for ports that firewalls close. The next net_test_paths() waits for the result. */
 void net_test_ports(struct net *n, const struct net_listeners *listeners);

@@ -193,10 +193,12 @@ TEST(closed_ports_are_no_differences_and_far_managers_are_not_called)
     for (unsigned i = 1; i < 3; i++)
         ck_assert_int_eq(netns_sh(h.hosts[i].ns,
                                   "nft 'table ip t { chain c { type filter hook input priority 0; "
-                                  "tcp dport { 2378, 4782 } reject; }; }'"),
+                                  "tcp dport { 2378, 4782, 7899 } reject; }; }'"),
                          0);
-    net_test_ports(h.hosts[0].net, &(struct net_listeners){ 4782, managers, ARRAY_LEN(managers) });
+    net_test_ports(h.hosts[0].net,
+                   &(struct net_listeners){ 4782, managers, ARRAY_LEN(managers), 7899 });
     ck_assert_str_eq(nethost_check(&h, 1, 0),
                      "warning 2378/tcp of two (192.168.77.2): closed to this node\n"
-                     "warning 4782/tcp of two (192.168.77.2): closed to this node\n");
+                     "warning 4782/tcp of two (192.168.77.2): closed to this node\n"
+                     "warning 7899/tcp of two (192.168.77.2): closed to this node\n");
 }
