@@ -8,7 +8,7 @@
 # are ordering through $customer_hosts meanwhile.
 set -u
 STEPS=(cluster images deploy https order move rotation plan update rollback scale bad_update why worker_loss rebalance
-    leader_loss drain books)
+    leader_loss floating drain books)
 [ -z "${DEMO_STEPS:-}" ] || read -ra STEPS <<<"$DEMO_STEPS"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$here:$PATH
@@ -267,6 +267,25 @@ step_leader_loss() {
     customers_start "$name" w1 w2
     say "The leading manager loses power"
     power_cut "$old" is_replaced
+}
+
+step_floating() {
+    local address=10.77.0.50
+    holder() { ctl info --format '{{range .Swarm.Cluster.FloatingAddresses}}{{.State}} {{.Node}}{{end}}' | sed -n 's/^held //p' | grep .; }
+    answers() { lab exec client curl -sS -m 0.5 --connect-to "::$address:" "$shop_url/health"; }
+    has_moved() { within 30 answers && result "$address answers again, from $(within 10 holder && holder)"; }
+    customers_stop
+    customers_start "$name" "$db_worker" m1
+    say "One address for all visitors, whose holder loses power"
+    # A paused host comes last, and this step's subject is not the database.
+    quietly ctl node update --availability pause "$db_worker"
+    run ctl cluster update --floating-address $address
+    within 20 holder
+    quietly ctl node update --availability active "$db_worker"
+    [ "$(holder)" = "$other_worker" ] || failed "$(holder) holds the address, not $other_worker"
+    within 20 through $address "$shop_url/health"
+    result "$other_worker holds it, and serves the shop"
+    power_cut "$other_worker" has_moved
 }
 
 step_drain() {

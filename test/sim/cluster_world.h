@@ -19,7 +19,7 @@
 #include "managerd/volumes/core/mover.h"
 #include "test/lib/net_mirror.h"
 
-enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 6 };
+enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 8 };
 
 /* A container as its agent knows it. */
 struct world_container {

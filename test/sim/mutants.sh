@@ -41,12 +41,14 @@ while read -r name text; do
     [ $# -eq 0 ] || [[ " $* " == *" $name "* ]] || continue
     files=$($plant plant "$name" $copy) || exit 2
     program=sim
-    [[ $name != BACKUP_* ]] || program=mix
+    [[ $name != BACKUP_* && $name != FLOATING_* ]] || program=mix
     build "$program" || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
     kind=()
     [[ $files != *managerd/host/core/membership* && $files != *managerd/consensus/replica/peer_addresses* ]] || kind=(--kind hosts) # no other seeds run that code
     [[ $name != SLOW_* ]] || kind=(--kind skep) # only those overload a converged cluster
-    if [ "$program" = mix ]; then
+    if [[ $name == FLOATING_* ]]; then
+        out=$($copy/build/release/mix --seeds 1..100 -j"${JOBS:-2}" 2>&1 | sed -n 's/^  seed \([0-9]*\): /seed \1 failed: /p')
+    elif [ "$program" = mix ]; then
         out=$(months 2>&1)
     else
         out=$($copy/build/release/sim --seeds "1..$seeds" "${kind[@]}" --events "$events" --until-failure 2>&1)

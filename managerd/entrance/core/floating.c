@@ -10,10 +10,11 @@
 #include "managerd/model/floating.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
+#include "managerd/store/levels.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 
-enum { CALL_KEY_BYTES = 160 };
+enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000 };
 
 /* Holds what only this leader knows of an address. The next leader therefore calls the hook again,
  * which repairs a call that its predecessor did not finish. */
@@ -25,6 +26,7 @@ struct memo {
     uint64_t retry_ms;
     struct id former; /* finishes its connections until finish_ms */
     uint64_t finish_ms;
+    uint64_t reports_ms; /* a new address waits at most until then for the hosts' reports */
 };
 
 struct floating {
@@ -37,6 +39,14 @@ struct floating {
     struct id told_until;
     size_t holders_left;
 };
+
+static struct id copy_id(const char *text)
+{
+    struct id id;
+
+    (void)snprintf(id.s, sizeof(id.s), "%s", text);
+    return id;
+}
 
 /* ---- agents ---- */
 
@@ -94,7 +104,7 @@ bool floating_next_changed(struct floating *f, const struct store *s, struct id 
 
         if (cluster != NULL && at < cluster->n_floating &&
             cluster->floating[at]->node_id[0] != '\0') {
-            *ret_node = id_from_str(cluster->floating[at]->node_id);
+            *ret_node = copy_id(cluster->floating[at]->node_id);
             return true;
         }
     }
@@ -103,7 +113,7 @@ bool floating_next_changed(struct floating *f, const struct store *s, struct id 
 
     f->tells_all = node != NULL;
     if (node != NULL)
-        *ret_node = f->told_until = id_from_str(object_id(node));
+        *ret_node = f->told_until = copy_id(object_id(node));
     return node != NULL;
 }
 
@@ -186,6 +196,34 @@ void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)
 
 /* ---- the core ---- */
 
+static bool lacks_reports(const struct store *s, const char *address)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+
+        if (node_is_ready(node) && level_of_node(node) >= LEVEL_6 &&
+            floating_status(node, address) == NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Keeps a new address for the best host instead of the quickest. Returns when that wait ends. */
+static uint64_t await_reports(struct memo *m, const struct core_env *env,
+                              Skep__FloatingAddress *record)
+{
+    const Skep__FloatingAddress *old = floating_find(env->store, record->address);
+
+    if (old == NULL)
+        m->reports_ms = env->now_ms + REPORTS_MS;
+    if (env->now_ms >= m->reports_ms || (old != NULL && old->node_id[0] != '\0') ||
+        !lacks_reports(env->store, record->address))
+        return CORE_NEVER;
+    record->node_id = record->hostname = (char *)"";
+    return m->reports_ms;
+}
+
 static void note_arrival(struct memo *m, const struct store *s, Skep__FloatingAddress *record)
 {
     bool routed = floating_settings(s)->hook[0] == '\0';
@@ -208,7 +246,7 @@ static uint64_t time_former(struct memo *m, Skep__FloatingAddress *record, uint6
     const char *former = record->arrived ? record->former_node_id : "";
 
     if (strcmp(m->former.s, former) != 0) {
-        m->former = id_from_str(former);
+        m->former = copy_id(former);
         m->finish_ms = now_ms + FLOATING_FINISH_MS;
     }
     if (former[0] == '\0')
@@ -247,10 +285,12 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     f->wake_ms = CORE_NEVER;
     cluster.n_floating = floating_place(&a, env->store, f->has_routes, &cluster.floating);
     for (size_t i = 0; i < cluster.n_floating; i++) {
+        uint64_t reports_ms = await_reports(&f->memos[i], env, cluster.floating[i]);
+
         note_arrival(&f->memos[i], env->store, cluster.floating[i]);
         uint64_t finish_ms = time_former(&f->memos[i], cluster.floating[i], env->now_ms);
 
-        f->wake_ms = MIN(f->wake_ms, finish_ms);
+        f->wake_ms = MIN(f->wake_ms, reports_ms < finish_ms ? reports_ms : finish_ms);
     }
     if (!same_records(old, &cluster))
         store_tx_update(tx, &cluster.base, old->meta->version, 0);

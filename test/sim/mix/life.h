@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "managerd/entrance/core/floating.h"
 #include "managerd/health/core/problems/problems.h"
 #include "managerd/model/spec.h"
 #include "test/sim/cluster_backups.h"
@@ -91,6 +92,11 @@ struct life {
         uint64_t before_calm;       /* the last run that was started before the faults ended */
         bool counting;              /* the schedule has begun since the creation or the last stop */
     } runs;
+    struct {
+        struct floating *core;                     /* NULL in a seed without a floating address */
+        bool has[DISKS_HOSTS], knows[DISKS_HOSTS]; /* each agent's address, and its role */
+        uint64_t cause_ms;                         /* when a host was last unfit for it */
+    } floating;
     FILE *trace;
     struct mix_result result;
 };
@@ -221,6 +227,12 @@ void mix_draw_shared_name(struct life *l, Skep__ServiceSpec *spec);
 bool mix_is_ordering(struct life *l, const struct member *m);
 void mix_routes_event(struct life *l, const struct store_event *ev);
 void mix_pass_weeks(struct life *l);
+
+void mix_floating_begin(struct life *l);
+void mix_floating_tick(struct life *l);
+void mix_floating_event(struct life *l, const struct store_event *ev);
+/* Lets time pass, and checks E1. Only at rest is the former holder's time over. */
+void mix_floating_check(struct life *l, bool at_rest);
 
 void mix_backups_begin(struct life *l);
 void mix_backups_command(struct life *l);

@@ -64,6 +64,7 @@ static void on_event(void *ctx, const struct store_event *ev)
     if (ev->kind == SKEP__KIND__KIND_SECRET && to != NULL)
         mix_versions_secret(l, ev);
     mix_routes_event(l, ev);
+    mix_floating_event(l, ev);
     if (cluster_rules_change(w, ev, &e) < 0 || cluster_rules_order(w, ev, &e) < 0 ||
         cluster_rules_canary(w, ev, &e) < 0 || cluster_rules_backoff(w, ev, &e) < 0 ||
         cluster_rules_stop(ev, &e) < 0 || cluster_rules_drain(w, ev, &e) < 0 ||
@@ -100,6 +101,7 @@ static uint64_t after_tick(void *ctx)
     if (l->ca.broken.code != 0 && !l->restored)
         life_break(l, "%s", l->ca.broken.message);
     mix_fail_on_bad_secrets(l);
+    mix_floating_tick(l);
     if (l->meetings_due)
         mix_note_meetings(l);
     l->meetings_due = false;
@@ -141,6 +143,8 @@ static void begin(struct life *l, uint64_t seed)
         mix_routes_begin(l);
     if (seed % 4 == 2)
         mix_backups_begin(l);
+    if (seed % 5 == 3)
+        mix_floating_begin(l);
     life_tell(l, "a transaction takes up to %u ticks", w->flight_ticks_max);
 }
 
@@ -174,17 +178,20 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
         mix_have_accidents(l);
     else
         mix_disturb(l, 8 + life_roll(l, 24));
+    mix_floating_check(l, false);
     if (l->is_gentle)
         mix_recover(l);
     if (!life_is_broken(l))
         mix_converge(l);
     mix_backups_end(l);
+    mix_floating_check(l, true);
     experiment(l);
     mix_pass_weeks(l);
     l->result.store_hash = store_hash(l->world.store);
     disks_detach(l->disks);
     sim_ca_deinit(&l->ca);
     world_deinit(&l->world);
+    floating_free(l->floating.core);
     sim_backups_deinit(&l->backups);
     arena_deinit(&l->arena);
     return l->result;

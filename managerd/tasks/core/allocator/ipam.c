@@ -1,5 +1,4 @@
 /* Allocates subnets and the addresses in them. */
-#include "managerd/model/floating.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
 #include <string.h>
@@ -7,6 +6,7 @@
 
 #include "common/hash.h"
 #include "common/ip.h"
+#include "managerd/model/floating.h"
 
 /* ---- addresses of one subnet ---- */
 

@@ -1,8 +1,6 @@
 /* Filters a node's description of itself before it is stored. Workers are not fully trusted: names
  * are sanitized, the bytes that managers store per node are rate-limited, and a worker cannot
  * choose to which host other nodes send their VXLAN packets. */
-#include "managerd/model/floating.h"
-#include "managerd/store/levels.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
 #include <string.h>
@@ -10,8 +8,10 @@
 #include "common/ip.h"
 #include "common/message.h"
 #include "common/utf8.h"
+#include "managerd/model/floating.h"
 #include "managerd/model/host_name.h"
 #include "managerd/model/spec.h"
+#include "managerd/store/levels.h"
 
 enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16, TEXT_BYTES_MAX = 256 };
 

@@ -1,0 +1,237 @@
+/* Who holds a floating address, what the agents are told, and when the hook is called. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/level.h"
+#include "managerd/entrance/core/floating.h"
+#include "managerd/model/floating.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+#include "test/sim/cluster_world.h"
+
+#define V4 "192.0.2.50"
+#define SET "floating.addresses[0]="
+#define STATUS "description.floating.statuses[0]."
+#define DRAIN SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN
+#define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
+
+static struct world w;
+static struct floating *core;
+static struct arena arena;
+static struct floating_call call;
+
+static void change(const char *node_id, const char *assignments)
+{
+    ProtobufCMessage *copy = message_clone_arena(&arena, &store_node(w.store, node_id)->base);
+
+    spec_set_all(copy, &arena, assignments);
+    store_tx_update(w.tx, copy, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    world_run_ms(&w, 200);
+}
+
+/* Sends a spec that has only what the assignments say. */
+static int set(const char *assignments)
+{
+    Skep__ClusterUpdateRequest request = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
+
+    request.spec = MESSAGE_NEW(&arena, cluster_spec);
+    spec_set_all(&request.spec->base, &arena, assignments);
+    int rc = world_change(&w, control_cluster_update, &request.base);
+
+    world_run_ms(&w, 200);
+    return rc;
+}
+
+static const Skep__FloatingAddress *record(void)
+{
+    world_run_ms(&w, 200);
+    ck_assert_ptr_nonnull(floating_find(w.store, V4));
+    return floating_find(w.store, V4);
+}
+
+static const Skep__FloatingAssignment *told(const char *node_id)
+{
+    Skep__FloatingAssignment **all;
+
+    world_run_ms(&w, 200);
+    ck_assert_uint_eq(floating_assignments(&arena, w.store, node_id, &all), 1);
+    return all[0];
+}
+
+static bool calls(void)
+{
+    const struct core_env env = world_env(&w);
+
+    return floating_next_call(core, &env, &arena, &call) == 0;
+}
+
+static void end_call(const char *error)
+{
+    floating_end_call(core, error, w.now_ms);
+    world_wake_cores(&w);
+}
+
+static void setup(void)
+{
+    world_init(&w, 1);
+    world_raise_level(&w, LEVEL_NEWEST);
+    world_use_allocator(&w);
+    core = floating_new();
+    world_add_core(&w, &floating_ops, core);
+    for (int i = 1; i <= 3; i++) {
+        const char *id = arena_printf(&arena, "n%d", i);
+
+        world_node_add(&w, id);
+        change(id, arena_printf(&arena,
+                                "description.floating.own_addresses[0]=192.0.2.%d/24 " STATUS
+                                "address=" V4 " " STATUS "link_address=192.0.2.%d",
+                                i, i));
+    }
+    ck_assert_msg(set(SET V4) == 0, "%s", w.e.message);
+    change("n1", STATUS "held=true");
+}
+
+static void teardown(void)
+{
+    world_deinit(&w);
+    floating_free(core);
+    arena_deinit(&arena);
+}
+
+FIXTURE(setup, teardown);
+
+static const char *const refusals[][2] = {
+    { SET "shop.test", "not an address" },
+    { SET V4 "/24", "without a prefix" },
+    { SET "127.0.0.2", "cannot connect" },
+    { SET "255.255.255.255", "cannot connect" },
+    { SET "fe80::1", "cannot connect" },
+    { SET "::ffff:c000:232", "cannot connect" },
+    { SET V4 " floating.addresses[1]=192.0.2.51", "at most one" },
+    { SET "192.0.2.2", "address of node" },
+    { SET "10.77.0.3", "address of node" },
+    { SET "10.9.0.9", "network back" },
+    { "floating.hook=../sh", "without a path" },
+};
+
+TEST_LOOP(bad_settings_are_refused, 0, ARRAY_LEN(refusals))
+{
+    ck_assert_int_eq(world_network_create(&w, "back", "10.9.0.0/24"), 0);
+    world_run_ms(&w, 200);
+    ck_assert_int_lt(set(refusals[_i][0]), 0);
+    ck_assert_msg(strstr(w.e.message, refusals[_i][1]) != NULL, "%s", w.e.message);
+}
+
+TEST(only_a_client_that_knows_the_address_removes_it)
+{
+    ck_assert_int_eq(set("task_history_limit=3"), 0);
+    ck_assert_str_eq(record()->node_id, "n1");
+    ck_assert_int_eq(set("floating.hook="), 0);
+    ck_assert_ptr_null(floating_find(w.store, V4));
+    ck_assert_ptr_null(store_cluster(w.store)->spec->floating);
+}
+
+TEST(a_new_address_waits_a_while_for_the_best_host)
+{
+    change("n1", "description.feature_level=6");
+    ck_assert_int_eq(set(SET V4 " floating.addresses[1]=2001:DB8::50"), 0);
+    change("n2", "description.floating.statuses[1].address=2001:db8::50");
+    ck_assert_str_eq(floating_find(w.store, "2001:db8::50")->node_id, "");
+    world_run_ms(&w, 5000);
+    ck_assert_str_eq(floating_find(w.store, "2001:db8::50")->node_id, "n2");
+}
+
+static const char *const obstacles[] = {
+    "status.state=NODE_DOWN",         "status.state=NODE_DISCONNECTED",
+    "description.network.error=oops", "spec.availability=AVAILABILITY_DRAIN",
+    STATUS "error=carrier",           STATUS "link_address=",
+};
+
+TEST_LOOP(an_unfit_host_loses_the_address_and_does_not_get_it, 0, ARRAY_LEN(obstacles))
+{
+    change("n2", obstacles[_i]);
+    ck_assert_str_eq(record()->node_id, "n1");
+    change("n1", obstacles[_i]);
+    ck_assert_str_eq(record()->node_id, "n3");
+}
+
+TEST(a_failing_proxy_counts_only_with_routes)
+{
+    change("n1", "description.proxy_fails=true description.feature_level=6");
+    change("n2", "description.feature_level=6");
+    change("n3", "description.feature_level=6");
+    ck_assert_str_eq(record()->node_id, "n1");
+    ck_assert_int_eq(
+        world_service_create(
+            &w, spec_service(&arena, "web", "replicated.replicas=0 https.routes[0]=a.test:80")),
+        0);
+    ck_assert_str_eq(record()->node_id, "n2");
+}
+
+TEST(a_planned_move_makes_before_it_breaks)
+{
+    world_node_availability(&w, "n1", DRAIN);
+    ck_assert_int_eq(told("n1")->role, ROLE(KEEP));
+    ck_assert_int_eq(told("n2")->role, ROLE(HOLD));
+    ck_assert_str_eq(told("n2")->former_address, "192.0.2.1");
+    change("n2", STATUS "held=true");
+    world_run_ms(&w, FLOATING_FINISH_MS - 2000);
+    ck_assert_int_eq(told("n1")->role, ROLE(FINISH));
+    world_run_ms(&w, 2000);
+    ck_assert_int_eq(told("n1")->role, ROLE(STAND_BY));
+    ck_assert_str_eq(told("n2")->former_address, "");
+}
+
+TEST(a_lost_holder_that_returns_lets_go_and_the_new_one_hears_of_it)
+{
+    struct id node;
+
+    world_node_connect(&w, "n1", false);
+    ck_assert_str_eq(told("n2")->former_address, "");
+    change("n2", STATUS "held=true");
+    world_node_connect(&w, "n1", true);
+    ck_assert_int_eq(told("n1")->role, ROLE(STAND_BY));
+    ck_assert_uint_eq(told("n2")->rivals, 1);
+    while (floating_next_changed(core, w.store, &node))
+        continue;
+    change("n1", STATUS "held=false");
+    ck_assert(floating_next_changed(core, w.store, &node));
+    ck_assert_str_eq(node.s, "n2");
+    ck_assert_uint_eq(told("n2")->rivals, 0);
+}
+
+TEST(the_last_host_keeps_the_address)
+{
+    world_node_connect(&w, "n2", false);
+    world_node_connect(&w, "n3", false);
+    world_node_availability(&w, "n1", DRAIN);
+    ck_assert_int_eq(told("n1")->role, ROLE(HOLD));
+    world_node_connect(&w, "n1", false);
+    ck_assert_str_eq(record()->node_id, "");
+    ck_assert_int_eq(told("n1")->role, ROLE(KEEP));
+}
+
+TEST(the_former_holder_serves_until_the_hook_has_succeeded)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    change("n2", STATUS "link_address=");
+    world_node_availability(&w, "n1", DRAIN);
+    ck_assert_str_eq(record()->node_id, "n2");
+    ck_assert(!calls());
+    change("n2", STATUS "held=true");
+    ck_assert(calls());
+    ck_assert_str_eq(call.node_id, "n2");
+    end_call("no");
+    ck_assert_str_eq(record()->hook_error, "no");
+    ck_assert(!calls());
+    world_run_ms(&w, 2 * (uint64_t)FLOATING_FINISH_MS);
+    ck_assert_int_eq(told("n1")->role, ROLE(KEEP));
+    ck_assert(calls());
+    end_call("");
+    ck_assert_int_eq(told("n1")->role, ROLE(FINISH));
+    ck_assert_str_eq(record()->hook_error, "");
+    ck_assert(!calls());
+    world_change_leader(&w);
+    ck_assert(calls());
+}
