@@ -564,6 +564,105 @@ static void routed_isolation(void)
     expect_open(far, "10.10.0.7", one);
 }
 
+/* ---- connections to a lost task (agentd/networks/overlay/resets.h) ---- */
+
+enum { HELD = 7 };
+
+struct held {
+    int clients[HELD], served[HELD];
+};
+
+#define LOST(task, host, number)                                                                   \
+    "endpoint " task " one.1." task " s1 " host " UP " AS(number, ONE) " n0=10.10.0." #number "/2" \
+                                                                                              "4"
+
+/* Connects from host 1 to a task on host 2 in every way, and then cuts that host off. */
+static struct held hold_and_lose(void)
+{
+    publish();
+    const struct nettask *client = start("t1", "s3", 1, AS(21, FIRST));
+
+    nethosts_apply(&h, LOST("t2", "m2", 22) ROUTE);
+    nethosts_apply(&h, "endpoint t3 many.2.t3 s3 m2 UP " AS(23, SECOND));
+    nethosts_apply(&h, "endpoint t1 many.1.t1 s3 m1 STARTING " AS(21, FIRST));
+    const struct nettask *one = attach("t2", 2, AS(22, ONE) " n0=10.10.0.22/24");
+    const struct nettask *second = attach("t3", 2, AS(23, SECOND));
+    const struct call calls[HELD] = {
+        between(client, one, ONE),
+        { client->ns, one->ns, ONE, at("10.10.1.22", PORT) },
+        between(client, second, SECOND),
+        { client->ns, second->ns, SECOND, at(MANY_VIP, PORT) },
+        from_outside(one, ONE, 1, 8080),
+        from_outside(one, ONE, 1, 8081),
+        { h.hosts[0].ns, one->ns, ONE, at("10.10.0.22", PORT) },
+    };
+    struct held held;
+
+    for (size_t i = 0; i < HELD; i++) {
+        CLEANUP_CLOSE int listener = open_at(calls[i].server, SOCK_STREAM, "0.0.0.0", PORT);
+        const char *proxy = i == HELD - 1 ? "169.254.7.10" : "0.0.0.0";
+
+        held.clients[i] = open_at(calls[i].client, SOCK_STREAM, proxy, 0);
+        EXPECT(listen(listener, 1) == 0, "%s", "listen");
+        (void)connect(held.clients[i], (const struct sockaddr *)&calls[i].to, sizeof(calls[i].to));
+        EXPECT(has_input(listener, WAIT_MS), "no connection %zu", i);
+        held.served[i] = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    }
+    EXPECT(netns_sh(h.hosts[1].ns, "nft 'table ip cut { chain out { type filter hook output "
+                                   "priority 0; policy drop; }; }'") == 0,
+           "%s", "cut");
+    nethost_apply(&h, 1, "removed endpoint t2\nremoved endpoint t3\nremoved peer m2");
+    nethosts_run_ms(&h, 1500);
+    for (size_t i = 0; i < HELD; i++)
+        EXPECT(!has_input(held.clients[i], 0), "connection %zu has ended early", i);
+    return held;
+}
+
+static void release(const struct held *held)
+{
+    for (size_t i = 0; i < HELD; i++) {
+        (void)close(held->clients[i]);
+        (void)close(held->served[i]);
+    }
+}
+
+static bool has_news(void *fd)
+{
+    return has_input(*(int *)fd, 0);
+}
+
+static void replaced_task_resets_idle_clients(void)
+{
+    struct held held = hold_and_lose();
+    char byte;
+
+    nethost_apply(&h, 1, LOST("t4", "m1", 24) ROUTE);
+    nethost_apply(&h, 1, "endpoint t5 many.2.t5 s3 m1 STARTING " AS(25, SECOND));
+    (void)attach("t4", 1, AS(24, ONE) " n0=10.10.0.24/24");
+    (void)attach("t5", 1, AS(25, SECOND));
+    for (size_t i = 0; i < HELD; i++) {
+        EXPECT(nethosts_until(&h, has_news, &held.clients[i]), "connection %zu hangs", i);
+        EXPECT(read(held.clients[i], &byte, 1) < 0 && errno == ECONNRESET, "%zu is not reset", i);
+    }
+    release(&held);
+}
+
+/* The balancers have forgotten their connections, so only the others can go on. */
+static void returning_task_keeps_its_clients(void)
+{
+    const struct held held = hold_and_lose();
+
+    EXPECT(netns_sh(h.hosts[1].ns, "nft delete table ip cut") == 0, "%s", "heal");
+    nethost_apply(&h, 1, "peer m2 two 192.168.77.2 n0=10.10.0.3/24\n" LOST("t2", "m2", 22) ROUTE);
+    nethost_apply(&h, 1, LOST("t4", "m1", 24) ROUTE); /* as in an update that starts first */
+    nethosts_run_ms(&h, 1500);
+    for (size_t i = 0; i < HELD; i++)
+        EXPECT(!has_input(held.clients[i], 0), "connection %zu has ended", i);
+    EXPECT(write(held.clients[1], "x", 1) == 1 && has_input(held.served[1], WAIT_MS), "%s",
+           "nothing arrives");
+    release(&held);
+}
+
 /* ---- repairs ---- */
 
 static bool has_table(void *task)
@@ -599,6 +698,8 @@ const struct replica_case replica_cases[] = {
     { "only_internal_networks", only_internal_networks },
     { "internal_network_first", internal_network_first },
     { "host_mode", host_mode },
+    { "replaced_task_resets_idle_clients", replaced_task_resets_idle_clients },
+    { "returning_task_keeps_its_clients", returning_task_keeps_its_clients },
     { "container_flushes_its_rules", container_flushes_its_rules },
 };
 const size_t replica_case_count = ARRAY_LEN(replica_cases);

@@ -1,6 +1,7 @@
 #include "agentd/networks/linux/conntrack.h"
 
 #include <arpa/inet.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <string.h>
@@ -24,7 +25,7 @@ struct search {
 
 struct tuple {
     uint32_t source, destination;
-    uint16_t destination_port;
+    uint16_t source_port, destination_port;
     uint8_t protocol;
 };
 
@@ -36,6 +37,7 @@ static struct tuple tuple_of(const struct nlattr *outer)
     return (struct tuple){
         .source = ntohl(nl_number(nl_inner(addresses, CTA_IP_V4_SRC))),
         .destination = ntohl(nl_number(nl_inner(addresses, CTA_IP_V4_DST))),
+        .source_port = ntohs((uint16_t)nl_number(nl_inner(ports, CTA_PROTO_SRC_PORT))),
         .destination_port = ntohs((uint16_t)nl_number(nl_inner(ports, CTA_PROTO_DST_PORT))),
         .protocol = (uint8_t)nl_number(nl_inner(ports, CTA_PROTO_NUM)),
     };
@@ -58,6 +60,15 @@ static void keep(struct search *s, const struct nlattr *reply, uint32_t id)
     memcpy(v->tuple, mnl_attr_get_payload(reply), v->tuple_size);
 }
 
+static bool is_open(const struct nlmsghdr *m)
+{
+    const struct nlattr *info = nl_attribute(m, sizeof(struct nfgenmsg), CTA_PROTOINFO);
+    uint32_t state =
+        nl_number(nl_inner(nl_inner(info, CTA_PROTOINFO_TCP), CTA_PROTOINFO_TCP_STATE));
+
+    return state >= TCP_CONNTRACK_ESTABLISHED && state <= TCP_CONNTRACK_CLOSE_WAIT;
+}
+
 static void on_connection(void *ctx, const struct nlmsghdr *m)
 {
     struct search *s = ctx;
@@ -70,11 +81,16 @@ static void on_connection(void *ctx, const struct nlmsghdr *m)
     const struct nlattr *reply = nl_attribute(m, sizeof(struct nfgenmsg), CTA_TUPLE_REPLY);
     if (orig == NULL || reply == NULL)
         return;
-    const struct tuple there = tuple_of(orig);
+    const struct tuple there = tuple_of(orig), back = tuple_of(reply);
+    const struct nlattr *mark = nl_attribute(m, sizeof(struct nfgenmsg), CTA_MARK);
     const struct conntrack_flow f = { .source = there.source,
                                       .destination = there.destination,
-                                      .server = tuple_of(reply).source,
-                                      .client = tuple_of(reply).destination,
+                                      .server = back.source,
+                                      .client = back.destination,
+                                      .source_port = there.source_port,
+                                      .client_port = back.destination_port,
+                                      .mark = ntohl(nl_number(mark)),
+                                      .is_open = is_open(m),
                                       .destination_port = there.destination_port,
                                       .protocol = there.protocol };
 

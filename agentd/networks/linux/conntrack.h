@@ -16,6 +16,9 @@ struct conntrack_flow {           /* IPv4; addresses and ports in host byte orde
     uint16_t destination_port;
     uint8_t protocol;
     uint32_t client; /* source after translation */
+    uint16_t source_port, client_port;
+    uint32_t mark;
+    bool is_open; /* TCP: it has been established, and at most one side has closed it */
 };
 
 typedef bool conntrack_match_fn(void *ctx, const struct conntrack_flow *f);

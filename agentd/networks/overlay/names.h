@@ -41,6 +41,7 @@
 /* nftables */
 #define NAMES_BALANCER_TABLE "skep"        /* in R and in L */
 #define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress, 127.0.0.11, isolation */
+#define NAMES_RESETS_TABLE "skep-resets"   /* in R: connections to lost tasks */
 #define NAMES_REPLICA_TABLE "skep-replica" /* in a task: its replica's address */
 #define NAMES_ANSWERS_TABLE "skep-answers" /* in a task: the way back of UDP answers */
 #define NAMES_INGRESS_TABLE "skep-ingress" /* on the host: published ports */

@@ -18,6 +18,7 @@
 #include "agentd/networks/overlay/overlay.h"
 #include "agentd/networks/overlay/peers.h"
 #include "agentd/networks/overlay/probe.h"
+#include "agentd/networks/overlay/resets.h"
 #include "common/arena.h"
 #include "common/clock.h"
 
@@ -58,6 +59,7 @@ struct network {
     uint64_t checked_ms, event_ms; /* event_ms: first event since the last comparison; 0 = none */
     uint32_t generation;           /* of the router's nftables at the last comparison */
     bool overlap_told;
+    struct resets resets;
     struct paths paths;
     struct probe *probe; /* NULL: there was no other node yet, or no socket */
     struct ip gateway;   /* that probes ask for */

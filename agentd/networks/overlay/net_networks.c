@@ -56,6 +56,7 @@ static void network_free(struct network *w, bool keep)
 {
     watch_forget(w);
     net_paths_forget(w);
+    resets_deinit(&w->resets);
     if (w->net->dns != NULL)
         dns_close(w->net->dns, w->id);
     if (w->overlay == NULL) /* an earlier agent process may have made its router */
@@ -249,6 +250,7 @@ static void network_sync(struct network *w)
     if (p == NULL)
         return;
     bool ports = p->ingress || p->port_count > 0;
+    resets_follow(&w->resets, n->tables, p, w->overlay);
     rc = program(w, p, &e);
     w->ready = rc == 0;
     w->was_ready |= w->ready;

@@ -324,6 +324,7 @@ static void on_tick(void *ctx, uint64_t loop_ms)
         if (now - began > NET_TICK_BUDGET_MS)
             return; /* the next tick goes on here */
         forget_stale(w);
+        resets_run(&w->resets, w->overlay, now);
         if (is_due(w->event_ms, w->checked_ms, now))
             repair_network(w, now);
     }
