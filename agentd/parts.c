@@ -322,6 +322,7 @@ static struct volumes *new_volumes(struct agent *ag, struct err *e)
         .engine_socket = ag->o.engine_socket,
         .state_dir = ag->o.state_dir,
         .pauses = ag->pauses,
+        .mirrors = ag->mirrors,
         .on_stuck = on_stuck,
         .on_status = on_step_status,
         .on_change = on_volumes_changed,
@@ -602,6 +603,7 @@ static struct executor *new_executor(struct agent *ag)
         .networks = ag->networks,
         .images = ag->images,
         .sharing = ag->sharing,
+        .mirrors = ag->mirrors,
         .state_dir = ag->o.state_dir,
         .run_dir = ag->o.run_dir,
         .engine_socket = ag->o.engine_socket,
@@ -682,6 +684,7 @@ static struct tasks *new_tasks(struct agent *ag)
         .executor = ag->executor,
         .fence = ag->fence,
         .pauses = ag->pauses,
+        .mirrors = ag->mirrors,
         .ready = ag->ready,
         .networks = ag->networks,
         .link = ag->link,
@@ -707,6 +710,7 @@ static struct exchange *new_exchange(struct agent *ag, struct err *e)
         .membership = ag->membership,
         .attached = ag->attached,
         .volumes = ag->volumes,
+        .mirrors = ag->mirrors,
         .pauses = ag->pauses,
         .sharing = ag->sharing,
         .table = &ag->table,
@@ -742,7 +746,7 @@ bool parts_create(struct agent *ag, struct err *e)
     ag->step_reports = step_reports_new(ag->loop, ag->link, SKEP__METHOD__METHOD_VOLUME_STEP_REPORT,
                                         step_reports_of_volumes, ag->volumes);
     ag->inventory =
-        inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes });
+        inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes, ag->mirrors });
     ag->images = new_images(ag);
     ag->sharing = new_sharing(ag, e);
     if (ag->sharing == NULL)

@@ -340,6 +340,17 @@ void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t co
         loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
 }
 
+void backups_let_go(struct backups *b, const char *mirror_id)
+{
+    for (struct entry *en = b->entries; en != NULL; en = en->next) {
+        if (en->job.thread == NULL || strcmp(en->job.spec->mirror_id, mirror_id) != 0)
+            continue;
+        /* Its whole group holds the volume open. */
+        for (struct backup_job *job = en->job.thread->first; job != NULL; job = job->next)
+            job->mirror_lost = true;
+    }
+}
+
 Skep__BackupReport *backups_report(const struct backups *b, struct arena *a)
 {
     Skep__BackupReport *report = MESSAGE_NEW(a, backup_report);

@@ -36,6 +36,8 @@ void backups_free(struct backups *b);
 void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t count);
 /* Starts the jobs that wait for the engine. Must follow when files_known of its state is set. */
 void backups_on_engine(struct backups *b);
+/* Lets the running jobs on a mirror fail in a way that may be repeated. */
+void backups_let_go(struct backups *b, const char *mirror_id);
 /* Returns the statuses of all listed jobs, without a session. */
 Skep__BackupReport *backups_report(const struct backups *b, struct arena *a);
 

@@ -24,7 +24,7 @@ struct backup_job {
     struct backup_job *next;      /* of the uploads that are copied under one pause */
     struct backup_thread *thread;
     const struct engine_paths *engine_paths; /* of its thread */
-    atomic_bool canceled;
+    atomic_bool canceled, mirror_lost;
     uint32_t snapshot_count;
     uint64_t until_ms; /* not 0: when restic is given up */
 };

@@ -29,6 +29,8 @@ void backup_end(struct backup_job *job, int rc, const struct err *why)
 
 int backup_check(const struct backup_job *job, struct err *e)
 {
+    if (job->mirror_lost)
+        return err_set(e, ERR_UNAVAILABLE, "the volume's mirror has left this host");
     return job->canceled ? err_set(e, ERR_CANCELED, "the work was canceled") : 0;
 }
 

@@ -11,32 +11,37 @@
 
 #define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
 
-/* Makes an empty copy, and returns the folder for its files. */
-static int new_copy(struct backup_job *job, const char *id, const char **ret_path, struct err *e)
+/* A check needs no mirror's room. */
+static const char *mirror_of(const struct backup_job *job)
+{
+    return job->spec->step->action != ACTION(VERIFY) ? job->spec->mirror_id : "";
+}
+
+/* Makes an empty copy. */
+static int new_copy(struct backup_job *job, const char *id, struct volumes_result *ret,
+                    struct err *e)
 {
     /* other_id lets the copy be made although the volume has data. */
-    const struct volumes_request q = { .action = VOLUMES_NEW_COPY, .copy_id = id, .other_id = id };
-    struct volumes_result result;
-    int rc = backup_volumes(job, q, &result, e);
+    const struct volumes_request q = {
+        .action = VOLUMES_NEW_COPY, .copy_id = id, .other_id = id, .mirror_id = mirror_of(job)
+    };
 
-    if (rc == 0)
-        *ret_path = result.path;
-    return rc;
+    return backup_volumes(job, q, ret, e);
 }
 
 static int remove_copy(struct backup_job *job, const char *id, struct err *e)
 {
-    const struct volumes_request q = { .action = VOLUMES_REMOVE_COPY, .copy_id = id };
+    const struct volumes_request q = { .action = VOLUMES_REMOVE_COPY,
+                                       .copy_id = id,
+                                       .mirror_id = mirror_of(job) };
 
     return backup_volumes(job, q, NULL, e);
 }
 
 /* ---- volumes ---- */
 
-static int check_id_range(const struct backup_job *job, const char *data, struct err *e)
+static int check_id_range(const struct backup_job *job, const char *id_range, struct err *e)
 {
-    CLEANUP_FREE char *id_range = id_range_of(data);
-
     if (strcmp(id_range, job->spec->step->snapshot->id_range) == 0)
         return 0;
     return err_set(e, ERR_PRECONDITION,
@@ -46,13 +51,15 @@ static int check_id_range(const struct backup_job *job, const char *data, struct
 
 static int fetch_volume(struct backup_job *job, struct err *e)
 {
-    const char *id = job->spec->step->copy_id, *data = NULL, *downloaded = NULL;
+    const char *id = job->spec->step->copy_id, *downloaded = NULL;
+    struct volumes_result copy = { 0 };
     struct mark mark = { .identity = id_from_str(id), .generation = 1 };
-    int rc = new_copy(job, id, &data, e);
+    int rc = new_copy(job, id, &copy, e);
+    const char *data = copy.path;
 
     (void)snprintf(mark.volume, sizeof(mark.volume), "%s", job->item->name);
     if (rc == 0)
-        rc = check_id_range(job, data, e);
+        rc = check_id_range(job, copy.id_range, e);
     if (rc == 0)
         rc = backup_download(job, arena_printf(&job->arena, "%s.scratch", data), &downloaded, e);
     if (rc == 0)
@@ -95,6 +102,7 @@ static int activate_volume(struct backup_job *job, struct err *e)
     const struct volumes_request q = { .action = VOLUMES_ACTIVATE,
                                        .volume = job->item->name,
                                        .copy_id = step->copy_id,
+                                       .mirror_id = mirror_of(job),
                                        .other_id = step->aside,
                                        .description = description,
                                        .expected = &fetched };
@@ -125,12 +133,14 @@ static int load_image(struct backup_job *job, const char *path, struct err *e)
 static int download_temporarily(struct backup_job *job, struct err *e)
 {
     const char *id = arena_printf(&job->arena, VOLUMES_TEMPORARY "%" PRIx64, random_u64());
-    const char *data = NULL, *downloaded = NULL;
+    const char *downloaded = NULL;
+    struct volumes_result copy = { 0 };
     bool verifies = job->spec->step->action == ACTION(VERIFY);
-    int rc = new_copy(job, id, &data, e);
+    int rc = new_copy(job, id, &copy, e);
 
     if (rc == 0)
-        rc = backup_download(job, arena_printf(&job->arena, "%s.scratch", data), &downloaded, e);
+        rc = backup_download(job, arena_printf(&job->arena, "%s.scratch", copy.path), &downloaded,
+                             e);
     if (rc == 0 && !verifies)
         rc = load_image(job, downloaded, e);
     (void)remove_copy(job, id, NULL); /* or the agent's next start removes it */

@@ -22,6 +22,7 @@ struct exchange_options { /* pointers are borrowed */
     struct membership *membership; /* for connections to managers */
     struct attached *attached;
     struct volumes *volumes;
+    struct mirrors *mirrors; /* may be NULL */
     struct pauses *pauses;
     struct sharing *sharing;
     const struct task_table *table;
@@ -41,6 +42,8 @@ void exchange_destroy(struct exchange *x);
 void exchange_apply(struct exchange *x, const Skep__LogSubscriptionsResponse *resp);
 /* Ends all calls that came through managers, when the identity goes. */
 void exchange_drop(struct exchange *x);
+/* Ends the restores that write to a mirror. */
+void exchange_let_go(struct exchange *x, const char *mirror_id);
 /* Asks the engine for its oldest API version. */
 void exchange_refresh_versions(struct exchange *x);
 

@@ -35,6 +35,7 @@ struct exchange_backup {
     char copy_id[sizeof(VOLUMES_TEMPORARY) + ID_CHARS]; /* "": there is no copy */
     struct id
         aside; /* restore: the copy that keeps the volume's present data; "": there must be none */
+    struct id mirror; /* on which the copy lies */
     struct volumes_job *job;
     struct child tar;
     int data_fd;       /* its standard input or output; -1: closed */
@@ -69,7 +70,9 @@ static bool reap(struct exchange_backup *b)
 
 static void destroy(struct exchange_backup *b)
 {
-    const struct volumes_request removal = { .action = VOLUMES_REMOVE_COPY, .copy_id = b->copy_id };
+    const struct volumes_request removal = { .action = VOLUMES_REMOVE_COPY,
+                                             .copy_id = b->copy_id,
+                                             .mirror_id = b->mirror.s };
 
     if (b->copy_id[0] != '\0')
         (void)volumes_start(b->o.x->o.volumes, &removal);
@@ -121,6 +124,20 @@ void exchange_backups_reap(struct exchange *x)
     {
         (void)reap(b);
         destroy(b);
+    }
+}
+
+void exchange_let_go(struct exchange *x, const char *mirror_id)
+{
+    struct exchange_backup *b, *next;
+    struct err e = { 0 };
+
+    DL_FOREACH_SAFE(x->backups, b, next)
+    {
+        if (b->end != NULL && strcmp(b->mirror.s, mirror_id) == 0)
+            finish(b,
+                   err_set(&e, ERR_UNAVAILABLE, "the volume's mirror has left its host; try again"),
+                   &e);
     }
 }
 
@@ -264,6 +281,7 @@ static void on_exit_of_tar(struct exchange_backup *b)
         const struct volumes_request q = { .action = VOLUMES_ACTIVATE,
                                            .volume = b->volume,
                                            .copy_id = b->copy_id,
+                                           .mirror_id = b->mirror.s,
                                            .description = report,
                                            .other_id = b->aside.s[0] != '\0' ? b->aside.s : NULL,
                                            .done = on_activated,
@@ -330,6 +348,7 @@ static void on_copy(void *ctx, const struct volumes_result *r)
     int rc = r->rc < 0 ? r->rc : spawn_tar(b, r, &e);
 
     b->job = NULL;
+    b->mirror = r->mirror;
     if (rc < 0) {
         close_fd(b, &b->report_fd);
         finish(b, rc, &e);

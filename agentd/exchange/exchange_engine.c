@@ -48,6 +48,7 @@ struct exchange_call {
     struct sharing_sync *sync;      /* set while the call waits for the disk */
     bool stores;                    /* its response ends when what the engine wrote is on disk */
     struct reach *reach;            /* set while a service is tested for the operator */
+    struct volumes_job *removal;    /* set while a volume is removed from its mirror */
     bool held;                      /* the start's response waits until the program runs */
 };
 
@@ -73,6 +74,7 @@ void exchange_call_free(struct exchange_call *c)
     attached_create_free(c->create);
     attached_start_free(c->start);
     sharing_cancel(c->fetch);
+    volumes_cancel(c->removal);
     sharing_sync_cancel(c->sync);
     exchange_reach_free(c->o.x, c->reach);
     exchange_filter_free(c->filter);
@@ -630,6 +632,39 @@ static void on_reached(void *ctx, const char *json)
     exchange_end_finish(c->end); /* on_sent() ends the call */
 }
 
+static void on_removed(void *ctx, const struct volumes_result *r)
+{
+    struct exchange_call *c = ctx;
+
+    c->removal = NULL;
+    if (r->rc < 0) {
+        finish(c, r->rc, &r->err);
+    } else if (r->removed) {
+        on_head(c, 204, NULL, 0);
+        exchange_end_finish(c->end); /* on_sent() ends the call */
+    } else {
+        on_start_ready(c);
+    }
+}
+
+/* The engine would remove only the stub of a volume on a mirror. */
+static bool removes_mirrored(struct exchange_call *c, const Skep__ExchangeRequest *r)
+{
+    size_t size = 0;
+    const char *name = engine_calls_removed_volume(r->method, r->path, &size);
+
+    if (name == NULL || r->has_body || !place_may_have_stubs(c->o.x->o.mirrors))
+        return false;
+    CLEANUP_FREE char *volume = xstrndup(name, size);
+    const struct volumes_request q = {
+        .action = VOLUMES_REMOVE_MIRRORED, .volume = volume, .done = on_removed, .ctx = c
+    };
+
+    c->removal = volumes_start(c->o.x->o.volumes, &q);
+    exchange_end_pause(c->end, false); /* a read shows the manager that the call is taken up */
+    return true;
+}
+
 /* Starts the calls that the agent answers itself. Returns false for all others. */
 static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
@@ -696,7 +731,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     c->end = exchange_end_new(&eo);
     c->filter = exchange_filter_new(o->x, r->method, r->path, c->end);
     int rc = prepare(c, r);
-    if (rc == 0 && answers_itself(c, r))
+    if (rc == 0 && (answers_itself(c, r) || removes_mirrored(c, r)))
         return c;
     c->stores = engine_calls_stores(r->method, r->path);
     if (rc == 0 && c->stores) /* the engine would build on damaged layers */

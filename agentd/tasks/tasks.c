@@ -7,12 +7,16 @@
 
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/core/networks.h"
+#include "agentd/tasks/core/volume.h"
 #include "agentd/tasks/requests.h"
 #include "agentd/session/core/plain.h"
 #include "common/clock.h"
 #include "common/log.h"
 
-enum { EXCUSED_LOOK_MS = 1000 };
+enum {
+    EXCUSED_LOOK_MS = 1000,
+    THAWED_SPARE_MS = 60 * 1000, /* for a health check to pass again after a mirror was frozen */
+};
 
 struct tasks {
     struct tasks_options o;
@@ -141,17 +145,51 @@ static bool is_stopping(const struct task *task)
     return task->op == TASK_OP_STOP || task->op == TASK_OP_KILL;
 }
 
-/* Runs a step of a task's machine, with regard to the pauses of its container. */
-static void step(struct tasks *t, struct task *task, struct task_event ev,
+/* Returns why a mirror of the task cannot be used now, or NULL. */
+static const char *mirror_wait(const struct tasks *t, const struct task_entry *en)
+{
+    for (size_t i = 0; en->assignment != NULL && i < en->assignment->n_volumes; i++) {
+        const char *id = en->assignment->volumes[i]->mirror_id;
+
+        if (id[0] != '\0' && !mirrors_is_usable(t->o.mirrors, id))
+            return "waiting for its mirror to be mounted on this host; 'ctl status' shows the "
+                   "mirror's state";
+        if (id[0] != '\0' && mirrors_is_frozen(t->o.mirrors, id))
+            return "waiting for its mirror, which has lost its other host and takes no writes "
+                   "until "
+                   "the leader has decided";
+    }
+    return NULL;
+}
+
+/* A restart would not help a program whose writes wait, and could harm its data. */
+static void note_mirrors(const struct tasks *t, struct task_entry *en, uint64_t now_ms)
+{
+    bool waited = en->task.mirror_wait != NULL;
+
+    en->task.mirror_wait = mirror_wait(t, en);
+    if ((waited || en->task.mirror_wait != NULL) && en->task.has_run)
+        en->spared_until_ms = now_ms + THAWED_SPARE_MS;
+}
+
+/* Runs a step of a task's machine, with regard to the pauses of its container and its mirrors. */
+static void step(struct tasks *t, struct task_entry *en, struct task_event ev,
                  struct task_effects *ret_fx)
 {
+    struct task *task = &en->task;
     const struct container_facts *c = &task->container;
     bool was_stopping = is_stopping(task), was_frozen = task->health.frozen;
     struct container_facts facts;
 
+    note_mirrors(t, en, ev.now_ms);
     if (ev.facts != NULL) {
         facts = *ev.facts;
         pauses_excuse(t->o.pauses, &facts);
+        if (facts.health == HEALTH_UNHEALTHY && ev.now_ms < en->spared_until_ms) {
+            facts.excused = true;
+            facts.health = HEALTH_STARTING;
+            facts.error[0] = '\0';
+        }
         ev.facts = &facts;
     }
     task_step(task, &ev, ret_fx);
@@ -175,7 +213,7 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     fence_track(t->o.fence, en);
     if (task_asks_for_requests(&en->task, ev->now_ms))
         en->task.has_requests = requests_are_open(t->o.networks, en);
-    step(t, &en->task, *ev, &fx);
+    step(t, en, *ev, &fx);
     note_start(t, en);
     fence_track(t->o.fence, en);
     ready_track(t->o.ready, en);
@@ -222,6 +260,30 @@ void tasks_feed_all(struct tasks *t, enum task_event_type type)
             continue;
         feed_type(t, t->o.table->entries[i], type);
     }
+}
+
+/* ---- mirrors ---- */
+
+void tasks_follow_mirrors(struct tasks *t)
+{
+    const struct task_table *table = t->o.table;
+
+    for (size_t i = table->count; i-- > 0;) /* as tasks_feed_all() goes through them */
+        if (i < table->count &&
+            table->entries[i]->task.mirror_wait != mirror_wait(t, table->entries[i]))
+            feed_type(t, table->entries[i], TASK_EV_TIMER);
+}
+
+void tasks_let_go(struct tasks *t, const char *mirror_id)
+{
+    for (size_t i = 0; i < t->o.table->count; i++) {
+        struct task_entry *en = t->o.table->entries[i];
+
+        if (en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
+            volume_mirror_is_named(en->assignment, mirror_id))
+            en->task.mirror_lost = true;
+    }
+    tasks_feed_all(t, TASK_EV_TIMER);
 }
 
 /* ---- assignments ---- */

@@ -9,6 +9,7 @@
 
 #include "agentd/networks/attached/attached.h"
 #include "agentd/tasks/executor/executor.h"
+#include "agentd/mirrors/mirrors.h"
 #include "agentd/tasks/fence.h"
 #include "agentd/session/link/link.h"
 #include "agentd/networks/networks.h"
@@ -22,6 +23,7 @@ struct tasks_options { /* pointers are borrowed */
     struct executor *executor;
     struct fence *fence;
     struct pauses *pauses;
+    struct mirrors *mirrors; /* may be NULL */
     struct ready *ready;
     struct networks *networks;
     const struct link *link;
@@ -54,6 +56,11 @@ void tasks_revoke_all(struct tasks *t);
 /* Stops and removes all tasks, and lets tasks_reconcile() remove every other container of this
  * node. */
 void tasks_drain(struct tasks *t);
+
+/* Lets tasks go on whose mirror has become usable. */
+void tasks_follow_mirrors(struct tasks *t);
+/* Kills the tasks that have started on a mirror, which then end as evicted. */
+void tasks_let_go(struct tasks *t, const char *mirror_id);
 
 /* Has a task inspect its container after an event of the engine. */
 void tasks_hint(struct tasks *t, const char *container_id, const char *task_id);

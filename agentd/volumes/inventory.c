@@ -15,11 +15,17 @@ enum {
     PERIOD_MS = 5 * 60 * 1000,
     MISSING_MS = 5000, /* between lists while a volume is missing or unwatched */
     FIRST_FILE_MS = 1000,
+    MIRROR_MS = 3000, /* until a list goes without the mirrors that do not answer */
     CALL_MS = 30 * 1000,
     LIST_BYTES_MAX = 8 << 20,
     /* New volumes fill quickly, so the time between measurements starts low and doubles. */
     MEASURE_MS_MIN = 2000,
     MEASURE_REST = 100, /* the time between measurements is at least so many times their length */
+};
+
+struct survey_slot {
+    struct inventory *in;
+    struct volumes_job *job; /* NULL: it has ended */
 };
 
 struct inventory {
@@ -32,7 +38,11 @@ struct inventory {
     /* The count of breaks in the session or the engine's events: now, when the engine was asked,
      * and at the last list that the leader took whole. */
     uint64_t breaks, breaks_listed, breaks_taken;
-    struct volumes_job *survey;
+    struct survey_slot surveys[1 + MIRRORS_MAX]; /* the first is that of the host's disk */
+    size_t survey_count;
+    struct volumes_survey found; /* by those that have ended */
+    struct loop_timer mirror_timer;
+    bool lacks_mirror; /* the last list had to go without one that is mounted */
     uint32_t again_ms;
     bool repeated;                  /* the list follows another one at once */
     uint64_t version, listed_after; /* of the leader's store */
@@ -177,7 +187,7 @@ static void finish(struct inventory *in, bool again)
     in->repeated = again && !in->repeated;
     if (again || in->changed)
         list_in(in, in->repeated ? SOON_MS : in->again_ms);
-    else if (in->missing || in->unwatched)
+    else if (in->missing || in->unwatched || in->lacks_mirror)
         list_in(in, MISSING_MS);
     else
         list_in(in, in->events != NULL ? PERIOD_MS : AGAIN_MS_MAX);
@@ -226,6 +236,7 @@ static void add_copies(struct arena *a, const struct volumes_survey *s,
         Skep__InventoryCopy *c = MESSAGE_NEW(a, inventory_copy);
 
         c->id = s->copies[i].id.s;
+        c->mirror_id = s->copies[i].mirror.s;
         c->volume = s->copies[i].mark.volume;
         c->mark = found_in(a, &s->copies[i].mark);
         c->taken_at = s->copies[i].mark.written_at_ns;
@@ -245,6 +256,9 @@ static int send_list(struct inventory *in, const struct volumes_survey *s)
     req.since = in->listed_after;
     req.continuous = is_continuous(in);
     add_copies(&a, s, &req);
+    req.mounted_mirrors = arena_array(&a, s->mirror_count + 1, sizeof(char *));
+    for (size_t i = 0; i < s->mirror_count; i++)
+        req.mounted_mirrors[req.n_mounted_mirrors++] = s->mirrors[i].s;
     req.truncated = list->truncated;
     req.has_all_anonymous = !list->random_truncated;
     req.anonymous = arena_array(&a, list->count + 1, sizeof(Skep__InventoryVolume *));
@@ -253,6 +267,7 @@ static int send_list(struct inventory *in, const struct volumes_survey *s)
         Skep__InventoryVolume *v = MESSAGE_NEW(&a, inventory_volume);
 
         v->name = list->items[i].name;
+        v->mirror_id = list->items[i].mirror.s;
         v->remote = list->items[i].remote;
         v->mark = found_in(&a, &s->marks[i]);
         v->size_bytes = volume_list_size(&in->sizes, v->name);
@@ -293,16 +308,62 @@ static void watch_empty(struct inventory *in, const struct volumes_survey *s)
     }
 }
 
-static void on_surveyed(void *ctx, const struct volumes_result *r)
+static void drop_surveys(struct inventory *in)
+{
+    while (in->survey_count > 0)
+        volumes_cancel(in->surveys[--in->survey_count].job);
+    loop_timer_cancel(in->o.loop, &in->mirror_timer);
+    volumes_survey_deinit(&in->found);
+}
+
+static void send_if_surveyed(void *ctx, uint64_t now_ms)
 {
     struct inventory *in = ctx;
+    size_t awaited = loop_timer_armed(&in->mirror_timer) ? in->survey_count : 1;
 
-    in->survey = NULL;
-    if (r->rc == 0)
-        watch_empty(in, r->survey);
-    if (r->rc < 0 || send_list(in, r->survey) < 0)
+    (void)now_ms;
+    for (size_t i = 0; i < awaited; i++) {
+        if (in->surveys[i].job != NULL)
+            return;
+    }
+    in->lacks_mirror = in->found.mirror_count < in->survey_count - 1;
+    watch_empty(in, &in->found);
+    int rc = send_list(in, &in->found);
+
+    volume_list_sort(&in->found.list);
+    measure_if_due(in, &in->found.list);
+    drop_surveys(in);
+    if (rc < 0)
         finish(in, true);
-    measure_if_due(in, &r->survey->list);
+}
+
+static void on_surveyed(void *ctx, const struct volumes_result *r)
+{
+    struct survey_slot *slot = ctx;
+    struct inventory *in = slot->in;
+
+    slot->job = NULL;
+    if (r->rc < 0 && slot == in->surveys) {
+        drop_surveys(in);
+        finish(in, true);
+        return;
+    }
+    if (r->rc == 0)
+        volumes_survey_merge(&in->found, r->survey);
+    send_if_surveyed(in, 0);
+}
+
+static void start_survey(struct inventory *in, const char *mirror_id, struct volume_list *list)
+{
+    struct survey_slot *slot = &in->surveys[in->survey_count++];
+    const struct volumes_request q = { .action = VOLUMES_SURVEY,
+                                       .mirror_id = mirror_id,
+                                       .list = list,
+                                       .same_engine = is_continuous(in),
+                                       .done = on_surveyed,
+                                       .ctx = slot };
+
+    *slot = (struct survey_slot){ in, volumes_start(in->o.volumes, &q) };
 }
 
 static void on_listed(void *ctx, const struct engine_response *r)
@@ -315,12 +376,17 @@ static void on_listed(void *ctx, const struct engine_response *r)
         finish(in, true);
         return;
     }
-    const struct volumes_request q = { .action = VOLUMES_SURVEY,
-                                       .list = &list,
-                                       .same_engine = is_continuous(in),
-                                       .done = on_surveyed,
-                                       .ctx = in };
-    in->survey = volumes_start(in->o.volumes, &q);
+    struct id mirrors[MIRRORS_MAX];
+    size_t count = mirrors_list_usable(in->o.mirrors, mirrors);
+
+    /* Each place has a job of its own, because a mirror may freeze at any moment. */
+    in->found.has_all_copies = true;
+    start_survey(in, "", &list);
+    for (size_t i = 0; i < count; i++)
+        start_survey(in, mirrors[i].s, NULL);
+    if (count > 0)
+        loop_timer_set(in->o.loop, &in->mirror_timer, loop_now_ms(in->o.loop) + MIRROR_MS,
+                       send_if_surveyed, in);
 }
 
 static void list_now(void *ctx, uint64_t now_ms)
@@ -363,6 +429,12 @@ void inventory_due(struct inventory *in)
         note_change(in);
 }
 
+void inventory_let_go(struct inventory *in)
+{
+    volume_sizes_free(TAKE_PTR(in->measure));
+    inventory_due(in);
+}
+
 void inventory_start(struct inventory *in, bool new_session)
 {
     if (in->started && !new_session)
@@ -379,8 +451,8 @@ void inventory_start(struct inventory *in, bool new_session)
 void inventory_stop(struct inventory *in)
 {
     in->started = false;
-    in->busy = in->busy && in->list == NULL && in->survey == NULL;
-    volumes_cancel(TAKE_PTR(in->survey));
+    in->busy = in->busy && in->list == NULL && in->survey_count == 0;
+    drop_surveys(in);
     engine_call_cancel(TAKE_PTR(in->events));
     engine_call_cancel(TAKE_PTR(in->list));
     volume_sizes_free(TAKE_PTR(in->measure));

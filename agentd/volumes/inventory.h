@@ -12,6 +12,7 @@ struct inventory_options { /* pointers are borrowed */
     struct engine *engine;
     struct link *link;
     struct volumes *volumes;
+    struct mirrors *mirrors; /* may be NULL */
 };
 
 struct inventory;
@@ -24,6 +25,8 @@ void inventory_free(struct inventory *in);
 void inventory_start(struct inventory *in, bool new_session);
 /* Sends the list soon. */
 void inventory_due(struct inventory *in);
+/* Ends the measurement of sizes, which may hold a mirror, and sends the list soon. */
+void inventory_let_go(struct inventory *in);
 /* Notes that this host has left its cluster. Must also come before volumes_free(). */
 void inventory_stop(struct inventory *in);
 

@@ -33,6 +33,9 @@ $(B)/unit/test_proxy: LDFLAGS += -Wl,--wrap=haproxy_ask -Wl,--wrap=haproxy_check
 $(B)/unit/test_host_identity: LDFLAGS += -Wl,--wrap=identity_load
 # The test sets the time itself.
 $(B)/unit/test_rpc_overload: LDFLAGS += -Wl,--wrap=clock_now_ms
+# An ordinary file system stands for a mirror.
+$(B)/unit/test_mirrored_volumes: LDFLAGS += -Wl,--wrap=mirrors_new,--wrap=mirrors_is_usable,--wrap=mirrors_is_frozen \
+    -Wl,--wrap=mirrors_list_usable,--wrap=mirrors_are_known,--wrap=link_call
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 

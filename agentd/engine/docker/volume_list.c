@@ -27,6 +27,12 @@ static int compare_names(const void *a, const void *b)
     return strcmp(((const struct listed_volume *)a)->name, ((const struct listed_volume *)b)->name);
 }
 
+void volume_list_sort(struct volume_list *list)
+{
+    if (list->count > 1)
+        qsort(list->items, list->count, sizeof(*list->items), compare_names);
+}
+
 int volume_list_parse(const char *body, size_t size, struct volume_list *ret, struct err *e)
 {
     json_t *o = docker_json_parse(body, size, e);
@@ -42,6 +48,7 @@ int volume_list_parse(const char *body, size_t size, struct volume_list *ret, st
                          sizeof(*list.items));
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *v = json_array_get(volumes, i);
+        const char *device = docker_json_str(json_object_get(v, "Options"), "device");
         size_t *count =
             volume_name_is_random(docker_json_str(v, "Name")) ? &random_count : &named_count;
 
@@ -49,22 +56,28 @@ int volume_list_parse(const char *body, size_t size, struct volume_list *ret, st
             list.items[list.count++] =
                 (struct listed_volume){ .name = xstrdup(docker_json_str(v, "Name")),
                                         .folder = xstrdup(docker_json_str(v, "Mountpoint")),
+                                        .device = xstrdup(device),
                                         .remote = is_remote(v) };
     }
     json_decref(o);
     list.truncated = named_count > VOLUME_LIST_MAX;
     list.random_truncated = random_count > VOLUME_LIST_MAX;
-    qsort(list.items, list.count, sizeof(*list.items), compare_names);
+    volume_list_sort(&list);
     *ret = list;
     return 0;
 }
 
+void listed_volume_deinit(struct listed_volume *v)
+{
+    free(v->name);
+    free(v->folder);
+    free(v->device);
+}
+
 void volume_list_deinit(struct volume_list *list)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        free(list->items[i].name);
-        free(list->items[i].folder);
-    }
+    for (size_t i = 0; i < list->count; i++)
+        listed_volume_deinit(&list->items[i]);
     free(list->items);
     *list = (struct volume_list){ 0 };
 }

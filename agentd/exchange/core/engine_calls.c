@@ -117,15 +117,26 @@ const char *engine_calls_connected(const char *method, const char *path, size_t 
     return p.at[1];
 }
 
-const char *engine_calls_removed(const char *method, const char *path, size_t *ret_size)
+static const char *removed_of(const char *kind, const char *method, const char *path,
+                              size_t *ret_size)
 {
     struct parts p;
 
     split(path, &p);
-    if (strcmp(method, "DELETE") != 0 || p.count != 2 || !part_is(&p, 0, "containers"))
+    if (strcmp(method, "DELETE") != 0 || p.count != 2 || !part_is(&p, 0, kind))
         return NULL;
     *ret_size = p.size[1];
     return p.at[1];
+}
+
+const char *engine_calls_removed(const char *method, const char *path, size_t *ret_size)
+{
+    return removed_of("containers", method, path, ret_size);
+}
+
+const char *engine_calls_removed_volume(const char *method, const char *path, size_t *ret_size)
+{
+    return removed_of("volumes", method, path, ret_size);
 }
 
 const char *engine_calls_started(const char *method, const char *path, size_t *ret_size)

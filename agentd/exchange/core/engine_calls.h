@@ -44,6 +44,8 @@ bool engine_calls_stats(const char *method, const char *path);
 /* Returns the name or id of the container that the call removes, as *ret_size bytes within path;
  * NULL for other calls. */
 const char *engine_calls_removed(const char *method, const char *path, size_t *ret_size);
+/* Returns the volume that the call removes, likewise. */
+const char *engine_calls_removed_volume(const char *method, const char *path, size_t *ret_size);
 /* Returns the name or id of the container that the call starts, as *ret_size bytes within path;
  * NULL for other calls. */
 const char *engine_calls_started(const char *method, const char *path, size_t *ret_size);

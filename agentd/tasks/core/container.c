@@ -396,6 +396,7 @@ void container_plan_deinit(struct container_plan *p)
     for (size_t i = 0; i < p->volume_name_count; i++) {
         free(p->volume_names[i].name);
         free(p->volume_names[i].folder);
+        free(p->volume_names[i].description);
     }
     for (size_t i = 0; i < p->bind_count; i++)
         free(p->binds[i].source);

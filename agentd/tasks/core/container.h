@@ -10,6 +10,7 @@
 
 #include "agentd/tasks/core/stand_in.h"
 #include "common/err.h"
+#include "common/id.h"
 #include "proto/dispatcher.pb-c.h"
 
 #define LABEL_CLUSTER                                                                              \
@@ -40,6 +41,7 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
     const char *cluster_id, *node_id, *hostname, *architecture, *os;
     unsigned engine_api;     /* the negotiated API version, as 100 * major + minor */
     const char *engine_root; /* the engine's data folder; NULL: not known yet */
+    const char *mirrors_dir; /* has the mount points of the mirrors; NULL: there are none */
     const char *files_dir;   /* holds this task's secret and config files; absolute */
     const char *resources;   /* the task's named resources (resources.h); NULL: none */
     const struct container_overlay *overlay; /* NULL: this node has no overlays */
@@ -53,7 +55,9 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
 struct container_volume {
     char *name;
     bool writes;
-    char *folder; /* of its files, once the engine was asked; NULL: it does not exist */
+    char *folder;      /* of its files, once the engine was asked; NULL: it does not exist */
+    struct id mirror;  /* on which it lies; "": none */
+    char *description; /* with a mirror: JSON with the labels and options of a new volume */
 };
 
 struct container_bind {  /* a host path that is checked before it is mounted */

@@ -252,39 +252,93 @@ static void plan_volume(struct build *b, const Skep__Mount *m, const char *name,
     p->volumes[p->volume_count++] = text;
 }
 
-static void plan_name(struct container_plan *p, const char *name, bool writes)
+/* Returns the mirror that the leader names for a volume, or "". An entry without a name stands for
+ * the anonymous volumes that the replica does not have yet. */
+static const char *mirror_of(const struct build *b, const Skep__Mount *m, const char *name)
 {
+    const Skep__TaskAssignment *a = b->assignment;
+    bool is_new = m->source[0] == '\0' && !m->volume_unmirrored;
+    const char *mirror = "";
+
+    for (size_t i = 0; i < a->task->n_volumes; i++)
+        is_new &= strcmp(a->task->volumes[i]->value, name) != 0;
+    for (size_t i = 0; i < a->n_volumes; i++) {
+        if (strcmp(a->volumes[i]->name, name) == 0) {
+            mirror = a->volumes[i]->mirror_id;
+            break;
+        }
+        if (is_new && a->volumes[i]->name[0] == '\0')
+            mirror = a->volumes[i]->mirror_id;
+    }
+    return b->node->mirrors_dir != NULL && id_valid(mirror) ? mirror : "";
+}
+
+static struct container_volume *plan_name(struct build *b, const Skep__Mount *m, const char *name)
+{
+    struct container_plan *p = b->plan;
+
     p->volume_names =
         xrealloc_array(p->volume_names, p->volume_name_count + 1, sizeof(p->volume_names[0]));
-    p->volume_names[p->volume_name_count++] =
-        (struct container_volume){ .name = xstrdup(name), .writes = writes };
+    p->volume_names[p->volume_name_count] = (struct container_volume){
+        .name = xstrdup(name), .writes = !m->read_only, .mirror = id_from_str(mirror_of(b, m, name))
+    };
+    return &p->volume_names[p->volume_name_count++];
+}
+
+static json_t *add_labels(struct build *b, const Skep__Mount *m, json_t *options)
+{
+    json_t *labels = m->n_volume_labels > 0 ? build_object(b, options, "Labels") : NULL;
+
+    for (size_t i = 0; i < m->n_volume_labels; i++)
+        build_str(b, labels, m->volume_labels[i]->key,
+                  build_expand(b, "volume label", m->volume_labels[i]->value));
+    return labels;
+}
+
+/* The mount describes the stub, so that the engine makes a missing one, and never an empty volume
+ * on its own disk. */
+static void add_stub(struct build *b, const Skep__Mount *m, struct container_volume *v,
+                     json_t *options)
+{
+    CLEANUP_FREE char *folder = volume_on_mirror(b->node->mirrors_dir, v->mirror.s, v->name);
+    json_auto_t *description = json_pack("{s:{},s:{}}", "Labels", "DriverOpts");
+
+    (void)add_labels(b, m, options);
+    (void)add_labels(b, m, description);
+    if (has_driver(m))
+        add_driver_options(b, m->volume_driver, description, "DriverOpts");
+    v->description = json_dumps(description, JSON_COMPACT | JSON_SORT_KEYS);
+    (void)json_object_set_new(
+        options, "DriverConfig",
+        json_pack("{s:s,s:o}", "Name", "local", "Options", volume_stub_options(folder)));
 }
 
 static void add_volume(struct build *b, const Skep__Mount *m, json_t *o)
 {
     const char *name = json_string_value(json_object_get(o, "Source"));
-    bool driver = has_driver(m);
-    json_t *options, *labels = NULL, *config;
+    struct container_volume *v = name != NULL && name[0] != '\0' ? plan_name(b, m, name) : NULL;
+    bool driver = has_driver(m), mirrored = v != NULL && v->mirror.s[0] != '\0';
 
-    if (name != NULL && name[0] != '\0')
-        plan_name(b->plan, name, !m->read_only);
-    if (!m->volume_nocopy && m->n_volume_labels == 0 && !driver && m->volume_subpath[0] == '\0')
+    if (!m->volume_nocopy && m->n_volume_labels == 0 && !driver && m->volume_subpath[0] == '\0' &&
+        !mirrored)
         return;
-    options = build_object(b, o, "VolumeOptions");
+    json_t *options = build_object(b, o, "VolumeOptions");
+
     build_str_if(b, options, "Subpath", m->volume_subpath);
     if (m->volume_nocopy)
         build_bool(b, options, "NoCopy", true);
-    if (m->n_volume_labels > 0) {
-        labels = build_object(b, options, "Labels");
-        for (size_t i = 0; i < m->n_volume_labels; i++)
-            build_str(b, labels, m->volume_labels[i]->key,
-                      build_expand(b, "volume label", m->volume_labels[i]->value));
+    if (mirrored) {
+        add_stub(b, m, v, options);
+        return;
     }
-    if (name != NULL && name[0] != '\0' && (driver || labels != NULL))
+    json_t *labels = add_labels(b, m, options);
+
+    if (v != NULL && (driver || labels != NULL))
         plan_volume(b, m, name, labels);
     if (!driver)
         return;
-    config = build_object(b, options, "DriverConfig");
+    json_t *config = build_object(b, options, "DriverConfig");
+
     build_str(b, config, "Name", driver_name(m->volume_driver));
     add_driver_options(b, m->volume_driver, config, "Options");
     plan_paths(b, m->volume_driver);
@@ -381,7 +435,10 @@ static bool add_part(struct build *b, json_t *list, json_t *o, const Skep__Mount
         build_fail(b, "the engine has not said where its volumes are");
         return true;
     }
-    CLEANUP_FREE char *folder = xasprintf("%s/volumes/%s/_data", b->node->engine_root, m->source);
+    const char *mirror = mirror_of(b, m, m->source);
+    CLEANUP_FREE char *folder =
+        mirror[0] != '\0' ? volume_on_mirror(b->node->mirrors_dir, mirror, m->source)
+                          : xasprintf("%s/volumes/%s/_data", b->node->engine_root, m->source);
     CLEANUP_FREE char *inner = clean_path(m->volume_subpath);
     CLEANUP_FREE char *source = xasprintf("%s%s", folder, inner);
     bool is_folder = m->volume_subpath[strlen(m->volume_subpath) - 1] == '/';
@@ -391,7 +448,8 @@ static bool add_part(struct build *b, json_t *list, json_t *o, const Skep__Mount
                                                            .volume_chars = strlen(folder) });
     if (b->node->engine_api >= API_SUBPATH)
         return false;
-    plan_name(b->plan, m->source, !m->read_only);
+    struct container_volume *v = plan_name(b, m, m->source);
+
     build_str(b, o, "Type", "bind");
     build_str(b, o, "Source", source);
     build_str(b, o, "Target", build_expand(b, "mount target", m->target));
@@ -404,7 +462,11 @@ static bool add_part(struct build *b, json_t *list, json_t *o, const Skep__Mount
     build_str(b, whole, "Source", m->source);
     build_str(b, whole, "Target", beside);
     build_bool(b, whole, "ReadOnly", true);
-    build_bool(b, build_object(b, whole, "VolumeOptions"), "NoCopy", true);
+    json_t *options = build_object(b, whole, "VolumeOptions");
+
+    build_bool(b, options, "NoCopy", true);
+    if (mirror[0] != '\0')
+        add_stub(b, m, v, options);
     return true;
 }
 

@@ -257,7 +257,7 @@ Skep__Reason task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES
 
 static enum task_op op_stop(const struct task *t)
 {
-    return t->stop_failed || waits_at_gate(t) ? TASK_OP_KILL : TASK_OP_STOP;
+    return t->stop_failed || t->mirror_lost || waits_at_gate(t) ? TASK_OP_KILL : TASK_OP_STOP;
 }
 
 /* ---- what to do next: one function per stage ---- */
@@ -284,7 +284,8 @@ static enum task_op next_when_unwanted(struct task *t)
     if (t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN) {
         t->evicted = true;
         fail(t, REASON(EVICTED),
-             t->host_stops
+             t->mirror_lost ? "its mirror is no longer active on this host"
+             : t->host_stops
                  ? "the host was shut down"
                  : "stopped by --stop-after-disconnect: the node had no contact with the managers");
     } else {
@@ -296,8 +297,9 @@ static enum task_op next_when_unwanted(struct task *t)
 
 static bool creates_later(const struct task *t)
 {
-    return t->create_late &&
-           (t->desired < SKEP__TASK_STATE__TASK_RUNNING || (t->inherits && t->place_taken));
+    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
+        return t->create_late || t->mirror_wait != NULL;
+    return t->create_late && t->inherits && t->place_taken;
 }
 
 static enum task_op next_before_ready(struct task *t)
@@ -320,7 +322,7 @@ static enum task_op next_before_ready(struct task *t)
     }
     t->error[0] = '\0';
     /* A prune may remove the image while the task waits, unless a container holds it. */
-    t->pulled = t->pulled && t->inherits;
+    t->pulled = t->pulled && (t->inherits || t->mirror_wait != NULL);
     move_to(t, SKEP__TASK_STATE__TASK_READY);
     return TASK_OP_NONE;
 }
@@ -349,7 +351,7 @@ static enum task_op next_when_created(struct task *t)
     if (t->desired < SKEP__TASK_STATE__TASK_RUNNING || t->place_taken ||
         t->lease == TASK_LEASE_AWAITED)
         return TASK_OP_NONE;
-    if (t->state == SKEP__TASK_STATE__TASK_READY)
+    if (t->state == SKEP__TASK_STATE__TASK_READY && t->mirror_wait == NULL)
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
     return TASK_OP_START;
 }
@@ -433,6 +435,19 @@ static enum task_op next_with_container(struct task *t)
     }
 }
 
+/* Holds back what would need the task's mirror. That is no failure, and has no back-off. */
+static enum task_op await_mirror(struct task *t, enum task_op op)
+{
+    bool waits = t->mirror_wait != NULL && (op == TASK_OP_CREATE || op == TASK_OP_START);
+
+    if (waits)
+        set_error(t, REASON(RETRYING), t->mirror_wait);
+    else if (t->awaits_mirror && t->reason == REASON(RETRYING))
+        t->error[0] = '\0';
+    t->awaits_mirror = waits;
+    return waits ? TASK_OP_NONE : op;
+}
+
 static enum task_op task_next_op(struct task *t)
 {
     enum task_op op = TASK_OP_NONE;
@@ -440,13 +455,13 @@ static enum task_op task_next_op(struct task *t)
     if (t->unassigned)
         return next_when_unassigned(t);
     if (task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        t->lease == TASK_LEASE_EXPIRED || t->host_stops)
+        t->lease == TASK_LEASE_EXPIRED || t->host_stops || t->mirror_lost)
         return next_when_unwanted(t);
     if (t->state < SKEP__TASK_STATE__TASK_READY)
         op = next_before_ready(t);
     if (op == TASK_OP_NONE && t->state >= SKEP__TASK_STATE__TASK_READY)
         op = next_with_container(t);
-    return op;
+    return await_mirror(t, op);
 }
 
 bool task_asks_for_requests(const struct task *t, uint64_t now_ms)
@@ -496,7 +511,7 @@ static uint64_t own_start_ms(const struct task *t)
 
     /* The managers may have heard that a task with a lease ended, and started its successor. */
     if (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        t->lease != TASK_LEASE_NONE || t->host_stops)
+        t->lease != TASK_LEASE_NONE || t->host_stops || t->mirror_lost)
         return 0;
     if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
         return t->waits_for_delay && t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms != 0

@@ -122,7 +122,11 @@ struct task {
     bool leaderless;            /* the agent has no session; set like place_taken */
     bool host_stops;            /* as in its table; set like place_taken */
     bool waits_for_delay;       /* as in its assignment; set like place_taken */
+    const char *mirror_wait;    /* why its mirror cannot be used now, or NULL; a static text, and
+                                 * set like place_taken */
+    bool mirror_lost;     /* its mirror has left this host, so it is killed; set by the owner */
     bool create_late;     /* the container needs resources that its predecessor may still have */
+    bool awaits_mirror;   /* its error is mirror_wait */
     bool engine_lost;     /* the engine went away, and the container was not seen running since */
     bool evicted;         /* it was ended from outside */
     bool restarting;      /* the container that ended is to be started again */

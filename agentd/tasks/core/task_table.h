@@ -39,6 +39,7 @@ struct task_entry {
     uint64_t report_seq;       /* raised by every change of status */
     uint64_t sent_seq;         /* in the call in flight; 0 = none */
     uint64_t acked_seq;        /* what the managers are known to know */
+    uint64_t spared_until_ms;  /* failed health checks may be due to a frozen mirror until then */
     void *shell;               /* the executor's part */
     struct checker *checker;   /* the part of agentd/tasks/ready */
     char *resources;           /* named resources (resources.h); owned; NULL: not chosen yet */

@@ -63,6 +63,27 @@ void volume_paths(const struct volume_options *v, volume_path_fn *to, void *ctx)
         tell(&t, v->device, strlen(v->device));
 }
 
+/* ---- volumes on mirrors ---- */
+
+char *volume_on_mirror(const char *mirrors, const char *mirror_id, const char *name)
+{
+    return xasprintf("%s/%s/volumes/%s/_data", mirrors, mirror_id, name);
+}
+
+json_t *volume_stub_options(const char *folder)
+{
+    return json_pack("{s:s,s:s,s:s}", "type", "none", "o", "bind", "device", folder);
+}
+
+bool volume_mirror_is_named(const Skep__TaskAssignment *a, const char *mirror_id)
+{
+    for (size_t i = 0; a != NULL && i < a->n_volumes; i++) {
+        if (strcmp(a->volumes[i]->mirror_id, mirror_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* ---- a volume that exists already ---- */
 
 /* Returns the first key of a whose value is not the same in b, or NULL. */

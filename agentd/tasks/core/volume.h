@@ -3,9 +3,11 @@
 #ifndef SKEP_AGENTD_TASKS_CORE_VOLUME_H
 #define SKEP_AGENTD_TASKS_CORE_VOLUME_H
 
+#include <jansson.h>
 #include <stddef.h>
 
 #include "common/err.h"
+#include "proto/dispatcher.pb-c.h"
 
 struct volume_options { /* borrowed; "" = not given */
     const char *type, *device, *o;
@@ -21,5 +23,12 @@ void volume_paths(const struct volume_options *v, volume_path_fn *tell, void *ct
  * that exists already as it is, whatever was asked for; -ERR_CONFLICT then names the difference. */
 int volume_check_created(const char *request, const char *answer, size_t size,
                          struct err *e) MUST_CHECK;
+
+/* Returns the folder of a volume on a mirror (agentd/volumes/place.h), to be freed. */
+char *volume_on_mirror(const char *mirrors, const char *mirror_id, const char *name);
+/* Returns the options of the engine's stub for that folder. */
+json_t *volume_stub_options(const char *folder);
+/* Tells whether the task has volumes on the mirror. The assignment may be NULL. */
+bool volume_mirror_is_named(const Skep__TaskAssignment *a, const char *mirror_id);
 
 #endif

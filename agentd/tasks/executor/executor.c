@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "agentd/session/core/plain.h"
+#include "agentd/volumes/place.h"
 #include "common/assert.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -300,6 +301,7 @@ struct executor *executor_new(const struct executor_options *o)
     ex->o = *o;
     ex->api_socket = xasprintf("%s/%s.sock", o->run_dir, name);
     ex->host_api_socket = xasprintf("%s/%s-host.sock", o->run_dir, name);
+    ex->mirrors_dir = place_of_mirrors(o->mirrors);
     return ex;
 }
 
@@ -331,6 +333,7 @@ void executor_free(struct executor *ex)
     pulls_free(ex);
     engine_call_cancel(ex->sweep_call);
     free(ex->api_socket);
+    free(ex->mirrors_dir);
     free(ex->host_api_socket);
     free(ex);
 }

@@ -5,6 +5,7 @@
 
 #include "agentd/session/description.h"
 #include "agentd/images/space/images.h"
+#include "agentd/mirrors/mirrors.h"
 #include "agentd/networks/networks.h"
 #include "agentd/images/sharing/sharing.h"
 #include "agentd/session/node_ids.h"
@@ -23,6 +24,7 @@ struct executor_options { /* pointers are borrowed */
     struct networks *networks;
     struct images *images;
     struct sharing *sharing;
+    struct mirrors *mirrors; /* may be NULL */
     const char *state_dir, *run_dir, *engine_socket;
     const char *files_dir;             /* from files_open() */
     bool pull_only_missing;            /* an image that is present is not pulled again */

@@ -34,6 +34,7 @@ struct place {               /* the file system location that a path resolves to
     char *device;            /* the file system's device number: "8:1" */
     char *path;              /* the path within that file system */
     char *name;              /* on this host */
+    bool is_mirror;          /* the whole file system of one */
     bool is_disk;            /* the path is a block device */
     char disk[DEVICE_BYTES]; /* its number, else that of the file system's disk; "" = none */
 };
@@ -184,12 +185,24 @@ static bool locate(const struct table *t, const char *path, struct place *ret)
     return true;
 }
 
+/* Tells whether a path in the file system of p lies among the files of a mirror's volume. */
+static bool is_in_volume(const struct place *p, const char *path)
+{
+    static const char volumes[] = "/volumes/";
+
+    if (!p->is_mirror || strncmp(path, volumes, strlen(volumes)) != 0)
+        return false;
+    const char *inner = strchr(path + strlen(volumes), '/');
+
+    return inner != NULL && is_within(inner, "/_data");
+}
+
 /* Returns whether a path in a file system lies above or below a guarded place. A mount above
  * exposes the whole place, and one below exposes a part of it. */
 static bool is_guarded(const struct guard *g, const char *device, const char *path)
 {
     for (size_t i = 0; i < g->count; i++)
-        if (strcmp(g->guarded[i].device, device) == 0 &&
+        if (strcmp(g->guarded[i].device, device) == 0 && !is_in_volume(&g->guarded[i], path) &&
             (is_within(g->guarded[i].path, path) || is_within(path, g->guarded[i].path)))
             return true;
     return false;
@@ -206,6 +219,24 @@ struct guard *guard_new(const char *const *paths, size_t count)
     for (size_t i = 0; i < count; i++)
         g->count += locate(&g->host, paths[i], &g->guarded[g->count]);
     return g;
+}
+
+/* Asks only the table of mounts, because a mirror may be frozen. */
+void guard_add_mirrors(struct guard *g, const char *folder)
+{
+    CLEANUP_FREE char *resolved = realpath(folder, NULL);
+
+    for (size_t i = 0; resolved != NULL && i < g->host.count; i++) {
+        const struct mount *m = &g->host.mounts[i];
+
+        if (!is_within(m->point, resolved) || strcmp(m->point, resolved) == 0)
+            continue;
+        g->guarded = xrealloc_array(g->guarded, g->count + 1, sizeof(*g->guarded));
+        g->guarded[g->count++] = (struct place){ .device = xstrdup(m->device),
+                                                 .path = xstrdup(m->root),
+                                                 .name = xstrdup(m->point),
+                                                 .is_mirror = true };
+    }
 }
 
 void guard_free(struct guard *g)
@@ -235,6 +266,8 @@ bool guard_covers(const struct guard *g, const char *path)
     if (!locate(&g->host, path, &p))
         return false;
     covers = p.is_disk ? is_guarded_disk(g, p.disk) : is_guarded(g, p.device, p.path);
+    for (size_t i = 0; i < g->count; i++)
+        covers |= g->guarded[i].is_mirror && is_within(p.name, g->guarded[i].name);
     /* A bind mount includes the mounts below it. */
     for (size_t i = 0; i < g->host.count && !covers && !p.is_disk; i++) {
         const struct mount *m = &g->host.mounts[i];
@@ -286,7 +319,8 @@ static bool is_exposed(const struct guard *g, const struct table *t, size_t i)
         const struct place *p = &g->guarded[k];
         bool within = is_within(m->root, p->path);
 
-        if (strcmp(p->device, m->device) != 0 || !(within || is_within(p->path, m->root)))
+        if (strcmp(p->device, m->device) != 0 || !(within || is_within(p->path, m->root)) ||
+            is_in_volume(p, m->root))
             continue;
         /* With the storage drivers vfs and btrfs, a container's root is a folder among the layers.
          */

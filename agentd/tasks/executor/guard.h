@@ -18,6 +18,9 @@ struct guard;
 /* Takes the paths to guard and reads the host's mounts as they are now. Paths that do not exist
  * guard nothing. */
 struct guard *guard_new(const char *const *paths, size_t count);
+/* Also guards the file systems that are mounted in this folder, which are mirrors. The files of
+ * their volumes may be mounted through the engine's folder, like those of any other volume. */
+void guard_add_mirrors(struct guard *g, const char *folder);
 void guard_free(struct guard *g);
 
 /* Returns whether mounting path would give access to a guarded place; false if path does not

@@ -47,6 +47,7 @@ struct executor {
     struct executor_options o;
     char *api_socket;      /* path of ctl api's socket for tasks; may not exist */
     char *host_api_socket; /* the same for the socket that shows only this host's containers */
+    char *mirrors_dir;     /* has their mount points */
     struct job_list queue[LANE_COUNT]; /* waiting for a place */
     uint32_t running[LANE_COUNT];
     bool filling[LANE_COUNT]; /* lane_fill() is on the stack */

@@ -18,6 +18,7 @@
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/executor/guard.h"
 #include "agentd/volumes/mark.h"
+#include "agentd/volumes/place.h"
 #include "agentd/session/core/plain.h"
 #include "agentd/tasks/core/volume.h"
 #include "common/clock.h"
@@ -32,8 +33,11 @@
 enum { VOLUME_RETRIES = 2 };
 
 struct volume_check {
-    Skep__ExpectedVolume *expected; /* a block */
-    char *folder;                   /* NULL: the engine has no such volume */
+    char *name;
+    Skep__VolumeMark *mark; /* a block; may be NULL */
+    char *folder;           /* NULL: the engine has no such volume */
+    struct id mirror;
+    char *description; /* not NULL: a missing volume is made on its mirror */
 };
 
 struct bind_check {
@@ -47,6 +51,10 @@ struct bind_check {
     struct volume_check *volumes;
     size_t volume_count;
     bool lacks_volume; /* `error` is about one of these */
+    bool may_pass;     /* `error` is about a mirror that cannot be used now */
+    bool starts;
+    struct id mirror;  /* of the task; its spec can ask for only one */
+    char id_range[24]; /* of the engine, as id_range_of() has it */
     const struct executor_options *o;
     struct engine_paths engine_paths; /* a copy: the loop thread replaces the agent's */
     char error[TASK_ERROR_BYTES_MAX];
@@ -70,7 +78,13 @@ static struct guard *guard_of(const struct executor_options *o, const struct eng
     const char *paths[MOUNTS_GUARDED_MAX];
     size_t count = mounts_guarded(o, engine, paths);
 
-    return o->allow_engine_access ? NULL : guard_new(paths, count);
+    if (o->allow_engine_access)
+        return NULL;
+    CLEANUP_FREE char *mirrors = place_of_mirrors(o->mirrors);
+    struct guard *g = guard_new(paths, count);
+
+    guard_add_mirrors(g, mirrors);
+    return g;
 }
 
 bool executor_guards(const struct executor_options *o, const struct engine_paths *engine,
@@ -169,14 +183,40 @@ static void check_bind(struct bind_check *c, const struct guard *g, const struct
                      REFUSED "a mount of %s gives access to the engine or the agent", b->source);
 }
 
+/* The engine does not sync what it copies from the image into a new volume. After a failover the
+ * other host would have a part of those files. */
+static void sync_mirror(struct bind_check *c, const struct id *mirror)
+{
+    CLEANUP_FREE char *folder = mirrors_path(c->o->mirrors, mirror->s);
+    CLEANUP_CLOSE int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    c->may_pass = fd < 0 || syncfs(fd) < 0;
+    if (c->may_pass)
+        plain_format(c->error, sizeof(c->error), "cannot write to mirror %.12s: %s", mirror->s,
+                     strerror(errno));
+}
+
+/* Returns 1 if the mirror has the volume, and 0 if not. */
+static int prepare_on_mirror(const struct bind_check *c, const struct volume_check *v,
+                             struct err *e)
+{
+    struct mirrors *m = c->o->mirrors;
+    const struct placed_volume fresh = { v->mirror, v->name, v->description, c->id_range };
+    int rc = v->description != NULL ? place_make(m, &fresh, e)
+                                    : place_prepare(m, &v->mirror, c->id_range, e);
+
+    return rc < 0 ? rc : place_has(m, &v->mirror, v->name, e);
+}
+
 static void check_volume(struct bind_check *c, const struct volume_check *v)
 {
-    const struct mark m = v->folder != NULL ? mark_read(v->folder) : (struct mark){ 0 };
     struct err e = { 0 };
+    int rc = place_is_mirror(&v->mirror) ? prepare_on_mirror(c, v, &e) : v->folder != NULL;
+    const struct mark m = rc > 0 ? mark_read(v->folder) : (struct mark){ 0 };
 
-    c->lacks_volume =
-        mark_check(v->expected->name, v->folder != NULL ? &m : NULL, v->expected->mark, &e) < 0;
-    if (c->lacks_volume)
+    c->may_pass = rc < 0;
+    c->lacks_volume = rc >= 0 && mark_check(v->name, rc > 0 ? &m : NULL, v->mark, &e) < 0;
+    if (c->may_pass || c->lacks_volume)
         plain_format(c->error, sizeof(c->error), "%s", e.message);
 }
 
@@ -185,8 +225,10 @@ static void check_run(void *job)
     struct bind_check *c = job;
     struct guard *g;
 
-    for (size_t i = 0; i < c->volume_count && !c->lacks_volume; i++)
+    for (size_t i = 0; i < c->volume_count && c->error[0] == '\0'; i++)
         check_volume(c, &c->volumes[i]);
+    if (c->starts && place_is_mirror(&c->mirror) && c->error[0] == '\0')
+        sync_mirror(c, &c->mirror);
     engine_paths_add_readable(&c->engine_paths);
     g = guard_of(c->o, &c->engine_paths);
     for (size_t i = 0; i < c->bind_count && c->error[0] == '\0'; i++) {
@@ -202,24 +244,40 @@ static void check_run(void *job)
 static void add_expected(struct bind_check *c, const Skep__TaskAssignment *a,
                          const struct container_volume *v)
 {
-    for (size_t i = 0; i < a->n_volumes; i++) {
-        if (strcmp(a->volumes[i]->name, v->name) != 0)
-            continue;
-        c->volumes[c->volume_count++] =
-            (struct volume_check){ (Skep__ExpectedVolume *)message_clone(&a->volumes[i]->base),
-                                   v->folder != NULL ? xstrdup(v->folder) : NULL };
+    const Skep__ExpectedVolume *expected = NULL;
+
+    for (size_t i = 0; i < a->n_volumes && expected == NULL; i++)
+        expected = strcmp(a->volumes[i]->name, v->name) == 0 ? a->volumes[i] : NULL;
+    if (expected == NULL && !place_is_mirror(&v->mirror))
         return;
-    }
+    const Skep__VolumeMark *mark = expected != NULL ? expected->mark : NULL;
+    bool may_be_new = v->description != NULL && (mark == NULL || mark->identity[0] == '\0');
+
+    c->volumes[c->volume_count++] = (struct volume_check){
+        .name = xstrdup(v->name),
+        .mark = mark != NULL ? (Skep__VolumeMark *)message_clone(&mark->base) : NULL,
+        .folder = v->folder != NULL ? xstrdup(v->folder) : NULL,
+        .mirror = v->mirror,
+        .description = may_be_new && !c->starts ? xstrdup(v->description) : NULL,
+    };
 }
 
 static struct bind_check *check_new(struct job *j)
 {
+    const struct info_files *files = &j->ex->o.engine_state->files;
     struct bind_check *c = xcalloc(1, sizeof(*c));
 
     c->job = j;
     (void)sem_init(&c->ended, 0, 0);
     c->o = &j->ex->o;
     engine_paths_copy(&j->ex->o.engine_state->engine_paths, &c->engine_paths);
+    c->starts = j->op == TASK_OP_START;
+    for (size_t i = 0; i < j->entry->assignment->n_volumes; i++) {
+        if (id_valid(j->entry->assignment->volumes[i]->mirror_id))
+            c->mirror = id_from_str(j->entry->assignment->volumes[i]->mirror_id);
+    }
+    if (files->uid != 0 || files->gid != 0)
+        plain_format(c->id_range, sizeof(c->id_range), "%u.%u", files->uid, files->gid);
     c->bind_count = j->plan.bind_count;
     c->volumes = xcalloc(j->plan.volume_name_count + 1, sizeof(*c->volumes));
     for (size_t i = 0; i < j->plan.volume_name_count; i++)
@@ -239,7 +297,9 @@ static void check_free(void *job)
     for (size_t i = 0; i < c->bind_count; i++)
         free(c->binds[i].source);
     for (size_t i = 0; i < c->volume_count; i++) {
-        free(c->volumes[i].expected);
+        free(c->volumes[i].name);
+        free(c->volumes[i].mark);
+        free(c->volumes[i].description);
         free(c->volumes[i].folder);
     }
     free(c->volumes);
@@ -269,7 +329,7 @@ static void check_done(void *ctx, void *job)
         j->lacks_volume = c->lacks_volume;
         if (c->lacks_volume)
             ex->o.on_lost_volume(ex->o.lost_volume_ctx);
-        if (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES)
+        if (c->may_pass || (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES))
             job_end(j, TASK_RESULT_RETRY, c->error);
         else if (c->error[0] != '\0')
             job_end(j, TASK_RESULT_FATAL, c->error);
@@ -288,7 +348,9 @@ static void check_overdue(void *ctx, uint64_t now_ms)
     j->check->next = j->ex->hung;
     j->ex->hung = j->check;
     j->check = NULL;
-    job_end(j, TASK_RESULT_FATAL, "a mount's host path does not answer");
+    /* A task whose mirror has frozen meanwhile waits for it. */
+    job_end(j, j->entry->task.mirror_wait != NULL ? TASK_RESULT_RETRY : TASK_RESULT_FATAL,
+            "a mount's host path does not answer");
 }
 
 bool job_check_end(struct job *j, uint64_t until_ms)
@@ -375,6 +437,29 @@ static void add_path(void *ctx, const char *path)
     container_plan_bind(ctx, &(struct container_bind){ .source = (char *)path, .of_volume = true });
 }
 
+/* Takes what the engine says of a volume, which is NULL if it has none. A stub counts also where
+ * the assignment names no mirror yet. Fails if the engine would mount other data than the mirror's.
+ */
+static int follow_mirror(struct job *j, const struct volume_entry *found, struct err *e)
+{
+    struct container_volume *v = &j->plan.volume_names[j->volumes_inspected];
+    struct mirrors *m = j->ex->o.mirrors;
+
+    if (found != NULL) {
+        const struct id stub = place_of_stub(m, v->name, found->device);
+
+        if (place_is_mirror(&v->mirror) && !id_equal(&stub, &v->mirror))
+            return place_conflict(v->name, e);
+        v->mirror = stub;
+    }
+    if (!place_is_mirror(&v->mirror))
+        return 0;
+    if (!j->ex->o.engine_state->files_known)
+        return err_set(e, ERR_UNAVAILABLE, "the engine has not described itself yet");
+    v->folder = place_data(m, &v->mirror, v->name);
+    return place_check(m, v->mirror.s, e);
+}
+
 /* Adds the host paths that an existing volume mounts by its own options; the service's options do
  * not apply to an existing volume. */
 static void volume_inspected(void *ctx, const struct engine_response *r)
@@ -389,14 +474,23 @@ static void volume_inspected(void *ctx, const struct engine_response *r)
         job_end(j, TASK_RESULT_RETRY, r->status != 200 ? r->err.message : e.message);
         return;
     }
-    if (r->status == 200) {
+    struct container_volume *planned = &j->plan.volume_names[j->volumes_inspected];
+    int rc = follow_mirror(j, r->status == 200 ? &v : NULL, &e);
+
+    if (r->status == 200 && !place_is_mirror(&planned->mirror)) {
         const struct volume_options o = { v.type, v.device, v.o };
 
-        j->plan.volume_names[j->volumes_inspected].folder = xstrdup(v.mountpoint);
+        planned->folder = xstrdup(v.mountpoint);
         volume_paths(&o, add_path, &j->plan);
         if (v.mountpoint[0] == '/')
             add_path(&j->plan, v.mountpoint);
+    }
+    if (r->status == 200)
         json_decref(v.json);
+    if (rc < 0) {
+        j->ex->o.on_lost_volume(j->ex->o.lost_volume_ctx); /* a survey removes a former stub */
+        job_end(j, TASK_RESULT_RETRY, e.message);
+        return;
     }
     j->volumes_inspected++;
     inspect_volume(j);

@@ -38,6 +38,7 @@ void executor_node(const struct executor *ex, struct container_node *ret)
         .host_access = d->host_access,
         .engine_api = engine_version(ex->o.engine),
         .engine_root = ex->o.engine_state->engine_paths.root,
+        .mirrors_dir = ex->mirrors_dir,
         .files_dir = ex->o.files_dir,
     };
     if (!ex->o.allow_engine_access && ex->o.task_api)

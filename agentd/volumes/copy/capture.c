@@ -43,7 +43,7 @@ static int open_volume(struct volumes_job *job, struct volumes_source *s, struct
     job->expected = NULL;
     if (rc < 0)
         return rc;
-    CLEANUP_FREE char *id_range = id_range_of(volume.path);
+    CLEANUP_FREE char *id_range = copies_id_range(job, &volume.place, volume.path);
 
     s->id_range = arena_strdup(a, id_range);
     s->description = arena_strdup(a, volume.description);

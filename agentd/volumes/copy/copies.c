@@ -4,8 +4,9 @@
  *                                   /partial/  the state that a fetch is working on
  *                                   /former/   the old whole state, while those two change places
  *
- * Each state has its files in _data, next to DESCRIPTION_FILE and STAMPS_FILE. Data changes its
- * place by one rename, so after a crash it is in exactly one place, and the job can run again. */
+ * A mirror has such a folder too. Each state has its files in _data, next to DESCRIPTION_FILE and
+ * STAMPS_FILE. Data changes its place by one rename, so after a crash it is in exactly one place,
+ * and the job can run again. */
 #include "agentd/volumes/copy/internal.h"
 
 #include <ctype.h>
@@ -15,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agentd/session/core/plain.h"
 #include "common/buf.h"
 #include "common/folder.h"
 
@@ -62,7 +64,19 @@ char *copies_folder(struct volumes_job *job, bool as_before, struct err *e)
     return dir;
 }
 
-static char *parent_of(const char *path)
+char *copies_id_range(struct volumes_job *job, const struct id *place, const char *path)
+{
+    struct err e = { 0 };
+
+    if (!place_is_mirror(place))
+        return id_range_of(path);
+    CLEANUP_FREE char *copies = copies_folder(job, true, &e);
+    CLEANUP_FREE char *inside = xasprintf("%s/", copies != NULL ? copies : "");
+
+    return id_range_of(inside);
+}
+
+char *parent_of(const char *path)
 {
     CLEANUP_FREE char *scratch = xstrdup(path);
 
@@ -90,7 +104,23 @@ static int settle_exchange(const char *dir, struct err *e)
     return rename_state(dir, "former", folder_exists(whole) ? "partial" : "whole", e);
 }
 
-static int locate(struct volumes_job *job, const char *id, struct copy *ret, struct err *e)
+/* Returns the folder of all copies in a place, to be freed, or NULL. */
+static char *copies_in(struct volumes_job *job, const struct id *place, struct err *e)
+{
+    CLEANUP_FREE char *own = copies_folder(job, false, e);
+
+    if (own == NULL || !place_is_mirror(place))
+        return TAKE_PTR(own);
+    CLEANUP_FREE char *id_range = copies_id_range(job, place, "");
+
+    if (job_use_mirror(job, place, e) < 0 ||
+        place_prepare(job->v->o.mirrors, place, id_range, e) < 0)
+        return NULL;
+    return place_copies(job->v->o.mirrors, place);
+}
+
+static int locate(struct volumes_job *job, const char *id, const struct id *place, struct copy *ret,
+                  struct err *e)
 {
     bool valid = id[0] != '\0' && strlen(id) <= COPY_ID_CHARS_MAX;
 
@@ -98,14 +128,17 @@ static int locate(struct volumes_job *job, const char *id, struct copy *ret, str
         valid = isalnum((unsigned char)*c) || *c == '-' || *c == '_';
     if (!valid)
         return err_set(e, ERR_INVALID, "\"%.64s\" is not a valid id of a copy", id);
-    CLEANUP_FREE char *copies = copies_folder(job, false, e);
+    CLEANUP_FREE char *copies = copies_in(job, place, e);
     if (copies == NULL)
         return -e->code;
+    ret->place = *place;
     ret->dir = xasprintf("%s/%s", copies, id);
     ret->whole = xasprintf("%s/whole", ret->dir);
     ret->whole_data = xasprintf("%s/_data", ret->whole);
     ret->partial = xasprintf("%s/partial", ret->dir);
     ret->partial_data = xasprintf("%s/_data", ret->partial);
+    if (place_is_mirror(place)) /* it exchanges in one step, and could freeze with the lock held */
+        return 0;
     (void)pthread_mutex_lock(&exchanging);
     int rc = settle_exchange(ret->dir, e);
     (void)pthread_mutex_unlock(&exchanging);
@@ -117,12 +150,26 @@ static int locate(struct volumes_job *job, const char *id, struct copy *ret, str
 
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
 {
-    return locate(job, job->copy_id, ret, e);
+    return locate(job, job->copy_id, &job->mirror, ret, e);
 }
 
 int copy_locate_other(struct volumes_job *job, struct copy *ret, struct err *e)
 {
-    return locate(job, job->other_id, ret, e);
+    struct mirrors *m = job->v->o.mirrors;
+    struct id usable[MIRRORS_MAX];
+    size_t count = mirrors_list_usable(m, usable);
+    int rc = locate(job, job->other_id, &(struct id){ 0 }, ret, e);
+
+    for (size_t i = 0; rc == 0 && i < count && !folder_exists(ret->whole_data); i++) {
+        CLEANUP_FREE char *copies = place_copies(m, &usable[i]);
+        CLEANUP_FREE char *dir = xasprintf("%s/%s", copies, job->other_id);
+
+        if (place_check(m, usable[i].s, NULL) < 0 || !folder_exists(dir))
+            continue;
+        copy_deinit(ret);
+        rc = locate(job, job->other_id, &usable[i], ret, e);
+    }
+    return rc;
 }
 
 void copy_deinit(struct copy *c)
@@ -132,6 +179,7 @@ void copy_deinit(struct copy *c)
     free(c->whole_data);
     free(c->partial);
     free(c->partial_data);
+    *c = (struct copy){ 0 };
 }
 
 /* Exchanges the states on a file system without RENAME_EXCHANGE, such as OpenZFS before 2.2. */
@@ -215,7 +263,9 @@ int copy_remove_temporary(struct volumes_job *job, struct err *e)
     CLEANUP_FREE char *copies = NULL;
     int rc = 0;
 
-    while (rc == 0 && (copies = copies_folder(job, false, e)) == NULL)
+    if (place_is_mirror(&job->mirror) && (rc = job_use_mirror(job, &job->mirror, e)) == 0)
+        copies = place_copies(job->v->o.mirrors, &job->mirror);
+    while (rc == 0 && copies == NULL && (copies = copies_folder(job, false, e)) == NULL)
         rc = job_wait(job, -1, 0, ENGINE_RETRY_MS, e);
     CLEANUP_DIR DIR *dir = copies != NULL ? opendir(copies) : NULL;
     if (dir == NULL)
@@ -271,16 +321,24 @@ static int make_whole(const struct copy *c, const char *description, struct err 
 int copy_new(struct volumes_job *job, struct err *e)
 {
     CLEANUP_COPY struct copy c = { 0 };
-    int rc = copy_locate(job, &c, e);
+    CLEANUP_VOLUME struct engine_volume volume = { 0 };
+    int rc =
+        job->volume[0] != '\0' || job->other_id == NULL ? engine_volume_get(job, &volume, e) : 0;
 
+    if (rc == 0)
+        rc = locate(job, job->copy_id, volume.exists ? &volume.place : &job->mirror, &c, e);
     if (rc == 0 && job->other_id == NULL)
-        rc = copy_check_name(job, e);
+        rc = check_no_data(job, &volume, e);
     if (rc == 0)
         rc = remove_copy(job, &c, e);
     if (rc == 0)
         rc = make_whole(&c, "{}", e);
     if (rc < 0)
         return rc;
+    CLEANUP_FREE char *id_range = copies_id_range(job, &c.place, c.whole_data);
+
+    plain_format(job->result.id_range, sizeof(job->result.id_range), "%s", id_range);
+    job->result.mirror = c.place;
     job->path = xstrdup(c.whole_data);
     return folder_make(c.whole_data, 0755, e);
 }
@@ -298,8 +356,14 @@ static bool is_activated(const struct volumes_job *job, const struct engine_volu
 {
     CLEANUP_BUF struct buf recorded = BUF_INIT(DESCRIPTION_BYTES_MAX);
 
-    if (!volume->plain)
+    if (!volume->plain || !id_equal(&volume->place, &job->mirror))
         return false;
+    const struct mark mark = mark_read(volume->path);
+
+    /* After a failover the leader repeats the step on the mirror's other host. */
+    if (place_is_mirror(&job->mirror) && job->other_id == NULL && job->expected != NULL &&
+        job->expected->identity[0] != '\0' && identity_check_copy(job, &mark, NULL) == 0)
+        return true;
     CLEANUP_FREE char *path = xasprintf("%s/../" ORIGIN_FILE, volume->path);
     CLEANUP_FREE char *origin = origin_of(job, volume->path);
 
@@ -319,25 +383,56 @@ static int create_volume(struct volumes_job *job, const struct copy *c,
     if (rc == 0 && volume->exists)
         rc = engine_check_unused(job, e);
     if (rc == 0 && volume->exists)
-        rc = engine_volume_remove(job, e); /* the engine cannot change a volume's labels */
+        rc = engine_volume_remove(job, volume, e); /* the engine cannot change a volume's labels */
     if (rc == 0)
         rc = engine_volume_create(
             job, job->description != NULL ? job->description : buf_str(&stored), e);
-    return rc < 0 ? rc : engine_volume_need(job, volume, e);
+    if (rc == 0)
+        rc = engine_volume_need(job, volume, e);
+    if (rc == 0 && !id_equal(&volume->place, &c->place))
+        return err_set(e, ERR_BUSY, "a new container refers to volume %s", job->volume);
+    return rc;
 }
 
-static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e);
+/* A volume gets another place only when the engine forgets it, which any container prevents. */
+static int free_name(struct volumes_job *job, const struct engine_volume *volume, struct err *e)
+{
+    if (!volume->plain || id_equal(&volume->place, &job->mirror))
+        return 0;
+    int rc = place_is_mirror(&job->mirror)
+                 ? place_has(job->v->o.mirrors, &job->mirror, job->volume, e)
+                 : 0;
+
+    if (rc > 0)
+        return place_conflict(job->volume, e);
+    if (rc == 0 && job->other_id == NULL)
+        rc = check_no_data(job, volume, e);
+    if (rc == 0)
+        rc = engine_check_unused(job, e);
+    if (rc == 0)
+        rc = engine_remove_ended_tasks(job, e);
+    if (rc < 0)
+        return rc;
+    json_auto_t *users = engine_users(job, e);
+
+    if (json_array_size(users) > 0)
+        return err_set(e, ERR_BUSY,
+                       "the stopped container %.12s keeps volume %.100s in its place; remove it "
+                       "with 'docker rm' on the host",
+                       docker_json_str(json_array_get(users, 0), "Id"), job->volume);
+    return users != NULL ? 0 : -e->code;
+}
+
+static int set_aside(struct volumes_job *job, const char *copy_id, struct err *e);
 
 /* Sets the volume's data aside if the job asks for that. */
 static int make_way(struct volumes_job *job, struct engine_volume *volume, struct err *e)
 {
-    CLEANUP_COPY struct copy aside = { 0 };
+    int rc = free_name(job, volume, e);
 
-    if (job->other_id == NULL || !volume->plain || !folder_has_entries(volume->path))
-        return 0;
-    int rc = copy_locate_other(job, &aside, e);
-    if (rc == 0)
-        rc = set_aside(job, &aside, e);
+    if (rc < 0 || job->other_id == NULL || !volume->plain || !folder_has_entries(volume->path))
+        return rc;
+    rc = set_aside(job, job->other_id, e);
     return rc < 0 ? rc : engine_volume_get(job, volume, e);
 }
 
@@ -392,6 +487,9 @@ int copy_activate(struct volumes_job *job, struct err *e)
 
     if (rc == 0)
         rc = activate(job, e);
+    copy_deinit(&aside);
+    if (rc == 0 && job->other_id != NULL) /* it lies where the volume did */
+        rc = copy_locate_other(job, &aside, e);
     job->result.has_aside = aside.whole_data != NULL && folder_exists(aside.whole_data);
     return rc;
 }
@@ -419,25 +517,29 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
     return rc < 0 ? rc : folder_sync(c->whole, e);
 }
 
-static int set_aside(struct volumes_job *job, const struct copy *c, struct err *e)
+/* The copy arises in the place of the volume. */
+static int set_aside(struct volumes_job *job, const char *copy_id, struct err *e)
 {
+    CLEANUP_COPY struct copy c = { 0 };
     CLEANUP_VOLUME struct engine_volume volume = { 0 };
     int rc = engine_volume_need(job, &volume, e);
 
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? 0 : rc;
-    rc = engine_check_unused(job, e);
+    rc = locate(job, copy_id, &volume.place, &c, e);
+    if (rc == 0 && !volume.hidden)
+        rc = engine_check_unused(job, e);
     if (rc == 0)
-        rc = move_aside(job, c, &volume, e);
+        rc = move_aside(job, &c, &volume, e);
     if (rc == 0)
         mark_remove(volume.path);
     /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */
-    if (rc == 0)
+    if (rc == 0 && !place_is_mirror(&volume.place))
         rc = folder_make(volume.path, 0755, e);
-    if (rc == 0)
+    if (rc == 0 && !volume.hidden)
         rc = engine_remove_ended_tasks(job, e);
     if (rc == 0)
-        rc = engine_volume_remove(job, e);
+        rc = engine_volume_remove(job, &volume, e);
     CLEANUP_FREE char *volume_dir = parent_of(volume.path);
 
     /* A folder that came back after a power cut would be a volume again. */
@@ -449,5 +551,5 @@ int copy_set_aside(struct volumes_job *job, struct err *e)
     CLEANUP_COPY struct copy c = { 0 };
     int rc = copy_locate(job, &c, e);
 
-    return rc < 0 ? rc : set_aside(job, &c, e);
+    return rc < 0 ? rc : set_aside(job, job->copy_id, e);
 }

@@ -3,11 +3,14 @@
 #include "agentd/volumes/copy/internal.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agentd/engine/docker/container.h"
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/core/container.h"
+#include "agentd/tasks/core/volume.h"
 #include "common/engine_client.h"
 #include "common/model/compose_rules.h"
 
@@ -104,7 +107,8 @@ static bool has_device(const json_t *options)
            docker_json_str(options, "type")[0] != '\0';
 }
 
-int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct err *e)
+/* Fills in what the engine says. For a stub, only the place is of use. */
+static int inspect_volume(struct volumes_job *job, struct engine_volume *ret, struct err *e)
 {
     CLEANUP_FREE char *path = xasprintf("/volumes/%s", job->volume);
     struct call c = { .method = "GET" };
@@ -122,8 +126,54 @@ int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct
     ret->plain = strcmp(docker_json_str(c.answer, "Driver"), "local") == 0 && ret->path[0] == '/' &&
                  !has_device(docker_json_get(c.answer, "Options"));
     ret->description = json_dumps(description, JSON_COMPACT | JSON_SORT_KEYS);
+    ret->place = place_of_stub(job->v->o.mirrors, job->volume,
+                               docker_json_str(docker_json_get(c.answer, "Options"), "device"));
     json_decref(description);
     json_decref(c.answer);
+    return 0;
+}
+
+/* The container of an ended task may keep the stub of a mirror that has left this host. */
+static bool is_stub_in_the_way(const struct volumes_job *job, const struct engine_volume *volume)
+{
+    struct mirrors *m = job->v->o.mirrors;
+
+    return (job->run == fetch_remote || job->run == copy_activate) &&
+           place_is_mirror(&volume->place) && !id_equal(&volume->place, &job->mirror) &&
+           mirrors_are_known(m) && !mirrors_is_usable(m, volume->place.s);
+}
+
+int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct err *e)
+{
+    struct mirrors *m = job->v->o.mirrors;
+    int rc = inspect_volume(job, ret, e);
+
+    if (rc == 0 && is_stub_in_the_way(job, ret)) {
+        rc = engine_remove_ended_tasks(job, e);
+        if (rc == 0)
+            rc = engine_volume_delete(job, job->volume, e);
+        if (rc >= 0)
+            rc = inspect_volume(job, ret, e);
+    }
+    if (rc < 0)
+        return rc;
+    struct id place = ret->exists ? ret->place : place_find(m, job->volume);
+    /* What is left on a mirror after a move must not be mistaken for the volume that has moved. */
+    bool hidden = job->run == copy_set_aside && place_is_mirror(&job->mirror) &&
+                  !id_equal(&place, &job->mirror);
+
+    if (hidden)
+        place = job->mirror;
+    if (!place_is_mirror(&place))
+        return 0;
+    engine_volume_deinit(ret);
+    rc = job_use_mirror(job, &place, e);
+    if (rc < 0)
+        return err_wrap(e, rc, "volume %.80s", job->volume);
+    *ret =
+        (struct engine_volume){ .exists = true, .plain = true, .place = place, .hidden = hidden };
+    ret->path = place_data(m, &place, job->volume);
+    ret->description = place_description(ret->path);
     return 0;
 }
 
@@ -148,27 +198,57 @@ void engine_volume_deinit(struct engine_volume *volume)
     *volume = (struct engine_volume){ 0 };
 }
 
-int engine_volume_create(struct volumes_job *job, const char *description, struct err *e)
+/* Returns the labels and options of a description, or NULL. */
+static json_t *parse_description(const char *name, const char *description, struct err *e)
 {
-    json_t *given = docker_json_parse(description, strlen(description), e);
+    json_auto_t *given = docker_json_parse(description, strlen(description), e);
 
     if (given == NULL)
-        return err_wrap(e, -ERR_PROTO, "the labels and options of volume %s", job->volume);
+        (void)err_wrap(e, -ERR_PROTO, "the labels and options of volume %s", name);
     /* The description comes from a peer or an archive, which must not choose a path of the host. */
-    bool refused = has_device(docker_json_get(given, "DriverOpts"));
-    json_t *request = describe(given, "DriverOpts");
+    else if (has_device(docker_json_get(given, "DriverOpts")))
+        (void)err_set(e, ERR_UNSUPPORTED, "a copy cannot become a volume with the device option");
+    else
+        return describe(given, "DriverOpts");
+    return NULL;
+}
 
-    (void)json_object_set_new(request, "Name", json_string(job->volume));
+static int post_volume(struct volumes_job *job, const char *name, json_t *request, struct err *e)
+{
+    (void)json_object_set_new(request, "Name", json_string(name));
     (void)json_object_set_new(request, "Driver", json_string("local"));
     CLEANUP_FREE char *body = json_dumps(request, JSON_COMPACT);
     struct call c = { .method = "POST", .body = body };
-
-    json_decref(request);
-    json_decref(given);
-    if (refused)
-        return err_set(e, ERR_UNSUPPORTED, "a copy cannot become a volume with the device option");
     int rc = call_engine(job, &c, "/volumes/create", e);
-    return rc < 0 ? err_wrap(e, rc, "cannot create volume %s", job->volume) : 0;
+
+    return rc < 0 ? err_wrap(e, rc, "cannot create volume %s", name) : 0;
+}
+
+int engine_stub_create(struct volumes_job *job, const char *name, const struct id *mirror,
+                       const char *description, struct err *e)
+{
+    CLEANUP_FREE char *data = place_data(job->v->o.mirrors, mirror, name);
+    json_auto_t *given = docker_json_parse(description, strlen(description), NULL);
+    json_auto_t *request = json_pack("{s:o,s:o}", "Labels", object_or_empty(given, "Labels"),
+                                     "DriverOpts", volume_stub_options(data));
+
+    return post_volume(job, name, request, e);
+}
+
+int engine_volume_create(struct volumes_job *job, const char *description, struct err *e)
+{
+    json_auto_t *request = parse_description(job->volume, description, e);
+
+    if (request == NULL)
+        return -e->code;
+    if (!place_is_mirror(&job->mirror))
+        return post_volume(job, job->volume, request, e);
+    CLEANUP_FREE char *kept = json_dumps(request, JSON_COMPACT | JSON_SORT_KEYS);
+    CLEANUP_FREE char *id_range = copies_id_range(job, &job->mirror, "");
+    const struct placed_volume v = { job->mirror, job->volume, kept, id_range };
+    int rc = place_make(job->v->o.mirrors, &v, e);
+
+    return rc < 0 ? rc : engine_stub_create(job, job->volume, &job->mirror, kept, e);
 }
 
 static int remove_unless_used(struct volumes_job *job, const char *path, struct err *e)
@@ -176,14 +256,29 @@ static int remove_unless_used(struct volumes_job *job, const char *path, struct 
     struct call c = { .method = "DELETE" };
     int rc = call_engine(job, &c, path, e);
 
-    return c.status == 404 || c.status == 409 ? 0 : rc;
+    if (c.status == 409)
+        return 0;
+    return rc == 0 || c.status == 404 ? 1 : rc;
 }
 
-int engine_volume_remove(struct volumes_job *job, struct err *e)
+int engine_volume_delete(struct volumes_job *job, const char *name, struct err *e)
 {
-    CLEANUP_FREE char *path = xasprintf("/volumes/%s", job->volume);
+    CLEANUP_FREE char *path = xasprintf("/volumes/%s", name);
 
     return remove_unless_used(job, path, e);
+}
+
+int engine_volume_remove(struct volumes_job *job, const struct engine_volume *volume, struct err *e)
+{
+    int rc = volume->hidden ? 0 : engine_volume_delete(job, job->volume, e);
+
+    if (rc < 0 || !place_is_mirror(&volume->place))
+        return MIN(rc, 0);
+    CLEANUP_FREE char *folder = parent_of(volume->path);
+
+    if (rmdir(volume->path) < 0 && errno != ENOENT)
+        return err_errno(e, errno, "cannot remove volume %s from its mirror", job->volume);
+    return remove_tree(job, folder, e);
 }
 
 json_t *engine_local_volumes(struct volumes_job *job, struct err *e)
@@ -226,6 +321,23 @@ json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e)
     return call_engine(job, &c, path, e) < 0 && c.status == 404 ? json_object() : c.answer;
 }
 
+bool engine_is_running(const json_t *container)
+{
+    const char *state = docker_json_str(container, "State");
+
+    return strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
+           strcmp(state, "restarting") == 0;
+}
+
+int engine_kill(struct volumes_job *job, const char *id, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/containers/%s/kill", id);
+    struct call c = { .method = "POST", .body = "" };
+    int rc = call_engine(job, &c, path, e);
+
+    return c.status == 404 || c.status == 409 ? 0 : rc;
+}
+
 int engine_check_unused(struct volumes_job *job, struct err *e)
 {
     json_t *users = engine_users(job, e);
@@ -233,12 +345,10 @@ int engine_check_unused(struct volumes_job *job, struct err *e)
 
     for (size_t i = 0; rc == 0 && i < json_array_size(users); i++) {
         const json_t *user = json_array_get(users, i);
-        const char *state = docker_json_str(user, "State");
 
-        if (strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
-            strcmp(state, "restarting") == 0)
+        if (engine_is_running(user))
             rc = err_set(e, ERR_BUSY, "volume %s is in use by container %.12s, which is %s",
-                         job->volume, docker_json_str(user, "Id"), state);
+                         job->volume, docker_json_str(user, "Id"), docker_json_str(user, "State"));
     }
     json_decref(users);
     return rc;
@@ -269,7 +379,7 @@ int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
     json_t *users = engine_users(job, e);
     int rc = users != NULL ? 0 : -e->code;
 
-    for (size_t i = 0; rc == 0 && i < json_array_size(users); i++) {
+    for (size_t i = 0; rc >= 0 && i < json_array_size(users); i++) {
         const json_t *user = json_array_get(users, i);
         bool keeps_volumes =
             docker_json_get(docker_json_get(user, "Labels"), PROJECT_LABEL) != NULL;
@@ -283,7 +393,7 @@ int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
     }
     json_decref(users);
     (void)pthread_mutex_unlock(&turn);
-    return rc;
+    return MIN(rc, 0);
 }
 
 int engine_set_paused(struct volumes_job *job, const char *id, bool paused, struct err *e)

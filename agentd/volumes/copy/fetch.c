@@ -155,11 +155,12 @@ static int check_room(struct volumes_job *job, const struct copy *c, uint64_t si
         return rc;
     return err_set(
         e, ERR_NO_SPACE,
-        "not enough space for volume %s: the copy and a reserve need %s, and %s is free in the "
-        "engine's data folder on the receiving host",
+        "not enough space for volume %s: the copy and a reserve need %s, and %s is free %s",
         job->volume,
         text_format_bytes(needed, (int64_t)(size_bytes - present.size_bytes + room.reserve_bytes)),
-        text_format_bytes(available, (int64_t)room.free_bytes));
+        text_format_bytes(available, (int64_t)room.free_bytes),
+        place_is_mirror(&c->place) ? "on the mirror"
+                                   : "in the engine's data folder on the receiving host");
 }
 
 /* Gives a file that may have changed a time that no file has, so that rsync compares it. */
@@ -205,7 +206,7 @@ static struct mark source_mark(const struct pass *p)
 
 static int check_source(const struct pass *p, struct err *e)
 {
-    CLEANUP_FREE char *id_range = id_range_of(p->copy->dir);
+    CLEANUP_FREE char *id_range = copies_id_range(p->job, &p->copy->place, p->copy->dir);
     const struct mark mark = source_mark(p);
 
     if (p->summary->mark != NULL && strcmp(id_range, p->summary->id_range) != 0)
@@ -463,9 +464,11 @@ static int fetch(struct volumes_job *job, struct err *e)
 
 int fetch_remote(struct volumes_job *job, struct err *e)
 {
-    if (job->grant == NULL)
+    if (job->grant == NULL && job->expected == NULL)
         return err_set(e, ERR_INVALID, "a fetch needs a grant");
-    int rc = copy_check_name(job, e);
+    /* Without a grant the source is this host, whose volume will be set aside. */
+    int rc = job->grant != NULL && job->other_id == NULL ? copy_check_name(job, e) : 0;
+
     return rc < 0 ? rc : fetch(job, e);
 }
 

@@ -1,5 +1,4 @@
-/* Checks and writes the marks of volumes and copies (agentd/volumes/mark.h), and reads them all for
- * the inventory. */
+/* Checks and writes the marks of volumes and copies (agentd/volumes/mark.h). */
 #include <stdio.h>
 
 #include "agentd/volumes/copy/internal.h"
@@ -8,8 +7,10 @@
 #include "common/random.h"
 #include "common/model/volume_mark.h"
 
-/* A MARK step and a pass may raise the same generation at once. */
-static pthread_mutex_t marking = PTHREAD_MUTEX_INITIALIZER;
+/* A MARK step and a pass may raise the same generation at once. Mirrors have a lock of their own,
+ * because a write to one may freeze. */
+static pthread_mutex_t marking_on_host = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t marking_on_mirrors = PTHREAD_MUTEX_INITIALIZER;
 
 int identity_write(const struct volumes_job *job, const char *data, const char *folder,
                    struct mark m, struct err *e)
@@ -18,7 +19,7 @@ int identity_write(const struct volumes_job *job, const char *data, const char *
     return mark_write(data, folder, &m, e);
 }
 
-static bool is_emptied_in_use(struct volumes_job *job, const char *volume, struct mark m)
+bool identity_is_emptied_in_use(struct volumes_job *job, const char *volume, struct mark m)
 {
 
     return m.empty && m.identity.s[0] != '\0' && engine_volume_runs(job, volume);
@@ -26,10 +27,12 @@ static bool is_emptied_in_use(struct volumes_job *job, const char *volume, struc
 
 int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret, struct err *e)
 {
-    bool in_use = is_emptied_in_use(job, job->volume, mark_read(data));
+    bool in_use = identity_is_emptied_in_use(job, job->volume, mark_read(data));
+    const struct id place = place_of_stub(job->v->o.mirrors, job->volume, data);
+    pthread_mutex_t *marking = place_is_mirror(&place) ? &marking_on_mirrors : &marking_on_host;
     struct prng prng;
 
-    (void)pthread_mutex_lock(&marking);
+    (void)pthread_mutex_lock(marking);
     struct mark m = mark_read(data);
     const Skep__FoundMark found = mark_found(&m);
 
@@ -46,7 +49,7 @@ int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret
             rc = job->run == identity_mark ? -ERR_BUSY : 0;
         }
     }
-    (void)pthread_mutex_unlock(&marking);
+    (void)pthread_mutex_unlock(marking);
     *ret = m;
     return rc;
 }
@@ -95,46 +98,4 @@ int identity_check_aside(const struct volumes_job *job, const char *data, struct
     return err_set(e, ERR_PRECONDITION,
                    "volume %.100s has other data than the cluster has recorded, and stays",
                    job->volume);
-}
-
-/* ---- the inventory ---- */
-
-static void survey_copies(struct volumes_survey *s, const char *copies)
-{
-    CLEANUP_DIR DIR *dir = opendir(copies);
-
-    s->has_all_copies = dir != NULL || !folder_exists(copies);
-    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
-        CLEANUP_FREE char *copy = xasprintf("%s/%s", copies, d->d_name);
-        struct mark m = { 0 };
-        int found = id_valid(d->d_name) ? copy_read_mark(copy, &m, NULL) : 0;
-
-        s->has_all_copies &= found >= 0;
-        if (found <= 0)
-            continue;
-        if (s->copy_count == VOLUME_LIST_MAX) {
-            s->has_all_copies = false;
-            break;
-        }
-        s->copies = xrealloc_array(s->copies, s->copy_count + 1, sizeof(*s->copies));
-        s->copies[s->copy_count++] = (struct surveyed_copy){ id_from_str(d->d_name), m };
-    }
-}
-
-int identity_survey(struct volumes_job *job, struct err *e)
-{
-    struct volumes_survey *s = job->survey;
-    CLEANUP_FREE char *copies = copies_folder(job, s->same_engine, e);
-
-    s->marks = xcalloc(s->list.count + 1, sizeof(*s->marks));
-    for (size_t i = 0; i < s->list.count; i++) {
-        if (!s->list.items[i].remote)
-            s->marks[i] = mark_read(s->list.items[i].folder);
-        /* While the agent watches without a break, the leader needs no such evidence. */
-        s->marks[i].in_use =
-            !s->same_engine && is_emptied_in_use(job, s->list.items[i].name, s->marks[i]);
-    }
-    if (copies != NULL)
-        survey_copies(s, copies);
-    return 0;
 }

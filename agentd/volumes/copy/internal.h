@@ -17,6 +17,8 @@
 #define CONSISTENCY_PAUSED SKEP__VOLUME_STEP__CONSISTENCY__PAUSED
 #define CONSISTENCY_STOPPED SKEP__VOLUME_STEP__CONSISTENCY__STOPPED
 
+enum { JOB_MIRRORS_MAX = 8 }; /* a job does not notice when it must let go of further ones */
+
 struct capture;
 struct pause;
 struct step;
@@ -30,6 +32,8 @@ struct volumes {
     struct step **steps;
     size_t step_count;
     struct loop_timer report_timer;
+    struct id mounted[MIRRORS_MAX]; /* as volumes_follow_mirrors() last saw them */
+    size_t mounted_count;
 
     /* Shared with the jobs' threads. */
     atomic_bool pausing;       /* one job at a time pauses and resumes containers */
@@ -45,6 +49,7 @@ struct volumes_job {
     struct volumes *v;
     job_fn *run;
     char *volume, *copy_id;     /* "" if the job has none */
+    struct id mirror;           /* the place of copy_id, or what is surveyed or let go of */
     char *description;          /* may be NULL */
     char *other_id;             /* as in struct volumes_request */
     Skep__VolumeMark *expected; /* may be NULL */
@@ -66,6 +71,8 @@ struct volumes_job {
     struct pause *pause;
     struct capture *capture; /* its sources take the place of `volume` in a pause */
     _Atomic uint64_t bytes_done, bytes_total;
+    struct id used[JOB_MIRRORS_MAX]; /* only grows, so the loop may read the first used_count */
+    atomic_size_t used_count;
     char *path;
     struct volumes_result result;
 };
@@ -75,6 +82,7 @@ struct volumes_job {
 /* Queues a job. The caller may set its further fields until the loop goes on. */
 struct volumes_job *job_new(struct volumes *v, job_fn *run, const char *volume,
                             const char *copy_id);
+void job_set_mirror(struct volumes_job *job, const char *mirror_id);
 
 /* ---- steps.c, on the loop thread ---- */
 
@@ -83,9 +91,11 @@ void steps_deinit(struct volumes *v);
 /* ---- job_io.c ---- */
 
 /* Waits until fd, which may be -1, has events, for at most ms. Returns 1 if it has, 0 if not, or an
- * error when the job was canceled or its pause has lasted too long. */
+ * error when the job was canceled, its pause has lasted too long, or its mirror is gone. */
 int job_wait(struct volumes_job *job, int fd, short events, int ms, struct err *e) MUST_CHECK;
 int job_check(struct volumes_job *job, struct err *e) MUST_CHECK;
+/* Fails unless the mirror can be used now. From then on the job ends when the host must let go. */
+int job_use_mirror(struct volumes_job *job, const struct id *mirror, struct err *e) MUST_CHECK;
 int job_pause_expired(uint32_t pause_ms, struct err *e);
 int job_send(struct volumes_job *job, int fd, const ProtobufCMessage *m, struct err *e) MUST_CHECK;
 /* Returns a message for protobuf_c_message_free_unpacked(), or NULL with e set. */
@@ -96,29 +106,41 @@ ProtobufCMessage *job_receive(struct volumes_job *job, int fd,
 
 struct engine_volume {
     bool exists;
-    bool plain;        /* its data is in the engine's folder: the local driver, and no device */
+    bool plain;        /* its data is in the engine's folder or on a mirror, so it can be copied */
+    struct id place;   /* see agentd/volumes/place.h */
+    bool hidden;       /* it lies on a mirror, and the engine has another volume of its name */
     char *path;        /* of its files */
     char *description; /* JSON: Labels and DriverOpts */
 };
 
 int check_volume_name(const char *name, struct err *e) MUST_CHECK;
-/* Inspects job->volume. A missing volume is no error. */
+/* Finds job->volume, in the engine or on a mirror. A missing volume is no error. */
 int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct err *e) MUST_CHECK;
 /* The same for a volume that must exist and be plain. */
 int engine_volume_need(struct volumes_job *job, struct engine_volume *ret,
                        struct err *e) MUST_CHECK;
 void engine_volume_deinit(struct engine_volume *volume);
 #define CLEANUP_VOLUME __attribute__((cleanup(engine_volume_deinit)))
+/* Creates job->volume in the place job->mirror. */
 int engine_volume_create(struct volumes_job *job, const char *description,
                          struct err *e) MUST_CHECK;
-/* Removes job->volume, unless a container refers to it. */
-int engine_volume_remove(struct volumes_job *job, struct err *e) MUST_CHECK;
+int engine_stub_create(struct volumes_job *job, const char *name, const struct id *mirror,
+                       const char *description, struct err *e) MUST_CHECK;
+/* Removes job->volume, which has no files. The engine keeps what a container refers to. */
+int engine_volume_remove(struct volumes_job *job, const struct engine_volume *volume,
+                         struct err *e) MUST_CHECK;
+/* Removes only the engine's volume. Returns 1 if it is gone, and 0 if a container refers to it. */
+int engine_volume_delete(struct volumes_job *job, const char *name, struct err *e);
 /* Returns the engine's answer that lists the volumes of its own driver. */
 json_t *engine_local_volumes(struct volumes_job *job, struct err *e);
 /* Returns the engine's list of the containers that mount job->volume, in any state. */
 json_t *engine_users(struct volumes_job *job, struct err *e);
 /* Returns the engine's description of a container, which is empty if the container is gone. */
 json_t *engine_inspect(struct volumes_job *job, const char *id, struct err *e);
+/* Takes an entry of the engine's list of containers. A paused one counts. */
+bool engine_is_running(const json_t *container);
+/* Succeeds also if the container has ended or is gone. */
+int engine_kill(struct volumes_job *job, const char *id, struct err *e) MUST_CHECK;
 /* Fails if a container that mounts job->volume runs or is paused. */
 int engine_check_unused(struct volumes_job *job, struct err *e) MUST_CHECK;
 /* Tells whether the engine confirms that a running container mounts the volume. */
@@ -234,22 +256,24 @@ char *manifest_find_difference(struct volumes_job *job, struct manifest *m, cons
 
 #define STAMPS_FILE "stamps"
 #define EXACT_FILE "exact" /* the last pass on this state has copied everything */
-#define DESCRIPTION_FILE "volume.json"
-
-enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 
 struct copy {
+    struct id place;
     char *dir;
     char *whole, *whole_data;     /* the consistent state, if whole_data exists */
     char *partial, *partial_data; /* where a fetch works */
 };
 /* Sets the paths of job->copy_id. Creates only the folder of all copies. */
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e) MUST_CHECK;
-int copy_locate_other(struct volumes_job *job, struct copy *ret,
-                      struct err *e) MUST_CHECK; /* job->other_id */
-/* Returns the folder of all copies, to be freed, or NULL. Unless `as_before` is set it asks the
- * engine, whose data-root may have changed. */
+/* Does the same for job->other_id, in whichever place has that copy. */
+int copy_locate_other(struct volumes_job *job, struct copy *ret, struct err *e) MUST_CHECK;
+/* Returns the folder of all copies on the host's disk, to be freed, or NULL. Unless `as_before` is
+ * set it asks the engine, whose data-root may have changed. */
 char *copies_folder(struct volumes_job *job, bool as_before, struct err *e);
+/* Returns id_range_of() for the files of a place at `path`, to be freed. */
+char *copies_id_range(struct volumes_job *job, const struct id *place, const char *path);
+/* Returns the folder that contains a path, to be freed. */
+char *parent_of(const char *path);
 void copy_deinit(struct copy *c);
 #define CLEANUP_COPY __attribute__((cleanup(copy_deinit)))
 /* Makes the partial state the whole one, and keeps the former as the basis of the next fetch. */
@@ -283,9 +307,25 @@ int identity_check_aside(const struct volumes_job *job, const char *data, struct
 /* Calls mark_write() with the job's volume. */
 int identity_write(const struct volumes_job *job, const char *data, const char *folder,
                    struct mark m, struct err *e) MUST_CHECK;
-/* Jobs. */
+/* Tells whether a volume that has an identity is empty while a container runs on it. */
+bool identity_is_emptied_in_use(struct volumes_job *job, const char *volume, struct mark m);
+/* A job. */
 int identity_mark(struct volumes_job *job, struct err *e);
-int identity_survey(struct volumes_job *job, struct err *e);
+
+/* ---- survey.c ---- */
+
+/* A job. */
+int survey_place(struct volumes_job *job, struct err *e);
+
+/* ---- stubs.c ---- */
+
+/* Makes the missing stubs of job->mirror, and removes those whose volume is gone. */
+void stubs_follow(struct volumes_job *job, const struct volume_list *on_mirror);
+/* Takes the stubs out of the engine's list, and removes those of mirrors that are not here. */
+void stubs_leave_out(struct volumes_job *job, struct volume_list *list);
+/* Jobs. */
+int stubs_remove_volume(struct volumes_job *job, struct err *e);
+int stubs_release(struct volumes_job *job, struct err *e);
 
 /* ---- capture_writers.c and mirror.c ---- */
 

@@ -29,6 +29,10 @@ int job_wait(struct volumes_job *job, int fd, short events, int ms, struct err *
         return err_errno(e, errno, "poll");
     if (fds[0].revents != 0)
         return err_set(e, ERR_CANCELED, "the work was canceled");
+    for (size_t i = 0; i < job->used_count; i++) {
+        if (!mirrors_is_usable(job->v->o.mirrors, job->used[i].s))
+            return err_set(e, ERR_UNAVAILABLE, "mirror %.12s has left this host", job->used[i].s);
+    }
     if (job->pause_end_ms != 0 && clock_now_ms() >= job->pause_end_ms)
         return job_pause_expired(job->pause_ms, e);
     return fds[1].revents != 0;
@@ -37,6 +41,19 @@ int job_wait(struct volumes_job *job, int fd, short events, int ms, struct err *
 int job_check(struct volumes_job *job, struct err *e)
 {
     return job_wait(job, -1, 0, 0, e);
+}
+
+int job_use_mirror(struct volumes_job *job, const struct id *mirror, struct err *e)
+{
+    size_t at = 0;
+
+    while (at < job->used_count && !id_equal(&job->used[at], mirror))
+        at++;
+    if (at == job->used_count && at < JOB_MIRRORS_MAX) {
+        job->used[at] = *mirror;
+        job->used_count++;
+    }
+    return place_check(job->v->o.mirrors, mirror->s, e);
 }
 
 /* Reads (POLLIN) or writes (POLLOUT) exactly `size` bytes. */

@@ -65,7 +65,7 @@ static int send_volume(struct pass *p, struct err *e)
         rc = tree_sync(p->volume.path, e);
     if (rc < 0)
         return rc;
-    CLEANUP_FREE char *id_range = id_range_of(p->volume.path);
+    CLEANUP_FREE char *id_range = copies_id_range(p->job, &p->volume.place, p->volume.path);
     Skep__FoundMark found = mark_found(&p->mark);
     p->listing.mark = &found;
     p->listing.id_range = id_range;

@@ -129,6 +129,7 @@ static void configure(struct volumes_job *job, struct step *s)
 
     job->consistency = spec->consistency;
     job->ctx = s;
+    job_set_mirror(job, spec->copy_mirror_id);
     if (spec->expected != NULL)
         job->expected = (Skep__VolumeMark *)message_clone(&spec->expected->base);
     if (spec->aside_id[0] != '\0')

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agentd/session/core/plain.h"
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/utf8.h"
@@ -38,6 +39,12 @@ struct volumes_job *job_new(struct volumes *v, job_fn *run, const char *volume, 
     return job;
 }
 
+void job_set_mirror(struct volumes_job *job, const char *mirror_id)
+{
+    /* An invalid id stays one, and place_check() refuses it. */
+    plain_format(job->mirror.s, sizeof(job->mirror.s), "%s", mirror_id);
+}
+
 static void job_free(struct volumes_job *job)
 {
     if (job->stream != NULL)
@@ -51,19 +58,17 @@ static void job_free(struct volumes_job *job)
     free(job->other_id);
     free(job->expected);
     free(job->step);
-    if (job->survey != NULL) {
-        volume_list_deinit(&job->survey->list);
-        free(job->survey->marks);
-        free(job->survey->copies);
-        free(job->survey);
-    }
+    if (job->survey != NULL)
+        volumes_survey_deinit(job->survey);
+    free(job->survey);
     free(job->path);
     free(job);
 }
 
 static bool changes_volume(const struct volumes_job *job)
 {
-    return job->run == copy_activate || job->run == copy_set_aside;
+    return job->run == copy_activate || job->run == copy_set_aside ||
+           job->run == stubs_remove_volume;
 }
 
 static bool is_recovering(const struct volumes *v)
@@ -89,7 +94,7 @@ static void on_finished(void *ctx)
     if (!is_recovering(v) && atomic_exchange(&v->left_paused, false))
         (void)job_new(v, pause_recover, NULL, NULL);
     if (job->run == copy_activate && r->rc == 0)
-        (void)job_new(v, copy_remove_rest, NULL, job->copy_id);
+        job_new(v, copy_remove_rest, NULL, job->copy_id)->mirror = job->mirror;
     if (r->rc == 0)
         r->err = (struct err){ 0 };
     utf8_clean(r->err.message); /* it may quote a file's name or a peer */
@@ -109,7 +114,8 @@ static void job_main(void *arg, struct job *work)
     struct volumes_result *r = &job->result;
 
     job->cancel_fd = job_cancel_fd(work);
-    if (job->run != identity_survey && job->run != identity_mark)
+    if (job->run != survey_place && job->run != identity_mark && job->run != stubs_release &&
+        job->run != stubs_remove_volume) /* these must also work on a full disk */
         r->rc = folder_make(job->v->own_dir, 0700, &r->err);
     if (r->rc == 0)
         r->rc = job->run(job, &r->err);
@@ -133,18 +139,32 @@ static void job_start(struct volumes_job *job)
     loop_timer_set(loop, &job->failure_timer, 0, on_not_started, job);
 }
 
+static bool is_frozen(const struct volumes_job *job)
+{
+    for (size_t i = 0; i < job->used_count; i++) {
+        if (place_check(job->v->o.mirrors, job->used[i].s, NULL) < 0)
+            return true;
+    }
+    return false;
+}
+
 static bool must_follow(const struct volumes_job *job, const struct volumes_job *earlier)
 {
     if (earlier->run == copy_remove_temporary)
-        return strncmp(job->copy_id, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0;
+        return strncmp(job->copy_id, VOLUMES_TEMPORARY, strlen(VOLUMES_TEMPORARY)) == 0 &&
+               (id_equal(&job->mirror, &earlier->mirror) || !is_frozen(earlier));
+    /* A mirror that does not answer must not take all threads. */
+    if (job->run == earlier->run && (job->run == survey_place || job->run == stubs_release))
+        return place_is_mirror(&job->mirror) && id_equal(&job->mirror, &earlier->mirror);
     if (job->copy_id[0] != '\0' && strcmp(job->copy_id, earlier->copy_id) == 0)
         return true;
     if ((job->other_id != NULL && strcmp(job->other_id, earlier->copy_id) == 0) ||
         (earlier->other_id != NULL && strcmp(earlier->other_id, job->copy_id) == 0))
         return true;
     /* A survey must not see a volume whose mark and data are about to meet. */
-    if (job->run == identity_survey)
-        return changes_volume(earlier) && earlier->started;
+    if (job->run == survey_place)
+        return changes_volume(earlier) && earlier->started && !is_frozen(earlier) &&
+               earlier->run != stubs_remove_volume;
     /* A fetch checks the volume's name, which an earlier job may be about to free. */
     return changes_volume(earlier) && strcmp(job->volume, earlier->volume) == 0;
 }
@@ -176,8 +196,9 @@ static void start_jobs(void *ctx, uint64_t now_ms)
         threads += job->started;
         fetches += job->started && is_fetch(job);
     }
-    for (struct volumes_job *job = v->jobs; job != NULL && threads < THREADS_MAX; job = job->next) {
-        if (job->started || !may_start(job, fetches))
+    for (struct volumes_job *job = v->jobs; job != NULL; job = job->next) {
+        if (job->started || (threads >= THREADS_MAX && job->run != stubs_release) ||
+            !may_start(job, fetches))
             continue;
         job_start(job);
         threads++;
@@ -190,7 +211,7 @@ struct volumes_job *volumes_start(struct volumes *v, const struct volumes_reques
     static job_fn *const functions[] = {
         [VOLUMES_SNAPSHOT] = fetch_local,   [VOLUMES_NEW_COPY] = copy_new,
         [VOLUMES_ACTIVATE] = copy_activate, [VOLUMES_REMOVE_COPY] = copy_remove,
-        [VOLUMES_SURVEY] = identity_survey,
+        [VOLUMES_SURVEY] = survey_place,    [VOLUMES_REMOVE_MIRRORED] = stubs_remove_volume,
     };
     struct volumes_job *job = job_new(v, functions[q->action], q->volume, q->copy_id);
 
@@ -200,9 +221,12 @@ struct volumes_job *volumes_start(struct volumes *v, const struct volumes_reques
         job->expected = (Skep__VolumeMark *)message_clone(&q->expected->base);
         job->expected->wanted_generation = 0; /* only the leader's steps change a mark */
     }
-    if (q->list != NULL) {
+    job_set_mirror(job, q->mirror_id != NULL ? q->mirror_id : "");
+    if (q->action == VOLUMES_SURVEY) {
         job->survey = xcalloc(1, sizeof(*job->survey));
-        *job->survey = (struct volumes_survey){ .list = *q->list, .same_engine = q->same_engine };
+        job->survey->same_engine = q->same_engine;
+        if (q->list != NULL)
+            job->survey->list = *q->list;
     }
     job->done = q->done;
     job->ctx = q->ctx;
@@ -221,6 +245,34 @@ void volumes_cancel(struct volumes_job *job)
     DL_DELETE(job->v->jobs, job);
     start_jobs_soon(job->v);
     job_free(job);
+}
+
+void volumes_follow_mirrors(struct volumes *v)
+{
+    struct id usable[MIRRORS_MAX];
+    size_t count = mirrors_list_usable(v->o.mirrors, usable);
+
+    for (size_t i = 0; i < count; i++) {
+        bool known = false;
+
+        for (size_t k = 0; k < v->mounted_count && !known; k++)
+            known = id_equal(&v->mounted[k], &usable[i]);
+        if (!known) /* whoever had it before may have left some */
+            job_new(v, copy_remove_temporary, NULL, NULL)->mirror = usable[i];
+    }
+    memcpy(v->mounted, usable, count * sizeof(*usable));
+    v->mounted_count = count;
+    start_jobs_soon(v);
+}
+
+void volumes_let_go(struct volumes *v, const char *mirror_id)
+{
+    volumes_follow_mirrors(v);
+    for (const struct volumes_job *job = v->jobs; job != NULL; job = job->next) {
+        if (job->run == stubs_release && !job->started && strcmp(job->mirror.s, mirror_id) == 0)
+            return;
+    }
+    job_set_mirror(job_new(v, stubs_release, NULL, NULL), mirror_id);
 }
 
 struct volumes *volumes_new(const struct volumes_options *o, struct err *e)

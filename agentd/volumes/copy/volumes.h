@@ -1,6 +1,6 @@
 /* Works on the local volumes of this host's engine: serves them to other nodes, fetches copies,
  * and turns copies into volumes and back. A copy is a folder on the file system of the engine's
- * volumes that the engine does not know.
+ * volumes, or on a mirror (agentd/volumes/place.h), that the engine does not know.
  *
  * All functions and callbacks run on the loop thread, and no callback runs inside a function of
  * this header. The work is done by threads and by rsync. Jobs on one copy run in the order in which
@@ -11,6 +11,7 @@
 #include "agentd/engine/docker/volume_list.h"
 #include "agentd/volumes/mark.h"
 #include "agentd/volumes/pause/pauses.h"
+#include "agentd/volumes/place.h"
 #include "agentd/transfer/transfer.h"
 #include "common/arena.h"
 #include "proto/volume_steps.pb-c.h"
@@ -29,6 +30,7 @@ struct volumes_options { /* strings are borrowed for the life of the part */
     struct loop *loop;
     struct transfer *transfer;
     struct pauses *pauses;
+    struct mirrors *mirrors; /* may be NULL */
     const char *engine_socket;
     const char *state_dir;
     const char *rsync; /* the program's path; NULL = /usr/bin/rsync */
@@ -62,6 +64,12 @@ void volumes_free(struct volumes *v);
  * freed. Any thread. */
 char *id_range_of(const char *path);
 
+/* Notes that a mirror was mounted or has frozen or thawed. */
+void volumes_follow_mirrors(struct volumes *v);
+/* Kills the containers that use the mirror's volumes, and removes the stubs and the containers of
+ * ended tasks. The jobs on the mirror fail by themselves. */
+void volumes_let_go(struct volumes *v, const char *mirror_id);
+
 /* ---- the leader's steps ---- */
 
 /* Replaces the list of steps, which is copied. Starts those with a new id, and cancels and forgets
@@ -79,12 +87,14 @@ enum volumes_action {
     VOLUMES_NEW_COPY, /* makes an empty copy to fill; refuses if `volume` has data on this host */
     VOLUMES_ACTIVATE, /* syncs the copy to disk and turns it into `volume` */
     VOLUMES_REMOVE_COPY,
-    VOLUMES_SURVEY, /* reads the marks of the listed volumes and of all copies */
+    VOLUMES_SURVEY,          /* reads the marks of the volumes and of all copies in one place */
+    VOLUMES_REMOVE_MIRRORED, /* removes `volume` if it lies on a mirror and no container has it */
 };
 
 struct surveyed_copy {
     struct id id;
     struct mark mark;
+    struct id mirror;
 };
 struct volumes_survey {
     struct volume_list list;
@@ -93,7 +103,12 @@ struct volumes_survey {
     struct surveyed_copy *copies;
     size_t copy_count;
     bool has_all_copies;
+    struct id *mirrors; /* whose volumes and copies are among these */
+    size_t mirror_count;
 };
+/* Moves what a survey has found to the end of another, whose list is then no longer sorted. */
+void volumes_survey_merge(struct volumes_survey *to, struct volumes_survey *from);
+void volumes_survey_deinit(struct volumes_survey *s);
 
 struct volumes_result { /* borrowed */
     int rc;
@@ -105,6 +120,9 @@ struct volumes_result { /* borrowed */
     struct mark mark;              /* SNAPSHOT */
     struct volumes_survey *survey; /* SURVEY */
     bool has_aside;                /* ACTIVATE: there was data to set aside */
+    bool removed;                  /* REMOVE_MIRRORED */
+    struct id mirror;              /* NEW_COPY: the place of the copy */
+    char id_range[24];             /* NEW_COPY: of the engine, as id_range_of() has it */
 };
 
 struct volumes_request { /* copied */
@@ -116,10 +134,13 @@ struct volumes_request { /* copied */
      * aside as this copy, and NEW_COPY therefore accepts such data. May be NULL. */
     const char *other_id;
     const Skep__VolumeMark *expected; /* SNAPSHOT; may be NULL */
-    const struct volume_list *list;   /* SURVEY: the job takes its items over */
+    const struct volume_list *list;   /* SURVEY of the host: the job takes its items over */
     bool same_engine;                 /* SURVEY: the engine has not restarted since the last one */
     void (*done)(void *ctx, const struct volumes_result *r); /* may be NULL */
     void *ctx;
+    /* The mirror on which copy_id lies, or that a SURVEY reads; NULL or "" is the host's disk. A
+     * NEW_COPY for a `volume` that exists is made where that lies. */
+    const char *mirror_id;
 };
 
 /* Starts a job. Every failure is reported through done, after which the job is gone. */

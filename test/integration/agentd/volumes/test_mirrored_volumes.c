@@ -1,0 +1,564 @@
+/* Tests volumes on a mirror with a whole agent and a real engine. An ordinary file system stands
+ * where the mirror is mounted, and the test says when the host has it. */
+#include <sched.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agentd/parts.h"
+#include "common/fd.h"
+#include "common/message.h"
+#include "common/rpc/exchange_end.h"
+#include "common/rpc/exchange_local.h"
+#include "test/lib/agent_rig.h"
+#include "test/lib/tmpdir.h"
+
+#define MIRROR "mmmmmmmmmmmmmmmmmmmmmmmmm"
+#define COPY "ccccccccccccccccccccccccc"
+#define ASIDE "aaaaaaaaaaaaaaaaaaaaaaaaa"
+#define FOLDER "shop_folder.site.0123abcd"
+#define ACTION(name) SKEP__VOLUME_STEP__ACTION__##name
+#define STATE(name) SKEP__TASK_STATE__TASK_##name
+
+static char *dir, *socket_path;
+static pid_t engine_pid;
+static struct arena arena;
+static struct mirrors_options part;
+static atomic_bool usable, frozen, hangs;
+static Skep__VolumeInventoryRequest *inventory; /* the last one */
+
+/* ---- what stands for DRBD and the leader ---- */
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+__typeof__(mirrors_new) __real_mirrors_new, __wrap_mirrors_new;
+__typeof__(mirrors_is_usable) __wrap_mirrors_is_usable, __wrap_mirrors_is_frozen;
+__typeof__(mirrors_list_usable) __wrap_mirrors_list_usable;
+__typeof__(mirrors_are_known) __wrap_mirrors_are_known;
+__typeof__(link_call) __real_link_call, __wrap_link_call;
+
+struct mirrors *__wrap_mirrors_new(const struct mirrors_options *o)
+{
+    part = *o;
+    return __real_mirrors_new(o);
+}
+
+bool __wrap_mirrors_is_usable(struct mirrors *m, const char *id)
+{
+    (void)m;
+    return usable && strcmp(id, MIRROR) == 0;
+}
+
+/* A job asks this before it touches the mirror, so here it can meet one that does not answer. */
+bool __wrap_mirrors_is_frozen(struct mirrors *m, const char *id)
+{
+    (void)m, (void)id;
+    while (hangs && gettid() != getpid())
+        (void)usleep(10 * 1000);
+    return frozen;
+}
+
+size_t __wrap_mirrors_list_usable(struct mirrors *m, struct id *ret)
+{
+    (void)m;
+    ret[0] = id_from_str(MIRROR);
+    return usable;
+}
+
+bool __wrap_mirrors_are_known(struct mirrors *m)
+{
+    (void)m;
+    return true;
+}
+
+int __wrap_link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
+                     struct err *e)
+{
+    if (r->method == SKEP__METHOD__METHOD_VOLUME_INVENTORY) {
+        free(inventory);
+        inventory = (Skep__VolumeInventoryRequest *)message_clone(r->body);
+    }
+    return __real_link_call(l, r, done, ctx, e);
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+/* Runs a script in the test's folder. $M is the mount point, and the folder `disk` the mirror. */
+static bool holds(const char *script)
+{
+    return system(arena_printf(&arena, "set -e; cd %s; %s", dir, script)) == 0; // NOLINT(cert-env33-c)
+}
+
+static void sh(const char *script)
+{
+    ck_assert_msg(holds(script), "failed: %s", script);
+}
+
+static void mount_mirror(void)
+{
+    sh("mkdir -p $M; mount --bind disk $M");
+    usable = true;
+    part.on_mounted(part.ctx, MIRROR);
+}
+
+static void let_go(void)
+{
+    usable = false;
+    part.on_let_go(part.ctx, MIRROR);
+    UNTIL(holds("! docker volume ls -q | xargs -r docker volume inspect | grep -q $M"));
+    sh("umount $M; rmdir $M; test $(cat /proc/[0-9]*/mountinfo 2>/dev/null | "
+       "grep -c \" $(mountpoint -d disk) /volumes\") = 0");
+}
+
+static void freeze(bool is_frozen)
+{
+    frozen = is_frozen;
+    part.on_status(part.ctx);
+}
+
+/* Returns the mirrors of the volumes of that name in the next inventory, with "-" for the host. */
+static const char *listed(const char *name)
+{
+    const char *places = "";
+
+    free(TAKE_PTR(inventory));
+    inventory_start(agent->inventory, true);
+    UNTIL(inventory != NULL);
+    for (size_t i = 0; i < inventory->n_volumes; i++) {
+        const Skep__InventoryVolume *v = inventory->volumes[i];
+
+        if (strcmp(v->name, name) == 0 && !v->remote)
+            places = arena_printf(&arena, "%s%.1s", places, v->mirror_id[0] != '\0' ? "m" : "-");
+    }
+    return places;
+}
+
+/* ---- the engine ---- */
+
+static void start_engine(void)
+{
+    if (geteuid() != 0)
+        return;
+    char *made = tmpdir_new();
+
+    dir = realpath(made, NULL);
+    free(made);
+    socket_path = xstrdup("/run/docker.sock");
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+    ck_assert_int_eq(mount("none", dir, "tmpfs", 0, NULL), 0);
+    /* The sockets of this machine's own engine are out of reach from here on. */
+    ck_assert_int_eq(mount("none", "/run", "tmpfs", 0, NULL), 0);
+    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL), 0);
+    ck_assert_int_eq(setenv("DOCKER_HOST", "unix:///run/docker.sock", 1), 0);
+    sh("mkdir -p disk image/bin image/data; echo {} >daemon.json; echo seed >image/data/seed\n"
+       "cp $(command -v busybox) image/bin; for p in sh sleep; do ln -s busybox image/bin/$p; done");
+    engine_pid = fork();
+    if (engine_pid == 0) {
+        (void)execlp("sh", "sh", "-c",
+                     "cd $0; exec dockerd --config-file daemon.json --data-root $0/engine --bridge "
+                     "none --iptables=false --storage-driver vfs --exec-opt "
+                     "native.cgroupdriver=cgroupfs >engine.log 2>&1",
+                     dir, NULL);
+        _exit(1);
+    }
+    sh("for i in $(seq 600); do docker info >/dev/null 2>&1 && break; sleep 0.1; done\n"
+       "tar -C image -c . | docker import -c 'VOLUME /anon' - box:1 >/dev/null");
+}
+
+static void stop_engine(void)
+{
+    if (engine_pid <= 0)
+        return;
+    (void)kill(engine_pid, SIGTERM);
+    (void)waitpid(engine_pid, NULL, 0);
+    (void)umount2(dir, MNT_DETACH);
+    tmpdir_remove(dir);
+    free(socket_path);
+    arena_deinit(&arena);
+}
+
+static void setup(void)
+{
+    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    usable = frozen = hangs = false;
+    rig_setup();
+    options.engine_socket = socket_path;
+    options.engine_calls = ENGINE_CALLS_ALL;
+    options.pull = AGENT_PULL_MISSING;
+    options.keep_images = true;
+    agent_start();
+    CLEANUP_FREE char *path = mirrors_path(agent->mirrors, MIRROR);
+
+    ck_assert_int_eq(setenv("M", path, 1), 0);
+    sh("mount -t tmpfs none disk");
+    UNTIL(agent->table.complete && watch_state(agent->watch)->files_known);
+}
+
+static void teardown(void)
+{
+    hangs = false;
+    agent_crash();
+    sh("docker ps -aq | xargs -r docker rm -f >/dev/null; docker volume prune -f >/dev/null\n"
+       "docker volume ls -q | xargs -r docker volume rm >/dev/null\n"
+       "if mountpoint -q $M; then umount $M; fi; umount disk");
+    rig_teardown();
+    free(TAKE_PTR(inventory));
+}
+
+FILE_FIXTURE(start_engine, stop_engine);
+FIXTURE(setup, teardown);
+
+/* ---- tasks ---- */
+
+struct wish {
+    const char *script;
+    const char *bind;     /* in place of the volume db */
+    const char *subpath;  /* of a project's stored folder */
+    const char *identity; /* that the leader expects */
+    const char *check;    /* a health check */
+    bool anonymous;
+};
+
+static void assign(unsigned number, struct wish w)
+{
+    const char *const command[] = {
+        "sh", "-c", arena_printf(&arena, "%s; exec sleep 600", w.script != NULL ? w.script : ":"), NULL
+    };
+    const struct fake_task_options o = { "web", number, "box:1", command, 0, 0 };
+    CLEANUP_FREE Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
+    char *check[] = { (char *)"CMD-SHELL", (char *)w.check };
+    Skep__KeyValue *label = MESSAGE_NEW(&arena, key_value);
+    Skep__Mount *m = MESSAGE_NEW(&arena, mount);
+    Skep__ExpectedVolume *expected[] = { MESSAGE_NEW(&arena, expected_volume),
+                                         MESSAGE_NEW(&arena, expected_volume) };
+    Skep__ContainerSpec *c = a->spec->task->container;
+
+    label->key = (char *)"owner";
+    label->value = (char *)"shop";
+    m->type = w.bind != NULL ? SKEP__MOUNT__TYPE__BIND : SKEP__MOUNT__TYPE__VOLUME;
+    m->source = (char *)(w.bind != NULL ? w.bind : w.subpath != NULL ? FOLDER : "db");
+    m->volume_subpath = (char *)(w.subpath != NULL ? w.subpath : "");
+    m->target = (char *)"/data";
+    m->volume_labels = &label;
+    m->n_volume_labels = 1;
+    c->mounts = &m;
+    c->n_mounts = 1;
+    expected[0]->name = m->source;
+    expected[0]->mirror_id = expected[1]->mirror_id = (char *)MIRROR;
+    if (w.identity != NULL) {
+        expected[0]->mark = MESSAGE_NEW(&arena, volume_mark);
+        expected[0]->mark->identity = (char *)w.identity;
+    }
+    a->volumes = expected;
+    a->n_volumes = w.bind != NULL ? 0 : 1 + w.anonymous;
+    a->task->keeps_volumes = w.anonymous;
+    if (w.check != NULL) {
+        c->healthcheck = MESSAGE_NEW(&arena, health_config);
+        c->healthcheck->test = check;
+        c->healthcheck->n_test = ARRAY_LEN(check);
+        c->healthcheck->interval = INT64_C(200) * 1000 * 1000;
+    }
+    fake_manager_assign(manager, a);
+}
+
+static bool says(unsigned number, const char *text)
+{
+    const Skep__TaskStatus *s = fake_manager_status(manager, number);
+
+    return s != NULL && strstr(s->error, text) != NULL;
+}
+
+static void run_on_mirror(void)
+{
+    mount_mirror();
+    assign(1, (struct wish){ .script = "echo order >/data/file" });
+    UNTIL(state(1) == STATE(RUNNING) && holds("test -s disk/volumes/db/_data/file"));
+}
+
+TEST(a_task_waits_for_its_mirror_and_gets_its_new_volumes_there)
+{
+    assign(1, (struct wish){ .script = "echo a >/anon/a; echo order >/data/file", .anonymous = true });
+    UNTIL(says(1, "waiting for its mirror to be mounted"));
+    sh("test -z \"$(docker volume ls -q)$(docker ps -aq)\"");
+    mount_mirror();
+    UNTIL(state(1) == STATE(RUNNING) && holds("test -s disk/volumes/db/_data/file"));
+    ck_assert(!says(1, "mirror"));
+    sh("cd disk/volumes; test -s db/_data/seed; test -s web.1-anon-*/_data/a");
+    ck_assert_str_eq(listed("db"), "m");
+    ck_assert_uint_eq(inventory->n_mounted_mirrors, 1);
+}
+
+TEST(letting_go_evicts_the_task_and_the_next_host_has_its_data)
+{
+    run_on_mirror();
+    sh("docker run -d --network none -v db:/data box:1 sleep 600 >/dev/null");
+    usable = false;
+    part.on_let_go(part.ctx, MIRROR);
+    UNTIL(state(1) == STATE(FAILED) && holds("test -z \"$(docker ps -q)\""));
+    ck_assert(fake_manager_status(manager, 1)->evicted && says(1, "no longer active"));
+    /* The stopped container is no task, and stays. It keeps the stub, on which it cannot start. */
+    UNTIL(holds("test $(docker ps -aq | wc -l) = 1"));
+    sh("umount $M; if docker start $(docker ps -aq) 2>/dev/null; then false; fi");
+    ck_assert_str_eq(listed("db"), "");
+    ck_assert_uint_eq(inventory->n_mounted_mirrors, 0);
+    sh("docker rm $(docker ps -aq) >/dev/null");
+    UNTIL(listed("db")[0] == '\0' && holds("! docker volume inspect db >/dev/null 2>&1"));
+
+    mount_mirror();
+    UNTIL(holds("docker volume inspect -f '{{.Labels.owner}}' db 2>&1 | grep -qx shop"));
+    assign(2, (struct wish){ .script = "busybox cp /data/file /data/again" });
+    UNTIL(holds("grep -qs order disk/volumes/db/_data/again"));
+    let_go();
+}
+
+TEST(a_part_of_a_stored_folder_is_mounted_from_the_mirror)
+{
+    mount_mirror();
+    assign(1, (struct wish){ .script = "echo order >/data/file", .subpath = "uploads/" });
+    UNTIL(state(1) == STATE(RUNNING) && holds("test -s disk/volumes/" FOLDER "/_data/uploads/file"));
+    let_go();
+}
+
+TEST(a_pruned_stub_loses_nothing)
+{
+    run_on_mirror();
+    fake_manager_remove(manager, 1);
+    UNTIL(holds("test -z \"$(docker ps -aq)\""));
+    sh("docker volume rm db >/dev/null");
+    ck_assert_str_eq(listed("db"), "m");
+    sh("docker run --rm --network none -v db:/data box:1 busybox grep -q order /data/file");
+}
+
+TEST(a_volume_that_the_mirror_has_lost_is_not_made_anew)
+{
+    mount_mirror();
+    assign(1, (struct wish){ .identity = COPY });
+    UNTIL(says(1, "was removed from this host"));
+    sh("test ! -e disk/volumes/db");
+}
+
+TEST(no_task_binds_a_mirror)
+{
+    static const char *const parts[] = { "", "/volumes/db/_data", "/skep-copies", "/.." };
+
+    run_on_mirror();
+    for (unsigned i = 0; i < ARRAY_LEN(parts); i++) {
+        assign(2 + i, (struct wish){ .bind = arena_printf(&arena, "%s%s", getenv("M"), parts[i]) });
+        UNTIL(state(2 + i) >= STATE(RUNNING));
+        ck_assert_msg(says(2 + i, "needs allow-engine-access"), "%s", parts[i]);
+    }
+    /* Monitoring tools read the engine's folder, which now has a stub's mount. */
+    assign(9, (struct wish){ .bind = arena_printf(&arena, "%s/engine/volumes", dir) });
+    UNTIL(state(9) >= STATE(RUNNING));
+    ck_assert_int_eq(state(9), STATE(RUNNING));
+    let_go();
+    ck_assert_int_eq(state(9), STATE(RUNNING));
+}
+
+TEST(a_mirror_that_does_not_answer_holds_up_nothing_else)
+{
+    run_on_mirror();
+    sh("docker volume create own >/dev/null");
+    hangs = true;
+    UNTIL(listed("db")[0] == '\0');
+    ck_assert_str_eq(listed("own"), "-");
+    ck_assert_uint_eq(inventory->n_mounted_mirrors, 0);
+    freeze(true);
+    assign(2, (struct wish){ 0 });
+    assign(3, (struct wish){ .bind = arena_printf(&arena, "%s/image", dir) });
+    UNTIL(says(2, "takes no writes") && state(3) == STATE(RUNNING));
+    hangs = false;
+    freeze(false);
+    UNTIL(state(2) == STATE(RUNNING));
+    ck_assert_str_eq(listed("db"), "m");
+}
+
+TEST(a_check_that_fails_during_a_freeze_stops_nothing)
+{
+    mount_mirror();
+    assign(1, (struct wish){ .check = "test ! -e /data/stuck" });
+    UNTIL(state(1) == STATE(RUNNING));
+    freeze(true);
+    sh("touch disk/volumes/db/_data/stuck");
+    UNTIL(task_table_find(&agent->table, fake_manager_task_id(1))->task.container.excused ||
+          state(1) != STATE(RUNNING));
+    freeze(false);
+    turns(150);
+    sh("rm disk/volumes/db/_data/stuck");
+    UNTIL(holds("docker ps | grep -q '(healthy)'") || state(1) != STATE(RUNNING));
+    ck_assert_int_eq(state(1), STATE(RUNNING));
+}
+
+/* ---- the operator's removal ---- */
+
+static struct {
+    unsigned status;
+    struct err why;
+} answer;
+
+static void on_read(void *ctx, const Skep__ExchangeReadResponse *r)
+{
+    (void)ctx;
+    if (r->answer != NULL)
+        answer.status = r->answer->status;
+}
+
+static void on_sent(void *ctx)
+{
+    (void)ctx;
+}
+
+static void on_failed(void *ctx, int rc, const struct err *why)
+{
+    (void)ctx, (void)rc;
+    answer.why = *why;
+}
+
+/* Returns the status, or 0 for a refusal. */
+static unsigned remove_db(void)
+{
+    static const struct exchange_end_ops ops = { on_read, on_sent, on_failed };
+    Skep__ExchangeFrame *f = MESSAGE_NEW(&arena, exchange_frame);
+    CLEANUP_BUF struct buf b = BUF_INIT(4096);
+    int fd = fd_connect_unix(arena_printf(&arena, "%s/agentd.sock", options.run_dir), SOCK_NONBLOCK);
+
+    memset(&answer, 0, sizeof(answer));
+    f->request = MESSAGE_NEW(&arena, exchange_request);
+    f->request->method = (char *)"DELETE";
+    f->request->path = (char *)"/v1.41/volumes/db?force=1";
+    ck_assert_int_eq(exchange_frame_put(&b, f, NULL), 0);
+    ck_assert_int_eq(write(fd, b.data, b.size), b.size);
+    struct exchange_end *end =
+        exchange_end_new(&(struct exchange_end_options){ .loop = loop, .socket = fd, .ops = &ops });
+
+    UNTIL(answer.status != 0 || answer.why.code != 0);
+    exchange_end_close(end, 0, NULL);
+    return answer.status;
+}
+
+TEST(removing_a_volume_deletes_its_data)
+{
+    run_on_mirror();
+    ck_assert_uint_eq(remove_db(), 409);
+    fake_manager_remove(manager, 1);
+    UNTIL(holds("test -z \"$(docker ps -aq)\""));
+    freeze(true);
+    ck_assert_uint_eq(remove_db(), 0);
+    sh("test -s disk/volumes/db/_data/file");
+    freeze(false);
+    ck_assert_uint_eq(remove_db(), 204);
+    sh("test -z \"$(find disk -mindepth 2)\"");
+    ck_assert_str_eq(listed("db"), "");
+    sh("docker volume create db >/dev/null");
+    ck_assert_uint_eq(remove_db(), 204);
+}
+
+TEST(a_volume_of_the_host_with_that_name_is_left_alone)
+{
+    sh("docker volume create db >/dev/null; echo own >engine/volumes/db/_data/file\n"
+       "mkdir -p disk/volumes/db/_data; echo order >disk/volumes/db/_data/file");
+    mount_mirror();
+    assign(1, (struct wish){ .script = "busybox cp /data/file /data/again" });
+    UNTIL(says(1, "hides the one on the mirror"));
+    ck_assert_uint_eq(strlen(listed("db")), 2);
+    ck_assert_uint_eq(remove_db(), 0);
+    sh("test \"$(cat engine/volumes/db/_data/*)\" = own; docker volume rm db >/dev/null");
+    UNTIL(holds("grep -qs order disk/volumes/db/_data/again"));
+}
+
+/* ---- copies ---- */
+
+/* Returns the step's error. */
+static const char *step(Skep__VolumeStep__Action action, const char *copy_id, const char *mirror_id,
+                        const char *aside_id)
+{
+    static unsigned count;
+    Skep__VolumeStep *s = MESSAGE_NEW(&arena, volume_step);
+
+    s->id = arena_printf(&arena, "%u", ++count);
+    s->action = action;
+    s->volume = (char *)"db";
+    s->copy_id = (char *)copy_id;
+    s->copy_mirror_id = (char *)mirror_id;
+    s->aside_id = (char *)aside_id;
+    s->consistency = SKEP__VOLUME_STEP__CONSISTENCY__STOPPED;
+    s->expected = MESSAGE_NEW(&arena, volume_mark);
+    s->expected->wanted_generation = 1;
+    volumes_set_steps(agent->volumes, &s, 1);
+    UNTIL(volumes_status(agent->volumes, 0)->state != SKEP__VOLUME_STEP_STATUS__STATE__RUNNING);
+    return volumes_status(agent->volumes, 0)->error;
+}
+
+TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
+{
+    sh("docker volume create --label owner=shop db >/dev/null; echo 1 >engine/volumes/db/_data/file");
+    ck_assert_ptr_nonnull(strstr(step(ACTION(FETCH), COPY, MIRROR, ""), "is not mounted"));
+    ck_assert(volumes_status(agent->volumes, 0)->retry);
+    mount_mirror();
+    ck_assert_str_eq(step(ACTION(FETCH), COPY, MIRROR, ""), "");
+    ck_assert_str_eq(listed("db"), "-");
+    ck_assert_str_eq(inventory->copies[0]->mirror_id, MIRROR);
+    sh("docker create --name keeper -v db:/data box:1 sh >/dev/null");
+    ck_assert_ptr_nonnull(strstr(step(ACTION(ACTIVATE), COPY, MIRROR, ASIDE), "'docker rm'"));
+    sh("test -s engine/volumes/db/_data/file; docker rm keeper >/dev/null");
+    for (int again = 0; again < 2; again++)
+        ck_assert_str_eq(step(ACTION(ACTIVATE), COPY, MIRROR, ASIDE), "");
+    ck_assert_str_eq(listed("db"), "m");
+    sh("test -s engine/skep-copies/" ASIDE "/whole/_data/file\n"
+       "docker run --rm --network none -v db:/data box:1 sh -c 'echo 2 >>/data/file'");
+    ck_assert_str_eq(step(ACTION(REMOVE_COPY), ASIDE, "", ""), "");
+
+    ck_assert_str_eq(step(ACTION(FETCH), COPY, "", ""), "");
+    ck_assert_str_eq(step(ACTION(ACTIVATE), COPY, "", ASIDE), "");
+    ck_assert_str_eq(listed("db"), "-");
+    sh("test $(wc -l <engine/volumes/db/_data/file) = 2; test -s disk/skep-copies/*/whole/_data/file\n"
+       "test \"$(docker volume inspect -f '{{.Labels.owner}} {{len .Options}}' db)\" = 'shop 0'");
+    /* The mirror has no such volume any more, and the host's own is not taken for it. */
+    ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "");
+    ck_assert_str_eq(step(ACTION(REMOVE_COPY), ASIDE, MIRROR, ""), "");
+    sh("test -s engine/volumes/db/_data/file; test -z \"$(find disk -mindepth 2)\"");
+}
+
+static void on_result(void *ctx, const struct volumes_result *r)
+{
+    struct volumes_result *kept = ctx;
+
+    *kept = *r;
+    kept->path = arena_strdup(&arena, r->path != NULL ? r->path : "");
+}
+
+static struct volumes_result run_job(struct volumes_request q)
+{
+    struct volumes_result r = { 0 };
+
+    q.volume = "db";
+    q.done = on_result;
+    q.ctx = &r;
+    (void)volumes_start(agent->volumes, &q);
+    UNTIL(r.path != NULL);
+    ck_assert_msg(r.rc == 0, "%s", r.err.message);
+    return r;
+}
+
+TEST(a_volume_is_exported_and_replaced_on_its_mirror)
+{
+    run_on_mirror();
+    struct volumes_result r = run_job((struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-1" });
+
+    sh(arena_printf(&arena, "grep -q order %s/file", r.path));
+    fake_manager_desire(manager, 1, STATE(SHUTDOWN));
+    UNTIL(state(1) == STATE(SHUTDOWN));
+    r = run_job((struct volumes_request){ VOLUMES_NEW_COPY, .copy_id = "tmp-2", .other_id = ASIDE });
+    sh(arena_printf(&arena, "echo restored >%s/file", r.path));
+    r = run_job((struct volumes_request){
+        VOLUMES_ACTIVATE, .copy_id = "tmp-2", .other_id = ASIDE, .mirror_id = r.mirror.s });
+    ck_assert(r.has_aside);
+    sh("docker run --rm --network none -v db:/data box:1 busybox grep -q restored /data/file\n"
+       "grep -q restored disk/volumes/db/_data/file");
+    r = run_job((struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-3", .other_id = ASIDE });
+    sh(arena_printf(&arena, "grep -q order %s/file", r.path));
+}
