@@ -219,11 +219,19 @@ static struct relay *new_relay(struct agent *ag)
 
 /* ---- mirrors ---- */
 
+static void follow_mirrors(struct agent *ag)
+{
+    tasks_follow_mirrors(ag->tasks);
+    volumes_follow_mirrors(ag->volumes);
+    backups_wake(ag->backups);
+}
+
 static void on_mirror_mounted(void *ctx, const char *id)
 {
     struct agent *ag = ctx;
 
     (void)id;
+    follow_mirrors(ag);
     inventory_due(ag->inventory);
 }
 
@@ -231,14 +239,18 @@ static void on_mirror_let_go(void *ctx, const char *id)
 {
     struct agent *ag = ctx;
 
-    (void)id;
-    inventory_due(ag->inventory);
+    tasks_let_go(ag->tasks, id);
+    volumes_let_go(ag->volumes, id);
+    backups_let_go(ag->backups, id);
+    exchange_let_go(ag->exchange, id);
+    inventory_let_go(ag->inventory);
 }
 
 static void on_mirror_status(void *ctx)
 {
     struct agent *ag = ctx;
 
+    follow_mirrors(ag);
     description_set_mirrors(ag->description, mirrors_support(ag->mirrors));
     if (link_epoch(ag->link) != 0) /* a new session gets a report anyway */
         step_reports_due(ag->mirror_reports);
@@ -334,57 +346,6 @@ static struct volumes *new_volumes(struct agent *ag, struct err *e)
     return volumes_new(&o, e);
 }
 
-/* ---- images ---- */
-
-static void on_disk(void *ctx, const char *why)
-{
-    struct agent *ag = ctx;
-
-    description_set_disk(ag->description, why);
-}
-
-static int call_leader(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
-                       struct err *e)
-{
-    struct agent *ag = ctx;
-
-    return link_call(ag->link, r, done, done_ctx, e);
-}
-
-static struct images *new_images(struct agent *ag)
-{
-    const struct images_options o = {
-        .loop = ag->loop,
-        .engine = ag->engine,
-        .state_dir = ag->o.state_dir,
-        .keep = ag->o.keep_images,
-        .disk_changed = on_disk,
-        .call = call_leader,
-        .ctx = ag,
-    };
-
-    return images_new(&o);
-}
-
-static struct sharing *new_sharing(struct agent *ag, struct err *e)
-{
-    const struct sharing_options o = {
-        .loop = ag->loop,
-        .engine = ag->engine,
-        .images = ag->images,
-        .transfer = ag->transfer,
-        .description = ag->description,
-        .state_dir = ag->o.state_dir,
-        .run_dir = ag->o.run_dir,
-        .engine_socket = ag->o.engine_socket,
-        .cluster_only = ag->o.share_cluster_images_only,
-        .call = call_leader,
-        .ctx = ag,
-    };
-
-    return sharing_new(&o, e);
-}
-
 /* ---- the engine watch ---- */
 
 static void on_ready(void *ctx)
@@ -392,7 +353,7 @@ static void on_ready(void *ctx)
     struct agent *ag = ctx;
 
     tasks_feed_all(ag->tasks, TASK_EV_ENGINE_BACK);
-    backups_on_engine(ag->backups);
+    backups_wake(ag->backups);
 }
 
 static void on_lost(void *ctx)
@@ -496,6 +457,7 @@ static struct backups *new_backups(struct agent *ag)
         .loop = ag->loop,
         .volumes = ag->volumes,
         .pauses = ag->pauses,
+        .mirrors = ag->mirrors,
         .sharing = ag->sharing,
         .engine_state = watch_state(ag->watch),
         .state_dir = ag->o.state_dir,
@@ -745,10 +707,10 @@ bool parts_create(struct agent *ag, struct err *e)
         return false;
     ag->step_reports = step_reports_new(ag->loop, ag->link, SKEP__METHOD__METHOD_VOLUME_STEP_REPORT,
                                         step_reports_of_volumes, ag->volumes);
-    ag->inventory =
-        inventory_new(&(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes, ag->mirrors });
-    ag->images = new_images(ag);
-    ag->sharing = new_sharing(ag, e);
+    ag->inventory = inventory_new(
+        &(struct inventory_options){ ag->loop, ag->engine, ag->link, ag->volumes, ag->mirrors });
+    ag->images = parts_new_images(ag);
+    ag->sharing = parts_new_sharing(ag, e);
     if (ag->sharing == NULL)
         return false;
     ag->watch = new_watch(ag);

@@ -72,4 +72,8 @@ struct agent {
 bool parts_create(struct agent *ag, struct err *e);
 void parts_free(struct agent *ag);
 
+/* parts_images.c */
+struct images *parts_new_images(struct agent *ag);
+struct sharing *parts_new_sharing(struct agent *ag, struct err *e);
+
 #endif

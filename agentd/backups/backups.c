@@ -219,6 +219,15 @@ static bool shares_pause(const struct backup_job *job)
            (job->item->type == BACKUP_ITEM(VOLUME) || job->item->type == BACKUP_ITEM(FOLDER));
 }
 
+static int check_ready(const struct backups *b, const struct backup_job *job, struct err *e)
+{
+    if (!b->o.engine_state->files_known)
+        return err_set(e, ERR_UNAVAILABLE, "the host's Docker Engine does not answer");
+    if (job->spec->mirror_id[0] == '\0' || job->spec->step->action == ACTION(VERIFY))
+        return 0;
+    return place_check(b->o.mirrors, job->spec->mirror_id, e);
+}
+
 static void start(struct backups *b, struct entry *first)
 {
     struct backup_thread *t = xcalloc(1, sizeof(*t));
@@ -236,10 +245,8 @@ static void start(struct backups *b, struct entry *first)
     engine_paths_copy(&b->o.engine_state->engine_paths, &t->engine_paths);
     engine_paths_add_readable(&t->engine_paths);
     t->b = b;
-    if (b->o.engine_state->files_known)
+    if (check_ready(b, t->first, &e) == 0)
         t->work = job_launch(b->o.loop, thread_main, on_ended, t, &e);
-    else
-        (void)err_set(&e, ERR_UNAVAILABLE, "the host's Docker Engine does not answer");
     if (t->work != NULL)
         return;
     for (struct backup_job *job = t->first; job != NULL; job = job->next)
@@ -269,12 +276,13 @@ static void on_timer(void *ctx, uint64_t now_ms)
         cancel_image(t);
     forget_canceled(b);
     for (struct entry *en = b->entries; en != NULL; en = en->next) {
-        /* After a reboot the jobs may arrive before the engine answers. */
-        bool is_early = !b->o.engine_state->files_known && now_ms < en->listed_ms + ENGINE_WAIT_MS;
+        /* After a reboot or a failover, the jobs may come before the engine or the mirror. */
+        bool is_early = is_waiting(en) && check_ready(b, &en->job, NULL) < 0 &&
+                        now_ms < en->listed_ms + ENGINE_WAIT_MS;
 
         if (is_waiting(en) && !is_early && may_start(b, &en->job))
             start(b, en);
-        if (is_waiting(en) && is_early)
+        if (is_early)
             wake_ms = MIN(wake_ms, en->listed_ms + ENGINE_WAIT_MS);
     }
     /* A job that could not start has set the timer already. */
@@ -282,7 +290,7 @@ static void on_timer(void *ctx, uint64_t now_ms)
         loop_timer_set(b->o.loop, &b->timer, wake_ms, on_timer, b);
 }
 
-void backups_on_engine(struct backups *b)
+void backups_wake(struct backups *b)
 {
     loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
 }

@@ -16,6 +16,7 @@ struct backups_options { /* pointers are borrowed */
     struct loop *loop;
     struct volumes *volumes;
     struct pauses *pauses;
+    struct mirrors *mirrors; /* may be NULL */
     struct sharing *sharing; /* may be NULL */
     const struct engine_state *engine_state;
     const char *state_dir, *run_dir, *engine_socket;
@@ -34,8 +35,9 @@ void backups_free(struct backups *b);
 /* Replaces the list of jobs, which is copied. Starts those with a new id, and cancels and forgets
  * those that are no longer listed. A job that has ended keeps its status and does not run again. */
 void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t count);
-/* Starts the jobs that wait for the engine. Must follow when files_known of its state is set. */
-void backups_on_engine(struct backups *b);
+/* Starts the jobs that wait for the engine or a mirror. Must follow when files_known of the
+ * engine's state is set, and when a mirror becomes usable. */
+void backups_wake(struct backups *b);
 /* Lets the running jobs on a mirror fail in a way that may be repeated. */
 void backups_let_go(struct backups *b, const char *mirror_id);
 /* Returns the statuses of all listed jobs, without a session. */

@@ -574,7 +574,7 @@ struct held {
 
 #define LOST(task, host, number)                                                                   \
     "endpoint " task " one.1." task " s1 " host " UP " AS(number, ONE) " n0=10.10.0." #number "/2" \
-                                                                                              "4"
+                                                                       "4"
 
 /* Connects from host 1 to a task on host 2 in every way, and then cuts that host off. */
 static struct held hold_and_lose(void)

@@ -130,8 +130,10 @@ void engine_paths_add_readable(struct engine_paths *p)
 void engine_paths_find(struct engine_paths *p, const char *info, size_t size)
 {
     /* Not `containers`, whose logs many tools read, and not `volumes`, which belong to the tasks.
-     * With the containerd image store, `rootfs` holds the files of running containers. */
-    static const char *const folders[] = { "network", "overlay2", "rootfs", "containerd" };
+     * With the containerd image store, `rootfs` holds the files of running containers. The last
+     * one has the disks of mirrors. */
+    static const char *const folders[] = { "network", "overlay2", "rootfs", "containerd",
+                                           "skep-mirrors" };
     json_t *o = docker_json_parse(info, size, NULL);
     const char *root = docker_json_str(o, "DockerRootDir");
 

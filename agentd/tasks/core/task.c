@@ -297,9 +297,8 @@ static enum task_op next_when_unwanted(struct task *t)
 
 static bool creates_later(const struct task *t)
 {
-    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
-        return t->create_late || t->mirror_wait != NULL;
-    return t->create_late && t->inherits && t->place_taken;
+    return t->desired < SKEP__TASK_STATE__TASK_RUNNING ? t->create_late || t->mirror_wait != NULL
+                                                       : t->inherits && t->place_taken;
 }
 
 static enum task_op next_before_ready(struct task *t)
@@ -440,10 +439,8 @@ static enum task_op await_mirror(struct task *t, enum task_op op)
 {
     bool waits = t->mirror_wait != NULL && (op == TASK_OP_CREATE || op == TASK_OP_START);
 
-    if (waits)
-        set_error(t, REASON(RETRYING), t->mirror_wait);
-    else if (t->awaits_mirror && t->reason == REASON(RETRYING))
-        t->error[0] = '\0';
+    if (waits || (t->awaits_mirror && t->reason == REASON(RETRYING)))
+        set_error(t, REASON(RETRYING), waits ? t->mirror_wait : "");
     t->awaits_mirror = waits;
     return waits ? TASK_OP_NONE : op;
 }

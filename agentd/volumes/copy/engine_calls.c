@@ -164,6 +164,11 @@ int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct
 
     if (hidden)
         place = job->mirror;
+    /* Nor is a mirror's volume the one that a step expects on the host's disk. */
+    if (job->run == copy_set_aside && !id_equal(&place, &job->mirror)) {
+        engine_volume_deinit(ret);
+        return 0;
+    }
     if (!place_is_mirror(&place))
         return 0;
     engine_volume_deinit(ret);

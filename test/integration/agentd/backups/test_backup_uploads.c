@@ -252,7 +252,7 @@ TEST(a_job_waits_for_an_engine_that_is_starting)
     start();
     turn();
     engine.files_known = true;
-    backups_on_engine(backups);
+    backups_wake(backups);
     fails(result(0)->error, "has no volume other", false);
 }
 

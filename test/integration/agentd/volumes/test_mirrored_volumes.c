@@ -89,7 +89,8 @@ int __wrap_link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *d
 /* Runs a script in the test's folder. $M is the mount point, and the folder `disk` the mirror. */
 static bool holds(const char *script)
 {
-    return system(arena_printf(&arena, "set -e; cd %s; %s", dir, script)) == 0; // NOLINT(cert-env33-c)
+    return system(arena_printf(&arena, "set -e; cd %s; %s", dir, script)) ==
+           0; // NOLINT(cert-env33-c)
 }
 
 static void sh(const char *script)
@@ -155,7 +156,8 @@ static void start_engine(void)
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL), 0);
     ck_assert_int_eq(setenv("DOCKER_HOST", "unix:///run/docker.sock", 1), 0);
     sh("mkdir -p disk image/bin image/data; echo {} >daemon.json; echo seed >image/data/seed\n"
-       "cp $(command -v busybox) image/bin; for p in sh sleep; do ln -s busybox image/bin/$p; done");
+       "cp $(command -v busybox) image/bin; for p in sh sleep; do ln -s busybox image/bin/$p; "
+       "done");
     engine_pid = fork();
     if (engine_pid == 0) {
         (void)execlp("sh", "sh", "-c",
@@ -202,7 +204,7 @@ static void teardown(void)
 {
     hangs = false;
     agent_crash();
-    sh("docker ps -aq | xargs -r docker rm -f >/dev/null; docker volume prune -f >/dev/null\n"
+    sh("docker ps -aq | xargs -r docker rm -f >/dev/null; rm -rf engine/skep-copies\n"
        "docker volume ls -q | xargs -r docker volume rm >/dev/null\n"
        "if mountpoint -q $M; then umount $M; fi; umount disk");
     rig_teardown();
@@ -226,7 +228,8 @@ struct wish {
 static void assign(unsigned number, struct wish w)
 {
     const char *const command[] = {
-        "sh", "-c", arena_printf(&arena, "%s; exec sleep 600", w.script != NULL ? w.script : ":"), NULL
+        "sh", "-c", arena_printf(&arena, "%s; exec sleep 600", w.script != NULL ? w.script : ":"),
+        NULL
     };
     const struct fake_task_options o = { "web", number, "box:1", command, 0, 0 };
     CLEANUP_FREE Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
@@ -281,7 +284,8 @@ static void run_on_mirror(void)
 
 TEST(a_task_waits_for_its_mirror_and_gets_its_new_volumes_there)
 {
-    assign(1, (struct wish){ .script = "echo a >/anon/a; echo order >/data/file", .anonymous = true });
+    assign(1,
+           (struct wish){ .script = "echo a >/anon/a; echo order >/data/file", .anonymous = true });
     UNTIL(says(1, "waiting for its mirror to be mounted"));
     sh("test -z \"$(docker volume ls -q)$(docker ps -aq)\"");
     mount_mirror();
@@ -319,7 +323,8 @@ TEST(a_part_of_a_stored_folder_is_mounted_from_the_mirror)
 {
     mount_mirror();
     assign(1, (struct wish){ .script = "echo order >/data/file", .subpath = "uploads/" });
-    UNTIL(state(1) == STATE(RUNNING) && holds("test -s disk/volumes/" FOLDER "/_data/uploads/file"));
+    UNTIL(state(1) == STATE(RUNNING) &&
+          holds("test -s disk/volumes/" FOLDER "/_data/uploads/file"));
     let_go();
 }
 
@@ -351,6 +356,10 @@ TEST(no_task_binds_a_mirror)
         UNTIL(state(2 + i) >= STATE(RUNNING));
         ck_assert_msg(says(2 + i, "needs allow-engine-access"), "%s", parts[i]);
     }
+    sh("mkdir -p engine/skep-mirrors");
+    assign(8, (struct wish){ .bind = arena_printf(&arena, "%s/engine/skep-mirrors", dir) });
+    UNTIL(state(8) >= STATE(RUNNING));
+    ck_assert(says(8, "needs allow-engine-access"));
     /* Monitoring tools read the engine's folder, which now has a stub's mount. */
     assign(9, (struct wish){ .bind = arena_printf(&arena, "%s/engine/volumes", dir) });
     UNTIL(state(9) >= STATE(RUNNING));
@@ -424,7 +433,8 @@ static unsigned remove_db(void)
     static const struct exchange_end_ops ops = { on_read, on_sent, on_failed };
     Skep__ExchangeFrame *f = MESSAGE_NEW(&arena, exchange_frame);
     CLEANUP_BUF struct buf b = BUF_INIT(4096);
-    int fd = fd_connect_unix(arena_printf(&arena, "%s/agentd.sock", options.run_dir), SOCK_NONBLOCK);
+    int fd =
+        fd_connect_unix(arena_printf(&arena, "%s/agentd.sock", options.run_dir), SOCK_NONBLOCK);
 
     memset(&answer, 0, sizeof(answer));
     f->request = MESSAGE_NEW(&arena, exchange_request);
@@ -495,7 +505,8 @@ static const char *step(Skep__VolumeStep__Action action, const char *copy_id, co
 
 TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
 {
-    sh("docker volume create --label owner=shop db >/dev/null; echo 1 >engine/volumes/db/_data/file");
+    sh("docker volume create --label owner=shop db >/dev/null; echo 1 "
+       ">engine/volumes/db/_data/file");
     ck_assert_ptr_nonnull(strstr(step(ACTION(FETCH), COPY, MIRROR, ""), "is not mounted"));
     ck_assert(volumes_status(agent->volumes, 0)->retry);
     mount_mirror();
@@ -507,6 +518,7 @@ TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
     sh("test -s engine/volumes/db/_data/file; docker rm keeper >/dev/null");
     for (int again = 0; again < 2; again++)
         ck_assert_str_eq(step(ACTION(ACTIVATE), COPY, MIRROR, ASIDE), "");
+    ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, "", ""), ""); /* of the host's own only */
     ck_assert_str_eq(listed("db"), "m");
     sh("test -s engine/skep-copies/" ASIDE "/whole/_data/file\n"
        "docker run --rm --network none -v db:/data box:1 sh -c 'echo 2 >>/data/file'");
@@ -515,7 +527,8 @@ TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
     ck_assert_str_eq(step(ACTION(FETCH), COPY, "", ""), "");
     ck_assert_str_eq(step(ACTION(ACTIVATE), COPY, "", ASIDE), "");
     ck_assert_str_eq(listed("db"), "-");
-    sh("test $(wc -l <engine/volumes/db/_data/file) = 2; test -s disk/skep-copies/*/whole/_data/file\n"
+    sh("test $(wc -l <engine/volumes/db/_data/file) = 2; test -s "
+       "disk/skep-copies/*/whole/_data/file\n"
        "test \"$(docker volume inspect -f '{{.Labels.owner}} {{len .Options}}' db)\" = 'shop 0'");
     /* The mirror has no such volume any more, and the host's own is not taken for it. */
     ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "");
@@ -547,18 +560,21 @@ static struct volumes_result run_job(struct volumes_request q)
 TEST(a_volume_is_exported_and_replaced_on_its_mirror)
 {
     run_on_mirror();
-    struct volumes_result r = run_job((struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-1" });
+    struct volumes_result r =
+        run_job((struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-1" });
 
     sh(arena_printf(&arena, "grep -q order %s/file", r.path));
     fake_manager_desire(manager, 1, STATE(SHUTDOWN));
     UNTIL(state(1) == STATE(SHUTDOWN));
-    r = run_job((struct volumes_request){ VOLUMES_NEW_COPY, .copy_id = "tmp-2", .other_id = ASIDE });
+    r = run_job(
+        (struct volumes_request){ VOLUMES_NEW_COPY, .copy_id = "tmp-2", .other_id = ASIDE });
     sh(arena_printf(&arena, "echo restored >%s/file", r.path));
-    r = run_job((struct volumes_request){
-        VOLUMES_ACTIVATE, .copy_id = "tmp-2", .other_id = ASIDE, .mirror_id = r.mirror.s });
+    r = run_job((struct volumes_request){ VOLUMES_ACTIVATE, .copy_id = "tmp-2", .other_id = ASIDE,
+                                          .mirror_id = r.mirror.s });
     ck_assert(r.has_aside);
     sh("docker run --rm --network none -v db:/data box:1 busybox grep -q restored /data/file\n"
        "grep -q restored disk/volumes/db/_data/file");
-    r = run_job((struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-3", .other_id = ASIDE });
+    r = run_job(
+        (struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-3", .other_id = ASIDE });
     sh(arena_printf(&arena, "grep -q order %s/file", r.path));
 }
