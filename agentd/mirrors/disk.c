@@ -75,23 +75,25 @@ static void work_run(void *work, struct job *job)
 static void note_result(struct disk *d, const struct work *w)
 {
     struct attempts *t = &d->attempts[w->action];
+    const char *name = actions[w->action].name;
     uint64_t now_ms = loop_now_ms(d->mirrors->o.loop);
     char quotable[PLAIN_QUOTABLE_MAX];
 
     if (w->rc == 0) {
         *t = (struct attempts){ .rest_until_ms = now_ms + actions[w->action].rest_ms };
         /* A link that the peer refuses is made again every second. */
-        log_write(w->action == SIDE_CONNECT ? LOG_DEBUG : LOG_INFO, "mirror.action",
-                  "mirror=%s action=%s epoch=%" PRIu64, d->mirror.s, actions[w->action].name,
-                  w->assignment != NULL ? w->assignment->epoch : 0);
+        if (w->action != SIDE_CONNECT)
+            log_info("mirror.action", "mirror=%s action=%s epoch=%" PRIu64, d->mirror.s, name,
+                     w->assignment != NULL ? w->assignment->epoch : 0);
         return;
     }
     t->rest_until_ms = now_ms + backoff_ms(t->failures++, RETRY_MS, RETRY_MS_MAX);
     plain_format(t->error, sizeof(t->error), "%s", err_message(&w->err, w->rc));
-    if (t->failures == 1 || t->failures == FAILURES_SHOWN)
-        log_write(t->failures == 1 ? LOG_INFO : LOG_WARN, "mirror.retry",
-                  "mirror=%s action=%s error=\"%s\"", d->mirror.s, actions[w->action].name,
-                  plain_quotable(quotable, t->error));
+    (void)plain_quotable(quotable, t->error);
+    if (t->failures == 1)
+        log_info("mirror.retry", "mirror=%s action=%s error=\"%s\"", d->mirror.s, name, quotable);
+    if (t->failures == FAILURES_SHOWN)
+        log_warn("mirror.retry", "mirror=%s action=%s error=\"%s\"", d->mirror.s, name, quotable);
 }
 
 static void work_done(void *work)

@@ -191,7 +191,8 @@ static int write_metadata(struct work *w, struct err *e)
 
     return program_run(w,
                        (const char *const[]){ "drbdmeta", "--force", "-", "v08", path_of(w, "meta"),
-                                              "flex-external", "restore-md", "/proc/self/fd/0", NULL },
+                                              "flex-external", "restore-md", "/proc/self/fd/0",
+                                              NULL },
                        text, 0, e);
 }
 
