@@ -186,6 +186,7 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
     }
     json_set_string(o, "StandbyError", v->standby_error);
     json_set_string(o, "DrainError", v->drain_error);
+    json_set_string(o, "MirrorError", v->mirror_error);
     const Skep__Mirror *m = mirror_view_get(&view->mirrors, v->mirror_id);
 
     if (m != NULL)

@@ -32,7 +32,7 @@ struct stack_mirrors_state {
     bool creating, syncing;
     bool moving;       /* a volume is on its way to a mirror, or off it */
     bool lacking;      /* a volume that belongs on a mirror is not there */
-    const char *error; /* of a failed move that began at since_ns or later, or NULL */
+    const char *error; /* why a volume cannot move, or has failed to since since_ns; or NULL */
 };
 struct stack_mirrors_facts {
     struct objects services, volumes, mirrors, nodes;

@@ -9,6 +9,7 @@
 
 enum {
     LOOK_MS = 500,
+    ERROR_MS = 15 * 1000,     /* an error may be from before the deployment, or pass */
     STALL_MS = 2 * 60 * 1000, /* without a move, and without a change of the mirrors */
 };
 
@@ -21,33 +22,39 @@ static bool is_claimed(const struct objects *services, const Skep__Volume *v)
     return volume_view_is_mounted(&view, v);
 }
 
+static const char *error_of(const struct stack_mirrors_facts *f, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *last = v->last_move;
+
+    if (v->mirror_error[0] != '\0')
+        return v->mirror_error;
+    return last != NULL && last->target_mirror_id[0] != '\0' && last->started_at >= f->since_ns
+               ? last->error
+               : "";
+}
+
 static void judge_volume(struct arena *a, const struct stack_mirrors_facts *f,
                          const Skep__Volume *v, struct stack_mirrors_state *s)
 {
     const char *name = terminal_line(a, v->spec->annotations->name);
-    const Skep__VolumeOperation *op = v->operation, *last = v->last_move;
+    const Skep__VolumeOperation *op = v->operation;
     bool moving = op != NULL && op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE &&
                   strcmp(op->target_mirror_id, v->mirror_id) != 0;
 
     if (v->mirror_id[0] != '\0' ? !moving || !is_claimed(&f->services, v)
                                 : !mirror_view_any_wants(&f->services, v))
         return;
+    const char *text = "is not mirrored until it has moved; 'ctl volume ls' shows when";
+
     s->moving |= moving;
     s->lacking |= v->mirror_id[0] == '\0';
     if (v->mirror_id[0] != '\0') {
-        strings_add(a, &s->lines, arena_printf(a, "volume %s is leaving its mirror", name));
-    } else if (!moving && last != NULL && last->target_mirror_id[0] != '\0' &&
-               last->error[0] != '\0' && last->started_at >= f->since_ns) {
-        s->error = terminal_line(a, last->error);
-        strings_add(a, &s->lines,
-                    arena_printf(a, "volume %s has not reached its mirror: %s", name, s->error));
-    } else {
-        strings_add(a, &s->lines,
-                    arena_printf(a,
-                                 "volume %s is not mirrored until it has moved; 'ctl volume ls' "
-                                 "shows when",
-                                 name));
+        text = "is leaving its mirror";
+    } else if (!moving && error_of(f, v)[0] != '\0') {
+        s->error = terminal_line(a, error_of(f, v));
+        text = arena_printf(a, "has not reached its mirror: %s", s->error);
     }
+    strings_add(a, &s->lines, arena_printf(a, "volume %s %s", name, text));
 }
 
 struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct stack_mirrors_facts *f)
@@ -89,6 +96,7 @@ struct waiter {
     enum stack_mirrors_goal goal;
     bool is_new; /* the deployment gives a service a mirror */
     bool moved, told;
+    uint64_t error_ms;             /* when a volume first had an error; 0: never */
     uint64_t version, progress_ms; /* the sum of the mirrors' versions, and when it last changed */
 };
 
@@ -114,7 +122,8 @@ static int read_facts(const struct deployment *d, struct context *c, struct stac
     return rc < 0 ? rc : object_list(c, SKEP__KIND__KIND_NODE, NULL, &f->nodes, e);
 }
 
-static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, bool moving)
+static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, bool moving,
+                        bool fails)
 {
     uint64_t now_ms = client_now_ms(w->d->plan.stack.ctl->client), version = 1;
 
@@ -126,7 +135,10 @@ static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, b
     if (moving || version != w->version)
         w->progress_ms = now_ms;
     w->version = version;
-    return now_ms - w->progress_ms >= STALL_MS;
+    if (fails && w->error_ms == 0)
+        w->error_ms = now_ms;
+    /* A move that fails again and again is no progress. */
+    return now_ms - w->progress_ms >= STALL_MS || (fails && now_ms - w->error_ms >= ERROR_MS);
 }
 
 static void print_lines(struct ctl *c, const struct strings *lines)
@@ -151,8 +163,8 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
                  (fills && (s.moving || s.lacking || (s.syncing && w->is_new)));
 
     w->moved |= fills && (s.moving || s.lacking);
-    watch->done = !waits || watch->overdue || (fills && s.error != NULL) ||
-                  has_stalled(w, &f, s.moving && fills);
+    watch->done =
+        !waits || watch->overdue || has_stalled(w, &f, fills && s.moving, fills && s.error != NULL);
     if (!watch->done && !w->told) {
         (void)fprintf(c->err, "Waiting for the mirror\n");
         w->told = true;

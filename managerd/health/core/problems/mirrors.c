@@ -24,13 +24,13 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
 
     if (m->in_doubt)
-        return "Start them, or remove those that are gone with 'ctl node rm --force'";
+        return "Start them. If one is gone, 'ctl volume failover VOLUME' says what is left";
     if (mirrors_is_lost(s->store, m))
         return "No host with all its writes is left; use 'ctl backup restore'";
     if (!mirror_side_is_current(second) || node_of(s, second) == NULL)
         return arena_printf(s->arena,
                             "Only %s has all its writes, so bring that host back. If it is gone, "
-                            "remove its node, and use 'ctl backup restore'",
+                            "'ctl volume failover VOLUME' says what is left",
                             first != NULL ? first->hostname : "its former host");
     if (node_is_ready(node_of(s, second)) && second->whole && !node_is_drained(node_of(s, second)))
         return arena_printf(s->arena, "The copy on %s has all writes, and is about to take over",
@@ -120,8 +120,15 @@ void find_in_unmirrored(struct scan *s, const void *object)
     const Skep__Volume *v = object;
     const Skep__VolumeOperation *last = v->last_move;
 
-    if (v->remote || v->n_claims == 0 || v->mirror_id[0] != '\0' || volume_is_missing(v))
+    if (v->remote || v->n_claims == 0 || volume_is_missing(v))
         return;
+    s->name = volume_name(v);
+    if (v->mirror_id[0] != '\0') {
+        if (v->mirror_error[0] != '\0')
+            scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its mirror", "%s",
+                        v->mirror_error);
+        return;
+    }
     const char *name = mirrors_name_of_volume(s->store, v);
 
     if (name == NULL)
@@ -130,9 +137,10 @@ void find_in_unmirrored(struct scan *s, const void *object)
 
     if (v->operation != NULL && v->operation->target_mirror_id[0] != '\0')
         why = "It is moving there";
+    else if (v->mirror_error[0] != '\0')
+        why = arena_printf(s->arena, "It cannot move there: %s", v->mirror_error);
     else if (last != NULL && last->target_mirror_id[0] != '\0' && last->error[0] != '\0')
         why = arena_printf(s->arena, "The last move failed, and will be repeated: %s", last->error);
-    s->name = volume_name(v);
     scan_report(s, PROBLEM_VOLUME_NOT_MIRRORED, "is not mirrored yet",
                 "Its data is only on %s, and belongs on the mirror %s. %s", v->holder->hostname,
                 name, why);

@@ -219,6 +219,7 @@ static const struct {
     { "volume.mirror_id=m", "DISCONNECTED", "has only one copy: node n2", false, false, false },
     { "volume.mirror_id=m", "DOWN", "has only one copy: node n2 is down", false, false, false },
     { MOVE, "READY", "p_v is not mirrored until it has moved", true, true, false },
+    { "volume.mirror_error=full", "READY", "its mirror: full", true, false, true },
     { FAILED "volume.last_move.started_at=9", "READY", "its mirror: oops", true, false, true },
     { FAILED "volume.last_move.started_at=1", "READY", "until it has moved", true, false, false },
 };

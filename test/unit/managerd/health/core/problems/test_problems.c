@@ -150,6 +150,7 @@ static const struct row {
     { "mirror-filling:web!", .mirror = "used_bytes=1000" },
     { "mirror-not-grown:web", .mirror = "spec.size_bytes=2000 error=oops" },
     { "", .mirror = "removing=true sides[1].state=STALE" },
+    { "volume-not-moved:data", .mirror = "", .volume = "mirror_id=d mirror_error=oops" },
     { "volume-not-mirrored:data", .mirror = "", .service = MIRRORED },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
     { "volume-not-moved:data", .volume = "drain_error=oops" },
