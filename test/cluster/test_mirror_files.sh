@@ -1,0 +1,33 @@
+#!/bin/bash
+# A file whose mirror is refused changes nothing, and a cluster without mirrors prints what it did before.
+# lab: -m 1 -w 0
+# seconds: 40
+. "$(dirname "$0")/lib/test.sh"
+
+compose() { lab exec m1 env -C "$dir" ctl compose -p shop "$@"; }
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+cat >"$dir/compose.yaml" <<'END'
+x-skep: {mirror: "${MIRROR:-false}"}
+services:
+  a: {image: busybox, command: sleep 3600, stop_grace_period: 0s, environment: ["MIRROR=${MIRROR:-}"], volumes: ["/opt:/host"]}
+  db: {image: busybox, command: sleep 3600, stop_grace_period: 0s, volumes: ["data:/data", "cache:/cache", "./files:/files"]}
+volumes:
+  data:
+  cache: {x-skep: {mirror: false}}
+END
+
+check "the project runs without a mirror" compose up --wait --pull never || finish
+says "the list of volumes has its former columns" 'STANDBY$' ctl volume ls
+says "a script can ask for the new one" '^shop_data:$' ctl volume ls --format '{{.Name}}:{{.Mirror}}'
+says "a volume's choice is in the spec" '"NoMirror": true' ctl service inspect shop_db
+
+echo MIRROR=1G >"$dir/.env"
+out=$(compose up -d --pull never 2>&1)
+same "one host cannot have a mirror" 1 $?
+says "the refusal is about the mirror" 'mirror shop needs two hosts' echo "$out"
+says "a path of the host is named before" '^Not mirrored: /opt of shop_a is a path of its host' echo "$out"
+says_not "the first service has not changed" 'MIRROR=1G' ctl service inspect shop_a
+says_not "the folder was not copied" folder ctl volume ls
+says_not "no service was stopped" Stopping echo "$out"
+finish
