@@ -10,6 +10,7 @@
 #include "managerd/model/mirror_hosts.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/plans/core/sandbox.h"
 #include "proto/volume_moves.pb-c.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -549,6 +550,48 @@ TEST(changed_constraints_move_the_mirror)
     expect_serving("n1");
     run_ms(KEEPER_REPLACE_MS);
     expect_safe("n1", "n2");
+}
+
+/* ---- with the other cores ---- */
+
+TEST(the_mover_pulls_the_image_and_leaves_the_change_alone)
+{
+    world_use_mover(w);
+    run_ms(1000);
+    const char *image = world_service(w, "db")->spec->task->container->image;
+
+    ck_assert(mover_wants_image(w->mover, "n1", image));
+    ck_assert(!mover_wants_image(w->mover, "n2", image));
+    ck_assert_int_eq(move_to("n1"), 0);
+    run_ms(5000);
+    expect_safe("n1", "n0");
+    ck_assert_str_eq(data()->last_move->error, "");
+    ck_assert_uint_eq(data()->n_copies, 0);
+}
+
+/* The active host is drained, is lost, or is lost with the only current copy. */
+TEST_LOOP(a_plan_foresees_the_sides, 0, 3)
+{
+    drbd_set_link(d, 1, _i < 2);
+    run_ms(1000);
+    if (_i == 0)
+        world_node_availability(w, "n0", DRAIN);
+    else
+        power(0, false);
+    struct store_snapshot *snapshot = store_snapshot_take(w->store);
+    const struct sandbox_setup plan = { .snapshot = snapshot, .wall_ns = w->wall_ns };
+    struct sandbox *b = sandbox_new(&plan);
+
+    ck_assert_int_eq(sandbox_play(b), SANDBOX_AT_REST);
+    const struct store *s = sandbox_store(b);
+    struct store_iter it;
+
+    ck_assert_str_eq(volume_first_named(s, "data")->holder->node_id, _i < 2 ? "n1" : "n0");
+    const Skep__Task *t = store_node_tasks(s, "n1", &it);
+
+    ck_assert_int_eq(t != NULL && t->status->state == SKEP__TASK_STATE__TASK_RUNNING, _i < 2);
+    sandbox_free(b);
+    store_snapshot_free(snapshot);
 }
 
 /* ---- size, port and removal ---- */
