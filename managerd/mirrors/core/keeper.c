@@ -1,8 +1,8 @@
 /* Runs the keeper: decides when to look at the mirrors, and remembers the hosts' reports. */
+#include "managerd/mirrors/core/internal.h"
+
 #include <stdio.h>
 #include <stdlib.h>
-
-#include "managerd/mirrors/core/internal.h"
 
 static struct id id_of(const char *text)
 {
