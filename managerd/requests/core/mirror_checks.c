@@ -147,7 +147,7 @@ static int check_sharer(const struct check *c, const Skep__Service *other, struc
     CLEANUP_ARENA struct arena a = { 0 };
     const struct volume_uses others = volume_uses_of_slot(&a, c->store, other, 1);
 
-    for (size_t i = 0; i < c->uses.count && !same_stack(c->service, other); i++) {
+    for (size_t i = 0; i < c->uses.count; i++) {
         const struct volume_use *own = &c->uses.items[i], *its = find_use(&others, own->name);
 
         if (its == NULL || (own->mirror == NULL && its->mirror == NULL) ||
@@ -155,8 +155,14 @@ static int check_sharer(const struct check *c, const Skep__Service *other, struc
             continue;
         const struct volume_use *plain = own->mirror == NULL ? own : its;
 
-        if (plain->mirror == NULL && !plain->writes &&
-            !service_is_global((plain == own ? c->service : other)->spec))
+        if (plain->mirror != NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %.50s is also used by service %.50s, which asks for mirror "
+                           "%.50s; give both the same mirror",
+                           own->name, object_name(&other->base), its->mirror);
+        if (same_stack(c->service, other))
+            continue;
+        if (!plain->writes && !service_is_global((plain == own ? c->service : other)->spec))
             continue;
         return err_set(e, ERR_PRECONDITION,
                        "volume %.50s is also used by service %.50s, and only one of the two asks "

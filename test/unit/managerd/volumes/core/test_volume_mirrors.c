@@ -610,5 +610,8 @@ TEST(data_and_names_of_others_are_respected)
     deploy("shop", MIRROR VOLUME(0, "own"));
     run_s(1);
     refused("web", SHOP_MIRROR, "belongs to another stack");
+    deploy("one", IN_SHOP MIRROR VOLUME(0, "both"));
+    deploy("two", IN_SHOP VOLUME(0, "both"));
+    refused("two", IN_SHOP MIRROR VOLUME(0, "both"), "give both the same mirror");
     refused("web", VOLUME(0, "own"), "also used by service shop");
 }
