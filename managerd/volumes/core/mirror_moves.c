@@ -127,10 +127,12 @@ int mirror_moves_plan(const struct core_env *env, struct arena *a, const Skep__V
     const Skep__Node *target = mirrors_host(env->store, m);
 
     ret->target = NULL;
-    if (m != NULL && target == NULL && m->error[0] != '\0')
+    if (m != NULL && !m->formatted && m->error[0] != '\0')
         return err_set(e, ERR_PRECONDITION, "mirror %.64s has no host: %s", object_name(&m->base),
                        m->error);
-    /* The states of nodes are reported elsewhere. */
+    if (target != NULL && node_is_down(target) && !is_on(v->holder, target))
+        return err_set(e, ERR_PRECONDITION, "mirror %.64s is on node %s, which is down",
+                       object_name(&m->base), object_name(&target->base));
     if (target == NULL || !node_is_ready(target) ||
         !node_is_ready(store_node(env->store, v->holder->node_id)))
         return 0;

@@ -491,6 +491,25 @@ TEST(a_first_task_waits_for_the_move)
     ck_assert_uint_eq(newest_task("db")->attempt, 1);
 }
 
+TEST(data_whose_mirror_is_out_of_reach_is_used_where_it_is)
+{
+    deploy("other", SHOP_MIRROR);
+    run_s(3);
+    const char *a = active(), *b = keep(mirror_standby_side(the_mirror())->node_id);
+
+    for (size_t i = 0; i < HOSTS; i++) {
+        if (same(nodes[i], a) || same(nodes[i], b))
+            world_node_connect(&w, nodes[i], false);
+        else
+            make(nodes[i], "data", "");
+    }
+    run_s(1);
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(5);
+    contains(volume("data")->mirror_error, "which is down");
+    ck_assert_uint_gt(acknowledged, 0);
+}
+
 TEST(data_that_has_outgrown_the_mirror_stays_in_use)
 {
     deploy("db", DATA);
