@@ -31,7 +31,7 @@ const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec)
     return stack != NULL ? stack : "";
 }
 
-Skep__Mirror *mirrors_new(struct arena *a, const char *name, uint64_t size_bytes)
+Skep__Mirror *mirrors_draft(struct arena *a, const char *name, uint64_t size_bytes)
 {
     Skep__Mirror *m = MESSAGE_NEW(a, mirror);
 

@@ -20,7 +20,7 @@ const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mou
 /* Returns the stack that would own the service's mirror; "" = none. */
 const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec);
 /* Returns a mirror without an id or sides. */
-Skep__Mirror *mirrors_new(struct arena *a, const char *name, uint64_t size_bytes);
+Skep__Mirror *mirrors_draft(struct arena *a, const char *name, uint64_t size_bytes);
 /* Tells whether the service's new anonymous volumes belong on its mirror. */
 bool mirrors_take_anonymous(const Skep__ServiceSpec *spec);
 

@@ -207,7 +207,7 @@ static int check_others(const struct check *c, struct err *e)
 /* Returns the mirror as it will be, which may be one that is not stored. */
 static const Skep__Mirror *planned_mirror(const struct check *c)
 {
-    Skep__Mirror *m = mirrors_new(c->arena, c->name, c->service->spec->mirror->size_bytes);
+    Skep__Mirror *m = mirrors_draft(c->arena, c->name, c->service->spec->mirror->size_bytes);
 
     for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE); o != NULL;
          o = store_next(c->store, o)) {

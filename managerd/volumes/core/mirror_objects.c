@@ -11,6 +11,7 @@
 
 /* A volume may be on its way into the store when its mirror loses its name. */
 enum { RETIRED_MS = 5000 };
+enum { RETIRED_ID_CHARS = 12 }; /* of its id, which end the name of such a mirror */
 
 struct wish {
     const char *name, *stack;
@@ -58,7 +59,7 @@ static struct wishes gather_wishes(struct run *r)
 
 static void create(struct run *r, const struct wish *w)
 {
-    Skep__Mirror *m = mirrors_new(&r->arena, w->name, w->size_bytes);
+    Skep__Mirror *m = mirrors_draft(&r->arena, w->name, w->size_bytes);
 
     m->id = arena_strdup(&r->arena, id_from_prng(r->env->prng).s);
     m->stack = (char *)w->stack;
@@ -101,14 +102,14 @@ static void keep(struct run *r, const Skep__Mirror *old, const struct wish *w)
 {
     const struct store *s = r->env->store;
     const char *name = old->spec->annotations->name, *dot = strrchr(name, '.');
-    bool retired =
-        dot != NULL && strlen(dot) > 1 && strncmp(dot + 1, old->id, strlen(dot + 1)) == 0;
+    bool retired = dot != NULL && strncmp(dot + 1, old->id, RETIRED_ID_CHARS) == 0;
     bool needless =
         w == NULL ? !has_data(s, old, false) : mirrors_is_lost(s, old) && !has_data(s, old, true);
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&r->arena, &old->base);
 
     if (needless && (!retired || w != NULL))
-        m->spec->annotations->name = arena_printf(&r->arena, "%.40s.%.12s", name, m->id);
+        m->spec->annotations->name =
+            arena_printf(&r->arena, "%.40s.%.*s", name, RETIRED_ID_CHARS, m->id);
     else if (needless && has_rested(r, old))
         m->removing = true;
     else if (w != NULL && w->size_bytes > m->spec->size_bytes)
