@@ -14,6 +14,7 @@
         X(backup_export) X(backup_import) X(backup_export_state) \
     X(cluster_create) X(cluster_add) X(cluster_update) X(cluster_upgrade) \
     X(context_create) X(context_ls) X(context_inspect) X(context_use) X(context_rm) X(dial_stdio) \
+    X(dns_configure) \
     X(image_ls) X(image_push) X(image_prune) \
     X(network_create) X(network_ls) X(network_inspect) X(network_rm) X(network_prune) X(network_check) \
     X(secret_create) X(secret_ls) X(secret_inspect) X(secret_rm) X(secret_update) X(secret_versions) \
@@ -66,6 +67,7 @@ static const struct cmd_group groups[] = {
     { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
     { "context", "Manage the saved addresses of clusters" },
+    { "dns", "Manage the DNS records of routes" },
     { "image", "Manage the images that were built in the cluster or pushed into it" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },

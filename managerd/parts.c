@@ -14,6 +14,7 @@
     X(images_part) \
     X(plans_part) \
     X(entrance_part) \
+    X(dns_part) \
     X(health_part) \
     X(backups_part) \
     X(https_part)

@@ -22,7 +22,7 @@ static char *cut(struct arena *a, const char **text, const char *ends)
     return part;
 }
 
-static int normalize_name(char *name, struct err *e)
+int route_normalize_name(char *name, struct err *e)
 {
     const char *label = strncmp(name, "*.", 2) == 0 ? name + 2 : name;
 
@@ -88,7 +88,7 @@ int route_parse(struct arena *a, const char *text, struct route *ret_route, stru
         return err_set(e, ERR_INVALID, "leave out the protocol, as in shop.example.com:8000");
     if (path[0] == '\0')
         path = arena_strdup(a, text);
-    int rc = normalize_name(name, e);
+    int rc = route_normalize_name(name, e);
 
     if (rc == 0)
         rc = normalize_path(a, path, e);
@@ -104,10 +104,10 @@ int route_parse_redirect(struct arena *a, const char *text, struct route *ret_ro
     if (*text != '=')
         return err_set(e, ERR_INVALID, "give two names, as in www.example.com=example.com");
     char *target = arena_strdup(a, text + 1);
-    int rc = normalize_name(name, e);
+    int rc = route_normalize_name(name, e);
 
     if (rc == 0)
-        rc = normalize_name(target, e);
+        rc = route_normalize_name(target, e);
     if (rc < 0)
         return rc;
     if (target[0] == '*' || strcmp(name, target) == 0)

@@ -16,6 +16,8 @@ struct route {
     const char *redirect; /* the other name, or NULL */
 };
 
+/* Checks a DNS name, which may begin with "*.", and writes it in lower case. */
+int route_normalize_name(char *name, struct err *e) MUST_CHECK;
 /* Reads NAME[/PATH]:PORT or NAME:PORT[/PATH]. */
 int route_parse(struct arena *a, const char *text, struct route *ret_route,
                 struct err *e) MUST_CHECK;

@@ -25,7 +25,7 @@ static const struct section tasks[] = {
     { "Application Commands", { "compose", "stack", "service", "run", "secret", "config", "image", "registry" } },
     { "Diagnosis Commands", { "ui", "events", "stats", "top", "inspect", "task", "notify" } },
     { "Data Commands", { "volume", "backup", "cp" } },
-    { "Network Commands", { "network", "route" } },
+    { "Network Commands", { "network", "route", "dns" } },
     { "Cluster Commands", { "cluster", "node", "swarm", "info", "version" } },
     { "Access Commands", { "context", "user", "token", "audit" } },
 };

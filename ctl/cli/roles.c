@@ -68,6 +68,7 @@ static const struct change {
     { ",backup run,backup check,backup accept,", METHOD(BACKUP_RUN), BEFORE },
     { ",backup restore,", METHOD(BACKUP_RESTORE), BEFORE },
     { ",backup rm,", METHOD(BACKUP_REMOVE), BEFORE },
+    { ",dns configure,", METHOD(DNS_CONFIGURE), BEFORE },
     { ",registry login,", METHOD(REGISTRY_LOGIN), BEFORE },
     { ",user renew,", METHOD(GUEST_CERTIFICATE), BEFORE_NAMED },
     { ",swarm join-token,", METHOD(CLUSTER_UPDATE), AFTER },

@@ -293,6 +293,20 @@ static void add_service(struct why_answer *w, const struct verdict *v)
     (void)why_add(w, "Created", WHY_WAITING, text);
 }
 
+static void add_dns(struct why_answer *w, const Skep__RouteStatus *r)
+{
+    bool kept = strcmp(r->dns, "kept") == 0;
+    const char *text =
+        arena_printf(w->a, "%s%s%s", r->name, kept ? " points at " : ": ", r->dns_detail);
+    enum why_status status = kept ? WHY_OK : WHY_NOTE;
+
+    if (strcmp(r->dns, "pending") == 0)
+        status = WHY_WAITING;
+    else if (strcmp(r->dns, "failed") == 0 || strcmp(r->dns, "foreign") == 0)
+        status = WHY_FAILED;
+    (void)why_add(w, "DNS", status, text);
+}
+
 static void add_routes(struct why_answer *w)
 {
     const char *bypass = route_bypass_warning(w->a, w->f->service->spec);
@@ -313,6 +327,8 @@ static void add_routes(struct why_answer *w)
         else if (r->state == SKEP__ROUTE_STATUS__STATE__PENDING)
             status = WHY_WAITING;
         (void)why_add(w, "Route", status, route_sentence(w->a, r));
+        if (r->dns[0] != '\0')
+            add_dns(w, r);
     }
 }
 

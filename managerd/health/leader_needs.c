@@ -10,8 +10,10 @@
 #include "managerd/health/part.h"
 #include "managerd/host/options.h"
 #include "managerd/https/acme/uacme.h"
+#include "managerd/https/dns/lexicon.h"
 #include "managerd/images/logins/helper.h"
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/receivers.h"
 #include "managerd/model/routes.h"
@@ -148,6 +150,8 @@ Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a)
 
         add_backups(l, s);
         add_certificates(l, a, s);
+        if (dns_settings_of(s) != NULL && !backup_is_rehearsal(s))
+            need_add(l, lexicon_check_installed, dns_settings_of(s)->provider, "keep DNS records");
         add_floating_hook(l, a, s);
         add_credentials(l, a, calls);
         add_receivers(l, a, s);

@@ -10,6 +10,8 @@
 
 /* clang-format off */
 static const struct column columns[] = {
+    { "DNS", "DNS" }, /* only a cluster with a DNS provider has these two */
+    { "DNSDetail", "DNS DETAIL" },
     { "Route", "ROUTE" },
     { "Service", "SERVICE" },
     { "Target", "TARGET" },
@@ -23,7 +25,7 @@ static const struct column columns[] = {
 };
 /* clang-format on */
 static const struct listing listing = {
-    .columns = columns,
+    .columns = columns + 2,
     .table = "{{.Route}}\t{{.Service}}\t{{.Target}}\t{{.State}}\t{{.ExpiresAt}}\t{{.Error}}",
     .raw = "route: {{.Route}}\nservice: {{.Service}}\ntarget: {{.Target}}\nstate: {{.State}}\n"
            "secret: {{.Secret}}\nexpires_at: {{.ExpiresAt}}\nnext_order_at: {{.NextOrderAt}}\n"
@@ -42,7 +44,7 @@ static void set_time(json_t *row, const char *key, int64_t ns)
     set_text(row, key, ns > 0 ? text_format_time(text, ns - ns % TEXT_NS_PER_S) : "");
 }
 
-static json_t *route_row(struct arena *a, const Skep__RouteStatus *status)
+static json_t *route_row(struct arena *a, const Skep__RouteStatus *status, bool with_dns)
 {
     const Skep__RouteStatus *r = (const Skep__RouteStatus *)terminal_lines(a, &status->base);
     json_t *row = json_object();
@@ -56,6 +58,10 @@ static json_t *route_row(struct arena *a, const Skep__RouteStatus *status)
     set_time(row, "NextOrderAt", r->attempt_at);
     set_text(row, "Reason", r->reason != 0 ? reason_name(r->reason) : "");
     set_text(row, "Error", r->error);
+    if (with_dns) {
+        set_text(row, "DNS", r->dns);
+        set_text(row, "DNSDetail", r->dns_detail);
+    }
     return row;
 }
 
@@ -71,10 +77,21 @@ static int route_ls(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     json_t *rows = json_array();
+    struct listing shown = listing;
+    bool with_dns = false;
 
     for (size_t i = 0; i < list->n_routes; i++)
-        (void)json_array_append_new(rows, route_row(&c->arena, list->routes[i]));
-    return output_rows(c, &listing, rows);
+        with_dns |= list->routes[i]->dns[0] != '\0';
+    if (with_dns)
+        shown = (struct listing){
+            .columns = columns,
+            .table = arena_printf(&c->arena, "%s\t{{.DNS}}", listing.table),
+            .raw = arena_printf(&c->arena, "%sdns: {{.DNS}}\ndns_detail: {{.DNSDetail}}\n",
+                                listing.raw),
+        };
+    for (size_t i = 0; i < list->n_routes; i++)
+        (void)json_array_append_new(rows, route_row(&c->arena, list->routes[i], with_dns));
+    return output_rows(c, &shown, rows);
 }
 
 /* clang-format off */

@@ -75,7 +75,7 @@ static void run_job(void *ctx, struct job *thread)
         j->advice = ask(j);
     else if (what->kind == JOB_ORDER)
         j->ordered = uacme_order(&j->arena, &j->order);
-    else if (uacme_check_programs(&j->order, &j->checked.error) == 0 && what->hook[0] == '\0')
+    else if (uacme_check_programs(&j->order, &j->checked.error) == 0 && !uacme_uses_dns(what))
         j->checked = probe_name(what->name, what->account->thumbprint);
 }
 
@@ -102,6 +102,8 @@ static void start_job(void *ctx, const struct issuer_job *what)
     };
     if (what->binding != NULL)
         j->order.job.binding = j->order.job.account->binding;
+    if (what->dns != NULL)
+        j->order.job.dns = (Skep__DnsSettings *)message_clone_arena(&j->arena, &what->dns->base);
     if (what->kind == JOB_QUESTION) {
         const ProtobufCBinaryData *chain = &what->chain_pem;
         char *text = arena_printf(&j->arena, "%.*s", (int)chain->len, (const char *)chain->data);
@@ -110,7 +112,7 @@ static void start_job(void *ctx, const struct issuer_job *what)
     }
     j->order.hook_dir = UACME_HOOK_DIR;
     j->order.work_dir = acme->work_dir;
-    j->order.limit_s = what->hook[0] != '\0' ? ORDER_DNS_S_MAX : ORDER_HTTP_S_MAX;
+    j->order.limit_s = uacme_uses_dns(what) ? ORDER_DNS_S_MAX : ORDER_HTTP_S_MAX;
     j->next = acme->jobs;
     acme->jobs = j;
     if (what->kind == JOB_ORDER)

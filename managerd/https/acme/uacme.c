@@ -18,6 +18,7 @@
 #include "common/tls/x509.h"
 #include "common/utf8.h"
 #include "managerd/https/acme/steps.h"
+#include "managerd/https/dns/text_record.h"
 #include "managerd/images/logins/helper.h"
 
 enum { OUTPUT_BYTES_MAX = 256 << 10, QUOTE_BYTES_MAX = 400, OPEN_FOLDERS_MAX = 4 };
@@ -69,15 +70,23 @@ int uacme_check_installed(const char *path, struct err *e)
                    "uacme is not installed; run 'apt install uacme' on every manager");
 }
 
+bool uacme_uses_dns(const struct issuer_job *job)
+{
+    return job->hook[0] != '\0' || job->dns != NULL;
+}
+
 int uacme_check_programs(const struct uacme_order *o, struct err *e)
 {
     int rc = uacme_check_installed(UACME, e);
 
     if (rc == 0 && o->job.hook[0] != '\0')
         rc = check_hook(o, e);
+    else if (rc == 0 && o->job.dns != NULL)
+        rc = lexicon_check_installed(o->job.dns->provider, e);
     else if (rc == 0 && o->job.name[0] == '*')
         rc = err_set(e, ERR_PRECONDITION,
-                     "a wildcard needs a DNS hook; run 'ctl cluster update --acme-dns-hook NAME'");
+                     "a wildcard needs a DNS hook; run 'ctl cluster update --acme-dns-hook NAME', "
+                     "or give its zone to 'ctl dns configure'");
     return rc < 0 ? err_because(e, REASON(ORDER_FAILED), rc) : 0;
 }
 
@@ -139,19 +148,21 @@ static int prepare(struct run *r, struct err *e)
 
 static const char *challenge_type(const struct run *r)
 {
-    return r->order->job.hook[0] != '\0' ? "dns-01" : "http-01";
+    return uacme_uses_dns(&r->order->job) ? "dns-01" : "http-01";
 }
 
 /* The programs get nothing of managerd's environment. */
 static int run_program(struct run *r, const char *const *argv, struct err *e)
 {
     const struct uacme_order *o = r->order;
-    bool by_dns = o->job.hook[0] != '\0';
+    /* A hook that declines makes uacme leave the order to continue_order(). */
+    const char *no_hook = o->job.dns != NULL ? "HOOK=false" : "HOOK=true";
     const char *const env[] = {
         HELPER_PATH,
         arena_printf(r->arena, "HOME=%s", o->hook_dir),
         arena_printf(r->arena, "CHALLENGE=%s", challenge_type(r)),
-        by_dns ? arena_printf(r->arena, "HOOK=%s/%s", o->hook_dir, o->job.hook) : "HOOK=true",
+        o->job.hook[0] != '\0' ? arena_printf(r->arena, "HOOK=%s/%s", o->hook_dir, o->job.hook)
+                               : no_hook,
         NULL,
     };
     const struct spawn s = { .argv = argv,
@@ -232,7 +243,22 @@ static const char *line_after(const struct run *r, const char *words)
     return rest != NULL ? arena_printf(r->arena, "%.*s", (int)strcspn(rest, "\n"), rest) : "";
 }
 
-/* Calls the hook as uacme would. */
+static int ask_provider(struct run *r, bool begins, const char *domain, const char *value,
+                        struct err *e)
+{
+    const struct lexicon l = { r->arena, r->order->job.dns, r->order->cancel_fd };
+    const char *name = arena_printf(r->arena, "_acme-challenge.%s", domain);
+
+    if (!begins)
+        return text_record_remove(&l, name, value, e);
+    int rc = text_record_add(&l, name, value, e);
+
+    if (rc == 0)
+        text_record_await(&l, name, value);
+    return rc;
+}
+
+/* Calls the hook as uacme would, or the DNS provider. */
 static int run_hook(struct run *r, const char *step, const char *token, struct err *e)
 {
     const struct issuer_job *job = &r->order->job;
@@ -241,6 +267,8 @@ static int run_hook(struct run *r, const char *step, const char *token, struct e
     const char *const argv[] = { "/usr/bin/env", "--chdir", r->folder, "/bin/sh", step,
                                  "dns-01",       domain,    token,     value,     NULL };
 
+    if (job->dns != NULL)
+        return ask_provider(r, strcmp(step, "begin") == 0, domain, value, e);
     return job->hook[0] != '\0' ? run_program(r, argv, e) : 0;
 }
 
@@ -273,8 +301,9 @@ static int continue_order(struct run *r, struct err *e)
 static int issue(struct run *r, struct err *e)
 {
     int rc = run_uacme(r, "issue", "./site.csr", e);
+    bool declined = r->order->job.dns != NULL && output_after(r, "no challenge completed") != NULL;
 
-    if (rc < 0 && output_after(r, "failed to parse challenge") != NULL)
+    if (rc < 0 && (declined || output_after(r, "failed to parse challenge") != NULL))
         return continue_order(r, e);
     r->finalizing = output_after(r, "finalizing order") != NULL;
     r->hook_failed =

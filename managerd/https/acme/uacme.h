@@ -19,6 +19,7 @@ struct uacme_order {
 /* Returns a new key with its thumbprint, or NULL. The first order registers it. */
 Skep__AcmeAccount *uacme_create_account(struct arena *a);
 int uacme_check_installed(const char *path, struct err *e) MUST_CHECK;
+bool uacme_uses_dns(const struct issuer_job *job);
 /* Checks that the programs are installed which the order needs. */
 int uacme_check_programs(const struct uacme_order *o, struct err *e) MUST_CHECK;
 struct order_result uacme_order(struct arena *a, const struct uacme_order *o);

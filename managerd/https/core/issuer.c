@@ -10,6 +10,7 @@
 #include "common/message.h"
 #include "common/text.h"
 #include "managerd/https/core/quota.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/routes.h"
 #include "managerd/store/levels.h"
 
@@ -269,12 +270,17 @@ static void propose_account(const struct pass *p, struct arena *a)
 static void start_job(const struct pass *p, const struct name *n, const Skep__Certificate *c,
                       enum issuer_job_kind kind)
 {
+    const Skep__DnsSettings *dns = dns_settings_of(p->env->store);
+    /* Other names keep HTTP challenges, whose renewals do not depend on the provider. */
+    bool by_provider =
+        p->settings.hook[0] == '\0' && n->text[0] == '*' && dns_settings_zone(dns, n->text) != NULL;
     const struct issuer_job job = { .kind = kind,
                                     .name = n->text,
                                     .directory = p->settings.directory,
                                     .hook = p->settings.hook,
                                     .account = store_cluster(p->env->store)->acme_account,
                                     .binding = p->settings.binding,
+                                    .dns = by_provider ? dns : NULL,
                                     .chain_pem = c->chain_pem };
 
     p->issuer->ops->start(p->issuer->ctx, &job);
@@ -310,6 +316,9 @@ static void check_if_due(const struct pass *p, struct name *n, const Skep__Certi
         return;
     if (p->env->now_ms < n->failed.retry_ms) {
         wake_at(p, n->failed.retry_ms);
+    } else if (dns_name_is_pending(p->env->store, n->text)) {
+        /* Resolvers would remember that the name has no record. */
+        wake_at(p, p->env->now_ms + RECHECK_MS_MIN);
     } else if (p->issuer->checks < checks_max) {
         enter(p->issuer, n, CHECKING);
         start_job(p, n, c, JOB_CHECK);
@@ -437,6 +446,9 @@ static bool updates_routed_service(const struct store_event *ev)
 
 void issuer_on_event(struct issuer *is, const struct store_event *ev)
 {
+    if (ev->kind == SKEP__KIND__KIND_CLUSTER && ev->after != NULL &&
+        ((const Skep__Cluster *)ev->after)->dns != NULL)
+        is->due_ms = 0;
     if (ev->kind == SKEP__KIND__KIND_SECRET || (!routes_touched(ev) && !updates_routed_service(ev)))
         return;
     if (ev->kind == SKEP__KIND__KIND_SERVICE || ev->action == STORE_REMOVE)

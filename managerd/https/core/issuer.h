@@ -17,6 +17,7 @@ struct issuer_job {
     const char *name, *directory, *hook;
     const Skep__AcmeAccount *account;
     const Skep__AcmeBinding *binding; /* may be NULL */
+    const Skep__DnsSettings *dns;     /* NULL unless this provider answers the challenge */
     ProtobufCBinaryData chain_pem;    /* that a question is about */
 };
 

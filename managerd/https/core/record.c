@@ -37,6 +37,9 @@ struct acme_settings record_settings(struct arena *a, const struct store *s)
         settings.hook = arena_strdup(a, cluster->spec->https->acme_dns_hook);
     }
     settings.both = arena_printf(a, "%s %s", settings.directory, settings.hook);
+    if (cluster != NULL && cluster->dns != NULL)
+        settings.both =
+            arena_printf(a, "%s dns %" PRId64, settings.both, cluster->dns->configured_at);
     settings.is_rehearsal = backup_is_rehearsal(s);
     if (cluster == NULL || cluster->acme_account == NULL)
         return settings;

@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "common/tls/site.h"
 #include "managerd/https/core/quota.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/routes.h"
 #include "managerd/store/levels.h"
 
@@ -187,6 +188,7 @@ static Skep__RouteStatus *judge_route(struct listing *l, const struct routed_nam
 {
     Skep__RouteStatus *r = MESSAGE_NEW(l->arena, route_status);
     const char *proxy_error = old_agent_error(l, route->service);
+    const struct dns_verdict dns = dns_name_judge(l->arena, l->facts->store, name->name);
 
     if (proxy_error == NULL)
         proxy_error = proxy_error_of(l, route->service->id);
@@ -197,6 +199,8 @@ static Skep__RouteStatus *judge_route(struct listing *l, const struct routed_nam
         r->redirect = (char *)route->route.redirect;
     r->service_id = route->service->id;
     r->service_name = (char *)object_name(&route->service->base);
+    r->dns = (char *)dns.word;
+    r->dns_detail = (char *)dns.detail;
     r->secret = (char *)name->secret_name;
     if (r->secret[0] != '\0')
         judge_own(l, name->secret, r);

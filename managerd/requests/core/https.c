@@ -7,6 +7,7 @@
 #include "common/model/node.h"
 #include "common/model/route_options.h"
 #include "common/tls/site.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/route_claims.h"
 #include "managerd/model/route_users.h"
 #include "managerd/model/routes.h"
@@ -181,12 +182,19 @@ int https_check_secret(const struct control_env *env, const Skep__Secret *next, 
 
 static bool has_dns_hook(const Skep__Cluster *cluster)
 {
-    return cluster != NULL && cluster->spec->https != NULL &&
-           cluster->spec->https->acme_dns_hook[0] != '\0';
+    return cluster->spec->https != NULL && cluster->spec->https->acme_dns_hook[0] != '\0';
 }
 
-/* Returns a wildcard for which the leader has to order a certificate, or NULL. */
-static const char *ordered_wildcard(struct arena *a, const Skep__ServiceSpec *spec)
+static bool can_prove(const Skep__Cluster *cluster, const char *wildcard)
+{
+    return cluster != NULL &&
+           (has_dns_hook(cluster) || dns_settings_zone(cluster->dns, wildcard) != NULL);
+}
+
+/* Returns a wildcard for which the cluster `next` cannot order a certificate, or NULL. Unless
+ * `now` is NULL, only those count for which that cluster can. */
+static const char *unproved_wildcard(struct arena *a, const Skep__ServiceSpec *spec,
+                                     const Skep__Cluster *now, const Skep__Cluster *next)
 {
     struct route *routes;
 
@@ -195,8 +203,10 @@ static const char *ordered_wildcard(struct arena *a, const Skep__ServiceSpec *sp
     size_t count = routes_of(a, spec->https, &routes);
 
     for (size_t i = 0; i < count; i++) {
-        if (routes[i].name[0] == '*')
-            return routes[i].name;
+        const char *name = routes[i].name;
+
+        if (name[0] == '*' && !can_prove(next, name) && (now == NULL || can_prove(now, name)))
+            return name;
     }
     return NULL;
 }
@@ -204,19 +214,21 @@ static const char *ordered_wildcard(struct arena *a, const Skep__ServiceSpec *sp
 int https_check_cluster(const struct control_env *env, const Skep__Cluster *next, struct err *e)
 {
     const struct store *s = env->core->store;
+    const Skep__Cluster *now = store_cluster(s);
 
-    if (has_dns_hook(next) || !has_dns_hook(store_cluster(s)))
+    if (now == NULL || has_dns_hook(next) || (!has_dns_hook(now) && now->dns == NULL))
         return 0;
     for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
-        const char *name = ordered_wildcard(env->arena, v->spec);
+        const char *name = unproved_wildcard(env->arena, v->spec, now, next);
 
         if (name == NULL)
-            name = ordered_wildcard(env->arena, route_claims_fallback(v));
+            name = unproved_wildcard(env->arena, route_claims_fallback(v), now, next);
         if (name != NULL)
             return err_set(e, ERR_PRECONDITION,
-                           "https.acme_dns_hook: service %s needs the hook to renew %.64s; first "
-                           "remove that route, or give it --https-certificate",
-                           object_name(&v->base), name);
+                           "%sservice %s needs the %s to renew %.64s; first remove that route, or "
+                           "give it --https-certificate",
+                           has_dns_hook(now) ? "https.acme_dns_hook: " : "", object_name(&v->base),
+                           has_dns_hook(now) ? "hook" : "DNS provider", name);
     }
     return 0;
 }
@@ -271,12 +283,13 @@ int https_check_service(const struct control_env *env, const Skep__Service *old,
 
     if (https == NULL || message_equal((const ProtobufCMessage *)before, &https->base))
         return 0;
-    const char *wildcard = ordered_wildcard(env->arena, spec);
+    const char *wildcard = unproved_wildcard(env->arena, spec, NULL, store_cluster(s));
 
-    if (wildcard != NULL && !has_dns_hook(store_cluster(s)))
+    if (wildcard != NULL)
         return err_set(e, ERR_PRECONDITION,
                        "https: the wildcard %.80s needs an own certificate (--https-certificate) "
-                       "or a DNS hook (ctl cluster update --acme-dns-hook)",
+                       "or a DNS hook (ctl cluster update --acme-dns-hook), or its zone in 'ctl "
+                       "dns configure'",
                        wildcard);
     if (https->basic_auth[0] != '\0' && check_users(routes_secret(s, https->basic_auth), e) < 0)
         return err_wrap(e, -ERR_INVALID, "https.basic_auth: secret %s", https->basic_auth);

@@ -121,6 +121,11 @@ static void take_variant(Skep__AuditRecord *r, const ProtobufCMessage *request)
     } else if (type == &skep__backup_configure_request__descriptor &&
                ((const Skep__BackupConfigureRequest *)request)->remove) {
         r->detail = (char *)"remove";
+    } else if (type == &skep__dns_configure_request__descriptor) {
+        const Skep__DnsConfigureRequest *dns = (const Skep__DnsConfigureRequest *)request;
+
+        if (dns->remove || dns->take_over)
+            r->detail = (char *)(dns->remove ? "remove" : "take over");
     } else if (type == &skep__guest_certificate_request__descriptor &&
                ((const Skep__GuestCertificateRequest *)request)->n_server_names > 0) {
         r->action = (char *)"api certificate";

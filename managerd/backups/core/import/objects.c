@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/import/internal.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/encryption.h"
 #include "managerd/model/receivers.h"
@@ -93,6 +94,18 @@ static void take_users(struct import *im, Skep__Cluster *cluster, const Skep__Cl
     }
 }
 
+/* No generation has this number, so the records stay where they are until an admin takes them. */
+static void take_dns(struct import *im, Skep__Cluster *cluster, const Skep__Cluster *former)
+{
+    if (former->dns == NULL || cluster->dns != NULL || level_of_cluster(im->trial) < LEVEL_6)
+        return;
+    cluster->dns = import_copy(im, former->dns);
+    cluster->dns->generation = UINT64_MAX;
+    if (!im->source->request->rehearsal)
+        import_note(im, "the DNS records still point at the former hosts; check the nodes' labels "
+                        "public-address, and run 'ctl dns configure --take-over'");
+}
+
 static void import_cluster(struct import *im, const void *object)
 {
     const Skep__Cluster *former = object;
@@ -114,6 +127,7 @@ static void import_cluster(struct import *im, const void *object)
     import_note(im, "earlier revisions of services, logs, join tokens and the hosts' files in "
                     "/etc/skep do not come back");
     take_users(im, cluster, former);
+    take_dns(im, cluster, former);
     import_put(im, cluster);
 
     if (former->spec->autolock && !cluster->spec->autolock)
@@ -237,6 +251,13 @@ static void import_certificate(struct import *im, const void *object)
 
     if (former->chain_pem.len > 0 && import_counterpart(im, former) == NULL)
         import_put(im, former); /* its id follows from its name */
+}
+
+/* A cluster that is not paused would remove the records before their routes are back. */
+static void import_dns_name(struct import *im, const void *former)
+{
+    if (dns_settings_paused(im->trial) && import_counterpart(im, former) == NULL)
+        import_put(im, former);
 }
 
 static void import_receiver(struct import *im, const void *object)
@@ -367,6 +388,7 @@ static const struct {
 } kinds[] = {
     { KIND(CLUSTER), false, import_cluster },
     { KIND(CERTIFICATE), false, import_certificate },
+    { KIND(DNS_NAME), false, import_dns_name },
     { KIND(NETWORK), true, import_network },
     { KIND(SECRET), true, import_file },
     { KIND(CONFIG), true, import_file },
@@ -379,10 +401,9 @@ static const struct {
     { KIND(BACKUP_REPOSITORY), false, NULL }, /* import_repository() */
     { KIND(BACKUP_RUN), false, NULL },        /* the repository lists the backups */
     { KIND(AUDIT_PAGE), false, NULL },        /* it records what was done to the former cluster */
-    { KIND(DNS_NAME), false, NULL },
-    { KIND(MIRROR), false, NULL },   /* the leader derives it from the services */
-    { KIND(REVISION), false, NULL }, /* the store derives it from a service */
-    { KIND(HISTORY), false, NULL },  /* likewise */
+    { KIND(MIRROR), false, NULL },            /* the leader derives it from the services */
+    { KIND(REVISION), false, NULL },          /* the store derives it from a service */
+    { KIND(HISTORY), false, NULL },           /* likewise */
 };
 
 void import_objects(struct import *im)

@@ -50,6 +50,11 @@
     X(PORT_CLOSED, "port-closed", "service", WARNING)                                              \
     X(PROXY_FAILED, "proxy-failed", "service", CRITICAL)                                           \
     X(REQUESTS_FAILING, "requests-failing", "service", CRITICAL)                                   \
+    X(DNS_PAUSED, "dns-paused", "cluster", WARNING)                                                \
+    X(PUBLIC_ADDRESS_WRONG, "public-address-wrong", "node", WARNING)                               \
+    X(DNS_NOT_KEPT, "dns-not-kept", "service", WARNING)                                            \
+    X(DNS_OUTSIDE, "dns-outside", "service", NOTICE)                                               \
+    X(DNS_LEFT, "dns-left", "cluster", WARNING)                                                    \
     X(DNS_WRONG, "dns-wrong", "service", CRITICAL)                                                 \
     X(HTTP_PORT_CLOSED, "http-port-closed", "service", CRITICAL)                                   \
     X(CA_REFUSED, "ca-refused", "service", CRITICAL)                                               \

@@ -30,6 +30,7 @@ static const struct source {
     { SKEP__KIND__KIND_SERVICE, find_in_service },
     { SKEP__KIND__KIND_CLUSTER, find_in_task_faults },
     { SKEP__KIND__KIND_CLUSTER, find_in_routes },
+    { SKEP__KIND__KIND_CLUSTER, find_in_dns },
     { SKEP__KIND__KIND_SERVICE, find_in_requests }, /* after the problems that may explain it */
     { SKEP__KIND__KIND_RECEIVER, find_in_receiver },
     { SKEP__KIND__KIND_CLUSTER, find_in_backups },

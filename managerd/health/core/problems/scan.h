@@ -65,6 +65,7 @@ source_fn find_in_volume;                                                       
 source_fn find_in_mirror, find_in_unmirrored;                                      /* mirrors.c */
 source_fn find_in_floating;                                                        /* floating.c */
 source_fn find_in_routes;                                                          /* routes.c */
+source_fn find_in_dns;                                                             /* dns.c */
 source_fn find_in_requests;                                                        /* requests.c */
 source_fn find_in_backups;                                                         /* backups.c */
 source_fn find_in_restore;                                                         /* restores.c */

@@ -1,0 +1,398 @@
+#include "managerd/entrance/core/dns_name.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/backoff.h"
+#include "common/text_list.h"
+
+enum {
+    FRESH_MS = 60 * 1000, /* an older list justifies no change */
+    RETRY_MS_MIN = 2000,
+    FAILURES_SHOWN = 2, /* a provider may list a change only a moment later */
+    FOREIGN_SHOWN = 3,
+};
+
+static const char *const type_names[RECORD_TYPES] = { "A", "AAAA", "CNAME" };
+
+static enum record_type type_of(const char *address)
+{
+    return strchr(address, ':') != NULL ? RECORD_AAAA : RECORD_A;
+}
+
+/* ---- the memory ---- */
+
+static void forget_lists(struct name_memory *m)
+{
+    for (size_t t = 0; t < RECORD_TYPES; t++)
+        m->listed[t].known = false;
+}
+
+void name_memory_deinit(struct name_memory *m)
+{
+    for (size_t t = 0; t < RECORD_TYPES; t++)
+        arena_deinit(&m->listed[t].arena);
+    free(m->error);
+    *m = (struct name_memory){ 0 };
+}
+
+static bool is_listed(const struct name_memory *m, const char *address)
+{
+    const struct listed *l = &m->listed[type_of(address)];
+
+    return text_list_has(l->values, l->count, address);
+}
+
+static void note_failure(struct name_memory *m, const char *error, uint64_t now_ms)
+{
+    free(m->error);
+    m->error = xstrdup(error);
+    m->retry_ms = now_ms + backoff_ms(m->failures++, RETRY_MS_MIN, NAME_RETRY_MS_MAX);
+    m->changed[0] = '\0';
+    forget_lists(m);
+}
+
+static void note_list(struct listed *l, const struct provider_answer *answer, uint64_t now_ms)
+{
+    arena_deinit(&l->arena);
+    *l = (struct listed){ .known = true, .at_ms = now_ms };
+    for (size_t i = 0; i < answer->count; i++)
+        LIST_ADD(&l->arena, l->count, l->values, arena_strdup(&l->arena, answer->values[i]));
+    /* Name servers rotate their records, but the same records must give the same object. */
+    if (l->count > 0)
+        qsort(l->values, l->count, sizeof(*l->values), text_list_compare);
+}
+
+void name_on_answer(struct name_memory *m, const struct provider_call *call,
+                    const struct provider_answer *answer, uint64_t now_ms)
+{
+    enum record_type type = RECORD_A;
+
+    while (type < RECORD_CNAME && strcmp(type_names[type], call->type) != 0)
+        type++;
+    if (answer->error != NULL) {
+        note_failure(m, answer->error, now_ms);
+        return;
+    }
+    if (call->action != PROVIDER_LIST) {
+        (void)snprintf(m->changed, sizeof(m->changed), "%s", call->value);
+        m->created = call->action == PROVIDER_CREATE;
+        m->must_create &= !m->created;
+        m->listed[type].known = false;
+        return;
+    }
+    note_list(&m->listed[type], answer, now_ms);
+    if (m->changed[0] == '\0' || type_of(m->changed) != type)
+        return;
+    /* lexicon takes a name server's refusal of an update for a success. */
+    if (is_listed(m, m->changed) != m->created) {
+        CLEANUP_FREE char *error =
+            xasprintf("the provider has not %s the record for %s; check that the credentials may "
+                      "change this name",
+                      m->created ? "made" : "removed", m->changed);
+
+        note_failure(m, error, now_ms);
+    }
+    m->changed[0] = '\0';
+}
+
+/* ---- calls ---- */
+
+static void ask(struct name_step *s, enum urgency urgency, struct provider_call call)
+{
+    if (s->env->now_ms < s->memory->retry_ms) {
+        s->due_ms = s->memory->retry_ms;
+        return;
+    }
+    s->urgency = s->memory->failures > 0 ? URGENT_RETRY : urgency;
+    s->call = call;
+    s->call.name = s->stored->name;
+}
+
+static void change(struct name_step *s, enum provider_action action, const char *address)
+{
+    ask(s, URGENT_CHANGE,
+        (struct provider_call){
+            .action = action, .type = type_names[type_of(address)], .value = address });
+}
+
+/* Tells whether a list is younger than age_ms. If not, it asks for a new one. */
+static bool has_list(struct name_step *s, enum record_type type, uint64_t age_ms,
+                     enum urgency urgency)
+{
+    const struct listed *l = &s->memory->listed[type];
+
+    if (l->known && s->env->now_ms - l->at_ms < age_ms) {
+        s->due_ms = MIN(s->due_ms, l->at_ms + age_ms);
+        return true;
+    }
+    s->due_ms = CORE_NEVER;
+    ask(s, urgency, (struct provider_call){ .action = PROVIDER_LIST, .type = type_names[type] });
+    return false;
+}
+
+static bool is_own(const struct name_step *s, const char *address)
+{
+    return text_list_has(s->next.addresses, s->next.n_addresses, address);
+}
+
+static bool has_lists(struct name_step *s, uint64_t age_ms, enum urgency urgency)
+{
+    struct name_memory *m = s->memory;
+
+    if (!has_list(s, RECORD_A, age_ms, urgency) || !has_list(s, RECORD_AAAA, age_ms, urgency))
+        return false;
+    if (m->listed[RECORD_A].count + m->listed[RECORD_AAAA].count == 0)
+        return has_list(s, RECORD_CNAME, age_ms, urgency);
+    m->listed[RECORD_CNAME].count = 0; /* a name with addresses has none */
+    m->listed[RECORD_CNAME].known = false;
+    return true;
+}
+
+/* ---- what the lists mean ---- */
+
+static enum target_health health_of(const struct name_step *s, const char *address)
+{
+    return dns_hosts_health(s->hosts, address);
+}
+
+static const char *first_published(const struct name_step *s, enum target_health health)
+{
+    for (size_t i = 0; i < s->next.n_published; i++) {
+        if (health_of(s, s->next.published[i]) == health)
+            return s->next.published[i];
+    }
+    return NULL;
+}
+
+/* Returns a healthy address for which the name has room, and that it does not own yet. */
+static char *next_to_claim(const struct name_step *s)
+{
+    size_t taken[RECORD_TYPES] = { 0 };
+
+    for (size_t i = 0; i < s->next.n_addresses; i++)
+        taken[type_of(s->next.addresses[i])] += health_of(s, s->next.addresses[i]) != TARGET_LOST;
+    for (size_t i = 0; i < s->hosts->count; i++) {
+        struct dns_host *h = &s->hosts->items[i];
+
+        if (h->health == TARGET_HEALTHY && taken[type_of(h->address)] < NAME_RECORDS_MAX &&
+            !is_own(s, h->address))
+            return h->address;
+    }
+    return NULL;
+}
+
+static const char *next_to_create(const struct name_step *s)
+{
+    for (size_t i = 0; i < s->next.n_addresses; i++) {
+        const char *address = s->next.addresses[i];
+
+        if (health_of(s, address) == TARGET_HEALTHY &&
+            (s->memory->must_create || !is_listed(s->memory, address)))
+            return address;
+    }
+    return NULL;
+}
+
+static const Skep__DnsName *wildcard_above(const struct name_step *s)
+{
+    const char *rest = s->stored->name + (s->stored->name[0] == '*' ? strlen("*.") : 0);
+    const Skep__DnsName *found = NULL;
+
+    while (found == NULL && (rest = strchr(rest, '.')) != NULL)
+        found = dns_name_find(s->env->store, arena_printf(s->arena, "*%s", rest++));
+    return found;
+}
+
+/* A name server lists a wildcard's records for a name without own ones. If that wildcard is the
+ * cluster's, the name needs none. */
+static bool is_covered(const struct name_step *s, const Skep__DnsName *wildcard)
+{
+    size_t count = 0;
+
+    if (wildcard == NULL || s->next.n_addresses > 0)
+        return false;
+    for (size_t t = 0; t < RECORD_TYPES; t++) {
+        const struct listed *l = &s->memory->listed[t];
+
+        for (size_t i = 0; i < l->count; i++, count++) {
+            if (!text_list_has(wildcard->addresses, wildcard->n_addresses, l->values[i]))
+                return false;
+        }
+    }
+    return count > 0 && count >= wildcard->n_published;
+}
+
+static bool is_of_cluster(const struct name_step *s, const char *address)
+{
+    const struct store *store = s->env->store;
+    struct ip ip, ips[PUBLIC_ADDRESSES_MAX];
+
+    if (ip_parse(address, &ip, NULL) < 0)
+        return false;
+    for (const ProtobufCMessage *o = store_first(store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(store, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+
+        if (node->status != NULL && strcmp(node->status->address, address) == 0)
+            return true;
+        for (int i = dns_node_addresses(node, ips); i > 0; i--) {
+            if (ip_equal(&ips[i - 1], &ip))
+                return true;
+        }
+    }
+    return health_of(s, address) != TARGET_LOST; /* it floats */
+}
+
+/* Sorts the listed records into the cluster's and others', and returns a few of the latter or NULL.
+ */
+static char *read_lists(struct name_step *s, bool covered)
+{
+    Skep__DnsName *n = &s->next;
+    char *foreign = NULL;
+    size_t count = 0;
+
+    n->n_published = 0;
+    n->published = NULL;
+    for (size_t t = 0; t < RECORD_TYPES; t++) {
+        for (size_t i = 0; i < s->memory->listed[t].count; i++) {
+            char *value = s->memory->listed[t].values[i];
+
+            if (!covered && n->take_over && !is_own(s, value) && is_of_cluster(s, value)) {
+                LIST_ADD(s->arena, n->n_addresses, n->addresses, value);
+                s->memory->must_create = true;
+            }
+            if (covered || is_own(s, value))
+                LIST_ADD(s->arena, n->n_published, n->published, value);
+            else if (count++ < FOREIGN_SHOWN)
+                foreign = count > 1 ? arena_printf(s->arena, "%s, %s", foreign, value) : value;
+        }
+    }
+    n->take_over = false;
+    return count > FOREIGN_SHOWN ? arena_printf(s->arena, "%s and more", foreign) : foreign;
+}
+
+/* Gives up the addresses that have no record and will get none, so that a record which somebody
+ * else makes for them later is not taken for the cluster's. A list without any record may only be
+ * a name server's failure. */
+static void drop_claims(struct name_step *s, bool has_foreign)
+{
+    const Skep__DnsName before = s->next;
+    bool credible = before.n_published > 0 || before.n_addresses > 4 * (size_t)NAME_RECORDS_MAX;
+
+    s->next.n_addresses = 0;
+    s->next.addresses = NULL;
+    for (size_t i = 0; i < before.n_addresses; i++) {
+        char *address = before.addresses[i];
+
+        if (is_listed(s->memory, address) ||
+            !(has_foreign || (credible && health_of(s, address) == TARGET_LOST)))
+            LIST_ADD(s->arena, s->next.n_addresses, s->next.addresses, address);
+    }
+}
+
+/* ---- the decision ---- */
+
+/* Returns false if the records are as they should be. */
+static bool change_records(struct name_step *s, bool may_add)
+{
+    const char *lost = first_published(s, TARGET_LOST);
+    const char *survivor = first_published(s, TARGET_HEALTHY);
+    char *address;
+
+    if (lost != NULL && survivor != NULL && !(may_add && s->memory->must_create)) {
+        if (has_list(s, type_of(survivor), FRESH_MS, URGENT_LIST))
+            change(s, PROVIDER_DELETE, lost);
+        return true;
+    }
+    if (!may_add || (next_to_claim(s) == NULL && next_to_create(s) == NULL))
+        return false;
+    if (!has_lists(s, FRESH_MS, URGENT_LIST))
+        return true;
+    while ((address = next_to_claim(s)) != NULL)
+        LIST_ADD(s->arena, s->next.n_addresses, s->next.addresses, address);
+    change(s, PROVIDER_CREATE, next_to_create(s));
+    return true;
+}
+
+static void set_state(struct name_step *s, Skep__DnsName__State state, const char *detail)
+{
+    s->next.state = state;
+    s->next.detail = (char *)detail;
+}
+
+static enum urgency urgency_of_lists(const struct name_step *s)
+{
+    if (s->memory->changed[0] != '\0')
+        return URGENT_CHECK;
+    bool is_settled = s->next.state == DNS_NAME_STATE(KEPT) && !s->next.take_over &&
+                      first_published(s, TARGET_LOST) == NULL && next_to_claim(s) == NULL;
+
+    return is_settled ? URGENT_ROUTINE : URGENT_LIST;
+}
+
+static void keep_records(struct name_step *s)
+{
+    struct name_memory *m = s->memory;
+    const Skep__DnsName *wildcard = wildcard_above(s);
+    uint64_t version = wildcard != NULL ? wildcard->meta->version : 0;
+
+    if (s->next.n_addresses == 0 && m->wildcard_version != version)
+        forget_lists(m);
+    m->wildcard_version = version;
+    if (!has_lists(s, CORE_NEVER / 2, urgency_of_lists(s)))
+        return;
+    bool covered = is_covered(s, wildcard);
+    const char *foreign = read_lists(s, covered);
+
+    drop_claims(s, foreign != NULL);
+    if (foreign != NULL)
+        set_state(s, DNS_NAME_STATE(FOREIGN), foreign);
+    else if (dns_hosts_all_lost(s->hosts))
+        set_state(s, DNS_NAME_STATE(FAILED),
+                  "no healthy host has a public address; name one with 'ctl node update "
+                  "--label-add " PUBLIC_ADDRESS_LABEL "=ADDRESS NODE'");
+    else
+        set_state(s, s->next.n_published > 0 ? DNS_NAME_STATE(KEPT) : DNS_NAME_STATE(PENDING), "");
+    if (!covered && change_records(s, foreign == NULL))
+        return;
+    m->failures = 0;
+    (void)has_lists(s, foreign != NULL ? NAME_FOREIGN_MS : NAME_REFRESH_MS, URGENT_ROUTINE);
+}
+
+/* No list confirms these removals, because it might show a wildcard's records. */
+static void remove_records(struct name_step *s)
+{
+    struct name_memory *m = s->memory;
+
+    if (!m->unrouted)
+        m->unrouted_ms = s->env->now_ms;
+    if (s->next.n_addresses == 0) {
+        s->forgets = true;
+    } else if (s->env->now_ms < m->unrouted_ms + NAME_UNROUTED_MS) {
+        s->due_ms = m->unrouted_ms + NAME_UNROUTED_MS;
+    } else if (!m->created && strcmp(m->changed, s->next.addresses[0]) == 0) {
+        s->next.addresses++;
+        s->next.n_addresses--;
+        s->next.n_published = 0;
+        set_state(s, DNS_NAME_STATE(PENDING), "");
+        m->failures = 0;
+    } else {
+        change(s, PROVIDER_DELETE, s->next.addresses[0]);
+    }
+}
+
+void name_decide(struct name_step *s, bool routed)
+{
+    s->next = *s->stored;
+    s->urgency = NO_CALL;
+    s->due_ms = CORE_NEVER;
+    if (routed)
+        keep_records(s);
+    else
+        remove_records(s);
+    s->memory->unrouted = !routed;
+    if (s->memory->failures >= FAILURES_SHOWN)
+        set_state(s, DNS_NAME_STATE(FAILED), s->memory->error);
+}

@@ -1,0 +1,208 @@
+#include "managerd/https/dns/lexicon.h"
+
+#include <ctype.h>
+#include <jansson.h>
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/spawn.h"
+#include "common/text_list.h"
+#include "managerd/images/logins/helper.h"
+#include "managerd/model/dns_names.h"
+
+enum {
+    CALL_S_MAX = 30,
+    OUTPUT_BYTES_MAX = 1 << 20,
+    SECRET_CHARS_MIN = 4,
+    EXIT_USAGE = 2,
+};
+
+/* Debian 13 has no package, so there it comes from pipx. */
+static const char *find_program(struct err *e)
+{
+    static const char *const paths[] = { "/usr/local/bin/lexicon", "/usr/bin/lexicon" };
+
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        if (access(paths[i], X_OK) == 0)
+            return paths[i];
+    }
+    (void)err_set(e, ERR_NOT_FOUND,
+                  "lexicon is not installed; on every manager, run 'apt install lexicon "
+                  "python3-dnspython', or on Debian 13 'pipx install --global dns-lexicon[full]'");
+    return NULL;
+}
+
+int lexicon_check_installed(const char *provider, struct err *e)
+{
+    const char *program = find_program(e);
+
+    if (program == NULL)
+        return -ERR_NOT_FOUND;
+    if (strcmp(provider, "ddns") == 0 && strcmp(program, "/usr/bin/lexicon") == 0 &&
+        access("/usr/lib/python3/dist-packages/dns", F_OK) < 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "the provider ddns needs a module; run 'apt install python3-dnspython' on "
+                       "every manager");
+    return 0;
+}
+
+/* ---- errors ---- */
+
+static void hide(char *text, const char *secret, size_t size)
+{
+    for (char *at = text; size >= SECRET_CHARS_MIN && *at != '\0'; at++) {
+        if (strncmp(at, secret, size) == 0)
+            memset(at, '*', size);
+    }
+}
+
+char *lexicon_quote(const struct lexicon *l, const char *text)
+{
+    char *copy = arena_strdup(l->arena, text);
+
+    for (size_t i = 0; i < l->settings->n_env; i++)
+        hide(copy, l->settings->env[i]->value, strlen(l->settings->env[i]->value));
+    /* A message may have only a part of a value, or have its punctuation escaped. */
+    for (size_t i = 0; i < l->settings->n_env; i++) {
+        for (const char *word = l->settings->env[i]->value; *word != '\0';) {
+            size_t size = 0;
+
+            while (isalnum((unsigned char)word[size]))
+                size++;
+            hide(copy, word, size);
+            word += MAX(size, (size_t)1);
+        }
+    }
+    for (char *query = copy; (query = strchr(query, '?')) != NULL; query++)
+        memset(query + 1, '*', strcspn(query + 1, " \n"));
+    char *end = copy;
+
+    /* One star does not tell a length. */
+    for (const char *c = copy; *c != '\0'; c++) {
+        if (*c != '*' || end == copy || end[-1] != '*')
+            *end++ = *c;
+    }
+    *end = '\0';
+    return helper_last_line(l->arena, copy);
+}
+
+/* ---- running ---- */
+
+static const char *const *environment(const struct lexicon *l)
+{
+    /* lexicon would download the list of public suffixes on every start. These two proxies are no
+     * URLs, so that it contacts nobody and takes the list that it came with. */
+    static const char *const fixed[] = { HELPER_PATH, "https://publicsuffix.org_proxy=/",
+                                         "https://raw.githubusercontent.com_proxy=/",
+                                         "TLDEXTRACT_CACHE_PATH=", "PYTHONDONTWRITEBYTECODE=1" };
+    const Skep__DnsSettings *d = l->settings;
+    const char **env = arena_array(l->arena, ARRAY_LEN(fixed) + d->n_env + 1, sizeof(*env));
+
+    memcpy(env, fixed, sizeof(fixed));
+    for (size_t i = 0; i < d->n_env; i++)
+        env[ARRAY_LEN(fixed) + i] =
+            arena_printf(l->arena, "%s=%s", d->env[i]->key, d->env[i]->value);
+    env[ARRAY_LEN(fixed) + d->n_env] = NULL;
+    return env;
+}
+
+static int run_program(const struct lexicon *l, const struct provider_call *call,
+                       struct spawn_watch *w, struct child *ret_child, struct err *e)
+{
+    static const char *const actions[] = {
+        [PROVIDER_LIST] = "list", [PROVIDER_CREATE] = "create", [PROVIDER_DELETE] = "delete"
+    };
+    /* Some providers change a record by replacing the whole zone. */
+    static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
+    const char *zone = dns_settings_zone(l->settings, call->name);
+    /* clang-format off */
+    const char *const argv[] = {
+        find_program(e), "--config-dir=/usr/share", arena_printf(l->arena, "--delegated=%s", zone),
+        l->settings->provider, actions[call->action], zone, call->type,
+        "--output=JSON", "--log_level=CRITICAL", arena_printf(l->arena, "--name=%s", call->name),
+        arena_printf(l->arena, "--ttl=%u", dns_settings_ttl_s(l->settings)),
+        call->value != NULL ? arena_printf(l->arena, "--content=%s", call->value) : NULL, NULL,
+    };
+    /* clang-format on */
+    const struct spawn s = { .argv = argv,
+                             .env = environment(l),
+                             .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_PIPE },
+                             .own_group = true };
+
+    if (argv[0] == NULL)
+        return -ERR_NOT_FOUND;
+    (void)pthread_mutex_lock(&turn);
+    w->deadline_ms = clock_now_ms() + CALL_S_MAX * UINT64_C(1000);
+    int rc = spawn_run(&s, w, ret_child, e);
+
+    (void)pthread_mutex_unlock(&turn);
+    if (rc == -ERR_TIMEOUT)
+        return err_set(e, ERR_TIMEOUT, "the provider has not answered within %d s", CALL_S_MAX);
+    return rc < 0 ? err_wrap(e, rc, "lexicon") : 0;
+}
+
+static void add_value(struct arena *a, const json_t *content, struct provider_answer *answer)
+{
+    const char *text = json_string_value(content);
+    char address[IP_CHARS + 1];
+    struct ip ip;
+
+    if (text == NULL)
+        text = "an alias"; /* or another record of the provider's own kind */
+    char *value =
+        helper_last_line(a, ip_parse(text, &ip, NULL) == 0 ? ip_format(&ip, address) : text);
+
+    if (answer->count < PROVIDER_VALUES_MAX && !text_list_has(answer->values, answer->count, value))
+        LIST_ADD(a, answer->count, answer->values, value);
+}
+
+static struct provider_answer read_answer(struct arena *a, const struct provider_call *call,
+                                          const char *output)
+{
+    const char *last = output + strlen(output);
+    struct provider_answer answer = { 0 };
+
+    /* Some providers print other lines first. */
+    while (last > output && (last[-1] != '\n' || *last == '\0'))
+        last--;
+    json_t *result = json_loads(last, JSON_DECODE_ANY, NULL);
+
+    if (call->action == PROVIDER_LIST && !json_is_array(result))
+        answer.error = "lexicon has printed no list of records";
+    else if (call->action == PROVIDER_CREATE && json_is_false(result))
+        answer.error = "the provider has refused the record";
+    for (size_t i = 0; call->action == PROVIDER_LIST && i < json_array_size(result); i++) {
+        const json_t *content = json_object_get(json_array_get(result, i), "content");
+
+        if (json_array_size(content) == 0)
+            add_value(a, content, &answer);
+        for (size_t k = 0; k < json_array_size(content); k++)
+            add_value(a, json_array_get(content, k), &answer);
+    }
+    json_decref(result);
+    return answer;
+}
+
+struct provider_answer lexicon_call(const struct lexicon *l, const struct provider_call *call)
+{
+    CLEANUP_BUF struct buf output = BUF_INIT(OUTPUT_BYTES_MAX), errors = BUF_INIT(OUTPUT_BYTES_MAX);
+    struct spawn_watch w = { .cancel_fd = l->cancel_fd, .output = &output, .errors = &errors };
+    struct child child = { 0 };
+    struct err e = { 0 };
+    int rc = lexicon_check_installed(l->settings->provider, &e);
+
+    if (rc == 0)
+        rc = run_program(l, call, &w, &child, &e);
+    if (rc < 0)
+        return (struct provider_answer){ .error = arena_strdup(l->arena, e.message) };
+    if (child.status == 0)
+        return read_answer(l->arena, call, buf_str(&output));
+    if (child.status == EXIT_USAGE && strstr(buf_str(&errors), "invalid choice") != NULL)
+        return (struct provider_answer){ .error = arena_printf(
+                                             l->arena, "'lexicon --help' lists no provider %s",
+                                             l->settings->provider) };
+    return (struct provider_answer){ .error = arena_printf(l->arena, "lexicon has failed: %s",
+                                                           lexicon_quote(l, buf_str(&errors))) };
+}

@@ -1,0 +1,152 @@
+#include "managerd/https/dns/text_record.h"
+
+#include <netdb.h>
+#include <resolv.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/job.h"
+#include "managerd/model/dns_names.h"
+
+enum {
+    LISTS_MAX = 3,
+    PAUSE_MS = 2000,
+    SPREAD_MS_MAX = 180 * 1000,
+    SETTLE_MS = 5000, /* one address of a name server may stand for many machines */
+    SERVERS_MAX = 8,
+    MESSAGE_BYTES_MAX = 4096,
+};
+
+/* Returns false if the work was canceled. */
+static bool pause_for(const struct lexicon *l, uint32_t ms)
+{
+    return !job_is_canceled(l->cancel_fd != NULL ? *l->cancel_fd : -1, ms);
+}
+
+/* ---- the provider ---- */
+
+int text_record_remove(const struct lexicon *l, const char *name, const char *value, struct err *e)
+{
+    const struct lexicon steady = { l->arena, l->settings, NULL };
+    const struct provider_call call = { PROVIDER_DELETE, name, "TXT", value };
+    const char *error = lexicon_call(&steady, &call).error;
+
+    return error != NULL ? err_set(e, ERR_PRECONDITION, "%s", error) : 0;
+}
+
+/* lexicon takes a name server's refusal of an update for a success. */
+static const char *confirm(const struct lexicon *l, const char *name, const char *value)
+{
+    const struct provider_call call = { PROVIDER_LIST, name, "TXT", NULL };
+
+    for (int tries = 0; tries < LISTS_MAX && (tries == 0 || pause_for(l, PAUSE_MS)); tries++) {
+        const struct provider_answer answer = lexicon_call(l, &call);
+
+        if (answer.error != NULL)
+            return answer.error;
+        for (size_t i = 0; i < answer.count; i++) {
+            if (strstr(answer.values[i], value) != NULL)
+                return NULL;
+        }
+    }
+    return "the provider has not made a record; check that it has this zone, and that the "
+           "credentials may change it";
+}
+
+int text_record_add(const struct lexicon *l, const char *name, const char *value, struct err *e)
+{
+    const struct provider_call call = { PROVIDER_CREATE, name, "TXT", value };
+    const char *error = lexicon_call(l, &call).error;
+    struct err ignored = { 0 };
+
+    if (error == NULL)
+        error = confirm(l, name, value);
+    if (error == NULL)
+        return 0;
+    /* A call that has failed may have made the record nevertheless. */
+    (void)!text_record_remove(l, name, value, &ignored);
+    return err_set(e, ERR_PRECONDITION, "%s", error);
+}
+
+/* ---- the name servers ---- */
+
+/* Returns the size of the answer, or -1. Without a server, it asks the host's resolver. */
+static int query(const struct sockaddr_in *server, const char *name, int type,
+                 uint8_t ret_answer[MESSAGE_BYTES_MAX])
+{
+    struct __res_state state = { 0 };
+
+    if (res_ninit(&state) < 0)
+        return -1;
+    state.retrans = 2;
+    state.retry = 1;
+    if (server != NULL) {
+        state.nscount = 1;
+        state.nsaddr_list[0] = *server;
+    }
+    int size = res_nquery(&state, name, ns_c_in, type, ret_answer, MESSAGE_BYTES_MAX);
+
+    res_nclose(&state);
+    return MIN(size, MESSAGE_BYTES_MAX);
+}
+
+static bool resolve(const char *host, struct sockaddr_in *ret_address)
+{
+    const struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_DGRAM };
+    CLEANUP_FREE char *absolute = xasprintf("%s.", host);
+    struct addrinfo *list;
+
+    if (getaddrinfo(absolute, "53", &hints, &list) != 0)
+        return false;
+    memcpy(ret_address, list->ai_addr, sizeof(*ret_address));
+    freeaddrinfo(list);
+    return true;
+}
+
+static size_t find_servers(const char *zone, struct sockaddr_in ret_servers[SERVERS_MAX])
+{
+    uint8_t answer[MESSAGE_BYTES_MAX];
+    int size = query(NULL, zone, ns_t_ns, answer), skip;
+    size_t count = 0;
+
+    if (size < NS_HFIXEDSZ || (skip = dn_skipname(answer + NS_HFIXEDSZ, answer + size)) < 0)
+        return 0;
+    int at = NS_HFIXEDSZ + skip + NS_QFIXEDSZ;
+
+    while (at < size && count < SERVERS_MAX &&
+           (skip = dn_skipname(answer + at, answer + size)) > 0 &&
+           at + skip + NS_RRFIXEDSZ <= size) {
+        const uint8_t *type = answer + at + skip, *data = type + NS_RRFIXEDSZ;
+        char host[NS_MAXDNAME];
+
+        if ((type[0] << 8 | type[1]) == ns_t_ns &&
+            dn_expand(answer, answer + size, data, host, sizeof(host)) > 0)
+            count += resolve(host, &ret_servers[count]);
+        at += skip + NS_RRFIXEDSZ + (data[-2] << 8 | data[-1]);
+    }
+    return count;
+}
+
+static bool has_record(const struct sockaddr_in *server, const char *name, const char *value)
+{
+    uint8_t answer[MESSAGE_BYTES_MAX];
+    int size = query(server, name, ns_t_txt, answer);
+
+    return size > 0 && memmem(answer, (size_t)size, value, strlen(value)) != NULL;
+}
+
+/* A resolver would remember that the record was missing, so only the zone's servers are asked. */
+void text_record_await(const struct lexicon *l, const char *name, const char *value)
+{
+    struct sockaddr_in servers[SERVERS_MAX];
+    uint64_t deadline_ms = clock_now_ms() + SPREAD_MS_MAX;
+    size_t count = find_servers(dns_settings_zone(l->settings, name), servers), done = 0;
+
+    while ((count == 0 || done < count) && clock_now_ms() < deadline_ms) {
+        if (count > 0 && has_record(&servers[done], name, value))
+            done++;
+        else if (!pause_for(l, PAUSE_MS))
+            return;
+    }
+    (void)pause_for(l, SETTLE_MS);
+}
