@@ -1,4 +1,5 @@
 /* Tests managerd/backups/core/import: a former state comes back in another store. */
+#include "managerd/model/dns_names.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/spec.h"
 #include "test/lib/recovery_rig.h"
@@ -27,6 +28,18 @@ TEST(settings_come_back_under_the_new_ca)
     ck_assert_uint_eq(store_count(now->s, KIND(CERTIFICATE)), 1);
     ck_assert_uint_eq(store_count(now->s, KIND(RECEIVER)), 1);
     ck_assert_str_eq(backup_repository(now->s)->access->password, "p");
+}
+
+TEST(dns_records_come_back_paused)
+{
+    store_tx_raise(now->tx, LEVEL_6);
+    ck_assert_int_eq(fixture_apply(now, NULL, NULL), 0);
+    edit(&old, KIND(CLUSTER), "former", "dns.provider=ddns");
+    add(&old, MESSAGE_NEW(&old.arena, dns_name), "id=n name=shop.example addresses[0]=192.0.2.1");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert(dns_settings_paused(now->s) && has_note("--take-over"));
+    ck_assert_uint_eq(store_count(now->s, KIND(DNS_NAME)), 1);
 }
 
 TEST(users_come_back_expired_with_their_rights)

@@ -11,6 +11,7 @@
 #include "managerd/https/core/record.h"
 #include "managerd/https/core/traffic/traffic.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/dns_names.h"
 #include "test/lib/fixture.h"
 #include "test/lib/situations.h"
 #include "test/lib/spec_text.h"
@@ -63,14 +64,16 @@
 #define FLOAT                                                                                      \
     "description.network.mtu=1500 description.floating.statuses[0].address=192.0.2.9 "             \
     "description.floating.statuses[0]."
+#define DNS "dns.zones[0]=web.test dns.generation=1 generation="
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
 static const struct row {
     const char *open;
     const char *cluster, *node, *network, *volume, *service, *task, *health, *certificate;
-    const char *mirror; /* changes a mirror that m1 and m2 hold */
-    const char *left;   /* a released volume on m2, whose successor is on m1 */
+    const char *mirror;   /* changes a mirror that m1 and m2 hold */
+    const char *dns_name; /* the stored object of web.test */
+    const char *left;     /* a released volume on m2, whose successor is on m1 */
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *manager_lacks, *unchecked, *receiver, *repository, *run;
@@ -223,6 +226,15 @@ static const struct row {
     { "", .service = ROUTE },
     { "", .certificate = "error=oops reason=140" },
     { "dns-wrong:web!", .service = ROUTE, .certificate = "error=oops reason=140" },
+    { "", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=KEPT" },
+    { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=FOREIGN" },
+    { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=FAILED" },
+    { "dns-left:default", .cluster = DNS "1", .dns_name = "state=FAILED addresses[0]=192.0.2.1" },
+    { "dns-outside:web", .cluster = DNS "1 dns.zones[0]=eb.test", .service = ROUTE },
+    { "dns-paused:default", .cluster = DNS "2", .service = ROUTE, .dns_name = "state=FAILED" },
+    { "public-address-wrong:m2", .cluster = DNS "1",
+      .node = "spec.annotations.labels[0].key=public-address "
+              "spec.annotations.labels[0].value=192.0.2.1," },
     { "http-port-closed:web!", .service = ROUTE, .certificate = "error=oops reason=141" },
     { "ca-refused:web!", .service = ROUTE, .certificate = "error=oops reason=142 not_after=999h" },
     { "order-failed:web!", .service = ROUTE, .certificate = "failures=3" },
@@ -381,6 +393,10 @@ static void build(const struct row *r)
     }
     if (r->certificate != NULL)
         add_certificate(r->certificate);
+    if (r->dns_name != NULL)
+        add(with(MESSAGE_NEW(&f.arena, dns_name),
+                 arena_printf(&f.arena, "name=web.test id=%s", dns_name_id("web.test").s)),
+            r->dns_name);
     if (r->receiver != NULL)
         add(with(MESSAGE_NEW(&f.arena, receiver), "id=r name=chat"), r->receiver);
     if (r->repository != NULL)

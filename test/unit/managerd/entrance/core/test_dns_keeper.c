@@ -1,0 +1,459 @@
+/* Which DNS records the leader makes and removes, at a provider that behaves like a name server. */
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/level.h"
+#include "common/text_list.h"
+#include "managerd/entrance/core/dns.h"
+#include "managerd/entrance/core/dns_configure.h"
+#include "managerd/entrance/core/dns_name.h"
+#include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define H1 "203.0.113.1"
+#define H2 "203.0.113.2"
+#define H3 "203.0.113.3"
+#define ALL H1 " " H2 " " H3
+#define WEB "web.example.com"
+#define DOWN "status.state=NODE_DOWN"
+#define READY "status.state=NODE_READY"
+#define LABEL "spec.annotations.labels[0].key=public-address spec.annotations.labels[0].value="
+#define SETTINGS                                                                                   \
+    "settings.provider=ddns settings.zones[0]=example.com "                                        \
+    "settings.env[0].key=LEXICON_DDNS_AUTH_TOKEN settings.env[0].value=hush "
+
+struct record {
+    const char *name, *type, *value;
+};
+
+static struct fixture f;
+static struct dns_keeper *keeper;
+static uint64_t now_ms;
+static struct {
+    struct record records[512];
+    size_t count, calls;
+    const char *broken; /* calls for this name fail */
+    bool ignores;       /* it answers changes with a success, and makes none */
+    bool loses_leader;  /* after each change, and before its answer */
+} zone;
+
+/* ---- the provider ---- */
+
+static struct provider_answer list(const char *name, const char *type)
+{
+    struct provider_answer answer = { 0 };
+    bool exists = false;
+
+    for (size_t i = 0; i < zone.count; i++) {
+        const struct record *r = &zone.records[i];
+
+        exists |= strcmp(r->name, name) == 0;
+        if (strcmp(r->name, name) == 0 && (type == NULL || strcmp(r->type, type) == 0))
+            LIST_ADD(&f.arena, answer.count, answer.values, (char *)r->value);
+    }
+    if (exists || type == NULL || name[0] == '*')
+        return answer;
+    return list(arena_printf(&f.arena, "*%s", strchr(name, '.')), type);
+}
+
+static struct provider_answer serve(const struct provider_call *c)
+{
+    size_t i = 0;
+
+    zone.calls++;
+    if (zone.broken != NULL && strcmp(zone.broken, c->name) == 0)
+        return (struct provider_answer){ .error = "oops" };
+    if (c->action == PROVIDER_LIST)
+        return list(c->name, c->type);
+    const Skep__DnsName *stored = dns_name_find(f.s, c->name);
+
+    ck_assert(text_list_has(stored->addresses, stored->n_addresses, c->value));
+    while (i < zone.count && (strcmp(zone.records[i].name, c->name) != 0 ||
+                              strcmp(zone.records[i].value, c->value) != 0))
+        i++;
+    if (!zone.ignores && c->action == PROVIDER_CREATE && i == zone.count) {
+        zone.records[zone.count++] =
+            (struct record){ fixture_str(&f, c->name), c->type, fixture_str(&f, c->value) };
+    } else if (!zone.ignores && c->action == PROVIDER_DELETE && i < zone.count) {
+        zone.records[i] = zone.records[--zone.count];
+        ck_assert(list(c->name, NULL).count > 0 || store_count(f.s, SKEP__KIND__KIND_SERVICE) == 0);
+    }
+    return (struct provider_answer){ 0 };
+}
+
+static void by_hand(const char *name, const char *type, const char *value)
+{
+    zone.records[zone.count++] = (struct record){ name, type, value };
+}
+
+static const char *records(const char *name)
+{
+    const struct provider_answer all = list(name, NULL);
+    const char *text = "";
+
+    if (all.count > 0)
+        qsort(all.values, all.count, sizeof(char *), text_list_compare);
+    for (size_t i = 0; i < all.count; i++)
+        text = arena_printf(&f.arena, "%s%s%s", text, i > 0 ? " " : "", all.values[i]);
+    return text;
+}
+
+/* ---- the cluster ---- */
+
+static void on_event(void *ctx, const struct store_event *ev)
+{
+    (void)ctx;
+    dns_keeper_on_event(keeper, ev);
+}
+
+static void apply(void)
+{
+    ck_assert_msg(fixture_apply(&f, on_event, NULL) == 0, "%s", f.e.message);
+}
+
+static struct core_env env(void)
+{
+    return (struct core_env){ .store = f.s, .now_ms = now_ms, .wall_ns = f.wall_ns };
+}
+
+static void change_leader(void)
+{
+    dns_keeper_free(keeper);
+    keeper = dns_keeper_new();
+}
+
+static void pass_s(unsigned seconds)
+{
+    uint64_t end_ms = now_ms + seconds * UINT64_C(1000);
+
+    for (unsigned runs = 0; dns_keeper_due_ms(keeper) <= end_ms; runs++) {
+        now_ms = MAX(now_ms, dns_keeper_due_ms(keeper));
+        const struct core_env e = env();
+        const struct provider_call *call = dns_keeper_run(keeper, &e, f.tx);
+
+        ck_assert_uint_lt(runs, 10000);
+        if (store_tx_action_count(f.tx) > 0) {
+            apply();
+            dns_keeper_on_result(keeper, 0);
+        } else if (call != NULL) {
+            const struct provider_answer answer = serve(call);
+
+            if (zone.loses_leader && call->action != PROVIDER_LIST)
+                change_leader();
+            else
+                dns_keeper_on_answer(keeper, &answer, now_ms);
+        }
+    }
+    now_ms = end_ms;
+}
+
+static void add(void *object, const char *fields)
+{
+    spec_set_all(object, &f.arena, fields);
+    store_tx_create(f.tx, object);
+    apply();
+}
+
+static void edit(Skep__Kind kind, const char *id, const char *fields)
+{
+    void *object = fixture_edit(&f, kind, id);
+
+    spec_set_all(object, &f.arena, fields);
+    store_tx_update(f.tx, object, 0, 0);
+    apply();
+}
+
+static void node(const char *id, const char *fields)
+{
+    edit(SKEP__KIND__KIND_NODE, id, fields);
+}
+
+static void add_node(unsigned n)
+{
+    const char *id = arena_printf(&f.arena, "n%u", n);
+
+    add(fixture_node(&f, id, id),
+        arena_printf(&f.arena, READY " description.network.mtu=1 status.address=203.0.113.%u", n));
+}
+
+static void route(const char *id, const char *name)
+{
+    add(fixture_service(&f, id, id, 0), arena_printf(&f.arena, "spec.https.routes[0]=%s:80", name));
+}
+
+static int configure(const char *fields)
+{
+    Skep__DnsConfigureRequest request = SKEP__DNS_CONFIGURE_REQUEST__INIT;
+    const struct core_env core = env();
+    const Skep__DnsSettings *settings;
+
+    spec_set_all(&request.base, &f.arena, fields);
+    int rc = dns_configure(&(struct control_env){ .core = &core, .arena = &f.arena }, &request,
+                           f.tx, &settings, &f.e);
+
+    if (rc == 0)
+        apply();
+    store_tx_clear(f.tx);
+    return rc;
+}
+
+static void expect(unsigned seconds, const char *name, const char *addresses, const char *word)
+{
+    pass_s(seconds);
+    ck_assert_str_eq(records(name), addresses);
+    ck_assert_str_eq(dns_name_judge(&f.arena, f.s, name).word, word);
+}
+
+static void setup(void)
+{
+    memset(&zone, 0, sizeof(zone));
+    now_ms = 1000;
+    fixture_init(&f, 1);
+    keeper = dns_keeper_new();
+    add(fixture_cluster(&f, "c"), "generation=1");
+    store_tx_raise(f.tx, LEVEL_6);
+    apply();
+    for (unsigned n = 1; n <= 3; n++)
+        add_node(n);
+    ck_assert_int_eq(configure(SETTINGS), 0);
+    route("web", WEB);
+}
+
+static void teardown(void)
+{
+    dns_keeper_free(keeper);
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+/* ---- hosts ---- */
+
+TEST_LOOP(records_follow_the_hosts_under_any_leader, 0, 2)
+{
+    zone.loses_leader = _i == 1;
+    ck_assert(dns_name_is_pending(f.s, WEB));
+    expect(1, WEB, ALL, "kept");
+    node("n1", DOWN);
+    node("n2", "spec.availability=AVAILABILITY_DRAIN");
+    expect(1, WEB, H3, "kept");
+    node("n1", READY);
+    expect(11, WEB, H1 " " H3, "kept");
+    ck_assert_uint_eq(dns_name_find(f.s, WEB)->n_addresses, 2);
+}
+
+TEST(the_last_record_stays_until_another_is_made)
+{
+    node("n2", DOWN);
+    node("n3", DOWN);
+    expect(1, WEB, H1, "kept");
+    ck_assert(!dns_names_follow(f.s, store_node(f.s, "n1")));
+    node("n1", DOWN);
+    expect(1, WEB, H1, "failed");
+    node("n2", READY);
+    expect(1, WEB, H2, "kept");
+}
+
+TEST(an_election_removes_no_record)
+{
+    expect(1, WEB, ALL, "kept");
+    node("n1", "status.state=NODE_UNKNOWN");
+    change_leader();
+    expect(60, WEB, ALL, "kept");
+}
+
+TEST(a_flapping_host_waits_ever_longer)
+{
+    expect(1, WEB, ALL, "kept");
+    for (unsigned wait_s = 10; wait_s <= 40; wait_s *= 2) {
+        node("n1", DOWN);
+        pass_s(1);
+        node("n1", READY);
+        expect(wait_s - 1, WEB, H2 " " H3, "kept");
+        expect(2, WEB, ALL, "kept");
+    }
+}
+
+TEST(labels_name_public_addresses)
+{
+    node("n1", "status.address=10.0.0.1");
+    node("n2", LABEL "198.51.100.1,2001:DB8:0::1");
+    node("n3", LABEL "198.51.100.1");
+    expect(1, WEB, "198.51.100.1 2001:db8::1", "kept");
+    node("n2", DOWN);
+    expect(1, WEB, "198.51.100.1", "kept");
+}
+
+TEST(a_floating_address_replaces_the_hosts_when_it_has_arrived)
+{
+    expect(1, WEB, ALL, "kept");
+    edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].address=203.0.113.9");
+    expect(1, WEB, ALL, "kept");
+    edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].arrived=true");
+    expect(1, WEB, "203.0.113.9", "kept");
+    edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].arrived=false");
+    expect(1, WEB, "203.0.113.9", "kept");
+}
+
+TEST(a_name_gets_only_some_of_many_hosts)
+{
+    for (unsigned n = 4; n < 20; n++)
+        add_node(n);
+    pass_s(1);
+    ck_assert_uint_eq(zone.count, NAME_RECORDS_MAX);
+    node("n1", DOWN);
+    pass_s(1);
+    ck_assert_uint_eq(zone.count, NAME_RECORDS_MAX);
+}
+
+/* ---- other people's records ---- */
+
+TEST(foreign_records_are_left_alone)
+{
+    by_hand(WEB, "A", H1);
+    by_hand("alias.example.com", "CNAME", "elsewhere.test");
+    route("alias", "alias.example.com");
+    route("other", "notexample.com");
+    node("n1", DOWN);
+    expect(1, WEB, H1, "foreign");
+    expect(0, "alias.example.com", "elsewhere.test", "foreign");
+    expect(0, "notexample.com", "", "outside");
+    ck_assert(!dns_names_follow(f.s, store_node(f.s, "n2")));
+    zone.count = 0;
+    expect(61, WEB, H2 " " H3, "kept");
+}
+
+TEST(only_present_names_and_own_hosts_are_taken_over)
+{
+    by_hand(WEB, "A", H1);
+    by_hand("mixed.example.com", "A", H1);
+    by_hand("mixed.example.com", "A", "192.0.2.1");
+    by_hand("late.example.com", "A", H1);
+    route("mixed", "mixed.example.com");
+    ck_assert_int_eq(configure("take_over=true"), 0);
+    route("late", "late.example.com");
+    node("n1", DOWN);
+    expect(1, WEB, H2 " " H3, "kept");
+    expect(0, "mixed.example.com", "192.0.2.1 " H1, "foreign");
+    expect(0, "late.example.com", H1, "foreign");
+}
+
+TEST(a_name_is_taken_from_under_a_foreign_wildcard)
+{
+    by_hand("*.example.com", "A", H1);
+    by_hand("*.example.com", "A", H2);
+    by_hand("*.example.com", "A", H3);
+    expect(1, WEB, "", "foreign");
+    ck_assert_int_eq(configure("take_over=true"), 0);
+    expect(1, WEB, ALL, "kept");
+}
+
+TEST(the_clusters_wildcard_covers_a_name)
+{
+    route("any", "*.example.com");
+    expect(1, "*.example.com", ALL, "kept");
+    route("late", "late.example.com");
+    node("n1", DOWN);
+    expect(1, "late.example.com", "", "kept");
+    ck_assert_str_eq(dns_name_judge(&f.arena, f.s, "late.example.com").detail, H2 ", " H3);
+    ck_assert(dns_names_follow(f.s, store_node(f.s, "n2")));
+    ck_assert_int_eq(configure("remove=true"), -ERR_PRECONDITION);
+}
+
+TEST(only_own_records_go_with_their_route)
+{
+    expect(1, WEB, ALL, "kept");
+    by_hand(WEB, "A", "192.0.2.1");
+    store_tx_remove(f.tx, SKEP__KIND__KIND_SERVICE, "web", 0);
+    apply();
+    pass_s(59);
+    ck_assert_uint_eq(zone.count, 4);
+    pass_s(2);
+    ck_assert_str_eq(records(WEB), "192.0.2.1");
+    ck_assert_ptr_null(dns_name_find(f.s, WEB));
+}
+
+/* ---- the provider ---- */
+
+TEST(a_failing_name_is_retried_slowly_and_blocks_no_other)
+{
+    zone.broken = WEB;
+    route("shop", "shop.example.com");
+    expect(3600, WEB, "", "failed");
+    expect(0, "shop.example.com", ALL, "kept");
+    ck_assert_uint_lt(zone.calls, 50);
+    zone.broken = NULL;
+    expect(300, WEB, ALL, "kept");
+}
+
+TEST(a_change_without_effect_is_a_failure)
+{
+    zone.ignores = true;
+    expect(10, WEB, "", "failed");
+}
+
+TEST(calls_are_bounded_and_a_lost_host_comes_first)
+{
+    for (unsigned i = 0; i < 30; i++)
+        route(arena_printf(&f.arena, "s%u", i), arena_printf(&f.arena, "s%u.example.com", i));
+    pass_s(30);
+    ck_assert_uint_le(zone.calls, DNS_BURST + 30000 / DNS_CALL_MS);
+    pass_s(3000);
+    change_leader();
+    node("n1", DOWN);
+    pass_s(30);
+    ck_assert_uint_eq(zone.count, 31 * (size_t)2);
+}
+
+/* ---- the settings ---- */
+
+TEST(a_restored_cluster_changes_nothing_unasked)
+{
+    expect(1, WEB, ALL, "kept");
+    edit(SKEP__KIND__KIND_CLUSTER, "c", "generation=2");
+    node("n1", DOWN);
+    ck_assert_int_eq(configure(SETTINGS), 0);
+    expect(3600, WEB, ALL, "paused");
+    ck_assert(!dns_names_follow(f.s, store_node(f.s, "n2")));
+    ck_assert_int_eq(configure("take_over=true"), 0);
+    expect(1, WEB, H2 " " H3, "kept");
+    add(MESSAGE_NEW(&f.arena, backup_repository), "id=b rehearsal=true");
+    ck_assert_int_eq(configure("take_over=true"), -ERR_PRECONDITION);
+    node("n2", DOWN);
+    expect(1, WEB, H2 " " H3, "paused");
+}
+
+TEST(the_records_outlast_the_settings)
+{
+    expect(1, WEB, ALL, "kept");
+    ck_assert_int_eq(configure("remove=true"), 0);
+    expect(3600, WEB, ALL, "");
+    ck_assert_ptr_null(dns_name_find(f.s, WEB));
+}
+
+TEST(reads_lack_the_credentials)
+{
+    const Skep__Cluster *shown =
+        kind_info(SKEP__KIND__KIND_CLUSTER)->redact(&f.arena, store_cluster(f.s));
+
+    ck_assert_str_eq(shown->dns->provider, "ddns");
+    ck_assert_uint_eq(shown->dns->n_env, 0);
+}
+
+static const char *const wrong_settings[] = {
+    "settings.provider=--help",
+    "settings.provider=gandi",
+    "settings.zones[0]=*.example.com",
+    "settings.zones[0]=-x.example.com",
+    "settings.zones[0]=.",
+    "settings.env[0].key=PYTHONPATH settings.env[0].value=hush",
+    "settings.env[0].key=LEXICON_DDNS_hush=",
+    "settings.env[0].key=LEXICON_TTL settings.env[0].value=hush",
+};
+
+TEST_LOOP(wrong_settings_are_refused, 0, (int)ARRAY_LEN(wrong_settings))
+{
+    ck_assert_int_eq(configure(wrong_settings[_i]), -ERR_INVALID);
+    ck_assert_ptr_null(strstr(f.e.message, "hush"));
+}
