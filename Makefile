@@ -231,6 +231,8 @@ ifeq ($(HOST_SYSTEM),debian13)
   PROTOC := protoc
   DEB_BUILD += protobuf-compiler
   DEB_TEST += docker-cli docker-buildx binutils-gold tzdata-legacy
+else
+  DEB_TEST += lexicon python3-dnspython knot # Debian 13 has no lexicon.
 endif
 
 help:

@@ -76,7 +76,7 @@ for script in preinst postinst prerm postrm; do install -D -m 0755 "deploy/deb_$
 pack skep <<CONTROL
 Depends: $needs, nftables, iproute2, rsync, tzdata
 Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client, e2fsprogs
-Suggests: docker-buildx | docker-buildx-plugin, ansible-core, drbd-utils
+Suggests: docker-buildx | docker-buildx-plugin, ansible-core, lexicon, python3-dnspython, drbd-utils
 Conflicts: skep-client
 Replaces: skep-client
 Description: container orchestrator

@@ -29,6 +29,8 @@ skep_engine_package: docker.io
 skep_agent: true
 # Whether managers serve Prometheus metrics on port 4781 (9323 on hosts where 0.1.0 had metrics enabled).
 skep_metrics: false
+# Whether the host gets lexicon, which managers need for `ctl dns configure`. Debian 13 has no package of it.
+skep_dns: false
 # Whether to serve the cluster's Docker API at /run/skep/docker.sock.
 skep_docker_api: true
 # The IP address at which other hosts reach this host. It must not be a DNS name.

@@ -6,6 +6,12 @@
     optional: "{{ ['uacme', 'ca-certificates', 'restic', 'openssh-client'] + (['haproxy'] if skep_agent | bool else []) }}"
     mirrors: "{{ skep_agent | bool }}"
 
+- name: Install the program for DNS records
+  skep_packages:
+    step: prepare
+    optional: [lexicon, python3-dnspython, python3-boto3, python3-zeep]
+  when: skep_dns | bool
+
 - name: Copy the package to the host
   ansible.builtin.copy:
     src: "{{ skep_package_files[0] }}"
