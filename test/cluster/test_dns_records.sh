@@ -2,7 +2,6 @@
 # The leader keeps the routes' records in a real Knot through lexicon, and gets a wildcard's certificate by a DNS challenge.
 # lab: own
 # seconds: 150
-# failover: yes
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
@@ -56,7 +55,7 @@ alias 300 CNAME mail
 old 300 A $M1
 old 300 A $W1
 ZONE
-lab stop acme pebble-challtestsrv
+check "the lab frees port 53" lab stop acme pebble-challtestsrv || finish
 lab exec acme sh -c "setsid knotd -c $files/knot.conf >$files/log 2>&1 </dev/null &"
 eventually 30 "Knot serves the zone" points_at mail 192.0.2.25 || finish
 
@@ -106,7 +105,7 @@ ctl node update --availability drain w1 >/dev/null
 eventually 60 "a drained host leaves" points_at shop $M1 $W2
 ctl node update --label-add public-address=none m1 >/dev/null
 eventually 60 "and one whose label says so" points_at shop $W2
-lab kill w2
+ctl node update --availability drain w2 >/dev/null
 eventually 60 "without a healthy host, the name is reported" dns_is shop.example.com 'failed no healthy host'
 check "its last record stays" points_at shop $W2
 eventually 90 "the records of a removed route go" lacks gone zone

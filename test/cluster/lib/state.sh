@@ -93,7 +93,7 @@ need_programs() {
 }
 
 is_daemon() {
-    case $1 in managerd | agentd | dockerd | registry) return 0 ;; *) return 1 ;; esac
+    case $1 in managerd | agentd | dockerd | registry | pebble-challtestsrv) return 0 ;; *) return 1 ;; esac
 }
 
 all_hosts() {
