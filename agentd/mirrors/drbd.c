@@ -179,12 +179,12 @@ int drbd_change(struct work *w, struct err *e)
     return RUN(w, e, DRBDSETUP, commands[w->action], minor_text(w));
 }
 
-/* The new part holds zeroes on both hosts, so it needs no resync. */
+/* The new part holds zeroes on both hosts, so it needs no resync. DRBD believes that only while it
+ * is connected. */
 int drbd_resize(struct work *w, struct err *e)
 {
-    int rc = RUN(w, e, DRBDSETUP, "resize", minor_text(w), "--assume-clean",
-                 w->drbd.link < DRBD_SYNCING ? "--assume-peer-has-space=yes"
-                                             : "--assume-peer-has-space=no");
+    int rc = RUN(w, e, DRBDSETUP, "resize", minor_text(w),
+                 w->drbd.link < DRBD_SYNCING ? "--assume-peer-has-space" : "--assume-clean");
 
     for (int i = 0; rc == 0 && drbd_device_bytes(&w->found) < w->found.file_bytes; i++)
         if (i == POLLS || job_is_canceled(w->cancel_fd, POLL_MS))
