@@ -31,7 +31,8 @@ struct mover {
     uint64_t run_count;
     uint64_t wake_ms;
     bool due;
-    bool watches_tasks; /* something waits for a task to start or to end */
+    bool watches_tasks;   /* something waits for a task to start or to end */
+    bool may_have_wishes; /* false: no service asks for a mirror, so none has to be read */
 };
 
 /* One look at all volumes. */

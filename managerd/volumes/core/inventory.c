@@ -5,14 +5,14 @@
 
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "common/model/mirror.h"
 #include "common/model/volume_mark.h"
+#include "common/text_list.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
-#include "managerd/model/mirrors.h"
-#include "common/text_list.h"
-#include "common/model/mirror.h"
 
 struct entry {
     const char *name, *mirror_id;
@@ -274,28 +274,30 @@ static struct entry *find_namesake(const struct recorder *r, const Skep__Volume 
     return found != NULL && !found->remote && found->mark != NULL ? found : NULL;
 }
 
-/* The data may lie on another disk than the record says: a task has created it there, or restored
- * managers have missed its move. Other data of a mirrored volume's name is set aside. */
+/* The data may lie on another disk than the record says: a task or an archive has created it there,
+ * or restored managers have missed its move. Other data that hides a mirrored volume is set aside.
+ */
 static void note_namesake(struct recorder *r, Skep__Volume *v)
 {
     const struct store *s = r->env->store;
-    const struct entry *other = find_namesake(r, v);
-    const Skep__VolumeMark own = volume_mark_of(v);
-    bool is_new = !volume_has_existed(v);
+    const struct entry *other = r->in->request->n_mounted_mirrors > 0 ? find_namesake(r, v) : NULL;
 
     /* The mirror may have failed over before an anonymous volume was listed. */
     if (other == NULL || !inventory_covers(s, r->in, v->mirror_id) ||
-        (!is_here(r, v->holder) && !(is_new && v->anonymous)))
+        (!is_here(r, v->holder) && (!v->anonymous || volume_has_existed(v))))
         return;
-    bool same = own.identity[0] != '\0' && strcmp(own.identity, other->mark->identity) == 0 &&
-                other->mark->generation >= own.generation;
+    const Skep__VolumeMark own = volume_mark_of(v);
+    bool is_in_place = find_entry(r, volume_name(v), v->mirror_id) != NULL;
+    bool fits = own.identity[0] == '\0' || (strcmp(own.identity, other->mark->identity) == 0 &&
+                                            other->mark->generation >= own.generation);
 
     if (is_inconclusive(r, v)) {
         r->in->again = true;
-    } else if ((is_new || same) && find_entry(r, volume_name(v), v->mirror_id) == NULL) {
+    } else if (fits && !is_in_place) {
         v->mirror_id = (char *)other->mirror_id;
         v->holder = &r->host;
-    } else if (v->mirror_id[0] != '\0' && v->n_claims > 0 && v->n_copies < INVENTORY_COPIES_MAX) {
+    } else if (is_in_place && v->mirror_id[0] != '\0' && v->n_claims > 0 &&
+               v->n_copies < INVENTORY_COPIES_MAX) {
         Skep__VolumeCopy *c = volume_supersede(r->env, r->arena, v, v);
 
         c->mirror_id = (char *)"";

@@ -3,11 +3,13 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/model/compose_rules.h"
+#include "common/message.h"
+#include "common/model/mirror.h"
+#include "common/model/node.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
-#include "common/message.h"
 
 /* A volume may be on its way into the store when its mirror loses its name. */
 enum { RETIRED_MS = 5000 };
@@ -71,6 +73,13 @@ static bool names(const char *mirror_id, const Skep__Mirror *m)
     return strcmp(mirror_id, m->id) == 0;
 }
 
+/* The record of an anonymous volume names its mirror only when a host has listed it. */
+static bool may_lie_on(const Skep__Volume *v, const Skep__Mirror *m)
+{
+    return v->anonymous && v->mirror_id[0] == '\0' && !volume_has_existed(v) &&
+           strcmp(v->stack, m->stack) == 0 && mirror_side_on(m, v->holder->node_id) != NULL;
+}
+
 /* The copies include those that moves are filling. */
 static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_claimed)
 {
@@ -80,6 +89,8 @@ static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_cla
 
         if (names(v->mirror_id, m) && (v->n_claims > 0 || !only_claimed))
             return true;
+        if (!only_claimed && may_lie_on(v, m))
+            return true;
         for (size_t i = 0; i < v->n_copies && !only_claimed; i++) {
             if (names(v->copies[i]->mirror_id, m))
                 return true;
@@ -88,9 +99,17 @@ static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_cla
     return false;
 }
 
+/* A host that is away cannot list the volumes that have no record yet. */
 static bool has_rested(struct run *r, const Skep__Mirror *m)
 {
-    int64_t age_ms = (r->env->wall_ns - m->meta->updated_at) / NS_PER_MS;
+    const Skep__Node *host = store_node(r->env->store, m->active_node_id);
+    int64_t since = m->meta->updated_at;
+
+    if (node_is_ready(host))
+        since = MAX(since, host->status->since);
+    else if (m->formatted && !mirrors_is_lost(r->env->store, m))
+        return false;
+    int64_t age_ms = (r->env->wall_ns - since) / NS_PER_MS;
 
     return age_ms < 0 || age_ms >= RETIRED_MS ||
            run_reached(r, r->env->now_ms + (uint64_t)(RETIRED_MS - age_ms));
@@ -123,10 +142,12 @@ void mirror_objects_run(struct run *r)
 {
     const struct store *s = r->env->store;
 
-    if (level_of_cluster(s) < LEVEL_6)
+    if (level_of_cluster(s) < LEVEL_6 ||
+        (!r->m->may_have_wishes && store_count(s, SKEP__KIND__KIND_MIRROR) == 0))
         return;
     const struct wishes all = gather_wishes(r);
 
+    r->m->may_have_wishes = all.count > 0;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR);
          o != NULL && run_may_change(r, NULL, 0); o = store_next(s, o)) {
         const Skep__Mirror *m = (const Skep__Mirror *)o;

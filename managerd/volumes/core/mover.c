@@ -120,6 +120,8 @@ static void core_on_event(void *core, const struct store_event *ev)
         m->due = true;
     if (ev->kind == SKEP__KIND__KIND_VOLUME && ev->after == NULL)
         forget_volume(m, object_id(ev->before));
+    if (ev->kind == SKEP__KIND__KIND_SERVICE && ev->after != NULL)
+        m->may_have_wishes |= ((const Skep__Service *)ev->after)->spec->mirror != NULL;
 }
 
 static void core_on_result(void *core, int rc)
@@ -155,7 +157,7 @@ static void core_start(void *core, const struct core_env *env)
     (void)env; /* every run reads the whole state */
     core_stop(m);
     m->steps = steps_new();
-    m->due = true;
+    m->due = m->may_have_wishes = true;
 }
 
 const struct core_ops mover_ops = {

@@ -6,16 +6,17 @@
 #include "common/model/compose_rules.h"
 #include "common/model/level.h"
 #include "common/model/mirror.h"
+#include "common/model/task.h"
+#include "managerd/model/control.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/plans/core/agents.h"
+#include "managerd/store/levels.h"
 #include "managerd/volumes/core/inventory.h"
 #include "managerd/volumes/core/plan.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_world.h"
-#include "managerd/model/control.h"
-#include "common/model/task.h"
 
 #define MOUNT(n) " task.container.mounts[" #n "]."
 #define VOLUME(n, name) MOUNT(n) "type=VOLUME" MOUNT(n) "target=/" #n MOUNT(n) "source=" name
@@ -24,6 +25,7 @@
     " annotations.labels[" #n "].key=" key " annotations.labels[" #n "].value=" value
 #define IN_SHOP LABEL(0, STACK_LABEL, "shop")
 #define IN_PROJECT IN_SHOP LABEL(1, PROJECT_LABEL, "shop") LABEL(2, PROJECT_LABEL_SERVICE, "db")
+#define ANONYMOUS "db.1-data-3f9a1c2e"
 #define MIRROR " mirror.size_bytes=1073741824"
 #define SHOP_MIRROR IN_SHOP MIRROR " mirror.name=shop"
 #define ACTION(name) SKEP__VOLUME_STEP__ACTION__##name
@@ -255,10 +257,10 @@ static void describe(const char *id, const char *assignments)
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
 }
 
-static void setup(void)
+static void setup_at(uint32_t level)
 {
     world_init(&w, 1);
-    world_raise_level(&w, LEVEL_NEWEST);
+    world_raise_level(&w, level);
     world_use_scheduler(&w);
     world_use_mover(&w);
     keeper = keeper_new();
@@ -270,6 +272,11 @@ static void setup(void)
         world_node_add(&w, nodes[i]);
         describe(nodes[i], "engine.version=28 mirrors.room_bytes=10000000000");
     }
+}
+
+static void setup(void)
+{
+    setup_at(LEVEL_NEWEST);
 }
 
 static void teardown(void)
@@ -386,6 +393,36 @@ TEST(a_project_starts_where_its_anonymous_volumes_can_be_mirrored)
     ck_assert_str_eq(newest_task("db")->node_id, active());
 }
 
+/* Lets a task report an anonymous volume that it has made on the mirror. No host lists it yet. */
+static void make_anonymous(void)
+{
+    deploy("db", IN_PROJECT MIRROR " mirror.name=shop");
+    run_s(3);
+    Skep__Task *t = (Skep__Task *)message_clone_arena(&arena, &newest_task("db")->base);
+
+    make(the_mirror()->id, ANONYMOUS, "");
+    spec_set_all(&t->status->base, &arena, "volumes[0].key=/data volumes[0].value=" ANONYMOUS);
+    store_tx_update(w.tx, &t->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    world_run_ms(&w, 1000);
+    ck_assert_uint_eq(volume(ANONYMOUS)->n_claims, 1);
+}
+
+TEST_LOOP(an_anonymous_volume_keeps_its_mirror_before_it_is_listed, 0, 2)
+{
+    make_anonymous();
+    const char *id = keep(the_mirror()->id);
+
+    if (_i == 1)
+        ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    world_run_ms(&w, 20000);
+    ck_assert_ptr_nonnull(mirrors_named(w.store, "shop"));
+    send_list(active(), id);
+    run_s(10);
+    ck_assert_str_eq(volume(ANONYMOUS)->mirror_id, mirrors_named(w.store, "shop")->id);
+    ck_assert_ptr_null(volume(ANONYMOUS)->last_move);
+}
+
 /* ---- the mirror's life ---- */
 
 TEST(a_mirror_only_grows_and_a_rollback_works)
@@ -431,6 +468,27 @@ TEST(a_mirror_goes_with_its_last_volume_and_frees_its_name)
     run_s(10);
     ck_assert_str_ne(mirrors_named(w.store, "db")->id, first);
     ck_assert(mirrors_get(w.store, first) == NULL || mirrors_get(w.store, first)->removing);
+}
+
+TEST_LOOP(a_mirror_goes_only_when_its_host_could_list_it, 0, 2)
+{
+    const bool has_data = _i == 1;
+
+    deploy("db", MIRROR);
+    run_s(3);
+    const char *id = keep(the_mirror()->id), *host = active();
+
+    if (has_data)
+        make(id, "unrecorded", "");
+    for (size_t i = 0; i < HOSTS; i++)
+        world_node_connect(&w, nodes[i], false);
+    ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    run_s(60);
+    world_node_connect(&w, host, true);
+    world_run_ms(&w, 1000);
+    ck_assert(!the_mirror()->removing);
+    run_s(10);
+    ck_assert_int_eq(the_mirror()->removing, !has_data);
 }
 
 TEST(a_lost_mirror_is_replaced_once_its_data_is_given_up)
@@ -596,7 +654,39 @@ TEST_LOOP(a_namesake_on_a_host_of_the_mirror_is_set_aside, 0, 2)
     ck_assert_int_eq(volume("data")->copies[0]->role, VOLUME_ROLE(SUPERSEDED));
 }
 
+/* The agent puts an archive onto the host's own disk unless the volume exists. */
+TEST(an_archive_can_replace_a_volume_that_the_mirror_has_lost)
+{
+    Skep__VolumeRestoreRequest restore = SKEP__VOLUME_RESTORE_REQUEST__INIT;
+
+    deploy("db", MIRROR DATA);
+    run_s(20);
+    find(the_mirror()->id, "data", "")->name = NULL;
+    send_list(active(), keep(the_mirror()->id));
+    ck_assert(volume_is_missing(volume("data")));
+    make(active(), "data", "")->writes = acknowledged;
+    run_s(1);
+    restore.name = (char *)"data";
+    restore.node_id = (char *)active();
+    ck_assert_msg(world_change(&w, control_volume_restore, &restore.base) == 0, "%s", w.e.message);
+    run_s(15);
+    expect_at_rest(true);
+}
+
 /* ---- refusals ---- */
+
+TEST(a_mirror_needs_level_6)
+{
+    teardown();
+    setup_at(LEVEL_5);
+    describe("n1", "mirrors.lack=nomodule");
+    describe("n2", "mirrors.lack=nomodule");
+    /* The replica refuses the request's result, and no other advice comes before that. */
+    deploy("db", MIRROR DATA);
+    store_tx_update(w.tx, &world_service(&w, "db")->base, 0, 0);
+    ck_assert_int_eq(store_tx_fit(w.tx, LEVEL_5, &w.e), -ERR_PRECONDITION);
+    contains(w.e.message, "a mirror");
+}
 
 TEST(what_cannot_work_is_refused)
 {
