@@ -258,8 +258,8 @@ static void note_copies(struct recorder *r, Skep__Volume *v)
         r->in->again = true;
 }
 
-/* Returns what the node lists under v's name on another of its disks, unless that is a recorded
- * copy which has yet to be set aside; or NULL. */
+/* Returns what the node lists under v's name on another of its disks, unless that has a record, as
+ * a volume or as a copy which has yet to be set aside; or NULL. */
 static struct entry *find_namesake(const struct recorder *r, const Skep__Volume *v)
 {
     const Skep__VolumeInventoryRequest *req = r->in->request;
@@ -271,12 +271,19 @@ static struct entry *find_namesake(const struct recorder *r, const Skep__Volume 
         if (v->copies[i]->in_engine && is_here(r, v->copies[i]->host))
             return NULL;
     }
+    for (const Skep__Volume *o = found != NULL ? volume_first_named(r->env->store, found->name)
+                                               : NULL;
+         o != NULL; o = volume_next_named(r->env->store, o)) {
+        if (strcmp(o->mirror_id, found->mirror_id) == 0 &&
+            (o->mirror_id[0] != '\0' || is_here(r, o->holder)))
+            return NULL;
+    }
     return found != NULL && !found->remote && found->mark != NULL ? found : NULL;
 }
 
 /* The data may lie on another disk than the record says: a task or an archive has created it there,
- * or restored managers have missed its move. Other data that hides a mirrored volume is set aside.
- */
+ * or restored managers have missed its move. The record follows, and the marks then tell whether it
+ * is the right data. Other data that hides a mirrored volume is set aside. */
 static void note_namesake(struct recorder *r, Skep__Volume *v)
 {
     const struct store *s = r->env->store;
@@ -286,18 +293,12 @@ static void note_namesake(struct recorder *r, Skep__Volume *v)
     if (other == NULL || !inventory_covers(s, r->in, v->mirror_id) ||
         (!is_here(r, v->holder) && (!v->anonymous || volume_has_existed(v))))
         return;
-    const Skep__VolumeMark own = volume_mark_of(v);
-    bool is_in_place = find_entry(r, volume_name(v), v->mirror_id) != NULL;
-    bool fits = own.identity[0] == '\0' || (strcmp(own.identity, other->mark->identity) == 0 &&
-                                            other->mark->generation >= own.generation);
-
     if (is_inconclusive(r, v)) {
         r->in->again = true;
-    } else if (fits && !is_in_place) {
+    } else if (find_entry(r, volume_name(v), v->mirror_id) == NULL) {
         v->mirror_id = (char *)other->mirror_id;
         v->holder = &r->host;
-    } else if (is_in_place && v->mirror_id[0] != '\0' && v->n_claims > 0 &&
-               v->n_copies < INVENTORY_COPIES_MAX) {
+    } else if (v->mirror_id[0] != '\0' && v->n_claims > 0 && v->n_copies < INVENTORY_COPIES_MAX) {
         Skep__VolumeCopy *c = volume_supersede(r->env, r->arena, v, v);
 
         c->mirror_id = (char *)"";

@@ -654,6 +654,24 @@ TEST_LOOP(a_namesake_on_a_host_of_the_mirror_is_set_aside, 0, 2)
     ck_assert_int_eq(volume("data")->copies[0]->role, VOLUME_ROLE(SUPERSEDED));
 }
 
+/* The managers are from before the move onto the mirror, and the data was replaced since. */
+TEST(other_data_on_a_mirror_is_recorded_and_keeps_it)
+{
+    deploy("db", MIRROR DATA);
+    run_s(20);
+    Skep__Volume *v = (Skep__Volume *)message_clone_arena(&arena, &volume("data")->base);
+
+    v->mirror_id = (char *)"";
+    v->mark->identity = keep(id_from_prng(&w.prng).s);
+    store_tx_update(w.tx, &v->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    send_list(active(), keep(the_mirror()->id));
+    ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    world_run_ms(&w, 20000);
+    ck_assert_ptr_nonnull(mirrors_named(w.store, "db"));
+    ck_assert_int_eq(volume("data")->loss, SKEP__VOLUME_LOSS__LOSS_OTHER);
+}
+
 /* The agent puts an archive onto the host's own disk unless the volume exists. */
 TEST(an_archive_can_replace_a_volume_that_the_mirror_has_lost)
 {
