@@ -354,6 +354,19 @@ int bind_home_find(const struct placer *pl, size_t service, struct home *home, s
     return rc < 0 ? rc : check_files(pl, service, home, e);
 }
 
+int bind_home_find_data(const struct placer *pl, size_t service, struct home *home, struct err *e)
+{
+    int rc = find_known_home(pl, service, home, e);
+
+    if (rc < 0 || !home->is_new)
+        return rc;
+    if (home->node == NULL)
+        home->node = pl->cluster->asked != NULL ? pl->cluster->asked : pl->cluster->here;
+    if (home->node != NULL && placer_is_here(pl, home->node))
+        home->node = NULL;
+    return 0;
+}
+
 void bind_home_tell_namesake(const struct placer *pl, const char *name, const struct home *home)
 {
     const Skep__Node *namesake = find_node(pl, "", node_name(home->node));

@@ -17,6 +17,10 @@ void bind_home_store_homeless(const struct placer *pl);
 /* *home must be zero. */
 int bind_home_find(const struct placer *pl, size_t service, struct home *home,
                    struct err *e) MUST_CHECK;
+/* Finds the host whose folders the group would use. Leaves home->node NULL if those of this
+ * checkout count. *home must be zero. */
+int bind_home_find_data(const struct placer *pl, size_t service, struct home *home,
+                        struct err *e) MUST_CHECK;
 /* Says what to do if the home is down, and another node has its name. */
 void bind_home_tell_namesake(const struct placer *pl, const char *name, const struct home *home);
 

@@ -4,7 +4,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/text.h"
 #include "ctl/compose/bind_home.h"
+#include "ctl/compose/checkout.h"
 #include "ctl/compose/deployed.h"
 
 /* ---- other checkouts ---- */
@@ -243,46 +245,80 @@ static void bind_to(const struct placer *pl, size_t service, const struct home *
                       name, name);
 }
 
-/* Tells whether the service's group asks for a mirror, and has no path that would keep it on a
- * host. A command leaves the folders of a host to `up`. */
-static bool follows_mirror(const struct placer *pl, size_t service)
+/* ---- mirrors ---- */
+
+/* Returns the size of the mirror that a group asks for. Returns 0 if there is none, or if a path
+ * would keep the group on a host anyway. */
+static uint64_t mirror_bytes_of(const struct placer *pl, size_t group)
 {
-    const struct storage *st = pl->cluster->storage;
-    bool asked = false;
+    uint64_t bytes = 0;
 
     for (size_t i = 0; i < pl->p->service_count; i++) {
         const Skep__ServiceSpec *spec = placer_planned(pl, i);
 
-        asked |= pl->group[i] == pl->group[service] && spec != NULL && spec->mirror != NULL;
+        if (pl->group[i] == group && spec != NULL && spec->mirror != NULL)
+            bytes = MAX(bytes, spec->mirror->size_bytes);
     }
-    for (size_t i = 0; asked && i < pl->paths.count; i++) {
+    for (size_t i = 0; i < pl->paths.count; i++) {
         const struct bind_path *b = pl->paths.items[i];
 
-        if (b->kind == BIND_STAYS && pl->group[b->service] == pl->group[service])
-            asked = stored_can_hold(st, b) &&
-                    (!pl->cluster->one_off ||
-                     folder_record_find_tie(&st->record, pl->p, b->bind->source) == NULL);
+        if (b->kind == BIND_STAYS && pl->group[b->service] == group &&
+            !stored_can_hold(pl->cluster->storage, b))
+            return 0;
     }
-    return asked;
+    return bytes;
 }
 
-/* A folder of one host cannot follow a mirror, so it is stored in a volume. */
-static int store_mirrored(const struct placer *pl, struct err *e)
+/* This spares the services a stop. The managers judge exactly, but only after the copy. */
+static int check_room(const struct bind_path *b, const char *path, uint64_t room_bytes,
+                      struct err *e)
+{
+    uint64_t bytes = checkout_bytes(path);
+    char has[TEXT_SHORT_MAX], room[TEXT_SHORT_MAX];
+
+    if (bytes <= room_bytes)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "%.80s has %s of data, which does not fit into a mirror of %s; give the mirror "
+                   "a larger size",
+                   b->key, text_format_bytes(has, (int64_t)bytes),
+                   text_format_bytes(room, (int64_t)room_bytes));
+}
+
+/* A folder of one host cannot follow a mirror, so it is stored in a volume. The data comes from
+ * where the group would run without the mirror. */
+static int store_mirrored(const struct placer *pl, size_t group, struct err *e)
 {
     struct storage *st = pl->cluster->storage;
+    uint64_t room_bytes = mirror_bytes_of(pl, group);
     struct bind_paths taken = { 0 };
-    int rc = 0;
+    struct home home = { 0 };
 
-    for (size_t i = 0; i < pl->paths.count; i++) {
+    for (size_t i = 0; room_bytes > 0 && i < pl->paths.count; i++) {
         struct bind_path *b = pl->paths.items[i];
 
-        if (b->kind == BIND_STAYS && follows_mirror(pl, b->service))
+        if (b->kind == BIND_STAYS && pl->group[b->service] == group)
             LIST_ADD(&pl->c->arena, taken.count, taken.items, b);
     }
+    int rc = taken.count > 0 ? bind_home_find_data(pl, group, &home, e) : 0;
+
+    if (rc < 0 || (pl->cluster->one_off && home.node != NULL)) /* only `up` copies from a host */
+        return rc;
     for (size_t i = 0; i < taken.count; i++)
         stored_offer(st, taken.items[i]);
-    for (size_t i = 0; rc == 0 && i < taken.count; i++)
-        rc = stored_bring(st, &pl->paths, taken.items[i], pl->cluster->asked, e);
+    for (size_t i = 0; rc == 0 && i < taken.count; i++) {
+        const struct bind_path *b = taken.items[i];
+        struct folder_tie from = { .path = bind_path_rebase(pl->p, b->bind->source, home.dir),
+                                   .dir = home.dir };
+
+        if (home.node == NULL || placer_is_here(pl, home.node))
+            rc = check_room(b, from.path, room_bytes, e);
+        if (rc < 0 || home.node == NULL)
+            continue;
+        from.node_id = home.node->id;
+        from.hostname = node_name(home.node);
+        rc = stored_bring(st, &pl->paths, b, from, e);
+    }
     return rc;
 }
 
@@ -301,7 +337,8 @@ int binds_place(const struct project *p, const struct binds_cluster *cluster,
     if (rc < 0)
         return rc;
     placer_find_groups(&pl);
-    rc = store_mirrored(&pl, e);
+    for (size_t group = 0; rc == 0 && group < p->service_count; group++)
+        rc = store_mirrored(&pl, group, e);
     if (rc < 0)
         return rc;
     bind_home_store_homeless(&pl);

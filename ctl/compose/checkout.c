@@ -45,6 +45,23 @@ const char *checkout_digest(struct arena *a, const char *path)
     return arena_printf(a, "%016" PRIx64, sum);
 }
 
+uint64_t checkout_bytes(const char *path)
+{
+    char *const roots[] = { (char *)path, NULL };
+    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_XDEV, NULL);
+    uint64_t bytes = 0;
+
+    for (const FTSENT *f; walk != NULL && (f = fts_read(walk)) != NULL;) {
+        const struct stat *s = f->fts_statp;
+
+        if (f->fts_info == FTS_F && s->st_nlink > 0)
+            bytes += (uint64_t)MIN(s->st_size, s->st_blocks * S_BLKSIZE) / s->st_nlink;
+    }
+    if (walk != NULL)
+        (void)fts_close(walk);
+    return bytes;
+}
+
 bool checkout_warn_of_path(const struct project *p, const struct folder_sent *sent)
 {
     struct ctl *c = p->ctl;

@@ -6,6 +6,8 @@
 
 /* Equal checkouts have equal digests, but for large files, which every `up` would have to read. */
 const char *checkout_digest(struct arena *a, const char *path);
+/* Returns at most the room that the readable files below the path take. */
+uint64_t checkout_bytes(const char *path);
 /* Warns if the path has content that was not sent. Returns whether it has. */
 bool checkout_warn_of_path(const struct project *p, const struct folder_sent *sent);
 /* Does so for each stored path that one of the services mounts. */

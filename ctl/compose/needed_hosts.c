@@ -316,8 +316,13 @@ void needed_hosts_tell(struct ctl *c, const char *project, const struct objects 
     struct err e = { 0 };
 
     if (stack_list(c, SKEP__KIND__KIND_SERVICE, project, &services, &e) < 0 ||
-        compose_tasks(ctl_context(c), &services, &tasks, &e) < 0 ||
-        mirror_view_list(ctl_context(c), &q.mirrors, &e) < 0)
+        compose_tasks(ctl_context(c), &services, &tasks, &e) < 0)
+        return;
+    bool mirrored = false;
+
+    for (size_t i = 0; i < services.count; i++)
+        mirrored |= mirror_view_name(services.items[i]->service->spec) != NULL;
+    if (mirrored && mirror_view_list(ctl_context(c), &q.mirrors, &e) < 0)
         return;
     const char *text = needed_hosts_describe(&q);
 

@@ -14,6 +14,7 @@
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/volume_archive.h"
+#include "ctl/stack/mirrors.h"
 
 enum { LOOK_MS = 5000 };
 
@@ -180,7 +181,8 @@ static int check_users(const struct seeding *s, const struct stored *it, struct 
 
     if (it->tie != NULL && (s->no_recreate || it->user == NULL))
         return err_set(e, ERR_INVALID,
-                       "--store %.60s changes its services; name them, and leave out --no-recreate",
+                       "storing %.60s in a volume changes its services; name them, and leave out "
+                       "--no-recreate",
                        it->key);
     for (size_t i = 0; i < all->count; i++) {
         const Skep__Service *user = all->items[i]->service;
@@ -309,10 +311,9 @@ static void tell(const struct seeding *s, const struct stored *it, const char *n
     (void)fprintf(c->out, "%s %s in the volume %s%s%s; '%s' fetches it\n", it->key,
                   host != NULL || needs_filling(it) ? "is" : "starts empty", it->volume,
                   host != NULL ? " on " : "", host != NULL ? host : "", how);
-    if (it->tie != NULL && node_id != NULL)
-        (void)fprintf(c->err, "%s stays on %s, but is no longer used\n",
-                      host_path_of(s->storage, it), it->tie->hostname);
-    else if (it->there != NULL && node_id != NULL)
+    if (it->tie != NULL)
+        return;
+    if (it->there != NULL && node_id != NULL)
         (void)fprintf(c->err, "Its former data stays on %s until 'ctl volume prune'\n", host);
     else if (it->there != NULL && checkout_warn_of_path(s->storage->p, sent) && it->could_travel)
         (void)fprintf(c->err,
@@ -391,6 +392,32 @@ static int seed_one(const struct seeding *s, const struct stored *it,
     return 0;
 }
 
+/* The managers learn a folder's size from its copy. If they refuse the mirror then, the services
+ * must start again with their folders, and not stay stopped. */
+static int leave_folders(const struct seeding *s, struct err *e)
+{
+    const struct storage *st = s->storage;
+    struct ctl *c = st->p->ctl;
+    bool copied = false;
+
+    for (size_t i = 0; i < st->count; i++)
+        copied |= st->items[i]->tie != NULL;
+    if (!copied || client_is_dry(c->client))
+        return 0;
+    int rc = stack_mirrors_asked(&s->deployment->plan)
+                 ? deployment_rehearse(s->deployment, s->deploy, s->ctx, e)
+                 : 0;
+
+    for (size_t i = 0; rc == 0 && i < st->count; i++) {
+        const struct stored *it = st->items[i];
+
+        if (it->tie != NULL)
+            (void)fprintf(c->err, "%s stays on %s, but is no longer used\n", host_path_of(st, it),
+                          it->tie->hostname);
+    }
+    return rc;
+}
+
 /* Keeps the ties that the deployment ends, but not those whose paths have volumes now. */
 static void record_ties(const struct seeding *s, bool failed)
 {
@@ -428,6 +455,8 @@ int seed_volumes(const struct seeding *s, struct err *e)
     folder_record_forget_deleted(&st->record, &st->volumes);
     for (size_t i = 0; rc == 0 && i < st->count; i++)
         rc = st->items[i]->user != NULL ? seed_one(s, st->items[i], plan, &stopped, e) : 0;
+    if (rc == 0)
+        rc = leave_folders(s, e);
     for (struct folder_sent *sent = st->record.sent; rc == 0 && sent != NULL; sent = sent->next)
         record_uses(s, sent);
     record_ties(s, rc < 0);

@@ -252,32 +252,27 @@ static const char *root_of(const struct bind_paths *paths, const struct bind_pat
 }
 
 int stored_bring(struct storage *st, const struct bind_paths *paths, const struct bind_path *b,
-                 const Skep__Node *asked, struct err *e)
+                 struct folder_tie from, struct err *e)
 {
     const struct folder_tie *tie = folder_record_find_tie(&st->record, st->p, b->bind->source);
 
+    /* --send does not replace a folder that a service has, as that would not be stopped. */
     if (holder_of(st, b->key) != NULL || strcmp(root_of(paths, b), b->key) != 0 ||
-        is_listed(st, &st->send, b->key) || (tie == NULL && asked == NULL))
+        (is_listed(st, &st->send, b->key) && (tie == NULL || !tie->deployed)))
         return 0;
-    if (tie == NULL) {
-        const struct folder_tie there = { .path = b->bind->source,
-                                          .node_id = asked->id,
-                                          .hostname = node_name(asked),
-                                          .dir = st->p->dir };
-
-        tie = arena_dup(arena_of(st), &there, sizeof(there));
-    }
-    const Skep__Node *node = node_of_tie(st, tie);
-    const char *path = bind_path_rebase(st->p, b->bind->source, tie->dir);
-    enum host_path_state state =
-        node != NULL ? st->look(st->p->ctl, node, path) : HOST_PATH_UNKNOWN;
+    const Skep__Node *node = node_of_tie(st, &from);
+    enum host_path_state state = st->look(st->p->ctl, node, from.path);
 
     if (state == HOST_PATH_UNKNOWN)
         return err_set(e, ERR_PRECONDITION,
                        "the mirror needs the data of %.40s on %.30s; that needs an admin, and a "
                        "ready node whose agentd is 0.5.0 or later and has \"engine-calls all\"",
-                       path, tie->hostname);
-    return state == HOST_PATH_MISSING ? 0 : convert(st, b, tie, e);
+                       from.path, from.hostname);
+    if (state == HOST_PATH_MISSING || (state == HOST_PATH_EMPTY && tie == NULL))
+        return 0;
+    if (tie != NULL && strcmp(tie->dir, from.dir) == 0)
+        from.path = tie->path; /* it may be a folder around b, which convert() refuses */
+    return convert(st, b, arena_dup(arena_of(st), &from, sizeof(from)), e);
 }
 
 /* ---- no empty start ---- */

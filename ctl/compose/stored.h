@@ -44,10 +44,9 @@ int stored_find(struct storage *st, const struct bind_paths *paths, struct err *
 void stored_offer(const struct storage *st, struct bind_path *b);
 /* Tells whether a volume can hold the path. */
 bool stored_can_hold(const struct storage *st, const struct bind_path *b);
-/* Plans the copy of a marked path's data from its host, as --store does: from the host of its tie,
- * or else from `asked`, which may be NULL. */
+/* Plans the copy of a marked path's data from a node of the cluster, as --store does. */
 int stored_bring(struct storage *st, const struct bind_paths *paths, const struct bind_path *b,
-                 const Skep__Node *asked, struct err *e) MUST_CHECK;
+                 struct folder_tie from, struct err *e) MUST_CHECK;
 /* Gives the marked paths their volumes, and changes their mounts in the plan. */
 int stored_mount(struct storage *st, const struct bind_paths *paths, struct stack_plan *plan,
                  struct err *e) MUST_CHECK;

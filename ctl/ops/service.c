@@ -69,7 +69,7 @@ static int check_update_limits(struct context *c, const Skep__ServiceSpec *spec,
     return 0;
 }
 
-/* Refuses routes and backup settings that would have no effect: an older leader ignores them. */
+/* Refuses routes, mirrors and backup settings that an older leader would ignore. */
 static int check_effective(struct context *c, const Skep__ServiceSpec *spec, struct err *e)
 {
     if (spec == NULL || spec->task == NULL)
@@ -83,6 +83,8 @@ static int check_effective(struct context *c, const Skep__ServiceSpec *spec, str
                            "under deploy.labels",
                            k->labels[i]->key);
     }
+    if (spec->mirror != NULL)
+        return cluster_need_level(c, LEVEL_6, "a mirror", e);
     if (route_option_of_level_6(spec->https) != NULL)
         return cluster_need_level(c, LEVEL_6, route_option_of_level_6(spec->https), e);
     if (spec->backup != NULL)

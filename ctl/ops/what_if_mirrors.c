@@ -68,7 +68,7 @@ static json_t *mirror_json(struct arena *a, const struct mirror_loss *l, const S
                                    : would_serve(l, second) ? second
                                                             : NULL;
     json_t *name = json_string(redact_printable(a, m->spec->annotations->name, TEXT_WIDTH));
-    bool follow = take_volumes(l, m, name, report);
+    bool follow = take_volumes(l, m, name, report) && !m->in_doubt;
     const char *outcome = left == NULL || !follow ? "wait" : left == first ? "stay" : "failover";
 
     return json_pack("{sossss}", "Name", name, "Outcome", outcome, "Node",

@@ -263,6 +263,7 @@ static void print_mirrors(struct printer *p, const json_t *report)
         (void)fprintf(p->out, "\n%zu mirror%s would lose a host:\n", count, count == 1 ? "" : "s");
     for (size_t i = 0; i < shown; i++)
         print_mirror(p, json_array_get(list, i), json_is_true(keep));
+    print_more(p, (long long)(count - shown));
 }
 
 /* ---- visitors ---- */

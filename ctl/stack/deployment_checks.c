@@ -7,6 +7,7 @@
 #include "ctl/ops/history.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/stack/deployment.h"
+#include "ctl/stack/mirrors.h"
 
 /* Gives the plan its own copies of what a deployment changes. */
 static void unshare_plan(struct arena *a, struct stack_plan *p)
@@ -38,8 +39,11 @@ static int try_copy(const struct deployment *d, deployment_fn *deploy, const voi
     c->out = c->err = ctl_discard();
     int rc = deploy(&copy, ctx, e);
 
-    /* A single write cannot be half done, so it needs no check. */
-    if (run->refused || (rc == 0 && (!run->results_only || run->count > 1 || d->builds)))
+    /* A single write cannot be half done, so it needs no check, unless builds or the copies of
+     * folders for a mirror come before it. */
+    bool prepares = d->builds || stack_mirrors_asked(&d->plan);
+
+    if (run->refused || (rc == 0 && (!run->results_only || run->count > 1 || prepares)))
         rc = dry_run_ask(run, e);
     dry_run_end(run);
     (void)fclose(c->out);

@@ -30,4 +30,13 @@ says "a path of the host is named before" '^Not mirrored: /opt of shop_a is a pa
 says_not "the first service has not changed" 'MIRROR=1G' ctl service inspect shop_a
 says_not "the folder was not copied" folder ctl volume ls
 says_not "no service was stopped" Stopping echo "$out"
+
+cat >"$dir/compose.yaml" <<'END'
+x-skep: {mirror: "${MIRROR:-false}"}
+services:
+  db: {image: busybox, command: sleep 3600, stop_grace_period: 0s, volumes: ["./files:/files"]}
+END
+out=$(compose up -d --pull never 2>&1)
+says "a single service is refused too" 'mirror shop needs two hosts' echo "$out"
+says_not "that happens before it is stopped" Stopping echo "$out"
 finish

@@ -71,7 +71,7 @@ static int fetch_view(struct ctl *c, struct volume_view *ret, struct err *e)
 
 static const struct column columns[] = { COLUMNS, { 0 } };
 static const struct listing listing = { columns, TABLE, RAW };
-/* Scripts read the columns, so the last one appears only with mirrors, or when it is asked for. */
+/* Scripts read the columns, so the last one appears only if a row needs it, or a format. */
 static const struct column mirror_columns[] = { COLUMNS, { "Mirror", "MIRROR" }, { 0 } };
 static const struct listing mirror_listing = { mirror_columns, TABLE "\t{{.Mirror}}",
                                                RAW "mirror: {{.Mirror}}\n" };
@@ -213,9 +213,10 @@ int volume_ls_of(struct ctl *c, const struct objects *services)
             volumes[count++] = list.items[i]->volume;
     }
     qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
-    bool mirrors =
-        view.mirrors.count > 0 || strstr(flags_string(c->flags, "format"), ".Mirror") != NULL;
+    bool mirrors = strstr(flags_string(c->flags, "format"), ".Mirror") != NULL;
 
+    for (size_t i = 0; view.mirrors.count > 0 && i < count; i++)
+        mirrors |= volume_view_mirror(&c->arena, &view, volumes[i])[0] != '\0';
     for (size_t i = 0; i < count; i++) {
         json_t *o = row(c, &view, volumes[i]);
 

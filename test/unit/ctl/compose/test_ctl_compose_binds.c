@@ -509,6 +509,60 @@ TEST(a_mirror_takes_a_new_folder_from_the_named_node_and_leaves_a_bound_service_
     ck_assert_str_eq(storage.items[0]->tie->node_id, "w1id");
 }
 
+/* Leaves what `down` does of a project that had ./data on m1. */
+static void run_and_remove(void)
+{
+    storage.available = true;
+    ck_assert_int_eq(place(DATA, ""), 0);
+    deploy();
+    folder_record_add_services(&storage.record, &services);
+    storage.record.ties->deployed = false;
+    services = nothing;
+    ck_assert_int_eq(mkdir(path_of("data"), 0755), 0);
+    on_hosts = HOST_PATH_FILLED;
+}
+
+TEST(a_mirror_takes_a_folder_from_where_its_service_would_run)
+{
+    run_and_remove();
+    ck_assert_int_eq(place(DATA MIRROR, ""), 0);
+    ck_assert_str_eq(storage.items[0]->tie->node_id, "m1id");
+    cluster.asked = nodes.items[1]->node;
+    ck_assert_int_eq(place(DATA MIRROR, ""), 0);
+    ck_assert_str_eq(storage.items[0]->tie->node_id, "w1id");
+}
+
+TEST(a_mirror_does_not_take_one_of_two_hosts_folders)
+{
+    storage.available = true;
+    ck_assert_int_eq(place("volumes: ['./data/a:/d']",
+                           "volumes: ['./data/b:/d'], deploy: "
+                           "{placement: {constraints: [node.hostname == w1]}}"),
+                     0);
+    deploy();
+    on_hosts = HOST_PATH_FILLED;
+    ck_assert_int_eq(place(DATA MIRROR, DATA MIRROR), -ERR_PRECONDITION);
+    assert_has(e.message, "shares data with a service on");
+}
+
+TEST(a_mirror_does_not_let_a_checkout_replace_a_folder_in_use)
+{
+    storage.available = true;
+    ck_assert_int_eq(place(DATA, ""), 0);
+    deploy();
+    on_hosts = HOST_PATH_FILLED;
+    strings_add(&c.arena, &storage.send, "./data");
+    ck_assert_int_eq(place(DATA MIRROR, ""), -ERR_INVALID);
+}
+
+TEST(a_folder_that_is_larger_than_its_mirror_is_refused)
+{
+    storage.available = true;
+    ck_assert_int_eq(place("volumes: ['./site:/s'], x-skep: {mirror: 4}", ""), -ERR_PRECONDITION);
+    assert_has(e.message, "./site has 5");
+    ck_assert_int_eq(place("volumes: ['./site:/s'], x-skep: {mirror: 5}", ""), 0);
+}
+
 static struct folder_sent *remember_volume(const char *path, bool is_file)
 {
     struct folder_sent *sent = folder_record_add_sent(&storage.record, path);

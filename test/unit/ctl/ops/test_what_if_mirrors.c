@@ -23,6 +23,7 @@ static const struct {
     { "n1", "READY", "STALE", "wait", true, "no remaining host has all", "wait with its mirror p" },
     { "n1", "DISCONNECTED", "CURRENT", "wait", true, "no remaining host has all", "1 volume" },
     { "n1", "READY", "CURRENT", "wait", true, "would wait, although n2", "1 volume" },
+    { "n2", "READY", "CURRENT mirror.in_doubt=true", NULL, true, "would wait, although n1", "" },
 };
 
 static void add(struct arena *a, struct objects *list, const char *assignments)
