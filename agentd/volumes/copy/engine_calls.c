@@ -28,6 +28,10 @@ struct call {
     json_t *answer; /* of a success; the caller frees it */
 };
 
+/* The engine removes a volume by its name. While this is held, no job puts one with data in the
+ * place of a stub. */
+static pthread_mutex_t naming = PTHREAD_MUTEX_INITIALIZER;
+
 static bool is_canceled(void *job)
 {
     return job_check(job, NULL) < 0;
@@ -151,7 +155,7 @@ int engine_volume_get(struct volumes_job *job, struct engine_volume *ret, struct
     if (rc == 0 && is_stub_in_the_way(job, ret)) {
         rc = engine_remove_ended_tasks(job, e);
         if (rc == 0)
-            rc = engine_volume_delete(job, job->volume, e);
+            rc = engine_stub_remove(job, job->volume, &ret->place, e);
         if (rc >= 0)
             rc = inspect_volume(job, ret, e);
     }
@@ -224,8 +228,11 @@ static int post_volume(struct volumes_job *job, const char *name, json_t *reques
     (void)json_object_set_new(request, "Driver", json_string("local"));
     CLEANUP_FREE char *body = json_dumps(request, JSON_COMPACT);
     struct call c = { .method = "POST", .body = body };
+
+    (void)pthread_mutex_lock(&naming);
     int rc = call_engine(job, &c, "/volumes/create", e);
 
+    (void)pthread_mutex_unlock(&naming);
     return rc < 0 ? err_wrap(e, rc, "cannot create volume %s", name) : 0;
 }
 
@@ -266,16 +273,30 @@ static int remove_unless_used(struct volumes_job *job, const char *path, struct 
     return rc == 0 || c.status == 404 ? 1 : rc;
 }
 
-int engine_volume_delete(struct volumes_job *job, const char *name, struct err *e)
+int engine_stub_remove(struct volumes_job *job, const char *name, const struct id *mirror,
+                       struct err *e)
 {
     CLEANUP_FREE char *path = xasprintf("/volumes/%s", name);
+    struct call c = { .method = "GET" };
 
-    return remove_unless_used(job, path, e);
+    (void)pthread_mutex_lock(&naming);
+    int rc = call_engine(job, &c, path, e);
+    const struct id found = place_of_stub(
+        job->v->o.mirrors, name, docker_json_str(docker_json_get(c.answer, "Options"), "device"));
+
+    if (rc == 0 && id_equal(&found, mirror))
+        rc = remove_unless_used(job, path, e);
+    (void)pthread_mutex_unlock(&naming);
+    json_decref(c.answer);
+    return c.status == 404 ? 1 : rc;
 }
 
 int engine_volume_remove(struct volumes_job *job, const struct engine_volume *volume, struct err *e)
 {
-    int rc = volume->hidden ? 0 : engine_volume_delete(job, job->volume, e);
+    CLEANUP_FREE char *path = xasprintf("/volumes/%s", job->volume);
+    int rc = place_is_mirror(&volume->place)
+                 ? engine_stub_remove(job, job->volume, &volume->place, e)
+                 : remove_unless_used(job, path, e);
 
     if (rc < 0 || !place_is_mirror(&volume->place))
         return MIN(rc, 0);

@@ -129,8 +129,10 @@ int engine_stub_create(struct volumes_job *job, const char *name, const struct i
 /* Removes job->volume, which has no files. The engine keeps what a container refers to. */
 int engine_volume_remove(struct volumes_job *job, const struct engine_volume *volume,
                          struct err *e) MUST_CHECK;
-/* Removes only the engine's volume. Returns 1 if it is gone, and 0 if a container refers to it. */
-int engine_volume_delete(struct volumes_job *job, const char *name, struct err *e);
+/* Returns 1 if the stub is gone, and 0 if a container refers to it or another volume has its name.
+ */
+int engine_stub_remove(struct volumes_job *job, const char *name, const struct id *mirror,
+                       struct err *e);
 /* Returns the engine's answer that lists the volumes of its own driver. */
 json_t *engine_local_volumes(struct volumes_job *job, struct err *e);
 /* Returns the engine's list of the containers that mount job->volume, in any state. */

@@ -53,7 +53,7 @@ void stubs_follow(struct volumes_job *job, const struct volume_list *on_mirror)
 
         if (id_equal(&mirror, &job->mirror) &&
             place_has(job->v->o.mirrors, &mirror, name, NULL) == 0 &&
-            engine_volume_delete(job, name, &e) < 0)
+            engine_stub_remove(job, name, &mirror, &e) < 0)
             return;
     }
 }
@@ -73,7 +73,7 @@ void stubs_leave_out(struct volumes_job *job, struct volume_list *list)
             continue;
         }
         if (mirrors_are_known(m) && !mirrors_is_usable(m, mirror.s))
-            (void)engine_volume_delete(job, v->name, &e); /* or the next survey does */
+            (void)engine_stub_remove(job, v->name, &mirror, &e); /* or the next survey does */
         listed_volume_deinit(v);
     }
     list->count = kept;
@@ -97,7 +97,7 @@ int stubs_remove_volume(struct volumes_job *job, struct err *e)
     CLEANUP_FREE char *bin = xasprintf("%s/" VOLUMES_TEMPORARY "%" PRIx64, copies, random_u64());
     CLEANUP_FREE char *folder = parent_of(volume.path);
 
-    rc = engine_volume_delete(job, job->volume, e);
+    rc = engine_stub_remove(job, job->volume, &volume.place, e);
     if (rc <= 0) /* a container refers to it, which the engine says in its own words */
         return rc;
     /* An interrupted removal must not leave a part of the volume. */
@@ -140,7 +140,7 @@ static int release_stub(struct volumes_job *job, const char *mountpoint, struct 
     while (umount2(mountpoint, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
         continue;
     rc = engine_remove_ended_tasks(job, e);
-    return rc < 0 ? rc : engine_volume_delete(job, job->volume, e);
+    return rc < 0 ? rc : engine_stub_remove(job, job->volume, &job->mirror, e);
 }
 
 int stubs_release(struct volumes_job *job, struct err *e)

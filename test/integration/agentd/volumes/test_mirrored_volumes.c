@@ -125,9 +125,11 @@ static const char *listed(const char *name)
 {
     const char *places = "";
 
-    free(TAKE_PTR(inventory));
-    inventory_start(agent->inventory, true);
-    UNTIL(inventory != NULL);
+    for (int i = 0; i < 2; i++) { /* the first may have been under way */
+        free(TAKE_PTR(inventory));
+        inventory_start(agent->inventory, true);
+        UNTIL(inventory != NULL);
+    }
     for (size_t i = 0; i < inventory->n_volumes; i++) {
         const Skep__InventoryVolume *v = inventory->volumes[i];
 
@@ -577,4 +579,17 @@ TEST(a_volume_is_exported_and_replaced_on_its_mirror)
     r = run_job(
         (struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-3", .other_id = ASIDE });
     sh(arena_printf(&arena, "grep -q order %s/file", r.path));
+}
+
+/* A move off the mirror may end between the engine's list and the survey. */
+TEST(a_survey_never_removes_the_volume_that_has_replaced_a_stub)
+{
+    const struct listed_volume stub = { .name = xstrdup("db"),
+                                        .folder = xstrdup(""),
+                                        .device = xasprintf("%s/volumes/db/_data", getenv("M")) };
+    const struct volume_list list = { .items = xmemdup(&stub, sizeof(stub)), .count = 1 };
+
+    sh("docker volume create db >/dev/null; echo order >engine/volumes/db/_data/file");
+    (void)run_job((struct volumes_request){ VOLUMES_SURVEY, .list = &list });
+    sh("test -s engine/volumes/db/_data/file");
 }
