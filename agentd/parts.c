@@ -721,10 +721,9 @@ bool parts_create(struct agent *ag, struct err *e)
     if (networks_net(ag->networks) != NULL)
         link_enable_networks(ag->link);
     ag->routes = new_routes(ag, e);
-    if (ag->routes != NULL)
-        ag->entrance = entrance_new(ag->loop, ag->description, e);
-    if (ag->entrance == NULL)
+    if (ag->routes == NULL)
         return false;
+    ag->entrance = entrance_new(ag->loop, ag->description);
     ag->attached = new_attached(ag, e);
     if (ag->attached == NULL)
         return false;

@@ -14,7 +14,6 @@
 enum {
     CHECK_MS = 250,       /* between comparisons with the kernel on a host that has an address */
     STAND_BY_MS = 1000,   /* on the other hosts */
-    IDLE_MS = 5000,       /* in a cluster without floating addresses */
     ANNOUNCEMENTS = 8,    /* after a change, one with each comparison */
     RETRY_MS = 30 * 1000, /* a host that failed to add an address offers itself again */
     OWN_REPORTED_MAX = 32,
@@ -44,10 +43,10 @@ struct slot {
 struct entrance {
     struct loop *loop;
     struct description *description;
-    struct nl nl;
+    struct nl nl; /* is open only while there is something to compare */
     struct loop_timer timer;
     struct slot slots[2];
-    bool assigned;
+    bool assigned; /* the leader has spoken since there was something to compare */
     struct handover handover;
     struct addresses found;
 };
@@ -210,6 +209,11 @@ static void compare(struct entrance *en, struct slot *s)
         s->error = s->failure;
 }
 
+static bool has_address(const struct entrance *en)
+{
+    return en->slots[0].ip.family != 0 || en->slots[1].ip.family != 0;
+}
+
 static void report(struct entrance *en)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -218,7 +222,7 @@ static void report(struct entrance *en)
 
     r.assigned = en->assigned;
     for (size_t i = 0; i < en->found.count && r.n_own_addresses < OWN_REPORTED_MAX; i++) {
-        if (!en->found.items[i].floats)
+        if (!en->found.items[i].floats && has_address(en))
             LIST_ADD(&a, r.n_own_addresses, r.own_addresses,
                      arena_strdup(&a, ip_net_format(&en->found.items[i].net, text)));
     }
@@ -237,21 +241,35 @@ static void report(struct entrance *en)
     description_set_floating(en->description, &r);
 }
 
+static bool load(struct entrance *en)
+{
+    return (en->nl.fd >= 0 || nl_open(&en->nl, NETLINK_ROUTE, -1, NULL) == 0) &&
+           addresses_load(&en->nl, &en->found, NULL) == 0;
+}
+
+/* Rests until the next assignment once neither the cluster nor the kernel has a floating address.
+ */
 static void check(void *ctx, uint64_t now_ms)
 {
     struct entrance *en = ctx;
-    bool loaded = addresses_load(&en->nl, &en->found, NULL) == 0;
-    uint64_t pause_ms = IDLE_MS;
+    bool loaded = load(en), goes_on = !loaded || has_address(en);
+    bool is_wanted = en->slots[0].wanted || en->slots[1].wanted;
 
-    for (struct slot *s = en->slots; s < en->slots + ARRAY_LEN(en->slots); s++) {
-        if (loaded)
-            compare(en, s);
-        if (s->ip.family != 0)
-            pause_ms = MIN(pause_ms, (uint64_t)(s->wanted ? CHECK_MS : STAND_BY_MS));
-    }
-    if (loaded)
+    if (loaded) {
+        for (size_t i = 0; i < en->found.count; i++)
+            goes_on |= en->found.items[i].floats;
+        for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
+            compare(en, &en->slots[i]);
         report(en);
-    loop_timer_set(en->loop, &en->timer, now_ms + pause_ms, check, en);
+    }
+    if (goes_on) {
+        loop_timer_set(en->loop, &en->timer, now_ms + (is_wanted ? CHECK_MS : STAND_BY_MS), check,
+                       en);
+    } else {
+        loop_timer_cancel(en->loop, &en->timer);
+        handover_deinit(&en->handover);
+        nl_close(&en->nl);
+    }
 }
 
 /* ---- the leader's word ---- */
@@ -288,7 +306,7 @@ void entrance_assign(struct entrance *en, Skep__FloatingAssignment *const *assig
 {
     const Skep__FloatingAssignment *given[ARRAY_LEN(en->slots)] = { NULL };
     struct ip ips[ARRAY_LEN(en->slots)] = { { 0 } }, ip;
-    bool changed = !en->assigned;
+    bool changed = false;
 
     for (size_t i = 0; i < count; i++) {
         if (ip_parse(assignments[i]->address, &ip, NULL) < 0)
@@ -298,7 +316,7 @@ void entrance_assign(struct entrance *en, Skep__FloatingAssignment *const *assig
     }
     for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
         changed |= assign(&en->slots[i], given[i], &ips[i], loop_now_ms(en->loop));
-    en->assigned = true;
+    en->assigned |= changed;
     if (changed)
         check(en, loop_now_ms(en->loop));
 }
@@ -330,17 +348,15 @@ bool entrance_delays_shutdown(const struct entrance *en, uint64_t began_ms)
 
 /* ---- life ---- */
 
-struct entrance *entrance_new(struct loop *loop, struct description *description, struct err *e)
+struct entrance *entrance_new(struct loop *loop, struct description *description)
 {
     struct entrance *en = xcalloc(1, sizeof(*en));
 
     en->loop = loop;
     en->description = description;
     en->nl = (struct nl)NL_CLOSED;
-    if (nl_open(&en->nl, NETLINK_ROUTE, -1, e) < 0 || addresses_load(&en->nl, &en->found, e) < 0) {
-        entrance_free(en);
-        return NULL;
-    }
+    if (!load(en))
+        en->found.count = 0;
     for (const struct host_address *a = en->found.items; a < en->found.items + en->found.count;
          a++) {
         if (!a->floats)

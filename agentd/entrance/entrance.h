@@ -7,8 +7,9 @@
 #include "common/loop.h"
 #include "proto/floating.pb-c.h"
 
-/* Adopts the addresses that an earlier agent has left on this host. */
-struct entrance *entrance_new(struct loop *loop, struct description *description, struct err *e);
+/* Adopts the addresses that an earlier agent has left on this host. Without one, it does nothing
+ * until the leader names an address. */
+struct entrance *entrance_new(struct loop *loop, struct description *description);
 /* Leaves the addresses where they are. NULL is allowed. */
 void entrance_free(struct entrance *en);
 

@@ -67,17 +67,26 @@ static bool names(const char *text, const struct ip *ip)
     return ip_net_parse_host(text, &net, NULL) == 0 && ip_equal(&net.address, ip);
 }
 
-const Skep__Node *floating_owner(const struct store *s, const struct ip *ip)
+bool floating_is_own(const Skep__Node *node, const struct ip *ip)
 {
-    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
-        const Skep__FloatingReport *report = report_of(node);
-        const Skep__NodeDescription *d = node->description;
-        bool owns = (node->status != NULL && names(node->status->address, ip)) ||
-                    (d != NULL && d->network != NULL && names(d->network->data_path_address, ip));
+    const Skep__FloatingReport *report = report_of(node);
+    const Skep__NodeDescription *d = node->description;
+    bool owns = (node->status != NULL && names(node->status->address, ip)) ||
+                (d != NULL && d->network != NULL && names(d->network->data_path_address, ip));
 
-        for (size_t i = 0; i < report->n_own_addresses; i++)
-            owns |= names(report->own_addresses[i], ip);
-        if (owns)
+    for (size_t i = 0; i < report->n_own_addresses; i++)
+        owns |= names(report->own_addresses[i], ip);
+    return owns;
+}
+
+const Skep__Node *floating_owner(const struct store *s, const char *address)
+{
+    struct ip ip;
+
+    if (ip_parse(address, &ip, NULL) < 0)
+        return NULL;
+    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+        if (!node_is_down(node) && floating_is_own(node, &ip))
             return node;
     }
     return NULL;
@@ -151,6 +160,8 @@ const Skep__Node *floating_successor(const struct store *s, const char *address,
     const Skep__Node *best = NULL;
     bool link_needed = needs_link(s, address);
 
+    if (floating_owner(s, address) != NULL) /* an announcement would cut that host off */
+        return NULL;
     for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
         if ((f != NULL && strcmp(f->node_id, node->id) == 0) ||
             obstacle_of(&a, node, address, has_routes, link_needed) != NULL)

@@ -55,8 +55,11 @@ check "which is paused, and so comes last" ctl node update --availability pause 
 says "what-if says that a host's visitors would fail" "address of m1 itself would fail" ctl node what-if m1
 
 refuses "a host's address is refused" "address of node m2" set_floating --floating-address 10.77.0.12
-eventually 10 "also one that the cluster does not use" fails_with "address of node m2" set_floating --floating-address fd77::12
 refuses "and a subnet" "without a prefix" set_floating --floating-address "$V4/24"
+check "an address of m2 that the cluster does not know yet" set_floating --floating-address fd77::12
+eventually 20 "is a problem" fails_with "node m2 has it as its own" ctl status
+says_not "and no other host takes it" "fd77::12/" on_each 'm1 m3' ip -o addr
+check "it is removed" set_floating --floating-address ''
 check "an IPv4 address" set_floating --floating-address "$V4"
 check "and then an IPv6 address" set_floating --floating-address "$V6"
 eventually 20 "one host holds both" is_held || finish

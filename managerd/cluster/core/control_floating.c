@@ -14,6 +14,26 @@ static const char *subnet_with(Skep__IpamConfig *const *ipam, size_t count, cons
     return NULL;
 }
 
+/* Agents tell their links only after they have heard of an address, but their routes always. */
+static bool has_route(const struct store *s, const char *address)
+{
+    struct ip_net route;
+    struct ip ip;
+
+    if (ip_parse(address, &ip, NULL) < 0)
+        return false;
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__NodeDescription *d = ((const Skep__Node *)o)->description;
+
+        for (size_t i = 0; d != NULL && d->network != NULL && i < d->network->n_routes; i++) {
+            if (ip_net_parse(d->network->routes[i], &route, NULL) == 0 && ip_net_has(&route, &ip))
+                return true;
+        }
+    }
+    return false;
+}
+
 static int check_unused(const struct store *s, const char *address, struct err *e)
 {
     struct ip ip;
@@ -21,13 +41,14 @@ static int check_unused(const struct store *s, const char *address, struct err *
 
     if (rc < 0)
         return rc;
-    const Skep__Node *owner = floating_owner(s, &ip);
-
-    if (owner != NULL)
-        return err_set(e, ERR_INVALID,
-                       "--floating-address: %s is an address of node %.64s; choose one that no "
-                       "host has, because Skep adds it by itself",
-                       address, object_name(&owner->base));
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        if (floating_is_own((const Skep__Node *)o, &ip))
+            return err_set(e, ERR_INVALID,
+                           "--floating-address: %s is an address of node %.64s; choose one that "
+                           "no host has, because Skep adds it by itself",
+                           address, object_name(o));
+    }
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
          o = store_next(s, o)) {
         const Skep__Network *n = (const Skep__Network *)o;
@@ -57,7 +78,7 @@ int control_floating_check(const struct control_env *env, const Skep__ClusterSpe
 
         if (rc < 0)
             return rc;
-        if (next->hook[0] == '\0' && !floating_has_link(s, address) &&
+        if (next->hook[0] == '\0' && !has_route(s, address) &&
             subject->warning_count < CONTROL_WARNINGS_MAX)
             subject->warnings[subject->warning_count++] =
                 arena_printf(env->arena,

@@ -7,15 +7,20 @@
 #include "managerd/model/visitors.h"
 
 #define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
+#define OWNER_ADVICE "Remove it from that host's configuration, or choose another address"
 
 enum { REASONS_MAX = 3 };
 
 /* Says of the first few nodes, other than the holder, why they cannot take the address. */
 static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
 {
+    const Skep__Node *owner = floating_owner(s->store, f->address);
     const char *text = "";
     size_t count = 0;
 
+    if (owner != NULL)
+        return arena_printf(s->arena, ": node %s has it as its own. " OWNER_ADVICE,
+                            object_name(&owner->base));
     for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE);
          o != NULL && count < REASONS_MAX; o = store_next(s->store, o)) {
         const char *why =
@@ -69,15 +74,11 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
 static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
 {
     const char *summary = arena_printf(s->arena, "may lose the visitors of %s", f->address);
-    const Skep__Node *owner = NULL;
-    struct ip ip;
+    const Skep__Node *owner = floating_owner(s->store, f->address);
 
-    if (ip_parse(f->address, &ip, NULL) == 0)
-        owner = floating_owner(s->store, &ip);
-    if (owner != NULL && !node_is_down(owner))
+    if (owner != NULL)
         scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
-                    "Node %s has the floating address as its own. Remove it from that host's "
-                    "configuration",
+                    "Node %s has the floating address as its own, so it cannot move. " OWNER_ADVICE,
                     object_name(&owner->base));
     else if (floating_settings(s->store)->hook[0] == '\0' &&
              !floating_has_link(s->store, f->address))

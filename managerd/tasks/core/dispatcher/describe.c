@@ -103,15 +103,17 @@ static char *clean_text(struct arena *a, const char *text)
 }
 
 /* An agent that has just started does not know the addresses yet, and must not lose them for it. */
-static Skep__FloatingReport *floating_of(const Skep__NodeDescription *old,
+static Skep__FloatingReport *floating_of(const struct store *s, const Skep__NodeDescription *old,
                                          const Skep__FloatingReport *sent, struct arena *a)
 {
+    if (sent == NULL)
+        return NULL;
+    if (!sent->assigned)
+        return old != NULL && floating_settings(s)->n_addresses > 0 ? old->floating : NULL;
     Skep__FloatingReport *r = MESSAGE_NEW(a, floating_report);
 
     for (size_t i = 0; i < MIN(sent->n_own_addresses, (size_t)FLOATING_OWN_ADDRESSES_MAX); i++)
         LIST_ADD(a, r->n_own_addresses, r->own_addresses, clean_text(a, sent->own_addresses[i]));
-    if (!sent->assigned && old != NULL && old->floating != NULL)
-        sent = old->floating;
     for (size_t i = 0; i < MIN(sent->n_statuses, (size_t)FLOATING_ADDRESSES_MAX); i++) {
         Skep__FloatingStatus *status = MESSAGE_NEW(a, floating_status);
 
@@ -146,8 +148,6 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         d->disk_full = old->disk_full;
     d->disk_unknown = false;
     d->no_proxy = clean_text(a, new->no_proxy);
-    if (new->floating != NULL)
-        d->floating = floating_of(old, new->floating, a);
     if (old == NULL || strcmp(old->hostname, new->hostname) != 0) {
         d->hostname = arena_alloc(a, HOST_NAME_CHARS + 1);
         host_name_clean(new->hostname, d->hostname);
@@ -179,8 +179,9 @@ Skep__NodeDescription *describe_node(struct dispatcher *d, const struct core_env
     Skep__NodeDescription *now = described(old->description, c->description, a);
     char *problem = address_problem(env, old, c, a);
 
-    if (level_of_cluster(env->store) <
-        LEVEL_6) { /* they are omitted, and would count as a change */
+    now->floating = floating_of(env->store, old->description, now->floating, a);
+    /* Below that level they are omitted, and would count as a change. */
+    if (level_of_cluster(env->store) < LEVEL_6) {
         now->floating = NULL;
         now->proxy_fails = false;
     }

@@ -142,6 +142,18 @@ TEST(a_new_address_waits_a_while_for_the_best_host)
     ck_assert_str_eq(floating_find(w.store, "2001:db8::50")->node_id, "n2");
 }
 
+TEST(no_host_gets_an_address_that_another_has_as_its_own)
+{
+    ck_assert_int_eq(set(SET "192.0.2.51"), 0);
+    change("n1", STATUS "address=192.0.2.51 " STATUS "held=false " STATUS
+                        "error=own description.floating.own_addresses[1]=192.0.2.51/24");
+    change("n2", STATUS "address=192.0.2.51");
+    world_run_ms(&w, 6000);
+    ck_assert_str_eq(floating_find(w.store, "192.0.2.51")->node_id, "");
+    change("n1", "description.floating.own_addresses[1]=192.0.2.52/24");
+    ck_assert_str_eq(floating_find(w.store, "192.0.2.51")->node_id, "n2");
+}
+
 static const char *const obstacles[] = {
     "status.state=NODE_DOWN",         "status.state=NODE_DISCONNECTED",
     "description.network.error=oops", "spec.availability=AVAILABILITY_DRAIN",

@@ -378,6 +378,18 @@ TEST_LOOP(one_bad_address_costs_one_write_and_no_order, 0, ARRAY_LEN(faults))
     EXPECT_ROUTE(READY, 1);
 }
 
+TEST_LOOP(a_floating_address_is_no_wrong_record, 0, 2)
+{
+    change(store_cluster(w.store), "floating[0].address=" STRANGER " floating[0].hostname=n1");
+    if (_i == 1)
+        change(store_cluster(w.store), "floating[0].arrived=true");
+    sim_ca_resolve(&ca, STRANGER, ANSWER_NONE);
+    pass_minutes(2); /* the first failure is not reported, because the proxy may be starting */
+    ck_assert_uint_eq(first_route(1)->reason, REASON(HTTP_PORT_CLOSED));
+    ck_assert_ptr_nonnull(
+        strstr(first_route(1)->error, _i == 1 ? "port 80 of n1" : "no host serves yet"));
+}
+
 TEST(changing_errors_are_stored_ever_more_rarely)
 {
     for (unsigned i = 0; i < 200; i++) {

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/level.h"
 #include "test/lib/dispatcher_rig.h"
 #include "test/lib/unit.h"
 
@@ -483,7 +484,7 @@ TEST(agents_are_told_of_managers)
     ck_assert(dispatcher_managers_told(r.d));
 }
 
-static int open_of(const char *id, const char *hostname)
+static int open_with(const char *id, const char *hostname, Skep__FloatingReport *floating)
 {
     struct core_env env = { .store = r.core.f.s,
                             .now_ms = r.core.now_ms,
@@ -500,9 +501,38 @@ static int open_of(const char *id, const char *hostname)
     struct err e = { 0 };
 
     d.hostname = (char *)(uintptr_t)hostname;
+    d.floating = floating;
     d.resources = &resources;
     req.description = &d;
     return dispatcher_open(r.d, &c, &req, &answer, &e);
+}
+
+static int open_of(const char *id, const char *hostname)
+{
+    return open_with(id, hostname, NULL);
+}
+
+TEST_LOOP(a_new_agent_keeps_its_report_only_while_an_address_floats, 0, 2)
+{
+    Skep__Cluster *cluster = fixture_cluster(&r.core.f, "c");
+    Skep__FloatingSettings settings = SKEP__FLOATING_SETTINGS__INIT;
+    Skep__FloatingReport told = SKEP__FLOATING_REPORT__INIT, fresh = told;
+    char *address = (char *)"192.0.2.50";
+
+    settings.n_addresses = told.n_own_addresses = 1;
+    settings.addresses = told.own_addresses = &address;
+    told.assigned = true;
+    cluster->feature_level = LEVEL_6;
+    cluster->spec->floating = _i == 1 ? &settings : NULL;
+    core_rig_add(&r.core, cluster);
+    ck_assert_int_eq(open_with("n1", "n1", &told), 0);
+    run_for(500);
+    ck_assert_ptr_nonnull(store_node(r.core.f.s, "n1")->description->floating);
+    ck_assert_int_eq(open_with("n1", "n1", &fresh), 0);
+    run_for(500);
+    const Skep__FloatingReport *stored = store_node(r.core.f.s, "n1")->description->floating;
+
+    ck_assert_uint_eq(stored != NULL ? stored->n_own_addresses : 0, _i);
 }
 
 /* Who leaves on purpose is not waited for, does not come back by itself, and makes room for the
