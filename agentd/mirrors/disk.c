@@ -197,7 +197,6 @@ static void look_at_mount(const struct disk *d, struct side_facts *f)
     CLEANUP_FREE char *path = mirrors_path(d->mirrors, d->mirror.s);
     struct stat st;
 
-    f->device_bytes = drbd_device_bytes(&d->found);
     /* A look would make the file system busy for umount. */
     if (d->file_system_work != NULL && d->file_system_work->action != SIDE_GROW_FILE_SYSTEM)
         return;
@@ -223,6 +222,8 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
 
     if (d->found.data_loop >= 0)
         f.drbd = drbd_state_parse(proc, minor_of(&d->found));
+    if (f.drbd.exists)
+        f.device_bytes = drbd_device_bytes(&d->found);
     if (f.drbd.primary && d->mirror.s[0] != '\0')
         look_at_mount(d, &f);
     f.unlinked_ms =

@@ -156,10 +156,15 @@ static enum side_action let_go(const struct side_facts *f)
     return may_thaw && f->suspended_ms < wait_ms ? SIDE_NONE : SIDE_ABORT;
 }
 
+/* A resize on a primary waits for its writes, and keeps all other commands waiting. If the link
+ * broke meanwhile, nothing could thaw it. While there is a link, the secondary therefore asks. */
+static bool may_resize(const struct side_facts *f)
+{
+    return f->device_bytes < f->file_bytes && !f->drbd.suspended && !rests(f, SIDE_RESIZE);
+}
+
 static enum side_action keep_primary(const struct side_facts *f)
 {
-    bool grows = f->device_bytes < f->file_bytes && !rests(f, SIDE_RESIZE);
-
     /* A frozen primary does not wait for its peer. If that has rebooted, DRBD would acknowledge the
      * waiting writes without it. */
     if (!may_write_alone(f) && (!is_linked(f) || f->drbd.peer_disk == DRBD_DISKLESS)) {
@@ -167,8 +172,8 @@ static enum side_action keep_primary(const struct side_facts *f)
             return SIDE_DISCONNECT;
         return f->drbd.suspended ? SIDE_NONE : SIDE_SUSPEND;
     }
-    if (grows && !f->drbd.suspended && f->drbd.link != DRBD_SYNCING)
-        return SIDE_RESIZE;
+    if (may_resize(f) && !is_linked(f))
+        return f->drbd.link != DRBD_OFF ? SIDE_DISCONNECT : SIDE_RESIZE;
     return tend_link(f);
 }
 
@@ -217,6 +222,8 @@ static enum side_action next_for_device(const struct side_facts *f)
         return side_confirmed(f) != NULL ? SIDE_ATTACH : SIDE_NONE;
     if (f->drbd.primary)
         return keep_primary(f);
+    if (!is_active(f) && f->drbd.link == DRBD_CONNECTED && f->drbd.peer_primary && may_resize(f))
+        return SIDE_RESIZE;
     return is_active(f) ? become_primary(f) : tend_link(f);
 }
 

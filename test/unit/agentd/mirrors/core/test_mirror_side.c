@@ -195,6 +195,7 @@ static bool combine(unsigned n)
     f.given = take(&n, 2) ? &given : NULL;
     f.closing = take(&n, 2);
     f.mounted = take(&n, 2);
+    f.device_bytes = f.mounted ? 0 : MIB;
     f.resting = take(&n, 2) << SIDE_STORE;
     f.drbd.primary = take(&n, 2);
     f.drbd.suspended = take(&n, 2);
@@ -219,7 +220,7 @@ TEST(no_facts_lead_to_a_step_against_the_rule)
         if (next == SIDE_DELETE)
             EXPECT(f.given != NULL && given.remove && given.epoch >= EPOCH && !f.has_loops, "%u",
                    n);
-        if (next == SIDE_DOWN || next == SIDE_ABORT)
+        if (next == SIDE_DOWN || next == SIDE_ABORT || (next == SIDE_RESIZE && f.drbd.primary))
             EXPECT(f.drbd.link == DRBD_OFF, "%u", n);
     }
 }
