@@ -42,6 +42,12 @@ Skep__Mirror *mirrors_draft(struct arena *a, const char *name, uint64_t size_byt
     return m;
 }
 
+char *mirrors_retired_name(struct arena *a, const Skep__Mirror *m)
+{
+    return arena_printf(a, "%.40s.%.*s", m->spec->annotations->name, MIRRORS_RETIRED_ID_CHARS,
+                        m->id);
+}
+
 /* Such a service replicates itself, and must not be drawn to the mirror by a VOLUME of its image.
  */
 static bool has_opted_out(const Skep__ServiceSpec *spec)
@@ -117,6 +123,41 @@ uint64_t mirrors_free_bytes(const Skep__Mirror *m)
 {
     /* The file system keeps some room for itself. */
     return m->used_bytes + m->free_bytes > 0 ? m->free_bytes : m->spec->size_bytes / 10 * 9;
+}
+
+/* ---- what restored managers do not know yet ---- */
+
+static size_t find_label(const Skep__Annotations *an, const char *key)
+{
+    size_t at = 0;
+
+    while (at < an->n_labels && strcmp(an->labels[at]->key, key) != 0)
+        at++;
+    return at;
+}
+
+bool mirrors_has_label(const Skep__Mirror *m, const char *key)
+{
+    return find_label(m->spec->annotations, key) < m->spec->annotations->n_labels;
+}
+
+void mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bool on)
+{
+    Skep__Annotations *an = draft->spec->annotations;
+    size_t at = find_label(an, key);
+
+    if (!on && at < an->n_labels) {
+        an->labels[at] = an->labels[--an->n_labels];
+    } else if (on && at == an->n_labels) {
+        LIST_ADD(a, an->n_labels, an->labels, MESSAGE_NEW(a, key_value));
+        an->labels[at]->key = (char *)key;
+    }
+}
+
+bool mirrors_may_hide_data(const struct store *s, const Skep__Mirror *m)
+{
+    return m != NULL && mirrors_has_label(m, MIRRORS_UNLISTED) && (m->in_doubt || m->formatted) &&
+           !mirrors_is_lost(s, m);
 }
 
 /* ---- what belongs to a mirror ---- */

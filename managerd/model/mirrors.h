@@ -21,6 +21,9 @@ const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mou
 const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec);
 /* Returns a mirror without an id or sides. */
 Skep__Mirror *mirrors_draft(struct arena *a, const char *name, uint64_t size_bytes);
+/* Returns the name under which a mirror waits for its removal. Its own id ends it. */
+enum { MIRRORS_RETIRED_ID_CHARS = 12 };
+char *mirrors_retired_name(struct arena *a, const Skep__Mirror *m);
 /* Tells whether the service's new anonymous volumes belong on its mirror. */
 bool mirrors_take_anonymous(const Skep__ServiceSpec *spec);
 
@@ -41,6 +44,18 @@ bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
 
 /* Returns the room for further data; an estimate until the host has reported it. */
 uint64_t mirrors_free_bytes(const Skep__Mirror *m);
+
+/* ---- what restored managers do not know yet; a label on the mirror says so ---- */
+
+#define MIRRORS_UNLISTED "skep.unlisted" /* which volumes lie on it */
+#define MIRRORS_UNOWNED "skep.unowned"   /* its stack */
+#define MIRRORS_SHADOWS "skep.shadows"   /* the data of an earlier mirror of its name */
+
+bool mirrors_has_label(const Skep__Mirror *m, const char *key);
+/* The draft is a deep copy. */
+void mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bool on);
+/* Tells whether the mirror, which may be NULL, may have data that the store has no record of. */
+bool mirrors_may_hide_data(const struct store *s, const Skep__Mirror *m);
 
 /* ---- what belongs to a mirror; both read all objects of a kind ---- */
 

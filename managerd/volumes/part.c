@@ -2,6 +2,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "managerd/mirrors/core/keeper.h"
 #include "managerd/model/exposition.h"
 #include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_use.h"
@@ -98,6 +99,13 @@ static const struct part_core cores[] = {
     { .ops = &mover_ops, .create = create_mover, .destroy = destroy_mover },
 };
 
+/* The keeper lies in a lower layer, and cannot ask the mover by itself. */
+static void run(struct calls *calls)
+{
+    keeper_check_images(replica_core(calls->replica, &keeper_ops), mover_awaits_image,
+                        replica_mover(calls->replica));
+}
+
 static void fill_info(struct calls *calls, struct arena *a, Skep__InfoResponse *info)
 {
     control_volume_info(replica_store(calls->replica), a, info);
@@ -110,6 +118,7 @@ const struct part volumes_part = {
     .core_count = ARRAY_LEN(cores),
     .methods = methods,
     .method_count = ARRAY_LEN(methods),
+    .run = run,
     .on_event = on_event,
     .next_changed = volume_steps_next_changed,
     .assign = volume_steps_attach,

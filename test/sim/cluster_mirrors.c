@@ -410,6 +410,11 @@ struct drbd *drbd_new(struct world *w, uint64_t seed)
     return d;
 }
 
+struct keeper *drbd_keeper(const struct drbd *d)
+{
+    return d->keeper;
+}
+
 void drbd_free(struct drbd *d)
 {
     for (struct host *h = d->hosts; h < d->hosts + d->host_count; h++) {

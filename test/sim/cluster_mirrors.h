@@ -20,6 +20,7 @@ struct drbd;
 struct drbd *drbd_new(struct world *w, uint64_t seed);
 /* Comes after world_deinit(). */
 void drbd_free(struct drbd *d);
+struct keeper *drbd_keeper(const struct drbd *d);
 /* Returns the first rule that was ever broken, or "". */
 const char *drbd_tick(struct drbd *d);
 

@@ -6,6 +6,7 @@
 #include "managerd/model/volume_moves.h"
 
 enum { TOGETHER_BEATS = 2 }; /* after an outage, agents reconnect within this many periods */
+enum { PULL_LOOK_MS = 500 }; /* the end of a pull changes nothing in the store */
 
 /* ---- time ---- */
 
@@ -148,6 +149,30 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
         f->wants_change = mirror_holds_tasks(m) || !volume_is_in_transit(l);
 }
 
+static bool lacks_image(const struct look *l, const char *node_id)
+{
+    for (size_t i = 0; i < l->need.service_count && l->k->image_is_awaited != NULL; i++) {
+        if (l->k->image_is_awaited(l->k->image_ctx, node_id,
+                                   l->need.services[i]->spec->task->container->image))
+            return true;
+    }
+    return false;
+}
+
+/* The tasks go on while their next host pulls, unless their own is shutting down. */
+static void await_images(const struct look *l, struct mirror_facts *f)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(l->m);
+    bool pulls = f->wants_change && !mirror_holds_tasks(l->m) && f->active.presence == HOST_READY &&
+                 mirror_side_is_current(standby) && lacks_image(l, standby->node_id) &&
+                 volumes_are_in_use(l);
+
+    if (has_lasted(l, pulls, &l->memo->pulling_ms, KEEPER_PULL_MS) || !pulls)
+        return;
+    f->wants_change = false;
+    (void)look_reached(l, l->env->now_ms + PULL_LOOK_MS);
+}
+
 /* ---- the step ---- */
 
 static const char *failure_of(const struct look *l, const struct mirror_facts *f)
@@ -180,6 +205,7 @@ void decide_step(struct look *l)
     }
     check_wish(l, &f);
     judge_standby(l, &f);
+    await_images(l, &f);
     enum mirror_step step = mirror_rule(m, &f);
 
     if (step == STEP_GIVE_UP && l->failure[0] == '\0') {

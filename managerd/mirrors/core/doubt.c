@@ -1,8 +1,18 @@
 /* Finds the truth about a mirror after the managers were restored from an older state. The hosts
  * have stored every assignment that has had an effect, so the one with the highest epoch holds. */
+#include <strings.h>
+
+#include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
+#include "managerd/store/levels.h"
 
 #define EPOCH_MAX (UINT64_C(1) << 62)
+
+/* Only a restore takes the store back, and it raises the first generation. */
+bool doubt_is_restored(const struct store *s)
+{
+    return store_cluster(s) != NULL && store_cluster(s)->generation > 1;
+}
 
 bool doubt_applies(const struct store *s, const Skep__Mirror *m)
 {
@@ -26,17 +36,21 @@ static bool is_plausible(const Skep__MirrorSide *side)
 
     return side->node_id[0] != '\0' && strlen(side->node_id) <= ID_CHARS &&
            side->disk_id[0] != '\0' && (unsigned)side->state <= MIRROR_STATE(CURRENT) &&
-           side->base.n_unknown_fields == 0 &&
-           message_measure(&side->base).packed <= SIDE_BYTES_MAX;
+           side->base.n_unknown_fields == 0 && text_printable(side->hostname) &&
+           side->error[0] == '\0' && message_measure(&side->base).packed <= SIDE_BYTES_MAX;
 }
 
-/* That of a former side does not say who has the data. */
-static bool names_sides(const Skep__MirrorAssignment *as, const char *node_id)
+/* That of a former side does not say who has the data. A host that has joined since the backup has
+ * to join again, and is then another node. */
+static bool names_sides(const struct look *l, const Skep__MirrorAssignment *as, const char *node_id)
 {
-    if (as == NULL || as->own == NULL || as->remove || as->epoch > EPOCH_MAX ||
-        !same(as->own->node_id, node_id) || !is_plausible(as->own))
+    const Skep__Node *node = store_node(l->env->store, node_id);
+
+    if (as == NULL || as->own == NULL || as->remove || as->epoch > EPOCH_MAX || node == NULL ||
+        !is_plausible(as->own) ||
+        !(same(as->own->node_id, node_id) || look_host_is_back(l, as->own, node)))
         return false;
-    if (as->peer != NULL && (!is_plausible(as->peer) || same(as->peer->node_id, node_id)))
+    if (as->peer != NULL && (!is_plausible(as->peer) || same(as->peer->node_id, as->own->node_id)))
         return false;
     return mirror_side_is_current(as->active ? as->own : as->peer);
 }
@@ -52,7 +66,7 @@ static const Skep__MirrorAssignment *latest_stored(const struct look *l)
             const Skep__MirrorAssignment *as = report->statuses[k]->stored;
 
             if (same(report->statuses[k]->id, l->m->id) &&
-                names_sides(as, l->k->reports[i].node.s) &&
+                names_sides(l, as, l->k->reports[i].node.s) &&
                 as->epoch > (best != NULL ? best->epoch : l->m->epoch))
                 best = as;
         }
@@ -68,7 +82,8 @@ static void adopt_side(struct look *l, const Skep__MirrorSide *told)
     LIST_ADD(l->arena, l->m->n_sides, l->m->sides, side);
 }
 
-/* While a side releases the disk, both are CURRENT and neither is active, so either will do. */
+/* While a side releases the disk, both are CURRENT and neither is active, so either will do. The
+ * stored key may be one that a failover has since shut out. */
 static void adopt(struct look *l, const Skep__MirrorAssignment *as)
 {
     Skep__Mirror *m = l->m;
@@ -83,8 +98,9 @@ static void adopt(struct look *l, const Skep__MirrorAssignment *as)
     m->releasing = m->removing = false;
     m->epoch = as->epoch;
     m->formatted |= as->formatted;
-    m->size_bytes = MAX(m->size_bytes, as->size_bytes);
+    m->size_bytes = MAX(m->size_bytes, MIN(as->size_bytes, (uint64_t)MIRRORS_BYTES_MAX));
     m->port = as->port;
+    mirror_renew_key(l->env, l->arena, m);
     l->failure = "the managers were restored";
 }
 
@@ -108,6 +124,31 @@ static bool is_confirmed(const struct look *l)
              (standby->state == MIRROR_STATE(STALE) && look_status(l, standby) == NULL)));
 }
 
+/* Tells whether all hosts have reported, and none has a disk: the mirror was removed after the
+ * backup. */
+static bool is_gone(const struct look *l)
+{
+    const struct store *s = l->env->store;
+
+    for (size_t i = 0; i < l->m->n_sides; i++) {
+        if (look_report(l, l->m->sides[i]->node_id) == NULL)
+            return false;
+    }
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__NodeDescription *d = ((const Skep__Node *)o)->description;
+        const Skep__MirrorReport *report = look_report(l, object_id(o));
+
+        if (report == NULL && d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0')
+            return false;
+        for (size_t i = 0; report != NULL && i < report->n_statuses; i++) {
+            if (same(report->statuses[i]->id, l->m->id))
+                return false;
+        }
+    }
+    return true;
+}
+
 bool doubt_settle(struct look *l)
 {
     Skep__Mirror *m = l->m;
@@ -120,10 +161,107 @@ bool doubt_settle(struct look *l)
 
     if (latest != NULL)
         adopt(l, latest);
+    /* An operator may go on without a host that has said that it has no copy. */
+    for (size_t i = 0; i < m->n_sides; i++)
+        m->sides[i]->whole &=
+            look_report(l, m->sides[i]->node_id) == NULL || look_status(l, m->sides[i]) != NULL;
+    /* The volumes' identities keep their tasks off the new disks. */
+    if (!is_confirmed(l) && is_gone(l))
+        mirror_take_step(l->env, l->arena, m, STEP_START_ANEW);
     m->in_doubt = !is_confirmed(l);
+    mirrors_set_label(l->arena, m, MIRRORS_UNLISTED, m->in_doubt || m->formatted);
     if (!m->in_doubt) {
         m->generation = store_cluster(l->env->store)->generation;
         m->epoch += EPOCH_GAP;
     }
     return true;
+}
+
+/* ---- mirrors that were created after the backup ---- */
+
+/* Returns the assignment of a disk with a file system that no stored mirror has, or NULL. */
+static const Skep__MirrorAssignment *unknown_of(const struct look *l, const struct report *r,
+                                                const Skep__MirrorStatus *status)
+{
+    const struct store *s = l->env->store;
+    const Skep__MirrorAssignment *as = status->stored;
+
+    if (!doubt_is_restored(s) || as == NULL || !as->formatted ||
+        status->disk == MIRROR_DISK(ABSENT) || !id_valid(as->id) || !same(as->id, status->id) ||
+        mirrors_get(s, as->id) != NULL)
+        return NULL;
+    return volume_name_valid(as->name) && names_sides(l, as, r->node.s) ? as : NULL;
+}
+
+bool doubt_has_namesake(const struct look *l)
+{
+    for (size_t at = 0; at < l->k->report_count; at++) {
+        const struct report *r = &l->k->reports[at];
+
+        for (size_t i = 0; i < r->message->n_statuses; i++) {
+            const Skep__MirrorAssignment *as = unknown_of(l, r, r->message->statuses[i]);
+
+            if (as != NULL && strcasecmp(as->name, object_name(&l->m->base)) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Removes a mirror that no task has used, and leaves its name and its volumes to another one. */
+static void make_way(const struct look *l, const Skep__Mirror *old, struct store_tx *tx)
+{
+    const struct mirrors_volumes volumes = mirrors_volumes_of(l->arena, l->env->store, old, false);
+    Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(l->arena, &old->base);
+
+    m->spec->annotations->name = mirrors_retired_name(l->arena, old);
+    m->removing = true;
+    store_tx_update(tx, &m->base, old->meta->version, 0);
+    for (size_t i = 0; i < volumes.count; i++) {
+        Skep__Volume v = *volumes.items[i];
+
+        v.mirror_id = l->m->id;
+        store_tx_update(tx, &v.base, v.meta->version, 0);
+    }
+}
+
+static bool take_in(struct look *l, const Skep__MirrorAssignment *as, struct store_tx *tx)
+{
+    const struct store *s = l->env->store;
+    const Skep__Mirror *namesake =
+        (const Skep__Mirror *)store_find_name(s, SKEP__KIND__KIND_MIRROR, as->name);
+
+    if (namesake != NULL && (namesake->formatted || doubt_applies(s, namesake)))
+        return false;
+    l->m = mirrors_draft(l->arena, as->name, 0);
+    l->m->id = as->id;
+    adopt(l, as);
+    l->m->spec->size_bytes = l->m->size_bytes;
+    l->m->in_doubt = true;
+    mirrors_set_label(l->arena, l->m, MIRRORS_UNLISTED, true);
+    mirrors_set_label(l->arena, l->m, MIRRORS_UNOWNED, true);
+    if (namesake != NULL)
+        make_way(l, namesake, tx);
+    store_tx_create(tx, &l->m->base);
+    return true;
+}
+
+bool doubt_adopt_unknown(struct keeper *k, const struct core_env *env, struct store_tx *tx)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct look l = { .k = k, .env = env, .arena = &a };
+
+    for (size_t at = 0; at < k->report_count; at++) {
+        const struct report *r = &k->reports[at];
+
+        for (size_t i = 0; i < r->message->n_statuses; i++) {
+            const Skep__MirrorAssignment *as = unknown_of(&l, r, r->message->statuses[i]);
+
+            if (as != NULL && level_of_cluster(env->store) >= LEVEL_6 &&
+                store_count(env->store, SKEP__KIND__KIND_MIRROR) < MIRROR_PORT_COUNT &&
+                take_in(&l, as, tx))
+                return true;
+        }
+    }
+    return false;
 }

@@ -23,7 +23,7 @@ struct report {
 /* These are times of this leader, since when something has been so; 0: it is not. */
 struct memo {
     struct id mirror;
-    uint64_t stalled_ms, useless_ms, releasing_ms;
+    uint64_t stalled_ms, useless_ms, releasing_ms, pulling_ms;
     uint64_t retry_ms;   /* no automatic change of sides begins before */
     uint64_t figures_ms; /* the figures are not stored again before */
 };
@@ -37,6 +37,8 @@ struct keeper {
     size_t changed_count, changed_capacity;
     keeper_session_fn *session_is_valid;
     void *session_ctx;
+    keeper_image_fn *image_is_awaited;
+    const void *image_ctx;
     uint64_t wake_ms;
     bool due, tell_all;
     bool watches_tasks; /* something waits for a task to end */
@@ -91,9 +93,14 @@ bool assign_removes_former(const struct store *s, const Skep__Mirror *m);
 
 /* ---- doubt.c ---- */
 
+bool doubt_is_restored(const struct store *s);
 bool doubt_applies(const struct store *s, const Skep__Mirror *m);
 /* Adopts what the hosts know better. Returns false if the rule may decide. */
 bool doubt_settle(struct look *l);
+/* Stores one mirror that only the hosts know. Returns true if it has added to tx. */
+bool doubt_adopt_unknown(struct keeper *k, const struct core_env *env, struct store_tx *tx);
+/* Tells whether l's mirror has the name of such a one. */
+bool doubt_has_namesake(const struct look *l);
 
 /* ---- sides.c ---- */
 

@@ -98,6 +98,8 @@ static bool look_at(struct keeper *k, const struct core_env *env, const Skep__Mi
     if (!doubt_settle(&l))
         advance(&l);
     look_take_figures(&l);
+    mirrors_set_label(&a, l.m, MIRRORS_SHADOWS,
+                      m->formatted && !l.m->in_doubt && doubt_has_namesake(&l));
     if (l.m->removing && l.m->n_sides == 0 && l.m->n_former_sides == 0)
         store_tx_remove(tx, SKEP__KIND__KIND_MIRROR, m->id, m->meta->version);
     else
@@ -117,8 +119,9 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         return k->wake_ms;
     k->due = k->watches_tasks = false;
     k->wake_ms = CORE_NEVER;
-    if (o != NULL)
+    if (o != NULL || doubt_is_restored(s))
         forget_ended_sessions(k, s);
+    changed = doubt_adopt_unknown(k, env, tx);
     for (; o != NULL; o = store_next(s, o)) {
         if (k->tell_all)
             tell_hosts(k, (const Skep__Mirror *)o);
@@ -170,7 +173,7 @@ static void core_stop(void *core)
     free(k->reports);
     free(k->memos);
     free(k->changed);
-    *k = (struct keeper){ .reports = NULL };
+    *k = (struct keeper){ .image_is_awaited = k->image_is_awaited, .image_ctx = k->image_ctx };
 }
 
 static void core_start(void *core, const struct core_env *env)
@@ -209,6 +212,12 @@ void keeper_check_sessions(struct keeper *k, keeper_session_fn *is_valid, void *
 {
     k->session_is_valid = is_valid;
     k->session_ctx = ctx;
+}
+
+void keeper_check_images(struct keeper *k, keeper_image_fn *is_awaited, const void *ctx)
+{
+    k->image_is_awaited = is_awaited;
+    k->image_ctx = ctx;
 }
 
 bool keeper_report(struct keeper *k, const char *node_id, const Skep__MirrorReport *report)

@@ -90,6 +90,23 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
            (active != NULL && is_named(active, from) && doubt_applies(s, m));
 }
 
+Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *active = m != NULL ? mirror_active_side(m) : NULL;
+
+    if (active == NULL)
+        return NULL;
+    Skep__Volume *v = MESSAGE_NEW(a, volume);
+
+    v->id = v->mirror_id = m->id;
+    v->spec = MESSAGE_NEW(a, volume_spec);
+    v->spec->annotations = m->spec->annotations;
+    v->holder = MESSAGE_NEW(a, volume_host);
+    v->holder->node_id = active->node_id;
+    v->holder->hostname = active->hostname;
+    return v;
+}
+
 static int ask_for_consent(const Skep__Volume *v, const Skep__MirrorSide *chosen,
                            const Skep__MirrorSide *other, struct err *e)
 {

@@ -9,6 +9,9 @@ int mirror_request_move(const struct control_env *env, const Skep__Volume *v,
                         const Skep__Node *node, struct store_tx *tx, struct err *e) MUST_CHECK;
 /* Tells whether a failover is to the mirror's other side, and not to one of the volume's copies. */
 bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *from);
+/* Returns a volume that stands for the whole mirror, or NULL if that is NULL or has no host.
+ * Restored managers may know none of its volumes. */
+Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m);
 /* Goes on with a copy that may lack writes. `from` has to name its node. */
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,
                             struct store_tx *tx, struct err *e) MUST_CHECK;

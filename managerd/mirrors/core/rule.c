@@ -134,7 +134,7 @@ static void set_state(const struct core_env *env, const Skep__MirrorSide *of_dra
     side->since = env->wall_ns;
 }
 
-static void renew_key(const struct core_env *env, struct arena *a, Skep__Mirror *draft)
+void mirror_renew_key(const struct core_env *env, struct arena *a, Skep__Mirror *draft)
 {
     draft->link_key = (ProtobufCBinaryData){ LINK_KEY_BYTES, arena_alloc(a, LINK_KEY_BYTES) };
     core_random(env, draft->link_key.data, LINK_KEY_BYTES);
@@ -193,7 +193,7 @@ void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror 
         set_state(env, mirror_active_side(draft), MIRROR_STATE(STALE));
         if (!mirror_side_is_current(standby)) /* only an operator takes such a side */
             set_state(env, standby, MIRROR_STATE(CURRENT));
-        renew_key(env, a, draft);
+        mirror_renew_key(env, a, draft);
         draft->active_node_id = standby->node_id;
         end_change(draft);
         break;
@@ -224,7 +224,7 @@ Skep__MirrorSide *mirror_add_side(const struct core_env *env, struct arena *a, S
     if (draft->n_sides == 0)
         draft->active_node_id = side->node_id;
     LIST_ADD(a, draft->n_sides, draft->sides, side);
-    renew_key(env, a, draft);
+    mirror_renew_key(env, a, draft);
     draft->epoch++;
     return side;
 }

@@ -48,9 +48,10 @@ bool mirror_disk_is_lost(const Skep__MirrorSide *side, const Skep__MirrorStatus 
 
 /* m has an active side, and is not in doubt. */
 enum mirror_step mirror_rule(const Skep__Mirror *m, const struct mirror_facts *f);
-/* These two change a deep copy of a mirror, which lives in the arena. */
+/* These three change a deep copy of a mirror, which lives in the arena. */
 void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
                       enum mirror_step step);
+void mirror_renew_key(const struct core_env *env, struct arena *a, Skep__Mirror *draft);
 /* Adds a side with a new disk. The first one becomes active. */
 Skep__MirrorSide *mirror_add_side(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
                                   const char *node_id);

@@ -185,7 +185,8 @@ static int check_others(const struct check *c, struct err *e)
     const char *stack = mirrors_stack_of_spec(c->service->spec);
     int rc = 0;
 
-    if (c->mirror != NULL && strcmp(c->mirror->stack, stack) != 0)
+    if (c->mirror != NULL && strcmp(c->mirror->stack, stack) != 0 &&
+        !mirrors_has_label(c->mirror, MIRRORS_UNOWNED))
         return refuse_name(c, e);
     for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE);
          o != NULL && rc == 0; o = store_next(c->store, o)) {

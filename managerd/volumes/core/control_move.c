@@ -5,6 +5,7 @@
 #include "common/model/node.h"
 #include "managerd/mirrors/core/requests.h"
 #include "managerd/model/control.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_moves.h"
 #include "managerd/volumes/core/plan.h"
@@ -91,7 +92,14 @@ int control_volume_failover(const struct control_env *env, const ProtobufCMessag
 {
     const Skep__VolumeFailoverRequest *req = (const Skep__VolumeFailoverRequest *)request;
     Skep__VolumeOperation failover = SKEP__VOLUME_OPERATION__INIT;
-    const Skep__Volume *v = NULL;
+    const Skep__Mirror *m = mirrors_named(env->core->store, req->ref);
+    const Skep__Volume *v =
+        mirrors_may_hide_data(env->core->store, m) ? mirror_as_volume(env->arena, m) : NULL;
+
+    if (v != NULL) {
+        (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", v->id);
+        return mirror_request_failover(env, v, req->from, tx, e);
+    }
     int rc = find_volume(env, req->ref, subject, &v, e);
 
     if (rc < 0)
@@ -137,6 +145,8 @@ int control_volume_moving(const struct control_env *env, const ProtobufCMessage 
     const Skep__Volume *v = store_volume(s, subject->id.s);
     Skep__VolumeMoveResponse *answer = ARENA_NEW(env->arena, Skep__VolumeMoveResponse);
 
+    if (v == NULL)
+        v = mirror_as_volume(env->arena, mirrors_get(s, subject->id.s));
     if (v == NULL)
         return err_set(e, ERR_NOT_FOUND, "volume %s was removed meanwhile", subject->id.s);
     skep__volume_move_response__init(answer);

@@ -482,6 +482,37 @@ static int read_entries(struct recorder *r, struct arena *a, struct err *e)
     return check_copies(req, e);
 }
 
+/* Restored managers know what lies on a mirror once a list of it has had no news. */
+static void note_mirrors(struct recorder *r)
+{
+    const struct store *s = r->env->store;
+    const Skep__VolumeInventoryRequest *req = r->in->request;
+    bool has_news = r->in->again || store_tx_action_count(r->tx) > 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Mirror *m = (const Skep__Mirror *)o;
+
+        if (!mirrors_has_label(m, MIRRORS_UNLISTED) ||
+            !text_list_has(req->mounted_mirrors, req->n_mounted_mirrors, m->id))
+            continue;
+        if (has_news || m->in_doubt || !inventory_covers(s, r->in, m->id)) {
+            r->in->again = true;
+            continue;
+        }
+        Skep__Mirror *draft = (Skep__Mirror *)message_clone_arena(r->arena, o);
+
+        mirrors_set_label(r->arena, draft, MIRRORS_UNLISTED, false);
+        store_tx_update(r->tx, &draft->base, m->meta->version, 0);
+    }
+    /* The list may have come before the report that makes the leader adopt the mirror. */
+    for (size_t i = 0; i < req->n_mounted_mirrors; i++) {
+        const Skep__Mirror *m = mirrors_get(s, req->mounted_mirrors[i]);
+
+        r->in->again |= m == NULL || m->generation != store_cluster(s)->generation;
+    }
+}
+
 int inventory_record(const struct core_env *env, struct inventory *in, struct store_tx *tx,
                      struct err *e)
 {
@@ -516,6 +547,7 @@ int inventory_record(const struct core_env *env, struct inventory *in, struct st
             total++;
         }
     }
+    note_mirrors(&r);
     /* The marks are taken as soon as the cluster has their level. */
     in->again |=
         store_tx_full(tx) || (in->request->has_all_copies && r.count > 0 && !r.knows_marks);

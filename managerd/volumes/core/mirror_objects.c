@@ -13,7 +13,6 @@
 
 /* A volume may be on its way into the store when its mirror loses its name. */
 enum { RETIRED_MS = 5000 };
-enum { RETIRED_ID_CHARS = 12 }; /* of its id, which end the name of such a mirror */
 
 struct wish {
     const char *name, *stack;
@@ -121,20 +120,23 @@ static void keep(struct run *r, const Skep__Mirror *old, const struct wish *w)
 {
     const struct store *s = r->env->store;
     const char *name = old->spec->annotations->name, *dot = strrchr(name, '.');
-    bool retired = dot != NULL && strncmp(dot + 1, old->id, RETIRED_ID_CHARS) == 0;
-    bool needless =
-        w == NULL ? !has_data(s, old, false) : mirrors_is_lost(s, old) && !has_data(s, old, true);
+    bool retired = dot != NULL && strncmp(dot + 1, old->id, MIRRORS_RETIRED_ID_CHARS) == 0;
+    bool needless = w == NULL ? !has_data(s, old, false) && !mirrors_may_hide_data(s, old)
+                              : mirrors_is_lost(s, old) && !has_data(s, old, true);
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&r->arena, &old->base);
 
     if (needless && (!retired || w != NULL))
-        m->spec->annotations->name =
-            arena_printf(&r->arena, "%.40s.%.*s", name, RETIRED_ID_CHARS, m->id);
+        m->spec->annotations->name = mirrors_retired_name(&r->arena, old);
     else if (needless && has_rested(r, old))
         m->removing = true;
     else if (w != NULL && w->size_bytes > m->spec->size_bytes)
         m->spec->size_bytes = w->size_bytes;
-    else
+    else if (w == NULL || !mirrors_has_label(m, MIRRORS_UNOWNED))
         return;
+    if (w != NULL) {
+        m->stack = (char *)(mirrors_has_label(m, MIRRORS_UNOWNED) ? w->stack : m->stack);
+        mirrors_set_label(&r->arena, m, MIRRORS_UNOWNED, false);
+    }
     store_tx_update(r->tx, &m->base, old->meta->version, 0);
 }
 

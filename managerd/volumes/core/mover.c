@@ -3,7 +3,9 @@
 
 #include <string.h>
 
+#include "common/model/mirror.h"
 #include "common/model/node.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_owner.h"
 #include "managerd/store/levels.h"
@@ -204,6 +206,13 @@ bool mover_wants_image(const struct mover *m, const char *node_id, const char *i
     return false;
 }
 
+bool mover_awaits_image(const void *mover, const char *node_id, const char *image)
+{
+    const struct mover *m = mover;
+
+    return m->steps != NULL && steps_await_image(m->steps, node_id, image);
+}
+
 bool mover_next_changed(struct mover *m, struct id *ret_node)
 {
     return m->steps != NULL && steps_next_changed(m->steps, ret_node);
@@ -219,8 +228,17 @@ bool mover_report(struct mover *m, const char *node_id, const Skep__VolumeStepRe
 void mover_progress(const struct mover *m, const struct store *s, const Skep__Volume *v,
                     Skep__VolumeProgressResponse *ret)
 {
-    if (m->steps == NULL || v->operation == NULL || volume_is_change_of_sides(v->operation))
+    if (m->steps == NULL || v->operation == NULL)
         return;
+    if (volume_is_change_of_sides(v->operation)) {
+        const Skep__Mirror *mirror = mirrors_get(s, v->mirror_id);
+        const char *target_id = v->operation->target->node_id;
+
+        ret->awaits_images = mirror != NULL && !v->operation->holds_tasks &&
+                             mirror_side_is_current(mirror_side_on(mirror, target_id)) &&
+                             steps_await_image(m->steps, target_id, NULL);
+        return;
+    }
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(s, o)) {
         const Skep__Volume *other = (const Skep__Volume *)o;

@@ -163,6 +163,17 @@ const struct step_result *steps_result(const struct steps *s, const char *key)
     return step != NULL ? &step->result : &nothing;
 }
 
+bool steps_await_image(const struct steps *s, const char *node_id, const char *image)
+{
+    for (const struct step *step = s->table; step != NULL; step = step->hh.next) {
+        if (!step->result.done && strcmp(step->node.s, node_id) == 0 &&
+            step->listed->action == SKEP__VOLUME_STEP__ACTION__PULL &&
+            (image == NULL || strcmp(step->listed->image, image) == 0))
+            return true;
+    }
+    return false;
+}
+
 /* ---- agents ---- */
 
 /* Keeps an agent's text fit for the store, the log and terminals. */

@@ -30,6 +30,7 @@
     X(RESTORE_RUNNING, "restore-running", "cluster", NOTICE)                                       \
     X(REHEARSAL, "rehearsal", "cluster", NOTICE)                                                   \
     X(MIRROR_UNAVAILABLE, "mirror-unavailable", "mirror", CRITICAL)                                \
+    X(MIRROR_SHADOWS, "mirror-hides-data", "mirror", CRITICAL)                                     \
     X(MIRROR_ONE_COPY, "mirror-one-copy", "mirror", WARNING)                                       \
     X(MIRROR_SYNCING, "mirror-syncing", "mirror", WARNING)                                         \
     X(MIRROR_FILLING, "mirror-filling", "mirror", WARNING)                                         \

@@ -24,7 +24,10 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
 
     if (m->in_doubt)
-        return "Start them. If one is gone, 'ctl volume failover VOLUME' says what is left";
+        return arena_printf(s->arena,
+                            "Start them, and let those that the managers do not know join again. "
+                            "If one is gone, 'ctl volume failover %s' says what is left",
+                            s->name);
     if (mirrors_is_lost(s->store, m))
         return "No host with all its writes is left; use 'ctl backup restore'";
     if (!mirror_side_is_current(second) || node_of(s, second) == NULL)
@@ -113,6 +116,11 @@ void find_in_mirror(struct scan *s, const void *object)
         return;
     find_in_copies(s, m);
     find_in_size(s, m);
+    if (mirrors_has_label(m, MIRRORS_SHADOWS))
+        scan_report(s, PROBLEM_MIRROR_SHADOWS, "hides earlier data", "%s",
+                    "A host has a mirror of this name that the restored managers did not know. To "
+                    "get its data back, save what you need of the present volumes, remove them and "
+                    "their services, and deploy again");
 }
 
 void find_in_unmirrored(struct scan *s, const void *object)

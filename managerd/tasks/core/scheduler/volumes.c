@@ -378,6 +378,22 @@ static void await_arrival(struct planner *p, const struct want *w, const struct 
     p->plan.moving = true;
 }
 
+/* Returns the mirror on which restored managers may yet find the volume, or NULL. The service may
+ * have asked for it only after their backup. */
+static const Skep__Mirror *mirror_to_search(const struct store *s, const struct want *w)
+{
+    const Skep__ServiceSpec *spec = w->service->spec;
+    const char *const names[] = { w->use->mirror,
+                                  spec->mirror == NULL ? spec->annotations->name : NULL,
+                                  spec->mirror == NULL ? mirrors_stack_of_spec(spec) : NULL };
+
+    for (size_t i = 0; i < ARRAY_LEN(names) && store_count(s, SKEP__KIND__KIND_MIRROR) > 0; i++) {
+        if (mirrors_may_hide_data(s, mirrors_named(s, names[i])))
+            return mirrors_named(s, names[i]);
+    }
+    return NULL;
+}
+
 /* Keeps a task off a mirror without a host, and sends one with a new volume to that host. node_id
  * is the node that the task has already, or NULL. */
 static void follow_mirror(struct planner *p, const struct want *w, const char *node_id)
@@ -387,11 +403,17 @@ static void follow_mirror(struct planner *p, const struct want *w, const char *n
     const Skep__Mirror *m =
         wants_mirrored(w) ? mirrors_get(s, v->mirror_id) : mirrors_named(s, w->use->mirror);
     const Skep__Node *host = mirrors_host(s, m);
+    const Skep__Mirror *unlisted = mirror_to_search(s, w);
 
     if (wants_mirrored(w)) {
         if (m != NULL && !mirrors_is_lost(s, m) &&
             (host == NULL || strcmp(host->id, v->holder->node_id) != 0))
             wait_for_mirror(p, object_name(&m->base), m);
+    } else if (unlisted != NULL) {
+        wait_for(p, arena_printf(p->a,
+                                 "the managers were restored, and mirror %s may have the data of "
+                                 "volume %s; the task starts when the mirror is available",
+                                 object_name(&unlisted->base), w->use->name));
     } else if (w->use->mirror == NULL || w->data.count > 1) {
         return;
     } else if (v != NULL) {

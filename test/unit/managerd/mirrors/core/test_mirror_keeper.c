@@ -460,6 +460,28 @@ TEST(an_operator_ends_a_doubt)
     expect_safe("n1", "n0");
 }
 
+/* The standby host has joined after the backup, and so has to join again. */
+TEST(a_host_that_joins_restored_managers_ends_the_doubt)
+{
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    power(0, false);
+    run_ms(3000);
+    power(1, false);
+    world_node_remove(w, "n1");
+    restore(backup);
+    power(0, true);
+    world_node_add(w, "again");
+    Skep__Node *node = copy_of(&store_node(w->store, "again")->base);
+
+    node->description->hostname = (char *)"n1";
+    put(&node->base);
+    drbd_rejoin(d, 1, "again");
+    drbd_set_power(d, 1, true);
+    run_ms(30000);
+    expect_safe("again", "n0");
+}
+
 /* ---- planned changes ---- */
 
 TEST(a_short_drain_changes_sides_and_copies_nothing)
@@ -567,6 +589,36 @@ TEST(the_mover_pulls_the_image_and_leaves_the_change_alone)
     expect_safe("n1", "n0");
     ck_assert_str_eq(data()->last_move->error, "");
     ck_assert_uint_eq(data()->n_copies, 0);
+}
+
+static void end_pull(const char *node)
+{
+    Skep__VolumeStepReport report = SKEP__VOLUME_STEP_REPORT__INIT;
+    Skep__VolumeStepStatus *status = MESSAGE_NEW(&arena, volume_step_status);
+    Skep__VolumeStep **steps;
+
+    ck_assert_uint_eq(mover_steps(w->mover, node, &arena, &steps), 1);
+    status->id = steps[0]->id;
+    status->state = SKEP__VOLUME_STEP_STATUS__STATE__DONE;
+    LIST_ADD(&arena, report.n_statuses, report.statuses, status);
+    ck_assert(mover_report(w->mover, node, &report));
+}
+
+/* The pull ends, it hangs, or the active host shuts down. */
+TEST_LOOP(a_planned_change_waits_for_the_image_but_not_for_ever, 0, 3)
+{
+    world_use_mover(w);
+    keeper_check_images(drbd_keeper(d), mover_awaits_image, w->mover);
+    run_ms(1000);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(60000);
+    expect_serving("n0");
+    if (_i == 0)
+        end_pull("n1");
+    if (_i == 2)
+        shut_down(0);
+    run_ms(_i == 1 ? KEEPER_PULL_MS : 5000);
+    expect_serving("n1");
 }
 
 /* The active host is drained, is lost, or is lost with the only current copy. */
