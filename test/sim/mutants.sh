@@ -41,13 +41,13 @@ while read -r name text; do
     [ $# -eq 0 ] || [[ " $* " == *" $name "* ]] || continue
     files=$($plant plant "$name" $copy) || exit 2
     program=sim
-    [[ $name != BACKUP_* && $name != FLOATING_* ]] || program=mix
+    [[ $name != BACKUP_* && $name != FLOATING_* && $name != MIRROR_* ]] || program=mix
     build "$program" || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
     kind=()
     [[ $files != *managerd/host/core/membership* && $files != *managerd/consensus/replica/peer_addresses* ]] || kind=(--kind hosts) # no other seeds run that code
     [[ $name != SLOW_* ]] || kind=(--kind skep) # only those overload a converged cluster
-    if [[ $name == FLOATING_* ]]; then
-        out=$($copy/build/release/mix --seeds 1..100 -j"${JOBS:-2}" 2>&1 | sed -n 's/^  seed \([0-9]*\): /seed \1 failed: /p')
+    if [[ $name == FLOATING_* || $name == MIRROR_* ]]; then
+        out=$($copy/build/release/mix --seeds 1..300 -j"${JOBS:-2}" 2>&1 | sed -n 's/^  seed \([0-9]*\): /seed \1 failed: /p')
     elif [ "$program" = mix ]; then
         out=$(months 2>&1)
     else

@@ -24,6 +24,7 @@ static void restore_managers(struct life *l)
     world_run_ms(&l->world, REPORTS_MS);
     l->restored = true;
     accident_restore_managers(l->disks);
+    mix_mirror_new_leader(l);
     world_run_ms(&l->world, REPORTS_MS);
 }
 

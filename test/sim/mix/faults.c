@@ -3,13 +3,16 @@
 
 static void fail_host(struct life *l)
 {
-    const char *node = disks_node(l->disks, life_host(life_roll(l, DISKS_HOSTS)));
+    unsigned host = life_roll(l, DISKS_HOSTS);
+    const char *node = disks_node(l->disks, life_host(host));
     const char *how =
         life_pick(l, "dies|is cut off|dies unnoticed|is silent|restarts agentd|is full");
 
     life_tell(l, "%s %s", node, how);
-    if (strncmp(how, "dies", 4) == 0)
+    if (strncmp(how, "dies", 4) == 0) {
         disks_power_off(l->disks, node);
+        mix_mirror_power_off(l, host);
+    }
     if (strcmp(how, "dies") == 0 || strcmp(how, "is cut off") == 0)
         world_node_connect(&l->world, node, false);
     if (strcmp(how, "is silent") == 0 && is_ready(store_node(l->world.store, node))) {
@@ -64,6 +67,7 @@ void mix_change_leader(struct life *l)
             mix_note_moment(l, m, MIX_CERTIFICATE);
     }
     disks_change_leader(l->disks);
+    mix_mirror_new_leader(l);
 }
 
 static void drop_transactions(struct life *l)

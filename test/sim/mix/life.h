@@ -15,6 +15,7 @@
 #include "test/sim/cluster_files.h"
 #include "test/sim/cluster_history.h"
 #include "test/sim/cluster_internal.h"
+#include "test/sim/cluster_mirrors.h"
 #include "test/sim/mix/mix.h"
 
 #define TASK(name) SKEP__TASK_STATE__TASK_##name
@@ -97,6 +98,13 @@ struct life {
         bool has[DISKS_HOSTS], knows[DISKS_HOSTS]; /* each agent's address, and its role */
         uint64_t cause_ms;                         /* when a host was last unfit for it */
     } floating;
+    struct {
+        struct drbd *drbd; /* NULL in a seed without a mirror */
+        struct prng dice;
+        struct id nodes[DISKS_HOSTS]; /* that the model knows its hosts as */
+        bool is_calm;
+        bool is_over; /* idle ticks are skipped again */
+    } mirror;
     FILE *trace;
     struct mix_result result;
 };
@@ -233,6 +241,13 @@ void mix_floating_tick(struct life *l);
 void mix_floating_event(struct life *l, const struct store_event *ev);
 /* Lets time pass, and checks E1. Only at rest is the former holder's time over. */
 void mix_floating_check(struct life *l, bool at_rest);
+
+void mix_mirror_begin(struct life *l, uint64_t seed);
+void mix_mirror_tick(struct life *l);
+void mix_mirror_power_off(struct life *l, unsigned host);
+void mix_mirror_new_leader(struct life *l);
+/* Ends the mirror's own faults, and checks M2. */
+void mix_mirror_check(struct life *l);
 
 void mix_backups_begin(struct life *l);
 void mix_backups_command(struct life *l);

@@ -102,9 +102,12 @@ static uint64_t after_tick(void *ctx)
         life_break(l, "%s", l->ca.broken.message);
     mix_fail_on_bad_secrets(l);
     mix_floating_tick(l);
+    mix_mirror_tick(l);
     if (l->meetings_due)
         mix_note_meetings(l);
     l->meetings_due = false;
+    if (l->mirror.drbd != NULL && !l->mirror.is_over)
+        return 0;
     return MIN(backups_ms, disks_due_ms(l->disks));
 }
 
@@ -174,6 +177,8 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
     l->trace = trace;
     begin(l, seed);
     mix_create_stack(l);
+    if (seed % 7 == 5)
+        mix_mirror_begin(l, seed);
     if (l->has_accident)
         mix_have_accidents(l);
     else
@@ -183,6 +188,7 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
         mix_recover(l);
     if (!life_is_broken(l))
         mix_converge(l);
+    mix_mirror_check(l);
     mix_backups_end(l);
     mix_floating_check(l, true);
     experiment(l);
@@ -192,6 +198,8 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
     sim_ca_deinit(&l->ca);
     world_deinit(&l->world);
     floating_free(l->floating.core);
+    if (l->mirror.drbd != NULL)
+        drbd_free(l->mirror.drbd);
     sim_backups_deinit(&l->backups);
     arena_deinit(&l->arena);
     return l->result;
