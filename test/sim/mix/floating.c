@@ -109,7 +109,15 @@ void mix_floating_check(struct life *l, bool at_rest)
     for (unsigned i = 0; i < DISKS_HOSTS; i++) {
         const Skep__Node *node = life_node(l, i);
 
-        if (node == NULL || !world_agent(&l->world, node->id)->connected)
+        if (node == NULL)
+            continue;
+        bool connected = world_agent(&l->world, node->id)->connected;
+
+        /* The leader cannot act on a loss that it has not noticed. */
+        if (!connected && !node_is_down(node) &&
+            strcmp(holder_in(&store_cluster(l->world.store)->base), node->id) == 0)
+            return;
+        if (!connected)
             continue;
         fit += is_fit(node);
         holders += l->floating.has[i];
