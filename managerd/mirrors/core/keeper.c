@@ -168,8 +168,8 @@ static void core_stop(void *core)
 {
     struct keeper *k = core;
 
-    while (k->report_count > 0)
-        forget_report(k, 0);
+    for (size_t i = 0; i < k->report_count; i++)
+        free(k->reports[i].message);
     free(k->reports);
     free(k->memos);
     free(k->changed);

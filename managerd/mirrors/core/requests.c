@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/assert.h"
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/restores.h"
@@ -131,6 +132,8 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
     if (rc < 0 || m == NULL)
         return rc;
     const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+
+    ASSERT(active != NULL); /* find_mirror() has checked it */
     bool doubt = doubt_applies(s, m), stays = is_usable(s, active);
     const Skep__MirrorSide *chosen = stays ? active : standby, *other = stays ? standby : active;
 

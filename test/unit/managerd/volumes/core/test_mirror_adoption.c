@@ -1,0 +1,136 @@
+/* Tests managers that are restored from a backup which is older than a mirror. */
+#include "test/unit/managerd/volumes/core/mirror_world.h"
+
+FIXTURE(setup, teardown);
+
+static Skep__MirrorReport reports[HOSTS]; /* of the disks that the hosts had at that moment */
+
+static void restore(struct store_snapshot *backup)
+{
+    struct store *lost = w.store;
+
+    for (size_t i = 0; i < HOSTS; i++) {
+        Skep__MirrorAssignment **list;
+        size_t count = keeper_assignments(lost, nodes[i], &arena, &list);
+
+        skep__mirror_report__init(&reports[i]);
+        for (size_t k = 0; k < count; k++) {
+            Skep__MirrorStatus *s = MESSAGE_NEW(&arena, mirror_status);
+
+            s->stored = (Skep__MirrorAssignment *)message_clone_arena(&arena, &list[k]->base);
+            s->id = s->stored->id;
+            s->disk_id = s->stored->own->disk_id;
+            s->epoch = s->stored->epoch;
+            s->disk = SKEP__MIRROR_STATUS__DISK__WHOLE;
+            LIST_ADD(&arena, reports[i].n_statuses, reports[i].statuses, s);
+        }
+    }
+    w.store = store_from_snapshot(backup);
+    world_change_leader(&w);
+    store_free(lost);
+    store_snapshot_free(backup);
+    Skep__Cluster cluster = *store_cluster(w.store);
+    Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+
+    cluster.generation = 2;
+    store_tx_update(w.tx, &cluster.base, 0, 0);
+    status.state = SKEP__TASK_STATE__TASK_FAILED;
+    delta.status = &status;
+    for (const ProtobufCMessage *o = store_first(w.store, SKEP__KIND__KIND_TASK); o != NULL;
+         o = store_next(w.store, o)) {
+        delta.task_id = (char *)object_id(o);
+        store_tx_task(w.tx, &delta);
+    }
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+}
+
+/* Lets time pass without a list of volumes. The host `silent` does not report. */
+static void report_disks(const char *silent)
+{
+    for (size_t i = 0; i < HOSTS; i++) {
+        if (!same(silent, nodes[i]))
+            (void)keeper_report(keeper, nodes[i], &reports[i]);
+    }
+    world_wake_cores(&w);
+    world_run_ms(&w, 20000);
+}
+
+/* The backup has no service, the same without a mirror, or the same with an earlier mirror. In the
+ * first case, it is deployed again before or after the hosts report. */
+TEST_LOOP(restored_managers_adopt_a_newer_mirror, 0, 4)
+{
+    if (_i >= 2) {
+        deploy("db", _i == 2 ? IN_SHOP DATA : SHOP_MIRROR VOLUME(0, "old"));
+        run_s(5);
+    }
+    struct store_snapshot *backup = store_snapshot_take(w.store);
+
+    if (_i == 3) {
+        ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+        run_s(3);
+        memset(folders, 0, sizeof(folders));
+        Skep__VolumeRemoveRequest remove = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+
+        remove.ref = (char *)"old";
+        ck_assert_int_eq(world_change(&w, control_volume_remove, &remove.base), 0);
+        run_s(15);
+        ck_assert_ptr_null(the_mirror());
+    }
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(10);
+    world_node_availability(&w, active(), AVAILABILITY(DRAIN));
+    run_s(10);
+    const char *id = keep(the_mirror()->id);
+
+    restore(backup);
+    if (_i == 1) {
+        deploy("db", SHOP_MIRROR DATA);
+        world_run_ms(&w, 1000);
+    }
+    report_disks(NULL);
+    ck_assert_ptr_nonnull(mirrors_named(w.store, "shop"));
+    ck_assert_str_eq(mirrors_named(w.store, "shop")->id, id);
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(30);
+    expect_at_rest(true);
+    ck_assert_str_eq(volume("data")->mirror_id, id);
+    ck_assert_str_eq(the_mirror()->stack, "shop");
+    ck_assert_uint_eq(the_mirror()->spec->annotations->n_labels, 0);
+}
+
+TEST(tasks_wait_for_an_adopted_mirror_until_an_operator_gives_a_host_up)
+{
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    struct store_snapshot *backup = store_snapshot_take(w.store);
+
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(5);
+    const char *gone = active();
+
+    request.ref = (char *)"shop";
+    request.from = keep(mirror_standby_side(the_mirror())->hostname);
+    restore(backup);
+    world_node_connect(&w, gone, false);
+    report_disks(gone);
+    deploy("db", IN_SHOP DATA);
+    world_run_ms(&w, 5000);
+    contains(newest_task("db")->status->error, "mirror shop may have the data of volume data");
+    ck_assert_msg(world_change(&w, control_volume_failover, &request.base) == 0, "%s", w.e.message);
+    run_s(30);
+    expect_at_rest(false);
+}
+
+TEST(a_new_mirror_that_is_in_use_keeps_its_name_and_says_what_it_hides)
+{
+    struct store_snapshot *backup = store_snapshot_take(w.store);
+
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(5);
+    restore(backup);
+    deploy("db", SHOP_MIRROR VOLUME(0, "other"));
+    run_s(5);
+    report_disks(NULL);
+    ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_MIRROR), 1);
+    ck_assert(mirrors_has_label(the_mirror(), MIRRORS_SHADOWS));
+}
