@@ -2,7 +2,7 @@
  * where the mirror is mounted, and the test says when the host has it. */
 #include <sched.h>
 #include <signal.h>
-#include <stdarg.h>
+#include <spawn.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -89,8 +89,12 @@ int __wrap_link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *d
 /* Runs a script in the test's folder. $M is the mount point, and the folder `disk` the mirror. */
 static bool holds(const char *script)
 {
-    return system(arena_printf(&arena, "set -e; cd %s; %s", dir, script)) ==
-           0; // NOLINT(cert-env33-c)
+    const char *const argv[] = { "sh", "-ec", "cd \"$0\"; eval \"$1\"", dir, script, NULL };
+    pid_t pid = 0;
+    int result = -1;
+
+    return posix_spawnp(&pid, "sh", NULL, NULL, (char *const *)argv, environ) == 0 &&
+           waitpid(pid, &result, 0) == pid && result == 0;
 }
 
 static void sh(const char *script)
