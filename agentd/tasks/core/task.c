@@ -602,6 +602,8 @@ static void retry_later(struct task *t, const struct task_event *ev, enum task_o
         t->container.phase = CONTAINER_UNKNOWN; /* the operation may have taken effect */
     if ((op == TASK_OP_STOP || op == TASK_OP_KILL) && ev->facts != NULL)
         t->stop_failed = true; /* without an answer it may never have got its signal */
+    if (op == TASK_OP_CREATE && ev->for_networks && t->retries == 1)
+        return; /* a task often arrives just before its networks */
     if (op != TASK_OP_INSPECT && op != TASK_OP_REMOVE && !task_is_terminal(t->state))
         set_error(t, REASON(RETRYING), ev->error == NULL ? "" : ev->error);
 }
@@ -705,6 +707,11 @@ static void on_event(struct task *t, const struct task_event *ev)
         break;
     case TASK_EV_DONE:
         on_done(t, ev);
+        break;
+    case TASK_EV_CREATING: /* a slow engine must not look like the wait before it */
+        if (!t->engine_asked && t->reason == REASON(RETRYING))
+            t->error[0] = '\0';
+        t->engine_asked = true;
         break;
     case TASK_EV_OPENED:
         ASSERT(t->op == TASK_OP_ATTACH);

@@ -78,6 +78,7 @@ enum task_event_type {
     TASK_EV_ENGINE_LOST, /* the engine may be restarting, which stops its containers */
     TASK_EV_CHECKED,     /* a readiness check, or a look at the routed ports, ended */
     TASK_EV_HOST_STOPS,  /* host_stops has been set */
+    TASK_EV_CREATING,    /* CREATE has all that it needs, and asks the engine */
 };
 
 struct task_event {
@@ -114,6 +115,7 @@ struct task {
     bool has_requests;          /* set by the owner before a step, if task_asks_for_requests() */
     uint32_t retries;           /* of the present step */
     bool pulled;                /* the image is there */
+    bool engine_asked;          /* to create the container */
     bool networks;              /* it has overlay networks; set by the owner after task_init() */
     bool attached;              /* the gate was opened, now or before this agent's start */
     bool for_networks;          /* retry_at_ms waits for networks */

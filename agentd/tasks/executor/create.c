@@ -191,6 +191,7 @@ void job_create_container(struct job *j)
 {
     struct err e = { 0 };
 
+    job_notify(j, TASK_EV_CREATING);
     job_sent(
         j, container_create(j->ex->o.engine, j->plan.name, j->plan.body, job_reply(j, created), &e),
         &e);

@@ -102,6 +102,15 @@ static const struct container_facts unhealthy = {
     {                                                                                              \
         .event = TASK_EV_NETWORKS, .want_op = TASK_OP_##op, .want_state = (now)                    \
     }
+#define NO_NETWORKS(error)                                                                         \
+    {                                                                                              \
+        .event = TASK_EV_DONE, .arg = TASK_RESULT_RETRY, .for_networks = true,                     \
+        .want_state = PREPARING, .want_error = (error)                                             \
+    }
+#define CREATING(error)                                                                            \
+    {                                                                                              \
+        .event = TASK_EV_CREATING, .want_state = PREPARING, .want_error = (error)                  \
+    }
 #define OPENED(now)                                                                                \
     {                                                                                              \
         .event = TASK_EV_OPENED, .want_op = TASK_OP_NONE, .want_state = (now)                      \
@@ -132,7 +141,7 @@ static const struct story {
     const char *why;
     int reported; /* what the managers know at first; 0 = ASSIGNED */
     enum container_phase phase;
-    struct line lines[12];
+    struct line lines[14];
 } stories[] = {
     { "the whole life of a job's task",
       0,
@@ -378,6 +387,14 @@ static const struct story at_gate[] = {
       { UP_TO_GATE, WAIT(NONE, STARTING), AFTER(1, NONE, STARTING), NETWORKS(ATTACH, STARTING),
         WAIT(NONE, STARTING), AFTER(1999, NONE, STARTING), AFTER(1, ATTACH, STARTING),
         OPENED(STARTING), OK(&running, NONE, RUNNING) } },
+    { "networks just after the task are no error, and a longer wait ends when the engine is asked",
+      0,
+      CONTAINER_ABSENT,
+      { DESIRE(RUNNING, PULL, PREPARING), OK(NULL, CREATE, PREPARING), NO_NETWORKS(""),
+        NETWORKS(INSPECT, PREPARING), OK(&absent, CREATE, PREPARING), NO_NETWORKS("not arrived"),
+        NETWORKS(INSPECT, PREPARING), OK(&absent, CREATE, PREPARING), CREATING(""),
+        RETRY(NONE, PREPARING), AFTER(60000, INSPECT, PREPARING), OK(&absent, CREATE, PREPARING),
+        CREATING("failed") } },
     { "networks wake nobody who waits for something else",
       0,
       CONTAINER_ABSENT,
@@ -497,7 +514,9 @@ static void step(struct task *t, const struct line *l, uint64_t *now_ms, const c
         ev.desired = (Skep__TaskState)l->arg;
     if (l->event == TASK_EV_DONE)
         ev.result = (enum task_result)l->arg;
-    ev.error = l->want_error == NULL ? "failed" : l->want_error;
+    ev.error = l->want_error == NULL || (l->for_networks && l->want_error[0] == '\0')
+                   ? "failed"
+                   : l->want_error;
     memcpy(error_before, t->error, sizeof(error_before));
     task_step(t, &ev, &fx);
     ck_assert_msg(fx.op == l->want_op, "%s: line %zu wants %s, not %s", why, n, task_op_str(fx.op),
