@@ -65,13 +65,15 @@ run() {
 prepare() { "step_${1//-/_}" "${@:2}"; }
 
 step_registry_images() {
-    local host archive
+    local host archive job jobs=()
     archive=$("$here/images/build.sh") || return
     for host in m1 m2 m3; do
         on "$host" docker image inspect shop:lab >/dev/null 2>&1 </dev/null && continue
         # The engine does not flush what it loads. These images stand for those that a reader pulled a while ago.
-        on "$host" 'docker load -q && sync -f /var/lib/docker' <"$archive" >/dev/null || return
+        on "$host" 'docker load -q && sync -f /var/lib/docker' <"$archive" >/dev/null &
+        jobs+=($!)
     done
+    for job in "${jobs[@]}"; do wait "$job" || return; done
 }
 
 step_offline_images() {
