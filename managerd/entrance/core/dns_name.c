@@ -302,7 +302,8 @@ static bool change_records(struct name_step *s, bool may_add)
     char *address;
 
     if (lost != NULL && survivor != NULL && !(may_add && s->memory->must_create)) {
-        if (has_list(s, type_of(survivor), FRESH_MS, URGENT_LIST))
+        if (has_list(s, type_of(survivor), FRESH_MS, URGENT_LIST) &&
+            has_list(s, type_of(lost), FRESH_MS, URGENT_LIST))
             change(s, PROVIDER_DELETE, lost);
         return true;
     }
@@ -361,7 +362,25 @@ static void keep_records(struct name_step *s)
     (void)has_lists(s, foreign != NULL ? NAME_FOREIGN_MS : NAME_REFRESH_MS, URGENT_ROUTINE);
 }
 
-/* No list confirms these removals, because it might show a wildcard's records. */
+/* Returns false while the record may exist. Only a listed record is deleted, because some providers
+ * fail for a missing one, or take a similar one. No list confirms the removal, because it might
+ * show a wildcard's records. */
+static bool remove_record(struct name_step *s, const char *address)
+{
+    struct name_memory *m = s->memory;
+
+    if (!m->created && strcmp(m->changed, address) == 0) {
+        m->changed[0] = '\0';
+        return true;
+    }
+    if (!has_list(s, type_of(address), FRESH_MS, URGENT_LIST))
+        return false;
+    if (!is_listed(m, address))
+        return true;
+    change(s, PROVIDER_DELETE, address);
+    return false;
+}
+
 static void remove_records(struct name_step *s)
 {
     struct name_memory *m = s->memory;
@@ -372,14 +391,12 @@ static void remove_records(struct name_step *s)
         s->forgets = true;
     } else if (s->env->now_ms < m->unrouted_ms + NAME_UNROUTED_MS) {
         s->due_ms = m->unrouted_ms + NAME_UNROUTED_MS;
-    } else if (!m->created && strcmp(m->changed, s->next.addresses[0]) == 0) {
+    } else if (remove_record(s, s->next.addresses[0])) {
         s->next.addresses++;
         s->next.n_addresses--;
         s->next.n_published = 0;
         set_state(s, DNS_NAME_STATE(PENDING), "");
         m->failures = 0;
-    } else {
-        change(s, PROVIDER_DELETE, s->next.addresses[0]);
     }
 }
 

@@ -72,6 +72,11 @@ static struct provider_answer serve(const struct provider_call *c)
     while (i < zone.count && (strcmp(zone.records[i].name, c->name) != 0 ||
                               strcmp(zone.records[i].value, c->value) != 0))
         i++;
+    const struct provider_answer shown = list(c->name, c->type);
+
+    /* For a missing record, Route 53 fails, or removes one whose address has that text in it. */
+    if (c->action == PROVIDER_DELETE)
+        ck_assert(text_list_has(shown.values, shown.count, c->value));
     if (!zone.ignores && c->action == PROVIDER_CREATE && i == zone.count) {
         zone.records[zone.count++] =
             (struct record){ fixture_str(&f, c->name), c->type, fixture_str(&f, c->value) };
@@ -372,6 +377,27 @@ TEST(only_own_records_go_with_their_route)
     pass_s(2);
     ck_assert_str_eq(records(WEB), "192.0.2.1");
     ck_assert_ptr_null(dns_name_find(f.s, WEB));
+}
+
+TEST_LOOP(a_record_that_is_gone_is_not_removed_again, 0, 2)
+{
+    expect(1, WEB, ALL, "kept");
+    zone.loses_leader = _i == 1;
+    zone.records[0].value = H1 "0";
+    store_tx_remove(f.tx, SKEP__KIND__KIND_SERVICE, "web", 0);
+    apply();
+    pass_s(300);
+    ck_assert_str_eq(records(WEB), H1 "0");
+    ck_assert_ptr_null(dns_name_find(f.s, WEB));
+}
+
+TEST(an_old_list_of_the_other_family_justifies_no_removal)
+{
+    node("n1", LABEL "2001:db8::1");
+    expect(120, WEB, "2001:db8::1 " H2 " " H3, "kept");
+    zone.records[0] = zone.records[--zone.count];
+    node("n1", DOWN);
+    expect(1, WEB, H2 " " H3, "kept");
 }
 
 /* ---- the provider ---- */
