@@ -30,7 +30,8 @@ static const char *find_program(struct err *e)
     }
     (void)err_set(e, ERR_NOT_FOUND,
                   "lexicon is not installed; on every manager, run 'apt install lexicon "
-                  "python3-dnspython', or on Debian 13 'pipx install --global dns-lexicon[full]'");
+                  "python3-dnspython', or on Debian 13 'apt install pipx' and 'pipx install "
+                  "--global dns-lexicon[full]'");
     return NULL;
 }
 
@@ -50,11 +51,12 @@ int lexicon_check_installed(const char *provider, struct err *e)
 
 /* ---- errors ---- */
 
-static void hide(char *text, const char *secret, size_t size)
+/* Searches the original, because one value may be a part of another. */
+static void hide(char *copy, const char *text, const char *secret, size_t size)
 {
-    for (char *at = text; size >= SECRET_CHARS_MIN && *at != '\0'; at++) {
-        if (strncmp(at, secret, size) == 0)
-            memset(at, '*', size);
+    for (size_t i = 0; size >= SECRET_CHARS_MIN && text[i] != '\0'; i++) {
+        if (strncmp(text + i, secret, size) == 0)
+            memset(copy + i, '*', size);
     }
 }
 
@@ -63,7 +65,7 @@ char *lexicon_quote(const struct lexicon *l, const char *text)
     char *copy = arena_strdup(l->arena, text);
 
     for (size_t i = 0; i < l->settings->n_env; i++)
-        hide(copy, l->settings->env[i]->value, strlen(l->settings->env[i]->value));
+        hide(copy, text, l->settings->env[i]->value, strlen(l->settings->env[i]->value));
     /* A message may have only a part of a value, or have its punctuation escaped. */
     for (size_t i = 0; i < l->settings->n_env; i++) {
         for (const char *word = l->settings->env[i]->value; *word != '\0';) {
@@ -71,7 +73,7 @@ char *lexicon_quote(const struct lexicon *l, const char *text)
 
             while (isalnum((unsigned char)word[size]))
                 size++;
-            hide(copy, word, size);
+            hide(copy, text, word, size);
             word += MAX(size, (size_t)1);
         }
     }
@@ -185,6 +187,20 @@ static struct provider_answer read_answer(struct arena *a, const struct provider
     return answer;
 }
 
+static const char *explain(const struct lexicon *l, int status, const char *errors)
+{
+    if (status == EXIT_USAGE && strstr(errors, "invalid choice") != NULL)
+        return arena_printf(l->arena, "'lexicon --help' lists no provider %s",
+                            l->settings->provider);
+    /* Its own advice names the package of another project. */
+    if (strstr(errors, "extra dependencies that are missing") != NULL)
+        return arena_printf(l->arena,
+                            "lexicon lacks a Python module for %s; on every manager, install it "
+                            "(python3-boto3 for route53, python3-zeep for gransy)",
+                            l->settings->provider);
+    return arena_printf(l->arena, "lexicon has failed: %s", lexicon_quote(l, errors));
+}
+
 struct provider_answer lexicon_call(const struct lexicon *l, const struct provider_call *call)
 {
     CLEANUP_BUF struct buf output = BUF_INIT(OUTPUT_BYTES_MAX), errors = BUF_INIT(OUTPUT_BYTES_MAX);
@@ -199,10 +215,5 @@ struct provider_answer lexicon_call(const struct lexicon *l, const struct provid
         return (struct provider_answer){ .error = arena_strdup(l->arena, e.message) };
     if (child.status == 0)
         return read_answer(l->arena, call, buf_str(&output));
-    if (child.status == EXIT_USAGE && strstr(buf_str(&errors), "invalid choice") != NULL)
-        return (struct provider_answer){ .error = arena_printf(
-                                             l->arena, "'lexicon --help' lists no provider %s",
-                                             l->settings->provider) };
-    return (struct provider_answer){ .error = arena_printf(l->arena, "lexicon has failed: %s",
-                                                           lexicon_quote(l, buf_str(&errors))) };
+    return (struct provider_answer){ .error = explain(l, child.status, buf_str(&errors)) };
 }
