@@ -231,7 +231,7 @@ ifeq ($(HOST_SYSTEM),debian13)
   PROTOC := protoc
   DEB_BUILD += protobuf-compiler
   DEB_TEST += docker-cli docker-buildx binutils-gold tzdata-legacy
-else
+else ifeq ($(HOST_SYSTEM),debian12)
   DEB_TEST += lexicon python3-dnspython knot # Debian 13 has no lexicon.
 endif
 

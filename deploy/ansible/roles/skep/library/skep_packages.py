@@ -87,7 +87,7 @@ class Packages:
         try:
             self.add_missing(optional)
         except Failure as failure:
-            self.module.warn(f"The host lacks programs for HTTPS or backups. {failure}")
+            self.module.warn(f"The host lacks programs for HTTPS, backups or DNS records. {failure}")
 
     def prepare_mirrors(self) -> None:
         """Debian's package has the usage count switched off, and loads the module only at the next boot."""

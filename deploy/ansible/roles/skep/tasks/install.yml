@@ -10,7 +10,14 @@
   skep_packages:
     step: prepare
     optional: [lexicon, python3-dnspython, python3-boto3, python3-zeep]
-  when: skep_dns | bool
+  when: skep_dns | bool and skep_profile.system != 'debian13'
+
+- name: Say how Debian 13 gets that program
+  ansible.builtin.debug:
+    msg: >-
+      Debian 13 has no package of lexicon. If this manager lacks it, run "apt install pipx" and
+      "pipx install --global 'dns-lexicon[full]'" on it.
+  when: skep_dns | bool and skep_profile.system == 'debian13'
 
 - name: Copy the package to the host
   ansible.builtin.copy:
