@@ -32,6 +32,8 @@ static void on_answer(void *ctx, int rc, const Skep__Response *response, const s
 
     (void)response, (void)e; /* the link logs what is wrong with the session */
     r->in_flight = false;
+    if (rc == -ERR_UNSUPPORTED) /* the leader is older, and the next session gets a report anyway */
+        rc = 0;
     if (rc == 0 || r->epoch != link_epoch(r->link))
         r->retries = 0;
     if (rc < 0)

@@ -84,3 +84,13 @@ TEST(refused_reports_back_off_until_a_success_or_another_leader)
     ck_assert_uint_eq(pause_ms, 0);
     step_reports_free(reports);
 }
+
+TEST(an_older_leader_is_not_asked_again)
+{
+    reports = step_reports_new(NULL, NULL, 0, step_reports_of_volumes, NULL);
+    step_reports_due(reports);
+    TAKE_PTR(planned)(reports, 0);
+    pending(reports, -ERR_UNSUPPORTED, NULL, NULL);
+    ck_assert(planned == NULL);
+    step_reports_free(reports);
+}
