@@ -66,7 +66,9 @@ int record_write(const char *folder, const struct record *r, struct err *e)
         return err_set(e, ERR_TOO_BIG, "the assignment has more than %d bytes", PACKED_BYTES_MAX);
     (void)skep__mirror_assignment__pack(r->assignment, s.packed);
     s.crc = crc_of(&s);
-    CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    /* A slot that could not be read at the agent's start must not outrank the new ones later. */
+    int anew = r->serial == 1 ? O_TRUNC : 0;
+    CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | anew, 0600);
     int error = fd < 0 ? errno : r->serial == 1 ? posix_fallocate(fd, 0, SLOTS * sizeof(s)) : 0;
 
     if (error != 0)

@@ -37,5 +37,8 @@ TEST(a_torn_write_leaves_the_former_assignment)
 
     ck_assert_int_eq(pwrite(fd, "x", 1, 2 * SLOT_BYTES - 1), 1);
     ck_assert_uint_eq(stored_epoch(folder), 2);
+    a.epoch = 1; /* as an agent writes it that could not read the file */
+    ck_assert_int_eq(record_write(folder, &(struct record){ &a, 1, false }, NULL), 0);
+    ck_assert_uint_eq(stored_epoch(folder), 1);
     ck_assert(unlink(path) == 0 && rmdir(folder) == 0);
 }
