@@ -36,6 +36,7 @@ static void on_leave(void *ctx)
     volumes_set_steps(ag->volumes, NULL, 0);
     backups_set_jobs(ag->backups, NULL, 0);
     transfer_set_tls(ag->transfer, NULL);
+    mirrors_begin_leave(ag->mirrors);
     tasks_drain(ag->tasks); /* on_drained() finishes the leave */
     watch_list(ag->watch);  /* its answer finds containers that had no task here */
     tasks_reconcile(ag->tasks);

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "agentd/session/core/plain.h"
@@ -201,7 +200,7 @@ static void look_at_mount(const struct disk *d, struct side_facts *f)
     if (d->file_system_work != NULL && d->file_system_work->action != SIDE_GROW_FILE_SYSTEM)
         return;
     f->has_mount_point = stat(path, &st) == 0;
-    f->mounted = f->has_mount_point && st.st_dev == makedev(DRBD_MAJOR, minor_of(&d->found));
+    f->mounted = f->has_mount_point && st.st_dev == device_number_of(&d->found);
 }
 
 static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now_ms)
@@ -210,6 +209,7 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
         .stored = d->record.assignment,
         .given = d->given,
         .closing = d->mirrors->is_outside || d->mirrors->shuts_down,
+        .leaving = d->mirrors->is_leaving,
         .failed = d->failed,
         .stored_failed = d->record.failed,
         .has_files = d->found.has_files,
@@ -303,35 +303,35 @@ static bool update_status(struct disk *d, const struct side_facts *f, uint64_t n
     return true;
 }
 
-static bool tell_users(struct disk *d, const struct side_facts *f, uint64_t now_ms)
+/* A callback may replace the assignment that f points to, so nothing reads f after one. */
+static void tell_users(struct disk *d, const struct side_facts *f, bool was_usable, uint64_t now_ms)
 {
     const struct mirrors_options *o = &d->mirrors->o;
-    bool was_usable = d->usable, was_frozen = d->frozen;
 
-    (void)pthread_mutex_lock(&d->mirrors->lock);
-    d->usable = side_is_usable(f);
-    d->frozen = f->drbd.suspended;
-    (void)pthread_mutex_unlock(&d->mirrors->lock);
-    if (d->usable && !was_usable)
+    if (d->usable && !was_usable) {
         o->on_mounted(o->ctx, d->mirror.s);
-    if (!d->usable && (was_usable || (side_must_let_go(f) && now_ms >= d->let_go_ms))) {
+    } else if (!d->usable && (was_usable || (side_must_let_go(f) && now_ms >= d->let_go_ms))) {
         d->let_go_ms = now_ms + LET_GO_MS;
         o->on_let_go(o->ctx, d->mirror.s);
     }
-    return d->frozen != was_frozen;
 }
 
 bool disk_drive(struct disk *d, const char *proc, uint64_t now_ms)
 {
     struct side_facts f = facts_of(d, proc, now_ms);
-    bool changed = tell_users(d, &f, now_ms);
+    bool was_usable = d->usable;
+    bool changed = update_status(d, &f, now_ms) || d->frozen != f.drbd.suspended;
 
-    changed |= update_status(d, &f, now_ms);
+    (void)pthread_mutex_lock(&d->mirrors->lock);
+    d->usable = side_is_usable(&f);
+    d->frozen = f.drbd.suspended;
+    (void)pthread_mutex_unlock(&d->mirrors->lock);
     if (d->file_system_work == NULL)
         d->file_system_work = start(d, &f, side_next_for_file_system(&f));
     f.file_system_busy = d->file_system_work != NULL;
     if (d->device_work == NULL)
         d->device_work = start(d, &f, side_next_for_device(&f));
+    tell_users(d, &f, was_usable, now_ms);
     return changed;
 }
 

@@ -196,7 +196,7 @@ int drbd_resize(struct work *w, struct err *e)
  * side may lack them, so their writers must be dead before they could tell anybody. */
 int drbd_abort(struct work *w, struct err *e)
 {
-    int rc = file_system_kill_users(w, e);
+    int rc = file_system_kill_users(device_number_of(&w->found), e);
 
     if (rc == 0 && w->drbd.disk != DRBD_DISKLESS)
         rc = RUN(w, e, DRBDSETUP, "detach", minor_text(w), "--force");
@@ -210,6 +210,8 @@ int drbd_down(struct work *w, struct err *e)
     if (rc < 0 && w->drbd.exists)
         return rc;
     helper_remove();
+    /* A loop device that udev had open is released later, and may have another owner by now. */
+    w->found = files_find(w->folder, w->link_file);
     rc = w->found.data_loop >= 0 ? tunnel_close(w, e) : 0;
     if (rc == 0 && unlink(w->link_file) < 0 && errno != ENOENT)
         rc = err_errno(e, errno, "remove %s", w->link_file);

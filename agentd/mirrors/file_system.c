@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/folder.h"
@@ -30,11 +29,6 @@ struct superblock {
 static const char *device_of(struct work *w)
 {
     return arena_printf(&w->arena, "/dev/drbd%" PRIu32, minor_of(&w->found));
-}
-
-static bool is_on_device(const struct work *w, const struct stat *st)
-{
-    return st->st_dev == makedev(DRBD_MAJOR, minor_of(&w->found));
 }
 
 /* Reads the file, because that never freezes. */
@@ -85,7 +79,7 @@ int file_system_grow(struct work *w, struct err *e)
 int file_system_unmount(struct work *w, struct err *e)
 {
     struct stat st;
-    int rc = stat(w->mount_point, &st) < 0 || is_on_device(w, &st)
+    int rc = stat(w->mount_point, &st) < 0 || st.st_dev == device_number_of(&w->found)
                  ? RUN(w, e, "umount", w->mount_point)
                  : 0;
 
@@ -97,32 +91,55 @@ int file_system_unmount(struct work *w, struct err *e)
 /* ---- users ---- */
 
 /* Asks no file system for fresh attributes, because one may be dead. */
-static bool has_file_open(const struct work *w, const char *pid)
+static bool look(int dir_fd, const char *path, struct statx *ret)
+{
+    return statx(dir_fd, path, AT_STATX_DONT_SYNC, STATX_INO, ret) == 0;
+}
+
+static dev_t device_in(const struct statx *st)
+{
+    return makedev(st->stx_dev_major, st->stx_dev_minor);
+}
+
+static bool has_file_open(const char *pid, dev_t device)
 {
     CLEANUP_FREE char *path = xasprintf("/proc/%s/fd", pid);
     CLEANUP_DIR DIR *fds = opendir(path);
     struct statx st;
 
     for (const struct dirent *d = folder_next(fds); d != NULL; d = folder_next(fds))
-        if (statx(dirfd(fds), d->d_name, AT_STATX_DONT_SYNC, 0, &st) == 0 &&
-            st.stx_dev_major == DRBD_MAJOR && st.stx_dev_minor == minor_of(&w->found))
+        if (look(dirfd(fds), d->d_name, &st) && device_in(&st) == device)
             return true;
     return false;
 }
 
-/* The engine and this agent are in the host's mount namespace, and are spared. */
-int file_system_kill_users(const struct work *w, struct err *e)
+/* name is that of a link in a process's folder of /proc. */
+static bool has_its_own(const char *pid, const char *name)
+{
+    CLEANUP_FREE char *ours = xasprintf("/proc/self/%s", name);
+    CLEANUP_FREE char *theirs = xasprintf("/proc/%s/%s", pid, name);
+    struct statx a, b;
+
+    return look(AT_FDCWD, ours, &a) && look(AT_FDCWD, theirs, &b) &&
+           (a.stx_ino != b.stx_ino || device_in(&a) != device_in(&b));
+}
+
+/* A mount namespace alone does not tell, because systemd gives one to many of the host's services,
+ * which may include the engine. */
+static bool is_in_container(const char *pid)
+{
+    return has_its_own(pid, "ns/mnt") && has_its_own(pid, "root");
+}
+
+int file_system_kill_users(dev_t device, struct err *e)
 {
     CLEANUP_DIR DIR *processes = opendir("/proc");
-    struct stat own, other;
 
-    if (processes == NULL || stat("/proc/self/ns/mnt", &own) < 0)
+    if (processes == NULL)
         return err_errno(e, errno, "list the processes");
     for (const struct dirent *d = folder_next(processes); d != NULL; d = folder_next(processes)) {
-        CLEANUP_FREE char *space = xasprintf("/proc/%s/ns/mnt", d->d_name);
-
-        if (isdigit((unsigned char)d->d_name[0]) && stat(space, &other) == 0 &&
-            other.st_ino != own.st_ino && has_file_open(w, d->d_name) &&
+        if (isdigit((unsigned char)d->d_name[0]) && is_in_container(d->d_name) &&
+            has_file_open(d->d_name, device) &&
             kill((pid_t)strtol(d->d_name, NULL, DECIMAL), SIGKILL) < 0 && errno != ESRCH)
             return err_errno(e, errno, "kill process %s", d->d_name);
     }

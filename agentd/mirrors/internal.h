@@ -4,6 +4,7 @@
 #define SKEP_AGENTD_MIRRORS_INTERNAL_H
 
 #include <pthread.h>
+#include <sys/sysmacros.h>
 
 #include "agentd/mirrors/core/side.h"
 #include "agentd/mirrors/mirrors.h"
@@ -90,7 +91,7 @@ struct mirrors {
     Skep__MirrorSupport support;
     char lack[ERR_MESSAGE_BYTES_MAX];
     bool has_disks; /* the first survey has listed them */
-    bool has_news, is_outside, shuts_down, guards_tunnels;
+    bool has_news, is_leaving, is_outside, shuts_down, guards_tunnels;
     pthread_mutex_t lock; /* for the changes of the following, and for other threads' reads */
     bool known;
     struct disk *disks[MIRRORS_MAX];
@@ -100,6 +101,11 @@ struct mirrors {
 static inline uint32_t minor_of(const struct found *found)
 {
     return MINOR_FIRST + (uint32_t)found->data_loop;
+}
+
+static inline dev_t device_number_of(const struct found *found)
+{
+    return makedev(DRBD_MAJOR, minor_of(found));
 }
 
 /* ---- disk.c ---- */
@@ -177,8 +183,8 @@ void tunnel_derive(const Skep__MirrorAssignment *a, const char *purpose, uint8_t
 int file_system_mount(struct work *w, struct err *e) MUST_CHECK;
 int file_system_grow(struct work *w, struct err *e) MUST_CHECK;
 int file_system_unmount(struct work *w, struct err *e) MUST_CHECK;
-/* Kills the processes of containers that have a file of it open. */
-int file_system_kill_users(const struct work *w, struct err *e) MUST_CHECK;
+/* Kills the processes of containers that have a file on the device open. */
+int file_system_kill_users(dev_t device, struct err *e) MUST_CHECK;
 
 /* ---- survey.c ---- */
 

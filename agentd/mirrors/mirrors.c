@@ -195,9 +195,15 @@ void mirrors_assign(struct mirrors *m, Skep__MirrorAssignment *const *list, size
         d->given = (Skep__MirrorAssignment *)message_clone(&list[i]->base);
         name_mirror(d, list[i]);
     }
-    m->is_outside = false;
+    m->is_leaving = m->is_outside = false;
     if (m->count > 0)
         mirrors_wake(m);
+}
+
+void mirrors_begin_leave(struct mirrors *m)
+{
+    mirrors_assign(m, NULL, 0);
+    m->is_leaving = true;
 }
 
 void mirrors_leave(struct mirrors *m)

@@ -58,6 +58,8 @@ bool mirrors_are_known(struct mirrors *m);
 void mirrors_set_engine_folder(struct mirrors *m, const char *path);
 /* Takes the leader's list, which is copied. A disk that is not listed stays as it is. */
 void mirrors_assign(struct mirrors *m, Skep__MirrorAssignment *const *list, size_t count);
+/* Keeps the disks for the tasks that are stopping, but gives up one that is frozen or freezes. */
+void mirrors_begin_leave(struct mirrors *m);
 /* Takes all disks out of the kernel until the next list comes, because the host is in no cluster.
  * Their files stay. */
 void mirrors_leave(struct mirrors *m);

@@ -218,7 +218,8 @@ static void write_numbers(const void *path)
     static _Alignas(BLOCK) uint64_t block[BLOCK / sizeof(uint64_t)];
     int fd = open(path, O_WRONLY | O_CREAT | O_DIRECT | O_DSYNC | O_NOATIME, 0600);
 
-    spawn_require(fd >= 0 && unshare(CLONE_NEWNS) == 0, "start as a container");
+    spawn_require(fd >= 0 && unshare(CLONE_NEWNS) == 0 && chroot("/tmp") == 0,
+                  "start as a container");
     for (;;) {
         block[0] = *acknowledged + 1;
         if (pwrite(fd, block, BLOCK, 0) != BLOCK)

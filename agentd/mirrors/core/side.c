@@ -90,11 +90,17 @@ bool side_has_failed(const struct side_facts *f)
     return f->failed && (f->drbd.exists || !may_write_alone(f));
 }
 
+/* A task cannot end while its disk is frozen, and only a leader could thaw that. */
+static bool is_closing(const struct side_facts *f)
+{
+    return f->closing || (f->leaving && f->drbd.suspended && !may_write_alone(f));
+}
+
 static bool must_go_down(const struct side_facts *f)
 {
     bool is_former = f->stored == NULL || (is_stale(f->stored->own) && f->stored->peer == NULL);
 
-    return f->closing || is_former || is_removed(f) || side_has_failed(f) || !f->has_files ||
+    return is_closing(f) || is_former || is_removed(f) || side_has_failed(f) || !f->has_files ||
            f->drbd.disk == DRBD_DISKLESS;
 }
 
@@ -151,7 +157,7 @@ static enum side_action let_go(const struct side_facts *f)
     if (f->drbd.link != DRBD_OFF)
         return SIDE_DISCONNECT;
     bool may_thaw = is_whole(f) && f->stored != NULL && !is_stale(f->stored->own) && !is_removed(f);
-    uint64_t wait_ms = f->closing ? SIDE_CLOSE_WAIT_MS : SIDE_RELEASE_WAIT_MS;
+    uint64_t wait_ms = is_closing(f) ? SIDE_CLOSE_WAIT_MS : SIDE_RELEASE_WAIT_MS;
 
     return may_thaw && f->suspended_ms < wait_ms ? SIDE_NONE : SIDE_ABORT;
 }

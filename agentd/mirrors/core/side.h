@@ -48,6 +48,7 @@ struct side_facts {
     const Skep__MirrorAssignment *stored; /* without a key; may be NULL */
     const Skep__MirrorAssignment *given;  /* in the leader's latest list; may be NULL */
     bool closing;                         /* the host shuts down, or is in no cluster */
+    bool leaving;                         /* its tasks stop, and no leader will be heard again */
     bool failed;                          /* side_has_failed(), as it last was */
     bool stored_failed;                   /* the same, as it is stored */
     bool has_files, has_loops, has_mount_point, mounted;

@@ -175,6 +175,18 @@ TEST(no_room_to_grow_keeps_nothing_else_waiting)
     ck_assert_int_eq(side_next_for_device(&f), SIDE_PROMOTE);
 }
 
+TEST(a_host_that_leaves_gives_up_only_a_frozen_disk)
+{
+    f.leaving = true;
+    f.given = NULL;
+    ck_assert(side_is_usable(&f));
+    f.drbd = state("cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown s");
+    f.suspended_ms = SIDE_CLOSE_WAIT_MS;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_ABORT);
+    f.drbd = state("cs:StandAlone ro:Primary/Unknown ds:Diskless/DUnknown r");
+    ck_assert_int_eq(side_next_for_file_system(&f), SIDE_UNMOUNT);
+}
+
 static unsigned take(unsigned *number, unsigned choices)
 {
     unsigned choice = *number % choices;
