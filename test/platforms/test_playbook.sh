@@ -16,7 +16,7 @@ HOSTS=(old new arm)
 in_root() { "$root/deploy/debian_root.sh" "$@"; }
 prepare_disks() {
     local host=(systemd systemd-sysv dbus openssh-server python3-apt iproute2 procps)
-    in_root debian13 deploy/deps.sh "${host[@]}" nftables iptables docker.io docker-cli tzdata-legacy &&
+    in_root debian13 deploy/deps.sh "${host[@]}" nftables iptables docker.io docker-cli tzdata-legacy drbd-utils e2fsprogs &&
         in_root debian12-cross-arm64 deploy/deps.sh "${host[@]}" &&
         in_root debian12-cross-arm64 sh -ec 'mkdir -p /var/cache/arm64 && cd /var/cache/arm64 && rm -f ./*.deb
             apt-get update -q
