@@ -48,7 +48,7 @@ static bool is_active(const struct side_facts *f)
 /* This is the rule: nothing else allows a write that the other side does not have. */
 static bool may_write_alone(const struct side_facts *f)
 {
-    return is_active(f) && is_stale(f->stored->peer);
+    return f->stored != NULL && is_stale(f->stored->peer) && is_active(f);
 }
 
 uint64_t side_size_bytes(const Skep__MirrorAssignment *a)
