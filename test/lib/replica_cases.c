@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agentd/networks/overlay/net_internal.h"
 #include "test/lib/expect.h"
 #include "test/lib/networks_text.h"
 
@@ -69,6 +70,25 @@ static void end(struct nettask *t, const char *task)
 {
     nettask_stop(t);
     nethosts_apply(&h, arena_printf(&h.arena, "removed endpoint %s", task));
+}
+
+static bool has_forgotten(void *ctx)
+{
+    (void)ctx;
+    for (size_t i = 0; i < h.count; i++) {
+        const struct net *n = h.hosts[i].net;
+
+        for (size_t k = 0; k < n->network_count; k++)
+            if (n->networks[k]->stale_flows)
+                return false;
+    }
+    return true;
+}
+
+/* Waits until the agents have forgotten stale flows. On a slow machine that takes many ticks. */
+static void settle(void)
+{
+    EXPECT(nethosts_until(&h, has_forgotten, NULL), "%s", "stale flows stay");
 }
 
 /* ---- sockets ---- */
@@ -335,7 +355,8 @@ static void side_by_side(void)
     expect_source(between(next, client, ONE), FIRST);
     nethosts_apply(&h, "endpoint t2 t2 s3 m2 DRAINING " AS(22, FIRST));
     expect_source(between(client, next, FIRST), ONE);
-    nethosts_run_ms(&h, 1500);
+    (void)deliver(held, at(FIRST, PORT + 1), server, 1); /* a silent flow expires after 30 s */
+    settle();
     (void)deliver(held, at(FIRST, PORT + 1), server, 1);
 }
 

@@ -276,6 +276,18 @@ static const struct flows *host_flows(struct balancer *b, const struct net_plan 
     return NULL;
 }
 
+/* Forgets, once for a new L, the flows that nftables has balanced. A flow to a replica's address
+ * looks the same, so apply() does this at once, before tasks begin such flows. */
+static int forget_bypasses(struct balancer *b, struct err *e)
+{
+    size_t count;
+    int rc = b->is_new ? conntrack_forget(&b->netfilter, flows_bypass_ipvs, NULL, &count, e) : 0;
+
+    if (rc == 0)
+        b->is_new = false;
+    return rc;
+}
+
 /* Programs L before R, so that L knows a service before packets for it arrive. */
 static int apply(struct balancer *b, const struct net_plan *p, struct err *e)
 {
@@ -299,6 +311,7 @@ static int apply(struct balancer *b, const struct net_plan *p, struct err *e)
         rc = balancer_side_apply(&b->router, p, &was, e);
     if (rc == 0) {
         b->flows = host_flows(b, p, a);
+        (void)forget_bypasses(b, NULL); /* forget_stale() tries again and reports a failure */
         return 0;
     }
     /* The arena of b->state is reset by the next call but one. */
@@ -309,13 +322,10 @@ static int apply(struct balancer *b, const struct net_plan *p, struct err *e)
 static int forget_stale(struct balancer *b, struct err *e)
 {
     size_t count;
-    int rc = b->is_new ? conntrack_forget(&b->netfilter, flows_bypass_ipvs, NULL, &count, e) : 0;
+    int rc = forget_bypasses(b, e);
 
-    if (rc < 0)
+    if (rc < 0 || b->flows == NULL)
         return rc;
-    b->is_new = false;
-    if (b->flows == NULL)
-        return 0;
     struct flows flows = *b->flows;
 
     rc = conntrack_forget(&b->netfilter, flows_stale_port, &flows, &count, e);
