@@ -156,8 +156,7 @@ static const char *mirror_wait(const struct tasks *t, const struct task_entry *e
                    "mirror's state";
         if (id[0] != '\0' && mirrors_is_frozen(t->o.mirrors, id))
             return "waiting for its mirror, which has lost its other host and takes no writes "
-                   "until "
-                   "the leader has decided";
+                   "until the leader has decided";
     }
     return NULL;
 }

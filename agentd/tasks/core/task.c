@@ -33,32 +33,23 @@ bool task_is_terminal(Skep__TaskState state)
 
 static const char *message_of(Skep__TaskState state)
 {
-    switch (state) {
-    case SKEP__TASK_STATE__TASK_ACCEPTED:
-        return "accepted";
-    case SKEP__TASK_STATE__TASK_PREPARING:
-        return "preparing";
-    case SKEP__TASK_STATE__TASK_READY:
-        return "prepared";
-    case SKEP__TASK_STATE__TASK_STARTING:
-        return "starting";
-    case SKEP__TASK_STATE__TASK_RUNNING:
-        return "started";
-    case SKEP__TASK_STATE__TASK_COMPLETE:
-        return "finished";
-    case SKEP__TASK_STATE__TASK_SHUTDOWN:
-        return "shutdown";
-    case SKEP__TASK_STATE__TASK_NEW:
-    case SKEP__TASK_STATE__TASK_PENDING:
-    case SKEP__TASK_STATE__TASK_ASSIGNED:
-    case SKEP__TASK_STATE__TASK_FAILED:
-    case SKEP__TASK_STATE__TASK_REJECTED:
-    case SKEP__TASK_STATE__TASK_REMOVE:
-    case SKEP__TASK_STATE__TASK_ORPHANED:
-    case _SKEP__TASK_STATE_IS_INT_SIZE:
-    default:
-        return "";
-    }
+    static const struct {
+        Skep__TaskState state;
+        const char *text;
+    } messages[] = {
+        { SKEP__TASK_STATE__TASK_ACCEPTED, "accepted" },
+        { SKEP__TASK_STATE__TASK_PREPARING, "preparing" },
+        { SKEP__TASK_STATE__TASK_READY, "prepared" },
+        { SKEP__TASK_STATE__TASK_STARTING, "starting" },
+        { SKEP__TASK_STATE__TASK_RUNNING, "started" },
+        { SKEP__TASK_STATE__TASK_COMPLETE, "finished" },
+        { SKEP__TASK_STATE__TASK_SHUTDOWN, "shutdown" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(messages); i++)
+        if (messages[i].state == state)
+            return messages[i].text;
+    return "";
 }
 
 static void set_error(struct task *t, Skep__Reason reason, const char *text)
