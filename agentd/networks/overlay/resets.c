@@ -16,10 +16,13 @@
 #include "common/log.h"
 
 enum {
-    LOST_MAX = 1024,     /* the oldest is forgotten */
-    CLIENTS_MAX = 20000, /* of a network; further ones get their reset when they send something */
+    /* Of a network. Some tasks are never replaced, so the oldest is forgotten. Its clients get
+     * their reset when they send something. */
+    LOST_MAX = 1024,
+    CLIENTS_MAX = 20000,
     /* The pause doubles from 0.6 s, because Linux answers two prods a second, and the next task may
-     * not be reachable yet. The last prod comes after 38 s. */
+     * not be reachable yet. The last prod comes after 38 s. They begin again when that task is up.
+     */
     PRODS = 7,
     PROD_PAUSE_MS = 600,
     REFUSE_S = 60,
@@ -30,6 +33,8 @@ struct client { /* in host byte order, as the client has them */
     uint16_t source_port, destination_port;
 };
 
+enum successor { SUCCESSOR_NONE, SUCCESSOR_STARTS, SUCCESSOR_RUNS };
+
 struct resets_task {
     struct id id, node;
     uint64_t slot; /* a hash that its successor has too */
@@ -38,7 +43,8 @@ struct resets_task {
     /* Once it is lost. */
     struct client *clients;
     size_t client_count, client_capacity;
-    bool replaced;
+    enum successor successor;
+    bool logged;
     unsigned prods;
     uint64_t prod_at_ms;
 };
@@ -141,16 +147,17 @@ static void find_clients(struct search *s, const struct overlay *o)
 static void note_lost(struct resets *r, const struct resets_tasks *gone, const struct overlay *o)
 {
     struct search s = { .tasks = gone->items, .task_count = gone->count, .room = CLIENTS_MAX };
+    size_t clients = 0;
 
-    for (size_t i = 0; i < r->lost.count; i++)
-        s.room -= r->lost.items[i].client_count;
     find_clients(&s, o);
     for (size_t i = 0; i < gone->count; i++) {
-        if (gone->items[i].client_count == 0)
-            continue;
-        if (r->lost.count == LOST_MAX)
-            drop_lost(r, 0);
-        add_task(&r->lost, &gone->items[i]);
+        if (gone->items[i].client_count > 0)
+            add_task(&r->lost, &gone->items[i]);
+    }
+    for (size_t i = r->lost.count, newer = 0; i-- > 0; newer++) {
+        clients += r->lost.items[i].client_count;
+        if (clients > CLIENTS_MAX || newer >= LOST_MAX)
+            drop_lost(r, i);
     }
 }
 
@@ -173,6 +180,17 @@ static void note_gone(struct resets_tasks *gone, const struct tables *t,
         add_task(gone, task);
 }
 
+static void note_successor(struct resets_task *task, const struct plan_endpoint *x)
+{
+    enum successor successor = x->state == PLAN_STARTING ? SUCCESSOR_STARTS : SUCCESSOR_RUNS;
+
+    if (successor <= task->successor)
+        return;
+    task->successor = successor;
+    task->prods = 0;
+    task->prod_at_ms = 0;
+}
+
 static void judge_lost(struct resets *r, const struct tables *t, const struct net_plan *p)
 {
     for (size_t i = 0; r->lost.count > 0 && i < p->endpoint_count; i++) {
@@ -182,7 +200,7 @@ static void judge_lost(struct resets *r, const struct tables *t, const struct ne
             if (strcmp(r->lost.items[k].id.s, p->endpoints[i].task_id) == 0)
                 drop_lost(r, k);
             else if (r->lost.items[k].slot == slot)
-                r->lost.items[k].replaced = true;
+                note_successor(&r->lost.items[k], &p->endpoints[i]);
         }
     }
 }
@@ -295,7 +313,7 @@ void resets_run(struct resets *r, const struct overlay *o, uint64_t now_ms)
         struct resets_task *task = &r->lost.items[i];
         struct err e = { 0 };
 
-        if (!task->replaced || now_ms < task->prod_at_ms)
+        if (task->successor == SUCCESSOR_NONE || task->prods == PRODS || now_ms < task->prod_at_ms)
             continue;
         int rc = task->prods == 0 ? refuse_address(o, task->address, &e) : 0;
 
@@ -303,11 +321,12 @@ void resets_run(struct resets *r, const struct overlay *o, uint64_t now_ms)
             rc = netns_inside(o->ns, prod_clients, task, &e);
         if (rc < 0)
             log_warn("net.reset", "network=%s error=\"%s\"", o->id, e.message);
-        else if (task->prods == 0)
+        else if (!task->logged)
             log_info("net.reset", "network=%s task=%s connections=%zu", o->id, task->id.s,
                      task->client_count);
+        task->logged = true;
         task->prod_at_ms = now_ms + ((uint64_t)PROD_PAUSE_MS << task->prods);
-        if (rc < 0 || ++task->prods == PRODS)
+        if (rc < 0 || (++task->prods == PRODS && task->successor == SUCCESSOR_RUNS))
             drop_lost(r, i);
     }
 }

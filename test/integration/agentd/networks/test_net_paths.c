@@ -1,12 +1,15 @@
 /* Tests the probes between hosts in the kernel: silent hosts leave balancers and names without any
  * word from a manager, and a test of the paths says what is lost. */
+#include <arpa/inet.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/select.h>
 #include <unistd.h>
 
+#include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/net_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
@@ -201,4 +204,68 @@ TEST(closed_ports_are_no_differences_and_far_managers_are_not_called)
                      "warning 2378/tcp of two (192.168.77.2): closed to this node\n"
                      "warning 4782/tcp of two (192.168.77.2): closed to this node\n"
                      "warning 7899/tcp of two (192.168.77.2): closed to this node\n");
+}
+
+/* ---- connections to a lost task ---- */
+
+static int socket_in(const struct nettask *t)
+{
+    int previous = -1;
+
+    ck_assert_int_eq(netns_enter(t->ns, &previous, NULL), 0);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    netns_leave(previous);
+    return fd;
+}
+
+static bool is_reset(void *fd)
+{
+    return poll(&(struct pollfd){ .fd = *(int *)fd, .events = POLLIN }, 1, 0) == 1;
+}
+
+/* Lets the time pass in which host 1 prods its clients. */
+static void prod_to_the_end(void)
+{
+    struct network *w = h.hosts[0].net->networks[0];
+
+    nethosts_run_ms(&h, NET_TICK_MS);
+    for (uint64_t hours = 1; hours <= 10; hours++)
+        resets_run(&w->resets, w->overlay, clock_now_ms() + hours * 3600 * 1000);
+}
+
+TEST(an_idle_client_is_reset_when_a_slow_successor_has_the_replicas_address)
+{
+    struct nettask *client = nettask_start(&h), *lost = nettask_start(&h),
+                   *next = nettask_start(&h);
+    struct sockaddr_in address = { .sin_family = AF_INET, .sin_port = htons(80) };
+    struct err e = { 0 };
+
+    begin(0);
+    nethosts_apply(&h, "service s2 db dnsrr n1=\n"
+                       "endpoint t4 db.1.t4 s2 m2 UP n1=10.10.1.8/24@10.10.1.20/24");
+    ck_assert_int_eq(nettask_attach(&h, 1, client, "t1", "n1=10.10.1.5/24", &e), 0);
+    ck_assert_int_eq(nettask_attach(&h, 2, lost, "t4", "n1=10.10.1.8/24", &e), 0);
+    CLEANUP_CLOSE int listener = socket_in(lost);
+    CLEANUP_CLOSE int fd = socket_in(client);
+
+    ck_assert_int_eq(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
+    ck_assert_int_eq(listen(listener, 1), 0);
+    address.sin_addr.s_addr = inet_addr("10.10.1.20");
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+
+    drop(2, "");
+    nethost_apply(&h, 1, "removed peer m2\nremoved endpoint t2\nremoved endpoint t4");
+    prod_to_the_end();
+    ck_assert(!is_reset(&fd)); /* the node may still return */
+
+    drop(3, "");
+    nethost_apply(&h, 1, "endpoint t5 db.1.t5 s2 m3 STARTING n1=10.10.1.9/24@10.10.1.20/24");
+    prod_to_the_end();
+    ck_assert(!is_reset(&fd));
+
+    drop(3, NULL);
+    nethosts_apply(&h, "endpoint t5 db.1.t5 s2 m3 UP n1=10.10.1.9/24@10.10.1.20/24");
+    ck_assert_int_eq(nettask_attach(&h, 3, next, "t5", "n1=10.10.1.9/24", &e), 0);
+    ck_assert(nethosts_until(&h, is_reset, &fd));
 }
