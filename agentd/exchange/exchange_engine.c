@@ -632,12 +632,26 @@ static void on_reached(void *ctx, const char *json)
     exchange_end_finish(c->end); /* on_sent() ends the call */
 }
 
+/* Answers as the engine does for a volume that is in use. */
+static void answer_conflict(struct exchange_call *c, const char *message)
+{
+    static const struct http_header type = { "Content-Type", "application/json" };
+    json_auto_t *o = json_pack("{s:s}", "message", message);
+    CLEANUP_FREE char *body = json_dumps(o, JSON_COMPACT);
+
+    on_head(c, 409, &type, 1);
+    exchange_end_write(c->end, body, strlen(body));
+    exchange_end_finish(c->end); /* on_sent() ends the call */
+}
+
 static void on_removed(void *ctx, const struct volumes_result *r)
 {
     struct exchange_call *c = ctx;
 
     c->removal = NULL;
-    if (r->rc < 0) {
+    if (r->rc == -ERR_BUSY) {
+        answer_conflict(c, r->err.message);
+    } else if (r->rc < 0) {
         finish(c, r->rc, &r->err);
     } else if (r->removed) {
         on_head(c, 204, NULL, 0);

@@ -44,6 +44,7 @@ struct bind_check {
     struct job *job;         /* NULL: it waits no longer */
     struct bind_check *next; /* of those that hang */
     atomic_size_t at;        /* the one that is being checked */
+    atomic_bool on_mirror;   /* it waits for a mirror, and not for a bind */
     sem_t ended;
     struct worker *worker;
     struct container_bind *binds;
@@ -225,10 +226,14 @@ static void check_run(void *job)
     struct bind_check *c = job;
     struct guard *g;
 
-    for (size_t i = 0; i < c->volume_count && c->error[0] == '\0'; i++)
+    for (size_t i = 0; i < c->volume_count && c->error[0] == '\0'; i++) {
+        c->on_mirror = place_is_mirror(&c->volumes[i].mirror);
         check_volume(c, &c->volumes[i]);
-    if (c->starts && place_is_mirror(&c->mirror) && c->error[0] == '\0')
+    }
+    c->on_mirror = c->starts && place_is_mirror(&c->mirror) && c->error[0] == '\0';
+    if (c->on_mirror)
         sync_mirror(c, &c->mirror);
+    c->on_mirror = false;
     engine_paths_add_readable(&c->engine_paths);
     g = guard_of(c->o, &c->engine_paths);
     for (size_t i = 0; i < c->bind_count && c->error[0] == '\0'; i++) {
@@ -342,15 +347,17 @@ static void check_done(void *ctx, void *job)
 static void check_overdue(void *ctx, uint64_t now_ms)
 {
     struct job *j = ctx;
+    bool on_mirror = j->check->on_mirror;
 
     (void)now_ms;
     j->check->job = NULL;
     j->check->next = j->ex->hung;
     j->ex->hung = j->check;
     j->check = NULL;
-    /* A task whose mirror has frozen meanwhile waits for it. */
-    job_end(j, j->entry->task.mirror_wait != NULL ? TASK_RESULT_RETRY : TASK_RESULT_FATAL,
-            "a mount's host path does not answer");
+    if (on_mirror || j->entry->task.mirror_wait != NULL) /* it is frozen, or has much to write */
+        job_end(j, TASK_RESULT_RETRY, "its mirror does not answer yet");
+    else
+        job_end(j, TASK_RESULT_FATAL, "a mount's host path does not answer");
 }
 
 bool job_check_end(struct job *j, uint64_t until_ms)
@@ -388,7 +395,8 @@ static bool hangs(const struct job *j)
 {
     for (const struct bind_check *c = j->ex->hung; c != NULL; c = c->next)
         for (size_t i = 0; i < j->plan.bind_count; i++)
-            if (c->bind_count > 0 && strcmp(c->binds[c->at].source, j->plan.binds[i].source) == 0)
+            if (c->bind_count > 0 && !c->on_mirror &&
+                strcmp(c->binds[c->at].source, j->plan.binds[i].source) == 0)
                 return true;
     return false;
 }
@@ -559,6 +567,11 @@ void job_check_mounts(struct job *j, void (*then)(struct job *j))
 }
 
 /* ---- what the engine has mounted ---- */
+
+bool mounts_were_refused(const struct task *t)
+{
+    return strncmp(t->error, REFUSED, strlen(REFUSED)) == 0;
+}
 
 bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
 {

@@ -98,8 +98,14 @@ int stubs_remove_volume(struct volumes_job *job, struct err *e)
     CLEANUP_FREE char *folder = parent_of(volume.path);
 
     rc = engine_stub_remove(job, job->volume, &volume.place, e);
-    if (rc <= 0) /* a container refers to it, which the engine says in its own words */
+    if (rc < 0)
         return rc;
+    /* The call must not go on to the engine, which by then might remove the stub alone. */
+    if (rc == 0)
+        return err_set(e, ERR_BUSY,
+                       "the volume is in use, and was not removed from its mirror; on the host, "
+                       "this lists the containers: docker ps -a -f volume=%s",
+                       job->volume);
     /* An interrupted removal must not leave a part of the volume. */
     if (rename(folder, bin) < 0 && errno != ENOENT)
         return err_errno(e, errno, "cannot remove volume %s", job->volume);

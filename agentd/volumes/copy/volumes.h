@@ -88,7 +88,7 @@ enum volumes_action {
     VOLUMES_ACTIVATE, /* syncs the copy to disk and turns it into `volume` */
     VOLUMES_REMOVE_COPY,
     VOLUMES_SURVEY,          /* reads the marks of the volumes and of all copies in one place */
-    VOLUMES_REMOVE_MIRRORED, /* removes `volume` if it lies on a mirror and no container has it */
+    VOLUMES_REMOVE_MIRRORED, /* removes `volume` if it lies on a mirror; -ERR_BUSY: it is in use */
 };
 
 struct surveyed_copy {

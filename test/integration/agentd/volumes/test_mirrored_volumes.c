@@ -198,6 +198,7 @@ static void setup(void)
     options.engine_calls = ENGINE_CALLS_ALL;
     options.pull = AGENT_PULL_MISSING;
     options.keep_images = true;
+    options.task_api = AGENT_API_ALL;
     agent_start();
     CLEANUP_FREE char *path = mirrors_path(agent->mirrors, MIRROR);
 
@@ -210,7 +211,7 @@ static void teardown(void)
 {
     hangs = false;
     agent_crash();
-    sh("docker ps -aq | xargs -r docker rm -f >/dev/null; rm -rf engine/skep-copies\n"
+    sh("docker ps -aq | xargs -r docker rm -f >/dev/null; rm -rf engine/skep-*\n"
        "docker volume ls -q | xargs -r docker volume rm >/dev/null\n"
        "if mountpoint -q $M; then umount $M; fi; umount disk");
     rig_teardown();
@@ -224,11 +225,13 @@ FIXTURE(setup, teardown);
 
 struct wish {
     const char *script;
-    const char *bind;     /* in place of the volume db */
-    const char *subpath;  /* of a project's stored folder */
-    const char *identity; /* that the leader expects */
-    const char *check;    /* a health check */
-    bool anonymous;
+    const char *bind;      /* in place of the volume db */
+    const char *also_bind; /* beside it */
+    const char *subpath;   /* of a project's stored folder */
+    const char *identity;  /* that the leader expects */
+    const char *check;     /* a health check */
+    unsigned inherits;     /* the task of slot 1 whose container it may take over */
+    bool anonymous, read_only;
 };
 
 static void assign(unsigned number, struct wish w)
@@ -241,7 +244,8 @@ static void assign(unsigned number, struct wish w)
     CLEANUP_FREE Skep__TaskAssignment *a = fake_manager_make_task(manager, &o);
     char *check[] = { (char *)"CMD-SHELL", (char *)w.check };
     Skep__KeyValue *label = MESSAGE_NEW(&arena, key_value);
-    Skep__Mount *m = MESSAGE_NEW(&arena, mount);
+    Skep__Mount *mounts[] = { MESSAGE_NEW(&arena, mount), MESSAGE_NEW(&arena, mount) };
+    Skep__Mount *m = mounts[0];
     Skep__ExpectedVolume *expected[] = { MESSAGE_NEW(&arena, expected_volume),
                                          MESSAGE_NEW(&arena, expected_volume) };
     Skep__ContainerSpec *c = a->spec->task->container;
@@ -252,10 +256,14 @@ static void assign(unsigned number, struct wish w)
     m->source = (char *)(w.bind != NULL ? w.bind : w.subpath != NULL ? FOLDER : "db");
     m->volume_subpath = (char *)(w.subpath != NULL ? w.subpath : "");
     m->target = (char *)"/data";
+    m->read_only = w.read_only;
     m->volume_labels = &label;
     m->n_volume_labels = 1;
-    c->mounts = &m;
-    c->n_mounts = 1;
+    mounts[1]->type = SKEP__MOUNT__TYPE__BIND;
+    mounts[1]->source = (char *)w.also_bind;
+    mounts[1]->target = (char *)"/also";
+    c->mounts = mounts;
+    c->n_mounts = w.also_bind != NULL ? 2 : 1;
     expected[0]->name = m->source;
     expected[0]->mirror_id = expected[1]->mirror_id = (char *)MIRROR;
     if (w.identity != NULL) {
@@ -265,6 +273,12 @@ static void assign(unsigned number, struct wish w)
     a->volumes = expected;
     a->n_volumes = w.bind != NULL ? 0 : 1 + w.anonymous;
     a->task->keeps_volumes = w.anonymous;
+    if (w.inherits != 0) {
+        a->task->slot = 1;
+        a->task->former_node_id = a->task->node_id;
+        a->task->former_container_id =
+            fake_manager_status(manager, w.inherits)->container->container_id;
+    }
     if (w.check != NULL) {
         c->healthcheck = MESSAGE_NEW(&arena, health_config);
         c->healthcheck->test = check;
@@ -374,6 +388,23 @@ TEST(no_task_binds_a_mirror)
     ck_assert_int_eq(state(9), STATE(RUNNING));
 }
 
+/* Its container has no cover for the folder of the disks, which did not exist then. */
+TEST(a_monitoring_tool_from_before_the_first_mirror_starts_again)
+{
+    struct wish w = { .bind = arena_printf(&arena, "%s/engine", dir), .read_only = true };
+
+    assign(1, w);
+    UNTIL(state(1) == STATE(RUNNING));
+    sh("mkdir engine/skep-mirrors; docker kill $(docker ps -q) >/dev/null");
+    for (w.inherits = 1; w.inherits <= 2; w.inherits++) {
+        UNTIL(state(w.inherits) == STATE(FAILED) && holds("test -z \"$(docker ps -q)\""));
+        assign(w.inherits + 1, w);
+    }
+    UNTIL(state(3) >= STATE(RUNNING));
+    ck_assert(says(2, "needs allow-engine-access"));
+    ck_assert_int_eq(state(3), STATE(RUNNING));
+}
+
 TEST(a_mirror_that_does_not_answer_holds_up_nothing_else)
 {
     run_on_mirror();
@@ -390,6 +421,23 @@ TEST(a_mirror_that_does_not_answer_holds_up_nothing_else)
     freeze(false);
     UNTIL(state(2) == STATE(RUNNING));
     ck_assert_str_eq(listed("db"), "m");
+}
+
+/* The agent has not noticed a freeze, as when the mirror has much to write over a slow link. */
+TEST(a_slow_mirror_fails_no_task)
+{
+    const char *image = arena_printf(&arena, "%s/image", dir);
+
+    mount_mirror();
+    hangs = true;
+    assign(1, (struct wish){ .also_bind = image });
+    UNTIL(says(1, "does not answer"));
+    assign(2, (struct wish){ .bind = image });
+    UNTIL(state(2) >= STATE(RUNNING));
+    ck_assert_int_eq(state(2), STATE(RUNNING));
+    hangs = false;
+    UNTIL(state(1) >= STATE(RUNNING));
+    ck_assert_int_eq(state(1), STATE(RUNNING));
 }
 
 TEST(a_check_that_fails_during_a_freeze_stops_nothing)
@@ -412,6 +460,8 @@ TEST(a_check_that_fails_during_a_freeze_stops_nothing)
 
 static struct {
     unsigned status;
+    char body[512];
+    bool ended;
     struct err why;
 } answer;
 
@@ -420,6 +470,10 @@ static void on_read(void *ctx, const Skep__ExchangeReadResponse *r)
     (void)ctx;
     if (r->answer != NULL)
         answer.status = r->answer->status;
+    if (r->data.len > 0)
+        (void)snprintf(answer.body, sizeof(answer.body), "%.*s", (int)r->data.len,
+                       (const char *)r->data.data);
+    answer.ended |= r->end;
 }
 
 static void on_sent(void *ctx)
@@ -451,7 +505,7 @@ static unsigned remove_db(void)
     struct exchange_end *end =
         exchange_end_new(&(struct exchange_end_options){ .loop = loop, .socket = fd, .ops = &ops });
 
-    UNTIL(answer.status != 0 || answer.why.code != 0);
+    UNTIL(answer.ended || answer.why.code != 0);
     exchange_end_close(end, 0, NULL);
     return answer.status;
 }
@@ -460,6 +514,9 @@ TEST(removing_a_volume_deletes_its_data)
 {
     run_on_mirror();
     ck_assert_uint_eq(remove_db(), 409);
+    ck_assert_ptr_nonnull(strstr(answer.body, "is in use"));
+    /* Had the engine been asked again, it might by then have removed only the stub. */
+    ck_assert_ptr_nonnull(strstr(answer.body, "from its mirror"));
     fake_manager_remove(manager, 1);
     UNTIL(holds("test -z \"$(docker ps -aq)\""));
     freeze(true);
