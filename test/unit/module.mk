@@ -6,6 +6,8 @@ UNIT_REPLACING := ^(?!static|typedef|extern)[a-z][\w *]*[ *]\w+[(][^)]
 UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_SOURCES)))
 UNIT_SHARED := $(filter-out $(UNIT_APART),$(UNIT_SOURCES))
 UNIT_PROGRAMS := $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_APART))) $(B)/unit/all
+# These need a Docker Engine of their own for minutes, so `make unit` leaves them to `make check-all`.
+UNIT_LONG := $(B)/unit/test_mirrored_volumes
 UNIT_LIBS := -lssl -lcrypto -lcheck -lsubunit -lrt -lm
 UNIT_MAIN := $(B)/obj/test/unit/main.o $(B)/obj/test/unit/virtual_clock.o
 
@@ -44,8 +46,8 @@ ifeq ($(SAN),)
 unit unit-programs:
 	@$(MAKE) --no-print-directory SAN=address,undefined $@
 else
-unit-programs: $(UNIT_PROGRAMS)
-unit: $(UNIT_PROGRAMS)
+unit-programs: $(filter-out $(UNIT_LONG),$(UNIT_PROGRAMS))
+unit: $(filter-out $(UNIT_LONG),$(UNIT_PROGRAMS))
 	@test/run_unit.sh $^
 endif
 
