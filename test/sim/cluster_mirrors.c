@@ -68,7 +68,7 @@ static bool acts(struct drbd *d)
 static void fail(struct drbd *d, const struct host *h, const char *what)
 {
     if (d->broken[0] == '\0')
-        (void)snprintf(d->broken, sizeof(d->broken), "node %s %s", h->node.s, what);
+        (void)snprintf(d->broken, sizeof(d->broken), "node %.25s %s", h->node.s, what);
 }
 
 static uint64_t *truth_of(struct drbd *d, const char *mirror_id)
