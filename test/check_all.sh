@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.." || exit 1
 jobs=$(nproc)
 
 # Everything in build/release is built here, so that no two parts write to it at the same time.
-part build make -s -j"$jobs" all vm-tests benches sim torture || summary
+part build make -s -j"$jobs" all vm-tests benches sim torture build/release/unit/test_mirrored_volumes || summary
 parts_of test/platforms/run.sh build &
 part release test/cluster/prepare.sh
 part install deploy/test_install.sh
@@ -18,6 +18,7 @@ wait
 
 # The virtual machine uses one core, and the parts beside it mostly wait.
 part vm env SKEP_VM_WAIT_S=1800 test/vm/run.sh &
+part "mirrored volumes" make -s unit-long &
 part runners test/test_runners.sh
 parts_of test/platforms/run.sh unit
 part torture test/torture/short.sh 1 # the same rounds every time, too

@@ -41,7 +41,7 @@ $(B)/unit/test_mirrored_volumes: LDFLAGS += -Wl,--wrap=mirrors_new,--wrap=mirror
 # The test counts these calls.
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 
-.PHONY: unit unit-programs unit-plain unit-plain-programs
+.PHONY: unit unit-programs unit-plain unit-plain-programs unit-long
 ifeq ($(SAN),)
 unit unit-programs:
 	@$(MAKE) --no-print-directory SAN=address,undefined $@
@@ -55,3 +55,5 @@ endif
 unit-plain-programs: $(UNIT_PROGRAMS)
 unit-plain: $(UNIT_PROGRAMS)
 	@UNIT_TIMES=build/times/unit-plain.tsv test/run_unit.sh $^
+unit-long: $(UNIT_LONG)
+	@UNIT_TIMES=build/times/unit-long.tsv test/run_unit.sh $^
