@@ -109,11 +109,19 @@ static void mount_mirror(void)
     part.on_mounted(part.ctx, MIRROR);
 }
 
-static void let_go(void)
+/* Repeats the call as agentd/mirrors does, because a container may still be ending. */
+static bool has_let_go(const char *script)
 {
     usable = false;
     part.on_let_go(part.ctx, MIRROR);
-    UNTIL(holds("! docker volume ls -q | xargs -r docker volume inspect | grep -q $M"));
+    turns(50);
+    return holds(script);
+}
+
+static void let_go(void)
+{
+    UNTIL(
+        has_let_go("! docker volume ls -q | xargs -r docker volume inspect | grep $M >/dev/null"));
     sh("umount $M; rmdir $M; test $(cat /proc/[0-9]*/mountinfo 2>/dev/null | "
        "grep -c \" $(mountpoint -d disk) /volumes\") = 0");
 }
@@ -130,6 +138,8 @@ static const char *listed(const char *name)
     const char *places = "";
 
     for (int i = 0; i < 2; i++) { /* the first may have been under way */
+        turns(10);
+        inventory_stop(agent->inventory); /* it backs off, because the manager refuses the call */
         free(TAKE_PTR(inventory));
         inventory_start(agent->inventory, true);
         UNTIL(inventory != NULL);
@@ -325,7 +335,7 @@ TEST(letting_go_evicts_the_task_and_the_next_host_has_its_data)
     UNTIL(state(1) == STATE(FAILED) && holds("test -z \"$(docker ps -q)\""));
     ck_assert(fake_manager_status(manager, 1)->evicted && says(1, "no longer active"));
     /* The stopped container is no task, and stays. It keeps the stub, on which it cannot start. */
-    UNTIL(holds("test $(docker ps -aq | wc -l) = 1"));
+    UNTIL(has_let_go("test $(docker ps -aq | wc -l) = 1"));
     sh("umount $M; if docker start $(docker ps -aq) 2>/dev/null; then false; fi");
     ck_assert_str_eq(listed("db"), "");
     ck_assert_uint_eq(inventory->n_mounted_mirrors, 0);
