@@ -84,7 +84,7 @@ static int find_ends(const struct work *w, struct ip *own, struct ip *peer, stru
     if (rc < 0)
         return err_wrap(e, rc, "the address of node %s", a->peer->hostname);
     if (a->encrypted)
-        return tunnel_open(w, own, peer, e);
+        return mirror_tunnel_open(w, own, peer, e);
     if (ip_parse(a->own_address, own, NULL) < 0 || own->family != peer->family || !is_local(own))
         *own = (struct ip){ .family = peer->family };
     return 0;
@@ -212,7 +212,7 @@ int drbd_down(struct work *w, struct err *e)
     helper_remove();
     /* A loop device that udev had open is released later, and may have another owner by now. */
     w->found = files_find(w->folder, w->link_file);
-    rc = w->found.data_loop >= 0 ? tunnel_close(w, e) : 0;
+    rc = w->found.data_loop >= 0 ? mirror_tunnel_close(w, e) : 0;
     if (rc == 0 && unlink(w->link_file) < 0 && errno != ENOENT)
         rc = err_errno(e, errno, "remove %s", w->link_file);
     return rc < 0 ? rc : files_close_loops(w, e);

@@ -58,8 +58,8 @@ int file_system_mount(struct work *w, struct err *e)
         rc = RUN(w, e, "mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-i", "16384", "-I", "256",
                  "-m", "0", "-E", "nodiscard,assume_storage_prezeroed=1", device);
     if (rc == 0 && exists && (le16toh(sb.state) & EXT4_HAS_ERRORS) != 0 &&
-        (rc = program_run(w, (const char *const[]){ "e2fsck", "-p", device, NULL }, NULL,
-                          E2FSCK_REPAIRED, e)) < 0)
+        (rc = mirror_program_run(w, (const char *const[]){ "e2fsck", "-p", device, NULL }, NULL,
+                                 E2FSCK_REPAIRED, e)) < 0)
         return err_wrap(e, rc, "the file system is damaged; run 'e2fsck %s' on the host", device);
     if (rc == 0)
         rc = folder_make(w->mount_point, 0700, e);

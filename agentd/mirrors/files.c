@@ -189,11 +189,11 @@ static int write_metadata(struct work *w, struct err *e)
         is_first ? FLAGS_UP_TO_DATE : FLAGS_INCONSISTENT, side_size_bytes(a) / SECTOR_BYTES,
         successor);
 
-    return program_run(w,
-                       (const char *const[]){ "drbdmeta", "--force", "-", "v08", path_of(w, "meta"),
-                                              "flex-external", "restore-md", "/proc/self/fd/0",
-                                              NULL },
-                       text, 0, e);
+    return mirror_program_run(w,
+                              (const char *const[]){ "drbdmeta", "--force", "-", "v08",
+                                                     path_of(w, "meta"), "flex-external",
+                                                     "restore-md", "/proc/self/fd/0", NULL },
+                              text, 0, e);
 }
 
 /* The disk exists from the moment at which "data" has its name. */

@@ -121,9 +121,9 @@ bool disk_is_down(const struct disk *d);
 /* ---- programs.c ---- */
 
 /* Fails unless the program ends with a status up to status_max. input may be NULL. */
-int program_run(const struct work *w, const char *const *argv, const char *input, int status_max,
-                struct err *e) MUST_CHECK;
-#define RUN(w, e, ...) program_run(w, (const char *const[]){ __VA_ARGS__, NULL }, NULL, 0, e)
+int mirror_program_run(const struct work *w, const char *const *argv, const char *input,
+                       int status_max, struct err *e) MUST_CHECK;
+#define RUN(w, e, ...) mirror_program_run(w, (const char *const[]){ __VA_ARGS__, NULL }, NULL, 0, e)
 /* Returns the number in a file of /sys, or 0. */
 uint64_t sysfs_number(const char *format, ...) PRINTF(1, 2);
 int sysfs_write(const char *path, const char *text, struct err *e) MUST_CHECK;
@@ -170,9 +170,9 @@ void helper_remove(void);
 /* ---- tunnel.c ---- */
 
 /* Makes the disk's WireGuard device anew, and returns the addresses of its two ends. */
-int tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer,
-                struct err *e) MUST_CHECK;
-int tunnel_close(const struct work *w, struct err *e) MUST_CHECK;
+int mirror_tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer,
+                       struct err *e) MUST_CHECK;
+int mirror_tunnel_close(const struct work *w, struct err *e) MUST_CHECK;
 /* Keeps the tunnels' addresses off all other devices, or stops that. Loop thread. */
 int tunnel_guard(bool on, struct err *e) MUST_CHECK;
 /* Derives a key for one purpose from the assignment's. */

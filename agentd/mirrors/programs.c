@@ -30,8 +30,8 @@ static int collect(void *ctx, int stream, const char *data, size_t size, struct 
 }
 
 /* There is no deadline, because a program that waits for a disk cannot be ended anyway. */
-int program_run(const struct work *w, const char *const *argv, const char *input, int status_max,
-                struct err *e)
+int mirror_program_run(const struct work *w, const char *const *argv, const char *input,
+                       int status_max, struct err *e)
 {
     char output[OUTPUT_BYTES_MAX + 1] = "";
     /* drbdmeta cannot read a pipe, because it seeks. */

@@ -101,7 +101,7 @@ static int bring_up(struct nl *rt, const char *name, const struct ip *own, const
     return nl_commit_all(rt, e, "bring %s up", name);
 }
 
-int tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer, struct err *e)
+int mirror_tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer, struct err *e)
 {
     const Skep__MirrorAssignment *a = w->assignment;
     struct nl rt = NL_CLOSED;
@@ -123,7 +123,7 @@ int tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer, s
     return rc < 0 ? err_wrap(e, rc, "the encrypted link needs WireGuard and %u/udp", a->port) : 0;
 }
 
-int tunnel_close(const struct work *w, struct err *e)
+int mirror_tunnel_close(const struct work *w, struct err *e)
 {
     struct nl rt = NL_CLOSED;
     char name[LINK_NAME_BYTES];

@@ -454,7 +454,7 @@ static int listen_as_b(struct ip *ret_a)
     struct ip end;
 
     EXPECT(setns(other, CLONE_NEWNET) == 0 &&
-               tunnel_open(&(struct work){ .assignment = &as }, &end, ret_a, &e) == 0,
+               mirror_tunnel_open(&(struct work){ .assignment = &as }, &end, ret_a, &e) == 0,
            "%s", e.message);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
