@@ -2,6 +2,7 @@
  * knows this file. README.md shows the layers. */
 #include "agentd/parts.h"
 
+#include "agentd/parts_images.h"
 #include "agentd/tasks/faults.h"
 
 /* ---- membership ---- */

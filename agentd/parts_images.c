@@ -1,5 +1,4 @@
-/* Creates the two parts that keep images, for parts.c. */
-#include "agentd/parts.h"
+#include "agentd/parts_images.h"
 
 static void on_disk(void *ctx, const char *why)
 {
