@@ -64,6 +64,7 @@ enter() {
     mount --rbind /sys "$root/sys"
     mount --rbind /dev "$root/dev"
     mount -t tmpfs -o mode=0755 tmpfs "$root/run"
+    mkdir -m 1777 "$root/run/lock" # dpkg refuses drbd-utils while the link /var/lock leads nowhere
     share "$checkout"
     share "$checkout/build/$name" "$checkout/build"
     share "$checkout/build/packages"
