@@ -123,7 +123,7 @@ const struct kind_row kind_rows[] = {
     ROW(BACKUP_RUN, "backup run", .flags = 0),
     ROW(AUDIT_PAGE, "audit page", .flags = 0),
     ROW(MIRROR,   "mirror",   .flags = ROW_INSPECT),
-    ROW(DNS_NAME, "DNS name", .flags = 0),
+    ROW(DNS_NAME, "dns name", .flags = 0),
     ROW(RECEIVER, "receiver", .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },

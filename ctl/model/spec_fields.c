@@ -132,6 +132,12 @@ static const struct field encryption_fields[] = {
     FIELD("AutoLockManagers", "autolock", .flags = FIELD_ALWAYS),
     { 0 },
 };
+static const struct field floating_settings_fields[] = {
+    INTERNAL_FIELD("addresses", "only `ctl cluster update` sets it"),
+    INTERNAL_FIELD("hook", "only `ctl cluster update` sets it"),
+    { 0 },
+};
+
 static const struct field https_settings_fields[] = {
     INTERNAL_FIELD("acme_directory", "only `ctl cluster update` sets it"),
     INTERNAL_FIELD("acme_dns_hook", "only `ctl cluster update` sets it"),
@@ -156,7 +162,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("encrypt_networks", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("encryption_port", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
-    INTERNAL_FIELD("floating", "only `ctl cluster update` sets it"),
+    FIELD("", "floating", .fields = floating_settings_fields, .internal = "only `ctl cluster update` sets it"),
     INTERNAL_FIELD("volume_policy", "only `ctl swarm` sets it"),
     FIELD("", "https", .fields = https_settings_fields, .internal = "only `ctl cluster update` sets it"),
     { 0 },
