@@ -78,6 +78,11 @@ const struct field config_spec_fields[] = {
 /* ---- volumes ---- */
 
 const struct field volume_spec_fields[] = { ANNOTATIONS, { 0 } };
+const struct field mirror_spec_fields[] = {
+    ANNOTATIONS,
+    INTERNAL_FIELD("size_bytes", "the leader derives it from the services"),
+    { 0 },
+};
 
 /* ---- nodes ---- */
 

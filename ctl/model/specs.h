@@ -19,7 +19,7 @@ const struct field *service_field_of_key(const char *path);
 /* spec_fields.c */
 extern const struct field annotation_fields[], driver_fields[], external_ca_fields[],
     network_spec_fields[], secret_spec_fields[], config_spec_fields[], node_spec_fields[],
-    placement_fields[], cluster_spec_fields[], volume_spec_fields[];
+    placement_fields[], cluster_spec_fields[], volume_spec_fields[], mirror_spec_fields[];
 /* The name and labels, which are the first row of a spec. */
 #define ANNOTATIONS                                                                                \
     FIELD("Annotations", "annotations", .fields = annotation_fields, .flags = FIELD_INLINE)
