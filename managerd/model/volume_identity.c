@@ -268,9 +268,24 @@ bool volume_is_awaited(const struct store *s, const Skep__Volume *v)
     return settings.in_use && settings.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 }
 
+/* Managers that were restored from before v got its identity find that on the copy which v left
+ * behind when it moved. The copies of data that was given up have lower generations. */
+static const Skep__VolumeCopy *copy_left_behind(const struct store *s, const Skep__Volume *v)
+{
+    if (v->mark == NULL || v->mark->identity[0] != '\0' || !volume_is_missing(v))
+        return NULL;
+    const Skep__VolumeCopy *c = volume_best_copy(s, v);
+
+    return c != NULL && strcmp(c->host->node_id, v->holder->node_id) == 0 &&
+                   c->generation >= MAX(volume_generation_max(v), (uint64_t)1)
+               ? c
+               : NULL;
+}
+
 const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v)
 {
-    const char *identity = volume_mark_of(v).identity;
+    const Skep__VolumeCopy *left = copy_left_behind(s, v);
+    const char *identity = left != NULL ? left->identity : volume_mark_of(v).identity;
     const Skep__Volume *best = NULL;
 
     for (const Skep__Volume *o = identity[0] != '\0' ? volume_first_named(s, volume_name(v)) : NULL;
@@ -280,6 +295,7 @@ const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v)
         if (free && strcmp(o->holder->node_id, v->holder->node_id) != 0 &&
             store_node(s, o->holder->node_id) != NULL &&
             strcmp(volume_mark_of(o).identity, identity) == 0 &&
+            (left == NULL || o->mark->generation >= left->generation) &&
             (volume_is_gone(s, v) || volume_may_have_reached(s, v, o->mark->generation)) &&
             (best == NULL || o->mark->generation > best->mark->generation))
             best = o;

@@ -48,6 +48,7 @@ static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
     draft->size_bytes = twin->size_bytes;
     draft->missing = false;
     draft->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
+    draft->mark->identity = twin->mark->identity;
     draft->mark->generation = twin->mark->generation;
     /* It rises only by one, because a third node may have still later data. */
     draft->mark->wanted_generation = volume_generation_max(draft) + 1;
