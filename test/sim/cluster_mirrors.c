@@ -349,7 +349,7 @@ static void check_disk(struct drbd *d, const struct host *h, const struct disk *
     const Skep__Mirror *m = mirrors_get(s, k->stored->id);
     const Skep__MirrorSide *side = m != NULL ? mirror_side_on(m, h->node.s) : NULL;
 
-    if (mirror_side_is_current(side) && !m->in_doubt &&
+    if (m != NULL && mirror_side_is_current(side) && !m->in_doubt &&
         m->generation == store_cluster(s)->generation && k->whole &&
         strcmp(side->disk_id, k->stored->own->disk_id) == 0 && k->writes != *truth_of(d, m->id))
         fail(d, h, "is CURRENT, but lacks an acknowledged write");

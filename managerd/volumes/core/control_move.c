@@ -157,15 +157,17 @@ int control_volume_moving(const struct control_env *env, const ProtobufCMessage 
         answer->volume = arena_dup(env->arena, v, sizeof(*v));
         answer->volume->operation = v->last_move;
     }
-    if (volume_moving(v) == NULL && v->last_move != NULL && !is_fulfilled(s, request, v))
+    const Skep__VolumeOperation *moving = volume_moving(v);
+
+    if (moving == NULL && v->last_move != NULL && !is_fulfilled(s, request, v))
         answer->error = v->last_move->error;
     answer->together = arena_array(env->arena, PLAN_VOLUMES_MAX, sizeof(char *));
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
-         o != NULL && volume_moving(v) != NULL && answer->n_together < PLAN_VOLUMES_MAX;
+         o != NULL && moving != NULL && answer->n_together < PLAN_VOLUMES_MAX;
          o = store_next(s, o)) {
         const Skep__VolumeOperation *op = ((const Skep__Volume *)o)->operation;
 
-        if (o != &v->base && op != NULL && strcmp(op->id, v->operation->id) == 0)
+        if (o != &v->base && op != NULL && strcmp(op->id, moving->id) == 0)
             answer->together[answer->n_together++] = (char *)object_name(o);
     }
     *ret_answer = &answer->base;

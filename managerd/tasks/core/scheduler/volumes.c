@@ -400,12 +400,13 @@ static void follow_mirror(struct planner *p, const struct want *w, const char *n
 {
     const struct store *s = p->r->s->store;
     const Skep__Volume *v = w->data.count > 0 ? &w->data.items[0]->v : NULL;
+    bool is_mirrored = v != NULL && wants_mirrored(w);
     const Skep__Mirror *m =
-        wants_mirrored(w) ? mirrors_get(s, v->mirror_id) : mirrors_named(s, w->use->mirror);
+        is_mirrored ? mirrors_get(s, v->mirror_id) : mirrors_named(s, w->use->mirror);
     const Skep__Node *host = mirrors_host(s, m);
     const Skep__Mirror *unlisted = mirror_to_search(s, w);
 
-    if (wants_mirrored(w)) {
+    if (is_mirrored) {
         if (m != NULL && !mirrors_is_lost(s, m) &&
             (host == NULL || strcmp(host->id, v->holder->node_id) != 0))
             wait_for_mirror(p, object_name(&m->base), m);
