@@ -2,6 +2,7 @@
 # Prints a folder with the disk, the kernel and the initramfs of a virtual machine (qemu.sh). The disk of an `empty` machine
 # is the system of empty_disk.sh. That of a `node` has Docker and this checkout's package, with the daemons enabled.
 #   vm_disk.sh empty|node [debian12|debian13]      the default is LAB_VM_SYSTEM, or else this machine's system
+# The engine's folder has the images of the archives in LAB_VM_IMAGES, which an emulated processor would take minutes to load.
 # The folder stays in SKEP_LAB_CACHE until a file that it is made from changes. Removing that cache brings a newer kernel.
 set -euo pipefail
 shopt -s inherit_errexit
@@ -14,6 +15,7 @@ own=$(. /etc/os-release && echo "$ID$VERSION_ID")
 kind=$1 system=${2:-${LAB_VM_SYSTEM:-$own}}
 cache=${SKEP_LAB_CACHE:-/var/cache/skep-lab}/vm
 kernel=$cache/kernel-$system
+read -ra archives <<<"${LAB_VM_IMAGES:-}"
 
 NODE_PACKAGES=(systemd systemd-sysv dbus openssh-server iproute2 nftables procps curl docker.io rsync tzdata haproxy uacme restic
     drbd-utils e2fsprogs ca-certificates python3-minimal)
@@ -74,11 +76,23 @@ make_package() {
     fi
 }
 
+# load_images ARCHIVE...: runs in namespaces of its own, whose end also ends the engine.
+load_images() {
+    local archive
+    mount -t tmpfs tmpfs /run
+    echo '{}' >/run/daemon.json
+    dockerd --config-file /run/daemon.json --data-root "$work/engine" --storage-driver overlay2 --bridge none --iptables=false &
+    until docker -H unix:///run/docker.sock version >/dev/null; do kill -0 $! && sleep 0.2 || return; done
+    for archive; do docker -H unix:///run/docker.sock load -q -i "$archive"; done
+    install -d -m 0710 "$work/images/var/lib/docker"
+    mv "$work"/engine/{image,overlay2} "$work/images/var/lib/docker"
+}
+
 # make_disk TREE [PACKAGE]: runs in a mount namespace of its own.
 make_disk() {
     local root=$work/root unit
     mkdir "$work"/{root,up,overlay}
-    mount -t overlay overlay -o "lowerdir=$kernel:$1,upperdir=$work/up,workdir=$work/overlay" "$root"
+    mount -t overlay overlay -o "lowerdir=$work/images:$kernel:$1,upperdir=$work/up,workdir=$work/overlay" "$root"
     if [ $# -gt 1 ]; then
         cp "$2" "$root/skep.deb"
         chroot "$root" sh -ec 'dpkg -i /skep.deb && rm /skep.deb && systemctl enable skep-managerd skep-agentd'
@@ -112,7 +126,9 @@ build() {
     else
         tree=$("$here/empty_disk.sh" "$system")
     fi
-    mkdir "$work/new"
+    mkdir "$work"/{new,images}
+    [ ${#archives[@]} -eq 0 ] || unshare --mount --net --pid --fork --mount-proc \
+        bash -euc "$(declare -p work && declare -f load_images); load_images \"\$@\"" - "${archives[@]}"
     cp "$kernel"/boot/vmlinuz-* "$work/new/kernel"
     make_initramfs
     unshare --mount --propagation private \
@@ -120,7 +136,7 @@ build() {
 }
 
 [ "$(dpkg --print-architecture)" = amd64 ] || { echo "vm_disk.sh: virtual machines need an amd64 system" >&2 && exit 1; }
-inputs=("$here"/{vm_disk,empty_disk,initramfs}.sh)
+inputs=("$here"/{vm_disk,empty_disk,initramfs}.sh "${archives[@]}")
 [ "$kind" = empty ] || inputs+=(build/release/{managerd,agentd,ctl,skep-api,skep-gate,skep-tar} deploy/{*.sh,systemd/*,sysctl/*})
 folder=$cache/disk-$kind-$system-$(cat "${inputs[@]}" | sha256sum | cut -c 1-16)
 mkdir -p "$cache"
