@@ -96,8 +96,8 @@ vm_stop() {
     vm_kill "$1"
 }
 
-# Unlike a local command, ssh reads its input whether or not the command does.
-vm_exec() { on "$1" "PATH=\$PATH:${SKEP_BUILD@Q} exec $(printf '%q ' "${@:2}")"; }
+# Unlike a local command, ssh reads its input whether or not the command does. The shared /tmp cannot hold a socket.
+vm_exec() { on "$1" "TMPDIR=/var/tmp PATH=\$PATH:${SKEP_BUILD@Q} exec $(printf '%q ' "${@:2}")"; }
 
 # lab_advance SECONDS
 lab_advance() {
