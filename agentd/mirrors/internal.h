@@ -78,7 +78,7 @@ struct disk {
     uint64_t unlinked_since_ms, waiting_since_ms, suspended_since_ms; /* 0: it is not so */
     uint64_t let_go_ms, measure_ms;                                   /* when these are due */
     Skep__MirrorStatus *status;                                       /* may be NULL */
-    bool usable, frozen; /* written under the lock, as `mirror` is */
+    bool active, usable, frozen; /* written under the lock, as `mirror` is */
 };
 
 struct mirrors {

@@ -195,6 +195,13 @@ void mirrors_assign(struct mirrors *m, Skep__MirrorAssignment *const *list, size
         d->given = (Skep__MirrorAssignment *)message_clone(&list[i]->base);
         name_mirror(d, list[i]);
     }
+    (void)pthread_mutex_lock(&m->lock);
+    for (size_t i = 0; i < m->count; i++) {
+        const Skep__MirrorAssignment *a = m->disks[i]->given;
+
+        m->disks[i]->active = a != NULL && a->active && a->formatted && !a->remove;
+    }
+    (void)pthread_mutex_unlock(&m->lock);
     m->is_leaving = m->is_outside = false;
     if (m->count > 0)
         mirrors_wake(m);
@@ -276,7 +283,7 @@ bool mirrors_is_frozen(struct mirrors *m, const char *id)
     return has_disk(m, id, true);
 }
 
-size_t mirrors_list_usable(struct mirrors *m, struct id *ret)
+static size_t list_disks(struct mirrors *m, bool active, struct id *ret)
 {
     size_t count = 0;
 
@@ -284,10 +291,20 @@ size_t mirrors_list_usable(struct mirrors *m, struct id *ret)
         return 0;
     (void)pthread_mutex_lock(&m->lock);
     for (size_t i = 0; i < m->count; i++)
-        if (m->disks[i]->usable)
+        if (active ? m->disks[i]->active : m->disks[i]->usable)
             ret[count++] = m->disks[i]->mirror;
     (void)pthread_mutex_unlock(&m->lock);
     return count;
+}
+
+size_t mirrors_list_usable(struct mirrors *m, struct id *ret)
+{
+    return list_disks(m, false, ret);
+}
+
+size_t mirrors_list_active(struct mirrors *m, struct id *ret)
+{
+    return list_disks(m, true, ret);
 }
 
 bool mirrors_are_known(struct mirrors *m)

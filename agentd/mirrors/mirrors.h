@@ -48,6 +48,8 @@ bool mirrors_is_frozen(struct mirrors *m, const char *id);
 /* Fills ret, which has room for MIRRORS_MAX, with the usable mirrors, and returns their number. Any
  * thread. */
 size_t mirrors_list_usable(struct mirrors *m, struct id *ret);
+/* Does the same for the mirrors with data that the leader has made active here, usable or not. */
+size_t mirrors_list_active(struct mirrors *m, struct id *ret);
 /* Returns whether the disks of an earlier agent have been looked at. Until then, a mirror that is
  * mounted may not count as usable yet. Any thread. */
 bool mirrors_are_known(struct mirrors *m);

@@ -65,6 +65,20 @@ int place_check(struct mirrors *m, const char *mirror, struct err *e)
     return 0;
 }
 
+int place_check_all(struct mirrors *m, struct err *e)
+{
+    struct id active[MIRRORS_MAX];
+    size_t count = mirrors_list_active(m, active);
+    int rc = 0;
+
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = place_check(m, active[i].s, e);
+    return rc < 0 ? err_wrap(e, rc,
+                             "the volume may lie on a mirror that 'ctl status' explains; "
+                             "try again later")
+                  : 0;
+}
+
 int place_conflict(const char *volume, struct err *e)
 {
     return err_set(e, ERR_EXISTS,

@@ -44,6 +44,8 @@ char *place_copies(const struct mirrors *m, const struct id *mirror);
 struct id place_of_stub(const struct mirrors *m, const char *volume, const char *device);
 /* Fails with -ERR_UNAVAILABLE unless the mirror is mounted here and takes writes. */
 int place_check(struct mirrors *m, const char *mirror, struct err *e) MUST_CHECK;
+/* Does so for all mirrors that are active here. Otherwise place_find() may miss a volume. */
+int place_check_all(struct mirrors *m, struct err *e) MUST_CHECK;
 /* Fails for a volume that is both on a mirror and on the host's own disk. */
 int place_conflict(const char *volume, struct err *e);
 

@@ -325,6 +325,8 @@ int copy_new(struct volumes_job *job, struct err *e)
     int rc =
         job->volume[0] != '\0' || job->other_id == NULL ? engine_volume_get(job, &volume, e) : 0;
 
+    if (rc == 0 && !volume.exists && job->volume[0] != '\0')
+        rc = place_check_all(job->v->o.mirrors, e);
     if (rc == 0)
         rc = locate(job, job->copy_id, volume.exists ? &volume.place : &job->mirror, &c, e);
     if (rc == 0 && job->other_id == NULL)

@@ -9,6 +9,7 @@
 #include "common/utf8.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/lag.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
@@ -262,8 +263,12 @@ static void fill_for_node(struct arena *a, const struct store *s, const Skep__Ba
         job->step = at_stored_path(a, job->step);
     if (v != NULL)
         job->expected = volume_expected(a, v);
+    const Skep__Mirror *m = v != NULL ? mirrors_get(s, v->mirror_id) : NULL;
+
+    /* A host that the mirror has just left must not use its own disk instead. */
     if (v != NULL && job->step->action != ACTION(VERIFY) &&
-        strcmp(v->holder->node_id, job->step->node_id) == 0)
+        (strcmp(v->holder->node_id, job->step->node_id) == 0 ||
+         (m != NULL && !mirrors_is_lost(s, m))))
         job->mirror_id = v->mirror_id;
     if (job->step->action != ACTION(UPLOAD))
         return;

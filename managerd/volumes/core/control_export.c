@@ -219,6 +219,19 @@ static int find_replaced(const struct control_env *env, const Skep__VolumeRestor
     return check_unused(env, req->name, store_node(s, other->holder->node_id), e);
 }
 
+/* The host has no assignment meanwhile, so it would put the archive onto its own disk. */
+static int check_mirror(const struct store *s, const Skep__Volume *v, struct err *e)
+{
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+
+    if (m == NULL || !m->in_doubt)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "volume %.60s lies on a mirror; try again when its hosts have reported to the "
+                   "restored managers, which 'ctl status' shows",
+                   volume_name(v));
+}
+
 static void record(const struct control_env *env, const Skep__VolumeRestoreRequest *req,
                    const Skep__Volume *replaced, struct store_tx *tx)
 {
@@ -282,6 +295,8 @@ int control_volume_restore(const struct control_env *env, const ProtobufCMessage
         rc = restore_check_volume(s, req->name, e);
     if (rc == 0 && req->check_only)
         rc = check_node(node, volume_host_of(node).hostname, e);
+    if (rc == 0 && req->check_only && here != NULL)
+        rc = check_mirror(s, here, e);
     if (rc == 0 && req->check_only)
         rc = check_unused(env, req->name, node, e);
     if (rc == 0 && here != NULL)

@@ -617,7 +617,7 @@ static void on_result(void *ctx, const struct volumes_result *r)
     kept->path = arena_strdup(&arena, r->path != NULL ? r->path : "");
 }
 
-static struct volumes_result run_job(struct volumes_request q)
+static struct volumes_result try_job(struct volumes_request q)
 {
     struct volumes_result r = { 0 };
 
@@ -626,6 +626,13 @@ static struct volumes_result run_job(struct volumes_request q)
     q.ctx = &r;
     (void)volumes_start(agent->volumes, &q);
     UNTIL(r.path != NULL);
+    return r;
+}
+
+static struct volumes_result run_job(struct volumes_request q)
+{
+    const struct volumes_result r = try_job(q);
+
     ck_assert_msg(r.rc == 0, "%s", r.err.message);
     return r;
 }
@@ -650,6 +657,28 @@ TEST(a_volume_is_exported_and_replaced_on_its_mirror)
     r = run_job(
         (struct volumes_request){ VOLUMES_SNAPSHOT, .copy_id = "tmp-3", .other_id = ASIDE });
     sh(arena_printf(&arena, "grep -q order %s/file", r.path));
+}
+
+/* The engine has no stub after a boot or a failover, or if it was pruned before a freeze. */
+TEST_LOOP(an_archive_does_not_land_beside_a_mirror_that_cannot_be_read, 0, 2)
+{
+    const struct volumes_request q = { VOLUMES_NEW_COPY, .copy_id = "tmp-1", .other_id = ASIDE };
+    Skep__MirrorAssignment *as = MESSAGE_NEW(&arena, mirror_assignment);
+
+    as->id = (char *)MIRROR;
+    as->own = MESSAGE_NEW(&arena, mirror_side);
+    as->own->disk_id = (char *)COPY;
+    as->own->created = as->active = as->formatted = true;
+    mirrors_assign(agent->mirrors, &as, 1);
+    sh("mkdir -p disk/volumes/db/_data");
+    freeze(_i == 1);
+    if (frozen)
+        mount_mirror();
+    ck_assert_int_eq(try_job(q).rc, -ERR_UNAVAILABLE);
+    freeze(false);
+    if (!usable)
+        mount_mirror();
+    ck_assert_str_eq(run_job(q).mirror.s, MIRROR);
 }
 
 /* A move off the mirror may end between the engine's list and the survey. */

@@ -603,3 +603,18 @@ TEST(an_upload_names_its_mirror_and_waits_for_a_change_of_sides)
     run_ms(1000);
     ck_assert_uint_eq(backups_core_jobs(b.core, w->store, "n0", &b.arena, &jobs), 0);
 }
+
+/* A run follows the volume only in its next pass. */
+TEST(a_job_of_the_former_host_still_names_the_mirror)
+{
+    Skep__Mirror *m = MESSAGE_NEW(&b.arena, mirror);
+
+    hang_at(OF(UPLOAD));
+    spec_set_all(&m->base, &b.arena,
+                 "id=m spec.annotations.name=db formatted=true active_node_id=n1 "
+                 "sides[0].node_id=n1 sides[0].state=CURRENT");
+    store_tx_create(w->tx, &m->base);
+    change_object(volume("data"), "mirror_id=m holder.node_id=n1");
+    change_object(volume("wal"), "mirror_id=m holder.node_id=n1");
+    ck_assert_str_eq(job_of("n0")->mirror_id, "m");
+}

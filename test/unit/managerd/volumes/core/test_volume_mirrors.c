@@ -339,6 +339,27 @@ TEST(an_archive_can_replace_a_volume_that_the_mirror_has_lost)
 
 /* ---- refusals ---- */
 
+/* Its host has no assignment, so it would put the archive onto its own disk. */
+TEST(an_archive_waits_for_a_mirror_that_is_in_doubt)
+{
+    Skep__VolumeRestoreRequest restore = SKEP__VOLUME_RESTORE_REQUEST__INIT;
+
+    deploy("db", MIRROR DATA);
+    run_s(20);
+    ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    describe(active(), "resources.nano_cpus=1");
+    run_s(20);
+    Skep__Mirror m = *the_mirror();
+
+    restore.name = (char *)"data";
+    restore.node_id = (char *)active();
+    restore.check_only = m.in_doubt = true;
+    store_tx_update(w.tx, &m.base, m.meta->version, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    ck_assert_int_lt(world_change(&w, control_volume_restore, &restore.base), 0);
+    contains(w.e.message, "have reported");
+}
+
 TEST(a_mirror_needs_level_6)
 {
     teardown();
