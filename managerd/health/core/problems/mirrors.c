@@ -53,6 +53,19 @@ static const char *advice_if_alone(const struct scan *s, const Skep__Mirror *m)
     return "Switch off no other host until that one works again, or a third has taken its place";
 }
 
+/* Two whole copies do not mean that tasks can use the file system on them. */
+static void find_in_sides(struct scan *s, const Skep__Mirror *m, const char *cause)
+{
+    bool is_active = mirror_active_side(m)->error[0] != '\0';
+
+    if (!is_active && mirror_standby_side(m)->error[0] == '\0')
+        return;
+    Skep__Problem *p = scan_report(s, PROBLEM_MIRROR_ERROR, "has an error", "%s", cause);
+
+    if (is_active)
+        p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
+}
+
 static void find_in_copies(struct scan *s, const Skep__Mirror *m)
 {
     const Skep__Node *active = node_of(s, mirror_active_side(m));
@@ -61,6 +74,7 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
 
     switch (mirror_safety_of(m, active, standby)) {
     case MIRROR_SAFE:
+        find_in_sides(s, m, cause);
         break;
     case MIRROR_CREATING:
         if (s->now_ns - m->meta->created_at < CREATION_NS)

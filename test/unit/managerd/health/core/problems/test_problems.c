@@ -152,6 +152,8 @@ static const struct row {
     { "mirror-filling:web", .mirror = "used_bytes=9100 free_bytes=900" },
     { "mirror-filling:web!", .mirror = "used_bytes=1000" },
     { "mirror-hides-data:web!", .mirror = "spec.annotations.labels[0].key=skep.shadows" },
+    { "mirror-error:web!", .mirror = "sides[0].error=damaged" },
+    { "mirror-error:web", .mirror = "sides[1].error=full" },
     { "mirror-not-grown:web", .mirror = "spec.size_bytes=2000 error=oops" },
     { "", .mirror = "removing=true sides[1].state=STALE" },
     { "volume-not-moved:data", .mirror = "", .volume = "mirror_id=d mirror_error=oops" },
