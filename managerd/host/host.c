@@ -37,7 +37,9 @@ static void view_raft(const struct host *host, struct membership_view *v)
     raft_node_status(replica_raft(host->replica), &status);
     v->member = member != NULL;
     v->leader = status.leader != RAFT_NONE;
-    v->leader_known = replica_leader_address(host->replica)[0] != '\0';
+    /* Raft names a silent leader for up to a further election timeout. */
+    v->leader_known = replica_leader_address(host->replica)[0] != '\0' &&
+                      raft_node_has_quorum(replica_raft(host->replica));
     v->worker = own != NULL && own->role == SKEP__NODE_ROLE__ROLE_WORKER;
     v->worker_wished = own != NULL && own->spec->desired_role == SKEP__NODE_ROLE__ROLE_WORKER;
     v->fenced = status.fenced;

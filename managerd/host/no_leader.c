@@ -16,6 +16,22 @@ bool calls_refused(const struct calls *calls)
            loop_now_ms(calls->loop) - peers_last_refusal(calls->peers)->ms < REFUSAL_FRESH_MS;
 }
 
+static bool is_turned_away(const struct calls *calls)
+{
+    return membership_is_turned_away(host_membership(calls->host), loop_now_ms(calls->loop),
+                                     calls->options->election_ms);
+}
+
+bool calls_may_be_left_out(const struct calls *calls)
+{
+    struct raft_status status;
+
+    raft_node_status(replica_raft(calls->replica), &status);
+    return calls_refused(calls) || is_turned_away(calls) ||
+           !membership_has_asked(host_membership(calls->host), loop_now_ms(calls->loop),
+                                 calls->options->election_ms, status.vote == status.raft_id);
+}
+
 /* The voters, as this manager hears them. */
 struct voters {
     uint32_t count, online;
@@ -77,6 +93,12 @@ void calls_explain_no_leader(struct calls *calls, struct err *e)
                       "This node has no leader: %s. If it was removed, run 'ctl swarm leave "
                       "--force' here, then join again",
                       peers_last_refusal(calls->peers)->why);
+        return;
+    }
+    if (is_turned_away(calls)) {
+        (void)err_set(e, ERR_UNAVAILABLE,
+                      "This node has no leader: another manager says that it is no manager any "
+                      "more; ask one of the others");
         return;
     }
     raft_node_status(replica_raft(calls->replica), &status);

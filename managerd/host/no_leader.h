@@ -10,5 +10,8 @@ void calls_explain_no_leader(struct calls *calls, struct err *e);
 /* Tells whether this manager has no leader because the other managers refuse it, as they do after
  * its removal. */
 bool calls_refused(const struct calls *calls);
+/* Tells whether the other managers may have a leader without this one, because they do not count it
+ * or it has not asked them yet. Nobody may then be advised to force a new cluster. */
+bool calls_may_be_left_out(const struct calls *calls);
 
 #endif

@@ -335,7 +335,7 @@ static void answer_info(struct incoming *in, const char *refused)
             answer.error = (char *)MANAGER_DIFFERS;
         if (answer.leader_id[0] == '\0' || !answer.quorum) {
             calls_explain_no_leader(calls, &e);
-            answer.refused = calls_refused(calls);
+            answer.refused = calls_may_be_left_out(calls); /* ctl then only repeats the error */
             answer.error = e.message;
             answer.state = SKEP__INFO_RESPONSE__STATE__ERROR;
         }

@@ -50,6 +50,24 @@ bool membership_is_lost(const struct membership *s, uint64_t now_ms)
     return s->leaderless_ms != 0 && now_ms - s->leaderless_ms >= MEMBERSHIP_LEADERLESS_MS;
 }
 
+/* A manager without a leader asks for votes at least once in two election timeouts. */
+static uint64_t round_ms(uint32_t election_ms)
+{
+    return 3 * (uint64_t)election_ms;
+}
+
+bool membership_is_turned_away(const struct membership *s, uint64_t now_ms, uint32_t election_ms)
+{
+    return s->turned_away_ms != 0 && now_ms - s->turned_away_ms < round_ms(election_ms);
+}
+
+bool membership_has_asked(const struct membership *s, uint64_t now_ms, uint32_t election_ms,
+                          bool stood)
+{
+    return now_ms - s->active_ms >= round_ms(election_ms) &&
+           (stood || (s->leaderless_ms != 0 && now_ms - s->leaderless_ms >= election_ms));
+}
+
 static void stop(struct membership *s, bool wipe, const char *reason, struct membership_effects *fx)
 {
     enter(s, MEMBERSHIP_OUT);
@@ -131,6 +149,7 @@ static bool believes(const struct membership *s, uint64_t now_ms)
 
 static void on_answered(struct membership *s, const struct membership_event *ev)
 {
+    s->turned_away_ms = ev->view.now_ms;
     if (ev->rc == -ERR_PERMISSION && believes(s, ev->view.now_ms)) {
         s->demoted = true;
         (void)snprintf(s->demoted_by, sizeof(s->demoted_by), "%s", ev->address);

@@ -70,7 +70,7 @@ struct membership_view {
     bool agent;            /* agentd runs here, and renews a worker's certificate */
     bool member;           /* Raft's configuration names this host */
     bool leader;           /* Raft has a leader, … */
-    bool leader_known;     /* … whose address is known */
+    bool leader_known;     /* … whose address is known, and who is still heard */
     bool worker;           /* the store: this node is a worker, … */
     bool worker_wished;    /* … or is to become one */
     bool roots_wanted;     /* the cluster wants certificates of another root CA */
@@ -112,6 +112,7 @@ struct membership {
     uint64_t active_ms;                        /* since when this host takes part */
     uint64_t leaderless_ms;                    /* since when there is no leader; 0: there is one */
     uint64_t expelled_ms;                      /* when a leader last said "not a member" */
+    uint64_t turned_away_ms;                   /* when a manager last said that, or "no manager" */
     uint64_t retry_ms;                         /* when to try again to take part; 0: not needed */
     bool renewing;
     uint64_t renew_retry_ms;
@@ -130,5 +131,12 @@ bool membership_certificate_valid(const struct membership *s, int64_t wall_ns);
 bool membership_let_go(const struct membership *s, const struct membership_view *v);
 /* Tells whether this host has had no leader for longer than an election takes. */
 bool membership_is_lost(const struct membership *s, uint64_t now_ms);
+/* Tells whether another manager has lately answered that this host is none. */
+bool membership_is_turned_away(const struct membership *s, uint64_t now_ms, uint32_t election_ms);
+/* Tells whether this host has asked the others for their votes, and they have had time to turn it
+ * away. Until then, its own demotion looks like a lost majority. `stood` says that it was a
+ * candidate in the present term. */
+bool membership_has_asked(const struct membership *s, uint64_t now_ms, uint32_t election_ms,
+                          bool stood);
 
 #endif

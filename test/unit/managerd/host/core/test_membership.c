@@ -312,6 +312,35 @@ TEST(a_locked_one_waits_for_its_key)
     ck_assert_int_eq(s.phase, MEMBERSHIP_ACTIVE);
 }
 
+TEST(a_majority_counts_as_lost_only_when_the_others_could_have_objected)
+{
+    enum { ELECTION_MS = 1000 };
+
+    active();
+    ck_assert(!membership_has_asked(&s, world.now_ms, ELECTION_MS, false));
+    ck_assert(membership_has_asked(&s, world.now_ms, ELECTION_MS, true));
+    world.leader = world.leader_known = false;
+    tick(1);
+    ck_assert(!membership_has_asked(&s, world.now_ms + ELECTION_MS - 1, ELECTION_MS, false));
+    ck_assert(membership_has_asked(&s, world.now_ms + ELECTION_MS, ELECTION_MS, false));
+
+    step((struct membership_event){ .type = MEMBERSHIP_EV_STOPPED });
+    started(true);
+    tick(1);
+    tick(2 * ELECTION_MS);
+    ck_assert(!membership_has_asked(&s, world.now_ms, ELECTION_MS, true));
+    ck_assert(membership_has_asked(&s, world.now_ms + ELECTION_MS, ELECTION_MS, false));
+}
+
+TEST_LOOP(an_objection_counts_before_it_is_believed_and_until_the_next_is_due, 0, 2)
+{
+    active();
+    ck_assert(!membership_is_turned_away(&s, world.now_ms, 1000));
+    answered(_i == 0 ? -ERR_PERMISSION : -ERR_NOT_FOUND, "10.0.0.2:2377");
+    ck_assert(!s.demoted && membership_is_turned_away(&s, world.now_ms + 2000, 1000));
+    ck_assert(!membership_is_turned_away(&s, world.now_ms + 3000, 1000));
+}
+
 static const struct renewal_case {
     const char *why;
     enum membership_role role;
