@@ -486,11 +486,11 @@ static void on_networks_changed(void *ctx)
     tasks_hint_unheld(ag->tasks);
 }
 
-static uint16_t mirror_port(void *ctx)
+static uint16_t mirror_port(void *ctx, bool encrypted)
 {
     struct agent *ag = ctx;
 
-    return mirrors_port_to_check(ag->mirrors);
+    return mirrors_port_to_check(ag->mirrors, encrypted);
 }
 
 static struct networks *new_networks(struct agent *ag)

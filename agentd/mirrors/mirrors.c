@@ -239,10 +239,10 @@ Skep__MirrorReport *mirrors_report(const struct mirrors *m, struct arena *a)
 }
 
 /* The last port is the least likely to have a DRBD that a probe could disturb. */
-uint16_t mirrors_port_to_check(const struct mirrors *m)
+uint16_t mirrors_port_to_check(const struct mirrors *m, bool encrypted)
 {
     for (size_t i = 0; i < m->count; i++)
-        if (m->disks[i]->given != NULL && !m->disks[i]->given->encrypted)
+        if (m->disks[i]->given != NULL && (bool)m->disks[i]->given->encrypted == encrypted)
             return MIRROR_PORT_FIRST + MIRROR_PORT_COUNT - 1;
     return 0;
 }

@@ -71,8 +71,8 @@ bool mirrors_shut_down(struct mirrors *m);
 /* Returns the statuses of all disks, without a session's id. Returns NULL before they are known,
  * and on a host that has none and can hold none. */
 Skep__MirrorReport *mirrors_report(const struct mirrors *m, struct arena *a);
-/* Returns a TCP port that stands for the mirrors' range, or 0 if this host needs none of it. */
-uint16_t mirrors_port_to_check(const struct mirrors *m);
+/* Returns a port that stands for the mirrors' range, or 0 if this host has no such mirror. */
+uint16_t mirrors_port_to_check(const struct mirrors *m, bool encrypted);
 /* Returns NULL before the first look. The result is valid until the loop goes on. */
 const Skep__MirrorSupport *mirrors_support(const struct mirrors *m);
 

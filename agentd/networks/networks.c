@@ -136,7 +136,8 @@ void networks_apply(struct networks *n, const Skep__NetworksResponse *resp)
 
     net_test_ports(n->net,
                    &(struct net_listeners){ n->o.transfer_port, id->managers, id->manager_count,
-                                            n->o.mirror_port(n->o.ctx) });
+                                            n->o.mirror_port(n->o.ctx, false),
+                                            n->o.mirror_port(n->o.ctx, true) });
     net_test_paths(n->net, report_check);
 }
 

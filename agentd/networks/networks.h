@@ -21,8 +21,8 @@ struct networks_options { /* pointers are borrowed */
     struct ip data_path; /* family 0: not configured */
     enum net_balancer balancer;
     bool no_overlays;
-    uint16_t transfer_port;             /* for network checks */
-    uint16_t (*mirror_port)(void *ctx); /* likewise; 0 = none */
+    uint16_t transfer_port;                             /* for network checks */
+    uint16_t (*mirror_port)(void *ctx, bool encrypted); /* likewise; 0 = none */
     /* Whatever waits for networks may try again. Runs from a timer. */
     void (*on_change)(void *ctx);
     void *ctx;

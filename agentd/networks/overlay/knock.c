@@ -36,6 +36,8 @@ enum {
     HTTPS_PORT = 443,
 };
 
+static const char FOR_MIRRORS[] = "mirrors, which need 7800-7899";
+
 struct use { /* what a UDP port is for */
     struct id network;
     const char *purpose;
@@ -168,7 +170,7 @@ static void dial_all(struct knock *k, const struct knock_options *o)
         }
         dial(k, n, o->listeners->transfer_port, "volumes and images");
         if (o->listeners->mirror_port != 0)
-            dial(k, n, o->listeners->mirror_port, "mirrors, which need 7800-7899");
+            dial(k, n, o->listeners->mirror_port, FOR_MIRRORS);
         if (routes) {
             dial(k, n, HTTP_PORT, "routes");
             dial(k, n, HTTPS_PORT, "routes");
@@ -250,6 +252,8 @@ static void open_raw(struct knock *k, const struct knock_options *o, const struc
     /* Behind a NAT, the node's address is none of the host's. */
     bool bound = bind(k->fd, (const struct sockaddr *)&from, sizeof(from)) == 0;
 
+    if (o->listeners->mirror_udp_port != 0)
+        add_port(k, o->listeners->mirror_udp_port, &(struct use){ .purpose = FOR_MIRRORS });
     for (size_t i = 0; i < o->plan_count; i++) {
         const struct net_plan *p = o->plans[i];
 

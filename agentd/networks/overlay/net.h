@@ -122,11 +122,12 @@ uint64_t net_unclear_bridges(const struct net *n);
 /* Sets the names of the engine's bridges, which tasks may not enter. They are copied. */
 void net_set_engine_bridges(struct net *n, const char *const *names, size_t count);
 
-struct net_listeners { /* the cluster's TCP ports */
+struct net_listeners { /* the cluster's ports that no network names */
     uint16_t transfer_port;
     char *const *managers; /* each as ADDRESS:PORT */
     size_t manager_count;
-    uint16_t mirror_port; /* stands for the mirrors' range; 0: they need none here */
+    uint16_t mirror_port;     /* stands for the mirrors' range; 0: they need none here */
+    uint16_t mirror_udp_port; /* likewise, for encrypted mirrors */
 };
 /* Begins to look for ports that firewalls close. The next net_test_paths() waits for the result. */
 void net_test_ports(struct net *n, const struct net_listeners *listeners);

@@ -163,13 +163,15 @@ static void note_lost(struct resets *r, const struct resets_tasks *gone, const s
 
 /* ---- following the plans ---- */
 
-/* A task's name is SERVICE.SLOT.ID. */
+/* A task's name is SERVICE.SLOT.ID. A global service has node ids for slots, and no new task for a
+ * lost node: its other tasks are the successors. */
 static uint64_t slot_of(const struct tables *t, const struct plan_endpoint *x)
 {
     const char *name = tables_endpoint(t, x->task_id)->name, *id = strrchr(name, '.');
+    size_t size = id != NULL ? (size_t)(id - name) : strlen(name);
+    bool global = size > ID_CHARS && memrchr(name, '.', size) == name + size - ID_CHARS - 1;
 
-    return hash_bytes(name, id != NULL ? (size_t)(id - name) : strlen(name),
-                      hash_str(x->service_id, 0));
+    return hash_bytes(name, global ? 0 : size, hash_str(x->service_id, 0));
 }
 
 /* A task on a node that works closes its own connections. */

@@ -199,11 +199,24 @@ TEST(closed_ports_are_no_differences_and_far_managers_are_not_called)
                                   "tcp dport { 2378, 4782, 7899 } reject; }; }'"),
                          0);
     net_test_ports(h.hosts[0].net,
-                   &(struct net_listeners){ 4782, managers, ARRAY_LEN(managers), 7899 });
+                   &(struct net_listeners){ 4782, managers, ARRAY_LEN(managers), 7899, 0 });
     ck_assert_str_eq(nethost_check(&h, 1, 0),
                      "warning 2378/tcp of two (192.168.77.2): closed to this node\n"
                      "warning 4782/tcp of two (192.168.77.2): closed to this node\n"
                      "warning 7899/tcp of two (192.168.77.2): closed to this node\n");
+}
+
+/* Host 3 holds no mirror, so nobody misses its packets. */
+TEST(the_port_of_encrypted_mirrors_is_tested_between_their_hosts)
+{
+    begin(0);
+    ck_assert_int_eq(netns_sh(h.hosts[0].ns, "nft 'table ip t { chain c { type filter hook input "
+                                             "priority 0; udp dport 7899 drop; }; }'"),
+                     0);
+    for (unsigned i = 0; i < 3; i++)
+        net_test_ports(h.hosts[i].net,
+                       &(struct net_listeners){ .mirror_udp_port = i < 2 ? 7899 : 0 });
+    ck_assert_str_eq(check(), "warning 7899/udp of this node: closed to two\n");
 }
 
 /* ---- connections to a lost task ---- */
@@ -267,5 +280,30 @@ TEST(an_idle_client_is_reset_when_a_slow_successor_has_the_replicas_address)
     drop(3, NULL);
     nethosts_apply(&h, "endpoint t5 db.1.t5 s2 m3 UP n1=10.10.1.9/24@10.10.1.20/24");
     ck_assert_int_eq(nettask_attach(&h, 3, next, "t5", "n1=10.10.1.9/24", &e), 0);
+    ck_assert(nethosts_until(&h, is_reset, &fd));
+}
+
+TEST(an_idle_client_of_a_global_service_is_reset_although_no_successor_comes)
+{
+    struct nettask *client = nettask_start(&h), *lost = nettask_start(&h);
+    struct sockaddr_in address = { .sin_family = AF_INET, .sin_port = htons(80) };
+    struct err e = { 0 };
+
+    begin(0);
+    nethosts_apply(&h, "service s2 bus dnsrr n1=\n"
+                       "endpoint t4 bus.2222222222222222222222222.t4 s2 m2 UP n1=10.10.1.8/24\n"
+                       "endpoint t5 bus.3333333333333333333333333.t5 s2 m3 UP n1=10.10.1.9/24");
+    ck_assert_int_eq(nettask_attach(&h, 1, client, "t1", "n1=10.10.1.5/24", &e), 0);
+    ck_assert_int_eq(nettask_attach(&h, 2, lost, "t4", "n1=10.10.1.8/24", &e), 0);
+    CLEANUP_CLOSE int listener = socket_in(lost);
+    CLEANUP_CLOSE int fd = socket_in(client);
+
+    ck_assert_int_eq(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
+    ck_assert_int_eq(listen(listener, 1), 0);
+    address.sin_addr.s_addr = inet_addr("10.10.1.8");
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+
+    drop(2, "");
+    nethost_apply(&h, 1, "removed peer m2\nremoved endpoint t2\nremoved endpoint t4");
     ck_assert(nethosts_until(&h, is_reset, &fd));
 }
