@@ -22,6 +22,8 @@
 #include "managerd/consensus/disk/raft_node.h"
 #include "managerd/host/local/bootstrap.h"
 #include "managerd/host/local/state.h"
+#include "managerd/model/dns_names.h"
+#include "managerd/model/floating.h"
 
 /* clang-format off */
 static const struct flag table[] = {
@@ -217,6 +219,17 @@ static int write_all(struct restore *r, struct err *e)
     return rc;
 }
 
+/* The address is kept, because the workers may be serving visitors through it. */
+static void warn_of_entrance(const struct store *s)
+{
+    if (floating_settings(s)->n_addresses > 0)
+        printf("This cluster claims the floating address %s. If the former one still runs,\n"
+               "run 'ctl cluster update --floating-address \"\"' here before you start agentd.\n",
+               floating_settings(s)->addresses[0]);
+    if (dns_settings_paused(s))
+        printf("It changes no DNS records until you run 'ctl dns configure --take-over'.\n");
+}
+
 static int restore(struct restore *r, struct err *e)
 {
     struct prng prng;
@@ -242,6 +255,7 @@ static int restore(struct restore *r, struct err *e)
         "was\n"
         "revoked since; newer credentials do not work.\n",
         r->header.cluster_id.s, r->header.version, r->generation, r->node.s, r->advertise);
+    warn_of_entrance(r->store);
     return 0;
 }
 
