@@ -44,15 +44,20 @@ static void name_device(const struct work *w, char ret[LINK_NAME_BYTES])
     (void)snprintf(ret, LINK_NAME_BYTES, DEVICE "%d", w->found.data_loop);
 }
 
-static int delete_device(struct nl *rt, const char *name, struct err *e)
+int mirror_tunnel_close(const struct work *w, struct err *e)
 {
+    struct nl rt = NL_CLOSED;
     struct link device;
-    int rc = link_find(rt, name, &device, e);
+    char name[LINK_NAME_BYTES];
+    int rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
 
-    if (rc < 0)
-        return rc == -ERR_NOT_FOUND ? 0 : rc;
-    link_put_delete(rt, device.index, 0);
-    return nl_commit_all(rt, e, "delete %s", name);
+    name_device(w, name);
+    if (rc == 0 && (rc = link_find(&rt, name, &device, e)) >= 0) {
+        link_put_delete(&rt, device.index, 0);
+        rc = nl_commit_all(&rt, e, "delete %s", name);
+    }
+    nl_close(&rt);
+    return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
 static int set_keys(const Skep__MirrorAssignment *a, const char *name, struct err *e)
@@ -106,13 +111,13 @@ int mirror_tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_
     const Skep__MirrorAssignment *a = w->assignment;
     struct nl rt = NL_CLOSED;
     char name[LINK_NAME_BYTES];
-    int rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
+    int rc = mirror_tunnel_close(w, e);
 
     name_device(w, name);
     *ret_own = address_of(a, a->own, a->peer);
     *ret_peer = address_of(a, a->peer, a->own);
     if (rc == 0)
-        rc = delete_device(&rt, name, e);
+        rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
     if (rc == 0)
         rc = wg_create(&rt, name, TUNNEL_MTU, e);
     if (rc == 0)
@@ -121,19 +126,6 @@ int mirror_tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_
         rc = bring_up(&rt, name, ret_own, ret_peer, e);
     nl_close(&rt);
     return rc < 0 ? err_wrap(e, rc, "the encrypted link needs WireGuard and %u/udp", a->port) : 0;
-}
-
-int mirror_tunnel_close(const struct work *w, struct err *e)
-{
-    struct nl rt = NL_CLOSED;
-    char name[LINK_NAME_BYTES];
-    int rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
-
-    name_device(w, name);
-    if (rc == 0)
-        rc = delete_device(&rt, name, e);
-    nl_close(&rt);
-    return rc;
 }
 
 int tunnel_guard(bool on, struct err *e)
