@@ -17,7 +17,7 @@
 enum {
     RETRY_MS = 200,
     RETRY_MS_MAX = 10 * 1000,
-    FAILURES_SHOWN = 4, /* udev and ending containers hold a device for a moment */
+    MOUNT_MS = 20 * 1000, /* a mount that takes longer is reported */
     ERROR_KEPT_MS = 5000,
     LET_GO_MS = 2000,
     MEASURE_MS = 5000,
@@ -67,6 +67,8 @@ static void work_run(void *work, struct job *job)
 
     w->cancel_fd = job_cancel_fd(job);
     w->rc = actions[w->action].run(w, &w->err);
+    if (w->action == SIDE_UNMOUNT || w->action == SIDE_DEMOTE)
+        w->rc = file_system_blame(device_number_of(&w->found), w->rc, &w->err);
     if (w->action < SIDE_MOUNT)
         w->found = files_find(w->folder, w->link_file);
 }
@@ -143,6 +145,7 @@ static struct work *work_new(struct disk *d, const struct side_facts *f, enum si
     w->drbd = f->drbd;
     w->found = d->found;
     w->device_bytes = f->device_bytes;
+    w->failures = d->attempts[action].failures;
     w->assignment = action == SIDE_CONNECT ? clone_of(side_confirmed(f), true)
                     : action == SIDE_STORE ? clone_of(side_to_store(f), false)
                                            : clone_of(f->stored, false);
@@ -226,6 +229,7 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
         f.device_bytes = drbd_device_bytes(&d->found);
     if (f.drbd.primary && d->mirror.s[0] != '\0')
         look_at_mount(d, &f);
+    f.damaged = f.drbd.primary && file_system_is_damaged(&d->found);
     f.unlinked_ms =
         lasting_ms(f.drbd.exists && f.drbd.link < DRBD_SYNCING, &d->unlinked_since_ms, now_ms);
     f.waiting_ms = lasting_ms(f.drbd.link == DRBD_WAITING, &d->waiting_since_ms, now_ms);
@@ -238,9 +242,20 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
 
 /* ---- what others learn ---- */
 
+static bool lacks_inodes(const struct disk *d)
+{
+    CLEANUP_FREE char *path = mirrors_path(d->mirrors, d->mirror.s);
+    struct statvfs fs;
+
+    return statvfs(path, &fs) == 0 && fs.f_ffree < fs.f_files / 100;
+}
+
 static const char *error_of(struct disk *d, const struct side_facts *f, struct arena *a,
                             uint64_t now_ms)
 {
+    bool awaits = side_awaits_file_system(f);
+    bool is_late = lasting_ms(awaits, &d->unmounted_since_ms, now_ms) >= MOUNT_MS;
+
     for (int i = 0; i < SIDE_ACTION_COUNT; i++) {
         struct attempts *t = &d->attempts[i];
         const struct work *w = i < SIDE_MOUNT ? d->device_work : d->file_system_work;
@@ -253,6 +268,10 @@ static const char *error_of(struct disk *d, const struct side_facts *f, struct a
     }
     if (f->failed)
         return "its disk has failed; the host's kernel log says how";
+    if (awaits && (f->damaged || is_late))
+        return "its file system is being checked and repaired; the tasks start when that has ended";
+    if (side_is_usable(f) && lacks_inodes(d))
+        return "it has no room for more files; delete some, or give the mirror a larger size";
     if (!side_peer_is_silent(f))
         return "";
     return arena_printf(

@@ -15,15 +15,19 @@
 #include "common/folder.h"
 
 enum {
-    SUPERBLOCK_MAGIC_AT = 1024 + 56,
+    SUPERBLOCK_AT = 1024,
     EXT4_MAGIC = 0xef53,
     EXT4_HAS_ERRORS = 2,
     E2FSCK_REPAIRED = 1,
+    COMMAND_BYTES_MAX = 64,
     DECIMAL = 10,
 };
 
 struct superblock {
+    uint8_t before_magic[0x38];
     uint16_t magic, state;
+    uint8_t before_error_count[0x194 - 0x3c];
+    uint32_t error_count;
 };
 
 static const char *device_of(struct work *w)
@@ -38,10 +42,36 @@ static int read_superblock(struct work *w, struct superblock *ret, struct err *e
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
 
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    if (fd < 0 || pread(fd, ret, sizeof(*ret), SUPERBLOCK_MAGIC_AT) != sizeof(*ret))
+    if (fd < 0 || pread(fd, ret, sizeof(*ret), SUPERBLOCK_AT) != sizeof(*ret))
         return err_errno(e, errno, "read %s", path);
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     return 0;
+}
+
+static int mount_device(struct work *w, struct err *e)
+{
+    return RUN(w, e, "mount", "-t", "ext4", "-o", "nodiscard,noinit_itable,errors=remount-ro",
+               device_of(w), w->mount_point);
+}
+
+/* Makes only the repairs that a boot would make unasked. Once the failure is shown, no further run
+ * may keep the device from the operator's. */
+static int repair(struct work *w, struct err *e)
+{
+    const char *const argv[] = { "e2fsck", "-fp", device_of(w), NULL };
+
+    if (w->failures < FAILURES_SHOWN &&
+        mirror_program_run(w, argv, NULL, E2FSCK_REPAIRED, NULL) == 0)
+        return 0;
+    return err_set(e, ERR_CORRUPT,
+                   "its file system cannot be mounted, and the kernel's log may say why; run "
+                   "'e2fsck -fy %s' on that host, which may drop damaged files",
+                   device_of(w));
+}
+
+bool file_system_is_damaged(const struct found *found)
+{
+    return sysfs_number("/sys/fs/ext4/drbd%" PRIu32 "/errors_count", minor_of(found)) > 0;
 }
 
 /* mke2fs writes the superblock last, so a file system that has one is complete, and is kept even if
@@ -57,16 +87,16 @@ int file_system_mount(struct work *w, struct err *e)
     if (rc == 0 && !exists && !w->assignment->formatted)
         rc = RUN(w, e, "mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-i", "16384", "-I", "256",
                  "-m", "0", "-E", "nodiscard,assume_storage_prezeroed=1", device);
-    if (rc == 0 && exists && (le16toh(sb.state) & EXT4_HAS_ERRORS) != 0 &&
-        (rc = mirror_program_run(w, (const char *const[]){ "e2fsck", "-p", device, NULL }, NULL,
-                                 E2FSCK_REPAIRED, e)) < 0)
-        return err_wrap(e, rc, "the file system is damaged; run 'e2fsck %s' on the host", device);
     if (rc == 0)
         rc = folder_make(w->mount_point, 0700, e);
     if (rc < 0)
         return rc;
-    return RUN(w, e, "mount", "-t", "ext4", "-o", "nodiscard,noinit_itable,errors=remount-ro",
-               device, w->mount_point);
+    bool has_errors = exists && ((le16toh(sb.state) & EXT4_HAS_ERRORS) != 0 || sb.error_count != 0);
+
+    if (!has_errors && mount_device(w, e) == 0)
+        return 0;
+    rc = repair(w, e);
+    return rc < 0 ? rc : mount_device(w, e);
 }
 
 int file_system_grow(struct work *w, struct err *e)
@@ -83,9 +113,11 @@ int file_system_unmount(struct work *w, struct err *e)
                  ? RUN(w, e, "umount", w->mount_point)
                  : 0;
 
-    if (rmdir(w->mount_point) == 0 || errno == ENOENT)
-        return 0;
-    return rc < 0 ? rc : err_errno(e, errno, "remove %s", w->mount_point);
+    if (rmdir(w->mount_point) < 0 && errno != ENOENT)
+        return rc < 0 ? rc : err_errno(e, errno, "remove %s", w->mount_point);
+    return file_system_is_damaged(&w->found)
+               ? err_set(e, ERR_BUSY, "its file system has errors, and is still mounted elsewhere")
+               : 0;
 }
 
 /* ---- users ---- */
@@ -111,6 +143,53 @@ static bool has_file_open(const char *pid, dev_t device)
         if (look(dirfd(fds), d->d_name, &st) && device_in(&st) == device)
             return true;
     return false;
+}
+
+/* Finds a process that has only mapped a file, too. Its list of mappings cannot be read, because a
+ * page fault on the frozen disk may hold that lock. A tool that mounts the host's root sees volumes
+ * only under the engine's name for them. */
+static bool has_volume(const char *pid, dev_t device)
+{
+    CLEANUP_FREE char *path = xasprintf("/proc/%s/mountinfo", pid);
+    CLEANUP_FREE char *start = xasprintf(" %u:%u /volumes/", major(device), minor(device));
+    CLEANUP_BUF struct buf mounts = BUF_INIT(PROC_BYTES_MAX);
+    const char *at = buf_read_file(&mounts, path, NULL) == 0 ? buf_str(&mounts) : "";
+
+    while ((at = strstr(at, start)) != NULL && (at = strchr(at + strlen(start), ' ')) != NULL) {
+        CLEANUP_FREE char *target = xstrndup(at + 1, strcspn(at + 1, " "));
+
+        if (strcmp(basename(target), "_data") != 0)
+            return true;
+    }
+    return false;
+}
+
+static bool works_on(const char *pid, dev_t device)
+{
+    CLEANUP_FREE char *path = xasprintf("/proc/%s/cwd", pid);
+    struct statx st;
+
+    return look(AT_FDCWD, path, &st) && device_in(&st) == device;
+}
+
+int file_system_blame(dev_t device, int rc, struct err *e)
+{
+    CLEANUP_DIR DIR *processes = rc < 0 ? opendir("/proc") : NULL;
+
+    for (const struct dirent *d = folder_next(processes); d != NULL; d = folder_next(processes)) {
+        if (!isdigit((unsigned char)d->d_name[0]) ||
+            (!works_on(d->d_name, device) && !has_file_open(d->d_name, device)))
+            continue;
+        CLEANUP_FREE char *path = xasprintf("/proc/%s/comm", d->d_name);
+        CLEANUP_BUF struct buf name = BUF_INIT(COMMAND_BYTES_MAX);
+        const char *text = buf_read_file(&name, path, NULL) == 0 ? buf_str(&name) : "";
+
+        return err_set(e, ERR_BUSY,
+                       "process %s (%.*s) keeps it from being unmounted; end that process, or "
+                       "have it leave the mirror's folders",
+                       d->d_name, (int)strcspn(text, "\n"), text);
+    }
+    return rc;
 }
 
 /* name is that of a link in a process's folder of /proc. */
@@ -139,7 +218,7 @@ int file_system_kill_users(dev_t device, struct err *e)
         return err_errno(e, errno, "list the processes");
     for (const struct dirent *d = folder_next(processes); d != NULL; d = folder_next(processes)) {
         if (isdigit((unsigned char)d->d_name[0]) && is_in_container(d->d_name) &&
-            has_file_open(d->d_name, device) &&
+            (has_file_open(d->d_name, device) || has_volume(d->d_name, device)) &&
             kill((pid_t)strtol(d->d_name, NULL, DECIMAL), SIGKILL) < 0 && errno != ESRCH)
             return err_errno(e, errno, "kill process %s", d->d_name);
     }

@@ -25,6 +25,7 @@ enum {
     NAME_BYTES = 64,
     PROC_BYTES_MAX = 4 << 20,
     ABANDON_MS = 100,
+    FAILURES_SHOWN = 4, /* udev and ending containers hold a device for a moment */
 };
 
 /* What a job has seen of a disk. Only the actions of the device's lane change it. */
@@ -52,6 +53,7 @@ struct work {
     struct found found;
     struct record record; /* SIDE_STORE writes it */
     uint64_t device_bytes;
+    uint32_t failures; /* of this action, in a row */
     struct disk *disk; /* the loop's */
     struct job *job;
     int cancel_fd;
@@ -76,9 +78,10 @@ struct disk {
     struct attempts attempts[SIDE_ACTION_COUNT];
     uint64_t grown_bytes;
     uint64_t unlinked_since_ms, waiting_since_ms, suspended_since_ms; /* 0: it is not so */
-    uint64_t let_go_ms, measure_ms;                                   /* when these are due */
-    Skep__MirrorStatus *status;                                       /* may be NULL */
-    bool active, usable, frozen; /* written under the lock, as `mirror` is */
+    uint64_t unmounted_since_ms;
+    uint64_t let_go_ms, measure_ms; /* when these are due */
+    Skep__MirrorStatus *status;     /* may be NULL */
+    bool active, usable, frozen;    /* written under the lock, as `mirror` is */
 };
 
 struct mirrors {
@@ -183,7 +186,11 @@ void tunnel_derive(const Skep__MirrorAssignment *a, const char *purpose, uint8_t
 int file_system_mount(struct work *w, struct err *e) MUST_CHECK;
 int file_system_grow(struct work *w, struct err *e) MUST_CHECK;
 int file_system_unmount(struct work *w, struct err *e) MUST_CHECK;
-/* Kills the processes of containers that have a file on the device open. */
+/* Tells whether the kernel still has the file system open, and has met an error in it. */
+bool file_system_is_damaged(const struct found *found);
+/* Returns rc. If that is a failure and a process uses the device, the error then names it. */
+int file_system_blame(dev_t device, int rc, struct err *e) MUST_CHECK;
+/* Kills the processes of containers that have a file or a volume of the device. */
 int file_system_kill_users(dev_t device, struct err *e) MUST_CHECK;
 
 /* ---- survey.c ---- */

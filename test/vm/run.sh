@@ -15,7 +15,7 @@ modules='ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_mh
     veth bridge br_netfilter vxlan dummy tun wireguard sctp
     esp4 esp6 xfrm_user gcm seqiv echainiv ghash_generic ghash_clmulni_intel aesni_intel ctr cryptd hmac
     sha512_generic sha256_generic drbg authenc crc32c_generic loop ext4 drbd'
-programs='ip bridge nft nsenter unshare tcpdump wg ethtool conntrack ipvsadm ping drbdmeta mke2fs resize2fs e2fsck lsattr'
+programs='ip bridge nft nsenter unshare tcpdump wg ethtool conntrack ipvsadm ping drbdmeta mke2fs resize2fs e2fsck debugfs lsattr'
 
 fail() {
     echo "vm: $*" >&2

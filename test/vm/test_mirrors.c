@@ -389,6 +389,58 @@ static void grow(void)
     pass("a mirror grows while it is used, also on one side alone");
 }
 
+static bool reports(const char *text)
+{
+    return strstr(status(a)->error, text) != NULL;
+}
+
+static void report_damage(void)
+{
+    SH("echo test >/sys/fs/ext4/drbd%u/trigger_fs_error", minor_on(a));
+    UNTIL(!mirrors_is_usable(a->mirrors, MIRROR));
+    EXPECT(status(a)->error[0] != '\0' && a->let_go_calls > 0, "%s", dump());
+}
+
+static void repair(void)
+{
+    a->let_go_calls = 0;
+    report_damage();
+    stop_writer();
+    expect_all_writes();
+    start_writer();
+    EXPECT(status(a)->in_sync && status(a)->error[0] == '\0', "%s", status(a)->error);
+    pass("a file system that has turned read-only is repaired");
+    stop_writer();
+    CLEANUP_FREE char *root = mirrors_path(a->mirrors, MIRROR);
+
+    SH("cd %s; mkdir broken; sync", root);
+    EXPECT(chdir(root) == 0, "%s", root);
+    report_damage();
+    UNTIL(reports(arena_printf(&arena, "process %d (test_mirrors)", getpid())));
+    pass("a process of the host that keeps the file system busy is named");
+    stop_agent(a);
+    EXPECT(chdir("/") == 0, "%s", "/");
+    /* The journal is replayed first, because that would undo the damage. */
+    SH("umount %s; d=/dev/drbd%u; e2fsck -fp $d || [ $? = 1 ]; "
+       "debugfs -wR 'zap_block -f broken 0' $d; debugfs -wR 'ssv state 2' $d",
+       root, minor_on(a));
+    start_agent(a);
+    tell(a);
+    UNTIL(reports("run 'e2fsck"));
+    const char *advice = strchr(status(a)->error, '\'') + 1;
+
+    SH("%.*s >/dev/null || [ $? = 1 ]", (int)strcspn(advice, "'"), advice);
+    expect_all_writes();
+    UNTIL(status(a)->error[0] == '\0');
+    pass("worse damage is reported, and the advice repairs it");
+    SH("cd %s; mkdir many; i=0; while true >many/$i; do i=$((i + 1)); done 2>/dev/null", root);
+    UNTIL(reports("more files"));
+    SH("rm -r %s/many", root);
+    UNTIL(status(a)->error[0] == '\0');
+    start_writer();
+    pass("a file system without free inodes is reported");
+}
+
 static void shut_down_both(void)
 {
     UNTIL(mirrors_shut_down(b->mirrors));
@@ -529,6 +581,7 @@ int main(void)
     fail_over();
     change_sides();
     grow();
+    repair();
     shut_down_both();
     replace_failed_disk();
     use_tunnel();

@@ -111,12 +111,17 @@ static bool serves(const struct side_facts *f)
 
 bool side_is_usable(const struct side_facts *f)
 {
-    return serves(f) && f->drbd.primary && f->mounted;
+    return serves(f) && f->drbd.primary && f->mounted && !f->damaged;
 }
 
 bool side_must_let_go(const struct side_facts *f)
 {
-    return f->drbd.primary && !serves(f);
+    return f->drbd.primary && (!serves(f) || f->damaged);
+}
+
+bool side_awaits_file_system(const struct side_facts *f)
+{
+    return serves(f) && f->stored->formatted && f->drbd.primary && !side_is_usable(f);
 }
 
 bool side_peer_is_silent(const struct side_facts *f)
@@ -218,7 +223,7 @@ static enum side_action next_for_device(const struct side_facts *f)
         return SIDE_STORE;
     if (f->drbd.suspended && is_whole(f) && may_write_alone(f))
         return f->drbd.link != DRBD_OFF ? SIDE_DISCONNECT : SIDE_RESUME;
-    if (side_must_let_go(f))
+    if (f->drbd.primary && !serves(f))
         return let_go(f);
     if (must_go_down(f))
         return go_down(f);
@@ -246,6 +251,8 @@ static enum side_action next_for_file_system(const struct side_facts *f)
 {
     if (!f->drbd.primary || f->drbd.suspended)
         return SIDE_NONE;
+    if (f->damaged) /* the next mount repairs it */
+        return SIDE_UNMOUNT;
     if (!serves(f))
         return f->has_mount_point ? SIDE_UNMOUNT : SIDE_NONE;
     if (!f->mounted)

@@ -52,6 +52,7 @@ struct side_facts {
     bool failed;                          /* side_has_failed(), as it last was */
     bool stored_failed;                   /* the same, as it is stored */
     bool has_files, has_loops, has_mount_point, mounted;
+    bool damaged;          /* ext4 has met an error, and takes no writes until it is mounted anew */
     bool file_system_busy; /* its lane has an action */
     uint64_t file_bytes, device_bytes;
     uint64_t grown_bytes; /* device_bytes at the last SIDE_GROW_FILE_SYSTEM */
@@ -77,6 +78,8 @@ bool side_has_failed(const struct side_facts *f);
 bool side_is_usable(const struct side_facts *f);
 /* Tells whether the users of the file system must end. */
 bool side_must_let_go(const struct side_facts *f);
+/* Tells whether the side is ready for tasks, but its file system is not. */
+bool side_awaits_file_system(const struct side_facts *f);
 /* Tells whether the other side should have answered by now. */
 bool side_peer_is_silent(const struct side_facts *f);
 

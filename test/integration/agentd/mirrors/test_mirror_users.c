@@ -13,12 +13,21 @@
 static const struct {
     bool has_namespace, has_root, has_file;
     int signal;
+    const char *volume_at; /* where it mounts a volume of the disk */
 } cases[] = {
-    { true, true, true, SIGKILL },
-    { true, true, false, SIGTERM },  /* a container that does not use the disk */
-    { true, false, true, SIGTERM },  /* a service with PrivateTmp= */
-    { false, false, true, SIGTERM }, /* an operator's shell */
+    { true, true, true, SIGKILL, NULL },
+    { true, true, false, SIGTERM, NULL },    /* a container that does not use the disk */
+    { true, false, true, SIGTERM, NULL },    /* a service with PrivateTmp= */
+    { false, false, true, SIGTERM, NULL },   /* an operator's shell */
+    { true, true, false, SIGKILL, "data" },  /* it may wait in msync() */
+    { true, true, false, SIGTERM, "_data" }, /* a monitoring tool sees the engine's folder */
 };
+
+static bool mount_volume(const char *folder, const char *target)
+{
+    return chdir(folder) == 0 && mkdir("volumes", 0700) == 0 && mkdir("volumes/db", 0700) == 0 &&
+           mkdir(target, 0700) == 0 && mount("volumes/db", target, "", MS_BIND, NULL) == 0;
+}
 
 TEST_LOOP(only_containers_that_use_the_disk_are_killed, 0, ARRAY_LEN(cases))
 {
@@ -36,6 +45,7 @@ TEST_LOOP(only_containers_that_use_the_disk_are_killed, 0, ARRAY_LEN(cases))
     if (pid == 0) {
         if ((!cases[_i].has_file || open(folder, O_RDONLY | O_CLOEXEC) >= 0) &&
             (!cases[_i].has_namespace || unshare(CLONE_NEWNS) == 0) &&
+            (cases[_i].volume_at == NULL || mount_volume(folder, cases[_i].volume_at)) &&
             (!cases[_i].has_root || chroot(folder) == 0) && signal(SIGTERM, SIG_DFL) != SIG_ERR)
             (void)raise(SIGSTOP), (void)pause();
         _exit(1);

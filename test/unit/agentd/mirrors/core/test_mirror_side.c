@@ -187,6 +187,20 @@ TEST(a_host_that_leaves_gives_up_only_a_frozen_disk)
     ck_assert_int_eq(side_next_for_file_system(&f), SIDE_UNMOUNT);
 }
 
+TEST(a_damaged_file_system_is_mounted_anew_on_the_same_side)
+{
+    stored.formatted = f.damaged = true;
+    confirm();
+    for (int holds = 1; holds >= 0; holds--) { /* a container may outlive the agent's mount */
+        f.mounted = f.has_mount_point = holds;
+        ck_assert(!side_is_usable(&f) && side_must_let_go(&f) && side_awaits_file_system(&f));
+        ck_assert_int_eq(side_next_for_file_system(&f), SIDE_UNMOUNT);
+        ck_assert_int_eq(side_next_for_device(&f), SIDE_NONE);
+    }
+    f.damaged = false;
+    ck_assert_int_eq(side_next_for_file_system(&f), SIDE_MOUNT);
+}
+
 static unsigned take(unsigned *number, unsigned choices)
 {
     unsigned choice = *number % choices;
