@@ -1,6 +1,9 @@
 # A small shop: nginx, an API, a worker, Redis and PostgreSQL. It runs unchanged with `docker compose up` on one host and
 # with `ctl compose up` on a cluster.
 
+# On a cluster, enable the next line to keep the orders on two hosts. The shop then goes on when the database's host is lost.
+# x-skep: {mirror: 1G}
+
 x-healthcheck: &healthcheck
   interval: 3s
   timeout: 10s

@@ -84,12 +84,16 @@ lab_image() {
 
 # lab debian-images: the engines read the archive from the cache, so it takes no room in the lab's own folder.
 lab_debian_images() {
-    local archive hosts
+    local archive hosts host lacking=()
     [ $# -eq 0 ] || die "debian-images takes no arguments"
     need_tools jq:jq apt-get:apt
     hosts=$(lab_engines)
     [ -n "$hosts" ] || die "no host with a Docker engine is up"
     archive=$("$here/images/build.sh") || die "the images could not be built from Debian's packages"
-    # shellcheck disable=SC2086
-    image_load "$archive" $hosts
+    for host in $hosts; do
+        # A virtual machine may have them from LAB_VM_IMAGES, and would take minutes to load them again.
+        is_vm "$host" && lab_docker "$host" image inspect {nginx,postgres,redis,python,shop}:lab </dev/null >/dev/null 2>&1 ||
+            lacking+=("$host")
+    done
+    image_load "$archive" "${lacking[@]}"
 }

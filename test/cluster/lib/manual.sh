@@ -20,6 +20,7 @@ manual_down() {
 
 # manual_up: ends the test if it fails.
 manual_up() {
+    [ -z "${LAB_VM:-}" ] || { LAB_VM_IMAGES=$("$here/images/build.sh") && export LAB_VM_IMAGES; }
     machines_up m1 m2 m3 && machine_declare vault "$NET.9" && machine_boot vault "$NET.9" && machine_ready vault
     report $? "three empty hosts, and a machine for backups"
     [ "$failed" -eq 0 ] || finish
@@ -80,9 +81,7 @@ step_offline_images() {
     step_registry_images || return
     printf '%s\n' "${SHOP_IMAGES[@]}" >"$MACHINES/shop/.env"
     sed -i -E 's/^( +)image: .*/&\n\1pull_policy: never/' "$MACHINES/shop/compose.yaml"
-    # A health check takes an emulated processor some seconds, so the shop's own settings would leave it no time for anything else.
-    [ -z "${LAB_VM:-}" ] || sed -i 's/interval: 3s/interval: 30s/; s/timeout: 10s/timeout: 2m/; s/start_period: 60s/start_period: 10m/' \
-        "$MACHINES/shop/compose.yaml"
+    [ -z "${LAB_VM:-}" ] || sed -i "$SHOP_RARE_CHECKS" "$MACHINES/shop/compose.yaml"
 }
 
 # Pebble takes the place of Let's Encrypt, and its name server that of the reader's domain.
@@ -109,6 +108,16 @@ step_domain() {
 step_database_on() {
     [ "$(on m1 "ctl volume ls --filter name=shop_data --format '{{.Node}}'")" = "$1" ] ||
         check "the database moves to $1" on m1 ctl volume move shop_data "$1"
+}
+
+# Only virtual machines have DRBD, so real_machines.sh runs the next block. Containers move the database out of the power
+# cut's way instead, and can then follow the rest of the page.
+step_needs_drbd_or_database_on() {
+    [ -z "${LAB_VM:-}" ] || return 0
+    echo "  (real_machines.sh runs the commands that need DRBD)"
+    # shellcheck disable=SC2034 # page.sh uses it
+    omit_block=1
+    step_database_on "$1"
 }
 
 step_power_off() {

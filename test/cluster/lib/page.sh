@@ -2,8 +2,8 @@
 #
 # In a fenced block, `m1# COMMAND` runs on that host and `$ COMMAND` on the workstation. A command may have a here-document
 # that ends with EOF. Each line below it must occur in its output, where `…` stands for any text. It must exit with 0, or as
-# its comment `# exits with N` says, unless the page shows an error message. `<!-- lab: STEP; STEP -->` stands for what the
-# page says in words.
+# its comment `# exits with N` says, unless the page shows an error message. With `# repeat it if it fails`, it may fail at
+# first. `<!-- lab: STEP; STEP -->` stands for what the page says in words. A step that sets `omit_block` takes the place of the next block.
 #
 # The caller sets `printed` to an empty file, and defines `run HOST COMMAND` and `prepare STEP ARGUMENT...`.
 # shellcheck disable=SC2154 # here and printed are the caller's
@@ -41,7 +41,8 @@ show() {
     local title="$1# ${2%%$'\n'*}"
     case $2 in
     '') ;;
-    "ctl "*" ls"* | "ctl metrics"* | "ctl node rm"* | "ctl why"* | "ctl service why"* | *--plan | *"upgrade --dry-run" | "curl -sS http"*)
+    "ctl "*" ls"* | "ctl metrics"* | "ctl node rm"* | "ctl why"* | "ctl service why"* | *--plan | *"upgrade --dry-run" | "curl -sS http"* | \
+        *"# repeat it if it fails")
         eventually 30 "$title" prints "$@"
         ;;
     *) check "$title" prints "$@" ;;
@@ -59,13 +60,14 @@ prepare_all() { # STEP; STEP...
 
 # follow PAGE [HEADING [END]]: begins and ends at the lines that start so. It stops at the first failure, because each step builds on the earlier ones.
 follow() {
-    local lines line state=text host='' command='' wanted='' before=$passed
+    local lines line state=text host='' command='' wanted='' omit_block='' before=$passed
     mapfile -t lines < <(sed -n "/^${2:-}/,\${p;/^${3:-NO END}/q}" "$here/../../docs/$1")
     for line in "${lines[@]}"; do
         case $state:$line in
         'text:#'*) echo "  $line" ;;
         'text:<!-- lab: '*) prepare_all "${line:10:-4}" || return ;;
-        'text:```'*) state=block ;;
+        'text:```'*) state=${omit_block:+omitted_}block omit_block='' ;;
+        'omitted_block:```') state=text ;;
         'block:```')
             show "$host" "$command" "$wanted" || return
             state=text command=''

@@ -4,13 +4,20 @@
 SHOP=$(cd "$here/../../deploy/examples/shop" && pwd)
 SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis:lab PYTHON_IMAGE=python:lab)
 export "${SHOP_IMAGES[@]}"
+# A health check takes an emulated processor some seconds, so the shop's own settings would leave it no time for anything else.
+SHOP_RARE_CHECKS='s/interval: 3s/interval: 30s/; s/timeout: 10s/timeout: 2m/; s/start_period: 60s/start_period: 10m/'
 customers=()
 shop_url=http://shop.example.com:8080 # Requests name their host with --connect-to.
 
 # The project is deployed from a copy on m1, whose files a step may change.
-shop_copy() { lab exec m1 cp -r "$SHOP" /run/shop; }
+shop_copy() {
+    lab exec m1 cp -r "$SHOP" /run/shop || return
+    [ -n "${LAB_VM:-}" ] || return 0
+    # A virtual machine does not inherit this shell's variables.
+    printf '%s\n' "${SHOP_IMAGES[@]}" | in_project tee .env >/dev/null && in_project sed -i "$SHOP_RARE_CHECKS" compose.yaml
+}
 in_project() { lab exec m1 env -C /run/shop "$@"; }
-shop_up() { in_project ctl compose up -d --pull never --wait-timeout 300 --scale front=2 "$@"; }
+shop_up() { in_project ctl compose up -d --pull never --wait-timeout $((100 * ${PATIENCE:-3})) --scale front=2 "$@"; }
 shop_enable_https() { in_project sed -i 's/# x-skep: {https:/x-skep: {https:/' compose.yaml && shop_url=https://shop.example.com; }
 shop_set_login() { in_project sh -c "echo $1:$(new_password) >db-login.txt"; }
 
@@ -41,11 +48,12 @@ shop_avoids() {
 # Answers are filed under a period, which names what is being done to the cluster. Each request has a connection of its
 # own and is never repeated.
 
-# customer HOST: orders through this host, up to ten times a second.
+# customer HOST: orders through this host, up to ten times a second, or once in virtual machines.
 customer() {
-    local period
+    local period rate=10/s
+    [ -z "${LAB_VM:-}" ] || rate=1/s
     while read -r period <"$orders/period"; do
-        lab exec client curl --silent --max-time 30 --rate 10/s --header 'Connection: close' --data '{"item": "honey"}' \
+        lab exec client curl --silent --max-time 30 --rate $rate --header 'Connection: close' --data '{"item": "honey"}' \
             --write-out "status %{http_code} through $1 after %{time_total} s %{errormsg}\n" \
             --connect-to "::$1:" "$shop_url/orders#[1-10]" >>"$orders/$period.$1.log"
     done 2>/dev/null

@@ -11,7 +11,7 @@ trap manual_down EXIT
 manual_up
 pages=(tutorial how-to/{database,back-up,try-a-change,rotate-a-password,patch-a-host,find-out-why,from-compose,remote-access}
     how-to/{upgrade,install,recover-the-cluster})
-# Only the kernel of virtual machines has DRBD. The tests of the entrance follow the rest of that page.
+# Only virtual machines have DRBD, so real_machines.sh follows this page too. The tests of the entrance cover the rest of it.
 [ -z "${LAB_VM:-}" ] || pages=(tutorial how-to/survive-a-host "${pages[@]:1}")
 for page in ${PAGES:-${pages[*]}}; do
     echo "$root" >"$MACHINES/workstation.folder"

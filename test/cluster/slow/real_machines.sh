@@ -1,5 +1,5 @@
 #!/bin/bash
-# The README's three commands and the tutorial are true on virtual machines with Debian's kernel, IPVS and WireGuard.
+# The README's three commands, the tutorial and the page on mirrors are true on virtual machines with DRBD, IPVS and WireGuard.
 # The README's addresses count as public, so that every network is encrypted. They exist only on the machines' bridge.
 # lab: own
 # vm: yes
@@ -78,5 +78,5 @@ judge_hosts
 check "the site makes way for the shop" ctl compose down -v || finish
 
 echo "$root" >"$MACHINES/workstation.folder"
-follow tutorial.md '## 2\.' && judge_hosts
+follow tutorial.md '## 2\.' && follow how-to/survive-a-host.md '' '## One entrance' && judge_hosts
 finish
