@@ -202,7 +202,8 @@ quick:
 	@test/quick.sh
 # Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
 DEB_DEMO = $(filter docker.io docker-cli docker-buildx busybox-static iproute2 iptables nftables util-linux procps curl jq rsync \
-                   openssl ca-certificates haproxy uacme pebble,$(DEB_TEST))
+                   openssl ca-certificates haproxy uacme pebble \
+                   $(if $(LAB_VM),qemu-system-x86 qemu-utils openssh-client systemd kmod e2fsprogs dpkg-dev),$(DEB_TEST))
 demo:
 	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO)
 	@echo "Building Skep"; began=$$(date +%s); \
@@ -238,6 +239,7 @@ endif
 help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
 	@echo "make demo      install what is needed, build, and run a shop on a real cluster (KEEP=1 leaves it up)"
+	@echo "               LAB_VM=1: on virtual machines, where the database is mirrored and its host loses power"
 	@echo "make check     install what is needed, build, and run the main tests in about ten minutes"
 	@echo "make check-all the tests that .ci/run leaves out, but for the slow ones (test/README.md)"
 	@echo "make quick     build, tidy, the unit tests of what changed, and some seeds of the simulator"

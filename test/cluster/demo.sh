@@ -2,13 +2,22 @@
 # The demo (`make demo`): a shop runs on a cluster of three managers and two workers on this machine, and takes orders
 # by HTTPS while it is updated and hosts lose power. Every claim is checked; the exit status is 0 if all of them held. --keep
 # leaves the lab up. DEMO_STEPS names the steps to run, if not all.
+# A mirror needs the kernel's DRBD. With LAB_VM=1 the hosts are three virtual machines, which have it. They are emulated and
+# slow, so they run only the steps that lead to the loss of a mirrored database's host.
 #
 # To add a step, write a function step_NAME and add NAME to STEPS. A step says what is done (`say`, `run`) and what
-# happened (`result`), in four lines or so. It starts and ends with a complete shop on five Ready nodes, and customers
+# happened (`result`), in four lines or so. It starts and ends with a complete shop and all nodes Ready, and customers
 # are ordering through $customer_hosts meanwhile.
 set -u
 STEPS=(cluster images deploy https order move rotation plan update rollback scale bad_update why worker_loss rebalance
     leader_loss floating drain books)
+managers=3 workers=2 pause_s=0.5 entrance=10.77.0.50
+if [ -n "${LAB_VM:-}" ]; then
+    STEPS=(images cluster deploy https entrance order mirror mirror_loss books)
+    workers=0 pause_s=3 PATIENCE=12
+    export LAB_PATIENT=1
+    exec </dev/null # ssh would read the terminal
+fi
 [ -z "${DEMO_STEPS:-}" ] || read -ra STEPS <<<"$DEMO_STEPS"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$here:$PATH
@@ -16,6 +25,7 @@ PATH=$here:$PATH
 . "$here/lib/shop.sh"
 keep='' step=0 began=0 name=''
 db_worker=w1 other_worker=w2 # step_deploy chooses the worker to which the database will move
+via=() # the addresses through which customers order, if step_entrance has chosen one
 case ${1:-} in
 '') ;;
 --keep) keep=1 ;;
@@ -68,7 +78,7 @@ within() {
     shift
     until "$@" >"$orders/output" 2>&1; do
         [ $SECONDS -lt $end ] || failed "'$*' did not come true in time"
-        sleep 0.5
+        sleep $pause_s
     done
 }
 
@@ -101,7 +111,7 @@ power_cut() {
     [ ! -s "$orders/output" ] || failed "containers on other hosts were restarted"
     echo "   => $(orders_taken "$name") orders meanwhile, $(orders_failed "$name") failed; no other container was restarted"
     quietly lab start "$1"
-    within 30 all_ready 5
+    within 30 all_ready $((managers + workers))
 }
 
 # orders_resume: ends the step's period of orders after a restart of the database, when the API has reconnected.
@@ -112,20 +122,29 @@ orders_resume() {
 }
 
 db_host() { ctl volume ls --filter name=shop_data --format '{{.Node}}'; }
+holder() { ctl info --format '{{range .Swarm.Cluster.FloatingAddresses}}{{.State}} {{.Node}}{{end}}' | sed -n 's/^held //p' | grep .; }
+has_two_copies() { ctl volume ls --filter name=shop_data | grep 'two copies'; }
 through() { lab exec client curl -sSf -m 30 --connect-to "::$1:" "${@:2}"; }
 api_has_version() { through w1 -d '{"item": "honey"}' "$shop_url/orders" | grep "\"version\": \"$1\""; }
 
 # ---- the steps --------------------------------------------------------------------------------------
 
 step_cluster() {
-    say "A cluster on this machine: five hosts, each with a Docker engine of its own, and a stand-in for Let's Encrypt"
-    run lab up -m 3 -w 2 --acme
-    run lab acme dns shop.example.com m1 m2 m3 w1 w2
+    say "A cluster on this machine: $((managers + workers)) ${LAB_VM:+virtual }hosts, each with a Docker engine of its own, and a stand-in for Let's Encrypt"
+    run lab up -m $managers -w $workers --acme
+    # shellcheck disable=SC2046 # a host's name is one word
+    run lab acme dns shop.example.com $(engines)
     result "Ready: $(nodes | awk '{ printf "%s%s%s", (NR > 1 ? ", " : ""), $1, ($3 == "Leader" ? " (leader)" : $3 ? " (manager)" : "") }')"
 }
 
 step_images() {
     say "Images of nginx, PostgreSQL, Redis and Python, made from Debian's packages"
+    if [ -n "${LAB_VM:-}" ]; then
+        quietly "$here/images/build.sh"
+        LAB_VM_IMAGES=$(tail -n 1 "$orders/output") && export LAB_VM_IMAGES
+        result "the virtual machines get them with their disks"
+        return
+    fi
     run lab debian-images
     result "every host has them"
 }
@@ -149,7 +168,7 @@ step_https() {
     run ctl route ls
     output
     [ "$(lab acme orders)" -eq 1 ] || failed "$(lab acme orders) certificates were ordered"
-    result "all five hosts serve $shop_url with one valid certificate"
+    result "every host serves $shop_url with one valid certificate"
 }
 
 step_order() {
@@ -163,7 +182,8 @@ step_order() {
     within 20 is_shipped "$id"
     output
     result "stored, queued and shipped. From now on, customers keep ordering"
-    customers_start "$name" "$db_worker" "$(followers | head -n 1)"
+    [ ${#via[@]} -gt 0 ] || via=("$db_worker" "$(followers | head -n 1)")
+    customers_start "$name" "${via[@]}"
 }
 
 step_move() {
@@ -270,22 +290,57 @@ step_leader_loss() {
 }
 
 step_floating() {
-    local address=10.77.0.50
-    holder() { ctl info --format '{{range .Swarm.Cluster.FloatingAddresses}}{{.State}} {{.Node}}{{end}}' | sed -n 's/^held //p' | grep .; }
-    answers() { lab exec client curl -sS -m 0.5 --connect-to "::$address:" "$shop_url/health"; }
-    has_moved() { within 30 answers && result "$address answers again, from $(within 10 holder && holder)"; }
+    answers() { lab exec client curl -sS -m 0.5 --connect-to "::$entrance:" "$shop_url/health"; }
+    has_moved() { within 30 answers && result "$entrance answers again, from $(within 10 holder && holder)"; }
     customers_stop
     customers_start "$name" "$db_worker" m1
     say "One address for all visitors, whose holder loses power"
     # A paused host comes last, and this step's subject is not the database.
     quietly ctl node update --availability pause "$db_worker"
-    run ctl cluster update --floating-address $address
+    run ctl cluster update --floating-address $entrance
     within 20 holder
     quietly ctl node update --availability active "$db_worker"
     [ "$(holder)" = "$other_worker" ] || failed "$(holder) holds the address, not $other_worker"
-    within 20 through $address "$shop_url/health"
+    within 20 through $entrance "$shop_url/health"
     result "$other_worker holds it, and serves the shop"
     power_cut "$other_worker" has_moved
+}
+
+# The database's host is to hold the address, so that one power cut takes both. A paused host comes last.
+step_entrance() {
+    local host others
+    say "One address for all visitors"
+    others=$(engines_but "$(db_host)")
+    for host in $others; do quietly ctl node update --availability pause "$host"; done
+    run ctl cluster update --floating-address $entrance
+    within 20 holder
+    for host in $others; do quietly ctl node update --availability active "$host"; done
+    within 20 through $entrance "$shop_url/health"
+    via=("$entrance")
+    result "$(holder) holds it, and serves the shop"
+}
+
+step_mirror() {
+    quietly in_project sed -i 's/^# x-skep: {mirror/x-skep: {mirror/' compose.yaml
+    say "The database would wait for its host, $(db_host). One line of compose.yaml ends that: $(in_project grep '^x-skep' compose.yaml)"
+    show ctl compose up -d --wait --scale front=2
+    quietly shop_up --wait
+    within 60 has_two_copies
+    run ctl volume ls --filter name=shop_data
+    output
+    orders_resume
+    result "two hosts have every write; $(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while the database restarted"
+}
+
+step_mirror_loss() {
+    local old
+    has_left() { within 60 node_is "$old" Down && within 30 orders_flow && result "orders succeed again, with the database on $(db_host) and the address on $(holder)"; }
+    old=$(db_host)
+    [ "$(holder)" = "$old" ] || failed "$(holder) holds the address, not $old"
+    say "$old has the database and the address, and loses power"
+    power_cut "$old" has_left
+    within 60 has_two_copies
+    result "$old is back, and the mirror has two copies again"
 }
 
 step_drain() {
@@ -301,7 +356,7 @@ step_drain() {
     result "$(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while the database restarted"
     quietly lab start "$db_worker"
     quietly ctl node update --availability active "$db_worker"
-    within 30 all_ready 5
+    within 30 all_ready $((managers + workers))
 }
 
 step_books() {
@@ -331,7 +386,7 @@ finish() {
 The lab is up. Try:
   alias lab=$here/lab
   lab ctl stack ps shop      lab exec client curl -s $shop_url/orders
-  lab kill w2                lab ctl service logs --tail 5 shop_worker      lab help
+  lab kill m2                lab ctl service logs --tail 5 shop_worker      lab help
 and when done: lab down
 TEXT
         page=$(lab ui m1 --write) && echo "Open ${bold}$page${off} in a browser. m1 serves this page; 'lab ui m2' starts another."
