@@ -427,7 +427,7 @@ static void repair(void)
     start_agent(a);
     tell(a);
     UNTIL(reports("run 'e2fsck"));
-    const char *advice = strchr(status(a)->error, '\'') + 1;
+    const char *advice = strstr(status(a)->error, "e2fsck");
 
     SH("%.*s >/dev/null || [ $? = 1 ]", (int)strcspn(advice, "'"), advice);
     expect_all_writes();
