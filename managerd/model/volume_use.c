@@ -198,6 +198,22 @@ static const char *mirror_of(const Skep__Service *service, const Skep__Mount *m)
     return mirrors_name_of_spec(service->spec);
 }
 
+/* A `compose run` takes existing data where it lies. Otherwise a file whose mirror differs from
+ * that of the running project would move the data for the run, and back after it. */
+static const char *mirror_of_run(const struct store *s, const struct volume_use *use)
+{
+    const Skep__Volume *v = mirrors_volume_named(s, use->name);
+    const Skep__Mirror *m = v != NULL ? mirrors_get(s, v->mirror_id) : NULL;
+
+    if (m != NULL)
+        return object_name(&m->base);
+    for (v = volume_first_named(s, use->name); v != NULL; v = volume_next_named(s, v)) {
+        if (volume_has_existed(v) && !v->released)
+            return NULL;
+    }
+    return use->mirror;
+}
+
 static const char *mirror_of_anonymous(const Skep__ServiceSpec *spec, const char *target)
 {
     const Skep__ContainerSpec *c = spec->task->container;
@@ -234,6 +250,8 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
                          use.policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH &&
                          (has_own_policy(service, &use) || use.standby_ns > 0);
         use.mirror = mirror_of(service, m);
+        if (compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
+            use.mirror = mirror_of_run(s, &use);
         apply_mirror(s, &use);
         struct volume_use *same = find_use(&uses, use.name);
 
