@@ -214,8 +214,7 @@ void decide_step(struct look *l)
     }
     if (step == STEP_FAIL_OVER || step == STEP_START_ANEW)
         l->failure = arena_printf(l->arena, "node %s was lost", active->hostname);
-    if (step == STEP_GIVE_UP || step == STEP_CHANGE || step == STEP_FAIL_OVER ||
-        step == STEP_START_ANEW)
+    if (step == STEP_GIVE_UP || step == STEP_CHANGE || step == STEP_FAIL_OVER)
         m->wished_node_id = (char *)"";
     if (step == STEP_DROP_STANDBY)
         l->memo->useless_ms = 0;

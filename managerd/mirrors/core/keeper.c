@@ -72,7 +72,10 @@ static void advance(struct look *l)
     Skep__Mirror *m = l->m;
 
     if (m->removing && m->n_sides > 0) {
-        mirror_take_step(l->env, l->arena, m, STEP_START_ANEW);
+        /* A new volume may have been on its way into the store when the removal was decided. */
+        m->removing = l->volumes.count == 0 || !m->formatted || mirrors_is_lost(l->env->store, m);
+        if (m->removing)
+            mirror_take_step(l->env, l->arena, m, STEP_START_ANEW);
         return;
     }
     sides_forget_deleted(l);

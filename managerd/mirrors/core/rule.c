@@ -174,7 +174,7 @@ void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror 
         while (draft->n_sides > 0)
             retire(env, a, draft, draft->sides[0]);
         end_change(draft);
-        draft->active_node_id = (char *)"";
+        draft->active_node_id = draft->wished_node_id = (char *)"";
         draft->formatted = false;
         break;
     case STEP_GO_ALONE:

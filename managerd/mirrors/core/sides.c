@@ -232,8 +232,9 @@ static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
         return l->m->removing; /* otherwise its host may join again */
     const Skep__MirrorStatus *status = look_status(l, side);
 
+    /* A host that has never reported the disk may yet get the assignment that creates it. */
     if (status == NULL)
-        return look_report(l, side->node_id) != NULL;
+        return side->created && look_report(l, side->node_id) != NULL;
     return status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch &&
            assign_removes_former(l->env->store, l->stored);
 }

@@ -167,6 +167,8 @@ static Skep__MirrorStatus *ideal_status(struct arena *a, const struct store *s,
     bool whole = own != NULL && (own->whole || status->connected || !m->formatted);
 
     status->disk = whole ? SKEP__MIRROR_STATUS__DISK__WHOLE : SKEP__MIRROR_STATUS__DISK__PARTIAL;
+    if (as->remove)
+        status->disk = SKEP__MIRROR_STATUS__DISK__ABSENT;
     status->primary = status->mounted = as->active && whole;
     status->frozen = as->active && as->peer != NULL && !status->connected &&
                      as->peer->state != MIRROR_STATE(STALE);
@@ -186,10 +188,8 @@ bool ideal_agents_keep_mirrors(struct keeper *k, const struct store *s)
         Skep__MirrorAssignment **list;
         size_t count = keeper_assignments(s, node.s, &a, &list);
 
-        for (size_t i = 0; i < count; i++) {
-            if (!list[i]->remove)
-                LIST_ADD(&a, report.n_statuses, report.statuses, ideal_status(&a, s, list[i]));
-        }
+        for (size_t i = 0; i < count; i++)
+            LIST_ADD(&a, report.n_statuses, report.statuses, ideal_status(&a, s, list[i]));
         due |= is_up(s, node.s) && keeper_report(k, node.s, &report);
     }
     return due;

@@ -482,6 +482,27 @@ static int read_entries(struct recorder *r, struct arena *a, struct err *e)
     return check_copies(req, e);
 }
 
+static bool lists_any_on(const struct recorder *r, const Skep__Mirror *m)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        if (strcmp(r->entries[i].mirror_id, m->id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether the list lets a mirror go. It must have been made after the mirror lost its name.
+ * Nothing tells the host of that, so it repeats the list of an empty mirror. */
+static bool proves_empty(struct recorder *r, const Skep__Mirror *m)
+{
+    const Skep__VolumeInventoryRequest *req = r->in->request;
+
+    if (!inventory_covers(r->env->store, r->in, m->id) || req->truncated || lists_any_on(r, m))
+        return false;
+    r->in->missing = true;
+    return mirrors_has_label(m, INVENTORY_AWAITED) && m->meta->version <= req->since;
+}
+
 /* Restored managers know what lies on a mirror once a list of it has had no news. */
 static void note_mirrors(struct recorder *r)
 {
@@ -492,8 +513,9 @@ static void note_mirrors(struct recorder *r)
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
          o = store_next(s, o)) {
         const Skep__Mirror *m = (const Skep__Mirror *)o;
+        bool is_empty = proves_empty(r, m);
 
-        if (!mirrors_has_label(m, MIRRORS_UNLISTED) ||
+        if (!(is_empty || mirrors_has_label(m, MIRRORS_UNLISTED)) ||
             !text_list_has(req->mounted_mirrors, req->n_mounted_mirrors, m->id))
             continue;
         if (has_news || m->in_doubt || !inventory_covers(s, r->in, m->id)) {
@@ -503,6 +525,8 @@ static void note_mirrors(struct recorder *r)
         Skep__Mirror *draft = (Skep__Mirror *)message_clone_arena(r->arena, o);
 
         mirrors_set_label(r->arena, draft, MIRRORS_UNLISTED, false);
+        if (is_empty)
+            mirrors_set_label(r->arena, draft, INVENTORY_AWAITED, false);
         store_tx_update(r->tx, &draft->base, m->meta->version, 0);
     }
     /* The list may have come before the report that makes the leader adopt the mirror. */

@@ -13,11 +13,14 @@ enum {
     INVENTORY_NEW_SERVICE_S = 10,  /* a younger service cannot have lost data */
 };
 
+/* A mirror that has lost its name has this label until its host has listed it as empty. */
+#define INVENTORY_AWAITED "skep.awaits-list"
+
 struct inventory {
     const char *node_id; /* from the verified certificate */
     const Skep__VolumeInventoryRequest *request;
     bool again;   /* set when a part has to wait for another list */
-    bool missing; /* set when the node lacks a volume that it should have */
+    bool missing; /* set when the node lacks a volume that it should have, or has an empty mirror */
 };
 
 /* Adds the changes to tx; none when the store is right. */

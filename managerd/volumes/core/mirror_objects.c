@@ -5,14 +5,11 @@
 
 #include "common/message.h"
 #include "common/model/mirror.h"
-#include "common/model/node.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
-
-/* A volume may be on its way into the store when its mirror loses its name. */
-enum { RETIRED_MS = 5000 };
+#include "managerd/volumes/core/inventory.h"
 
 struct wish {
     const char *name, *stack;
@@ -98,20 +95,15 @@ static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_cla
     return false;
 }
 
-/* A host that is away cannot list the volumes that have no record yet. */
-static bool has_rested(struct run *r, const Skep__Mirror *m)
+/* Only the mirror's host knows the volumes that have no record yet. */
+static bool awaits_list(const struct store *s, const Skep__Mirror *m)
 {
-    const Skep__Node *host = store_node(r->env->store, m->active_node_id);
-    int64_t since = m->meta->updated_at;
+    bool has_copy = false;
 
-    if (node_is_ready(host))
-        since = MAX(since, host->status->since);
-    else if (m->formatted && !mirrors_is_lost(r->env->store, m))
-        return false;
-    int64_t age_ms = (r->env->wall_ns - since) / NS_PER_MS;
-
-    return age_ms < 0 || age_ms >= RETIRED_MS ||
-           run_reached(r, r->env->now_ms + (uint64_t)(RETIRED_MS - age_ms));
+    for (size_t i = 0; i < m->n_sides; i++)
+        has_copy |= m->sides[i]->whole;
+    return mirrors_has_label(m, INVENTORY_AWAITED) && m->formatted && has_copy &&
+           !mirrors_is_lost(s, m);
 }
 
 /* A mirror gives its name up before it goes, because its removal may wait for a host that is down.
@@ -125,14 +117,16 @@ static void keep(struct run *r, const Skep__Mirror *old, const struct wish *w)
                               : mirrors_is_lost(s, old) && !has_data(s, old, true);
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&r->arena, &old->base);
 
-    if (needless && (!retired || w != NULL))
+    if (needless && (!retired || w != NULL)) {
         m->spec->annotations->name = mirrors_retired_name(&r->arena, old);
-    else if (needless && has_rested(r, old))
+        mirrors_set_label(&r->arena, m, INVENTORY_AWAITED, true);
+    } else if (needless && !awaits_list(s, old)) {
         m->removing = true;
-    else if (w != NULL && w->size_bytes > m->spec->size_bytes)
+    } else if (w != NULL && w->size_bytes > m->spec->size_bytes) {
         m->spec->size_bytes = w->size_bytes;
-    else if (w == NULL || !mirrors_has_label(m, MIRRORS_UNOWNED))
+    } else if (w == NULL || !mirrors_has_label(m, MIRRORS_UNOWNED)) {
         return;
+    }
     if (w != NULL) {
         m->stack = (char *)(mirrors_has_label(m, MIRRORS_UNOWNED) ? w->stack : m->stack);
         mirrors_set_label(&r->arena, m, MIRRORS_UNOWNED, false);

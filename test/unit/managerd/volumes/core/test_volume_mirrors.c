@@ -131,10 +131,67 @@ TEST_LOOP(a_mirror_goes_only_when_its_host_could_list_it, 0, 2)
     ck_assert_int_eq(world_service_remove(&w, "db"), 0);
     run_s(60);
     world_node_connect(&w, host, true);
-    world_run_ms(&w, 1000);
+    world_run_ms(&w, 60000); /* the host is ready, but sends no list */
     ck_assert(!the_mirror()->removing);
     run_s(10);
     ck_assert_int_eq(the_mirror()->removing, !has_data);
+}
+
+TEST(only_a_list_from_after_its_last_use_lets_a_mirror_go)
+{
+    deploy("db", MIRROR);
+    run_s(3);
+    char *id = keep(the_mirror()->id);
+    Skep__VolumeInventoryRequest list = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
+    struct inventory in = { .node_id = active(), .request = &list };
+
+    list.since = store_version(w.store);
+    list.mounted_mirrors = &id;
+    list.n_mounted_mirrors = 1;
+    ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    world_run_ms(&w, 1000);
+    const struct core_env env = world_env(&w);
+
+    ck_assert_int_eq(inventory_record(&env, &in, w.tx, &w.e), 0);
+    ck_assert_uint_eq(store_tx_action_count(w.tx), 0);
+    ck_assert(in.missing); /* which makes the host list again */
+    send_list(active(), NULL);
+    world_run_ms(&w, 60000);
+    ck_assert(!the_mirror()->removing);
+    send_list(active(), id);
+    world_run_ms(&w, 1000);
+    ck_assert(the_mirror()->removing);
+}
+
+TEST(a_volume_that_overtakes_the_removal_keeps_its_mirror)
+{
+    deploy("db", MIRROR DATA);
+    run_s(3);
+    Skep__Mirror m = *the_mirror();
+
+    m.removing = true;
+    store_tx_update(w.tx, &m.base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    world_run_ms(&w, 1000);
+    ck_assert(!the_mirror()->removing && the_mirror()->formatted);
+    run_s(20);
+    expect_at_rest(true);
+}
+
+TEST_LOOP(a_compose_run_moves_no_data_onto_a_mirror_or_off_it, 0, 2)
+{
+    const bool mirrored = _i == 1;
+
+    deploy("db", mirrored ? SHOP_MIRROR DATA : IN_SHOP DATA);
+    run_s(5);
+    if (mirrored)
+        ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    deploy("run", mirrored ? IN_SHOP DATA LABEL(1, COMPOSE_LABEL_ONE_OFF, "True")
+                           : SHOP_MIRROR DATA LABEL(1, COMPOSE_LABEL_ONE_OFF, "True"));
+    run_s(20);
+    ck_assert_int_eq(newest_task("run")->status->state, SKEP__TASK_STATE__TASK_RUNNING);
+    ck_assert_int_eq(volume("data")->mirror_id[0] != '\0', mirrored);
+    ck_assert_ptr_null(volume("data")->last_move);
 }
 
 TEST(a_lost_mirror_is_replaced_once_its_data_is_given_up)
