@@ -4,6 +4,8 @@
 
 #include "common/assert.h"
 #include "common/text.h"
+#include "managerd/mirrors/core/requests.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
 #include "test/sim/cluster_disks_internal.h"
 #include "test/sim/cluster_internal.h"
@@ -14,6 +16,7 @@ static void change_disk(struct disks *d, const char *host, const struct disk *to
 {
     disks_power_off(d, host);
     *disks_host(d, host)->disk = *to;
+    disk_mirrors_leave_out(disks_host(d, host)->disk);
 }
 
 static struct disk *unmounted_of(struct disks *d, const char *host)
@@ -24,10 +27,13 @@ static struct disk *unmounted_of(struct disks *d, const char *host)
 void accident_lose_disk(struct disks *d, const char *host)
 {
     change_disk(d, host, &blank);
+    if (d->drbd != NULL)
+        drbd_wipe(d->drbd, (size_t)(disks_host(d, host) - d->hosts));
 }
 
 void accident_unmount(struct disks *d, const char *host)
 {
+    disks_power_off(d, host);
     *unmounted_of(d, host) = *disks_host(d, host)->disk;
     change_disk(d, host, &blank);
 }
@@ -41,6 +47,7 @@ void accident_mount(struct disks *d, const char *host)
 void accident_take_snapshot(struct disks *d, const char *host)
 {
     d->snapshot = *disks_host(d, host)->disk;
+    disk_mirrors_leave_out(&d->snapshot);
     memcpy(d->truths_at_snapshot, d->data.truths, sizeof(d->data.truths));
 }
 
@@ -186,10 +193,16 @@ static int fail_over(struct disks *d, char *ref, char *from)
 
     request.ref = ref;
     request.from = from;
+    CLEANUP_FREE char *name = xasprintf("%.*s", (int)strcspn(ref, "@"), ref);
+    const Skep__Volume *v = mirrors_volume_named(d->world->store, name);
+    const struct id mirror = id_from_str(v != NULL ? v->mirror_id : "");
+    bool of_sides = v != NULL && from[0] != '\0' && mirror_is_meant(d->world->store, v, from);
     int rc = world_change(d->world, control_volume_failover, &request.base);
 
     if (rc < 0)
         return rc;
+    if (of_sides)
+        disk_mirrors_accept_loss(d, mirrors_get(d->world->store, mirror.s));
     d->wants_best = true;
     (void)disks_run_ms(d, FAILOVER_MS);
     d->wants_best = false;

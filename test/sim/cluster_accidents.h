@@ -1,7 +1,8 @@
 /* Lets accidents happen to the hosts of cluster_disks.h, and repairs them as an operator would.
  *   V5 once an accident is repaired as the task's message says, the task runs;
  *   V6 no message leads to an older copy, or to giving the data up, while a better copy exists.
- * An accident leaves its host switched off, and the managers do not know that yet. */
+ * An accident leaves its host switched off, and the managers do not know that yet. Only a lost
+ * disk takes the host's sides of mirrors with it. */
 #ifndef SKEP_TEST_SIM_CLUSTER_ACCIDENTS_H
 #define SKEP_TEST_SIM_CLUSTER_ACCIDENTS_H
 

@@ -99,6 +99,8 @@ static Skep__TaskState next_state(const struct world *w, const struct world_cont
             return SKEP__TASK_STATE__TASK_REJECTED;
         return slow >= 0 && !after(w, c->since_ms, slow) ? c->state : SKEP__TASK_STATE__TASK_READY;
     }
+    if (c->held)
+        return c->state;
     if (c->state == SKEP__TASK_STATE__TASK_READY)
         return c->desired > SKEP__TASK_STATE__TASK_READY ? SKEP__TASK_STATE__TASK_STARTING
                                                          : c->state;

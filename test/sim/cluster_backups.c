@@ -157,7 +157,8 @@ static void fetch(const struct sim_backups *b, struct disk_host *h, struct sim_b
     }
     if (step->action == BACKUP_ACTION(VERIFY))
         return;
-    struct folder *copy = disk_find_or_add(disk_of(b, h, item), item->name, step->copy_id);
+    struct folder *copy =
+        disk_add_on(disk_of(b, h, item), j->job->mirror_id, item->name, step->copy_id);
 
     copy->content = s->content;
     if (s->writer != b->number)
@@ -224,6 +225,12 @@ static void follow_restore(const struct sim_backups *b, const Skep__Volume *befo
 
 /* ---- jobs; h is NULL for the leader ---- */
 
+static bool lacks_mirror(const struct disk_host *h, const Skep__BackupJob *job)
+{
+    return h != NULL && job->step->action != BACKUP_ACTION(VERIFY) &&
+           !disk_mirror_is_usable(h, job->mirror_id);
+}
+
 static void run_job(struct sim_backups *b, struct disk_host *h, struct sim_backup_job *j)
 {
     const Skep__BackupStep *step = j->job->step;
@@ -242,6 +249,8 @@ static void run_job(struct sim_backups *b, struct disk_host *h, struct sim_backu
         do_leaders_job(b, j);
     else if (h == NULL || step->snapshot == NULL)
         return;
+    else if (lacks_mirror(h, j->job))
+        fail(j, "the mirror cannot be used", true);
     else if (step->action == BACKUP_ACTION(ACTIVATE))
         activate(b, h, j);
     else if (step->action == BACKUP_ACTION(DISCARD))
@@ -253,18 +262,22 @@ static void run_job(struct sim_backups *b, struct disk_host *h, struct sim_backu
         fetch(b, h, j);
 }
 
-static struct sim_backup_job *take_job(struct sim_backups *b, const struct disk_host *h,
-                                       struct sim_backup_job **known, const Skep__BackupJob *job)
+static struct sim_backup_job *take_known(struct sim_backup_job **known, const Skep__BackupJob *job)
 {
     while (*known != NULL && strcmp((*known)->job->id, job->id) != 0)
         known = &(*known)->next;
     struct sim_backup_job *j = *known;
 
-    if (j != NULL) {
+    if (j != NULL)
         *known = j->next;
-        return j;
-    }
-    j = ARENA_NEW(&b->arena, struct sim_backup_job);
+    return j;
+}
+
+static struct sim_backup_job *start_job(struct sim_backups *b, const struct disk_host *h,
+                                        const Skep__BackupJob *job)
+{
+    struct sim_backup_job *j = ARENA_NEW(&b->arena, struct sim_backup_job);
+
     j->job = (Skep__BackupJob *)message_clone_arena(&b->arena, &job->base);
     if (job->step->action == BACKUP_ACTION(COMPLETE)) {
         backups_describe(&b->arena, b->disks->world->store, j->job);
@@ -290,9 +303,15 @@ static void pull_jobs(struct sim_backups *b, const struct disk_host *h, struct s
     Skep__BackupJob **jobs;
     size_t count = backups_core_jobs(b->core, b->disks->world->store, node_id, &a, &jobs);
 
+    r->stale = false;
+    for (size_t i = 0; i < count; i++)
+        r->stale |= lacks_mirror(h, jobs[i]); /* new jobs wait for it */
     for (size_t i = 0; i < count; i++) {
-        struct sim_backup_job *j = take_job(b, h, &known, jobs[i]);
+        struct sim_backup_job *j = take_known(&known, jobs[i]);
 
+        if (j == NULL && r->stale)
+            continue;
+        j = j != NULL ? j : start_job(b, h, jobs[i]);
         j->next = r->jobs;
         r->jobs = j;
         if (jobs[i]->step->action != BACKUP_ACTION(UPLOAD))
@@ -301,7 +320,6 @@ static void pull_jobs(struct sim_backups *b, const struct disk_host *h, struct s
             data_broken(&b->disks->data, "K2: %s uploads two groups at once", node_id);
         group = jobs[i]->step->group;
     }
-    r->stale = false;
 }
 
 /* Returns whether a job goes on. */

@@ -41,26 +41,57 @@ struct truth *data_truth(const struct data *m, const char *name)
 
 /* ---- folders ---- */
 
+static bool is_named(const struct folder *f, const char *volume, const char *copy)
+{
+    return f->volume[0] == volume[0] && strcmp(f->volume, volume) == 0 &&
+           strcmp(f->copy.s, copy) == 0;
+}
+
 struct folder *disk_find(const struct disk *disk, const char *volume, const char *copy)
 {
+    const struct folder *mirrored = NULL;
+
     for (const struct folder *f = disk->folders; f < disk->folders + DATA_FOLDERS_MAX; f++) {
-        if (strcmp(f->volume, volume) == 0 && strcmp(f->copy.s, copy) == 0)
+        if (!is_named(f, volume, copy))
+            continue;
+        if (f->mirror.s[0] == '\0')
+            return (struct folder *)f;
+        mirrored = f;
+    }
+    return (struct folder *)mirrored;
+}
+
+struct folder *disk_find_on(const struct disk *disk, const char *mirror, const char *volume,
+                            const char *copy)
+{
+    for (const struct folder *f = disk->folders; f < disk->folders + DATA_FOLDERS_MAX; f++) {
+        if (is_named(f, volume, copy) && strcmp(f->mirror.s, mirror) == 0)
             return (struct folder *)f;
     }
     return NULL;
+}
+
+struct folder *disk_add_on(struct disk *disk, const char *mirror, const char *volume,
+                           const char *copy)
+{
+    struct folder *f = disk_find_on(disk, mirror, volume, copy);
+
+    if (f == NULL) {
+        f = disk_find(disk, "", "");
+        ASSERT(f != NULL);
+        *f = (struct folder){ .copy = id_from_str(copy),
+                              .mirror = id_from_str(mirror),
+                              .incomplete = copy[0] != '\0' };
+        (void)snprintf(f->volume, sizeof(f->volume), "%s", volume);
+    }
+    return f;
 }
 
 struct folder *disk_find_or_add(struct disk *disk, const char *volume, const char *copy)
 {
     struct folder *f = disk_find(disk, volume, copy);
 
-    if (f == NULL) {
-        f = disk_find(disk, "", "");
-        ASSERT(f != NULL);
-        *f = (struct folder){ .copy = id_from_str(copy), .incomplete = copy[0] != '\0' };
-        (void)snprintf(f->volume, sizeof(f->volume), "%s", volume);
-    }
-    return f;
+    return f != NULL ? f : disk_add_on(disk, "", volume, copy);
 }
 
 Skep__FoundMark folder_mark(const struct folder *f)
@@ -134,6 +165,11 @@ void data_replace(struct data *m, struct folder *f, struct content with)
     for (size_t i = 0; i < DISKS_HOSTS && !harmless; i++)
         harmless = disk_has(m, &m->disks[i], f->volume, write) ||
                    disk_has(m, &m->unmounted[i], f->volume, write);
+    /* A mirror that is mounted here is among the disks, and may just have been changed. */
+    for (const struct folder *o = m->mirrored.folders;
+         o < m->mirrored.folders + DATA_FOLDERS_MAX && !harmless; o++)
+        harmless = strcmp(o->volume, f->volume) == 0 && !id_equal(&o->mirror, &f->mirror) &&
+                   includes(m, o->content.last_write, write);
     if (!harmless)
         data_broken(m, "V4: copy %s of %s is destroyed with writes that exist nowhere else",
                     f->copy.s, f->volume);

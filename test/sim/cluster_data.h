@@ -39,6 +39,7 @@ struct content {
 struct folder {
     char volume[DATA_NAME_BYTES]; /* "": the entry is free */
     struct id copy;               /* "": it is the engine's volume */
+    struct id mirror;             /* on which it lies; "": on the host's own disk */
     struct id from_copy;          /* makes ACTIVATE idempotent */
     bool incomplete;
     bool cloned;      /* it came with a copy of another host's disk */
@@ -64,7 +65,8 @@ struct truth {
 };
 
 struct data {
-    struct disk disks[DISKS_HOSTS], unmounted[DISKS_HOSTS];
+    struct disk disks[DISKS_HOSTS], unmounted[DISKS_HOSTS]; /* with the mounted mirrors */
+    struct disk mirrored; /* what the mirrors have acknowledged, wherever they are mounted */
     bool reachable[DISKS_HOSTS];
     struct truth truths[DATA_NAMES_MAX];
     struct write *writes;
@@ -79,8 +81,13 @@ void data_deinit(struct data *m);
 void data_broken(struct data *m, const char *format, ...) PRINTF(2, 3);
 struct truth *data_truth(const struct data *m, const char *name);
 
-/* copy "" means the engine's volume. */
+/* copy "" means the engine's volume. A folder of the host's own hides one on a mirror. */
 struct folder *disk_find(const struct disk *disk, const char *volume, const char *copy);
+/* These two look only at one mirror, or with "" at the host's own disk. */
+struct folder *disk_find_on(const struct disk *disk, const char *mirror, const char *volume,
+                            const char *copy);
+struct folder *disk_add_on(struct disk *disk, const char *mirror, const char *volume,
+                           const char *copy);
 struct folder *disk_find_or_add(struct disk *disk, const char *volume, const char *copy);
 /* The result borrows from f. */
 Skep__FoundMark folder_mark(const struct folder *f);

@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/model/level.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/volumes/core/inventory.h"
@@ -43,7 +44,8 @@ static bool is_mounted(const struct disks *d, const struct disk_host *h, const c
         const struct volume_uses uses = uses_of(&a, d, &h->agent->containers[i]);
 
         for (size_t k = 0; k < uses.count; k++) {
-            if (h->agent->containers[i].state >= state && strcmp(name, uses.items[k].name) == 0)
+            if (h->agent->containers[i].state >= state && !h->agent->containers[i].held &&
+                strcmp(name, uses.items[k].name) == 0)
                 return true;
         }
     }
@@ -76,13 +78,37 @@ static bool may_start_on(const struct disks *d, const struct disk_host *h, const
            (f != NULL && matches(h, expected, folder_mark(f)));
 }
 
+/* Notes where the volumes of a container lie that does not run yet: where its assignment says, or
+ * else where the engine finds them. */
+static void find_mirrors(const struct disks *d, const struct disk_host *h,
+                         struct world_container *c, struct volume_uses uses)
+{
+    c->held = false;
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = mirrors_volume_named(d->world->store, uses.items[i].name);
+        const struct folder *f = disk_find(h->disk, uses.items[i].name, "");
+
+        ASSERT(i < WORLD_MIRRORED_MAX);
+        if (h->agent->connected)
+            c->mirrors[i] = id_from_str(v != NULL ? v->mirror_id : "");
+        if (f != NULL && c->mirrors[i].s[0] == '\0')
+            c->mirrors[i] = f->mirror;
+        c->held |= !disk_mirror_is_usable(h, c->mirrors[i].s) ||
+                   (f != NULL && !id_equal(&f->mirror, &c->mirrors[i]));
+    }
+}
+
 static void run_container(struct disks *d, struct disk_host *h, struct world_container *c)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct volume_uses uses = uses_of(&a, d, c);
-    bool checks =
-        c->state == SKEP__TASK_STATE__TASK_PREPARING || c->state == SKEP__TASK_STATE__TASK_STARTING;
+    bool checks = c->state == SKEP__TASK_STATE__TASK_PREPARING ||
+                  c->state == SKEP__TASK_STATE__TASK_STARTING || c->held;
 
+    if (d->drbd != NULL && c->state < SKEP__TASK_STATE__TASK_RUNNING)
+        find_mirrors(d, h, c, uses);
+    if (c->held)
+        return;
     for (size_t i = 0; checks && i < uses.count; i++) {
         if (!may_start_on(d, h, uses.items[i].name)) {
             (void)world_task_evict(d->world, c->task_id);
@@ -92,7 +118,11 @@ static void run_container(struct disks *d, struct disk_host *h, struct world_con
     }
     for (size_t i = 0; c->state >= SKEP__TASK_STATE__TASK_READY && i < uses.count; i++) {
         const struct volume_use *use = &uses.items[i];
-        struct folder *f = disk_find_or_add(h->disk, use->name, "");
+        const char *mirror = d->drbd != NULL ? c->mirrors[i].s : "";
+
+        if (!disk_mirror_is_usable(h, mirror))
+            continue;
+        struct folder *f = disk_add_on(h->disk, mirror, use->name, "");
         uint64_t slot = store_task(d->world->store, c->task_id)->slot;
 
         if (f->content.last_write == 0)
@@ -109,6 +139,19 @@ static void fail(struct disk_job *j, const char *error, bool retry)
     j->status.state = STATE(FAILED);
     j->status.error = (char *)error;
     j->status.retry = retry;
+}
+
+static struct folder *copy_of(const struct disk_host *h, const Skep__VolumeStep *step)
+{
+    return disk_find_on(h->disk, step->copy_mirror_id, step->volume, step->copy_id);
+}
+
+static bool lacks_mirror(const struct disk_host *h, const Skep__VolumeStep *step)
+{
+    const struct folder *f = h->mount_count > 0 ? disk_find(h->disk, step->volume, "") : NULL;
+
+    return !disk_mirror_is_usable(h, step->copy_mirror_id) ||
+           (f != NULL && !disk_mirror_is_usable(h, f->mirror.s));
 }
 
 /* Returns the step's volume with the wanted generation, or NULL if it is not the expected one. */
@@ -134,6 +177,8 @@ static struct folder *confirm(struct disks *d, struct disk_host *h, const Skep__
 /* Returns the SERVE step that belongs to a FETCH step, if the source can be reached. */
 static const Skep__VolumeStep *offer_for(const struct disks *d, const Skep__VolumeStep *step)
 {
+    if (step->grant == NULL)
+        return step; /* the host reads its own volume */
     const struct disk_host *h = disks_host(d, step->grant->source_node_id);
 
     for (size_t i = 0; i < h->job_count && h->agent->connected; i++) {
@@ -146,13 +191,19 @@ static const Skep__VolumeStep *offer_for(const struct disks *d, const Skep__Volu
     return NULL;
 }
 
+static struct disk_host *source_of(const struct disks *d, const struct disk_host *h,
+                                   const Skep__VolumeStep *step)
+{
+    return disks_host(d, step->grant != NULL ? step->grant->source_node_id : h->name);
+}
+
 /* Reading at the first moment loses the most, if the leader lets a writer run meanwhile. */
 static void read_source(struct disks *d, const struct disk_host *h, struct disk_job *j)
 {
-    struct disk_host *source = disks_host(d, j->step->grant->source_node_id);
+    struct disk_host *source = source_of(d, h, j->step);
     const Skep__VolumeStep *offer = offer_for(d, j->step);
 
-    if (offer == NULL)
+    if (offer == NULL || lacks_mirror(source, offer))
         return;
     const struct folder *f = confirm(d, source, offer);
 
@@ -172,12 +223,12 @@ static void read_source(struct disks *d, const struct disk_host *h, struct disk_
 
 static void fetch(struct disks *d, struct disk_host *h, struct disk_job *j)
 {
-    struct folder *copy = disk_find_or_add(h->disk, j->step->volume, j->step->copy_id);
+    struct folder *copy =
+        disk_add_on(h->disk, j->step->copy_mirror_id, j->step->volume, j->step->copy_id);
     const struct folder source = { .content = j->read };
     const Skep__FoundMark of_copy = folder_mark(copy), of_source = folder_mark(&source);
 
-    if (h->full || !j->has_read ||
-        j->source_restarts != disks_host(d, j->step->grant->source_node_id)->restarts ||
+    if (h->full || !j->has_read || j->source_restarts != source_of(d, h, j->step)->restarts ||
         offer_for(d, j->step) == NULL) {
         fail(j, h->full ? "no space left" : "the source does not answer", !h->full);
     } else if (knows_marks(h) && !volume_mark_may_replace(&of_copy, &of_source)) {
@@ -200,7 +251,7 @@ static void set_aside(struct disks *d, struct disk_host *h, struct disk_job *j, 
 
     if (is_mounted(d, h, f->volume, SKEP__TASK_STATE__TASK_READY)) {
         fail(j, "the volume is in use", true);
-    } else if (disk_find(h->disk, f->volume, copy_id) != NULL) {
+    } else if (disk_find_on(h->disk, f->mirror.s, f->volume, copy_id) != NULL) {
         fail(j, "the copy has other data", false);
     } else if (j->step->action == ACTION(SET_ASIDE) && knows_marks(h) &&
                !volume_mark_may_set_aside(j->step->expected, &found)) {
@@ -213,16 +264,26 @@ static void set_aside(struct disks *d, struct disk_host *h, struct disk_job *j, 
     }
 }
 
+static bool is_activated(const struct disk_host *h, const Skep__VolumeStep *step,
+                         const struct folder *volume)
+{
+    return strcmp(volume->from_copy.s, step->copy_id) == 0 ||
+           (volume->mirror.s[0] != '\0' && step->aside_id[0] == '\0' &&
+            step->expected->identity[0] != '\0' && matches(h, step->expected, folder_mark(volume)));
+}
+
 static void activate(struct disks *d, struct disk_host *h, struct disk_job *j)
 {
     const Skep__VolumeStep *step = j->step;
-    struct folder *copy = disk_find(h->disk, step->volume, step->copy_id);
-    struct folder *volume = disk_find(h->disk, step->volume, "");
+    struct folder *copy = copy_of(h, step), *volume = disk_find(h->disk, step->volume, "");
+    const struct folder *there = disk_find_on(h->disk, step->copy_mirror_id, step->volume, "");
 
-    if (volume != NULL && copy == NULL && strcmp(volume->from_copy.s, step->copy_id) == 0)
+    if (volume != NULL && volume == there && copy == NULL && is_activated(h, step, volume))
         return;
     if (copy == NULL || copy->incomplete || !matches(h, step->expected, folder_mark(copy)))
         fail(j, "no complete copy", false);
+    else if (there != NULL && there != volume)
+        fail(j, "a volume of the host hides the one on the mirror", false);
     else if (volume != NULL && !volume->content.has_files)
         *volume = (struct folder){ 0 };
     else if (step->aside_id[0] != '\0')
@@ -238,7 +299,7 @@ static void activate(struct disks *d, struct disk_host *h, struct disk_job *j)
 
 static void remove_copy(struct disks *d, struct disk_host *h, const Skep__VolumeStep *step)
 {
-    struct folder *copy = disk_find(h->disk, step->volume, step->copy_id);
+    struct folder *copy = copy_of(h, step);
 
     if (copy == NULL)
         return;
@@ -277,6 +338,8 @@ static void run_job(struct disks *d, struct disk_host *h, struct disk_job *j)
         h->inventory.due_ms = 0;
     if (prng_chance_ppm(&d->dice, d->failure_ppm))
         fail(j, "bad luck", true);
+    else if (step->action != ACTION(SERVE) && lacks_mirror(h, step))
+        fail(j, "the mirror cannot be used", true);
     else if (step->action == ACTION(MARK) && (confirm(d, h, step) == NULL || h->full))
         fail(j, "the volume cannot be marked", h->full);
     else if (step->action == ACTION(CHECK_PATHS) && strstr(step->paths[0], h->name) == NULL)
@@ -361,14 +424,19 @@ static Skep__VolumeInventoryRequest *list_folders(const struct disks *d, const s
     req.has_all_copies = knows_marks(h);
     req.volumes = arena_array(&a, DATA_FOLDERS_MAX, sizeof(Skep__InventoryVolume *));
     req.copies = arena_array(&a, DATA_FOLDERS_MAX, sizeof(Skep__InventoryCopy *));
+    for (size_t i = 0; i < h->mount_count; i++) {
+        if (!h->mounts[i].frozen)
+            LIST_ADD(&a, req.n_mounted_mirrors, req.mounted_mirrors, (char *)h->mounts[i].mirror.s);
+    }
     for (struct folder *f = h->disk->folders; f < h->disk->folders + DATA_FOLDERS_MAX; f++) {
-        if (f->volume[0] == '\0' || f->incomplete)
+        if (f->volume[0] == '\0' || f->incomplete || !disk_mirror_is_usable(h, f->mirror.s))
             continue;
         const Skep__FoundMark found = mark_of(d, h, f);
         Skep__InventoryVolume volume = SKEP__INVENTORY_VOLUME__INIT;
         Skep__InventoryCopy copy = SKEP__INVENTORY_COPY__INIT;
 
         volume.name = copy.volume = f->volume;
+        volume.mirror_id = copy.mirror_id = f->mirror.s;
         volume.mark = copy.mark = knows_marks(h) ? arena_dup(&a, &found, sizeof(found)) : NULL;
         volume.size_bytes = f->content.has_files ? 4096 : 1;
         copy.id = f->copy.s;

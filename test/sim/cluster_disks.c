@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "common/model/level.h"
 #include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/plan.h"
 #include "test/lib/spec_text.h"
@@ -88,9 +89,10 @@ void disks_on_event(void *disks, const struct store_event *ev)
     const Skep__Volume *before = (const Skep__Volume *)ev->before;
     const Skep__Volume *v = (const Skep__Volume *)ev->after;
 
+    disk_mirrors_on_event(d, ev);
     if (ev->kind != SKEP__KIND__KIND_VOLUME || before == NULL || v == NULL ||
         before->operation == NULL || v->operation != NULL ||
-        is_of_further_replica(d->world->store, v))
+        volume_is_change_of_sides(before->operation) || is_of_further_replica(d->world->store, v))
         return;
     bool refresh = before->operation->type == VOLUME_TYPE(REFRESH);
 
@@ -119,12 +121,13 @@ const char *disks_tick(struct disks *d)
         d->data.reachable[i] = d->hosts[i].agent->connected;
         disk_agent_tick(d, &d->hosts[i]);
     }
+    disk_mirrors_tick(d);
     return d->data.broken;
 }
 
 uint64_t disks_due_ms(const struct disks *d)
 {
-    uint64_t due_ms = CORE_NEVER;
+    uint64_t due_ms = d->drbd != NULL && drbd_is_busy(d->drbd) ? 0 : CORE_NEVER;
 
     for (const struct disk_host *h = d->hosts; h < d->hosts + DISKS_HOSTS; h++) {
         for (size_t i = 0; i < h->job_count; i++) {
@@ -215,6 +218,7 @@ void disks_power_off(struct disks *d, const char *node_id)
 
     disks_restart_agent(d, node_id);
     world_node_silence(d->world, a->node_id);
+    disk_mirrors_power_off(d, disks_host(d, node_id));
     for (size_t i = 0; i < a->container_count; i++) {
         if (a->containers[i].state > SKEP__TASK_STATE__TASK_RUNNING)
             continue;
@@ -228,6 +232,8 @@ void disks_change_leader(struct disks *d)
     world_change_leader(d->world);
     for (size_t i = 0; i < DISKS_HOSTS; i++)
         disk_agent_new_session(&d->hosts[i]);
+    if (d->drbd != NULL)
+        drbd_new_sessions(d->drbd);
 }
 
 void disks_set_steps(struct disks *d, uint32_t ticks_max, uint32_t failure_ppm)
@@ -384,6 +390,7 @@ void disks_detach(struct disks *d)
     if (d->backup != NULL)
         store_snapshot_free(d->backup);
     data_deinit(&d->data);
+    arena_deinit(&d->mirror_files);
     free(d);
 }
 

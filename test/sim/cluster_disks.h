@@ -21,6 +21,13 @@ const char *disks_tick(struct disks *d);
 /* Returns when an agent next has a step to run or an inventory to send. */
 uint64_t disks_due_ms(const struct disks *d);
 
+/* Lets the hosts hold mirrors (cluster_mirrors.h). The result is freed after world_deinit(). */
+struct drbd *disks_use_mirrors(struct disks *d, uint64_t seed);
+/* Breaks the links of the host's mirrors, or lets them work again. */
+void disks_set_link(struct disks *d, const char *host, bool works);
+/* Keeps what the host and the leader say about mirrors from arriving, or ends that. */
+void disks_stall_mirrors(struct disks *d, const char *host, bool stalled);
+
 /* Creates such a world, with managers and agents of this feature level. */
 struct disks *disks_new(uint64_t seed, uint32_t level);
 void disks_free(struct disks *d);

@@ -1,6 +1,7 @@
 /* Drains in the random simulation: rules DR1 to DR3. */
 #include <string.h>
 
+#include "common/model/node.h"
 #include "managerd/model/spec.h"
 #include "managerd/store/levels.h"
 #include "test/sim/cluster_internal.h"
@@ -64,7 +65,7 @@ static int check_stop(const struct world *w, const Skep__Service *s, const Skep_
     struct store_iter it;
 
     if (node == NULL || node->spec->availability != DRAIN || !task_serves(t) || !is_stateless(s) ||
-        node->status->state == SKEP__NODE_STATE__NODE_DOWN ||
+        node->status->state == SKEP__NODE_STATE__NODE_DOWN || node_is_shutting_down(node) ||
         (node->drain_deadline != 0 && w->wall_ns >= node->drain_deadline))
         return 0;
     for (const Skep__Task *o = store_slot_tasks(w->store, s->id, t->slot, &it);
@@ -95,7 +96,8 @@ static int check_pace(const struct world *w, const Skep__Service *s, const Skep_
     const Skep__Task *old = store_task(w->store, t->move->from_task_id);
 
     if (s->spec->update == NULL || s->spec->update->parallelism == 0 || s->update_status != NULL ||
-        old == NULL || t->attempt != old->attempt + 1)
+        old == NULL || t->attempt != old->attempt + 1 ||
+        node_is_shutting_down(store_node(w->store, old->node_id)))
         return 0;
     for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
          o = store_iter_next(&it))

@@ -11,11 +11,12 @@
 
 #define DISK(NAME) SKEP__MIRROR_STATUS__DISK__##NAME
 
-enum { DISKS_MAX = 16, MIRRORS_MAX = 8, QUEUE_MAX = 4, HISTORY_MAX = 8 };
+enum { MIRRORS_MAX = 32, QUEUE_MAX = 4, HISTORY_MAX = 8 };
 
 struct disk {
     Skep__MirrorAssignment *stored;
-    uint64_t writes;   /* the acknowledged ones that it has */
+    uint64_t writes; /* the acknowledged ones that it has */
+    const void *files;
     struct disk *peer; /* NULL: not connected */
     bool lost, whole;
     bool ahead;   /* it may have data that its peer lacks, so DRBD copies from it */
@@ -31,11 +32,12 @@ struct queue {
 
 struct host {
     struct id node;
-    struct disk disks[DISKS_MAX]; /* those with `stored` exist */
+    struct disk disks[DRBD_DISKS_MAX]; /* those with `stored` exist */
     struct queue answers, reports, history;
     ProtobufCMessage *last_answer, *last_report;
     char session[24];
     bool off, silent, cut, busy;
+    bool asks; /* the leader may have other assignments for it */
 };
 
 struct truth {
@@ -53,15 +55,19 @@ struct drbd {
     size_t truth_count;
     uint32_t delay_ppm;
     uint64_t session_count, frozen_ticks;
+    drbd_destroyed_fn *destroyed; /* NULL: the caller keeps no files */
+    void *destroyed_ctx;
+    bool stirred; /* something has happened or was put off since the last tick began */
     char broken[200];
 };
 
 #define EACH_DISK(k, h)                                                                            \
-    for (struct disk * (k) = (h)->disks; (k) < (h)->disks + DISKS_MAX; (k)++)                      \
+    for (struct disk * (k) = (h)->disks; (k) < (h)->disks + DRBD_DISKS_MAX; (k)++)                 \
         if ((k)->stored != NULL)
 
 static bool acts(struct drbd *d)
 {
+    d->stirred = true;
     return !prng_chance_ppm(&d->prng, d->delay_ppm);
 }
 
@@ -116,6 +122,7 @@ static void new_session(struct drbd *d, struct host *h)
     clear(&h->reports);
     free(TAKE_PTR(h->last_answer));
     free(TAKE_PTR(h->last_report));
+    h->asks = d->stirred = true;
     (void)snprintf(h->session, sizeof(h->session), "s%llu", (unsigned long long)++d->session_count);
 }
 
@@ -151,8 +158,12 @@ static bool same_key(const Skep__MirrorAssignment *a, const Skep__MirrorAssignme
 
 static bool wants_peer(const struct disk *k, const struct disk *other)
 {
-    return k->peer == NULL && k->has_key && !k->lost && k->stored->peer != NULL &&
-           strcmp(k->stored->peer->disk_id, other->stored->own->disk_id) == 0;
+    const Skep__MirrorSide *peer = k->stored->peer;
+
+    /* As agentd/mirrors/core/side.c: only a primary is safe from being overwritten. */
+    return k->peer == NULL && k->has_key && !k->lost && peer != NULL &&
+           strcmp(peer->disk_id, other->stored->own->disk_id) == 0 &&
+           (peer->state != MIRROR_STATE(STALE) || k->primary || !k->whole);
 }
 
 /* Tells whether DRBD would overwrite k with the other disk. It knows nothing of epochs. */
@@ -163,14 +174,14 @@ static bool is_target(const struct disk *k, const struct disk *other)
     return other->ahead && (!k->ahead || k->stored->own->state == MIRROR_STATE(STALE));
 }
 
-static void try_connect(struct disk *a, struct disk *b)
+static void try_connect(struct drbd *d, struct disk *a, struct disk *b)
 {
     if (!wants_peer(a, b) || !wants_peer(b, a) || !same_key(a->stored, b->stored) ||
         (a->primary && b->primary))
         return;
     struct disk *target = is_target(a, b) ? a : is_target(b, a) ? b : NULL;
 
-    if (target != NULL ? target->primary : a->ahead || b->ahead)
+    if ((target != NULL ? target->primary : a->ahead || b->ahead) || !acts(d))
         return;
     if (target != NULL)
         target->whole = false;
@@ -186,33 +197,43 @@ static void connect_hosts(struct drbd *d, struct host *h, struct host *other)
     EACH_DISK(a, h)
     {
         EACH_DISK(b, other)
-        {
-            if (acts(d))
-                try_connect(a, b);
-        }
+        try_connect(d, a, b);
+    }
+}
+
+static bool is_frozen(const struct disk *k)
+{
+    return k->peer == NULL && !k->alone;
+}
+
+static void acknowledge(struct drbd *d, const struct host *h, struct disk *k, const void *files)
+{
+    uint64_t *truth = truth_of(d, k->stored->id);
+
+    if (k->writes != *truth)
+        fail(d, h, "has acknowledged a write, but lacks earlier ones");
+    k->writes = ++*truth;
+    k->files = files;
+    k->ahead |= k->peer == NULL;
+    if (k->peer != NULL && k->peer->whole) {
+        k->peer->writes = k->writes;
+        k->peer->files = files;
     }
 }
 
 static void run_disk(struct drbd *d, const struct host *h, struct disk *k)
 {
-    uint64_t *truth = truth_of(d, k->stored->id);
-
     if (k->peer != NULL && !k->whole && k->peer->whole && acts(d) && acts(d)) {
         k->writes = k->peer->writes;
+        k->files = k->peer->files;
         k->whole = true;
     }
     if (!k->primary || !k->stored->formatted)
         return;
-    if (k->peer == NULL && !k->alone) {
+    if (is_frozen(k))
         d->frozen_ticks++;
-        return;
-    }
-    if (k->writes != *truth)
-        fail(d, h, "has acknowledged a write, but lacks earlier ones");
-    k->writes = ++*truth;
-    k->ahead |= k->peer == NULL;
-    if (k->peer != NULL && k->peer->whole)
-        k->peer->writes = k->writes;
+    else if (d->destroyed == NULL)
+        acknowledge(d, h, k, NULL);
 }
 
 /* ---- the agent ---- */
@@ -224,7 +245,17 @@ static void delete_disk(struct disk *k)
     *k = (struct disk){ .stored = NULL };
 }
 
-static void take_assignment(struct host *h, const Skep__MirrorAssignment *as)
+static void remove_disk(struct drbd *d, struct disk *k)
+{
+    CLEANUP_FREE char *mirror_id = xstrdup(k->stored->id);
+    bool had_all = drbd_has_all(d, mirror_id);
+
+    delete_disk(k);
+    if (d->destroyed != NULL && had_all && !drbd_has_all(d, mirror_id))
+        d->destroyed(d->destroyed_ctx, mirror_id);
+}
+
+static void take_assignment(struct drbd *d, struct host *h, const Skep__MirrorAssignment *as)
 {
     struct disk *k = NULL;
 
@@ -237,12 +268,12 @@ static void take_assignment(struct host *h, const Skep__MirrorAssignment *as)
         return;
     if (as->remove) {
         if (k != NULL)
-            delete_disk(k);
+            remove_disk(d, k);
         return;
     }
     if (k == NULL) {
         for (k = h->disks; k->stored != NULL; k++)
-            ASSERT(k + 1 < h->disks + DISKS_MAX);
+            ASSERT(k + 1 < h->disks + DRBD_DISKS_MAX);
         k->lost = as->own->created;
     } else if (!same_key(k->stored, as) || as->peer == NULL) {
         disconnect(k);
@@ -252,12 +283,12 @@ static void take_assignment(struct host *h, const Skep__MirrorAssignment *as)
     k->has_key = true;
 }
 
-static void take_answer(struct host *h, const ProtobufCMessage *m)
+static void take_answer(struct drbd *d, struct host *h, const ProtobufCMessage *m)
 {
     const Skep__AssignmentsResponse *answer = (const Skep__AssignmentsResponse *)m;
 
     for (size_t i = 0; i < answer->n_mirrors; i++)
-        take_assignment(h, answer->mirrors[i]);
+        take_assignment(d, h, answer->mirrors[i]);
 }
 
 static bool may_go_alone(const Skep__MirrorAssignment *as)
@@ -280,6 +311,20 @@ static void follow_assignment(const struct host *h, struct disk *k)
         k->alone = k->peer == NULL;
         k->ahead |= k->alone;
     }
+}
+
+static void run_agent(struct drbd *d, const struct host *h, struct disk *k)
+{
+    struct disk next = *k;
+
+    follow_assignment(h, &next);
+    if ((next.primary == k->primary && next.alone == k->alone && next.whole == k->whole) ||
+        !acts(d))
+        return;
+    /* A mirror whose data is gone may begin anew. */
+    if (next.whole && !k->whole && !drbd_has_all(d, k->stored->id))
+        *truth_of(d, k->stored->id) = 0;
+    *k = next;
 }
 
 static Skep__MirrorStatus *status_of(struct arena *a, const struct disk *k)
@@ -319,13 +364,21 @@ static void talk_to_leader(struct drbd *d, struct host *h)
     Skep__AssignmentsResponse answer = SKEP__ASSIGNMENTS_RESPONSE__INIT;
     Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
 
-    answer.n_mirrors = keeper_assignments(d->w->store, h->node.s, &a, &answer.mirrors);
-    post(&h->answers, &h->last_answer, &answer.base);
+    if (h->asks && h->answers.count < QUEUE_MAX) {
+        answer.n_mirrors = keeper_assignments(d->w->store, h->node.s, &a, &answer.mirrors);
+        post(&h->answers, &h->last_answer, &answer.base);
+        h->asks = false;
+    }
     if (h->answers.count > 0 && acts(d)) {
         if (h->history.count == HISTORY_MAX)
             free(pop(&h->history));
         h->history.items[h->history.count++] = pop(&h->answers);
-        take_answer(h, h->history.items[h->history.count - 1]);
+        size_t disks = drbd_disk_count(d, (size_t)(h - d->hosts));
+
+        take_answer(d, h, h->history.items[h->history.count - 1]);
+        /* No deposed leader lasts until a disk is deleted, which its answers would make again. */
+        while (h->history.count > 1 && drbd_disk_count(d, (size_t)(h - d->hosts)) < disks)
+            free(pop(&h->history));
     }
     report.session_id = h->session;
     EACH_DISK(k, h)
@@ -349,23 +402,35 @@ static void check_disk(struct drbd *d, const struct host *h, const struct disk *
     const Skep__Mirror *m = mirrors_get(s, k->stored->id);
     const Skep__MirrorSide *side = m != NULL ? mirror_side_on(m, h->node.s) : NULL;
 
-    if (m != NULL && mirror_side_is_current(side) && !m->in_doubt &&
-        m->generation == store_cluster(s)->generation && k->whole &&
-        strcmp(side->disk_id, k->stored->own->disk_id) == 0 && k->writes != *truth_of(d, m->id))
+    if (m == NULL || !mirror_side_is_current(side) || m->in_doubt ||
+        m->generation != store_cluster(s)->generation || !k->whole ||
+        strcmp(side->disk_id, k->stored->own->disk_id) != 0)
+        return;
+    if (k->writes != *truth_of(d, m->id))
         fail(d, h, "is CURRENT, but lacks an acknowledged write");
+    /* Its cache may have the last writes of its tasks. Restored managers may pick either side. */
+    if (k->primary && side != mirror_active_side(m) && m->generation <= 1)
+        fail(d, h, "is no longer active and still CURRENT, but has not let go");
 }
 
 const char *drbd_tick(struct drbd *d)
 {
+    bool was_stirred = d->stirred;
+
+    d->stirred = false;
+    for (struct id node; keeper_next_changed(d->keeper, &node);) {
+        for (struct host *h = d->hosts; h < d->hosts + d->host_count; h++)
+            h->asks |= strcmp(h->node.s, node.s) == 0;
+    }
     for (struct host *h = d->hosts; h < d->hosts + d->host_count; h++) {
         for (struct host *other = d->hosts; other < h; other++)
             connect_hosts(d, h, other);
-        if (!h->off && !h->silent)
+        if (!h->off && !h->silent && (h->asks || was_stirred))
             talk_to_leader(d, h);
         EACH_DISK(k, h)
         {
-            if (!h->off && acts(d))
-                follow_assignment(h, k);
+            if (!h->off)
+                run_agent(d, h, k);
             if (!h->off)
                 run_disk(d, h, k);
         }
@@ -375,6 +440,54 @@ const char *drbd_tick(struct drbd *d)
         check_disk(d, h, k);
     }
     return d->broken;
+}
+
+bool drbd_is_busy(const struct drbd *d)
+{
+    return d->stirred;
+}
+
+/* ---- files ---- */
+
+void drbd_keep_files(struct drbd *d, drbd_destroyed_fn *destroyed, void *ctx)
+{
+    d->destroyed = destroyed;
+    d->destroyed_ctx = ctx;
+}
+
+size_t drbd_mounts(const struct drbd *d, size_t host, struct drbd_mount ret[DRBD_DISKS_MAX])
+{
+    size_t count = 0;
+
+    EACH_DISK(k, (struct host *)&d->hosts[host])
+    {
+        if (k->primary)
+            ret[count++] =
+                (struct drbd_mount){ id_from_str(k->stored->id), k->files, is_frozen(k) };
+    }
+    return count;
+}
+
+void drbd_write(struct drbd *d, size_t host, const char *mirror_id, const void *files)
+{
+    EACH_DISK(k, &d->hosts[host])
+    {
+        if (k->primary && strcmp(k->stored->id, mirror_id) == 0)
+            acknowledge(d, &d->hosts[host], k, files);
+    }
+}
+
+bool drbd_has_all(struct drbd *d, const char *mirror_id)
+{
+    for (struct host *h = d->hosts; h < d->hosts + d->host_count; h++) {
+        EACH_DISK(k, h)
+        {
+            if (k->whole && strcmp(k->stored->id, mirror_id) == 0 &&
+                k->writes == *truth_of(d, mirror_id))
+                return true;
+        }
+    }
+    return false;
 }
 
 /* ---- life ---- */
@@ -440,6 +553,7 @@ void drbd_set_power(struct drbd *d, size_t host, bool on)
 
     if (h->off && on)
         new_session(d, h);
+    d->stirred |= h->off == on;
     h->off = !on;
     EACH_DISK(k, h)
     {
@@ -452,11 +566,13 @@ void drbd_set_power(struct drbd *d, size_t host, bool on)
 
 void drbd_set_agent(struct drbd *d, size_t host, bool reaches_leader)
 {
+    d->stirred |= d->hosts[host].silent == reaches_leader;
     d->hosts[host].silent = !reaches_leader;
 }
 
 void drbd_set_link(struct drbd *d, size_t host, bool works)
 {
+    d->stirred = true;
     d->hosts[host].cut = !works;
     EACH_DISK(k, &d->hosts[host])
     {
@@ -465,8 +581,17 @@ void drbd_set_link(struct drbd *d, size_t host, bool works)
     }
 }
 
+void drbd_wipe(struct drbd *d, size_t host)
+{
+    d->stirred = true;
+    clear(&d->hosts[host].history);
+    EACH_DISK(k, &d->hosts[host])
+    delete_disk(k);
+}
+
 void drbd_lose_disks(struct drbd *d, size_t host)
 {
+    d->stirred = true;
     EACH_DISK(k, &d->hosts[host])
     {
         disconnect(k);
@@ -491,8 +616,9 @@ void drbd_replay(struct drbd *d, size_t host)
 
     if (h->off || h->history.count == 0)
         return;
-    take_answer(h, h->history.items[prng_below(&d->prng, h->history.count)]);
+    take_answer(d, h, h->history.items[prng_below(&d->prng, h->history.count)]);
     free(TAKE_PTR(h->last_answer)); /* the true leader answers again */
+    h->asks = true;
 }
 
 void drbd_new_sessions(struct drbd *d)
@@ -501,10 +627,16 @@ void drbd_new_sessions(struct drbd *d)
         new_session(d, &d->hosts[i]);
 }
 
-void drbd_accept_loss(struct drbd *d, size_t host)
+const void *drbd_accept_loss(struct drbd *d, size_t host, const char *mirror_id)
 {
     EACH_DISK(k, &d->hosts[host])
-    *truth_of(d, k->stored->id) = k->writes;
+    {
+        if (k->whole && strcmp(k->stored->id, mirror_id) == 0) {
+            *truth_of(d, mirror_id) = k->writes;
+            return k->files;
+        }
+    }
+    return NULL;
 }
 
 uint64_t drbd_acknowledged(const struct drbd *d)
@@ -520,7 +652,7 @@ size_t drbd_disk_count(const struct drbd *d, size_t host)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < DISKS_MAX; i++)
+    for (size_t i = 0; i < DRBD_DISKS_MAX; i++)
         count += d->hosts[host].disks[i].stored != NULL;
     return count;
 }

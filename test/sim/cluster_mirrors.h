@@ -1,16 +1,17 @@
 /* Gives the hosts of a world (cluster_world.h) the disks of mirrors: a small model of DRBD, and
  * agents that follow their assignments. Both assignments and reports may be late. Whoever has a
- * mirror mounted writes to it in every tick.
+ * mirror mounted writes to it in every tick, unless the caller keeps files on it.
  *
- * Two rules are checked all the time. A host acknowledges a write only on top of all earlier ones,
- * so there are never two that do. A side that the store calls CURRENT has all of them. */
+ * These rules are checked all the time. A host acknowledges a write only on top of all earlier
+ * ones, so there are never two that do. A side that the store calls CURRENT has all of them, and is
+ * not mounted while the other one is active. */
 #ifndef SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 #define SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 
 #include "managerd/mirrors/core/keeper.h"
 #include "test/sim/cluster_world.h"
 
-enum { DRBD_HOSTS_MAX = 4 };
+enum { DRBD_HOSTS_MAX = 4, DRBD_DISKS_MAX = 16 };
 #define DRBD_ROOM_BYTES (UINT64_C(100) << 30)
 
 /* The hosts are the world's first agents, and are named by their place there. */
@@ -23,6 +24,24 @@ void drbd_free(struct drbd *d);
 struct keeper *drbd_keeper(const struct drbd *d);
 /* Returns the first rule that was ever broken, or "". */
 const char *drbd_tick(struct drbd *d);
+/* Tells whether the next tick has work even if the store stays as it is. */
+bool drbd_is_busy(const struct drbd *d);
+
+/* A state of a mirror's files is the caller's, and never changes. NULL is an empty disk. */
+struct drbd_mount {
+    struct id mirror;
+    const void *files;
+    bool frozen;
+};
+/* From now on only drbd_write() writes. `destroyed` is told when an assignment deletes the last
+ * disk that has all writes. */
+typedef void drbd_destroyed_fn(void *ctx, const char *mirror_id);
+void drbd_keep_files(struct drbd *d, drbd_destroyed_fn *destroyed, void *ctx);
+size_t drbd_mounts(const struct drbd *d, size_t host, struct drbd_mount ret[DRBD_DISKS_MAX]);
+/* Acknowledges a write to a mirror that is mounted and not frozen. */
+void drbd_write(struct drbd *d, size_t host, const char *mirror_id, const void *files);
+/* Tells whether any disk has all writes. */
+bool drbd_has_all(struct drbd *d, const char *mirror_id);
 
 /* Sets how many in a million of the hosts' actions and messages wait for a later tick. */
 void drbd_set_delay(struct drbd *d, uint32_t ppm);
@@ -31,6 +50,8 @@ void drbd_set_power(struct drbd *d, size_t host, bool on);
 void drbd_set_agent(struct drbd *d, size_t host, bool reaches_leader);
 void drbd_set_link(struct drbd *d, size_t host, bool works);
 void drbd_lose_disks(struct drbd *d, size_t host);
+/* Loses the stored assignments too. */
+void drbd_wipe(struct drbd *d, size_t host);
 /* Makes the host keep its mirrors mounted whatever it is told, or ends that. */
 void drbd_set_busy(struct drbd *d, size_t host, bool busy);
 /* Makes the host an agent of the world's that was added later. */
@@ -39,8 +60,8 @@ void drbd_rejoin(struct drbd *d, size_t host, const char *node_id);
 void drbd_replay(struct drbd *d, size_t host);
 /* Follows world_change_leader(): the agents open new sessions. */
 void drbd_new_sessions(struct drbd *d);
-/* Gives up the writes that the host lacks, as an operator's failover does. */
-void drbd_accept_loss(struct drbd *d, size_t host);
+/* Gives up the writes that the host lacks, as an operator's failover does. Returns its files. */
+const void *drbd_accept_loss(struct drbd *d, size_t host, const char *mirror_id);
 
 uint64_t drbd_acknowledged(const struct drbd *d);
 size_t drbd_disk_count(const struct drbd *d, size_t host);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/node.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
@@ -141,6 +142,8 @@ static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
         return 0; /* it is stopped with the task whose network it shares */
     if (has_moving_volume(w, t))
         return 0; /* its successor gets a node only after the last copy */
+    if (node_is_shutting_down(node))
+        return 0; /* the host does not wait for the successor */
     if (w->orch == NULL || w->flight_ticks_max > 0 || level_of_cluster(w->store) < LEVEL_4 ||
         node == NULL || node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
         return 0;

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/model/mirror.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/secret_versions.h"
 
@@ -57,10 +58,37 @@ static void trace_service(FILE *out, const Skep__Service *s)
                 u->canary_pending ? " canary" : "", u->message);
 }
 
+static void trace_mirror(FILE *out, const Skep__Mirror *m)
+{
+    fprintf(out, " %s epoch %" PRIu64 "%s%s%s%s%s", object_name(&m->base), m->epoch,
+            m->formatted ? "" : " unformatted", m->in_doubt ? " in doubt" : "",
+            m->next_node_id[0] != '\0' ? " changing" : "", m->releasing ? " releasing" : "",
+            m->removing ? " removing" : "");
+    for (size_t i = 0; i < m->n_sides; i++)
+        fprintf(out, ", %s %s%s%s", m->sides[i]->node_id,
+                NAME(mirror_side__state, m->sides[i]->state), m->sides[i]->whole ? " whole" : "",
+                m->sides[i] == mirror_active_side(m) ? " active" : "");
+    fprintf(out, ", %zu former %s", m->n_former_sides, m->error);
+}
+
+static void trace_volume(FILE *out, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+
+    fprintf(out, " %s on %s %.8s, %zu claims, %zu copies%s", volume_name(v), v->holder->node_id,
+            v->mirror_id, v->n_claims, v->n_copies, v->missing ? ", missing" : "");
+    if (op != NULL)
+        fprintf(out, ", %s %s to %s %.8s", NAME(volume_operation__type, op->type),
+                NAME(volume_operation__phase, op->phase), op->target->node_id,
+                op->target_mirror_id);
+    else if (v->last_move != NULL)
+        fprintf(out, " %s", v->last_move->error);
+    fprintf(out, " %s%s", v->drain_error, v->mirror_error);
+}
+
 static void trace_other(FILE *out, const ProtobufCMessage *m)
 {
     const Skep__Node *node = (const Skep__Node *)m;
-    const Skep__Volume *v = (const Skep__Volume *)m;
     Skep__Kind kind = object_kind(m);
 
     fprintf(out, "%s %.8s", object_kind_str(kind), object_id(m));
@@ -70,10 +98,9 @@ static void trace_other(FILE *out, const ProtobufCMessage *m)
     if (kind == SKEP__KIND__KIND_SECRET)
         fprintf(out, " %s %s", object_name(m), file_version(m)->failure);
     if (kind == SKEP__KIND__KIND_VOLUME)
-        fprintf(out, " %s on %s, %zu claims", volume_name(v), v->holder->node_id, v->n_claims);
-    if (kind == SKEP__KIND__KIND_VOLUME && v->operation != NULL)
-        fprintf(out, ", %s %s", NAME(volume_operation__type, v->operation->type),
-                NAME(volume_operation__phase, v->operation->phase));
+        trace_volume(out, (const Skep__Volume *)m);
+    if (kind == SKEP__KIND__KIND_MIRROR)
+        trace_mirror(out, (const Skep__Mirror *)m);
 }
 
 void cluster_trace_event(FILE *out, const struct world *w, const struct store_event *ev)

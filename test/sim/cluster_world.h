@@ -19,7 +19,7 @@
 #include "managerd/volumes/core/mover.h"
 #include "test/lib/net_mirror.h"
 
-enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 8 };
+enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 8, WORLD_MIRRORED_MAX = 2 };
 
 /* A container as its agent knows it. */
 struct world_container {
@@ -28,6 +28,8 @@ struct world_container {
     uint64_t since_ms; /* in this state */
     bool stopping, evicted;
     bool unready; /* its readiness check fails */
+    bool held;    /* it cannot start yet, because its mirror cannot be used */
+    struct id mirrors[WORLD_MIRRORED_MAX]; /* on which its first volumes lie */
     uint32_t local_restarts;
     uint64_t stop_since_ms;
 };

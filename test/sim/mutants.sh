@@ -2,7 +2,7 @@
 # Plants the bugs of test/sim/mutants.txt in a copy of the tree (build/mutants), one at a time, and counts the
 # seeds that the simulator survives with each. Every bug must be found within SEEDS seeds, and the copy
 # without any must pass. Arguments: the names to try, default all.
-#   test/sim/mutants.sh [NAME…]       SEEDS=10000 EVENTS=5000 MONTHS=400 JOBS=2
+#   test/sim/mutants.sh [NAME…]       SEEDS=10000 EVENTS=5000 MONTHS=400 MIX_SEEDS=1000 JOBS=2
 cd "$(dirname "$0")/../.." || exit 2
 seeds=${SEEDS:-10000} events=${EVENTS:-5000} copy=build/mutants
 plant="perl test/sim/plant.pl"
@@ -10,21 +10,27 @@ plant="perl test/sim/plant.pl"
 build() { make -s -C $copy -j"${JOBS:-2}" WARNINGS= "$1" >$copy/make.log 2>&1; }
 # restore FILE...: the product's lines again; newer than what was built with the bug.
 restore() { for f; do [ ! -f "$copy/$f.product" ] || { mv "$copy/$f.product" "$copy/$f" && touch "$copy/$f"; }; done; }
-# Runs months of backups until a seed fails, and reports that as the simulator does.
-months() {
-    local first out
-    for ((first = 1; first <= ${MONTHS:-400}; first += 10)); do
-        out=$($copy/build/release/mix --months --seeds "$first..$((first + 9))" -j"${JOBS:-2}") && continue
+# mix [OPTION]: runs seeds until one fails, and reports that as the simulator does.
+mix() {
+    local first out last=${MIX_SEEDS:-1000}
+    [ "$1" != --months ] || last=${MONTHS:-400}
+    for ((first = 1; first <= last; first += 10)); do
+        out=$($copy/build/release/mix "$@" --seeds "$first..$((first + 9))" -j"${JOBS:-2}") && continue
         sed -n 's/^  seed \([0-9]*\): /seed \1 failed: /p' <<<"$out"
         return 1
     done
 }
 
+program_of() { if [[ $1 == BACKUP_* || $1 == FLOATING_* || $1 == MIRROR_* ]]; then echo mix; else echo sim; fi; }
+
+programs=()
+[ $# -gt 0 ] || programs=(sim mix)
 for name; do
+    programs+=("$(program_of "$name")")
     $plant list | grep -q "^$name " || { echo "there is no bug $name" >&2 && exit 2; }
 done
 # The product as it was built, with the ages of its files: only what a bug touches is built again.
-$plant check && make -s -j"${JOBS:-2}" sim mix || exit 2
+$plant check && make -s -j"${JOBS:-2}" "${programs[@]}" || exit 2
 rm -rf $copy && mkdir -p $copy/build || exit 2
 git ls-files -co --exclude-standard | while read -r f; do [ ! -f "$f" ] || echo "$f"; done |
     xargs -d '\n' cp -p --parents -t $copy
@@ -33,26 +39,24 @@ plant="perl $copy/test/sim/plant.pl" # the tree may change meanwhile
 if [ $# -eq 0 ]; then
     $copy/build/release/sim --seeds 1..500 --events "$events" | tail -n 1
     [ "${PIPESTATUS[0]}" -eq 0 ] || { echo "seeds fail without a planted bug" && exit 1; }
-    months || { echo "months fail without a planted bug" && exit 1; }
+    mix --months || { echo "months fail without a planted bug" && exit 1; }
+    mix --mirrors || { echo "mirrors fail without a planted bug" && exit 1; }
 fi
 
 missed=0 found=0
 while read -r name text; do
     [ $# -eq 0 ] || [[ " $* " == *" $name "* ]] || continue
     files=$($plant plant "$name" $copy) || exit 2
-    program=sim
-    [[ $name != BACKUP_* && $name != FLOATING_* && $name != MIRROR_* ]] || program=mix
-    build "$program" || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
+    build "$(program_of "$name")" || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
     kind=()
     [[ $files != *managerd/host/core/membership* && $files != *managerd/consensus/replica/peer_addresses* ]] || kind=(--kind hosts) # no other seeds run that code
     [[ $name != SLOW_* ]] || kind=(--kind skep) # only those overload a converged cluster
-    if [[ $name == FLOATING_* || $name == MIRROR_* ]]; then
-        out=$($copy/build/release/mix --seeds 1..300 -j"${JOBS:-2}" 2>&1 | sed -n 's/^  seed \([0-9]*\): /seed \1 failed: /p')
-    elif [ "$program" = mix ]; then
-        out=$(months 2>&1)
-    else
-        out=$($copy/build/release/sim --seeds "1..$seeds" "${kind[@]}" --events "$events" --until-failure 2>&1)
-    fi
+    case $name in
+    BACKUP_*) out=$(mix --months 2>&1) ;;
+    MIRROR_*) out=$(mix --mirrors 2>&1) ;;
+    FLOATING_*) out=$(mix 2>&1) ;;
+    *) out=$($copy/build/release/sim --seeds "1..$seeds" "${kind[@]}" --events "$events" --until-failure 2>&1) ;;
+    esac
     # shellcheck disable=SC2086
     restore $files
     line=$(grep -m 1 -E '^seed [0-9]+ failed|assertion|ASSERT' <<<"$out")

@@ -24,7 +24,6 @@ static void restore_managers(struct life *l)
     world_run_ms(&l->world, REPORTS_MS);
     l->restored = true;
     accident_restore_managers(l->disks);
-    mix_mirror_new_leader(l);
     world_run_ms(&l->world, REPORTS_MS);
 }
 
@@ -60,8 +59,10 @@ static void have_accident(struct life *l)
         "a clone",     "restored managers", "a second replica", "a full disk",
     };
     enum accident what = (enum accident)life_roll(l, KINDS);
-    const char *host = life_host(life_roll(l, DISKS_HOSTS));
+    const char *host = life_host(mix_draw_host(l));
 
+    if (l->mirror.drbd != NULL && life_one_in(l, 3))
+        what = RESTORE;
     mix_disturb(l, life_roll(l, 6));
     accident_take_snapshot(l->disks, host);
     accident_back_up_managers(l->disks);

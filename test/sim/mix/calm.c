@@ -121,7 +121,7 @@ static bool has_converged(struct life *l, struct err *e)
             return false;
     }
     return cluster_rules_converged(&l->world, e) == 0 && check_volumes(l, e) == 0 &&
-           cluster_files_settled(l->world.store, e) == 0;
+           cluster_files_settled(l->world.store, e) == 0 && mix_mirror_settled(l, e) == 0;
 }
 
 static void start_services(struct life *l)
@@ -191,6 +191,7 @@ static void await_convergence(struct life *l)
 
 void mix_recover(struct life *l)
 {
+    mix_mirror_calm(l);
     mix_end_faults(l);
     start_services(l);
     l->runs.before_calm = l->runs.started;
@@ -206,6 +207,7 @@ void mix_recover(struct life *l)
 
 void mix_converge(struct life *l)
 {
+    mix_mirror_calm(l);
     mix_end_faults(l);
     start_services(l);
     world_run_ms(&l->world, 1000 + life_roll(l, STEP_MS));

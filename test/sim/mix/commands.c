@@ -55,6 +55,7 @@ static void update(struct life *l, struct member *m)
     Skep__ServiceSpec *spec = mix_next_spec(l, m, life_one_in(l, 2));
 
     mix_draw_port(l, m, spec);
+    mix_draw_mirror(l, m, spec);
     mix_draw_shared_name(l, spec);
     (void)mix_send(l, spec);
 }
@@ -187,7 +188,7 @@ static void rebalance(struct life *l, struct member *m)
 
 static void drain(struct life *l, struct member *m)
 {
-    const char *node = disks_node(l->disks, life_host(life_roll(l, DISKS_HOSTS)));
+    const char *node = disks_node(l->disks, life_host(mix_draw_host(l)));
     unsigned within_s = life_one_in(l, 4) ? 1 + life_roll(l, 20) : 0;
 
     (void)m;

@@ -3,16 +3,13 @@
 
 static void fail_host(struct life *l)
 {
-    unsigned host = life_roll(l, DISKS_HOSTS);
-    const char *node = disks_node(l->disks, life_host(host));
+    const char *node = disks_node(l->disks, life_host(mix_draw_host(l)));
     const char *how =
         life_pick(l, "dies|is cut off|dies unnoticed|is silent|restarts agentd|is full");
 
     life_tell(l, "%s %s", node, how);
-    if (strncmp(how, "dies", 4) == 0) {
+    if (strncmp(how, "dies", 4) == 0)
         disks_power_off(l->disks, node);
-        mix_mirror_power_off(l, host);
-    }
     if (strcmp(how, "dies") == 0 || strcmp(how, "is cut off") == 0)
         world_node_connect(&l->world, node, false);
     if (strcmp(how, "is silent") == 0 && is_ready(store_node(l->world.store, node))) {
@@ -67,7 +64,6 @@ void mix_change_leader(struct life *l)
             mix_note_moment(l, m, MIX_CERTIFICATE);
     }
     disks_change_leader(l->disks);
-    mix_mirror_new_leader(l);
 }
 
 static void drop_transactions(struct life *l)
@@ -85,8 +81,11 @@ void mix_disturb(struct life *l, unsigned steps)
     unsigned fault_percent = 20 * life_roll(l, 4), step_ticks = 1 + life_roll(l, 12);
 
     disks_set_steps(l->disks, step_ticks, life_roll(l, 100000));
+    l->mirror.is_calm = false;
     for (; steps > 0 && !life_is_broken(l); steps--) {
-        if (life_roll(l, 100) < fault_percent)
+        if (l->mirror.drbd != NULL && life_one_in(l, 4))
+            mix_mirror_disturb(l);
+        else if (life_roll(l, 100) < fault_percent)
             faults[life_roll(l, ARRAY_LEN(faults))](l);
         else if (l->has_accident && !life_one_in(l, 3))
             mix_command_volume(l);

@@ -101,9 +101,9 @@ struct life {
     struct {
         struct drbd *drbd; /* NULL in a seed without a mirror */
         struct prng dice;
-        struct id nodes[DISKS_HOSTS]; /* that the model knows its hosts as */
+        uint32_t fault_ppm;            /* for each tick in which a mirror is at work */
+        uint64_t ends_ms[DISKS_HOSTS]; /* of the host's present fault; 0: it has none */
         bool is_calm;
-        bool is_over; /* idle ticks are skipped again */
     } mirror;
     FILE *trace;
     struct mix_result result;
@@ -243,11 +243,18 @@ void mix_floating_event(struct life *l, const struct store_event *ev);
 void mix_floating_check(struct life *l, bool at_rest);
 
 void mix_mirror_begin(struct life *l, uint64_t seed);
-void mix_mirror_tick(struct life *l);
-void mix_mirror_power_off(struct life *l, unsigned host);
-void mix_mirror_new_leader(struct life *l);
-/* Ends the mirror's own faults, and checks M2. */
-void mix_mirror_check(struct life *l);
+/* Draws whether a service asks for a mirror. */
+void mix_draw_mirror(struct life *l, const struct member *m, Skep__ServiceSpec *spec);
+/* Returns any host, and more often one that holds a mirror. */
+unsigned mix_draw_host(struct life *l);
+/* Gives a command or causes a fault that concerns mirrors. */
+void mix_mirror_disturb(struct life *l);
+/* Causes and ends the mirrors' own faults. Returns when it has work again. */
+uint64_t mix_mirror_tick(struct life *l);
+void mix_mirror_calm(struct life *l);
+/* Tells whether the service's mirror, or a move onto it or off it, is at work. */
+bool mix_mirror_acts(struct life *l, const struct member *m);
+int mix_mirror_settled(struct life *l, struct err *e);
 
 void mix_backups_begin(struct life *l);
 void mix_backups_command(struct life *l);

@@ -1,4 +1,4 @@
-/* mix [--months] --seed S | --seeds A..B [-jN]
+/* mix [--months|--mirrors] --seed S | --seeds A..B [-jN]
  * Exit status: 0 all passed, 1 a seed failed or two features never met, 2 usage. */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -121,9 +121,10 @@ int main(int argc, char **argv)
 {
     uint64_t first = 0, jobs = 1, failed = 0, missing = 0;
     bool only_months = argc > 1 && strcmp(argv[1], "--months") == 0;
+    bool only_mirrors = argc > 1 && strcmp(argv[1], "--mirrors") == 0;
 
-    argc -= only_months;
-    argv += only_months;
+    argc -= only_months || only_mirrors;
+    argv += only_months || only_mirrors;
     bool one = argc == 3 && strcmp(argv[1], "--seed") == 0;
     bool many = (argc == 3 || argc == 4) && strcmp(argv[1], "--seeds") == 0;
     const char *rest = one || many ? read_number(argv[2], "", &first) : NULL;
@@ -135,7 +136,8 @@ int main(int argc, char **argv)
         rest = read_number(argv[3], "-j", &jobs);
     if (rest == NULL || rest[0] != '\0' || last - first >= SEEDS_MAX || jobs - 1 >= JOBS_MAX) {
         fprintf(stderr,
-                "usage: mix [--months] --seed S | --seeds A..B [-jN], with up to %d seeds\n",
+                "usage: mix [--months|--mirrors] --seed S | --seeds A..B [-jN], with up to %d "
+                "seeds\n",
                 SEEDS_MAX);
         return 2;
     }
@@ -143,7 +145,7 @@ int main(int argc, char **argv)
                             PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
     ASSERT(s != MAP_FAILED);
-    s->run = only_months ? mix_run_months : mix_run;
+    s->run = only_months ? mix_run_months : only_mirrors ? mix_run_mirrors : mix_run;
     s->first = first;
     s->count = last - first + 1;
     setlinebuf(stdout);

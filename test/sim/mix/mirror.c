@@ -1,110 +1,259 @@
-/* Gives the cluster a mirror, lets the faults of the hosts and of its own link act on it, and
- * checks M1 and M2. Its active host writes by itself, because the disks' model knows no mirrored
- * volume. */
+/* Lets the services with volumes ask for mirrors and give them up, causes the faults that only
+ * mirrors notice, and checks M2. */
 #include "common/model/mirror.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/volume_use.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/mix/life.h"
 
-#define NAME "mirrored"
-
-enum { LINK_FAULT_TICKS = 100, STEP_MS = 1000, CALM_MS = 60000 };
+enum { DELAY_PPM_MAX = 700000, FAULT_PPM_MAX = 150000, FAULT_MS_MAX = 20000, SHUTDOWN_MS = 6000 };
 
 void mix_mirror_begin(struct life *l, uint64_t seed)
 {
     prng_init(&l->mirror.dice, seed ^ 0x3177);
-    l->mirror.drbd = drbd_new(&l->world, seed);
-    drbd_set_delay(l->mirror.drbd, (uint32_t)prng_below(&l->mirror.dice, 700000));
-    for (unsigned i = 0; i < DISKS_HOSTS; i++)
-        (void)snprintf(l->mirror.nodes[i].s, sizeof(l->mirror.nodes[i].s), "%s", life_host(i));
-    if (world_service_create(
-            &l->world, spec_service(&l->arena, NAME,
-                                    "replicated.replicas=0 mirror.size_bytes=1073741824")) < 0)
-        life_break(l, "M2: %s", l->world.e.message);
+    l->mirror.drbd = disks_use_mirrors(l->disks, seed);
+    l->mirror.fault_ppm = life_one_in(l, 3) ? 0 : life_roll(l, FAULT_PPM_MAX);
+    l->mirror.is_calm = true;
+    drbd_set_delay(l->mirror.drbd, life_roll(l, DELAY_PPM_MAX));
 }
 
-static void follow_host(struct life *l, unsigned host)
+static const Skep__Mirror *next_mirror(const struct life *l, const Skep__Mirror *after)
 {
-    struct drbd *d = l->mirror.drbd;
-    struct id *known = &l->mirror.nodes[host];
-    const char *node = disks_node(l->disks, life_host(host));
-    bool connected = world_agent(&l->world, node)->connected;
+    return (const Skep__Mirror *)store_after(l->world.store, SKEP__KIND__KIND_MIRROR,
+                                             after != NULL ? after->id : "");
+}
 
-    if (connected && strcmp(known->s, node) != 0) {
-        drbd_set_power(d, host, false);
-        drbd_rejoin(d, host, node);
-        (void)snprintf(known->s, sizeof(known->s), "%s", node);
+/* ---- commands ---- */
+
+static void ask(struct life *l, const struct member *m, Skep__ServiceSpec *spec, bool mirrored)
+{
+    spec->mirror = NULL;
+    life_tell(l, "%s asks for %s mirror", m->name, mirrored ? "a" : "no");
+    if (mirrored)
+        spec_set_all(
+            &spec->base, &l->arena,
+            arena_printf(&l->arena, "mirror.size_bytes=%s %s",
+                         life_pick(l, "1000000000|1000000000|2000000000"),
+                         m->role != SHARD || life_one_in(l, 2) ? "mirror.name=" STACK_NAME : ""));
+    if (m->role == DB && spec->task->container->n_mounts > 1)
+        spec->task->container->mounts[1]->volume_unmirrored = mirrored && life_one_in(l, 4);
+}
+
+/* SOLO is left out: on a mirror its further replicas would share one volume. */
+void mix_draw_mirror(struct life *l, const struct member *m, Skep__ServiceSpec *spec)
+{
+    if (l->mirror.drbd != NULL && m->role < SOLO && (m->id.s[0] == '\0' || life_one_in(l, 2)))
+        ask(l, m, spec, !life_one_in(l, 4));
+}
+
+static void change_wish(struct life *l)
+{
+    bool mirrored = life_service(l, &l->members[DB])->spec->mirror == NULL || life_one_in(l, 4);
+
+    for (const struct member *m = l->members; m < l->members + SOLO; m++) {
+        if (life_service(l, m) == NULL)
+            continue;
+        Skep__ServiceSpec *spec = mix_copy_spec(l, m);
+
+        ask(l, m, spec, mirrored);
+        (void)mix_send(l, spec); /* any command may be refused */
     }
-    if (connected)
-        drbd_set_power(d, host, true);
-    drbd_set_agent(d, host, connected);
 }
 
-static void break_link(struct life *l)
-{
-    struct prng *p = &l->mirror.dice;
-    size_t host = prng_below(p, DISKS_HOSTS);
+/* ---- faults ---- */
 
-    drbd_set_link(l->mirror.drbd, host, false);
-    drbd_set_link(l->mirror.drbd, host, prng_below(p, 4) > 0);
+static unsigned draw_side(const struct life *l, struct prng *dice)
+{
+    const Skep__Mirror *m = mirrors_named(l->world.store, STACK_NAME);
+
+    if (m == NULL || m->n_sides == 0 || prng_below(dice, 4) == 0)
+        return (unsigned)prng_below(dice, DISKS_HOSTS);
+    return (unsigned)(m->sides[prng_below(dice, m->n_sides)]->node_id[1] - '0');
 }
 
-void mix_mirror_tick(struct life *l)
+unsigned mix_draw_host(struct life *l)
 {
-    if (l->mirror.drbd == NULL)
+    return draw_side(l, &l->dice);
+}
+
+static void cause_fault(struct life *l)
+{
+    static const char *const faults[] = { "lose their link", "lose their link",
+                                          "do not hear the leader", "cannot be unmounted" };
+    struct prng *dice = &l->mirror.dice;
+    unsigned host = draw_side(l, dice);
+    uint64_t what = prng_below(dice, ARRAY_LEN(faults));
+    uint64_t ms = 1 + prng_below(dice, prng_below(dice, 3) == 0 ? FAULT_MS_MAX : 1000);
+
+    life_tell(l, "the mirrors of n%u %s for %" PRIu64 " ms", host, faults[what], ms);
+    l->mirror.ends_ms[host] = l->world.now_ms + ms;
+    l->disturbed_ms = l->world.now_ms;
+    if (what < 2)
+        disks_set_link(l->disks, life_host(host), false);
+    else if (what == 2)
+        disks_stall_mirrors(l->disks, life_host(host), true);
+    else
+        drbd_set_busy(l->mirror.drbd, host, true);
+}
+
+static void end_fault(struct life *l, unsigned host)
+{
+    l->mirror.ends_ms[host] = 0;
+    disks_set_link(l->disks, life_host(host), true);
+    disks_stall_mirrors(l->disks, life_host(host), false);
+    drbd_set_busy(l->mirror.drbd, host, false);
+}
+
+static void reboot(struct life *l)
+{
+    const char *node = disks_node(l->disks, life_host(mix_draw_host(l)));
+
+    if (!is_ready(store_node(l->world.store, node)) || !world_agent(&l->world, node)->connected)
         return;
-    for (unsigned i = 0; i < DISKS_HOSTS; i++)
-        follow_host(l, i);
-    if (!l->mirror.is_calm && prng_below(&l->mirror.dice, LINK_FAULT_TICKS) < DISKS_HOSTS)
-        break_link(l);
-    const char *broken = drbd_tick(l->mirror.drbd);
-
-    if (broken[0] != '\0')
-        life_break(l, "M1: %s", broken);
+    life_tell(l, "%s reboots", node);
+    l->disturbed_ms = l->world.now_ms;
+    disks_describe(l->disks, node, "shutting_down=true");
+    world_node_shut_down(&l->world, node);
+    world_run_ms(&l->world, life_roll(l, SHUTDOWN_MS));
+    disks_power_off(l->disks, node);
+    world_node_connect(&l->world, node, false);
+    disks_describe(l->disks, node, "shutting_down=false");
+    world_run_ms(&l->world, life_roll(l, SHUTDOWN_MS));
+    world_node_connect(&l->world, node, true);
 }
 
-void mix_mirror_power_off(struct life *l, unsigned host)
+static void lose_host(struct life *l)
 {
-    if (l->mirror.drbd != NULL)
-        drbd_set_power(l->mirror.drbd, host, false);
+    const char *node = disks_node(l->disks, life_host(mix_draw_host(l)));
+
+    life_tell(l, "%s dies", node);
+    disks_power_off(l->disks, node);
+    world_node_connect(&l->world, node, false);
 }
 
-void mix_mirror_new_leader(struct life *l)
+static void hear_former_leader(struct life *l)
 {
-    if (l->mirror.drbd != NULL)
-        drbd_new_sessions(l->mirror.drbd);
+    unsigned host = mix_draw_host(l);
+
+    life_tell(l, "n%u gets its mirrors from a deposed leader", host);
+    drbd_replay(l->mirror.drbd, host);
 }
+
+void mix_mirror_disturb(struct life *l)
+{
+    static void (*const acts[])(struct life *) = {
+        change_wish, change_wish, mix_command_volume, cause_fault,
+        reboot,      reboot,      lose_host,          hear_former_leader,
+    };
+
+    acts[life_roll(l, ARRAY_LEN(acts))](l);
+}
+
+/* A fault is most likely to do harm while a mirror is changing. */
+uint64_t mix_mirror_tick(struct life *l)
+{
+    uint64_t due_ms = CORE_NEVER;
+
+    if (l->mirror.is_calm || l->mirror.drbd == NULL)
+        return due_ms;
+    if (drbd_is_busy(l->mirror.drbd) && prng_chance_ppm(&l->mirror.dice, l->mirror.fault_ppm))
+        cause_fault(l);
+    for (unsigned i = 0; i < DISKS_HOSTS; i++) {
+        if (l->mirror.ends_ms[i] > l->world.now_ms)
+            due_ms = MIN(due_ms, l->mirror.ends_ms[i]);
+        else if (l->mirror.ends_ms[i] != 0)
+            end_fault(l, i);
+    }
+    return due_ms;
+}
+
+void mix_mirror_calm(struct life *l)
+{
+    l->mirror.is_calm = true;
+    for (unsigned i = 0; i < DISKS_HOSTS && l->mirror.drbd != NULL; i++)
+        end_fault(l, i);
+}
+
+/* ---- rules ---- */
 
 static enum mirror_safety safety_of(const struct store *s, const Skep__Mirror *m)
 {
-    const Skep__MirrorSide *standby = m != NULL ? mirror_standby_side(m) : NULL;
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
 
-    return m == NULL ? MIRROR_CREATING
-                     : mirror_safety_of(m, store_node(s, m->active_node_id),
-                                        standby != NULL ? store_node(s, standby->node_id) : NULL);
+    return mirror_safety_of(m, store_node(s, m->active_node_id),
+                            standby != NULL ? store_node(s, standby->node_id) : NULL);
 }
 
-void mix_mirror_check(struct life *l)
+bool mix_mirror_acts(struct life *l, const struct member *m)
 {
-    struct drbd *d = l->mirror.drbd;
+    const Skep__Volume *v =
+        l->mirror.drbd != NULL && m->role == DB ? disks_claimed(l->disks, "data") : NULL;
+    const Skep__Mirror *mirror = v != NULL ? mirrors_get(l->world.store, v->mirror_id) : NULL;
 
-    if (d == NULL)
-        return;
-    l->mirror.is_calm = true;
-    drbd_set_delay(d, 0);
-    for (unsigned i = 0; i < DISKS_HOSTS; i++)
-        drbd_set_link(d, i, true);
-    for (uint64_t ms = 0; !life_is_broken(l); ms += STEP_MS) {
-        uint64_t before = drbd_acknowledged(d);
+    return (mirror != NULL && safety_of(l->world.store, mirror) != MIRROR_SAFE) ||
+           (v != NULL && v->operation != NULL && v->operation->target_mirror_id[0] != '\0');
+}
 
-        world_run_ms(&l->world, STEP_MS);
-        enum mirror_safety safety = safety_of(l->world.store, mirrors_named(l->world.store, NAME));
+static int check_volume(const struct store *s, const Skep__Volume *v, struct err *e)
+{
+    const char *name = mirrors_name_of_volume(s, v);
+    const Skep__Mirror *m = mirrors_named(s, name);
 
-        if (safety == MIRROR_SAFE && drbd_acknowledged(d) > before)
-            break;
-        if (ms >= CALM_MS)
-            life_break(l, "M2: the mirror ends as '%s', or takes no write",
-                       mirror_safety_str(safety));
+    if (!volume_settings_of(s, v).in_use ||
+        (m != NULL ? strcmp(v->mirror_id, m->id) == 0 : name == NULL && v->mirror_id[0] == '\0'))
+        return 0;
+    return err_set(e, ERR_INTERNAL, "M2 volume: %s does not lie where its services ask: %s",
+                   volume_name(v), v->mirror_error);
+}
+
+static bool is_asked_for(const struct life *l, const Skep__Mirror *mirror)
+{
+    for (const struct member *m = l->members; m < l->members + SOLO; m++) {
+        const Skep__Service *s = life_service(l, m);
+
+        if (s != NULL && mirrors_named(l->world.store, mirrors_name_of_spec(s->spec)) == mirror)
+            return true;
     }
-    l->mirror.is_over = true;
+    return false;
+}
+
+/* Only the operator removes what a restore has set aside. */
+static bool has_superseded_copy(const struct store *s, const Skep__Mirror *m)
+{
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Volume *v = (const Skep__Volume *)o;
+
+        for (size_t i = 0; i < v->n_copies; i++) {
+            if (strcmp(v->copies[i]->mirror_id, m->id) == 0 && !v->copies[i]->removing &&
+                v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED)
+                return true;
+        }
+    }
+    return false;
+}
+
+int mix_mirror_settled(struct life *l, struct err *e)
+{
+    const struct store *s = l->world.store;
+    size_t disks = 0;
+    int rc = 0;
+
+    if (l->mirror.drbd == NULL)
+        return 0;
+    for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
+        if (is_asked_for(l, m) && (safety_of(s, m) != MIRROR_SAFE || mirror_holds_tasks(m)))
+            return err_set(e, ERR_INTERNAL, "M2 copies: mirror %s ends as '%s'",
+                           object_name(&m->base), mirror_safety_str(safety_of(s, m)));
+        if (!is_asked_for(l, m) && !l->has_accident && !has_superseded_copy(s, m))
+            return err_set(e, ERR_INTERNAL, "M2 unused: mirror %s stays", object_name(&m->base));
+    }
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL && rc == 0;
+         o = store_next(s, o))
+        rc = check_volume(s, (const Skep__Volume *)o, e);
+    for (size_t i = 0; i < DISKS_HOSTS; i++)
+        disks += drbd_disk_count(l->mirror.drbd, i);
+    if (rc == 0 && !l->has_accident && disks != 2 * store_count(s, SKEP__KIND__KIND_MIRROR))
+        return err_set(e, ERR_INTERNAL, "M2 disks: the hosts keep %zu", disks);
+    return rc;
 }

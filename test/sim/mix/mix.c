@@ -102,16 +102,17 @@ static uint64_t after_tick(void *ctx)
         life_break(l, "%s", l->ca.broken.message);
     mix_fail_on_bad_secrets(l);
     mix_floating_tick(l);
-    mix_mirror_tick(l);
+    uint64_t mirror_ms = mix_mirror_tick(l);
+
     if (l->meetings_due)
         mix_note_meetings(l);
     l->meetings_due = false;
-    if (l->mirror.drbd != NULL && !l->mirror.is_over)
-        return 0;
-    return MIN(backups_ms, disks_due_ms(l->disks));
+    uint64_t due_ms = MIN(backups_ms, mirror_ms);
+
+    return MIN(due_ms, disks_due_ms(l->disks));
 }
 
-static void begin(struct life *l, uint64_t seed)
+static void begin(struct life *l, uint64_t seed, bool has_mirrors)
 {
     struct world *w = &l->world;
 
@@ -135,7 +136,7 @@ static void begin(struct life *l, uint64_t seed)
     w->watch_ctx = l;
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
-    l->has_accident = life_one_in(l, 12);
+    l->has_accident = life_one_in(l, has_mirrors ? 4 : 12);
     l->is_gentle = life_one_in(l, l->has_accident ? 2 : 6);
     l->has_ring = life_one_in(l, 16);
     l->checks_history = seed % 20 == 0; /* it packs every revision again and again */
@@ -148,6 +149,8 @@ static void begin(struct life *l, uint64_t seed)
         mix_backups_begin(l);
     if (seed % 5 == 3)
         mix_floating_begin(l);
+    if (has_mirrors)
+        mix_mirror_begin(l, seed);
     life_tell(l, "a transaction takes up to %u ticks", w->flight_ticks_max);
 }
 
@@ -168,17 +171,13 @@ static void experiment(struct life *l)
         mix_try_strategies(l);
 }
 
-struct mix_result mix_run(uint64_t seed, FILE *trace)
+static struct mix_result run(uint64_t seed, bool has_mirrors, FILE *trace)
 {
-    if (seed % 25 == 7)
-        return mix_run_months(seed, trace);
     CLEANUP_FREE struct life *l = xcalloc(1, sizeof(*l));
 
     l->trace = trace;
-    begin(l, seed);
+    begin(l, seed, has_mirrors);
     mix_create_stack(l);
-    if (seed % 7 == 5)
-        mix_mirror_begin(l, seed);
     if (l->has_accident)
         mix_have_accidents(l);
     else
@@ -188,7 +187,6 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
         mix_recover(l);
     if (!life_is_broken(l))
         mix_converge(l);
-    mix_mirror_check(l);
     mix_backups_end(l);
     mix_floating_check(l, true);
     experiment(l);
@@ -203,4 +201,14 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
     sim_backups_deinit(&l->backups);
     arena_deinit(&l->arena);
     return l->result;
+}
+
+struct mix_result mix_run(uint64_t seed, FILE *trace)
+{
+    return seed % 25 == 7 ? mix_run_months(seed, trace) : run(seed, seed % 7 == 5, trace);
+}
+
+struct mix_result mix_run_mirrors(uint64_t seed, FILE *trace)
+{
+    return run(seed, true, trace);
 }

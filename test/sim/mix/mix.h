@@ -29,6 +29,7 @@ enum mix_feature {
     MIX_CERTIFICATE,
     MIX_BACKUP,
     MIX_RESTORE,
+    MIX_MIRROR,
     MIX_FEATURES
 };
 extern const char *const mix_feature_names[MIX_FEATURES];
@@ -41,6 +42,8 @@ struct mix_result {
 
 /* Runs one seed. trace may be NULL. */
 struct mix_result mix_run(uint64_t seed, FILE *trace);
+/* Runs a seed with mirrors, as mix_run() does with some. */
+struct mix_result mix_run_mirrors(uint64_t seed, FILE *trace);
 /* Runs a seed as months of backups, as mix_run() does with some. */
 struct mix_result mix_run_months(uint64_t seed, FILE *trace);
 

@@ -28,6 +28,7 @@ const char *const mix_feature_names[MIX_FEATURES] = {
     [MIX_CERTIFICATE] = "certificate order",
     [MIX_BACKUP] = "backup",
     [MIX_RESTORE] = "restore",
+    [MIX_MIRROR] = "mirror",
 };
 
 static uint32_t when(bool acts, enum mix_feature feature)
@@ -94,7 +95,8 @@ void mix_note_meetings(struct life *l)
         const Skep__Service *s = life_service(l, m);
 
         features[m->role] = s != NULL ? features_of(l, m, s) : 0;
-        features[m->role] |= when(mix_is_ordering(l, m), MIX_CERTIFICATE);
+        features[m->role] |= when(mix_is_ordering(l, m), MIX_CERTIFICATE) |
+                             when(s != NULL && mix_mirror_acts(l, m), MIX_MIRROR);
         features[m->role] |= when(mix_backups_concern(l, m, BACKUP_TYPE(BACKUP)), MIX_BACKUP) |
                              when(mix_backups_concern(l, m, BACKUP_TYPE(RESTORE)), MIX_RESTORE);
     }

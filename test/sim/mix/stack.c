@@ -206,6 +206,7 @@ static void create(struct life *l, struct member *m, uint64_t cast)
     m->has_volume = m->role < MIGRATE;
     m->has_secret = life_one_in(l, 2);
     mix_draw_port(l, m, spec);
+    mix_draw_mirror(l, m, spec);
     draw_version(l, m, spec, m->role < REPORT || !life_one_in(l, 4));
     if (world_service_create(&l->world, spec) < 0)
         life_break(l, "refused: %s", l->world.e.message);
@@ -221,6 +222,8 @@ void mix_create_stack(struct life *l)
         if (life_roll(l, 100) < (l->has_accident && r < MIGRATE ? 50 : roles[r].percent))
             cast |= FLAG(r);
     }
+    if (l->mirror.drbd != NULL)
+        cast |= FLAG(DB);
     if (l->has_ring)
         cast |= FLAG(API) | FLAG(LONE);
     if (l->is_gentle)

@@ -423,7 +423,7 @@ TEST(only_an_operator_takes_a_stale_copy)
     refused(fail_over(""), "the copy on n1 lacks the writes since");
     contains(w->e.message, "'ctl volume failover data --from n1'");
     ck_assert_int_eq(fail_over("n1"), 0);
-    drbd_accept_loss(d, 1);
+    (void)drbd_accept_loss(d, 1, mirror()->id);
     run_ms(3000);
     expect_serving("n1");
 }
@@ -710,6 +710,8 @@ TEST(a_removal_waits_for_every_disk)
 {
     Skep__Mirror *m = copy_of(&mirror()->base);
 
+    ck_assert_int_eq(world_service_remove(w, "db"), 0);
+    store_tx_remove(w->tx, SKEP__KIND__KIND_VOLUME, data()->id, 0);
     power(1, false);
     m->removing = true;
     put(&m->base);
@@ -719,6 +721,37 @@ TEST(a_removal_waits_for_every_disk)
     run_ms(3000);
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_MIRROR), 0);
     ck_assert_uint_eq(drbd_disk_count(d, 0) + drbd_disk_count(d, 1), 0);
+}
+
+TEST(a_disk_that_its_host_has_yet_to_report_is_not_forgotten)
+{
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+        drbd_set_agent(d, i, false);
+    create_mirror("m2", "new");
+    run_ms(1000);
+    Skep__Mirror *m = copy_of(&mirrors_get(w->store, "m2")->base);
+
+    m->removing = true;
+    put(&m->base);
+    run_ms(3000);
+    ck_assert_ptr_nonnull(mirrors_get(w->store, "m2"));
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+        drbd_set_agent(d, i, true);
+    run_ms(3000);
+    ck_assert_ptr_null(mirrors_get(w->store, "m2"));
+}
+
+TEST(a_mirror_that_begins_anew_after_a_restore_forgets_its_move)
+{
+    Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    backup->wished_node_id = (char *)"n2";
+    drbd_wipe(d, 0);
+    drbd_wipe(d, 1);
+    restore(backup);
+    run_ms(20000);
+    ck_assert_int_eq(safety(), MIRROR_SAFE);
+    ck_assert_ptr_null(data()->operation);
 }
 
 TEST(at_rest_it_writes_nothing_and_reads_show_no_key)
