@@ -104,15 +104,15 @@ static bool leaves(const struct store *s, const Skep__Volume *v, const char *nod
 {
     if (strcmp(v->holder->node_id, node_id) == 0)
         return volume_holds_tasks(v);
-    /* A mirror leaves nothing behind on its former host. */
-    if (v->mirror_id[0] != '\0' && v->n_claims > 0 &&
-        volume_on_node(s, volume_name(v), node_id) == NULL)
-        return true;
+    bool was_mirrored = v->mirror_id[0] != '\0';
+
     for (size_t i = 0; i < v->n_copies; i++) {
         if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
             return true;
+        was_mirrored |= v->copies[i]->in_engine && v->copies[i]->mirror_id[0] != '\0';
     }
-    return false;
+    /* A mirror leaves nothing behind on its former host. */
+    return was_mirrored && v->n_claims > 0 && volume_on_node(s, volume_name(v), node_id) == NULL;
 }
 
 bool volume_evicts_task(const struct store *s, const Skep__Task *t)

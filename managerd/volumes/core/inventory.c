@@ -265,8 +265,10 @@ static struct entry *find_namesake(const struct recorder *r, const Skep__Volume 
     const Skep__VolumeInventoryRequest *req = r->in->request;
     struct entry *found = v->mirror_id[0] != '\0' ? find_entry(r, volume_name(v), "") : NULL;
 
-    for (size_t i = 0; v->mirror_id[0] == '\0' && found == NULL && i < req->n_mounted_mirrors; i++)
-        found = find_entry(r, volume_name(v), req->mounted_mirrors[i]);
+    for (size_t i = 0; found == NULL && i < req->n_mounted_mirrors; i++) {
+        if (strcmp(req->mounted_mirrors[i], v->mirror_id) != 0)
+            found = find_entry(r, volume_name(v), req->mounted_mirrors[i]);
+    }
     for (size_t i = 0; found != NULL && i < v->n_copies; i++) {
         if (v->copies[i]->in_engine && is_here(r, v->copies[i]->host))
             return NULL;
@@ -298,7 +300,8 @@ static void note_namesake(struct recorder *r, Skep__Volume *v)
     } else if (find_entry(r, volume_name(v), v->mirror_id) == NULL) {
         v->mirror_id = (char *)other->mirror_id;
         v->holder = &r->host;
-    } else if (v->mirror_id[0] != '\0' && v->n_claims > 0 && v->n_copies < INVENTORY_COPIES_MAX) {
+    } else if (other->mirror_id[0] == '\0' && v->n_claims > 0 &&
+               v->n_copies < INVENTORY_COPIES_MAX) {
         Skep__VolumeCopy *c = volume_supersede(r->env, r->arena, v, v);
 
         c->mirror_id = (char *)"";

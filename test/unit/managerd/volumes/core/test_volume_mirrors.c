@@ -1,4 +1,5 @@
 /* Tests which volumes lie on which mirror. */
+#include "managerd/model/volume_moves.h"
 #include "test/unit/managerd/volumes/core/mirror_world.h"
 
 FIXTURE(setup, teardown);
@@ -358,6 +359,56 @@ TEST_LOOP(a_namesake_on_a_host_of_the_mirror_is_set_aside, 0, 2)
 }
 
 /* The managers are from before the move onto the mirror, and the data was replaced since. */
+/* Restored managers have missed its move. */
+TEST(a_record_follows_its_data_to_another_mirror_of_the_host)
+{
+    world_node_availability(&w, "n2", AVAILABILITY(DRAIN));
+    deploy("db", MIRROR DATA);
+    deploy("other", MIRROR);
+    run_s(3);
+    Skep__Mirror other = *mirrors_named(w.store, "other");
+    char *mounted[] = { keep(volume("data")->mirror_id), keep(other.id) };
+    Skep__InventoryVolume *found = MESSAGE_NEW(&arena, inventory_volume);
+    Skep__VolumeInventoryRequest list = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
+    struct inventory in = { .node_id = keep(volume("data")->holder->node_id), .request = &list };
+    const struct core_env env = world_env(&w);
+
+    other.active_node_id = (char *)in.node_id;
+    store_tx_update(w.tx, &other.base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    found->name = (char *)"data";
+    found->mirror_id = mounted[1];
+    found->mark = MESSAGE_NEW(&arena, found_mark);
+    found->mark->identity = keep(volume_mark_of(volume("data")).identity);
+    found->mark->generation = volume_mark_of(volume("data")).generation;
+    LIST_ADD(&arena, list.n_volumes, list.volumes, found);
+    list.mounted_mirrors = mounted;
+    list.n_mounted_mirrors = ARRAY_LEN(mounted);
+    list.since = store_version(w.store);
+    ck_assert_int_eq(inventory_record(&env, &in, w.tx, &w.e), 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    ck_assert_str_eq(volume("data")->mirror_id, mounted[1]);
+    ck_assert(!volume("data")->missing);
+}
+
+/* Restored managers have found the data on another host, and the mirror has changed sides too. */
+TEST(a_task_leaves_a_host_that_has_neither_its_data_nor_its_mirror)
+{
+    deploy("db", MIRROR DATA);
+    run_s(3);
+    Skep__Volume *v = (Skep__Volume *)message_clone_arena(&arena, &volume("data")->base);
+    Skep__VolumeHost host =
+        volume_host_of(store_node(w.store, mirror_standby_side(the_mirror())->node_id));
+    const struct core_env env = world_env(&w);
+
+    v->holder = &host;
+    (void)volume_supersede(&env, &arena, v, v);
+    v->mirror_id = (char *)"";
+    store_tx_update(w.tx, &v->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    ck_assert(volume_evicts_task(w.store, newest_task("db")));
+}
+
 TEST(other_data_on_a_mirror_is_recorded_and_keeps_it)
 {
     deploy("db", MIRROR DATA);
