@@ -243,13 +243,16 @@ static void fetch(struct disks *d, struct disk_host *h, struct disk_job *j)
 
 static void set_aside(struct disks *d, struct disk_host *h, struct disk_job *j, const char *copy_id)
 {
-    struct folder *f = disk_find(h->disk, j->step->volume, "");
+    struct folder *in_engine = disk_find(h->disk, j->step->volume, "");
+    struct folder *f = j->step->action == ACTION(SET_ASIDE)
+                           ? disk_find_on(h->disk, j->step->copy_mirror_id, j->step->volume, "")
+                           : in_engine;
 
     if (f == NULL)
         return;
     const Skep__FoundMark found = folder_mark(f);
 
-    if (is_mounted(d, h, f->volume, SKEP__TASK_STATE__TASK_READY)) {
+    if (f == in_engine && is_mounted(d, h, f->volume, SKEP__TASK_STATE__TASK_READY)) {
         fail(j, "the volume is in use", true);
     } else if (disk_find_on(h->disk, f->mirror.s, f->volume, copy_id) != NULL) {
         fail(j, "the copy has other data", false);

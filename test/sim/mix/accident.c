@@ -101,4 +101,5 @@ void mix_follow_advice(struct life *l)
         life_tell(l, "follow the advice for %s: %s", m->name, t->status->error);
         accident_follow_advice(l->disks, arena_strdup(&l->arena, t->status->error));
     }
+    mix_mirror_follow_advice(l);
 }

@@ -254,6 +254,8 @@ uint64_t mix_mirror_tick(struct life *l);
 void mix_mirror_calm(struct life *l);
 /* Tells whether the service's mirror, or a move onto it or off it, is at work. */
 bool mix_mirror_acts(struct life *l, const struct member *m);
+/* Gives up the writes of a mirror whose only current copy is lost. */
+void mix_mirror_follow_advice(struct life *l);
 int mix_mirror_settled(struct life *l, struct err *e);
 
 void mix_backups_begin(struct life *l);

@@ -4,6 +4,7 @@
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
 #include "test/lib/spec_text.h"
+#include "test/sim/cluster_accidents.h"
 #include "test/sim/mix/life.h"
 
 enum { DELAY_PPM_MAX = 700000, FAULT_PPM_MAX = 150000, FAULT_MS_MAX = 20000, SHUTDOWN_MS = 6000 };
@@ -192,6 +193,20 @@ bool mix_mirror_acts(struct life *l, const struct member *m)
 
     return (mirror != NULL && safety_of(l->world.store, mirror) != MIRROR_SAFE) ||
            (v != NULL && v->operation != NULL && v->operation->target_mirror_id[0] != '\0');
+}
+
+void mix_mirror_follow_advice(struct life *l)
+{
+    for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
+        const struct mirrors_volumes on = mirrors_volumes_of(&l->arena, l->world.store, m, false);
+
+        if (on.count == 0 || safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)
+            continue;
+        life_tell(l, "fail mirror %s over", object_name(&m->base));
+        accident_follow_advice(l->disks, arena_printf(&l->arena, "run 'ctl volume failover %s'",
+                                                      volume_name(on.items[0])));
+        return; /* time has passed */
+    }
 }
 
 static int check_volume(const struct store *s, const Skep__Volume *v, struct err *e)
