@@ -19,6 +19,7 @@
 #include "managerd/backups/core/hostnames.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/model/mirrors.h"
 
@@ -238,7 +239,7 @@ static void fail_if_blocked(const struct pass *p, Skep__BackupStep *step)
     /* A node that is down during a job gets the time for a reboot. */
     if (node == NULL || (node_is_down(node) && !has_open(p, ACTION(FETCH)) && !must_go_on(p, step)))
         fail(step, backup_node_blocker(p->arena, node));
-    else if (v != NULL && v->operation != NULL &&
+    else if (v != NULL && v->operation != NULL && !volume_is_change_of_sides(v->operation) &&
              v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
         fail(step, "the volume is being moved; restore it when that has ended");
 }

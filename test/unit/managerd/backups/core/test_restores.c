@@ -447,6 +447,19 @@ TEST_LOOP(a_restore_follows_a_failover_of_the_mirror, 1, HALF_ACTIVATED + 1)
     ck_assert_str_eq(v->copies[0]->mirror_id, "m");
 }
 
+TEST(a_change_of_sides_does_not_end_a_restore_halfway)
+{
+    add_mirror();
+    begin();
+    succeed(STOPPED);
+    change(SKEP__KIND__KIND_VOLUME, volume_first_named(f.s, "wal")->id,
+           "operation.target_mirror_id=m operation.source.node_id=n0 operation.target.node_id=n1");
+    advance();
+    succeed(ALL);
+    ck_assert_str_eq(run->error, "");
+    ck_assert(is_new("data") && is_new("wal"));
+}
+
 TEST(a_restore_leaves_a_mirror_only_when_its_hosts_are_removed)
 {
     add_mirror();
