@@ -124,6 +124,13 @@ static bool is_confirmed(const struct look *l)
              (standby->state == MIRROR_STATE(STALE) && look_status(l, standby) == NULL)));
 }
 
+/* A host may keep the assignment of a former side after it has deleted the disk. */
+static bool is_deleted(const Skep__MirrorStatus *status)
+{
+    return status->disk == MIRROR_DISK(ABSENT) && status->stored != NULL &&
+           !status->stored->active && status->stored->peer == NULL;
+}
+
 /* Tells whether all hosts have reported, and none has a disk: the mirror was removed after the
  * backup. */
 static bool is_gone(const struct look *l)
@@ -142,7 +149,7 @@ static bool is_gone(const struct look *l)
         if (report == NULL && d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0')
             return false;
         for (size_t i = 0; report != NULL && i < report->n_statuses; i++) {
-            if (same(report->statuses[i]->id, l->m->id))
+            if (same(report->statuses[i]->id, l->m->id) && !is_deleted(report->statuses[i]))
                 return false;
         }
     }

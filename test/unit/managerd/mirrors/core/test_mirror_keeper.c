@@ -754,6 +754,31 @@ TEST(a_mirror_that_begins_anew_after_a_restore_forgets_its_move)
     ck_assert_ptr_null(data()->operation);
 }
 
+TEST(a_record_of_a_deleted_disk_does_not_keep_restored_managers_in_doubt)
+{
+    Skep__MirrorAssignment *former = MESSAGE_NEW(&arena, mirror_assignment);
+    Skep__MirrorStatus *status = MESSAGE_NEW(&arena, mirror_status);
+    Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    status->id = backup->id;
+    status->disk_id = (char *)"deleted";
+    status->disk = SKEP__MIRROR_STATUS__DISK__ABSENT;
+    status->stored = former;
+    LIST_ADD(&arena, report.n_statuses, report.statuses, status);
+    drbd_wipe(d, 0);
+    drbd_wipe(d, 1);
+    drbd_set_agent(d, 2, false);
+    restore(backup);
+    run_ms(3000);
+    ck_assert(mirror()->in_doubt);
+    keeper_check_sessions(drbd_keeper(d), NULL, NULL);
+    (void)keeper_report(drbd_keeper(d), "n2", &report);
+    world_wake_cores(w);
+    world_tick(w);
+    ck_assert(!mirror()->in_doubt);
+}
+
 TEST(at_rest_it_writes_nothing_and_reads_show_no_key)
 {
     uint64_t version = store_version(w->store);
