@@ -533,6 +533,24 @@ static void follow_container(struct planner *p, const char *node_id)
         wait_for(p, volume_words_container(p->a, n->object));
 }
 
+/* Tells whether w's new volume has to begin beside the task's other data, and not on its mirror.
+ * Only its move onto the mirror brings that data to the mirror's host. */
+static bool begins_off_mirror(const struct planner *p, const struct want *w, const struct want *all,
+                              size_t count)
+{
+    const struct store *s = p->r->s->store;
+    const Skep__Node *host = mirrors_host(s, mirrors_named(s, w->use->mirror));
+
+    if (host == NULL || w->data.count > 0 || mirror_to_search(s, w) != NULL)
+        return false;
+    for (const struct want *o = all; o < all + count; o++) {
+        if (o->data.count == 1 && o->use->mirror == NULL && !wants_mirrored(o) &&
+            strcmp(o->data.items[0]->v.holder->node_id, host->id) != 0)
+            return true;
+    }
+    return false;
+}
+
 static void plan_unbound(struct planner *p)
 {
     struct want *wants;
@@ -540,8 +558,10 @@ static void plan_unbound(struct planner *p)
 
     if (count == 0)
         prefer_mirror(p);
-    for (size_t i = 0; i < count && !p->plan.waits; i++)
-        follow_mirror(p, &wants[i], NULL);
+    for (size_t i = 0; i < count && !p->plan.waits; i++) {
+        if (!begins_off_mirror(p, &wants[i], wants, count))
+            follow_mirror(p, &wants[i], NULL);
+    }
     if (count == 0 || p->plan.waits ||
         (count == p->plan.uses.count && p->plan.nodes == NULL && returns_to_container(p)))
         return;

@@ -243,6 +243,19 @@ TEST(the_line_can_be_added_and_removed)
     ck_assert(the_mirror() == NULL || the_mirror()->removing);
 }
 
+TEST(a_new_volume_takes_the_task_s_other_data_to_the_mirror)
+{
+    deploy("other", SHOP_MIRROR);
+    deploy("db", IN_SHOP VOLUME(0, "wal") " task.placement.constraints[0].key=node.hostname "
+                                          "task.placement.constraints[0].value=n2");
+    run_s(20);
+    ck_assert_str_ne(active(), volume("wal")->holder->node_id);
+    deploy("db", SHOP_MIRROR DATA VOLUME(1, "wal") MOUNT(1) "volume_unmirrored=true");
+    run_s(30);
+    expect_at_rest(true);
+    ck_assert_str_eq(volume("wal")->holder->node_id, active());
+}
+
 TEST(a_first_task_waits_for_the_move)
 {
     make("n1", "data", "");
