@@ -5,11 +5,12 @@
 #include "common/hash.h"
 #include "common/model/node.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
 
-enum { TTL_S_DEFAULT = 60, TTL_S_MAX = 86400 };
+enum { TTL_S_DEFAULT = 60, TTL_S_MAX = 86400, ALIASES_MAX = 8, WANTED_SHOWN = 4 };
 
 static const char *value_of(Skep__KeyValue *const *list, size_t count, const char *key)
 {
@@ -104,10 +105,70 @@ int dns_node_addresses(const Skep__Node *node, struct ip ret_ips[PUBLIC_ADDRESSE
     return count;
 }
 
+int dns_node_check(const struct store *s, const Skep__Node *next, struct err *e)
+{
+    const Skep__Node *stored = store_node(s, next->id);
+    const char *before = stored != NULL ? label_of(stored) : NULL;
+    struct ip ips[PUBLIC_ADDRESSES_MAX];
+
+    /* An older label must not block a drain. */
+    if (dns_settings_of(s) == NULL || dns_node_addresses(next, ips) >= 0 ||
+        (before != NULL && strcmp(before, label_of(next)) == 0))
+        return 0;
+    return err_set(e, ERR_INVALID, "the label " PUBLIC_ADDRESS_LABEL " takes " PUBLIC_ADDRESS_RULE);
+}
+
+/* A drained host leaves the records as a precaution, but still passes visitors on. */
+static bool node_answers(const Skep__Node *node)
+{
+    if (node_is_down(node) || node->description == NULL)
+        return false;
+    return !node->description->proxy_fails && node->description->no_proxy[0] == '\0' &&
+           node->description->network != NULL && node->description->network->error[0] == '\0';
+}
+
+static bool has_address(const struct store *s, const char *address, bool must_answer)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+    struct ip ip, ips[PUBLIC_ADDRESSES_MAX];
+
+    if (ip_parse(address, &ip, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < cluster->n_floating; i++) {
+        if (ip_parse(cluster->floating[i]->address, ips, NULL) == 0 && ip_equal(ips, &ip))
+            return true;
+    }
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Node *node = (const Skep__Node *)o;
+
+        if (must_answer && !node_answers(node))
+            continue;
+        if (node->status != NULL && strcmp(node->status->address, address) == 0)
+            return true;
+        for (int i = dns_node_addresses(node, ips); i > 0; i--) {
+            if (ip_equal(&ips[i - 1], &ip))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool dns_address_is_of_cluster(const struct store *s, const char *address)
+{
+    return has_address(s, address, false);
+}
+
+static bool is_v6(const char *address)
+{
+    return strchr(address, ':') != NULL;
+}
+
 struct targets {
     struct arena *arena;
     struct dns_target *items;
     size_t count;
+    bool floats[2]; /* for IPv4 and IPv6: no other address of that family is added */
 };
 
 /* Hosts behind one router share its address, which works while any of them does. */
@@ -116,7 +177,8 @@ static void add_target(struct targets *t, const struct ip *ip, enum target_healt
     char text[IP_CHARS + 1];
     size_t i = 0;
 
-    (void)ip_format(ip, text);
+    if (t->floats[is_v6(ip_format(ip, text))])
+        return;
     while (i < t->count && strcmp(t->items[i].address, text) != 0)
         i++;
     if (i == t->count)
@@ -156,7 +218,7 @@ size_t dns_targets(struct arena *a, const struct store *s, const char *lost_id,
     const Skep__Cluster *cluster = store_cluster(s);
     size_t room =
         PUBLIC_ADDRESSES_MAX * store_count(s, SKEP__KIND__KIND_NODE) + cluster->n_floating;
-    struct targets t = { a, arena_array(a, room + 1, sizeof(*t.items)), 0 };
+    struct targets t = { .arena = a, .items = arena_array(a, room + 1, sizeof(*t.items)) };
     struct ip ips[PUBLIC_ADDRESSES_MAX];
     bool has_routes = visitors_have_routes(s);
 
@@ -167,8 +229,10 @@ size_t dns_targets(struct arena *a, const struct store *s, const char *lost_id,
         if (ip_parse(f->address, ips, NULL) == 0 && !floats_behind_router(s, ips))
             add_target(&t, ips, f->arrived ? TARGET_HEALTHY : TARGET_UNSURE);
     }
-    if (t.count > 0)
+    if (t.count > 0 && t.count == cluster->n_floating)
         return t.count;
+    for (size_t i = 0; i < t.count; i++)
+        t.floats[is_v6(t.items[i].address)] = true;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(s, o)) {
         const Skep__Node *node = (const Skep__Node *)o;
@@ -208,10 +272,136 @@ bool dns_name_is_pending(const struct store *s, const char *name)
     return n == NULL || n->state == DNS_NAME_STATE(PENDING);
 }
 
-struct dns_verdict dns_name_judge(struct arena *a, const struct store *s, const char *name)
+const Skep__DnsName *dns_name_resolve(const struct store *s, const Skep__DnsName *n)
 {
-    const Skep__DnsName *n = dns_name_find(s, name);
+    for (int i = 0; i < ALIASES_MAX && n->state == DNS_NAME_STATE(FOREIGN); i++) {
+        const Skep__DnsName *target = dns_name_find(s, n->detail);
+
+        if (target == NULL)
+            break;
+        n = target;
+    }
+    return n;
+}
+
+/* ---- verdicts ---- */
+
+static const char *append(struct arena *a, const char *list, const char *item)
+{
+    return list != NULL ? arena_printf(a, "%s, %s", list, item) : item;
+}
+
+struct dns_facts dns_facts_of(struct arena *a, const struct store *s)
+{
+    struct dns_facts f = { .arena = a, .store = s };
+    size_t count = 0;
+
+    if (dns_settings_of(s) != NULL)
+        f.target_count = dns_targets(a, s, "", &f.targets);
+    for (size_t i = 0; i < f.target_count; i++) {
+        if (f.targets[i].health != TARGET_LOST && count++ < WANTED_SHOWN)
+            f.wanted = append(a, f.wanted, f.targets[i].address);
+    }
+    if (count > WANTED_SHOWN)
+        f.wanted = arena_printf(a, "%s and others", f.wanted);
+    return f;
+}
+
+static bool is_lost(const struct dns_facts *f, const char *address)
+{
+    for (size_t i = 0; i < f->target_count; i++) {
+        if (strcmp(f->targets[i].address, address) == 0)
+            return f->targets[i].health == TARGET_LOST;
+    }
+    return true;
+}
+
+/* Visitors do not need every healthy host: a name has few records, and a returning host waits. */
+static bool is_behind(const struct dns_facts *f, const Skep__DnsName *n)
+{
+    bool has_family[2] = { false, false };
+
+    for (size_t i = 0; i < n->n_published; i++) {
+        if (is_lost(f, n->published[i]))
+            return true;
+        has_family[is_v6(n->published[i])] = true;
+    }
+    for (size_t i = 0; i < f->target_count; i++) {
+        const char *address = f->targets[i].address;
+
+        if (f->targets[i].health == TARGET_HEALTHY &&
+            (!has_family[is_v6(address)] ||
+             (text_list_has(n->addresses, n->n_addresses, address) &&
+              !text_list_has(n->published, n->n_published, address))))
+            return true;
+    }
+    return n->n_published == 0;
+}
+
+/* The detail names the cluster's hosts only if no record points elsewhere. */
+static const char *foreign_advice(const struct dns_facts *f, const Skep__DnsName *n)
+{
+    const char *first = arena_printf(f->arena, "%.*s", (int)strcspn(n->detail, ","), n->detail);
+    const char *advice = "Delete them; the leader looks again every minute";
+    struct ip ip;
+
+    if (dns_address_is_of_cluster(f->store, first))
+        advice = "They point at its hosts, so 'ctl dns configure --take-over' adopts them";
+    else if (ip_parse(first, &ip, NULL) == 0)
+        advice = "Delete them, or if a host has such an address, name it in that host's "
+                 "label " PUBLIC_ADDRESS_LABEL "; the leader looks again every minute";
+    return arena_printf(
+        f->arena, "the cluster did not make its records for %s, and leaves the name alone. %s",
+        n->detail, advice);
+}
+
+static struct dns_verdict judge_state(const struct dns_facts *f, const Skep__DnsName *n)
+{
     const char *addresses = NULL;
+
+    if (n->state == DNS_NAME_STATE(FAILED) && n->detail[0] != '\0')
+        return (struct dns_verdict){ "failed", n->detail, VERDICT_FAULT };
+    if (n->state == DNS_NAME_STATE(FOREIGN) && !n->take_over)
+        return (struct dns_verdict){ "foreign", foreign_advice(f, n), VERDICT_FAULT };
+    if (f->wanted == NULL)
+        return (struct dns_verdict){ "failed",
+                                     "no healthy host has a public address; name one with 'ctl "
+                                     "node update --label-add " PUBLIC_ADDRESS_LABEL
+                                     "=ADDRESS NODE'",
+                                     VERDICT_FAULT };
+    if (n->take_over || is_behind(f, n))
+        return (struct dns_verdict){
+            "pending",
+            arena_printf(f->arena, "the leader is about to point it at %s%s", f->wanted,
+                         n->take_over ? ", unless it has records of other machines" : ""),
+            VERDICT_FAULT
+        };
+    for (size_t i = 0; i < n->n_published; i++)
+        addresses = append(f->arena, addresses, n->published[i]);
+    return (struct dns_verdict){ "kept", addresses, VERDICT_FINE };
+}
+
+static struct dns_verdict judge_records(const struct dns_facts *f, const Skep__DnsName *n)
+{
+    struct dns_verdict v = judge_state(f, n);
+    const char *dead = NULL;
+
+    for (size_t i = 0; i < n->n_published; i++) {
+        if (is_lost(f, n->published[i]) && !has_address(f->store, n->published[i], true))
+            dead = append(f->arena, dead, n->published[i]);
+    }
+    if (dead == NULL)
+        return v;
+    v.detail = arena_printf(f->arena, "%s. Visitors are still sent to %s, where no host answers",
+                            v.detail, dead);
+    v.kind = VERDICT_DEAD;
+    return v;
+}
+
+struct dns_verdict dns_name_judge(const struct dns_facts *f, const char *name)
+{
+    static const Skep__DnsName unseen = SKEP__DNS_NAME__INIT;
+    const struct store *s = f->store;
 
     if (dns_settings_of(s) == NULL)
         return (struct dns_verdict){ "", "", VERDICT_FINE };
@@ -223,22 +413,13 @@ struct dns_verdict dns_name_judge(struct arena *a, const struct store *s, const 
     if (dns_settings_paused(s))
         return (struct dns_verdict){ "paused", "this restored cluster changes no records",
                                      VERDICT_FINE };
-    if (dns_name_is_pending(s, name))
-        return (struct dns_verdict){ "pending", "its records are being made", VERDICT_FINE };
-    if (n->state == DNS_NAME_STATE(FAILED))
-        return (struct dns_verdict){ "failed", n->detail, VERDICT_FAULT };
-    if (n->state == DNS_NAME_STATE(FOREIGN))
-        return (struct dns_verdict){
-            "foreign",
-            arena_printf(a,
-                         "the cluster did not make its records for %s. If those are this cluster's "
-                         "hosts, run 'ctl dns configure --take-over'; otherwise delete them",
-                         n->detail),
-            VERDICT_FAULT
-        };
-    for (size_t i = 0; i < n->n_published; i++)
-        addresses = i > 0 ? arena_printf(a, "%s, %s", addresses, n->published[i]) : n->published[0];
-    return (struct dns_verdict){ "kept", addresses != NULL ? addresses : "", VERDICT_FINE };
+    const Skep__DnsName *n = dns_name_find(s, name);
+    const Skep__DnsName *target = n != NULL ? dns_name_resolve(s, n) : &unseen;
+    struct dns_verdict v = judge_records(f, target);
+
+    if (n != NULL && target != n && v.kind != VERDICT_FINE)
+        v.detail = arena_printf(f->arena, "it is an alias of %s: %s", target->name, v.detail);
+    return v;
 }
 
 bool dns_names_follow(const struct store *s, const Skep__Node *lost)
@@ -254,7 +435,7 @@ bool dns_names_follow(const struct store *s, const Skep__Node *lost)
     for (size_t i = 0; i < name_count; i++) {
         const Skep__DnsName *n = dns_name_find(s, names[i].name);
 
-        if (n == NULL || n->state != DNS_NAME_STATE(KEPT))
+        if (n == NULL || dns_name_resolve(s, n)->state != DNS_NAME_STATE(KEPT))
             return false;
     }
     while (count > 0 && targets[count - 1].health != TARGET_HEALTHY)

@@ -10,6 +10,7 @@
 #define DNS_NAME_STATE(name) SKEP__DNS_NAME__STATE__##name
 #define PUBLIC_ADDRESS_LABEL "public-address"
 #define DNS_TTL_VARIABLE "LEXICON_TTL"
+#define PUBLIC_ADDRESS_RULE "\"none\", or at most four IP addresses with commas between them"
 
 enum { PUBLIC_ADDRESSES_MAX = 4 }; /* of one node */
 
@@ -30,6 +31,10 @@ bool address_is_public(const struct ip *ip);
 /* Returns how many addresses the node's label has, or -ERR_INVALID. Without the label, its own
  * address counts if that is public. */
 int dns_node_addresses(const Skep__Node *node, struct ip ret_ips[PUBLIC_ADDRESSES_MAX]);
+/* Refuses a change of a node that makes its label invalid, if the cluster has a DNS provider. */
+int dns_node_check(const struct store *s, const Skep__Node *next, struct err *e) MUST_CHECK;
+/* Tells whether the address floats, or is a node's own or public one. */
+bool dns_address_is_of_cluster(const struct store *s, const char *address);
 
 enum target_health {
     TARGET_LOST,
@@ -52,12 +57,32 @@ const Skep__DnsName *dns_name_find(const struct store *s, const char *name);
 /* Tells whether the leader is about to make the name's first records. */
 bool dns_name_is_pending(const struct store *s, const char *name);
 
+/* Follows CNAME records for as long as they lead to other names of the cluster. */
+const Skep__DnsName *dns_name_resolve(const struct store *s, const Skep__DnsName *n);
+
+/* Holds what the verdicts of all names share. */
+struct dns_facts {
+    struct arena *arena;
+    const struct store *store;
+    struct dns_target *targets;
+    size_t target_count;
+    const char *wanted; /* the first few addresses that are not lost; NULL if there is none */
+};
+struct dns_facts dns_facts_of(struct arena *a, const struct store *s);
+
 struct dns_verdict {
     const char *word; /* "" if the cluster has no provider */
     const char *detail;
-    enum { VERDICT_FINE, VERDICT_ELSEWHERE, VERDICT_FAULT } kind;
+    enum {
+        VERDICT_FINE,
+        VERDICT_ELSEWHERE,
+        VERDICT_FAULT,
+        VERDICT_DEAD, /* a record sends visitors to an address where no host answers */
+    } kind;
 };
-struct dns_verdict dns_name_judge(struct arena *a, const struct store *s, const char *name);
+/* Compares the records with the hosts as they are now, because the stored state of a name is only
+ * as new as the provider's last answer about it. */
+struct dns_verdict dns_name_judge(const struct dns_facts *f, const char *name);
 
 /* Tells whether, after the loss of this node, the records of every routed name would point only at
  * other, healthy hosts. They do so dns_settings_ttl_s() later. */

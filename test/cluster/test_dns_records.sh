@@ -1,7 +1,7 @@
 #!/bin/bash
 # The leader keeps the routes' records in a real Knot through lexicon, and gets a wildcard's certificate by a DNS challenge.
 # lab: own
-# seconds: 120
+# seconds: 150
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
@@ -52,6 +52,9 @@ cat >"$files/zone" <<ZONE
 ns 300 A $SERVER
 mail 300 A $STRANGER
 shop 300 A $M1
+mixed 300 A $M1
+mixed 300 A $STRANGER
+alias 300 CNAME shop
 ZONE
 check "the lab frees port 53" lab stop acme pebble-challtestsrv || finish
 lab exec acme sh -c "setsid knotd -c $files/knot.conf >$files/log 2>&1 </dev/null &"
@@ -62,7 +65,10 @@ eventually 30 "Knot serves the zone" points_at mail $STRANGER || finish
 refuses "a wildcard needs a provider" 'ctl dns configure' route any '*.apps.example.com'
 credentials "skep:$WRONG"
 refuses "a wrong key" 'cannot change the zone example.com' configure --provider ddns --zone example.com
+credentials "$KEY"
+refuses "a key without a name" ALGORITHM:NAME:SECRET configure --provider ddns --zone example.com
 credentials "skep:$KEY"
+refuses "the protocol's name" 'provider ddns' configure --provider rfc2136 --zone example.com
 refuses "a zone that the server lacks" 'cannot change the zone example.org' configure --provider ddns --zone example.org
 refuses "another provider's variables" LEXICON_GANDI_ configure --provider gandi --zone example.com
 says "none of them is stored" 'no DNS records' ctl dns configure
@@ -72,24 +78,28 @@ check "the right settings" configure --provider ddns --zone Example.com. || fini
 
 check "a route" route gone gone.example.com
 eventually 30 "private addresses are not published unasked" dns_is gone.example.com 'failed no healthy host'
+refuses "a label without an address" 'IP addresses' ctl node update --label-add public-address=foo m1
 ctl node update --label-add public-address=$M1 m1 >/dev/null
 eventually 30 "a label names one" points_at gone $M1
 says "with a short TTL" "gone.example.com. 60 A" zone
 ctl service rm gone >/dev/null
 check "a wildcard" route any '*.apps.example.com'
-for name in mail shop; do route $name $name.example.com >/dev/null; done
+for name in mail shop mixed alias; do route $name $name.example.com >/dev/null; done
 route other other.test >/dev/null
 eventually 60 "a foreign address is reported" dns_is mail.example.com foreign
 eventually 60 "and records that were made by hand for these hosts" fails_with 'not kept for shop' ctl status
 check "and a name in another zone" dns_is other.test outside
 eventually 60 "the wildcard has a record" points_at '*.apps' $M1
-eventually 90 "and gets its certificate" route_is '\*.apps.example.com' ready
+eventually 150 "and gets its certificate" route_is '\*.apps.example.com' ready
 check "which a client trusts" answers 503 https://x.apps.example.com/
 says_not "no TXT record is left" TXT zone
 refuses "the wildcard needs the provider" 'needs the DNS provider' ctl dns configure --remove
-check "an admin hands the records over" ctl dns configure --take-over
+says "a take-over names the addresses" "shop.example.com .*$M1" ctl dns configure --take-over
 ctl node update --label-add public-address=$W1 w1 >/dev/null
 eventually 90 "and a second host joins them" points_at shop $M1 $W1
+eventually 60 "an alias follows its name" dns_is alias.example.com kept
+eventually 60 "a name with another machine's record is not adopted" dns_is mixed.example.com foreign
+ctl service rm mixed >/dev/null
 
 # ---- hosts come and go ------------------------------------------------------------------------------
 
@@ -104,5 +114,6 @@ eventually 60 "without a healthy host, the name is reported" dns_is shop.example
 check "its last record stays" points_at shop $W1
 eventually 60 "the record of a removed route goes" lacks gone zone
 check "the foreign record has stayed" points_at mail $STRANGER
+check "and so have both of the mixed name" points_at mixed $M1 $STRANGER
 says_not "nothing shows a key" "${KEY%=}|${WRONG%=}" everything
 finish

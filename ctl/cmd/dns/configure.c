@@ -1,7 +1,10 @@
 /* Implements `dns configure`. */
+#include <string.h>
+
 #include "common/model/level.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/composefile/project.h"
+#include "ctl/ops/routes.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/terminal.h"
 
@@ -41,6 +44,25 @@ static int read_settings(struct ctl *c, Skep__DnsSettings *d, struct err *e)
     return project_read_credentials(c, flags_string(c->flags, "env-file"), &d->n_env, &d->env, e);
 }
 
+/* Shows the addresses, so that a wrong label is seen before visitors find it. */
+static void print_names(struct ctl *c)
+{
+    const Skep__RouteListResponse *list = NULL;
+    const char *last = "";
+    struct err e = { 0 };
+
+    if (route_list_get(ctl_context(c), &list, &e) < 0)
+        return; /* the settings are stored, and `route ls` would tell the error */
+    for (size_t i = 0; i < list->n_routes; i++) {
+        const Skep__RouteStatus *r =
+            (const Skep__RouteStatus *)terminal_lines(&c->arena, &list->routes[i]->base);
+
+        if (r->dns[0] != '\0' && strcmp(r->name, last) != 0)
+            (void)fprintf(c->out, "%s (%s): %s\n", r->name, r->dns, r->dns_detail);
+        last = r->name;
+    }
+}
+
 static int dns_configure(struct ctl *c)
 {
     Skep__DnsConfigureRequest body = SKEP__DNS_CONFIGURE_REQUEST__INIT;
@@ -73,6 +95,8 @@ static int dns_configure(struct ctl *c)
                               ? "The cluster changes no more DNS records. The present ones stay.\n"
                               : "The provider has accepted a test record in each zone. 'ctl route "
                                 "ls' shows the state of each name.\n");
+    if (body.take_over)
+        print_names(c);
     return 0;
 }
 

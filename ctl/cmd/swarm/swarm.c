@@ -18,6 +18,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret_line.h"
 #include "ctl/ops/cluster.h"
+#include "ctl/ops/dns.h"
 #include "ctl/ops/service.h"
 
 enum { CONFLICT_RETRIES = 5, WAIT_JOIN_MS = 20000, TOKEN_FILE_BYTES_MAX = 4096 };
@@ -537,11 +538,15 @@ static int swarm_update(struct ctl *c)
         body.spec = cluster->spec;
         body.acme_binding = binding;
         body.move_networks = flags_bool(c->flags, "move-networks");
+        const char *warning = dns_floating_warning(&c->arena, cluster, cluster->spec->floating);
+
         rc = cluster_update(ctl_context(c), &body, &cluster, &e);
         if (rc == -ERR_CONFLICT && attempt < CONFLICT_RETRIES)
             continue;
         if (rc < 0)
             return ctl_error(c, rc, &e);
+        if (warning != NULL)
+            (void)fprintf(c->err, "Warning: %s\n", warning);
         (void)fprintf(c->out, "%s updated.\n",
                       strcmp(c->cmd->name, "cluster update") == 0 ? "Cluster" : "Swarm");
         print_encryption_range(c, cluster->spec);

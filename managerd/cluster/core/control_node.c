@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/model/control.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/machines.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/validation/validate.h"
@@ -85,6 +86,8 @@ int control_node_update(const struct control_env *env, const ProtobufCMessage *r
     rc = control_validate_node(req->spec, env->arena, &node.spec, e);
     if (rc == 0)
         rc = check_demotion(env->core->store, old, node.spec, e);
+    if (rc == 0)
+        rc = dns_node_check(env->core->store, &node, e);
     if (rc == 0)
         rc = set_drain_deadline(env, req->drain_within, &node, e);
     if (rc == 0 && req->keep_machine[0] != '\0')

@@ -17,6 +17,15 @@ static bool consists_of(const char *text, const char *chars)
     return text[0] != '\0' && text[strspn(text, chars)] == '\0';
 }
 
+/* Other programs have these names for what lexicon calls ddns. */
+static bool is_name_server(const char *provider)
+{
+    static char *const names[] = { (char *)"rfc2136", (char *)"nsupdate", (char *)"bind",
+                                   (char *)"knot" };
+
+    return text_list_has(names, ARRAY_LEN(names), provider);
+}
+
 /* Any other variable could change what lexicon does, or which code Python runs. */
 static int check_variables(struct arena *a, const Skep__DnsSettings *d, struct err *e)
 {
@@ -33,8 +42,9 @@ static int check_variables(struct arena *a, const Skep__DnsSettings *d, struct e
             return err_set(e, ERR_INVALID,
                            "the env file may only set " DNS_TTL_VARIABLE
                            " and variables that begin "
-                           "with %s, such as %sAUTH_TOKEN",
-                           prefix, prefix);
+                           "with %s; correct it, or --provider, which takes a name that 'lexicon "
+                           "--help' lists",
+                           prefix);
     }
     if (dns_settings_ttl_s(d) == 0)
         return err_set(e, ERR_INVALID, DNS_TTL_VARIABLE " must be from 1 to 86400 seconds");
@@ -86,6 +96,11 @@ static int take_settings(struct arena *a, const Skep__DnsSettings *given, Skep__
         !consists_of(d->provider, "abcdefghijklmnopqrstuvwxyz0123456789_"))
         return err_set(e, ERR_INVALID,
                        "--provider takes a name that 'lexicon --help' lists, such as cloudflare");
+    if (is_name_server(d->provider))
+        return err_set(
+            e, ERR_INVALID,
+            "lexicon has no provider %s; RFC 2136, as in BIND and Knot, is --provider ddns",
+            d->provider);
     if (protobuf_c_message_get_packed_size(&d->base) > SETTINGS_BYTES_MAX)
         return err_set(e, ERR_TOO_BIG, "the env file may have at most %d KiB",
                        SETTINGS_BYTES_MAX >> 10);
@@ -114,6 +129,10 @@ static int hand_over(const struct control_env *env, const Skep__DnsSettings *d, 
         n.id = id.s;
         n.name = (char *)routed[i].name;
         n.take_over = true;
+        if (n.state == DNS_NAME_STATE(FAILED)) { /* the provider has just passed the trial */
+            n.state = DNS_NAME_STATE(PENDING);
+            n.detail = (char *)"";
+        }
         if (stored != NULL)
             store_tx_update(tx, &n.base, stored->meta->version, 0);
         else

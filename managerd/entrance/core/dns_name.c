@@ -1,5 +1,6 @@
 #include "managerd/entrance/core/dns_name.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,12 +54,26 @@ static void note_failure(struct name_memory *m, const char *error, uint64_t now_
     forget_lists(m);
 }
 
-static void note_list(struct listed *l, const struct provider_answer *answer, uint64_t now_ms)
+/* Writes the target of a CNAME record as routes write names. */
+static char *copy_value(struct arena *a, const char *value, enum record_type type)
+{
+    char *copy = arena_strdup(a, value);
+    size_t size = type == RECORD_CNAME ? strlen(copy) : 0;
+
+    for (size_t i = 0; i < size; i++)
+        copy[i] = (char)tolower((unsigned char)copy[i]);
+    if (size > 1 && copy[size - 1] == '.')
+        copy[size - 1] = '\0';
+    return copy;
+}
+
+static void note_list(struct listed *l, enum record_type type, const struct provider_answer *answer,
+                      uint64_t now_ms)
 {
     arena_deinit(&l->arena);
     *l = (struct listed){ .known = true, .at_ms = now_ms };
     for (size_t i = 0; i < answer->count; i++)
-        LIST_ADD(&l->arena, l->count, l->values, arena_strdup(&l->arena, answer->values[i]));
+        LIST_ADD(&l->arena, l->count, l->values, copy_value(&l->arena, answer->values[i], type));
     /* Name servers rotate their records, but the same records must give the same object. */
     if (l->count > 0)
         qsort(l->values, l->count, sizeof(*l->values), text_list_compare);
@@ -82,7 +97,7 @@ void name_on_answer(struct name_memory *m, const struct provider_call *call,
         m->listed[type].known = false;
         return;
     }
-    note_list(&m->listed[type], answer, now_ms);
+    note_list(&m->listed[type], type, answer, now_ms);
     if (m->changed[0] == '\0' || type_of(m->changed) != type)
         return;
     /* lexicon takes a name server's refusal of an update for a success. */
@@ -99,13 +114,39 @@ void name_on_answer(struct name_memory *m, const struct provider_call *call,
 
 /* ---- calls ---- */
 
+static enum target_health health_of(const struct name_step *s, const char *address)
+{
+    return dns_hosts_health(s->hosts, address);
+}
+
+static const char *first_published(const struct name_step *s, enum target_health health)
+{
+    for (size_t i = 0; i < s->next.n_published; i++) {
+        if (health_of(s, s->next.published[i]) == health)
+            return s->next.published[i];
+    }
+    return NULL;
+}
+
+/* Names whose visitors fail come first, and names without visitors last. */
+static enum urgency rank(const struct name_step *s, enum urgency urgency)
+{
+    if (s->memory->unrouted)
+        return MAX(urgency, (enum urgency)URGENT_UNROUTED);
+    if (s->memory->failures > 0)
+        return URGENT_RETRY;
+    if (s->next.n_published > 0 && first_published(s, TARGET_LOST) == NULL)
+        return MAX(urgency, (enum urgency)URGENT_SPARE);
+    return urgency;
+}
+
 static void ask(struct name_step *s, enum urgency urgency, struct provider_call call)
 {
     if (s->env->now_ms < s->memory->retry_ms) {
         s->due_ms = s->memory->retry_ms;
         return;
     }
-    s->urgency = s->memory->failures > 0 ? URGENT_RETRY : urgency;
+    s->urgency = rank(s, urgency);
     s->call = call;
     s->call.name = s->stored->name;
 }
@@ -151,20 +192,6 @@ static bool has_lists(struct name_step *s, uint64_t age_ms, enum urgency urgency
 }
 
 /* ---- what the lists mean ---- */
-
-static enum target_health health_of(const struct name_step *s, const char *address)
-{
-    return dns_hosts_health(s->hosts, address);
-}
-
-static const char *first_published(const struct name_step *s, enum target_health health)
-{
-    for (size_t i = 0; i < s->next.n_published; i++) {
-        if (health_of(s, s->next.published[i]) == health)
-            return s->next.published[i];
-    }
-    return NULL;
-}
 
 /* Returns a healthy address for which the name has room, and that it does not own yet. */
 static char *next_to_claim(const struct name_step *s)
@@ -224,34 +251,33 @@ static bool is_covered(const struct name_step *s, const Skep__DnsName *wildcard)
     return count > 0 && count >= wildcard->n_published;
 }
 
-static bool is_of_cluster(const struct name_step *s, const char *address)
+/* Returns a few of the listed records that the name does not own, or NULL. With `elsewhere`, only
+ * those count that point at no host of the cluster. */
+static char *list_foreign(const struct name_step *s, bool elsewhere)
 {
-    const struct store *store = s->env->store;
-    struct ip ip, ips[PUBLIC_ADDRESSES_MAX];
+    char *foreign = NULL;
+    size_t count = 0;
 
-    if (ip_parse(address, &ip, NULL) < 0)
-        return false;
-    for (const ProtobufCMessage *o = store_first(store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(store, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    for (size_t t = 0; t < RECORD_TYPES; t++) {
+        for (size_t i = 0; i < s->memory->listed[t].count; i++) {
+            char *value = s->memory->listed[t].values[i];
 
-        if (node->status != NULL && strcmp(node->status->address, address) == 0)
-            return true;
-        for (int i = dns_node_addresses(node, ips); i > 0; i--) {
-            if (ip_equal(&ips[i - 1], &ip))
-                return true;
+            if (!is_own(s, value) &&
+                !(elsewhere && dns_address_is_of_cluster(s->env->store, value)) &&
+                count++ < FOREIGN_SHOWN)
+                foreign = count > 1 ? arena_printf(s->arena, "%s, %s", foreign, value) : value;
         }
     }
-    return health_of(s, address) != TARGET_LOST; /* it floats */
+    return count > FOREIGN_SHOWN ? arena_printf(s->arena, "%s and more", foreign) : foreign;
 }
 
 /* Sorts the listed records into the cluster's and others', and returns a few of the latter or NULL.
- */
+ * A name is taken over wholly or not at all. */
 static char *read_lists(struct name_step *s, bool covered)
 {
     Skep__DnsName *n = &s->next;
-    char *foreign = NULL;
-    size_t count = 0;
+    char *elsewhere = covered ? NULL : list_foreign(s, true);
+    bool adopts = n->take_over && !covered && elsewhere == NULL;
 
     n->n_published = 0;
     n->published = NULL;
@@ -259,18 +285,16 @@ static char *read_lists(struct name_step *s, bool covered)
         for (size_t i = 0; i < s->memory->listed[t].count; i++) {
             char *value = s->memory->listed[t].values[i];
 
-            if (!covered && n->take_over && !is_own(s, value) && is_of_cluster(s, value)) {
+            if (adopts && !is_own(s, value)) {
                 LIST_ADD(s->arena, n->n_addresses, n->addresses, value);
                 s->memory->must_create = true;
             }
             if (covered || is_own(s, value))
                 LIST_ADD(s->arena, n->n_published, n->published, value);
-            else if (count++ < FOREIGN_SHOWN)
-                foreign = count > 1 ? arena_printf(s->arena, "%s, %s", foreign, value) : value;
         }
     }
     n->take_over = false;
-    return count > FOREIGN_SHOWN ? arena_printf(s->arena, "%s and more", foreign) : foreign;
+    return covered || elsewhere != NULL ? elsewhere : list_foreign(s, false);
 }
 
 /* Gives up the addresses that have no record and will get none, so that a record which somebody
@@ -295,19 +319,19 @@ static void drop_claims(struct name_step *s, bool has_foreign)
 /* ---- the decision ---- */
 
 /* Returns false if the records are as they should be. */
-static bool change_records(struct name_step *s, bool may_add)
+static bool change_records(struct name_step *s)
 {
     const char *lost = first_published(s, TARGET_LOST);
     const char *survivor = first_published(s, TARGET_HEALTHY);
     char *address;
 
-    if (lost != NULL && survivor != NULL && !(may_add && s->memory->must_create)) {
+    if (lost != NULL && survivor != NULL && !s->memory->must_create) {
         if (has_list(s, type_of(survivor), FRESH_MS, URGENT_LIST) &&
             has_list(s, type_of(lost), FRESH_MS, URGENT_LIST))
             change(s, PROVIDER_DELETE, lost);
         return true;
     }
-    if (!may_add || (next_to_claim(s) == NULL && next_to_create(s) == NULL))
+    if (next_to_claim(s) == NULL && next_to_create(s) == NULL)
         return false;
     if (!has_lists(s, FRESH_MS, URGENT_LIST))
         return true;
@@ -351,15 +375,15 @@ static void keep_records(struct name_step *s)
     if (foreign != NULL)
         set_state(s, DNS_NAME_STATE(FOREIGN), foreign);
     else if (dns_hosts_all_lost(s->hosts))
-        set_state(s, DNS_NAME_STATE(FAILED),
-                  "no healthy host has a public address; name one with 'ctl node update "
-                  "--label-add " PUBLIC_ADDRESS_LABEL "=ADDRESS NODE'");
+        set_state(s, DNS_NAME_STATE(FAILED), ""); /* dns_name_judge() has the words */
     else
         set_state(s, s->next.n_published > 0 ? DNS_NAME_STATE(KEPT) : DNS_NAME_STATE(PENDING), "");
-    if (!covered && change_records(s, foreign == NULL))
+    if (!covered && foreign == NULL && change_records(s))
         return;
     m->failures = 0;
-    (void)has_lists(s, foreign != NULL ? NAME_FOREIGN_MS : NAME_REFRESH_MS, URGENT_ROUTINE);
+    bool is_reported = foreign != NULL && dns_name_find(s->env->store, foreign) == NULL;
+
+    (void)has_lists(s, is_reported ? NAME_FOREIGN_MS : NAME_REFRESH_MS, URGENT_ROUTINE);
 }
 
 /* Returns false while the record may exist. Only a listed record is deleted, because some providers
@@ -381,15 +405,35 @@ static bool remove_record(struct name_step *s, const char *address)
     return false;
 }
 
+/* Even the cluster's own records stay while their name has foreign ones. */
+static void watch_foreign(struct name_step *s)
+{
+    if (!has_lists(s, CORE_NEVER / 2, URGENT_ROUTINE))
+        return;
+    const char *foreign = read_lists(s, false);
+
+    s->memory->failures = 0;
+    drop_claims(s, foreign != NULL);
+    if (foreign != NULL)
+        set_state(s, DNS_NAME_STATE(FOREIGN), foreign);
+    else
+        set_state(s, DNS_NAME_STATE(PENDING), "");
+    (void)has_lists(s, NAME_FOREIGN_MS, URGENT_ROUTINE);
+}
+
 static void remove_records(struct name_step *s)
 {
     struct name_memory *m = s->memory;
 
-    if (!m->unrouted)
-        m->unrouted_ms = s->env->now_ms;
     if (s->next.n_addresses == 0) {
         s->forgets = true;
+    } else if (s->next.state == DNS_NAME_STATE(FOREIGN)) {
+        watch_foreign(s);
     } else if (s->env->now_ms < m->unrouted_ms + NAME_UNROUTED_MS) {
+        /* What failed while the name had a route says nothing about the removal. */
+        if (s->next.state == DNS_NAME_STATE(FAILED))
+            set_state(s, DNS_NAME_STATE(PENDING), "");
+        m->failures = 0;
         s->due_ms = m->unrouted_ms + NAME_UNROUTED_MS;
     } else if (remove_record(s, s->next.addresses[0])) {
         s->next.addresses++;
@@ -405,11 +449,15 @@ void name_decide(struct name_step *s, bool routed)
     s->next = *s->stored;
     s->urgency = NO_CALL;
     s->due_ms = CORE_NEVER;
+    if (!routed && !s->memory->unrouted)
+        s->memory->unrouted_ms = s->env->now_ms;
+    s->memory->unrouted = !routed;
     if (routed)
         keep_records(s);
     else
         remove_records(s);
-    s->memory->unrouted = !routed;
-    if (s->memory->failures >= FAILURES_SHOWN)
+    /* Without a route, only this state keeps the records from being removed. */
+    if (s->memory->failures >= FAILURES_SHOWN &&
+        (routed || s->next.state != DNS_NAME_STATE(FOREIGN)))
         set_state(s, DNS_NAME_STATE(FAILED), s->memory->error);
 }

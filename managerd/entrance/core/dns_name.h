@@ -36,7 +36,16 @@ struct name_memory {
 };
 
 /* When the provider's calls are scarce, they are made in this order. */
-enum urgency { URGENT_CHANGE, URGENT_LIST, URGENT_CHECK, URGENT_RETRY, URGENT_ROUTINE, NO_CALL };
+enum urgency {
+    URGENT_CHANGE,
+    URGENT_LIST,
+    URGENT_CHECK,
+    URGENT_SPARE, /* the name has records, and none of a lost address */
+    URGENT_RETRY,
+    URGENT_UNROUTED,
+    URGENT_ROUTINE,
+    NO_CALL,
+};
 
 struct name_step {
     /* These are given. */

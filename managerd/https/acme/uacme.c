@@ -243,15 +243,24 @@ static const char *line_after(const struct run *r, const char *words)
     return rest != NULL ? arena_printf(r->arena, "%.*s", (int)strcspn(rest, "\n"), rest) : "";
 }
 
-static int ask_provider(struct run *r, bool begins, const char *domain, const char *value,
-                        struct err *e)
+static const char *domain_of(const struct issuer_job *job)
+{
+    return job->name[0] == '*' ? job->name + strlen("*.") : job->name;
+}
+
+static const char *challenge_name(const struct run *r)
+{
+    return arena_printf(r->arena, "_acme-challenge.%s", domain_of(&r->order->job));
+}
+
+static int ask_provider(struct run *r, bool begins, const char *value, struct err *e)
 {
     const struct lexicon l = { r->arena, r->order->job.dns, r->order->cancel_fd };
-    const char *name = arena_printf(r->arena, "_acme-challenge.%s", domain);
+    const char *name = challenge_name(r), *owner = r->order->job.account->thumbprint;
 
     if (!begins)
-        return text_record_remove(&l, name, value, e);
-    int rc = text_record_add(&l, name, value, e);
+        return text_record_remove_marked(&l, name, value, owner, e);
+    int rc = text_record_add_marked(&l, name, value, owner, e);
 
     if (rc == 0)
         text_record_await(&l, name, value);
@@ -262,13 +271,13 @@ static int ask_provider(struct run *r, bool begins, const char *domain, const ch
 static int run_hook(struct run *r, const char *step, const char *token, struct err *e)
 {
     const struct issuer_job *job = &r->order->job;
-    const char *domain = job->name[0] == '*' ? job->name + strlen("*.") : job->name;
+    const char *domain = domain_of(job);
     const char *value = acme_key_dns_value(r->arena, token, job->account->thumbprint);
     const char *const argv[] = { "/usr/bin/env", "--chdir", r->folder, "/bin/sh", step,
                                  "dns-01",       domain,    token,     value,     NULL };
 
     if (job->dns != NULL)
-        return ask_provider(r, strcmp(step, "begin") == 0, domain, value, e);
+        return ask_provider(r, strcmp(step, "begin") == 0, value, e);
     return job->hook[0] != '\0' ? run_program(r, argv, e) : 0;
 }
 
@@ -300,6 +309,10 @@ static int continue_order(struct run *r, struct err *e)
 
 static int issue(struct run *r, struct err *e)
 {
+    /* The CA may have accepted an interrupted order's challenge, and then asks for no other. */
+    if (r->order->job.dns != NULL)
+        text_record_sweep(&(struct lexicon){ r->arena, r->order->job.dns, r->order->cancel_fd },
+                          challenge_name(r), r->order->job.account->thumbprint);
     int rc = run_uacme(r, "issue", "./site.csr", e);
     bool declined = r->order->job.dns != NULL && output_after(r, "no challenge completed") != NULL;
 

@@ -19,6 +19,7 @@ struct listing {
     const struct route_facts *facts;
     struct acme_settings settings;
     const struct quota *quota;
+    struct dns_facts dns;
     const char *proxy_error; /* concerns every route */
     bool loading;
     const Skep__Secret *secret; /* the last one that was read, since many names may share it */
@@ -188,7 +189,7 @@ static Skep__RouteStatus *judge_route(struct listing *l, const struct routed_nam
 {
     Skep__RouteStatus *r = MESSAGE_NEW(l->arena, route_status);
     const char *proxy_error = old_agent_error(l, route->service);
-    const struct dns_verdict dns = dns_name_judge(l->arena, l->facts->store, name->name);
+    const struct dns_verdict dns = dns_name_judge(&l->dns, name->name);
 
     if (proxy_error == NULL)
         proxy_error = proxy_error_of(l, route->service->id);
@@ -231,7 +232,9 @@ static int compare_statuses(const void *left, const void *right)
 Skep__RouteListResponse route_status_list(struct arena *a, const struct route_facts *facts)
 {
     const struct store *s = facts->store;
-    struct listing l = { .arena = a, .facts = facts, .settings = record_settings(a, s) };
+    struct listing l = {
+        .arena = a, .facts = facts, .settings = record_settings(a, s), .dns = dns_facts_of(a, s)
+    };
     Skep__RouteListResponse list = SKEP__ROUTE_LIST_RESPONSE__INIT;
     struct routed_name *names;
     size_t count = routes_names(a, s, &names);

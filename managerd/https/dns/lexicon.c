@@ -187,8 +187,44 @@ static struct provider_answer read_answer(struct arena *a, const struct provider
     return answer;
 }
 
-static const char *explain(const struct lexicon *l, int status, const char *errors)
+#define BAD_TOKEN                                                                                  \
+    "LEXICON_DDNS_AUTH_TOKEN must be ALGORITHM:NAME:SECRET of a TSIG key, such as "                \
+    "hmac-sha256:skep:c2VjcmV0"
+#define BAD_SERVER "LEXICON_DDNS_DDNS_SERVER must be the IP address of the zone's primary server"
+#define NO_SERVER                                                                                  \
+    "the name server does not answer; check LEXICON_DDNS_DDNS_SERVER, and that the managers "      \
+    "reach its TCP port 53"
+
+/* The provider ddns checks nothing, so its errors are Python's. Returns NULL for an unknown one. */
+static const char *explain_ddns(const char *errors)
 {
+    static const char *const causes[][2] = {
+        { "ConnectionRefusedError", NO_SERVER },
+        { "No route to host", NO_SERVER },
+        { "Network is unreachable", NO_SERVER },
+        { "dns.exception.Timeout", NO_SERVER },
+        { "dns.tsig.PeerBadTime", "the name server's clock differs from the leader's" },
+        { "dns.tsig.PeerBad",
+          "the name server does not accept the key in LEXICON_DDNS_AUTH_TOKEN" },
+        { "--ddns-server", BAD_SERVER },
+        { "af_for_address", BAD_SERVER },
+        { "values to unpack", BAD_TOKEN },
+        { "has no attribute 'split'", BAD_TOKEN },
+        { "binascii.Error", BAD_TOKEN },
+        { "KeyError: <DNS name", BAD_TOKEN }, /* of the algorithm */
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
+        if (strstr(errors, causes[i][0]) != NULL)
+            return causes[i][1];
+    }
+    return NULL;
+}
+
+const char *lexicon_explain(const struct lexicon *l, int status, const char *errors)
+{
+    const char *cause = strcmp(l->settings->provider, "ddns") == 0 ? explain_ddns(errors) : NULL;
+
     if (status == EXIT_USAGE && strstr(errors, "invalid choice") != NULL)
         return arena_printf(l->arena, "'lexicon --help' lists no provider %s",
                             l->settings->provider);
@@ -198,6 +234,8 @@ static const char *explain(const struct lexicon *l, int status, const char *erro
                             "lexicon lacks a Python module for %s; on every manager, install it "
                             "(python3-boto3 for route53, python3-zeep for gransy)",
                             l->settings->provider);
+    if (cause != NULL)
+        return cause;
     return arena_printf(l->arena, "lexicon has failed: %s", lexicon_quote(l, errors));
 }
 
@@ -215,5 +253,5 @@ struct provider_answer lexicon_call(const struct lexicon *l, const struct provid
         return (struct provider_answer){ .error = arena_strdup(l->arena, e.message) };
     if (child.status == 0)
         return read_answer(l->arena, call, buf_str(&output));
-    return (struct provider_answer){ .error = explain(l, child.status, buf_str(&errors)) };
+    return (struct provider_answer){ .error = lexicon_explain(l, child.status, buf_str(&errors)) };
 }

@@ -21,5 +21,7 @@ int lexicon_check_installed(const char *provider, struct err *e) MUST_CHECK;
 struct provider_answer lexicon_call(const struct lexicon *l, const struct provider_call *call);
 /* Returns the last line of a text, without the variables' values and the queries of URLs. */
 char *lexicon_quote(const struct lexicon *l, const char *text);
+/* Turns the exit status and the standard error of a failed call into a message. */
+const char *lexicon_explain(const struct lexicon *l, int status, const char *errors);
 
 #endif

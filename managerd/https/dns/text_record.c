@@ -1,11 +1,15 @@
 #include "managerd/https/dns/text_record.h"
 
+#include <inttypes.h>
 #include <netdb.h>
 #include <resolv.h>
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/hash.h"
 #include "common/job.h"
+#include "common/message.h"
+#include "common/text_list.h"
 #include "managerd/model/dns_names.h"
 
 enum {
@@ -66,6 +70,80 @@ int text_record_add(const struct lexicon *l, const char *name, const char *value
     /* A call that has failed may have made the record nevertheless. */
     (void)!text_record_remove(l, name, value, &ignored);
     return err_set(e, ERR_PRECONDITION, "%s", error);
+}
+
+/* ---- marks ---- */
+
+static char *mark_prefix(struct arena *a, const char *owner)
+{
+    return arena_printf(a, "skep-%016" PRIx64 "-", hash_str(owner, 0));
+}
+
+/* It lacks the value itself, for which confirm() and has_record() search. */
+char *text_record_mark(struct arena *a, const char *owner, const char *value)
+{
+    return arena_printf(a, "%s%016" PRIx64, mark_prefix(a, owner), hash_str(value, 0));
+}
+
+size_t text_record_leftovers(struct arena *a, const char *owner,
+                             const struct provider_answer *listed, char ***ret_values)
+{
+    char **values = arena_array(a, listed->count + 1, sizeof(*values)), **found = NULL;
+    const char *prefix = mark_prefix(a, owner);
+    size_t count = 0;
+
+    for (size_t i = 0; i < listed->count; i++) {
+        const char *text = listed->values[i] + (listed->values[i][0] == '"');
+
+        values[i] = arena_printf(a, "%.*s", (int)strcspn(text, "\""), text);
+    }
+    for (size_t i = 0; i < listed->count; i++) {
+        if (text_list_has(values, listed->count, text_record_mark(a, owner, values[i])))
+            LIST_ADD(a, count, found, values[i]);
+    }
+    for (size_t i = 0; i < listed->count; i++) {
+        if (strncmp(values[i], prefix, strlen(prefix)) == 0)
+            LIST_ADD(a, count, found, values[i]);
+    }
+    *ret_values = found;
+    return count;
+}
+
+void text_record_sweep(const struct lexicon *l, const char *name, const char *owner)
+{
+    const struct provider_call list = { PROVIDER_LIST, name, "TXT", NULL };
+    const struct provider_answer listed = lexicon_call(l, &list);
+    char **values;
+    size_t count = text_record_leftovers(l->arena, owner, &listed, &values);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct provider_call call = { PROVIDER_DELETE, name, "TXT", values[i] };
+
+        if (lexicon_call(l, &call).error != NULL)
+            return;
+    }
+}
+
+int text_record_add_marked(const struct lexicon *l, const char *name, const char *value,
+                           const char *owner, struct err *e)
+{
+    const struct provider_call call = { PROVIDER_CREATE, name, "TXT",
+                                        text_record_mark(l->arena, owner, value) };
+    const char *error = lexicon_call(l, &call).error;
+    int rc = error != NULL ? err_set(e, ERR_PRECONDITION, "%s", error)
+                           : text_record_add(l, name, value, e);
+
+    if (rc < 0)
+        text_record_sweep(&(struct lexicon){ l->arena, l->settings, NULL }, name, owner);
+    return rc;
+}
+
+int text_record_remove_marked(const struct lexicon *l, const char *name, const char *value,
+                              const char *owner, struct err *e)
+{
+    int rc = text_record_remove(l, name, value, e);
+
+    return rc < 0 ? rc : text_record_remove(l, name, text_record_mark(l->arena, owner, value), e);
 }
 
 /* ---- the name servers ---- */

@@ -15,4 +15,19 @@ void text_record_await(const struct lexicon *l, const char *name, const char *va
 int text_record_remove(const struct lexicon *l, const char *name, const char *value,
                        struct err *e) MUST_CHECK;
 
+/* A leader that is lost during an order leaves its challenge behind. A second record, the mark,
+ * lets the next one tell that from other people's. `owner` is the ACME account's thumbprint. */
+int text_record_add_marked(const struct lexicon *l, const char *name, const char *value,
+                           const char *owner, struct err *e) MUST_CHECK;
+int text_record_remove_marked(const struct lexicon *l, const char *name, const char *value,
+                              const char *owner, struct err *e) MUST_CHECK;
+/* Removes the owner's marked records and marks. After a failure, the next call tries again. */
+void text_record_sweep(const struct lexicon *l, const char *name, const char *owner);
+
+/* These two are pure. */
+char *text_record_mark(struct arena *a, const char *owner, const char *value);
+/* Returns the values that a sweep removes, without quotes, and the marks last. */
+size_t text_record_leftovers(struct arena *a, const char *owner,
+                             const struct provider_answer *listed, char ***ret_values);
+
 #endif

@@ -7,6 +7,7 @@
 #include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/model/constraint.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
 
@@ -299,6 +300,14 @@ static void remove_label(Skep__Annotations *own, const char *key)
     own->n_labels = kept;
 }
 
+/* DNS records would send visitors to the former host, or to whoever has its address now. */
+static bool stays_behind(const struct import *im, const Skep__Node *node,
+                         const Skep__KeyValue *label)
+{
+    return strcmp(label->key, PUBLIC_ADDRESS_LABEL) == 0 && dns_settings_of(im->former) != NULL &&
+           (node->status == NULL || strcmp(node->status->address, label->value) != 0);
+}
+
 void import_node_labels(struct import *im)
 {
     EACH_OBJECT (Skep__Node, present, im->env->store, KIND(NODE)) {
@@ -315,8 +324,10 @@ void import_node_labels(struct import *im)
             if (host->node != present)
                 continue;
             add_label(im, node, choice_label(im, host), host->name);
-            for (size_t k = 0; former != NULL && k < former->n_labels; k++)
-                add_label(im, node, former->labels[k]->key, former->labels[k]->value);
+            for (size_t k = 0; former != NULL && k < former->n_labels; k++) {
+                if (!stays_behind(im, node, former->labels[k]))
+                    add_label(im, node, former->labels[k]->key, former->labels[k]->value);
+            }
         }
         import_put(im, node);
     }

@@ -5,11 +5,14 @@
 #include "common/message.h"
 #include "common/model/grants.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/dns_call.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/encryption.h"
+#include "managerd/model/floating.h"
 #include "managerd/model/receivers.h"
 #include "managerd/model/registry_logins.h"
 #include "managerd/model/routes.h"
@@ -102,8 +105,9 @@ static void take_dns(struct import *im, Skep__Cluster *cluster, const Skep__Clus
     cluster->dns = import_copy(im, former->dns);
     cluster->dns->generation = UINT64_MAX;
     if (!im->source->request->rehearsal)
-        import_note(im, "the DNS records still point at the former hosts; check the nodes' labels "
-                        "public-address, and run 'ctl dns configure --take-over'");
+        import_note(im, "the DNS records still point at the former hosts; give each host with a "
+                        "private address the label " PUBLIC_ADDRESS_LABEL ", which does not come "
+                        "back, and run 'ctl dns configure --take-over'");
 }
 
 static void import_cluster(struct import *im, const void *object)
@@ -253,11 +257,43 @@ static void import_certificate(struct import *im, const void *object)
         import_put(im, former); /* its id follows from its name */
 }
 
+static void claim_address(struct import *im, Skep__DnsName *n, const struct ip *ip)
+{
+    char text[IP_CHARS + 1];
+
+    if (n->n_addresses < PROVIDER_VALUES_MAX &&
+        !text_list_has(n->addresses, n->n_addresses, ip_format(ip, text)))
+        LIST_ADD(im->arena, n->n_addresses, n->addresses, arena_strdup(im->arena, text));
+}
+
+/* The former cluster may have made records for any of its addresses after the backup. The keeper
+ * gives up those that have none. */
+static void claim_former_addresses(struct import *im, Skep__DnsName *n)
+{
+    const Skep__FloatingSettings *floating = floating_settings(im->former);
+    struct ip ips[PUBLIC_ADDRESSES_MAX];
+
+    for (size_t i = 0; i < floating->n_addresses; i++) {
+        if (ip_parse(floating->addresses[i], ips, NULL) == 0)
+            claim_address(im, n, ips);
+    }
+    EACH_OBJECT (Skep__Node, node, im->former, KIND(NODE)) {
+        for (int i = dns_node_addresses(node, ips); i > 0; i--)
+            claim_address(im, n, &ips[i - 1]);
+    }
+}
+
 /* A cluster that is not paused would remove the records before their routes are back. */
 static void import_dns_name(struct import *im, const void *former)
 {
-    if (dns_settings_paused(im->trial) && import_counterpart(im, former) == NULL)
-        import_put(im, former);
+    if (!dns_settings_paused(im->trial) || import_counterpart(im, former) != NULL)
+        return;
+    Skep__DnsName *n = import_copy(im, former);
+    bool is_covered = n->n_addresses == 0 && n->n_published > 0; /* by a wildcard */
+
+    if (n->state != DNS_NAME_STATE(FOREIGN) && !is_covered)
+        claim_former_addresses(im, n);
+    import_put(im, n);
 }
 
 static void import_receiver(struct import *im, const void *object)

@@ -1,18 +1,80 @@
 /* Finds the routed names whose DNS records do not follow the hosts. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/routes.h"
 
-static void report_name(struct scan *s, const struct routed_name *name, struct dns_verdict v)
-{
-    const char *summary =
-        arena_printf(s->arena, "has DNS records that are not kept for %s", name->name);
+struct fault {
+    const Skep__Service *service;
+    struct dns_verdict verdict;
+    const char *name;
+};
 
-    for (size_t i = 0; i < name->route_count; i++) {
-        scan_subject(s, &name->routes[i].service->base);
-        (void)scan_report(s, v.kind == VERDICT_FAULT ? PROBLEM_DNS_NOT_KEPT : PROBLEM_DNS_OUTSIDE,
-                          summary, "%s", v.detail);
+static int compare_subjects(const struct fault *a, const struct fault *b)
+{
+    int order = strcmp(a->service->id, b->service->id);
+
+    return order != 0 ? order : (int)a->verdict.kind - (int)b->verdict.kind;
+}
+
+static int compare_faults(const void *left, const void *right)
+{
+    const struct fault *a = left, *b = right;
+    int order = compare_subjects(a, b);
+
+    return order != 0 ? order : strcmp(a->name, b->name);
+}
+
+/* Says to which name a detail belongs, unless there is only one. */
+static const char *first_detail(struct scan *s, const struct few *names, const char *detail)
+{
+    return names->count > 1 ? arena_printf(s->arena, "For %s, %s", names->names[0], detail)
+                            : detail;
+}
+
+static void report_names(struct scan *s, const struct fault *first, const struct few *names)
+{
+    static const enum problem_code codes[] = { [VERDICT_ELSEWHERE] = PROBLEM_DNS_OUTSIDE,
+                                               [VERDICT_FAULT] = PROBLEM_DNS_NOT_KEPT,
+                                               [VERDICT_DEAD] = PROBLEM_DNS_WRONG };
+    const char *summary =
+        arena_printf(s->arena, "has DNS records that %s for %s",
+                     first->verdict.kind == VERDICT_DEAD ? "lead nowhere" : "are not kept",
+                     few_text(s->arena, names));
+
+    scan_subject(s, &first->service->base);
+    (void)scan_report(s, codes[first->verdict.kind], summary, "%s",
+                      first_detail(s, names, first->verdict.detail));
+}
+
+/* A service has each problem once, so that names all its names. */
+static void find_in_names(struct scan *s, const struct dns_facts *facts,
+                          const struct routed_name *names, size_t name_count)
+{
+    size_t room = 1, count = 0;
+
+    for (size_t i = 0; i < name_count; i++)
+        room += names[i].route_count;
+    struct fault *faults = arena_array(s->arena, room, sizeof(*faults));
+
+    for (size_t i = 0; i < name_count; i++) {
+        const struct dns_verdict v = dns_name_judge(facts, names[i].name);
+
+        for (size_t k = 0; v.kind != VERDICT_FINE && k < names[i].route_count; k++)
+            faults[count++] = (struct fault){ names[i].routes[k].service, v, names[i].name };
+    }
+    qsort(faults, count, sizeof(*faults), compare_faults);
+    for (size_t first = 0, i = 0; first < count; first = i) {
+        struct few few = { 0 };
+
+        for (; i < count && compare_subjects(&faults[first], &faults[i]) == 0; i++) {
+            if (i == first || faults[i].name != faults[i - 1].name)
+                few_add(&few, faults[i].name);
+        }
+        report_names(s, &faults[first], &few);
     }
 }
 
@@ -26,26 +88,48 @@ static void find_wrong_labels(struct scan *s)
             continue;
         scan_subject(s, o);
         (void)scan_report(s, PROBLEM_PUBLIC_ADDRESS_WRONG, "gets no DNS records",
-                          "Set its label " PUBLIC_ADDRESS_LABEL " to \"none\", or to at most %d IP "
-                          "addresses with commas between them",
-                          PUBLIC_ADDRESSES_MAX);
+                          "Set its label " PUBLIC_ADDRESS_LABEL " to " PUBLIC_ADDRESS_RULE);
     }
 }
 
 /* A name without a route has no service that could have the problem. */
 static void find_leftovers(struct scan *s, struct routed_name *names, size_t count)
 {
+    struct few left = { 0 };
+    const char *detail = NULL;
+
     for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_DNS_NAME); o != NULL;
          o = store_next(s->store, o)) {
         const Skep__DnsName *n = (const Skep__DnsName *)o;
 
-        if (n->state == DNS_NAME_STATE(FAILED) && n->n_addresses > 0 &&
-            routes_find_name(names, count, n->name) == NULL)
-            (void)scan_report(
-                s, PROBLEM_DNS_LEFT,
-                arena_printf(s->arena, "has yet to remove the records of %s", n->name), "%s",
-                n->detail);
+        if (n->detail[0] == '\0' || n->n_addresses == 0 ||
+            routes_find_name(names, count, n->name) != NULL)
+            continue;
+        few_add(&left, n->name);
+        if (detail == NULL)
+            detail = n->state != DNS_NAME_STATE(FOREIGN)
+                         ? n->detail
+                         : arena_printf(s->arena,
+                                        "the name also has records that the cluster did not make, "
+                                        "so delete the cluster's yourself, such as that for %s",
+                                        n->addresses[0]);
     }
+    if (detail != NULL)
+        (void)scan_report(s, PROBLEM_DNS_LEFT,
+                          arena_printf(s->arena, "has yet to remove the records of %s",
+                                       few_text(s->arena, &left)),
+                          "%s", first_detail(s, &left, detail));
+}
+
+static void report_pause(struct scan *s, const struct dns_facts *facts)
+{
+    (void)scan_report(s, PROBLEM_DNS_PAUSED, "changes no DNS records",
+                      "It was restored, and the original may still run. If this cluster is to get "
+                      "the visitors, run 'ctl dns configure --take-over', which points the names "
+                      "at %s",
+                      facts->wanted != NULL
+                          ? facts->wanted
+                          : "the hosts once they have the label " PUBLIC_ADDRESS_LABEL);
 }
 
 void find_in_dns(struct scan *s, const void *object)
@@ -55,18 +139,12 @@ void find_in_dns(struct scan *s, const void *object)
     if (((const Skep__Cluster *)object)->dns == NULL || backup_is_rehearsal(s->store))
         return;
     size_t count = routes_names(s->arena, s->store, &names);
+    const struct dns_facts facts = dns_facts_of(s->arena, s->store);
 
     if (dns_settings_paused(s->store))
-        (void)scan_report(s, PROBLEM_DNS_PAUSED, "changes no DNS records",
-                          "It was restored, and the original may still run. If this cluster is to "
-                          "get the visitors, run 'ctl dns configure --take-over'");
+        report_pause(s, &facts);
     else
         find_leftovers(s, names, count);
     find_wrong_labels(s);
-    for (size_t i = 0; i < count; i++) {
-        const struct dns_verdict v = dns_name_judge(s->arena, s->store, names[i].name);
-
-        if (v.kind != VERDICT_FINE)
-            report_name(s, &names[i], v);
-    }
+    find_in_names(s, &facts, names, count);
 }

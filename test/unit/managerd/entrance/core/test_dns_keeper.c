@@ -36,6 +36,7 @@ static struct {
     const char *broken; /* calls for this name fail */
     bool ignores;       /* it answers changes with a success, and makes none */
     bool loses_leader;  /* after each change, and before its answer */
+    uint64_t call_ms;
 } zone;
 
 /* ---- the provider ---- */
@@ -68,6 +69,7 @@ static struct provider_answer serve(const struct provider_call *c)
         return list(c->name, c->type);
     const Skep__DnsName *stored = dns_name_find(f.s, c->name);
 
+    ck_assert_int_ne(stored->state, DNS_NAME_STATE(FOREIGN));
     ck_assert(text_list_has(stored->addresses, stored->n_addresses, c->value));
     while (i < zone.count && (strcmp(zone.records[i].name, c->name) != 0 ||
                               strcmp(zone.records[i].value, c->value) != 0))
@@ -82,7 +84,7 @@ static struct provider_answer serve(const struct provider_call *c)
             (struct record){ fixture_str(&f, c->name), c->type, fixture_str(&f, c->value) };
     } else if (!zone.ignores && c->action == PROVIDER_DELETE && i < zone.count) {
         zone.records[i] = zone.records[--zone.count];
-        ck_assert(list(c->name, NULL).count > 0 || store_count(f.s, SKEP__KIND__KIND_SERVICE) == 0);
+        ck_assert(list(c->name, NULL).count > 0 || store_service(f.s, "web") == NULL);
     }
     return (struct provider_answer){ 0 };
 }
@@ -132,7 +134,7 @@ static void pass_s(unsigned seconds)
 {
     uint64_t end_ms = now_ms + seconds * UINT64_C(1000);
 
-    for (unsigned runs = 0; dns_keeper_due_ms(keeper) <= end_ms; runs++) {
+    for (unsigned runs = 0; now_ms <= end_ms && dns_keeper_due_ms(keeper) <= end_ms; runs++) {
         now_ms = MAX(now_ms, dns_keeper_due_ms(keeper));
         const struct core_env e = env();
         const struct provider_call *call = dns_keeper_run(keeper, &e, f.tx);
@@ -144,13 +146,14 @@ static void pass_s(unsigned seconds)
         } else if (call != NULL) {
             const struct provider_answer answer = serve(call);
 
+            now_ms += zone.call_ms;
             if (zone.loses_leader && call->action != PROVIDER_LIST)
                 change_leader();
             else
                 dns_keeper_on_answer(keeper, &answer, now_ms);
         }
     }
-    now_ms = end_ms;
+    now_ms = MAX(now_ms, end_ms);
 }
 
 static void add(void *object, const char *fields)
@@ -203,11 +206,24 @@ static int configure(const char *fields)
     return rc;
 }
 
+static struct dns_verdict judge(const char *name)
+{
+    const struct dns_facts facts = dns_facts_of(&f.arena, f.s);
+
+    return dns_name_judge(&facts, name);
+}
+
+static void remove_web(void)
+{
+    store_tx_remove(f.tx, SKEP__KIND__KIND_SERVICE, "web", 0);
+    apply();
+}
+
 static void expect(unsigned seconds, const char *name, const char *addresses, const char *word)
 {
     pass_s(seconds);
     ck_assert_str_eq(records(name), addresses);
-    ck_assert_str_eq(dns_name_judge(&f.arena, f.s, name).word, word);
+    ck_assert_str_eq(judge(name).word, word);
 }
 
 static void setup(void)
@@ -294,11 +310,78 @@ TEST(a_floating_address_replaces_the_hosts_when_it_has_arrived)
 {
     expect(1, WEB, ALL, "kept");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].address=203.0.113.9");
-    expect(1, WEB, ALL, "kept");
+    expect(1, WEB, ALL, "pending");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].arrived=true");
     expect(1, WEB, "203.0.113.9", "kept");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].arrived=false");
     expect(1, WEB, "203.0.113.9", "kept");
+}
+
+TEST(a_router_stands_for_a_private_floating_address)
+{
+    edit(SKEP__KIND__KIND_CLUSTER, "c",
+         "floating[0].address=10.0.0.9 floating[0].arrived=true "
+         "floating[1].address=2001:db8::9 floating[1].arrived=true");
+    for (unsigned n = 1; n <= 3; n++)
+        node(arena_printf(&f.arena, "n%u", n), LABEL "198.51.100.1,2001:db8::1");
+    expect(1, WEB, "198.51.100.1 2001:db8::9", "kept");
+}
+
+TEST(a_wrong_label_is_refused_unless_it_is_there)
+{
+    Skep__Node *n = fixture_edit(&f, SKEP__KIND__KIND_NODE, "n1");
+
+    spec_set_all(&n->base, &f.arena, LABEL "foo");
+    ck_assert_int_eq(dns_node_check(f.s, n, &f.e), -ERR_INVALID);
+    node("n1", LABEL "foo");
+    ck_assert_int_eq(dns_node_check(f.s, n, &f.e), 0);
+}
+
+TEST(the_verdict_does_not_wait_for_the_provider)
+{
+    expect(1, WEB, ALL, "kept");
+    node("n1", "spec.availability=AVAILABILITY_DRAIN");
+    ck_assert_str_eq(judge(WEB).word, "pending");
+    ck_assert_int_eq(judge(WEB).kind, VERDICT_FAULT);
+    node("n1", DOWN);
+    ck_assert_int_eq(judge(WEB).kind, VERDICT_DEAD);
+    node("n2", DOWN);
+    node("n3", DOWN);
+    expect(1, WEB, ALL, "failed");
+    ck_assert_int_eq(judge(WEB).kind, VERDICT_DEAD);
+    node("n3", READY);
+    ck_assert_str_eq(judge(WEB).word, "pending");
+    expect(1, WEB, H3, "kept");
+}
+
+TEST(kept_is_true_at_every_moment_of_a_slow_provider)
+{
+    expect(1, WEB, ALL, "kept");
+    zone.call_ms = 9000;
+    node("n1", LABEL "198.51.100.1");
+    for (int i = 0; i < 100; i++) {
+        if (judge(WEB).kind == VERDICT_FINE)
+            ck_assert_str_eq(judge(WEB).detail, "198.51.100.1, " H2 ", " H3);
+        pass_s(1);
+    }
+    expect(0, WEB, "198.51.100.1 " H2 " " H3, "kept");
+}
+
+TEST(routed_names_are_repaired_before_former_ones_are_removed)
+{
+    route("a", "a.example.com");
+    route("b", "b.example.com");
+    pass_s(600);
+    remove_web();
+    pass_s(59);
+    zone.call_ms = 9000;
+    edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].address=203.0.113.9 floating[0].arrived=true");
+    for (int i = 0; i < 100 && strcmp(records(WEB), ALL) == 0; i++)
+        pass_s(1);
+    ck_assert_str_eq(records("a.example.com"), "203.0.113.9");
+    ck_assert_str_eq(records("b.example.com"), "203.0.113.9");
+    pass_s(300);
+    ck_assert_str_eq(records(WEB), "");
 }
 
 TEST(a_name_gets_only_some_of_many_hosts)
@@ -344,6 +427,48 @@ TEST(only_present_names_and_own_hosts_are_taken_over)
     expect(0, "late.example.com", H1, "foreign");
 }
 
+TEST(a_mixed_name_is_not_taken_over_in_part)
+{
+    by_hand(WEB, "A", H1);
+    by_hand(WEB, "A", "192.0.2.1");
+    ck_assert_int_eq(configure("take_over=true"), 0);
+    ck_assert_ptr_nonnull(strstr(judge(WEB).detail, H1 ", " H2 ", " H3));
+    expect(1, WEB, "192.0.2.1 " H1, "foreign");
+    ck_assert_ptr_null(strstr(judge(WEB).detail, "--take-over"));
+    remove_web();
+    pass_s(300);
+    ck_assert_str_eq(records(WEB), "192.0.2.1 " H1);
+}
+
+TEST(a_foreign_name_keeps_even_the_clusters_records)
+{
+    expect(1, WEB, ALL, "kept");
+    by_hand(WEB, "A", "192.0.2.1");
+    expect(1000, WEB, "192.0.2.1 " ALL, "foreign");
+    node("n1", DOWN);
+    expect(1, WEB, "192.0.2.1 " ALL, "foreign");
+    ck_assert_int_eq(judge(WEB).kind, VERDICT_DEAD);
+    remove_web();
+    pass_s(300);
+    ck_assert_str_eq(records(WEB), "192.0.2.1 " ALL);
+    zone.count--;
+    pass_s(61);
+    ck_assert_str_eq(records(WEB), "");
+}
+
+TEST(an_alias_shares_the_verdict_of_its_name)
+{
+    by_hand("alias.example.com", "CNAME", "Web.example.com.");
+    route("alias", "alias.example.com");
+    expect(1, "alias.example.com", "Web.example.com.", "kept");
+    ck_assert(dns_names_follow(f.s, store_node(f.s, "n2")));
+    node("n1", DOWN);
+    ck_assert_int_eq(judge("alias.example.com").kind, VERDICT_DEAD);
+    by_hand("loop.example.com", "CNAME", "loop.example.com.");
+    route("loop", "loop.example.com");
+    expect(1, "loop.example.com", "loop.example.com.", "foreign");
+}
+
 TEST(a_name_is_taken_from_under_a_foreign_wildcard)
 {
     by_hand("*.example.com", "A", H1);
@@ -361,7 +486,7 @@ TEST(the_clusters_wildcard_covers_a_name)
     route("late", "late.example.com");
     node("n1", DOWN);
     expect(1, "late.example.com", "", "kept");
-    ck_assert_str_eq(dns_name_judge(&f.arena, f.s, "late.example.com").detail, H2 ", " H3);
+    ck_assert_str_eq(judge("late.example.com").detail, H2 ", " H3);
     ck_assert(dns_names_follow(f.s, store_node(f.s, "n2")));
     ck_assert_int_eq(configure("remove=true"), -ERR_PRECONDITION);
 }
@@ -370,8 +495,7 @@ TEST(only_own_records_go_with_their_route)
 {
     expect(1, WEB, ALL, "kept");
     by_hand(WEB, "A", "192.0.2.1");
-    store_tx_remove(f.tx, SKEP__KIND__KIND_SERVICE, "web", 0);
-    apply();
+    remove_web();
     pass_s(59);
     ck_assert_uint_eq(zone.count, 4);
     pass_s(2);
@@ -384,8 +508,7 @@ TEST_LOOP(a_record_that_is_gone_is_not_removed_again, 0, 2)
     expect(1, WEB, ALL, "kept");
     zone.loses_leader = _i == 1;
     zone.records[0].value = H1 "0";
-    store_tx_remove(f.tx, SKEP__KIND__KIND_SERVICE, "web", 0);
-    apply();
+    remove_web();
     pass_s(300);
     ck_assert_str_eq(records(WEB), H1 "0");
     ck_assert_ptr_null(dns_name_find(f.s, WEB));
@@ -470,6 +593,7 @@ TEST(reads_lack_the_credentials)
 static const char *const wrong_settings[] = {
     "settings.provider=--help",
     "settings.provider=gandi",
+    "settings.provider=rfc2136 settings.env[0].key=LEXICON_RFC2136_AUTH_TOKEN",
     "settings.zones[0]=*.example.com",
     "settings.zones[0]=-x.example.com",
     "settings.zones[0]=.",

@@ -1,5 +1,7 @@
-/* What managerd repeats of lexicon's errors. */
-#include "managerd/https/dns/lexicon.h"
+/* What managerd repeats of lexicon's errors, and which listed challenges it takes for its own. */
+#include <string.h>
+
+#include "managerd/https/dns/text_record.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
@@ -20,4 +22,37 @@ TEST_LOOP(an_error_shows_no_credentials, 0, (int)ARRAY_LEN(quotes))
     spec_set_all(&settings.base, &a, "env[1].value=anna env[2].value=anna1984secret");
     ck_assert_str_eq(lexicon_quote(&(struct lexicon){ &a, &settings, NULL }, quotes[_i][0]),
                      quotes[_i][1]);
+}
+
+static const char *const causes[][2] = {
+    { "ValueError: not enough values to unpack (expected 3, got 1)", "ALGORITHM:NAME:SECRET" },
+    { "KeyError: <DNS name md4.>", "ALGORITHM:NAME:SECRET" },
+    { "AuthenticationError: No DDNS server provided, use --ddns-server", "DDNS_SERVER must be" },
+    { "ConnectionRefusedError: [Errno 111] Connection refused", "TCP port 53" },
+    { "OSError: something new", "something new" },
+};
+
+TEST_LOOP(errors_of_ddns_say_what_to_do, 0, (int)ARRAY_LEN(causes))
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__DnsSettings settings = SKEP__DNS_SETTINGS__INIT;
+    const struct lexicon l = { &a, &settings, NULL };
+
+    spec_set(&settings.base, &a, "provider=ddns");
+    ck_assert_ptr_nonnull(strstr(lexicon_explain(&l, 1, causes[_i][0]), causes[_i][1]));
+}
+
+TEST(only_own_marked_challenges_are_leftovers)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    char *mark = text_record_mark(&a, "me", "old"), *lone = text_record_mark(&a, "me", "gone");
+    char *values[] = { arena_printf(&a, "\"%s\"", mark),     (char *)"\"old\"", (char *)"by hand",
+                       text_record_mark(&a, "you", "yours"), (char *)"yours",   lone };
+    const struct provider_answer listed = { .values = values, .count = ARRAY_LEN(values) };
+    char **found;
+
+    ck_assert_uint_eq(text_record_leftovers(&a, "me", &listed, &found), 3);
+    ck_assert_str_eq(found[0], "old");
+    ck_assert_str_eq(found[1], mark);
+    ck_assert_str_eq(found[2], lone);
 }

@@ -42,6 +42,27 @@ TEST(dns_records_come_back_paused)
     ck_assert_uint_eq(store_count(now->s, KIND(DNS_NAME)), 1);
 }
 
+TEST(former_addresses_are_the_records_but_not_the_new_hosts)
+{
+    store_tx_raise(now->tx, LEVEL_6);
+    ck_assert_int_eq(fixture_apply(now, NULL, NULL), 0);
+    edit(&old, KIND(CLUSTER), "former", "dns.provider=ddns spec.floating.addresses[0]=192.0.2.9");
+    add(&old, fixture_node(&old, "home", "home"),
+        "spec.annotations.labels[0].key=public-address spec.annotations.labels[0].value=192.0.2.2");
+    add(&old, MESSAGE_NEW(&old.arena, dns_name), "id=n name=shop.example addresses[0]=192.0.2.1");
+    add(&old, MESSAGE_NEW(&old.arena, dns_name), "id=f name=mail.example state=FOREIGN");
+    back_up(NULL);
+    recover_fully(NULL);
+    const Skep__DnsName *n = (const Skep__DnsName *)store_get(now->s, KIND(DNS_NAME), "n");
+
+    ck_assert_uint_eq(n->n_addresses, 3);
+    ck_assert_str_eq(n->addresses[1], "192.0.2.9");
+    ck_assert_str_eq(n->addresses[2], "192.0.2.2");
+    ck_assert_uint_eq(((const Skep__DnsName *)store_get(now->s, KIND(DNS_NAME), "f"))->n_addresses,
+                      0);
+    ck_assert(!dns_address_is_of_cluster(now->s, "192.0.2.2"));
+}
+
 TEST(users_come_back_expired_with_their_rights)
 {
     edit(&old, KIND(CLUSTER), "former",

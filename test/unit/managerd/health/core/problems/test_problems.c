@@ -65,6 +65,8 @@
     "description.network.mtu=1500 description.floating.statuses[0].address=192.0.2.9 "             \
     "description.floating.statuses[0]."
 #define DNS "dns.zones[0]=web.test dns.generation=1 generation="
+#define PUBLIC "status.address=192.0.2.1 description.network.mtu=1"
+#define KEPT "state=KEPT published[0]="
 #define OWN ROUTE "spec.https.certificate=own"
 
 /* Each row changes a healthy cluster. The task is on m1, and the volume on m2, which is `node`. */
@@ -229,10 +231,15 @@ static const struct row {
     { "", .service = ROUTE },
     { "", .certificate = "error=oops reason=140" },
     { "dns-wrong:web!", .service = ROUTE, .certificate = "error=oops reason=140" },
-    { "", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=KEPT" },
+    { "", .cluster = DNS "1", .service = ROUTE, .node = PUBLIC, .dns_name = KEPT "192.0.2.1" },
+    { "dns-wrong:web!", .cluster = DNS "1", .service = ROUTE, .node = PUBLIC,
+      .dns_name = KEPT "192.0.2.9" },
+    { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .node = PUBLIC },
     { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=FOREIGN" },
     { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=FAILED" },
-    { "dns-left:default", .cluster = DNS "1", .dns_name = "state=FAILED addresses[0]=192.0.2.1" },
+    { "dns-left:default", .cluster = DNS "1",
+      .dns_name = "state=FAILED detail=oops addresses[0]=192.0.2.1" },
+    { "", .cluster = DNS "1", .dns_name = "state=FAILED addresses[0]=192.0.2.1" },
     { "dns-outside:web", .cluster = DNS "1 dns.zones[0]=eb.test", .service = ROUTE },
     { "dns-paused:default", .cluster = DNS "2", .service = ROUTE, .dns_name = "state=FAILED" },
     { "public-address-wrong:m2", .cluster = DNS "1",
@@ -437,6 +444,18 @@ static void expect(int minute, const char *open, const char *recent)
     check_at(NOW_NS + minute * MINUTE_NS);
     ck_assert_str_eq(text_of(p.list->open, p.list->n_open), open);
     ck_assert_str_eq(text_of(p.list->recent, p.list->n_recent), recent);
+}
+
+TEST(a_dns_problem_counts_all_names_of_its_service)
+{
+    build(&(struct row){ .cluster = DNS "1",
+                         .service = ROUTE "spec.https.routes[1]=a.web.test:80 "
+                                          "spec.https.routes[2]=a.web.test/x:80 "
+                                          "spec.https.routes[3]=b.web.test:80 "
+                                          "spec.https.routes[4]=c.web.test:80" });
+    expect(0, "dns-not-kept:web", "");
+    ck_assert_str_eq(p.list->open[0]->summary, "has DNS records that are not kept for a.web.test, "
+                                               "b.web.test, c.web.test and 1 more");
 }
 
 TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
