@@ -12,13 +12,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/session/core/plain.h"
 #include "common/folder.h"
+#include "common/log.h"
+#include "common/spawn.h"
 
 enum {
     SUPERBLOCK_AT = 1024,
     EXT4_MAGIC = 0xef53,
     EXT4_HAS_ERRORS = 2,
     E2FSCK_REPAIRED = 1,
+    E2FSCK_BYTES_MAX = 8192,
     COMMAND_BYTES_MAX = 64,
     DECIMAL = 10,
 };
@@ -54,14 +58,40 @@ static int mount_device(struct work *w, struct err *e)
                device_of(w), w->mount_point);
 }
 
-/* Makes only the repairs that a boot would make unasked. Once the failure is shown, no further run
- * may keep the device from the operator's. */
+static int keep_beginning(void *ctx, int stream, const char *data, size_t size, struct err *e)
+{
+    struct buf *said = ctx;
+
+    (void)stream, (void)e;
+    return buf_append(said, data, MIN(size, (size_t)E2FSCK_BYTES_MAX - said->size));
+}
+
+/* Makes only the repairs that a boot would make unasked. Even those may drop the name of a file
+ * that is beyond repair, so the log gets what was done. e2fsck refuses a mounted device. */
+static bool passes_check(struct work *w)
+{
+    CLEANUP_BUF struct buf said = BUF_INIT(E2FSCK_BYTES_MAX + 1);
+    const struct spawn s = { .argv = (const char *const[]){ "e2fsck", "-fp", device_of(w), NULL },
+                             .streams = { SPAWN_NULL, SPAWN_WITH_ERRORS, SPAWN_PIPE } };
+    const struct spawn_watch watch = { .cancel_fd = &w->cancel_fd,
+                                       .on_data = keep_beginning,
+                                       .ctx = &said };
+    struct child child;
+    int rc = spawn_run(&s, &watch, &child, NULL);
+    char *rest = arena_strdup(&w->arena, buf_str(&said)), quotable[PLAIN_QUOTABLE_MAX];
+
+    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        if (line[0] != '\0')
+            log_warn("mirror.repair", "mirror=%s output=\"%s\"", w->assignment->id,
+                     plain_quotable(quotable, line));
+    }
+    return rc == 0 && child.status <= E2FSCK_REPAIRED;
+}
+
+/* Once the failure is shown, no further run may keep the device from the operator's. */
 static int repair(struct work *w, struct err *e)
 {
-    const char *const argv[] = { "e2fsck", "-fp", device_of(w), NULL };
-
-    if (w->failures < FAILURES_SHOWN &&
-        mirror_program_run(w, argv, NULL, E2FSCK_REPAIRED, NULL) == 0)
+    if (w->failures < FAILURES_SHOWN && passes_check(w))
         return 0;
     return err_set(e, ERR_CORRUPT,
                    "its file system cannot be mounted, and the kernel's log may say why; run "
@@ -93,8 +123,8 @@ int file_system_mount(struct work *w, struct err *e)
         return rc;
     bool has_errors = exists && ((le16toh(sb.state) & EXT4_HAS_ERRORS) != 0 || sb.error_count != 0);
 
-    if (!has_errors && mount_device(w, e) == 0)
-        return 0;
+    if (!has_errors && ((rc = mount_device(w, e)) == 0 || rc == -ERR_CANCELED))
+        return rc;
     rc = repair(w, e);
     return rc < 0 ? rc : mount_device(w, e);
 }

@@ -193,7 +193,7 @@ static int write_metadata(struct work *w, struct err *e)
                               (const char *const[]){ "drbdmeta", "--force", "-", "v08",
                                                      path_of(w, "meta"), "flex-external",
                                                      "restore-md", "/proc/self/fd/0", NULL },
-                              text, 0, e);
+                              text, e);
 }
 
 /* The disk exists from the moment at which "data" has its name. */

@@ -123,10 +123,10 @@ bool disk_is_down(const struct disk *d);
 
 /* ---- programs.c ---- */
 
-/* Fails unless the program ends with a status up to status_max. input may be NULL. */
+/* Fails unless the program ends with status 0. input may be NULL. */
 int mirror_program_run(const struct work *w, const char *const *argv, const char *input,
-                       int status_max, struct err *e) MUST_CHECK;
-#define RUN(w, e, ...) mirror_program_run(w, (const char *const[]){ __VA_ARGS__, NULL }, NULL, 0, e)
+                       struct err *e) MUST_CHECK;
+#define RUN(w, e, ...) mirror_program_run(w, (const char *const[]){ __VA_ARGS__, NULL }, NULL, e)
 /* Returns the number in a file of /sys, or 0. */
 uint64_t sysfs_number(const char *format, ...) PRINTF(1, 2);
 int sysfs_write(const char *path, const char *text, struct err *e) MUST_CHECK;

@@ -31,7 +31,7 @@ static int collect(void *ctx, int stream, const char *data, size_t size, struct 
 
 /* There is no deadline, because a program that waits for a disk cannot be ended anyway. */
 int mirror_program_run(const struct work *w, const char *const *argv, const char *input,
-                       int status_max, struct err *e)
+                       struct err *e)
 {
     char output[OUTPUT_BYTES_MAX + 1] = "";
     /* drbdmeta cannot read a pipe, because it seeks. */
@@ -46,7 +46,7 @@ int mirror_program_run(const struct work *w, const char *const *argv, const char
         return err_errno(e, errno, "write the input of %s", argv[0]);
     int rc = spawn_run(&s, &watch, &child, e);
 
-    if (rc < 0 || child.status <= status_max)
+    if (rc < 0 || child.status == 0)
         return rc;
     size_t size = strlen(output);
 

@@ -121,7 +121,8 @@ bool side_must_let_go(const struct side_facts *f)
 
 bool side_awaits_file_system(const struct side_facts *f)
 {
-    return serves(f) && f->stored->formatted && f->drbd.primary && !side_is_usable(f);
+    return serves(f) && f->stored->formatted && f->drbd.primary && !f->drbd.suspended &&
+           !side_is_usable(f);
 }
 
 bool side_peer_is_silent(const struct side_facts *f)

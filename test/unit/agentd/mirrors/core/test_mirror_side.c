@@ -199,6 +199,9 @@ TEST(a_damaged_file_system_is_mounted_anew_on_the_same_side)
     }
     f.damaged = false;
     ck_assert_int_eq(side_next_for_file_system(&f), SIDE_MOUNT);
+    f.drbd.suspended = true; /* nothing is repaired now, and the error must not say so */
+    ck_assert_int_eq(side_next_for_file_system(&f), SIDE_NONE);
+    ck_assert(!side_awaits_file_system(&f));
 }
 
 static unsigned take(unsigned *number, unsigned choices)
