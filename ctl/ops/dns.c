@@ -27,6 +27,12 @@ const char *dns_floating_warning(struct arena *a, const Skep__Cluster *before,
     }
     if (ended == NULL)
         return NULL;
+    /* The original may still hold the address, and the leader leaves the records alone. */
+    if (before->dns->generation != before->generation)
+        return arena_printf(a,
+                            "This restored cluster no longer holds %s. DNS records that point "
+                            "there stay until you run 'ctl dns configure --take-over'.",
+                            ended);
     return arena_printf(
         a,
         "No host holds %s any more. Visitors whom DNS records send there fail "

@@ -87,7 +87,8 @@ check "a wildcard" route any '*.apps.example.com'
 for name in mail shop mixed alias; do route $name $name.example.com >/dev/null; done
 route other other.test >/dev/null
 eventually 60 "a foreign address is reported" dns_is mail.example.com foreign
-eventually 60 "and records that were made by hand for these hosts" fails_with 'not kept for shop' ctl status
+eventually 60 "and records that were made by hand for these hosts" dns_is shop.example.com foreign
+eventually 30 "which is a problem" fails_with 'not kept for shop' ctl status
 check "and a name in another zone" dns_is other.test outside
 eventually 60 "the wildcard has a record" points_at '*.apps' $M1
 eventually 150 "and gets its certificate" route_is '\*.apps.example.com' ready

@@ -21,3 +21,12 @@ TEST(only_an_address_that_ends_is_named)
     spec_set(&next.base, &a, "addresses[1]=192.0.2.9");
     ck_assert_ptr_null(dns_floating_warning(&a, &cluster, &next));
 }
+
+TEST(a_restored_cluster_promises_no_change)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Cluster cluster = SKEP__CLUSTER__INIT;
+
+    spec_set_all(&cluster.base, &a, "floating[0].address=192.0.2.9 dns.generation=1 generation=2");
+    ck_assert_ptr_nonnull(strstr(dns_floating_warning(&a, &cluster, NULL), "--take-over"));
+}
