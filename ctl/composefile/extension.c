@@ -6,6 +6,7 @@
 #include "common/assert.h"
 #include "ctl/model/https.h"
 #include "ctl/model/specs.h"
+#include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 
 enum { EXTENSION_KEYS_MAX = 128 };
@@ -103,6 +104,56 @@ static int put_secret(struct options *o, const struct stack *stack, struct origi
     return options_put(o, &option, e);
 }
 
+static bool find_volume(const struct stack *stack, const struct value *mount, struct defined *ret)
+{
+    return strcmp(value_get_text(mount, "type"), "volume") == 0 &&
+           stack_find(stack, "volumes", value_get_text(mount, "source"), ret);
+}
+
+static int check_volume(struct arena *a, const struct member *volume, struct err *e)
+{
+    const struct member *all = value_find(volume->value, "x-skep");
+    const char *where = arena_printf(a, "volumes.%s.x-skep", volume->key);
+
+    if (all == NULL || all->value->kind == VALUE_NULL)
+        return 0;
+    if (all->value->kind != VALUE_MAP)
+        return compose_refuse(all, where, e,
+                              "must be a mapping with policy, standby, backup or mirror");
+    for (size_t i = 0; i < all->value->count; i++) {
+        const struct member *m = &all->value->members[i];
+        Skep__Mount *mount;
+
+        if (strcmp(m->key, "backup") == 0)
+            continue;
+        if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0 &&
+            strcmp(m->key, "mirror") != 0)
+            return compose_refuse(m, where, e,
+                                  "unknown key \"%.60s\"; use policy, standby, backup or mirror",
+                                  m->key);
+        const char *text = options_field(a, "type=volume,source=v,target=/v",
+                                         arena_printf(a, "volume-%s", m->key), m->value->text);
+        int rc = parse_mount(a, text, "/", &mount, e);
+
+        if (rc < 0)
+            return compose_blame(m, where, rc, e);
+    }
+    return 0;
+}
+
+int extension_check_volumes(const struct stack *stack, const struct value *service, struct err *e)
+{
+    const struct value *mounts = value_at(service, "volumes");
+    struct defined volume;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < mounts->count; i++) {
+        if (find_volume(stack, mounts->members[i].value, &volume))
+            rc = check_volume(&stack->ctl->arena, volume.from, e);
+    }
+    return rc;
+}
+
 /* Adds the backup schedules that the top-level volumes of a service's mounts have. */
 static int put_volume_backups(struct options *o, const struct stack *stack,
                               const struct value *mounts, struct err *e)
@@ -112,11 +163,9 @@ static int put_volume_backups(struct options *o, const struct stack *stack,
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && mounts != NULL && i < mounts->count; i++) {
-        const struct value *mount = mounts->members[i].value;
         struct defined volume;
 
-        if (strcmp(value_get_text(mount, "type"), "volume") != 0 ||
-            !stack_find(stack, "volumes", value_get_text(mount, "source"), &volume))
+        if (!find_volume(stack, mounts->members[i].value, &volume))
             continue;
         const struct member *m = value_find(value_at(volume.from->value, "x-skep"), "backup");
         struct origin option = { .flag = "backup-volume", .from = m };

@@ -20,6 +20,10 @@ bool extension_names_secret(const struct member *setting);
 /* Looks at a member whose key begins with "x-", in the record `where` that the parent describes. */
 void extension_warn(struct compose *c, const struct key *parent, const struct member *m,
                     const char *where);
+/* Checks the `x-skep` of the volumes that a service mounts. An error names the setting's own line,
+ * which may be in another file than the mount. */
+int extension_check_volumes(const struct stack *stack, const struct value *service,
+                            struct err *e) MUST_CHECK;
 /* Adds the options for the `x-skep` of a service, if it has one. where is the service's path. */
 int extension_put(struct options *o, const struct stack *stack, const struct value *service,
                   const char *where, struct err *e) MUST_CHECK;

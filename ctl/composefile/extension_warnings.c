@@ -8,6 +8,8 @@
 #include "ctl/composefile/extension.h"
 #include "ctl/show/terminal.h"
 
+#define TOP_ADVICE "the top of a file takes only \"x-skep: {mirror: SIZE}\""
+
 static bool is_misspelled(struct arena *a, const struct member *m)
 {
     char *lower = arena_strdup(a, m->key);
@@ -86,6 +88,7 @@ static bool is_like_mirror(const char *key)
 static bool check_top(struct compose *c, const struct member *m)
 {
     bool meant = false;
+    bool works = strcmp(m->key, "x-skep") == 0 && value_find(m->value, "mirror") != NULL;
 
     for (size_t i = 0; m->value->kind == VALUE_MAP && i < m->value->count; i++)
         meant |= is_like_mirror(m->value->members[i].key);
@@ -93,10 +96,9 @@ static bool check_top(struct compose *c, const struct member *m)
         const struct member *setting = &m->value->members[i];
 
         if (strcmp(m->key, "x-skep") != 0 || strcmp(setting->key, "mirror") != 0)
-            compose_warn(c, setting,
-                         "%s.%s has no effect; the top of a file takes only \"x-skep: {mirror: "
-                         "SIZE}\"",
-                         terminal_line(c->arena, m->key), terminal_line(c->arena, setting->key));
+            compose_warn(c, setting, "%s.%s has no effect%s; " TOP_ADVICE,
+                         terminal_line(c->arena, m->key), terminal_line(c->arena, setting->key),
+                         !works && is_like_mirror(setting->key) ? ", so it mirrors NO DATA" : "");
     }
     return meant;
 }
@@ -115,9 +117,13 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
         check_schedules(c, m->value, here);
     else if (is_read && is_misspelled(c->arena, m))
         compose_warn(c, m, "%s has no effect; write x-skep", terminal_line(c->arena, here));
-    else if (exact || (where[0] != '\0' && is_misspelled(c->arena, m)))
-        compose_warn(
-            c, m, "%s has no effect; put x-skep directly under a service or a top-level volume%s",
-            terminal_line(c->arena, here),
-            where[0] == '\0' ? ", and give a fragment for anchors another name" : "");
+    else if (exact && where[0] == '\0')
+        compose_warn(c, m,
+                     "x-skep has no effect; " TOP_ADVICE ". Put other keys under a service or a "
+                     "top-level volume, and give a fragment for anchors another name");
+    else if (where[0] != '\0' && is_misspelled(c->arena, m))
+        compose_warn(c, m,
+                     "%s has no effect; put x-skep directly under a service or a top-level volume, "
+                     "or for a mirror at the top of the file",
+                     terminal_line(c->arena, here));
 }

@@ -22,32 +22,17 @@ static const struct {
     { "tmpfs", "size", "tmpfs-size" },
 };
 
-/* Adds the settings under a top-level volume's x-skep. */
-static int add_settings(struct arena *a, const struct value *volume, const char **text,
-                        struct err *e)
+/* Adds the settings under a top-level volume's x-skep, which extension_check_volumes() has seen. */
+static void add_settings(struct arena *a, const struct value *volume, const char **text)
 {
-    const struct value *settings = value_get(volume, "x-skep");
+    const struct value *settings = value_at(volume, "x-skep");
 
-    if (settings == NULL || settings->kind == VALUE_NULL)
-        return 0;
-    if (settings->kind != VALUE_MAP)
-        return err_set(
-            e, ERR_INVALID,
-            "x-skep of its volume must be a mapping with policy, standby, backup or mirror");
-    for (size_t i = 0; i < settings->count; i++) {
+    for (size_t i = 0; settings->kind == VALUE_MAP && i < settings->count; i++) {
         const struct member *m = &settings->members[i];
 
-        if (strcmp(m->key, "backup") == 0) /* see extension_put() */
-            continue;
-        if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0 &&
-            strcmp(m->key, "mirror") != 0)
-            return err_set(e, ERR_INVALID,
-                           "x-skep of its volume has the unknown key \"%.60s\"; use policy, "
-                           "standby, backup or mirror",
-                           m->key);
-        *text = options_field(a, *text, arena_printf(a, "volume-%s", m->key), m->value->text);
+        if (strcmp(m->key, "backup") != 0) /* see extension_put() */
+            *text = options_field(a, *text, arena_printf(a, "volume-%s", m->key), m->value->text);
     }
-    return 0;
 }
 
 /* A volume of the top level: its name, and how an engine that lacks it makes it. */
@@ -63,10 +48,9 @@ static int add_volume(const struct stack *s, const char *source, const char **te
                        "volume \"%.60s\" is not defined; add it to the top-level volumes", source);
     *text = options_field(a, *text, "source", d.name);
     volume = d.from->value;
-    int rc = add_settings(a, volume, text, e);
-
-    if (rc < 0 || d.external)
-        return rc;
+    add_settings(a, volume, text);
+    if (d.external)
+        return 0;
     if (value_get(volume, "driver") != NULL)
         *text = options_field(a, *text, "volume-driver", value_get_text(volume, "driver"));
     strings_add(a, &parts, *text);

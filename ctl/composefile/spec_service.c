@@ -412,6 +412,8 @@ static int put_all(struct service *s, struct err *e)
     if (rc == 0)
         rc = put_ports(s, value_get(service, "ports"), e);
     if (rc == 0)
+        rc = extension_check_volumes(s->stack, service, e);
+    if (rc == 0)
         rc = put_items(s, "volumes", "mount", volume_item, e);
     if (rc == 0)
         rc = put_items(s, "tmpfs", "mount", tmpfs_item, e);

@@ -1,4 +1,5 @@
 /* Reads a service's wish for a mirror, from its option and from JSON. */
+#include <string.h>
 #include <strings.h>
 
 #include "common/message.h"
@@ -11,6 +12,10 @@ int parse_mirror_size(const char *text, uint64_t *ret_bytes, struct err *e)
 
     if (strcasecmp(text, "false") != 0 && (text_parse_bytes(text, &bytes, NULL) < 0 || bytes < 0))
         return err_set(e, ERR_INVALID, "write the mirror's size, such as 20G, or false for none");
+    /* A large number may be meant as bytes. The managers know the exact limits. */
+    if (bytes < 1 << 20 && text[strspn(text, "0123456789.")] == '\0' &&
+        strpbrk(text, "123456789") != NULL)
+        return err_set(e, ERR_INVALID, "the mirror's size lacks its unit; write it as in 20G");
     *ret_bytes = (uint64_t)bytes;
     return 0;
 }

@@ -558,9 +558,9 @@ TEST(a_mirror_does_not_let_a_checkout_replace_a_folder_in_use)
 TEST(a_folder_that_is_larger_than_its_mirror_is_refused)
 {
     storage.available = true;
-    ck_assert_int_eq(place("volumes: ['./site:/s'], x-skep: {mirror: 4}", ""), -ERR_PRECONDITION);
+    ck_assert_int_eq(place("volumes: ['./site:/s'], x-skep: {mirror: 4b}", ""), -ERR_PRECONDITION);
     assert_has(e.message, "./site has 5");
-    ck_assert_int_eq(place("volumes: ['./site:/s'], x-skep: {mirror: 5}", ""), 0);
+    ck_assert_int_eq(place("volumes: ['./site:/s'], x-skep: {mirror: 5b}", ""), 0);
 }
 
 static struct folder_sent *remember_volume(const char *path, bool is_file)

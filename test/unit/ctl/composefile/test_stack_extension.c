@@ -81,6 +81,8 @@ static const char *example(const struct field *f)
         return "['A: b']";
     if (strcmp(f->x_skep, "backup_volume") == 0)
         return "[data=off]";
+    if (strcmp(f->x_skep, "mirror") == 0)
+        return "1G";
     if (f->words != NULL)
         return f->words[1].text;
     if (f->flag.kind == FLAG_BOOL)

@@ -163,7 +163,30 @@ TEST_LOOP(a_size_is_needed, 0, 2)
 TEST(a_misspelled_line_is_named)
 {
     ck_assert_int_eq(plan(false, "x-skep: {miror: 2G}\n" SERVICE(DATA), NULL), 0);
-    assert_has(said, "x-skep.miror has no effect");
+    assert_has(said, "x-skep.miror has no effect, so it mirrors NO DATA");
+    ck_assert_int_eq(plan(false, "x-skep: 2G\n" SERVICE(DATA), NULL), 0);
+    assert_has(said, "x-skep has no effect; the top of a file takes only \"x-skep: {mirror: SIZE}");
+}
+
+TEST_LOOP(a_size_needs_its_unit, 0, 3)
+{
+    const char *const files[] = { "x-skep: {mirror: 1}\n" SERVICE(DATA),
+                                  "x-skep: {mirror: 0.4}\n" SERVICE(DATA),
+                                  SERVICE(DATA ", x-skep: {mirror: 20}") };
+
+    ck_assert_int_eq(plan(false, files[_i], NULL), -ERR_INVALID);
+    assert_has(arena_printf(&c.arena, "%s%s", said, e.message), "lacks its unit");
+    ck_assert_int_eq(plan(false, "x-skep: {mirror: 2147483648}\n" SERVICE(DATA), NULL), 0);
+    ck_assert_int_eq(plan(false, "x-skep: {mirror: 0}\n" SERVICE(DATA), NULL), 0);
+}
+
+TEST_LOOP(a_bad_setting_of_a_volume_is_blamed_on_its_own_line, 0, 4)
+{
+    const char *over = _i < 2 ? "\n\nvolumes: {v: {x-skep: {mirror: 1G}}}"
+                              : "\n\nvolumes: {v: {x-skep: {polcy: wait}}}";
+
+    ck_assert_int_eq(plan(_i % 2 == 1, SERVICE(DATA), over), -ERR_INVALID);
+    assert_has(arena_printf(&c.arena, "%s%s", said, e.message), ":3: volumes.v.x-skep: ");
 }
 
 TEST(changes_are_announced_and_no_mirror_ends_by_accident)
