@@ -49,10 +49,13 @@ int access_check_action(const struct access *who, Skep__Method method, const cha
         return 0;
     if (action == NULL)
         action = row->action;
+    /* The role is checked before the request, which would tell these two apart. */
+    const char *also = method == SKEP__METHOD__METHOD_PLAN ? " or 'node what-if'" : "";
+
     if (!is_user)
-        return err_set(e, ERR_PERMISSION, "read-only access does not allow '%s'", action);
-    return err_set(e, ERR_PERMISSION, "user %.64s has the role %s, which does not allow '%s'; %s",
-                   who->name, access_role_name(who->role), action,
+        return err_set(e, ERR_PERMISSION, "read-only access does not allow '%s'%s", action, also);
+    return err_set(e, ERR_PERMISSION, "user %.64s has the role %s, which does not allow '%s'%s; %s",
+                   who->name, access_role_name(who->role), action, also,
                    row->roles == ROLES_NO_USER ? "only nodes call it" : "ask an admin");
 }
 

@@ -387,6 +387,12 @@ static int check(Skep__Method method, const void *request)
     return access_check(&(struct access_call){ f.s, env.who, method, request, &f.arena }, &e);
 }
 
+TEST(a_viewer_learns_that_what_if_is_refused)
+{
+    ck_assert_int_eq(access_check_role(&viewer, METHOD(PLAN), &e), -ERR_PERMISSION);
+    ck_assert_ptr_nonnull(strstr(e.message, "'dry run' or 'node what-if'; ask an admin"));
+}
+
 TEST(objects_of_other_stacks_are_not_found)
 {
     env.who = &deployer;
