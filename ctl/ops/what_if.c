@@ -116,7 +116,21 @@ static json_t *image_json(struct arena *a, const Skep__LostImage *m)
                      names_json(a, m->services, m->n_services));
 }
 
-static json_t *entrances_json(struct arena *a, const Skep__PlanLoss *loss)
+/* The managers miss one of theirs before its node is down. */
+static bool is_unreachable(const struct objects *nodes, const char *hostname)
+{
+    for (size_t i = 0; i < nodes->count; i++) {
+        const Skep__Node *n = nodes->items[i]->node;
+
+        if (n != NULL && n->manager != NULL && strcmp(node_name(n), hostname) == 0 &&
+            n->manager->reachability == SKEP__REACHABILITY__REACHABILITY_UNREACHABLE)
+            return hostname[0] != '\0';
+    }
+    return false;
+}
+
+static json_t *entrances_json(struct arena *a, const struct objects *nodes,
+                              const Skep__PlanLoss *loss)
 {
     static const char *const outcomes[] = {
         [SKEP__LOST_ENTRANCE__FATE__FAILS] = "fail",
@@ -132,10 +146,11 @@ static json_t *entrances_json(struct arena *a, const Skep__PlanLoss *loss)
         const char *outcome = outcomes[(size_t)n->fate < ARRAY_LEN(outcomes) ? n->fate : 0];
 
         (void)json_array_append_new(
-            list, json_pack("{sososssosIsb}", "Address", text_json(a, n->address), "Node",
+            list, json_pack("{sososssosIsbsb}", "Address", text_json(a, n->address), "Node",
                             text_json(a, n->hostname), "Outcome", outcome, "NextNode",
                             text_json(a, n->next_hostname), "TTLSeconds",
-                            (json_int_t)n->ttl_seconds, "ByHook", n->by_hook));
+                            (json_int_t)n->ttl_seconds, "ByHook", n->by_hook, "NextUnreachable",
+                            is_unreachable(nodes, n->next_hostname)));
     }
     return list;
 }
@@ -156,7 +171,7 @@ json_t *what_if_report(struct arena *a, const struct objects *nodes,
                      managers_json(nodes, request), "Services", services, "VolumeCount",
                      (json_int_t)loss->volume_count, "Volumes", volumes, "ImageCount",
                      (json_int_t)loss->image_count, "Images", images, "Incomplete",
-                     text_json(a, plan->incomplete), "Entrances", entrances_json(a, loss));
+                     text_json(a, plan->incomplete), "Entrances", entrances_json(a, nodes, loss));
 }
 
 int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t **ret,

@@ -42,6 +42,11 @@ static const char *joined(struct printer *p, const json_t *names)
                                                               json_array_size(names) - NAMES_MAX);
 }
 
+static bool keeps_majority(const json_t *report)
+{
+    return json_is_true(json_object_get(json_object_get(report, "Managers"), "KeepMajority"));
+}
+
 static void print_managers(struct printer *p, const json_t *m)
 {
     bool keep = json_is_true(json_object_get(m, "KeepMajority"));
@@ -256,32 +261,40 @@ static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
 static void print_mirrors(struct printer *p, const json_t *report)
 {
     const json_t *list = json_object_get(report, "Mirrors");
-    const json_t *keep = json_object_get(json_object_get(report, "Managers"), "KeepMajority");
     size_t count = json_array_size(list), shown = MIN(count, (size_t)LINES_MAX);
 
     if (count > 0)
         (void)fprintf(p->out, "\n%zu mirror%s would lose a host:\n", count, count == 1 ? "" : "s");
     for (size_t i = 0; i < shown; i++)
-        print_mirror(p, json_array_get(list, i), json_is_true(keep));
+        print_mirror(p, json_array_get(list, i), keeps_majority(report));
     print_more(p, (long long)(count - shown));
 }
 
 /* ---- visitors ---- */
 
-static const char *entrance_text(struct arena *a, const json_t *entrance)
+static const char *entrance_text(struct arena *a, const json_t *entrance, bool has_leader)
 {
     const char *outcome = json_member_text(entrance, "Outcome");
     const char *address = json_member_text(entrance, "Address");
     const char *node = json_member_text(entrance, "Node");
     const char *next = json_member_text(entrance, "NextNode");
     bool by_hook = json_is_true(json_object_get(entrance, "ByHook"));
+    const char *doubt =
+        json_is_true(json_object_get(entrance, "NextUnreachable"))
+            ? arena_printf(a, ". But %s is unreachable now, so its visitors may FAIL", next)
+            : "";
 
     if (strcmp(outcome, "stay") == 0)
-        return arena_printf(a, "The floating address %s would stay on %s", address, next);
+        return arena_printf(a, "The floating address %s would stay on %s%s", address, next, doubt);
+    if (strcmp(outcome, "move") == 0 && !has_leader)
+        return arena_printf(a,
+                            "Visitors of the floating address %s would FAIL, because it cannot "
+                            "move to %s until there is a majority",
+                            address, next);
     if (strcmp(outcome, "move") == 0)
         return arena_printf(
-            a, "The floating address %s would move to %s%s, and its open connections would end",
-            address, next, by_hook ? " if the hook succeeds" : "");
+            a, "The floating address %s would move to %s%s, and its open connections would end%s",
+            address, next, by_hook ? " if the hook succeeds" : "", doubt);
     if (strcmp(outcome, "strand") == 0)
         return arena_printf(
             a, "No host could take the floating address %s, so its visitors would FAIL", address);
@@ -289,18 +302,22 @@ static const char *entrance_text(struct arena *a, const json_t *entrance)
 
     if (strcmp(outcome, "dns") != 0)
         return own;
+    if (!has_leader)
+        return arena_printf(a, "%s, and the DNS records would lead there until there is a majority",
+                            own);
     return arena_printf(
         a, "%s; those of routes would find other hosts after the DNS records' TTL of %lld s", own,
         number_at(entrance, "TTLSeconds"));
 }
 
-static void print_entrances(struct printer *p, const json_t *list)
+static void print_entrances(struct printer *p, const json_t *report)
 {
+    const json_t *list = json_object_get(report, "Entrances");
     size_t count = json_array_size(list), shown = MIN(count, (size_t)LINES_MAX);
 
     for (size_t i = 0; i < shown; i++)
         (void)fprintf(p->out, "%s%s.\n", i == 0 ? "\n" : "",
-                      entrance_text(&p->arena, json_array_get(list, i)));
+                      entrance_text(&p->arena, json_array_get(list, i), keeps_majority(report)));
     print_more(p, (long long)(count - shown));
 }
 
@@ -333,7 +350,7 @@ void what_if_print(FILE *out, const json_t *report)
     if (moves > 0)
         (void)fprintf(out, "The report assumes that the registries still supply the images that no "
                            "remaining node has.\n");
-    print_entrances(&p, json_object_get(report, "Entrances"));
+    print_entrances(&p, report);
     if (json_member_text(report, "Incomplete")[0] != '\0')
         (void)fprintf(out, "The report is incomplete: %s\n",
                       json_member_text(report, "Incomplete"));

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/node.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/visitors.h"
@@ -38,14 +39,16 @@ static void add_hosts(struct loss *l)
         return;
     for (size_t i = 0; i < MIN(l->node_count, (size_t)LOSS_LISTED_MAX); i++) {
         const Skep__Node *node = store_node(s, l->node_ids[i]);
+        struct ip ips[PUBLIC_ADDRESSES_MAX];
 
         if (node == NULL)
             continue;
         Skep__LostEntrance *entrance =
             add(l, node->status != NULL ? node->status->address : "", object_name(&node->base));
 
-        /* With floating addresses the records name those, and do not change. */
-        if (floating_settings(s)->n_addresses == 0 && dns_names_follow(s, node)) {
+        /* The records do not change if they name floating addresses, or do not name this host. */
+        if (floating_settings(s)->n_addresses == 0 && dns_node_addresses(node, ips) > 0 &&
+            dns_names_follow(s, node)) {
             entrance->fate = FATE(DNS_FOLLOWS);
             entrance->ttl_seconds = dns_settings_ttl_s(dns_settings_of(s));
         }
@@ -63,7 +66,8 @@ static void add_floating(struct loss *l)
         Skep__LostEntrance *entrance = add(l, next->address, now != NULL ? now->hostname : "");
 
         entrance->next_hostname = arena_strdup(l->arena, next->hostname);
-        if (next->node_id[0] == '\0')
+        /* A holder that is not ready keeps the address only because no other host can take it. */
+        if (!node_is_ready(store_node(s, next->node_id)))
             entrance->fate = FATE(STRANDED);
         else if (now != NULL && strcmp(now->node_id, next->node_id) == 0)
             entrance->fate = FATE(STAYS);

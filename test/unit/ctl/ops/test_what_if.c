@@ -1,5 +1,6 @@
 /* `node what-if` from the leader's plan to the printed report: what the story what_if.txt does not
  * show. */
+#include "common/message.h"
 #include "ctl/ops/what_if.h"
 #include "ctl/show/what_if.h"
 #include "test/lib/disks_rig.h"
@@ -11,13 +12,15 @@
     "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
 static struct arena arena;
-static struct objects listed; /* the nodes, as ctl gets them */
+static struct objects listed;        /* the nodes, as ctl gets them */
+static Skep__LostEntrance *entrance; /* replaces those of the plan */
 
 static void teardown_all(void)
 {
     teardown();
     arena_deinit(&arena);
     listed = (struct objects){ 0 };
+    entrance = NULL;
 }
 
 /* One letter for each of n0, n1…: Leader, Reachable, Unreachable, Joining, or Worker. */
@@ -59,6 +62,10 @@ static const char *what_if(const char *roles, const char *first, const char *sec
     request.lost_nodes = plan.lost_nodes;
     request.n_lost_nodes = plan.lost_count;
     list_nodes(roles);
+    if (entrance != NULL) {
+        plan.answer.loss->entrances = &entrance;
+        plan.answer.loss->n_entrances = 1;
+    }
     json_t *report = what_if_report(&arena, &listed, &request, &plan.answer);
 
     what_if_print(out, report);
@@ -83,6 +90,21 @@ TEST(the_majority_is_counted)
     contains(what_if("LJWW", "n1", NULL), "keep their majority: 1 of 1");
     lose("n3");
     contains(what_if("LRRW", "n3", NULL), "Node n3 is down already.");
+}
+
+TEST(visitors_need_a_majority_and_a_holder_that_answers)
+{
+    entrance = MESSAGE_NEW(&arena, lost_entrance);
+    entrance->address = (char *)"192.0.2.9";
+    entrance->next_hostname = (char *)"n2";
+    entrance->fate = SKEP__LOST_ENTRANCE__FATE__MOVES;
+    contains(what_if("LRRW", "n0", NULL), "would move to n2, and its open connections would end.");
+    contains(what_if("LRRW", "n0", "n1"), "192.0.2.9 would FAIL, because it cannot move to n2");
+    entrance->fate = SKEP__LOST_ENTRANCE__FATE__STAYS;
+    contains(what_if("LRRW", "n3", NULL), "would stay on n2.\n");
+    contains(what_if("LRUW", "n3", NULL), "would stay on n2. But n2 is unreachable now");
+    entrance->fate = SKEP__LOST_ENTRANCE__FATE__DNS_FOLLOWS;
+    contains(what_if("LRRW", "n0", "n1"), "would lead there until there is a majority");
 }
 
 TEST(a_standby_copy_has_an_age)
