@@ -40,7 +40,7 @@ static void on_address(void *ctx, const struct nlmsghdr *nlh)
     struct addresses *all = ctx;
 
     if (nlh == NULL) {
-        all->count = 0;
+        all->count = all->engine_count = 0;
         return;
     }
     const struct ifaddrmsg *m = mnl_nlmsg_get_payload(nlh);
@@ -59,10 +59,14 @@ static void on_address(void *ctx, const struct nlmsghdr *nlh)
     if (!nl_copy(local != NULL ? local : nl_attribute(nlh, sizeof(*m), IFA_ADDRESS),
                  a.net.address.bytes, ip_bytes(&a.net.address)))
         return;
-    if (!a.floats &&
-        (ip_is_loopback(&a.net.address) || ip_is_link_local(&a.net.address) ||
-         (is_v6 && (m->ifa_flags & IFA_F_TEMPORARY) != 0) || is_engine_bridge(m->ifa_index)))
+    if (!a.floats && (ip_is_loopback(&a.net.address) || ip_is_link_local(&a.net.address) ||
+                      (is_v6 && (m->ifa_flags & IFA_F_TEMPORARY) != 0)))
         return;
+    if (!a.floats && is_engine_bridge(m->ifa_index)) {
+        if (all->engine_count < ADDRESSES_MAX)
+            all->of_engine[all->engine_count++] = a.net;
+        return;
+    }
     if (is_v6 && a.net.prefix == ip_bits(&a.net.address)) /* DHCPv6 leaves the prefix to routers */
         a.net.prefix = LINK_PREFIX_V6;
     /* The last places are kept for floating addresses. */
@@ -75,7 +79,7 @@ int addresses_load(struct nl *n, struct addresses *ret, struct err *e)
     const struct ifaddrmsg all = { .ifa_family = AF_UNSPEC };
     struct nl_request r;
 
-    ret->count = 0;
+    ret->count = ret->engine_count = 0;
     (void)nl_request(&r, RTM_GETADDR, NLM_F_DUMP, &all, sizeof(all));
     return nl_ask(n, &r, on_address, ret, e);
 }

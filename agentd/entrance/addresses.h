@@ -15,10 +15,12 @@ struct host_address {
     bool floats;
 };
 
-/* Leaves out the addresses that no visitor uses: local and temporary ones, and the engine's. */
+/* Leaves out the addresses that no visitor uses: local and temporary ones. */
 struct addresses {
     struct host_address items[ADDRESSES_MAX]; /* in the kernel's order */
     size_t count;
+    struct ip_net of_engine[ADDRESSES_MAX]; /* those of its bridges */
+    size_t engine_count;
 };
 
 struct gateway {

@@ -6,13 +6,15 @@
 
 #include "agentd/entrance/addresses.h"
 #include "agentd/entrance/handover.h"
+#include "agentd/entrance/probe.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/model/subnet_edge.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 
 enum {
-    CHECK_MS = 250,       /* between comparisons with the kernel on a host that has an address */
+    CHECK_MS = 250, /* between comparisons with the kernel while a host has or probes an address */
     STAND_BY_MS = 1000,   /* on the other hosts */
     ANNOUNCEMENTS = 8,    /* after a change, one with each comparison */
     RETRY_MS = 30 * 1000, /* a host that failed to add an address offers itself again */
@@ -38,6 +40,7 @@ struct slot {
     struct err error, failure; /* the second lasts until retry_ms */
     uint64_t retry_ms;
     bool announcing_fails;
+    struct probe probe;
 };
 
 struct entrance {
@@ -57,14 +60,6 @@ static struct slot *slot_of(struct entrance *en, const struct ip *ip)
 }
 
 /* ---- where an address goes ---- */
-
-static bool is_edge(const struct ip_net *link, const struct ip *ip)
-{
-    const struct ip first = ip_net_base(link).address, last = ip_net_last(link);
-
-    return ip_net_size(link) > 2 &&
-           (ip_equal(ip, &first) || (ip->family == IP_V4 && ip_equal(ip, &last)));
-}
 
 /* Returns the device whose subnet has the address, or else that of the default route. It returns 0
  * with s->error if the host cannot have the address. */
@@ -86,10 +81,14 @@ static int choose_device(struct entrance *en, struct slot *s)
     int device = link != NULL ? link->device : gateway.device;
 
     s->link_address = link != NULL ? link->net.address : (struct ip){ 0 };
-    if (link != NULL && is_edge(&link->net, &s->ip))
+    if (link != NULL && subnet_is_edge(&link->net, &s->ip))
         mistake = "it is the first or the last address of its subnet";
     if (device == 0)
         mistake = "no subnet of the host has it, and there is no default route";
+    for (size_t i = 0; link == NULL && i < en->found.engine_count; i++) {
+        if (ip_net_has(&en->found.of_engine[i], &s->ip))
+            mistake = "it lies in a subnet of the host's Docker Engine";
+    }
     if (mistake == NULL)
         return device;
     (void)err_set(&s->error, ERR_INVALID, "%s", mistake);
@@ -177,6 +176,18 @@ static void announce(struct entrance *en, struct slot *s)
     s->announcing_fails = fails;
 }
 
+/* KEEP without rivals says that nobody should answer for the address. No other role waits for a
+ * probe, because a holder that is cut off still answers. */
+static void check_unused(struct entrance *en, struct slot *s, int device)
+{
+    if (device == 0 || s->role != ROLE(KEEP) || s->rivals > 0 || s->wanted || s->error.code != 0) {
+        s->probe = (struct probe){ 0 };
+        return;
+    }
+    probe_step(&s->probe, &en->nl, &s->ip, device, loop_now_ms(en->loop));
+    s->error = s->probe.error;
+}
+
 /* The rules are there before the address comes, and go after it has gone. */
 static void compare(struct entrance *en, struct slot *s)
 {
@@ -189,7 +200,8 @@ static void compare(struct entrance *en, struct slot *s)
     bool hides = is_on_link && s->role == ROLE(FINISH) && s->wanted;
 
     if (device != 0 && addresses_check_device(&en->nl, device, &s->error) < 0)
-        s->announcements_left = ANNOUNCEMENTS; /* for when the carrier is back */
+        s->announcements_left = ANNOUNCEMENTS;    /* for when the carrier is back */
+    check_unused(en, s, is_on_link ? device : 0); /* a router may answer for other subnets */
     if (relays)
         handover_relay(&en->handover, &s->ip, &s->former);
     if (hides && none.family == IP_V4)
@@ -227,7 +239,8 @@ static void report(struct entrance *en)
                      arena_strdup(&a, ip_net_format(&en->found.items[i].net, text)));
     }
     for (struct slot *s = en->slots; s < en->slots + ARRAY_LEN(en->slots); s++) {
-        if (s->ip.family == 0)
+        /* The leader gives an address only to a host that has reported on it. */
+        if (s->ip.family == 0 || probe_is_pending(&s->probe))
             continue;
         Skep__FloatingStatus *status = MESSAGE_NEW(&a, floating_status);
 
@@ -247,13 +260,17 @@ static bool load(struct entrance *en)
            addresses_load(&en->nl, &en->found, NULL) == 0;
 }
 
+static bool is_busy(const struct slot *s)
+{
+    return s->wanted || probe_is_pending(&s->probe);
+}
+
 /* Rests until the next assignment once neither the cluster nor the kernel has a floating address.
  */
 static void check(void *ctx, uint64_t now_ms)
 {
     struct entrance *en = ctx;
     bool loaded = load(en), goes_on = !loaded || has_address(en);
-    bool is_wanted = en->slots[0].wanted || en->slots[1].wanted;
 
     if (loaded) {
         for (size_t i = 0; i < en->found.count; i++)
@@ -263,8 +280,9 @@ static void check(void *ctx, uint64_t now_ms)
         report(en);
     }
     if (goes_on) {
-        loop_timer_set(en->loop, &en->timer, now_ms + (is_wanted ? CHECK_MS : STAND_BY_MS), check,
-                       en);
+        bool soon = is_busy(&en->slots[0]) || is_busy(&en->slots[1]);
+
+        loop_timer_set(en->loop, &en->timer, now_ms + (soon ? CHECK_MS : STAND_BY_MS), check, en);
     } else {
         loop_timer_cancel(en->loop, &en->timer);
         handover_deinit(&en->handover);

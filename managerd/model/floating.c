@@ -5,6 +5,7 @@
 #include "common/model/level.h"
 #include "common/model/node.h"
 #include "managerd/model/visitors.h"
+#include "managerd/store/levels.h"
 
 static const Skep__Node *next_node(const struct store *s, const Skep__Node *node)
 {
@@ -106,6 +107,16 @@ bool floating_has_link(const struct store *s, const char *address)
             if (ip_net_parse(report->own_addresses[i], &link, NULL) == 0 && ip_net_has(&link, &ip))
                 return true;
         }
+    }
+    return false;
+}
+
+bool floating_lacks_reports(const struct store *s, const char *address)
+{
+    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+        if (node_is_ready(node) && level_of_node(node) >= LEVEL_6 &&
+            floating_status(node, address) == NULL)
+            return true;
     }
     return false;
 }

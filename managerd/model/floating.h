@@ -25,6 +25,8 @@ bool floating_is_own(const Skep__Node *node, const struct ip *ip);
 const Skep__Node *floating_owner(const struct store *s, const char *address);
 /* Tells whether any node has said that it is on the address's link. */
 bool floating_has_link(const struct store *s, const char *address);
+/* Tells whether a ready node is still checking the address. */
+bool floating_lacks_reports(const struct store *s, const char *address);
 
 /* Returns NULL if the node can hold the address now. Otherwise it returns why not, in words that
  * continue the node's name. */

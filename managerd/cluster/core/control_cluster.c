@@ -160,6 +160,7 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
         return rc;
     if (req->move_networks)
         control_networks_move(env, tx);
+    control_floating_await_hook(env, &cluster);
     store_tx_update(tx, &cluster.base, old->meta->version, 0);
     subject->id = id_from_str(old->id);
     return 0;

@@ -1,7 +1,10 @@
 #include "managerd/cluster/core/control_floating.h"
 
+#include "common/model/subnet_edge.h"
 #include "common/text_list.h"
 #include "managerd/model/floating.h"
+
+#define ENGINE_SUBNET "172.17.0.0/16" /* of docker0, unless the engine is told otherwise */
 
 static const char *subnet_with(Skep__IpamConfig *const *ipam, size_t count, const struct ip *ip)
 {
@@ -32,6 +35,32 @@ static bool has_route(const struct store *s, const char *address)
         }
     }
     return false;
+}
+
+/* The agents judge exactly, but only after the present address has been given up. */
+static int check_routes(const Skep__Node *node, const char *address, struct err *e)
+{
+    const Skep__NodeNetwork *n = node->description != NULL ? node->description->network : NULL;
+    struct ip_net route;
+    struct ip ip, own;
+
+    for (size_t i = 0; n != NULL && i < n->n_routes; i++) {
+        if (ip_parse(address, &ip, NULL) < 0 || ip_net_parse(n->routes[i], &route, NULL) < 0 ||
+            !ip_net_has(&route, &ip))
+            continue;
+        if (subnet_is_edge(&route, &ip))
+            return err_set(e, ERR_INVALID,
+                           "--floating-address: %s is the first or the last address of %.49s, "
+                           "which no host can have; choose another one",
+                           address, n->routes[i]);
+        if (strcmp(n->routes[i], ENGINE_SUBNET) == 0 &&
+            ip_parse(n->data_path_address, &own, NULL) == 0 && !ip_net_has(&route, &own))
+            return err_set(e, ERR_INVALID,
+                           "--floating-address: %s lies in " ENGINE_SUBNET ", which Docker uses "
+                           "inside node %.64s; choose an address of the hosts' own network",
+                           address, object_name(&node->base));
+    }
+    return 0;
 }
 
 static int check_unused(const struct store *s, const char *address, struct err *e)
@@ -76,6 +105,10 @@ int control_floating_check(const struct control_env *env, const Skep__ClusterSpe
             continue;
         int rc = check_unused(s, address, e);
 
+        /* With a hook, the provider routes the address, whatever the hosts' routes say. */
+        for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE);
+             rc == 0 && next->hook[0] == '\0' && o != NULL; o = store_next(s, o))
+            rc = check_routes((const Skep__Node *)o, address, e);
         if (rc < 0)
             return rc;
         if (next->hook[0] == '\0' && !has_route(s, address) &&
@@ -87,4 +120,22 @@ int control_floating_check(const struct control_env *env, const Skep__ClusterSpe
                              address);
     }
     return 0;
+}
+
+void control_floating_await_hook(const struct control_env *env, Skep__Cluster *cluster)
+{
+    const Skep__FloatingSettings *next = cluster->spec->floating;
+
+    if (next == NULL || next->hook[0] == '\0' || cluster->n_floating == 0 ||
+        strcmp(next->hook, floating_settings(env->core->store)->hook) == 0)
+        return;
+    cluster->floating = arena_dup(env->arena, cluster->floating,
+                                  cluster->n_floating * sizeof(Skep__FloatingAddress *));
+    for (size_t i = 0; i < cluster->n_floating; i++) {
+        Skep__FloatingAddress *f = arena_dup(env->arena, cluster->floating[i], sizeof(*f));
+
+        f->arrived = false;
+        f->hook_error = (char *)"";
+        cluster->floating[i] = f;
+    }
 }

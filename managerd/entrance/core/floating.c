@@ -10,7 +10,6 @@
 #include "managerd/model/floating.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
-#include "managerd/store/levels.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 
@@ -88,6 +87,10 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
         one->role = role_of(record, node_id);
         if (one->role == ROLE(HOLD))
             one->rivals = count_rivals(s, record);
+        /* Without rivals, the agent refuses an address for which anybody answers. A provider may
+         * answer for any address, and its hook takes that from another machine. */
+        if (one->role == ROLE(KEEP))
+            one->rivals = count_rivals(s, record) + (floating_settings(s)->hook[0] != '\0');
         if (one->role == ROLE(HOLD) && former != NULL && former->held)
             one->former_address = former->link_address;
         LIST_ADD(a, count, *ret, one);
@@ -196,19 +199,6 @@ void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)
 
 /* ---- the core ---- */
 
-static bool lacks_reports(const struct store *s, const char *address)
-{
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
-        if (node_is_ready(node) && level_of_node(node) >= LEVEL_6 &&
-            floating_status(node, address) == NULL)
-            return true;
-    }
-    return false;
-}
-
 /* Keeps a new address for the best host instead of the quickest. Returns when that wait ends. */
 static uint64_t await_reports(struct memo *m, const struct core_env *env,
                               Skep__FloatingAddress *record)
@@ -218,7 +208,7 @@ static uint64_t await_reports(struct memo *m, const struct core_env *env,
     if (old == NULL)
         m->reports_ms = env->now_ms + REPORTS_MS;
     if (env->now_ms >= m->reports_ms || (old != NULL && old->node_id[0] != '\0') ||
-        !lacks_reports(env->store, record->address))
+        !floating_lacks_reports(env->store, record->address))
         return CORE_NEVER;
     record->node_id = record->hostname = (char *)"";
     return m->reports_ms;
@@ -306,6 +296,13 @@ static const ProtobufCMessage *report_of(const ProtobufCMessage *object)
     return (const ProtobufCMessage *)node->description->floating;
 }
 
+static bool same_roles(const Skep__Cluster *a, const Skep__Cluster *b)
+{
+    return same_records(a, b) &&
+           (a->n_floating == 0 || message_equal((const ProtobufCMessage *)a->spec->floating,
+                                                (const ProtobufCMessage *)b->spec->floating));
+}
+
 static void core_on_event(void *core, const struct store_event *ev)
 {
     struct floating *f = core;
@@ -318,7 +315,7 @@ static void core_on_event(void *core, const struct store_event *ev)
     if (is_node && !message_equal(report_of(ev->before), report_of(ev->after)))
         f->holders_left = FLOATING_ADDRESSES_MAX;
     if (is_cluster && ev->before != NULL && ev->after != NULL &&
-        !same_records((const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after)) {
+        !same_roles((const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after)) {
         f->holders_left = FLOATING_ADDRESSES_MAX; /* they come first in a large cluster */
         f->tells_all = true;
         f->told_until = (struct id){ "" };

@@ -8,8 +8,55 @@
 
 #define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
 #define OWNER_ADVICE "Remove it from that host's configuration, or choose another address"
+#define SECOND " The second address: "
 
 enum { REASONS_MAX = 3 };
+
+/* A subject has one problem of each code, so that of the second address joins the first. */
+static void merge(struct scan *s, const Skep__Problem *p)
+{
+    Skep__Problem *first = scan_find(s, p);
+
+    if (first == p)
+        return;
+    first->summary = arena_printf(s->arena, "%s, and %s", first->summary, p->summary);
+    first->severity = MAX(first->severity, p->severity);
+    if (strcmp(first->detail, p->detail) != 0 &&
+        strlen(first->detail) + strlen(SECOND) + strlen(p->detail) < PROBLEM_TEXT_BYTES_MAX)
+        first->detail = arena_printf(s->arena, "%s" SECOND "%s", first->detail, p->detail);
+}
+
+/* Returns what a host that takes visitors has found wrong with the address, or "". */
+static const char *error_of(const ProtobufCMessage *node, const Skep__FloatingAddress *f,
+                            bool has_routes)
+{
+    const Skep__FloatingStatus *status = floating_status((const Skep__Node *)node, f->address);
+
+    if (status == NULL || strcmp(object_id(node), f->node_id) == 0 ||
+        visitors_obstacle((const Skep__Node *)node, has_routes) != NULL)
+        return "";
+    return status->error;
+}
+
+/* Names the node and all others with its error. Returns NULL if an earlier node has that. */
+static const char *names_like(struct scan *s, const ProtobufCMessage *node,
+                              const Skep__FloatingAddress *f, bool has_routes)
+{
+    const char *error = error_of(node, f, has_routes);
+    struct few names = { 0 };
+
+    if (error[0] == '\0')
+        return object_name(node);
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(s->store, o)) {
+        if (strcmp(error_of(o, f, has_routes), error) != 0)
+            continue;
+        if (names.count == 0 && o != node)
+            return NULL;
+        few_add(&names, object_name(o));
+    }
+    return few_text(s->arena, &names);
+}
 
 /* Says of the first few nodes, other than the holder, why they cannot take the address. */
 static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
@@ -26,9 +73,12 @@ static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool 
         const char *why =
             floating_obstacle(s->arena, s->store, (const Skep__Node *)o, f->address, has_routes);
 
-        if (why != NULL && strcmp(object_id(o), f->node_id) != 0)
-            text = arena_printf(s->arena, "%s%s%s %s", text, count++ > 0 ? "; " : ": ",
-                                object_name(o), why);
+        if (why == NULL || strcmp(object_id(o), f->node_id) == 0)
+            continue;
+        const char *names = names_like(s, o, f, has_routes);
+
+        if (names != NULL)
+            text = arena_printf(s->arena, "%s%s%s %s", text, count++ > 0 ? "; " : ": ", names, why);
     }
     return text;
 }
@@ -63,34 +113,42 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
     for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(s->store, o))
         is_checked |= floating_status((const Skep__Node *)o, f->address) != NULL;
+    if (node == NULL && floating_lacks_reports(s->store, f->address)) /* a probe takes a second */
+        is_checked = false;
     if (node_is_ready(node) && node_is_drained(node) && status != NULL && status->error[0] == '\0')
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING; /* it still serves */
     else if (stored == NULL ||
              (!is_checked &&
               s->now_ns - store_cluster(s->store)->meta->updated_at < FIRST_REPORTS_NS))
         p->severity = SKEP__PROBLEM__SEVERITY__NOTICE;
+    merge(s, p);
 }
 
 static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
 {
     const char *summary = arena_printf(s->arena, "may lose the visitors of %s", f->address);
     const Skep__Node *owner = floating_owner(s->store, f->address);
+    const Skep__Problem *p = NULL;
 
     if (owner != NULL)
-        scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
-                    "Node %s has the floating address as its own, so it cannot move. " OWNER_ADVICE,
-                    object_name(&owner->base));
+        p = scan_report(
+            s, PROBLEM_FLOATING_AT_RISK, summary,
+            "Node %s has the floating address as its own, so it cannot move. " OWNER_ADVICE,
+            object_name(&owner->base));
     else if (floating_settings(s->store)->hook[0] == '\0' &&
              !floating_has_link(s->store, f->address))
-        scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
-                    "No host has an address in its subnet, so it may not reach %s. Give the hosts "
-                    "such addresses, or run 'ctl cluster update --floating-hook NAME'",
-                    f->hostname);
+        p = scan_report(
+            s, PROBLEM_FLOATING_AT_RISK, summary,
+            "No host has an address in its subnet, so it may not reach %s. Give the hosts "
+            "such addresses, or run 'ctl cluster update --floating-hook NAME'",
+            f->hostname);
     else if (floating_successor(s->store, f->address, "", has_routes) == NULL &&
              has_unfit_host(s, f, has_routes))
-        scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
-                    "No host could take the floating address over from %s%s", f->hostname,
-                    reasons(s, f, has_routes));
+        p = scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
+                        "No host could take the floating address over from %s%s", f->hostname,
+                        reasons(s, f, has_routes));
+    if (p != NULL)
+        merge(s, p);
 }
 
 /* It judges the addresses as the leader is about to store them, so that a move is no problem. */
@@ -121,5 +179,6 @@ void find_in_floating(struct scan *s, const void *object)
 
         if (f->arrived) /* an earlier call has succeeded */
             p->severity = SKEP__PROBLEM__SEVERITY__WARNING;
+        merge(s, p);
     }
 }

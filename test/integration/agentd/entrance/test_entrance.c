@@ -11,9 +11,11 @@
 
 #define OWN "192.0.2.1"
 #define FLOATING "192.0.2.50"
+#define MAC "02:00:00:00:00:07"
+#define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 #define HAS(address) (shell("ip -o addr show dev eth0 | grep -qF ' " address " '") == 0)
 
-static int own_ns = -1;
+static int own_ns = -1, neighbour_ns = -1;
 static struct loop *loop;
 static struct description *description;
 static struct entrance *entrance;
@@ -39,13 +41,57 @@ static void on_change(void *ctx)
     changes++;
 }
 
-static void hold(const char *address)
+static void tell(const char *address, Skep__FloatingAssignment__Role role, uint32_t rivals)
 {
     Skep__FloatingAssignment one = SKEP__FLOATING_ASSIGNMENT__INIT, *all = &one;
 
     one.address = (char *)address;
-    one.role = SKEP__FLOATING_ASSIGNMENT__ROLE__HOLD;
+    one.role = role;
+    one.rivals = rivals;
     entrance_assign(entrance, &all, 1);
+}
+
+static void hold(const char *address)
+{
+    tell(address, ROLE(HOLD), 0);
+}
+
+/* Returns NULL while the agent does not report on the address. */
+static const char *reported(void)
+{
+    const Skep__FloatingReport *r = description_get(description)->floating;
+
+    return r->n_statuses > 0 ? r->statuses[0]->error : NULL;
+}
+
+static const char *next_report(void)
+{
+    unsigned before = changes;
+
+    for (int i = 0; i < 600 && changes == before; i++)
+        ck_assert_int_eq(loop_run_once(loop, 100, NULL), 0);
+    ck_assert_ptr_nonnull(reported());
+    return reported();
+}
+
+/* Runs a command on another machine, which has the link's other end. */
+static void on_neighbour(const char *command)
+{
+    CLEANUP_CLOSE int here = -1;
+
+    ck_assert_int_eq(netns_open_own(&here, NULL), 0);
+    if (neighbour_ns < 0) {
+        ck_assert_int_eq(unshare(CLONE_NEWNET), 0);
+        ck_assert_int_eq(netns_open_own(&neighbour_ns, NULL), 0);
+        CLEANUP_FREE char *move = xasprintf(
+            "ip link set peer0 address " MAC " netns /proc/%d/fd/%d", getpid(), neighbour_ns);
+
+        ck_assert_int_eq(setns(here, CLONE_NEWNET), 0);
+        ck_assert_int_eq(shell(move), 0);
+    }
+    ck_assert_int_eq(setns(neighbour_ns, CLONE_NEWNET), 0);
+    ck_assert_int_eq(shell(command), 0);
+    ck_assert_int_eq(setns(here, CLONE_NEWNET), 0);
 }
 
 static void setup(void)
@@ -69,6 +115,9 @@ static void teardown(void)
     loop_free(loop);
     ck_assert_int_eq(setns(own_ns, CLONE_NEWNET), 0);
     (void)close(own_ns);
+    if (neighbour_ns >= 0)
+        (void)close(neighbour_ns);
+    neighbour_ns = -1;
 }
 
 FIXTURE(setup, teardown);
@@ -111,4 +160,54 @@ TEST(the_next_agent_keeps_the_address_until_the_leader_speaks)
     ck_assert(HAS(OWN "/24"));
     ck_assert_uint_eq(description_get(description)->floating->n_statuses, 0);
     ck_assert_uint_eq(description_get(description)->floating->n_own_addresses, 0);
+}
+
+static void await_link(void)
+{
+    ck_assert_int_eq(shell("ip addr add 2001:db8::1/64 dev eth0 nodad && "
+                           "ip addr add fe80::1/64 dev eth0 nodad && "
+                           "until ip link show eth0 | grep -q 'state UP'; do sleep 0.1; done"),
+                     0);
+}
+
+TEST_LOOP(an_address_of_another_machine_is_refused_until_that_lets_go, 0, 2)
+{
+    on_neighbour("ip link set peer0 up && ip addr add " FLOATING "/24 dev peer0 && "
+                 "ip addr add 2001:db8::50/64 dev peer0 nodad");
+    await_link();
+    tell(_i == 0 ? FLOATING : "2001:db8::50", ROLE(KEEP), 0);
+    ck_assert_ptr_null(reported());
+    ck_assert_msg(strstr(next_report(), "another machine (" MAC ")") != NULL, "%s", reported());
+    on_neighbour("ip addr flush dev peer0");
+    ck_assert_str_eq(next_report(), "");
+}
+
+TEST(an_unused_address_passes_the_probe)
+{
+    await_link();
+    tell(FLOATING, ROLE(KEEP), 0);
+    ck_assert_str_eq(next_report(), "");
+}
+
+TEST(a_former_holder_that_still_answers_delays_nothing)
+{
+    on_neighbour("ip link set peer0 up && ip addr add " FLOATING "/24 dev peer0");
+    await_link();
+    tell(FLOATING, ROLE(KEEP), 1);
+    ck_assert_pstr_eq(reported(), "");
+    tell(FLOATING, ROLE(STAND_BY), 0);
+    ck_assert_pstr_eq(reported(), "");
+    hold(FLOATING);
+    ck_assert(HAS(FLOATING "/32"));
+}
+
+TEST(an_address_of_the_engine_is_refused)
+{
+    ck_assert_int_eq(shell("ip link add name docker0 type veth peer name peer1 && "
+                           "ip addr add 172.18.0.1/16 dev docker0 && "
+                           "ip route add default via 192.0.2.254"),
+                     0);
+    hold("172.18.0.1");
+    ck_assert_pstr_eq(reported(), "it lies in a subnet of the host's Docker Engine");
+    ck_assert(!HAS("172.18.0.1/32"));
 }

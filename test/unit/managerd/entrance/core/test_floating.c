@@ -4,9 +4,11 @@
 #include "common/message.h"
 #include "common/model/level.h"
 #include "managerd/entrance/core/floating.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/floating.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
+#include "test/sim/cluster_plan.h"
 #include "test/sim/cluster_world.h"
 
 #define V4 "192.0.2.50"
@@ -112,13 +114,18 @@ static const char *const refusals[][2] = {
     { SET "192.0.2.2", "address of node" },
     { SET "10.77.0.3", "address of node" },
     { SET "10.9.0.9", "network back" },
+    { SET "192.0.2.0", "the last address of 192.0.2.0/24" },
+    { SET "192.0.2.255", "the last address of 192.0.2.0/24" },
+    { SET "172.17.0.1", "which Docker uses" },
     { "floating.hook=../sh", "without a path" },
 };
 
 TEST_LOOP(bad_settings_are_refused, 0, ARRAY_LEN(refusals))
 {
     ck_assert_int_eq(world_network_create(&w, "back", "10.9.0.0/24"), 0);
-    world_run_ms(&w, 200);
+    change("n2",
+           "description.network.routes[0]=192.0.2.0/24 description.network.routes[1]=172.17.0.0/16 "
+           "description.network.data_path_address=192.0.2.2");
     ck_assert_int_lt(set(refusals[_i][0]), 0);
     ck_assert_msg(strstr(w.e.message, refusals[_i][1]) != NULL, "%s", w.e.message);
 }
@@ -152,6 +159,80 @@ TEST(no_host_gets_an_address_that_another_has_as_its_own)
     ck_assert_str_eq(floating_find(w.store, "192.0.2.51")->node_id, "");
     change("n1", "description.floating.own_addresses[1]=192.0.2.52/24");
     ck_assert_str_eq(floating_find(w.store, "192.0.2.51")->node_id, "n2");
+}
+
+/* An agent probes when it is told KEEP without rivals. */
+TEST(only_an_address_that_nobody_should_answer_for_is_probed)
+{
+    struct id node;
+
+    for (int i = 3; i >= 1; i--)
+        world_node_connect(&w, arena_printf(&arena, "n%d", i), false);
+    ck_assert_int_eq(told("n2")->role, ROLE(KEEP));
+    ck_assert_uint_eq(told("n2")->rivals, 1);
+    ck_assert_int_eq(set(SET "192.0.2.51"), 0);
+    ck_assert_int_eq(told("n2")->role, ROLE(KEEP));
+    ck_assert_uint_eq(told("n2")->rivals, 0);
+    while (floating_next_changed(core, w.store, &node))
+        continue;
+    ck_assert_int_eq(set(SET "192.0.2.51 floating.hook=cloud"), 0);
+    ck_assert(floating_next_changed(core, w.store, &node));
+    ck_assert_uint_eq(told("n2")->rivals, 1);
+}
+
+TEST(a_new_hook_has_not_succeeded_yet)
+{
+    ck_assert(record()->arrived);
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(!record()->arrived);
+    ck_assert(calls());
+    end_call("");
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(store_cluster(w.store)->floating[0]->arrived);
+}
+
+static Skep__LostEntrance__Fate fate_without(const char *node_id)
+{
+    struct world_plan plan = { .lost_nodes = { (char *)node_id }, .lost_count = 1 };
+
+    ck_assert_msg(world_plan_run(&w, &plan, 1, &w.e) == 0, "%s", w.e.message);
+    Skep__LostEntrance__Fate fate = plan.answer.loss->entrances[0]->fate;
+
+    world_plan_deinit(&plan);
+    return fate;
+}
+
+TEST(what_if_does_not_count_on_a_holder_that_is_not_ready)
+{
+    world_node_availability(&w, "n3", DRAIN);
+    ck_assert_int_eq(fate_without("n2"), SKEP__LOST_ENTRANCE__FATE__STAYS);
+    world_node_availability(&w, "n2", DRAIN);
+    change("n1", "status.state=NODE_DISCONNECTED");
+    ck_assert_int_eq(fate_without("n2"), SKEP__LOST_ENTRANCE__FATE__STRANDED);
+}
+
+TEST(what_if_promises_other_records_only_for_a_host_that_is_in_them)
+{
+    ck_assert_int_eq(set("floating.hook="), 0);
+    for (int i = 1; i <= 3; i++)
+        change(arena_printf(&arena, "n%d", i),
+               arena_printf(&arena, "description.feature_level=6 status.address=%s.%d",
+                            i < 3 ? "203.0.113" : "10.0.0", i));
+    ck_assert_int_eq(
+        world_service_create(
+            &w, spec_service(&arena, "web", "replicated.replicas=0 https.routes[0]=a.test:80")),
+        0);
+    ProtobufCMessage *cluster = message_clone_arena(&arena, &store_cluster(w.store)->base);
+    Skep__DnsName *name = MESSAGE_NEW(&arena, dns_name);
+
+    spec_set_all(cluster, &arena, "dns.zones[0]=a.test dns.generation=1 generation=1");
+    spec_set_all(&name->base, &arena,
+                 arena_printf(&arena, "name=a.test state=KEPT id=%s", dns_name_id("a.test").s));
+    store_tx_update(w.tx, cluster, 0, 0);
+    store_tx_create(w.tx, &name->base);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    ck_assert_int_eq(fate_without("n2"), SKEP__LOST_ENTRANCE__FATE__DNS_FOLLOWS);
+    ck_assert_int_eq(fate_without("n3"), SKEP__LOST_ENTRANCE__FATE__FAILS);
 }
 
 static const char *const obstacles[] = {

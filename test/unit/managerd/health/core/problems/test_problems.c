@@ -508,6 +508,29 @@ TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
     ck_assert_msg(strcasestr(text, wordings[_i].text) != NULL, "%s", text);
 }
 
+TEST(the_problem_of_a_second_floating_address_is_not_hidden)
+{
+    build(&(struct row){
+        .node = FLOAT "held=true description.floating.statuses[1].address=2001:db8::9",
+        .cluster =
+            FLOATS "spec.floating.hook=h floating[0].hook_error=oops floating[0].arrived=true "
+                   "spec.floating.addresses[1]=2001:db8::9 floating[1].address=2001:db8::9 "
+                   "floating[1].node_id=n2 floating[1].hook_error=ouch" });
+    expect(0, "floating-hook-failed:default!", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->summary, "2001:db8::9"));
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "ouch"));
+}
+
+TEST(hosts_that_refuse_a_floating_address_alike_share_a_sentence)
+{
+    build(&(struct row){ .cluster =
+                             "spec.floating.addresses[0]=192.0.2.9 floating[0].address=192.0.2.9",
+                         .node = FLOAT "error=used" });
+    change(SKEP__KIND__KIND_NODE, "n3", FLOAT "error=used");
+    expect(0, "floating-address-unserved:default!", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "; m2 and m3 cannot have it: used."));
+}
+
 TEST(a_node_that_cannot_make_backups_is_a_warning_only_if_it_has_data)
 {
     build(&(struct row){
