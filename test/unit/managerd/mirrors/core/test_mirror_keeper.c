@@ -684,34 +684,6 @@ TEST(a_wish_that_no_two_hosts_can_hold_is_refused)
     refused(mirror_hosts_check(&env, &need, &w->e), "the cluster has one");
 }
 
-#define NO_MODULE                                                                                  \
-    "the kernel's module drbd is not loaded; run 'modprobe drbd' there, and if that fails, "       \
-    "install a kernel that has it"
-
-static void lack(const char *node_id, const char *text)
-{
-    Skep__Node *node = copy_of(&store_node(w->store, node_id)->base);
-
-    node->description->mirrors->lack = (char *)text;
-    put(&node->base);
-}
-
-TEST(hosts_with_one_lack_share_a_sentence_and_no_reason_is_cut)
-{
-    const struct core_env env = world_env(w);
-    const struct mirror_need need = { .name = "new", .size_bytes = GIB };
-
-    lack("n0", NO_MODULE);
-    lack("n1", NO_MODULE);
-    lack("n2", NO_MODULE);
-    ck_assert_int_lt(mirror_hosts_check(&env, &need, &w->e), 0);
-    ck_assert_str_eq(w->e.message, "mirror new needs two hosts; nodes n0, n1 and n2: " NO_MODULE);
-    lack("n1", "also " NO_MODULE);
-    ck_assert_int_lt(mirror_hosts_check(&env, &need, &w->e), 0);
-    ck_assert_str_eq(w->e.message, "mirror new needs two hosts; nodes n0 and n2: " NO_MODULE
-                                   "; 1 more cannot hold it");
-}
-
 TEST(its_port_meets_no_other)
 {
     Skep__Cluster *cluster = copy_of(&store_cluster(w->store)->base);

@@ -495,6 +495,11 @@ static const struct {
     { { .health = FAULT "PORT_CLOSED nodes[0].task_faults[0].protocol=PROTOCOL_UDP" },
       "refuses datagrams" },
     { { .service = MOUNT, .repository = DATA BAD }, "Oops. The data is on m2. The last" },
+    { { .node = FLOAT "held=true description.floating.statuses[1].address=fd00::9",
+        .cluster = FLOATS "spec.floating.hook=h floating[0].hook_error=oops floating[1].node_id=n2 "
+                          "spec.floating.addresses[1]=fd00::9 floating[1].address=fd00::9 "
+                          "floating[1].hook_error=oops" },
+      "192.0.2.9 to m2, and cannot send fd00::9" },
 };
 
 TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
@@ -506,19 +511,6 @@ TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
         arena_printf(&f.arena, "%s: %s", p.list->open[0]->summary, p.list->open[0]->detail);
 
     ck_assert_msg(strcasestr(text, wordings[_i].text) != NULL, "%s", text);
-}
-
-TEST(the_problem_of_a_second_floating_address_is_not_hidden)
-{
-    build(&(struct row){
-        .node = FLOAT "held=true description.floating.statuses[1].address=2001:db8::9",
-        .cluster =
-            FLOATS "spec.floating.hook=h floating[0].hook_error=oops floating[0].arrived=true "
-                   "spec.floating.addresses[1]=2001:db8::9 floating[1].address=2001:db8::9 "
-                   "floating[1].node_id=n2 floating[1].hook_error=ouch" });
-    expect(0, "floating-hook-failed:default!", "");
-    ck_assert_ptr_nonnull(strstr(p.list->open[0]->summary, "2001:db8::9"));
-    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "ouch"));
 }
 
 TEST(hosts_that_refuse_a_floating_address_alike_share_a_sentence)
