@@ -97,8 +97,8 @@ measure() {
             read -r rate count < <(run "$name" "${@:3}") || fail "pgbench failed on $name"
             [ $round -eq 0 ] || rates[$name]+=" $rate" flushed[$name]+=" $count"
         done
+        quietly both_replicate
     done
-    quietly both_replicate
     printf '%s, transactions per second: mirror %.0f, DRBD by hand %.0f, local volume %.0f\n' "$1" \
         "$(median "${rates[mirror]}")" "$(median "${rates[drbd]}")" "$(median "${rates[local]}")"
     show_ratios "mirror / DRBD by hand$2" "${rates[mirror]}" "${rates[drbd]}"
