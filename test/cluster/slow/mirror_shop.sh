@@ -1,0 +1,259 @@
+#!/bin/bash
+# The shop on a mirror sells through one HTTPS name, and loses no acknowledged order in 20 power cuts and 6 partitions.
+# Nothing is typed between an accident and the next order. Each loss of the active host prints its times beside their goal.
+#   PROOF_PARTS         some of the parts at the end of this file
+# lab: own
+# vm: yes
+# seconds: 4800
+# shellcheck disable=SC2317,SC2016 # the parts are called by name, and the hosts expand their commands
+. "$(dirname "$0")/../lib/test.sh"
+. "$here/lib/mirror.sh"
+. "$here/lib/shop.sh"
+HOSTS=(m1 m2 m3) ENTRANCE=10.77.0.50
+mirror=shop cuts=0
+work=$(mktemp -d -p /srv)
+trap 'rm -f "$work"/*.on; wait; lab down; rm -rf "$work"' EXIT
+
+now() { echo "${EPOCHREALTIME/./}"; }
+up() { lab exec m1 env -C "$work/shop" ctl compose up -d --pull never --wait-timeout 900 "$@" </dev/null; }
+in_task() { ctl exec "shop_$1.1" "${@:2}" </dev/null; }
+sql() { in_task db psql -U shop -Atc "$1"; }
+others() { printf '%s\n' "${HOSTS[@]}" | grep -vxF "$1"; }
+
+# ---- clients -------------------------------------------------------------------------------------------
+
+# client_start NAME PAUSE COMMAND: repeats it. $1 is the time, and what it prints is an acknowledgement. Each of those
+# makes a line of NAME.log: when it was asked for, when it came, and its text.
+client_start() {
+    touch "$work/$1".{on,log}
+    lab exec client bash -c 'while [ -e "$0.on" ]; do
+        sent=${EPOCHREALTIME/./}
+        answer=$(no_proxy="*" timeout 25 bash -c "$2" - "$sent") && [ "$answer" ] && echo "$sent ${EPOCHREALTIME/./} $answer" >>"$0.log"
+        sleep "$1"
+    done' "$work/$1" "$2" "$3" </dev/null >/dev/null 2>&1 &
+}
+orders_start() { client_start orders 2 "curl -fsS --connect-timeout 5 -d '{\"item\": \"honey\"}' https://shop.example.com/orders | cut -s -d '\"' -f 4"; }
+ledger_start() { client_start "$1" 5 "exec 3<>/dev/tcp/$ENTRANCE/$2 && echo \$1 >&3 && head -n 1 <&3 | grep -x \$1"; }
+clients() { basename -s .on "$work"/*.on; }
+
+# wait_ms NAME SINCE: prints how long it took from then until a later request was acknowledged.
+wait_ms() { awk -v since="$2" '$1 > since { printf "%d\n", ($2 - since) / 1000; found = 1; exit } END { exit !found }' "$work/$1.log"; }
+all_go_on() {
+    local name since=${1:-$(now)}
+    for name in $(clients); do eventually 40 "$name: requests succeed" wait_ms "$name" "$since" || return; done
+}
+
+stored_orders() { sql 'SELECT id FROM orders'; }
+stored_mariadb() { in_task mariadb mariadb -uroot -plab -Ne 'SELECT line FROM books.ledger'; }
+stored_sqlite() { in_sqlite 'SELECT line FROM ledger'; }
+in_sqlite() { in_task sqlite python3 -c "import sqlite3; [print(*row) for row in sqlite3.connect('/data/db').execute('$1')]"; }
+
+# lost NAME: prints what was acknowledged and is not stored. Had two hosts acknowledged writes, one's would be missing.
+lost() {
+    cut -d ' ' -f 3 "$work/$1.log" | sort >"$work/wanted" && "stored_$1" >"$work/stored" && sort "$work/stored" | comm -23 "$work/wanted" -
+}
+
+all_are_ready() { [ "$(ctl node ls --format '{{.Status}} {{.ManagerStatus}}' | grep -cE '^Ready (Leader|Reachable)$')" -eq 3 ]; }
+
+is_whole() {
+    local name
+    eventually 60 "the mirror has two copies" mirror_is 'two copies' && eventually 30 "all hosts are back" all_are_ready &&
+        eventually 30 "the shop has all its tasks" shop_is_complete && all_go_on || return
+    for name in $(clients); do
+        eventually 5 "$name: none of $(wc -l <"$work/$name.log") acknowledged writes is lost" no_output lost "$name" || return
+    done
+}
+
+databases_are_sound() {
+    prints_nothing "pg_amcheck is clean" in_task db env PGOPTIONS=--client-min-messages=warning \
+        pg_amcheck -U shop --install-missing --heapallindexed --parent-check shop || return
+    [ -e "$work/mariadb.on" ] || return 0
+    says "MariaDB's table is sound" 'status\s+OK' in_task mariadb mariadb -uroot -plab -Ne 'CHECK TABLE books.ledger EXTENDED' &&
+        same "and SQLite's" ok "$(in_sqlite 'PRAGMA integrity_check')"
+}
+
+# ---- accidents -----------------------------------------------------------------------------------------
+
+roles() { echo "active: $(active), second: $(second), leader: $(leader)"; }
+cut_now() { cuts=$((cuts + 1)) && check "cut $cuts: ${*:2} ($1)" lab kill "${@:2}" && lost_at=$(now); }
+power_off() { cut_now "$(roles)" "$@"; }
+boot() { check "$* boots" lab start "$@"; }
+database_on() { lab docker "$1" ps -q --filter name=shop_db.1 </dev/null; }
+
+# running_ms TASK HOST: prints the time from the cut until it ran. The lab's logs have this machine's time of day.
+running_ms() {
+    local at
+    at=$(lab logs "$2" agentd | awk "/task=$1.* to=RUNNING/ { print \$1; exit }") && [ "$at" ] &&
+        echo $((($(date -ud "$at" +%s%3N) - lost_at / 1000 + 86400000) % 86400000))
+}
+
+# print_times EARLIER-TASKS: the stateless tasks that were lost with the database share its processors, so the last one counts.
+# PostgreSQL's own recovery lasts from the start of its container until it accepts connections.
+print_times() {
+    local host id began ready orders stateless database
+    stateless=$(stateless_tasks | grep -vxF "$1" | while read -r id host; do running_ms "$id" "$host"; done | sort -n | xargs)
+    host=$(active) && id=$(database_on "$host") && [ "$stateless" ] || return 0
+    began=$(lab docker "$host" inspect -f '{{.State.StartedAt}}' "$id" </dev/null)
+    ready=$(lab docker "$host" logs -t "$id" </dev/null 2>&1 | awk '/ready to accept connections/ { print $1; exit }')
+    database=$(($(date -d "$ready" +%s%3N) - $(date -d "$began" +%s%3N)))
+    orders=$(wait_ms orders "$lost_at")
+    echo "  time    ms until orders: $orders; stateless tasks: $stateless; the database's recovery: $database;" \
+        "the rest: $((orders - ${stateless##* } - database)) (goal: 5000)"
+}
+stateless_tasks() {
+    ctl stack ps shop --filter desired-state=running --format '{{.Name}} {{.ID}} {{.Node}}' | sed -nE 's/^shop_(front|api|worker|redis)\S* //p'
+}
+
+# survives_cut HOST
+survives_cut() {
+    local tasks=''
+    [ "$(active)" != "$1" ] || tasks=$(stateless_tasks)
+    power_off "$1" && all_go_on "$lost_at" && eventually 30 "the shop is complete without $1" shop_avoids "$1" &&
+        { [ -z "$tasks" ] || print_times "$tasks"; } && boot "$1" && is_whole
+}
+
+part_in_turn() { local host && for host in "${HOSTS[@]}"; do survives_cut "$host" || return; done; }
+part_leader() { survives_cut "$(leader)"; }
+
+# survives_partition HOST [--one-way]: if the host has the database, a client there asks it directly, so that nothing else stops the write.
+survives_partition() {
+    local host id since
+    id=$(database_on "$1")
+    for host in $(others "$1"); do check "$1${id:+, which is active,} cannot reach $host ${2:-}" lab partition "$1" "$host" "${@:2}"; done
+    since=$(now)
+    [ -z "$id" ] || lab docker "$1" exec "$id" psql -U shop -qAt -F ' ' -c "SELECT 'connected'" \
+        -c "INSERT INTO orders (item) VALUES ('cut off') RETURNING 0, 0, id" </dev/null >"$work/direct" 2>&1 &
+    eventually 20 "$1 is down" is_down_for "$(others "$1" | head -n 1)" "$1" &&
+        eventually 40 "the shop is complete without $1" avoids_from "$(others "$1" | head -n 1)" "$1" &&
+        all_go_on && check "the links return after $((($(now) - since) / 1000000)) s" lab heal && is_whole || return
+    [ -z "$id" ] || { says "a client on $1 had reached its database" ^connected cat "$work/direct" &&
+        says_not "and its order was not acknowledged" '^0 0 ' cat "$work/direct"; }
+}
+is_down_for() { lab exec "$1" ctl node ls --format '{{.Hostname}} {{.Status}}' </dev/null | grep -x "$2 Down"; }
+avoids_from() (asked=$1 && ctl() { lab exec "$asked" ctl "$@" </dev/null; } && shop_avoids "$2")
+part_partitions() { local host && for host in "${HOSTS[@]}"; do survives_partition "$host" || return; done; }
+part_one_way() { local host && for host in "${HOSTS[@]}"; do survives_partition "$host" --one-way || return; done; }
+
+disks_of() { lab exec "$1" grep -o 'ds:[A-Za-z/]*' /proc/drbd </dev/null; }
+# cut_in_resync SOURCE TARGET VICTIM: the target has missed writes, and has just begun to fetch them.
+cut_in_resync() {
+    local booting
+    power_off "$2" && all_go_on "$lost_at" &&
+        check "more data" in_task db dd if=/dev/zero of=/var/lib/postgresql/data/filler bs=1M count=200 conv=fsync || return
+    lab start "$2" >/dev/null 2>&1 &
+    booting=$!
+    check "$2 boots and catches up" lab exec "$1" timeout 600 sh -c 'until grep -q SyncSource /proc/drbd; do sleep 1; done' </dev/null &&
+        cut_now "during the resync from $1 to $2" "$3" || return
+    kill $booting 2>/dev/null
+    wait $booting
+    says "the resync had not ended" Inconsistent disks_of "$(printf '%s\n' "$1" "$2" | grep -vxF "$3")"
+}
+
+part_resync_target() {
+    local target
+    target=$(second) && cut_in_resync "$(active)" "$target" "$target" && all_go_on "$lost_at" && boot "$target" && is_whole
+}
+
+# The only whole copy is on the host that is cut, so the shop must wait for it.
+part_resync_source() {
+    local source
+    source=$(active) && cut_in_resync "$source" "$(second)" "$source" &&
+        eventually 30 "status says that the data waits" fails_with mirror-unavailable ctl status --format json &&
+        same "the half copy has not taken over" "$source" "$(active)" && boot "$source" && is_whole
+}
+
+part_both() { local hosts=("$(active)" "$(second)") && power_off "${hosts[@]}" && boot "${hosts[@]}" && is_whole; }
+part_both_and_one_returns() {
+    local hosts=("$(active)" "$(second)")
+    power_off "${hosts[@]}" && boot "${hosts[1]}" && all_go_on && boot "${hosts[0]}" && is_whole
+}
+
+# The database's update fails and pauses, its host is cut, and the rollback finds the data on the other one.
+part_paused_update() {
+    local host heir
+    host=$(active) && heir=$(second) || return
+    check "a bad update" ctl service update -d --no-resolve-image --update-failure-action pause --entrypoint false shop_db &&
+        eventually 30 "pauses" fails_with paused ctl service why shop_db && power_off "$host" &&
+        eventually 30 "$heir is active" is_active "$heir" && check "the rollback" ctl service rollback -d shop_db &&
+        all_go_on && boot "$host" && is_whole
+}
+
+part_replacement() {
+    local host
+    host=$(second)
+    power_off "$host" && all_go_on "$lost_at" && eventually 100 "a third host has the second copy" mirror_is 'two copies' &&
+        boot "$host" && eventually 30 "$host deletes its disk" no_output lab exec "$host" sh -c 'ls /var/lib/docker/skep-mirrors' &&
+        is_whole && survives_cut "$(active)"
+}
+
+# ---- the project ---------------------------------------------------------------------------------------
+
+part_more_databases() {
+    cat >>"$work/shop/compose.override.yaml" <<'END'
+  mariadb:
+    image: mariadb:lab
+    restart: always
+    environment: {MYSQL_ROOT_PASSWORD: lab, MYSQL_DATABASE: books}
+    volumes: ["mariadb:/var/lib/mysql"]
+  clerk:
+    image: mariadb:lab
+    restart: always
+    ports: ["8082:80"]
+    command: [nc, -ll, -p, "80", -e, sh, -c, 'read -r line && mariadb -h mariadb -uroot -plab books -e
+      "CREATE TABLE IF NOT EXISTS ledger (line BIGINT PRIMARY KEY); INSERT INTO ledger VALUES ($$line)" && echo "$$line"']
+  sqlite:
+    image: python:lab
+    restart: always
+    ports: ["8083:80"]
+    volumes: ["sqlite:/data"]
+    command:
+      - python3
+      - -c
+      - |
+        import socketserver, sqlite3
+        db = sqlite3.connect("/data/db", isolation_level=None)
+        db.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; CREATE TABLE IF NOT EXISTS ledger (line INTEGER UNIQUE)")
+        class Clerk(socketserver.StreamRequestHandler):
+            timeout = 3
+            def handle(self):
+                line = self.rfile.readline()
+                db.execute("INSERT INTO ledger VALUES (?)", [int(line)])
+                self.wfile.write(line)
+        socketserver.TCPServer(("", 80), Clerk).serve_forever()
+volumes:
+  mariadb:
+  sqlite:
+END
+    check "MariaDB and SQLite join the project" up --no-build --no-deps mariadb clerk sqlite &&
+        ledger_start mariadb 8082 && ledger_start sqlite 8083 && is_whole
+}
+
+# A health check costs an emulated processor seconds, and its interval would be part of every time. So the shop has none here.
+write_project() {
+    cp -r "$SHOP" "$work/shop" && printf '%s\n' "${SHOP_IMAGES[@]}" >"$work/shop/.env" &&
+        sed -i 's/# x-skep: {https:/x-skep: {https:/; s/service_healthy/service_started/' "$work/shop/compose.yaml" &&
+        printf '%s\n' 'x-skep: {mirror: 1G}' services: '  '{front,api,redis,db}': {healthcheck: {disable: true}}' >"$work/shop/compose.override.yaml"
+}
+
+# The archive of the applications has more than these machines need.
+mariadb_archive() {
+    local archive=${SKEP_LAB_CACHE:-/var/cache/skep-lab}/applications/mariadb.tar all
+    all=$("$here/images/build.sh" applications) && mkdir "$work/image" &&
+        tar -C "$work/image" -xf "$all" base.layer mariadb.{json,layer} &&
+        tar -xOf "$all" manifest.json | jq 'map(select(.Config == "mariadb.json"))' >"$work/image/manifest.json" &&
+        tar -C "$work/image" --sort=name --mtime=@0 -cf "$archive" . && echo "$archive"
+}
+
+LAB_VM_IMAGES="$("$here/images/build.sh") $(mariadb_archive)" && export LAB_VM_IMAGES
+{
+    check "three virtual machines" lab up -m 3 -w 0 --acme && lab acme dns shop.example.com "$ENTRANCE" &&
+        check "with one entrance" ctl cluster update --floating-address "$ENTRANCE" && write_project &&
+        check "the database" up db && eventually 30 "is ready" in_task db pg_isready -h 127.0.0.1 && check "the shop" up --scale front=2 &&
+        orders_start && is_whole
+} || finish
+for part in ${PROOF_PARTS:-in_turn partitions resync_target both leader in_turn resync_source one_way paused_update \
+    more_databases in_turn both_and_one_returns leader replacement}; do
+    echo "  -- $part"
+    { "part_$part" && databases_are_sound; } || { report 1 "the part $part runs to its end" && finish; }
+done
+finish
