@@ -217,12 +217,28 @@ static bool waits_for_delay(const struct store *s, const Skep__Task *t)
     return true;
 }
 
+/* A task that is told of a mirror ends when that leaves the host, which only one with data should.
+ * The client's guess is about the image alone. */
+static bool may_have_data(const Skep__Service *service)
+{
+    const Skep__ContainerSpec *c = service->spec->task->container;
+
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+
+        if (mirrors_name_of_mount(service->spec, m) != NULL ||
+            (m->type == SKEP__MOUNT__TYPE__VOLUME && m->source[0] == '\0' && !m->volume_unmirrored))
+            return true;
+    }
+    return !service->likely_stateless || service->n_volumes > 0;
+}
+
 /* Returns the mirror that gets the task's new anonymous volumes, or NULL. */
 static const Skep__Mirror *mirror_for_anonymous(const struct store *s, const Skep__Task *t)
 {
     const Skep__Service *service = t->keeps_volumes ? store_service(s, t->service_id) : NULL;
 
-    if (service == NULL || service->likely_stateless || !mirrors_take_anonymous(service->spec))
+    if (service == NULL || !mirrors_take_anonymous(service->spec) || !may_have_data(service))
         return NULL;
     const Skep__Mirror *m = mirrors_named(s, mirrors_name_of_spec(service->spec));
 

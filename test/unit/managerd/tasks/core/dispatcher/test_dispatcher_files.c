@@ -292,3 +292,31 @@ TEST_LOOP(a_task_is_told_the_mirror_of_its_volume, 0, 2)
     ck_assert_str_eq(answer.tasks[0]->volumes[0]->mirror_id, "m");
     ck_assert_ptr_null(answer.tasks[0]->volumes[0]->mark);
 }
+
+TEST_LOOP(a_guess_about_the_image_keeps_no_mount_off_the_mirror, 0, 3)
+{
+    const char *const mounts[] = { "mounts[0].type=TMPFS", "mounts[0].type=VOLUME",
+                                   "mounts[0].type=VOLUME mounts[0].source=data" };
+    Skep__Service *service = fixture_service(&f, "db", "db", 1);
+    Skep__Mirror *m = MESSAGE_NEW(&f.arena, mirror);
+    Skep__AssignmentsResponse answer;
+
+    store_tx_raise(f.tx, LEVEL_6);
+    add(fixture_cluster(&f, "cluster"));
+    spec_set_all(&service->spec->base, &f.arena, SPEC_OF_PROJECT "mirror.size_bytes=1");
+    spec_set_all(&service->spec->task->container->base, &f.arena, mounts[_i]);
+    spec_set_all(&m->base, &f.arena,
+                 "id=m spec.annotations.name=db formatted=true active_node_id=" NODE);
+    service->likely_stateless = true;
+    add(service);
+    add(m);
+    add_task(TASK("1"), "db", NODE);
+    Skep__Task *t = fixture_edit(&f, SKEP__KIND__KIND_TASK, TASK("1"));
+
+    t->keeps_volumes = true;
+    store_tx_update(f.tx, &t->base, 0, 0);
+    apply();
+    ck_assert_int_eq(ask(&answer), 1);
+    ck_assert_uint_eq(answer.tasks[0]->n_volumes, _i > 0);
+    ck_assert(_i == 0 || strcmp(answer.tasks[0]->volumes[0]->mirror_id, "m") == 0);
+}
