@@ -350,15 +350,17 @@ static void warn(struct control_subject *subject, char *text)
         subject->warnings[subject->warning_count++] = text;
 }
 
-void mirror_warn(const struct control_env *env, const Skep__Service *service,
-                 struct control_subject *subject)
+void mirror_warn(const struct control_env *env, const Skep__Service *old,
+                 const Skep__Service *service, struct control_subject *subject)
 {
     if (service->spec->mirror == NULL)
         return;
     const struct check c = check_of(env, NULL, service);
     char size[TEXT_SHORT_MAX];
+    bool is_new_size = old == NULL || old->spec->mirror == NULL ||
+                       old->spec->mirror->size_bytes != service->spec->mirror->size_bytes;
 
-    if (c.mirror != NULL && has_mirrored(&c) &&
+    if (c.mirror != NULL && has_mirrored(&c) && is_new_size &&
         service->spec->mirror->size_bytes < c.mirror->spec->size_bytes)
         warn(subject,
              arena_printf(c.arena, "mirror %s keeps its size of %s, because a mirror cannot shrink",

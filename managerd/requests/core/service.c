@@ -315,7 +315,7 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         rc = mirror_check_service(env, NULL, &service, env->rollback != NULL, e);
     if (rc < 0)
         return rc;
-    mirror_warn(env, &service, subject);
+    mirror_warn(env, NULL, &service, subject);
     store_tx_create(tx, &service.base);
     for (size_t i = 0; i < service.n_volumes; i++)
         anonymous_claim(env->core, &service, service.volumes[i], tx);
@@ -622,7 +622,7 @@ static void warn_of_change(const struct control_env *env, const Skep__Service *o
     warn_of_start_first(env, service, subject);
     warn_of_scaling(env, old, service, subject);
     warn_of_new_volume(env, old, service, subject);
-    mirror_warn(env, service, subject);
+    mirror_warn(env, old, service, subject);
 }
 
 int control_service_update(const struct control_env *env, const ProtobufCMessage *request,

@@ -219,11 +219,16 @@ static int find_replaced(const struct control_env *env, const Skep__VolumeRestor
     return check_unused(env, req->name, store_node(s, other->holder->node_id), e);
 }
 
-/* The host has no assignment meanwhile, so it would put the archive onto its own disk. */
 static int check_mirror(const struct store *s, const Skep__Volume *v, struct err *e)
 {
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
+    if (m != NULL && !m->in_doubt && m->used_bytes > 0 && m->free_bytes == 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "mirror %.64s is full, and the archive needs room beside the present data; "
+                       "raise the mirror's size, or delete data",
+                       object_name(&m->base));
+    /* During a doubt the host has no assignment, so it would put the archive onto its own disk. */
     if (m == NULL || !m->in_doubt)
         return 0;
     return err_set(e, ERR_PRECONDITION,

@@ -137,16 +137,33 @@ static bool is_fulfilled(const struct store *s, const ProtobufCMessage *request,
                            strcmp(object_id(node), v->holder->node_id) == 0);
 }
 
+/* The store remembers the first object that a request has changed, which may be the mirror. */
+static const Skep__Volume *subject_of(const struct control_env *env,
+                                      const ProtobufCMessage *request, const char *id)
+{
+    const struct store *s = env->core->store;
+    const Skep__Mirror *m = mirrors_get(s, id);
+    const char *ref = request->descriptor == &skep__volume_move_request__descriptor
+                          ? ((const Skep__VolumeMoveRequest *)request)->ref
+                          : ((const Skep__VolumeFailoverRequest *)request)->ref;
+    const Skep__Volume *v = NULL;
+    struct err e = { 0 };
+
+    if (m == NULL)
+        return store_volume(s, id);
+    if (volume_resolve(s, ref, &v, &e) == 0 && strcmp(v->mirror_id, id) == 0)
+        return v;
+    return mirror_as_volume(env->arena, m);
+}
+
 int control_volume_moving(const struct control_env *env, const ProtobufCMessage *request,
                           const struct control_subject *subject, ProtobufCMessage **ret_answer,
                           struct err *e)
 {
     const struct store *s = env->core->store;
-    const Skep__Volume *v = store_volume(s, subject->id.s);
+    const Skep__Volume *v = subject_of(env, request, subject->id.s);
     Skep__VolumeMoveResponse *answer = ARENA_NEW(env->arena, Skep__VolumeMoveResponse);
 
-    if (v == NULL)
-        v = mirror_as_volume(env->arena, mirrors_get(s, subject->id.s));
     if (v == NULL)
         return err_set(e, ERR_NOT_FOUND, "volume %s was removed meanwhile", subject->id.s);
     skep__volume_move_response__init(answer);

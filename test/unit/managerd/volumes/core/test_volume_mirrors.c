@@ -1,5 +1,6 @@
 /* Tests which volumes lie on which mirror. */
 #include "managerd/model/volume_moves.h"
+#include "managerd/requests/core/mirror_checks.h"
 #include "test/unit/managerd/volumes/core/mirror_world.h"
 
 FIXTURE(setup, teardown);
@@ -479,6 +480,78 @@ TEST(an_archive_waits_for_a_mirror_that_is_in_doubt)
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
     ck_assert_int_lt(world_change(&w, control_volume_restore, &restore.base), 0);
     contains(w.e.message, "have reported");
+}
+
+TEST(an_archive_is_refused_while_its_mirror_is_full)
+{
+    Skep__VolumeRestoreRequest request = SKEP__VOLUME_RESTORE_REQUEST__INIT;
+
+    deploy("db", MIRROR DATA);
+    run_s(3);
+    describe(active(), "resources.nano_cpus=1");
+    Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&arena, &the_mirror()->base);
+
+    spec_set_all(&m->base, &arena, "used_bytes=1000 free_bytes=0");
+    store_tx_update(w.tx, &m->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    request.name = keep("data");
+    request.node_id = keep(active());
+    request.check_only = request.replace = true;
+    ck_assert_int_lt(world_change(&w, control_volume_restore, &request.base), 0);
+    contains(w.e.message, "mirror db is full");
+}
+
+/* The store's result of either request names the mirror, because that changes first. */
+TEST_LOOP(the_answer_to_a_change_of_sides_has_the_volume_and_its_operation, 0, 2)
+{
+    Skep__VolumeMoveRequest move = SKEP__VOLUME_MOVE_REQUEST__INIT;
+    Skep__VolumeFailoverRequest failover = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+
+    deploy("db", MIRROR DATA);
+    run_s(10);
+    move.ref = failover.ref = keep("data");
+    move.node = keep(mirror_standby_side(the_mirror())->node_id);
+    if (_i == 1)
+        world_node_connect(&w, active(), false);
+    const ProtobufCMessage *request = _i == 0 ? &move.base : &failover.base;
+
+    ck_assert_msg(
+        world_change(&w, _i == 0 ? control_volume_move : control_volume_failover, request) == 0,
+        "%s", w.e.message);
+    const struct core_env core = world_env(&w);
+    const struct control_env env = { .core = &core, .arena = &arena };
+    struct control_subject subject = { .warning_count = 0 };
+
+    (void)snprintf(subject.id.s, sizeof(subject.id.s), "%s", the_mirror()->id);
+    ck_assert_int_eq(control_volume_moving(&env, request, &subject, &answer, &w.e), 0);
+    const Skep__Volume *v = ((Skep__VolumeMoveResponse *)answer)->volume;
+
+    ck_assert_str_eq(volume_name(v), "data");
+    ck_assert_ptr_nonnull(v->operation);
+    ck_assert_str_eq(v->operation->target->node_id, move.node);
+}
+
+static size_t warnings_of_update(const char *assignments)
+{
+    const struct core_env core = world_env(&w);
+    const struct control_env env = { .core = &core, .arena = &arena };
+    const Skep__Service *old = world_service(&w, "db");
+    Skep__Service *service = (Skep__Service *)message_clone_arena(&arena, &old->base);
+    struct control_subject subject = { .warning_count = 0 };
+
+    spec_set_all(&service->spec->base, &arena, assignments);
+    mirror_warn(&env, old, service, &subject);
+    return subject.warning_count;
+}
+
+TEST(only_a_new_size_is_told_that_a_mirror_cannot_shrink)
+{
+    deploy("db", MIRROR DATA);
+    run_s(3);
+    ck_assert_uint_eq(warnings_of_update("mirror.size_bytes=100000000"), 1);
+    deploy("db", DATA " mirror.size_bytes=100000000");
+    ck_assert_uint_eq(warnings_of_update("task.force_update=1"), 0);
 }
 
 TEST(a_mirror_needs_level_6)
