@@ -12,6 +12,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/backoff.h"
 #include "common/log.h"
+#include "common/model/mirror_link.h"
 #include "common/message.h"
 
 enum {
@@ -236,6 +237,9 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
     f.suspended_ms = lasting_ms(f.drbd.suspended, &d->suspended_since_ms, now_ms);
     for (int i = 0; i < SIDE_ACTION_COUNT; i++)
         f.resting |= (uint32_t)(now_ms < d->attempts[i].rest_until_ms) << i;
+    /* A node that was removed has no address. */
+    if (f.stored != NULL && f.stored->peer_address[0] == '\0')
+        f.resting |= UINT32_C(1) << SIDE_CONNECT;
     d->failed = f.failed = side_has_failed(&f);
     return f;
 }
@@ -274,10 +278,10 @@ static const char *error_of(struct disk *d, const struct side_facts *f, struct a
         return "it has no room for more files; delete some, or give the mirror a larger size";
     if (!side_peer_is_silent(f))
         return "";
-    return arena_printf(
-        a, "it has no link to %.64s; if that node is up, open %u/%s between the two%s",
-        f->stored->peer->hostname, f->stored->port, f->stored->encrypted ? "udp" : "tcp",
-        f->stored->encrypted ? ", and admit the devices skm*" : "");
+    return arena_printf(a, MIRROR_NO_LINK "%.64s; if that node is up, open %u/%s between the two%s",
+                        f->stored->peer->hostname, f->stored->port,
+                        f->stored->encrypted ? "udp" : "tcp",
+                        f->stored->encrypted ? ", and admit the devices skm*" : "");
 }
 
 static void measure(const struct disk *d, Skep__MirrorStatus *status)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/mirror_link.h"
 #include "common/model/node.h"
 
 const Skep__MirrorSide *mirror_side_on(const Skep__Mirror *m, const char *node_id)
@@ -88,16 +89,31 @@ static const char *cause_at(struct arena *a, const Skep__MirrorSide *side, const
     return trouble != NULL ? arena_printf(a, "node %s %s", side->hostname, trouble) : NULL;
 }
 
+/* The other node's absence explains a missing link, but no other error. */
+static const char *cause_at_both(struct arena *a, const Skep__Mirror *m, const Skep__Node *active,
+                                 const Skep__Node *standby)
+{
+    const Skep__MirrorSide *first = mirror_active_side(m);
+    const char *own = cause_at(a, first, active);
+    const char *other = cause_at(a, mirror_standby_side(m), standby);
+
+    if (own == NULL || other == NULL)
+        return own != NULL ? own : other;
+    if (node_is_ready(standby) || !node_is_ready(active))
+        return own;
+    return strncmp(first->error, MIRROR_NO_LINK, strlen(MIRROR_NO_LINK)) == 0
+               ? other
+               : arena_printf(a, "%s, and %s", other, own);
+}
+
 const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Skep__Node *active,
                                 const Skep__Node *standby)
 {
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
-    const char *cause = cause_at(a, first, active);
+    const char *cause = cause_at_both(a, m, active, standby);
 
     if (m->in_doubt)
         return "the managers were restored, and not all of its hosts have reported since";
-    if (cause == NULL)
-        cause = cause_at(a, second, standby);
     if (cause != NULL)
         return cause;
     if (first == NULL || second == NULL)

@@ -1,4 +1,6 @@
 /* Finds the problems of mirrors, and of volumes that should lie on one. */
+#include <string.h>
+
 #include "common/model/mirror.h"
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
@@ -48,6 +50,8 @@ static const char *advice_if_alone(const struct scan *s, const Skep__Mirror *m)
 {
     if (mirror_standby_side(m) == NULL)
         return "It gets a second copy when another node can hold one";
+    if (node_of(s, mirror_standby_side(m)) == NULL)
+        return "It gets a second copy when another node can hold one; add a host if none can";
     if (m->error[0] != '\0')
         return arena_printf(s->arena, "Repair that host, or add one: %s", m->error);
     return "Switch off no other host until that one works again, or a third has taken its place";
@@ -111,7 +115,7 @@ static void find_in_size(struct scan *s, const Skep__Mirror *m)
     if (m->free_bytes >= percent * FREE_WARNING_PERCENT)
         return;
     Skep__Problem *p = scan_report(
-        s, PROBLEM_MIRROR_FILLING, "is nearly full",
+        s, PROBLEM_MIRROR_FILLING, m->free_bytes == 0 ? "is full" : "is nearly full",
         "It has %s free of %s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
         bytes_text(s, m->size_bytes),
         m->stack[0] != '\0'
@@ -128,6 +132,11 @@ void find_in_mirror(struct scan *s, const void *object)
 
     if (m->removing)
         return;
+    const char *dot = strrchr(s->name, '.');
+
+    /* Its users do not know the name under which it waits for its removal. */
+    if (dot != NULL && strncmp(dot + 1, m->id, MIRRORS_RETIRED_ID_CHARS) == 0)
+        s->name = arena_printf(s->arena, "%.*s", (int)(dot - s->name), s->name);
     find_in_copies(s, m);
     find_in_size(s, m);
     if (mirrors_has_label(m, MIRRORS_SHADOWS))

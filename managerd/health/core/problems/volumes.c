@@ -139,6 +139,8 @@ void find_in_volume(struct scan *s, const void *object)
 
     if (v->remote || restore_holds_volume(s->store, volume_name(v)) || awaits_restore(s->store, v))
         return;
+    if (v->released && volume_is_missing(v))
+        return; /* it was given up, and its record only waits for the removal of its copies */
     s->name = volume_name(v);
     if (volume_is_missing(v))
         scan_report(s, PROBLEM_VOLUME_MISSING, "is missing", "The node %s no longer has it%s",

@@ -161,6 +161,8 @@ static const struct row {
     { "volume-not-moved:data", .mirror = "", .volume = "mirror_id=d mirror_error=oops" },
     { "volume-not-mirrored:data", .mirror = "", .service = MIRRORED },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
+    { "", .volume = "missing=true released=true" },
+    { "mirror-syncing:web", .mirror = "sides[1].state=STALE spec.annotations.name=web.d" },
     { "volume-not-moved:data", .volume = "drain_error=oops" },
     { "volume-not-moved:data", .volume = MOVE "999h30m" },
     { "", .volume = MOVE "999h30m last_move.cancelled=true" },
@@ -490,6 +492,8 @@ static const struct {
 } wordings[] = {
     { { .node = BUSY }, "service web; free the port" },
     { { .mirror = "sides[1].state=STALE unsynced_bytes=3MiB" }, "m2 is catching up, with 3MiB" },
+    { { .mirror = "sides[1].node_id=gone" }, "m2 was removed. It gets a second copy when" },
+    { { .mirror = "used_bytes=1000" }, "is full: It has 0B free" },
     { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
       "service web; 4782/tcp is Skep's own" },
     { { .health = FAULT "PORT_CLOSED nodes[0].task_faults[0].protocol=PROTOCOL_UDP" },
