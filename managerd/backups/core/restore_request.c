@@ -74,10 +74,11 @@ static const char *find_common_run(const struct planner *p, const struct backup_
 /* An error would cut the command in a long reason, so a dry run goes on to show it. */
 static int refuse_for_gap(const struct planner *p, const Skep__BackupGap *gap, struct err *e)
 {
+    enum { PREFIX_BYTES = 28 }; /* which err_relay() adds in the client */
     const char *text =
         arena_printf(p->arena, "cannot restore %.64s: %s", gap->item->name, gap->reason);
 
-    if (strlen(text) < ERR_MESSAGE_BYTES_MAX)
+    if (PREFIX_BYTES + strlen(text) < ERR_MESSAGE_BYTES_MAX)
         return err_set(e, ERR_NOT_FOUND, "%s", text);
     if (p->q->request->dry_run)
         return 0;
