@@ -58,6 +58,7 @@ static int limit_mirrors(struct up *u, struct err *e)
         if (u->foreign.node != NULL || (exists && u->no_recreate))
             spec->mirror = NULL;
     }
+    stack_mirrors_leave_pinned(&u->deployment);
     return cluster_need_level(ctl_context(c), LEVEL_6, "a mirror", e);
 }
 

@@ -377,6 +377,18 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
     }
 }
 
+/* The leader judges what the sides do not show, such as a lack of room. */
+static const Skep__Problem *problem_of_mirror(const struct why_facts *f, const Skep__Mirror *m)
+{
+    for (size_t i = 0; f->problems != NULL && i < f->problems->n_open; i++) {
+        const Skep__Problem *p = f->problems->open[i];
+
+        if (strcmp(p->id, m->id) == 0 && strcmp(p->code, "mirror-filling") == 0)
+            return p;
+    }
+    return NULL;
+}
+
 /* A service works with one copy too, so its mirror only qualifies the verdict. */
 static void add_mirror(struct why_answer *w)
 {
@@ -400,7 +412,13 @@ static void add_mirror(struct why_answer *w)
     }
     if (text == NULL)
         return;
-    (void)why_add(w, "Mirror", is_safe ? WHY_OK : WHY_NOTE, text);
+    const Skep__Problem *p = m != NULL ? problem_of_mirror(f, m) : NULL;
+    json_t *details = why_add(w, "Mirror", is_safe && p == NULL ? WHY_OK : WHY_NOTE, text);
+
+    if (p != NULL)
+        why_append(w, details, "mirror %s %s. %s", p->name, p->summary, p->detail);
+    if (p != NULL && w->caveat == NULL)
+        w->caveat = arena_printf(w->a, "its mirror %s", p->summary);
     if (!is_safe && w->caveat == NULL)
         w->caveat = "its data would not survive the loss of its host";
 }

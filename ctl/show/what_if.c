@@ -253,9 +253,9 @@ static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
     else if (strcmp(outcome, "wait") == 0)
         (void)fprintf(p->out, "would wait, although %s has all its writes\n", node);
     else
-        (void)fprintf(p->out, "would %s %s with all its writes and only one copy%s\n",
-                      strcmp(outcome, "stay") == 0 ? "stay on" : "fail over to", node,
-                      has_leader ? "" : ", but take no writes until there is a majority");
+        (void)fprintf(p->out, "would %s%s %s with all its writes and only one copy\n",
+                      has_leader ? "" : "take no writes until there is a majority, and then ",
+                      strcmp(outcome, "stay") == 0 ? "stay on" : "fail over to", node);
 }
 
 static void print_mirrors(struct printer *p, const json_t *report)

@@ -119,6 +119,78 @@ static void tell_of_mounts(struct ctl *c, const Skep__ServiceSpec *spec)
     }
 }
 
+static void tell_of_obstacle(struct ctl *c, const Skep__ServiceSpec *spec, const char *obstacle)
+{
+    (void)fprintf(c->err, "Not mirrored: the volumes of %s, because %s\n", spec->annotations->name,
+                  terminal_line(&c->arena, obstacle));
+}
+
+/* Returns the constraint that allows only one node, or NULL. */
+static const Skep__Constraint *pin_of(const Skep__ServiceSpec *spec)
+{
+    const Skep__Placement *placement = spec->task->placement;
+
+    for (size_t i = 0; placement != NULL && i < placement->n_constraints; i++) {
+        const Skep__Constraint *x = placement->constraints[i];
+
+        if (!x->not_equal &&
+            (strcmp(x->key, "node.hostname") == 0 || strcmp(x->key, "node.id") == 0))
+            return x;
+    }
+    return NULL;
+}
+
+static bool share_data(const Skep__ContainerSpec *a, const Skep__ContainerSpec *b)
+{
+    for (size_t i = 0; i < a->n_mounts; i++) {
+        for (size_t k = 0; k < b->n_mounts; k++) {
+            const Skep__Mount *x = a->mounts[i], *y = b->mounts[k];
+            bool is_data = x->type == SKEP__MOUNT__TYPE__BIND
+                               ? !bind_path_is_system(x->source) && !(x->read_only && y->read_only)
+                               : mirror_view_is_local(x) && !x->volume_unmirrored;
+
+            if (is_data && x->source[0] != '\0' && strcmp(x->source, y->source) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool shares_mirrored_data(const struct stack_plan *plan, const Skep__ServiceSpec *spec)
+{
+    for (size_t i = 0; i < plan->services.count; i++) {
+        const Skep__ServiceSpec *other = plan->services.items[i];
+
+        if (other->mirror != NULL && pin_of(other) == NULL &&
+            share_data(spec->task->container, other->task->container))
+            return true;
+    }
+    return false;
+}
+
+/* A service whose data is on the mirror, or would get there through another one, keeps its wish.
+ * The managers then refuse the constraint. */
+void stack_mirrors_leave_pinned(struct deployment *d)
+{
+    struct ctl *c = d->plan.stack.ctl;
+
+    for (size_t i = 0; i < d->plan.services.count; i++) {
+        Skep__ServiceSpec *spec = d->plan.services.items[i];
+        const Skep__Service *there = deployment_find(d, spec->annotations->name);
+        const Skep__Constraint *pin = pin_of(spec);
+
+        if (pin == NULL || !has_files_mirror(spec) || had_mirror(there) ||
+            shares_mirrored_data(&d->plan, spec))
+            continue;
+        tell_of_mounts(c, spec);
+        if (mounts_data(spec, true) || has_anonymous(spec, there))
+            tell_of_obstacle(
+                c, spec,
+                arena_printf(&c->arena, "it has the constraint %s==%s", pin->key, pin->value));
+        spec->mirror = NULL;
+    }
+}
+
 static int choose(const struct deployment *d, Skep__ServiceSpec *spec, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
@@ -136,8 +208,7 @@ static int choose(const struct deployment *d, Skep__ServiceSpec *spec, struct er
                        "service \"x-skep: {mirror: false}\"",
                        name, obstacle);
     if (obstacle != NULL && has_data)
-        (void)fprintf(c->err, "Not mirrored: the volumes of %s, because %s\n", name,
-                      terminal_line(&c->arena, obstacle));
+        tell_of_obstacle(c, spec, obstacle);
     if (obstacle != NULL ||
         (!has_data && (!compose_keeps_replicas(spec) || spec->volume_policy == FRESH)))
         spec->mirror = NULL;
@@ -193,8 +264,11 @@ static void announce(const struct deployment *d, const Skep__ServiceSpec *spec,
                       size_text(&c->arena, spec->mirror->size_bytes), how);
     } else if (mirror == NULL && former != NULL &&
                (mounts_data(there->spec, true) || has_anonymous(there->spec, there))) {
-        (void)fprintf(c->err, "%s leaves the mirror %s; its data moves to one host's disk\n", name,
-                      terminal_line(&c->arena, former));
+        (void)fprintf(c->err,
+                      "Warning: %s leaves the mirror %s; its data moves to one host's disk, and "
+                      "will not survive the loss of that host. To undo this, deploy again with "
+                      "\"x-skep: {mirror: SIZE}\"\n",
+                      name, terminal_line(&c->arena, former));
     }
 }
 

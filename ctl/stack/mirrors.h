@@ -9,6 +9,9 @@
 
 /* Tells whether a service of the plan asks for a mirror. */
 bool stack_mirrors_asked(const struct stack_plan *plan);
+/* Takes the file's mirror from the services that a constraint keeps on one node, and says so. Call
+ * it before their folders are placed, which a mirror would turn into volumes. */
+void stack_mirrors_leave_pinned(struct deployment *d);
 /* Takes the file's mirror from the services that cannot use it, and prints what stays off it. Call
  * it when the mounts and ties are final. It refuses to end a mirror that the file still asks for.
  */
@@ -48,5 +51,8 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a,
  * it has waited for a move, whose tasks may still be starting. */
 int stack_mirrors_wait(const struct deployment *d, enum stack_mirrors_goal goal, int64_t timeout_ns,
                        struct err *e) MUST_CHECK;
+/* Waits in the same way for STACK_MIRRORS_FILLED after one service's mirror was changed. */
+int stack_mirrors_wait_for_service(struct ctl *c, Skep__Service *service, bool quiet,
+                                   int64_t timeout_ns, struct err *e) MUST_CHECK;
 
 #endif

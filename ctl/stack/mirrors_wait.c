@@ -93,6 +93,7 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
 
 struct waiter {
     const struct deployment *d;
+    bool quiet; /* only a failure is told */
     enum stack_mirrors_goal goal;
     bool is_new; /* the deployment gives a service a mirror */
     bool moved, told;
@@ -165,26 +166,42 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     w->moved |= fills && (s.moving || s.lacking);
     watch->done =
         !waits || watch->overdue || has_stalled(w, &f, fills && s.moving, fills && s.error != NULL);
-    if (!watch->done && !w->told) {
+    if (!watch->done && !w->told && !w->quiet) {
         (void)fprintf(c->err, "Waiting for the mirror\n");
         w->told = true;
     }
     if (!watch->done || (w->goal == STACK_MIRRORS_CREATED && !s.creating))
         return 0;
-    print_lines(c, &s.lines);
-    if (fills && (s.lacking || s.creating))
+    bool fails = fills && (s.lacking || s.creating);
+
+    if (fails || !w->quiet)
+        print_lines(c, &s.lines);
+    if (fails)
         return err_set(e, ERR_PRECONDITION,
                        "the data is not mirrored yet; the managers keep trying, and 'ctl status' "
                        "says what is in the way");
     return 0;
 }
 
+static int run_waiter(struct waiter *w, int64_t timeout_ns, struct err *e)
+{
+    struct ctl *c = w->d->plan.stack.ctl;
+    struct watch watch = { .look = look, .ctx = w, .pause_ms = LOOK_MS };
+
+    if (client_is_dry(c->client))
+        return 0;
+    watch.deadline_ms = watch_deadline(client_now_ms(c->client), timeout_ns);
+    int rc = watch_run(ctl_context(c), &watch, e);
+
+    if (rc == WATCH_TIMED_OUT)
+        rc = watch.outage;
+    return rc < 0 ? rc : w->moved;
+}
+
 int stack_mirrors_wait(const struct deployment *d, enum stack_mirrors_goal goal, int64_t timeout_ns,
                        struct err *e)
 {
-    struct ctl *c = d->plan.stack.ctl;
     struct waiter w = { .d = d, .goal = goal };
-    struct watch watch = { .look = look, .ctx = &w, .pause_ms = LOOK_MS };
     bool concerned = false;
 
     for (size_t i = 0; i < d->made_count; i++) {
@@ -195,12 +212,14 @@ int stack_mirrors_wait(const struct deployment *d, enum stack_mirrors_goal goal,
         concerned |= had || has;
         w.is_new |= !had && has;
     }
-    if (!concerned || client_is_dry(c->client))
-        return 0;
-    watch.deadline_ms = watch_deadline(client_now_ms(c->client), timeout_ns);
-    int rc = watch_run(ctl_context(c), &watch, e);
+    return concerned ? run_waiter(&w, timeout_ns, e) : 0;
+}
 
-    if (rc == WATCH_TIMED_OUT)
-        rc = watch.outage;
-    return rc < 0 ? rc : w.moved;
+int stack_mirrors_wait_for_service(struct ctl *c, Skep__Service *service, bool quiet,
+                                   int64_t timeout_ns, struct err *e)
+{
+    const struct deployment d = { .plan.stack.ctl = c, .made_count = 1, .made = &service };
+    struct waiter w = { .d = &d, .quiet = quiet, .goal = STACK_MIRRORS_FILLED, .is_new = true };
+
+    return run_waiter(&w, timeout_ns, e);
 }

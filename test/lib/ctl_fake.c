@@ -34,6 +34,8 @@ static const char *id_of(const Skep__Object *o)
         return o->revision->id;
     if (o->object_case == SKEP__OBJECT__OBJECT_BACKUP_RUN)
         return o->backup_run->id;
+    if (o->object_case == SKEP__OBJECT__OBJECT_VOLUME)
+        return o->volume->id;
     return o->object_case == SKEP__OBJECT__OBJECT_SERVICE   ? o->service->id
            : o->object_case == SKEP__OBJECT__OBJECT_NODE    ? o->node->id
            : o->object_case == SKEP__OBJECT__OBJECT_TASK    ? o->task->id

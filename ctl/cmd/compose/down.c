@@ -11,6 +11,7 @@
 #include "ctl/compose/pulled.h"
 #include "ctl/compose/volumes.h"
 #include "ctl/ops/image.h"
+#include "ctl/ops/mirror_notes.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/service.h"
 #include "ctl/stack/objects.h"
@@ -197,6 +198,10 @@ static int compose_down(struct ctl *c)
         return ctl_error(c, rc, &e);
     int status = flags_bool(c->flags, "volumes") ? compose_remove_volumes(c, &d, false) : 0;
 
+    (void)fflush(c->out);
+    if (flags_bool(c->flags, "volumes") && d.selected.count == d.all.count &&
+        !client_is_dry(c->client))
+        mirror_notes_of_stack(ctl_context(c), d.name, c->err);
     rc = images[0] != '\0' ? compose_remove_images(c, &d, strcmp(images, "all") == 0, &e) : 0;
     return rc < 0 ? ctl_error(c, rc, &e) : status;
 }

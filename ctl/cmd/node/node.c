@@ -11,6 +11,7 @@
 #include "ctl/cmd/node/drain.h"
 #include "ctl/cmd/node/return.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/mirror_notes.h"
 #include "ctl/ops/node.h"
 #include "ctl/ops/task.h"
 #include "ctl/parse/parse.h"
@@ -394,7 +395,7 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
         if (rc == 0)
             rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
     }
-    (void)ctx; /* has none */
+    *(bool *)ctx |= rc == 0;
     if (rc == 0)
         (void)fprintf(c->out, "%s\n", ref);
     return rc;
@@ -402,7 +403,13 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 
 static int node_rm(struct ctl *c)
 {
-    return ctl_each(c, remove_one, NULL);
+    bool removed = false;
+    int status = ctl_each(c, remove_one, &removed);
+
+    (void)fflush(c->out);
+    if (removed)
+        mirror_notes_of_nodes(ctl_context(c), c->err);
+    return status;
 }
 
 /* clang-format off */

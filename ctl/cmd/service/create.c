@@ -14,6 +14,7 @@
 #include "ctl/ops/history.h"
 #include "ctl/ops/promote.h"
 #include "ctl/ops/service.h"
+#include "ctl/stack/mirrors.h"
 
 enum { CONFLICT_RETRIES = 10 };
 
@@ -212,6 +213,14 @@ static int service_update(struct ctl *c)
         return 0;
     o.service_id = service->id;
     o.before = flags_given(c->flags, "replicas") ? service : NULL;
+    /* A move restarts the tasks, so it is awaited before them. */
+    if (flags_given(c->flags, "volume-mirror")) {
+        o.changed_ms = client_now_ms(c->client);
+        int rc = stack_mirrors_wait_for_service(c, service, o.quiet, o.timeout_ns, &e);
+
+        if (rc < 0)
+            return ctl_error(c, rc, &e);
+    }
     return progress_wait(c, &o);
 }
 

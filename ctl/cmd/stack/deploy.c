@@ -105,8 +105,10 @@ static int stack_deploy(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     rc = deployment_look(&d, &e);
-    if (rc == 0)
+    if (rc == 0) {
+        stack_mirrors_leave_pinned(&d);
         rc = stack_mirrors_choose(&d, &e);
+    }
     if (rc == 0 && !client_is_dry(c->client))
         rc = deployment_rehearse(&d, make, "never", &e);
     if (rc == 0) {

@@ -491,4 +491,12 @@ TEST(a_service_whose_data_is_on_one_host_works_with_a_caveat)
                  "volume.claims[0].service=web");
     (void)expect("ok", "volume v is not mirrored yet");
     (void)expect("ok", "but its data would not survive");
+    Skep__ProblemListResponse problems = SKEP__PROBLEM_LIST_RESPONSE__INIT;
+
+    spec_set_all(&append(&facts.mirrors, SKEP__OBJECT__OBJECT__NOT_SET)->base, &fx.arena,
+                 "mirror.id=m mirror.spec.annotations.name=web");
+    spec_set_all(&problems.base, &fx.arena,
+                 "open[0].id=m open[0].code=mirror-filling open[0].summary=overflows");
+    facts.problems = &problems;
+    (void)expect("ok", "but its mirror overflows");
 }

@@ -19,7 +19,7 @@ static const struct {
     { "n1", "READY", "CURRENT", "failover", true,
       "p would fail over to n2 with all its writes and only one copy\n", "No volume or image" },
     { "n2", "READY", "CURRENT", NULL, true, "p would stay on n1", "No volume or image" },
-    { "n2", "READY", "CURRENT", NULL, false, "take no writes until there is a majority", "" },
+    { "n2", "READY", "CURRENT", NULL, false, "until there is a majority, and then stay on n1", "" },
     { "n1", "READY", "STALE", "wait", true, "no remaining host has all", "wait with its mirror p" },
     { "n1", "DISCONNECTED", "CURRENT", "wait", true, "no remaining host has all", "1 volume" },
     { "n1", "READY", "CURRENT", "wait", true, "would wait, although n2", "1 volume" },

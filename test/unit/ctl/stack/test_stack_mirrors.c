@@ -16,6 +16,7 @@
     "nfs: {driver_opts: {type: nfs, device: ':/x'}}}\n"
 #define SERVICE(keys) "services: {a: {image: x, " keys "}}" VOLUMES
 #define DATA "volumes: ['v:/d']"
+#define PINNED DATA ", deploy: {placement: {constraints: [node.hostname==m1]}}"
 #define assert_has(text, part) ck_assert_msg(strstr(text, part) != NULL, "%s", text)
 
 static struct ctl c;
@@ -89,8 +90,10 @@ static int plan(bool stack, const char *text, const char *override)
     d.plan = (struct stack_plan){ 0 };
     int rc = stack ? plan_stack() : plan_project();
 
-    if (rc == 0)
+    if (rc == 0) {
+        stack_mirrors_leave_pinned(&d);
         rc = stack_mirrors_choose(&d, &e);
+    }
     if (rc == 0)
         stack_mirrors_announce(&d);
     ck_assert_int_eq(fflush(c.err), 0);
@@ -135,6 +138,8 @@ static const struct {
     { TOP SERVICE(DATA ", x-skep: {volume_policy: fresh}"), NULL, "", "", "has the policy fresh" },
     { TOP SERVICE("volumes: ['cache:/c'], deploy: {replicas: 2}"), NULL, "", "p:2", "p_a" },
     { TOP SERVICE(DATA ", deploy: {mode: global}"), NULL, "", "", "own volumes on every host" },
+    { TOP SERVICE(PINNED), NULL, "", "", "p_a, because it has the constraint node.hostname==m1" },
+    { SERVICE(DATA), "volumes: {v: {x-skep: {mirror: true}}}", "", "", "true\", but no size" },
     /* Only a project keeps the volumes of an image. */
     { TOP SERVICE("volumes: ['off:/d', 'cache:/c']"), NULL, "p:2", "", "p_cache of p_a has" },
     { TOP SERVICE("volumes: ['nfs:/d']"), NULL, "p:2", "", "p_nfs of p_a has a driver" },
@@ -154,9 +159,21 @@ TEST_LOOP(a_file_gives_its_mirror_to_the_services_with_data, 0, 2 * ARRAY_LEN(ca
         ck_assert_str_eq(said, "");
 }
 
-TEST_LOOP(a_size_is_needed, 0, 2)
+TEST(the_managers_judge_a_constraint_on_mirrored_data)
 {
-    ck_assert_int_eq(plan(_i == 1, "x-skep: {mirror: true}\n" SERVICE(DATA), NULL), -ERR_INVALID);
+    ck_assert_int_eq(plan(false, TOP SERVICE(PINNED), "services: {b: {image: x, " DATA "}}"), 0);
+    ck_assert_str_eq(wish(), "p:2");
+    deploy();
+    ck_assert_int_eq(plan(false, TOP SERVICE(PINNED), NULL), 0);
+    ck_assert_str_eq(wish(), "p:2");
+}
+
+TEST_LOOP(a_size_is_needed, 0, 4)
+{
+    const char *text =
+        _i < 2 ? "x-skep: {mirror: true}\n" SERVICE(DATA) : "x-skep:\n  mirror:\n" SERVICE(DATA);
+
+    ck_assert_int_eq(plan(_i % 2 == 1, text, NULL), -ERR_INVALID);
     assert_has(arena_printf(&c.arena, "%s%s", said, e.message), "such as 20G");
 }
 
@@ -199,7 +216,7 @@ TEST(changes_are_announced_and_no_mirror_ends_by_accident)
     ck_assert_int_eq(plan(false, "x-skep: {mirror: 4G}\n" SERVICE(DATA), NULL), 0);
     assert_has(said, "Mirror p grows to 4GiB");
     ck_assert_int_eq(plan(false, SERVICE(DATA), NULL), 0);
-    assert_has(said, "p_a leaves the mirror p");
+    assert_has(said, "Warning: p_a leaves the mirror p");
     ck_assert_int_eq(
         plan(false, TOP SERVICE(DATA ", deploy: {labels: {" BINDS_LABEL_HOSTNAME ": m1}}"), NULL),
         -ERR_PRECONDITION);

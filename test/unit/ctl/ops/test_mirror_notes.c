@@ -1,0 +1,121 @@
+/* Checks what ctl says of mirrors and volumes after something was removed or changed. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/message.h"
+#include "common/model/mirror_link.h"
+#include "ctl/ops/mirror_notes.h"
+#include "ctl/ops/mirror_view.h"
+#include "test/lib/ctl_fake.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define SIDE(n, name)                                                                              \
+    " mirror.sides[" #n "].node_id=" name " mirror.sides[" #n "].hostname=" name                   \
+    " mirror.sides[" #n "].state=CURRENT mirror.sides[" #n "].whole=true"
+#define VOLUME(called)                                                                             \
+    "volume.holder.node_id=w1 volume.id=" called " volume.spec.annotations.name=" called " "
+#define HAS(text, part) ck_assert_msg(strstr(text, part) != NULL, "no '%s' in %s", part, text)
+
+static struct fake manager;
+static Skep__Mirror *mirror;
+static Skep__Node *first;
+
+static Skep__Object *add(const char *assignments)
+{
+    Skep__Object *o = MESSAGE_NEW(&manager.arena, object);
+
+    spec_set_all(&o->base, &manager.arena, assignments);
+    return manager.objects[manager.object_count++] = o;
+}
+
+static void setup(void)
+{
+    manager = (struct fake){ 0 };
+    fake_fill(&manager);
+    (void)add("cluster.feature_level=6 cluster.spec.annotations.name=c");
+    first = add("node.id=w1 node.status.state=NODE_READY node.spec.annotations.name=w1")->node;
+    mirror = add("mirror.id=m mirror.spec.annotations.name=web mirror.stack=p "
+                 "mirror.formatted=true mirror.active_node_id=w1" SIDE(0, "w1") SIDE(1, "w2"))
+                 ->mirror;
+}
+
+static void teardown(void)
+{
+    fake_deinit(&manager);
+}
+
+FIXTURE(setup, teardown);
+
+/* Returns the notes of the stack, or with NULL those of the nodes. */
+static const char *notes(const char *stack)
+{
+    struct context c = { .client = fake_client(&manager), .arena = &manager.arena };
+    CLEANUP_FREE char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+
+    if (stack != NULL)
+        mirror_notes_of_stack(&c, stack, out);
+    else
+        mirror_notes_of_nodes(&c, out);
+    ck_assert_int_eq(fclose(out), 0);
+    client_close(c.client);
+    return arena_strdup(&manager.arena, text);
+}
+
+TEST(a_mirror_that_has_lost_a_node_is_named)
+{
+    HAS(notes(NULL), "Warning: mirror web has only one copy: node w2 was removed");
+    (void)add("node.id=w2 node.status.state=NODE_READY node.spec.annotations.name=w2");
+    ck_assert_str_eq(notes(NULL), "");
+}
+
+TEST(an_absent_node_explains_only_a_missing_link)
+{
+    Skep__Node *second = add("node.id=w2 node.status.state=NODE_DOWN")->node;
+
+    mirror->sides[0]->error = (char *)MIRROR_NO_LINK "w2";
+    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, second), "node w2 is down");
+    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, first),
+                     "node w1 reports: it has no link to w2");
+    mirror->sides[0]->error = (char *)"damaged";
+    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, NULL),
+                     "node w2 was removed, and node w1 reports: damaged");
+}
+
+TEST(the_volumes_that_keep_a_mirror_are_named)
+{
+    (void)add(VOLUME("gone") "volume.mirror_id=m volume.released=true volume.missing=true");
+    (void)add(VOLUME("old") "volume.mirror_id=m");
+    (void)add(VOLUME("plain"));
+    ck_assert_str_eq(notes("p"), "Keeping mirror web on its hosts, until 'ctl volume rm old'\n");
+    ck_assert_str_eq(notes("q"), "");
+}
+
+TEST(a_finished_run_is_no_user_of_a_volume)
+{
+    (void)add(VOLUME("v") "volume.claims[0].service=db volume.claims[1].service=db-run-cbec5d26");
+    struct result r =
+        fake_run(&manager, (const char *const[]){ "volume", "ls", "--format", "{{.Users}}", NULL });
+
+    ck_assert_msg(strcmp(r.out, "db (removed)\n") == 0, "%s%s", r.out, r.err);
+    result_free(&r);
+}
+
+TEST(an_update_that_asks_for_a_mirror_fails_if_the_data_does_not_get_there)
+{
+    Skep__ServiceSpec *spec = fake_service(&manager, FAKE_WEB)->spec;
+
+    spec_set_all(&spec->base, &manager.arena,
+                 "mirror.size_bytes=1 task.container.mounts[0].type=VOLUME "
+                 "task.container.mounts[0].source=v task.container.mounts[0].target=/v");
+    (void)add(VOLUME("v") "volume.claims[0].service=api9 volume.mirror_error=oops");
+    struct result r =
+        fake_run(&manager, (const char *const[]){ "service", "update", "-q", "--volume-mirror",
+                                                  "1G", "web", NULL });
+
+    ck_assert_int_eq(r.status, 1);
+    HAS(r.err, "volume v has not reached its mirror: oops");
+    result_free(&r);
+}
