@@ -62,6 +62,22 @@ part_drain() {
         writes_go_on && check "the drain ends" ctl node update --availability active "$drained"
 }
 
+part_move() {
+    local heir
+    heir=$(second)
+    says "a move names the volume and its new host" "^Volume books_data is now on node $heir" ctl volume move books_data "$heir" &&
+        same "it returns when the task runs there" "$heir" "$(running books_ledger)"
+}
+
+# A volume that began on the host's own disk would have to move, which restarts its task.
+part_anonymous() {
+    mkdir "$work/notes" && echo 'x-skep: {mirror: 64M}
+services: {pad: {image: busybox, pull_policy: never, command: sleep 3600, stop_grace_period: 0s, volumes: [/pad]}}' >"$work/notes/compose.yaml"
+    check "a project with an anonymous volume" lab exec m1 env -C "$work/notes" ctl compose up --wait </dev/null || return
+    same "its task starts only once" 1 "$(ctl service ps -q notes_pad | wc -l)"
+    check "the project goes" lab exec m1 env -C "$work/notes" ctl compose down --volumes </dev/null
+}
+
 part_reboot() {
     local stopped heir
     stopped=$(active) heir=$(second)
@@ -89,7 +105,7 @@ mkdir "$work/books" && ledger_file >"$work/books/compose.yaml" && touch "$work/a
 check "a project without a mirror" up || finish
 writers_start m1 m2 m3
 { writes_go_on && check "it gets one" set_size 256M && is_whole; } || finish
-for part in ${PROOF_PARTS:-active_cut second_cut partition drain growth one_way reboot restore both_cut}; do
+for part in ${PROOF_PARTS:-active_cut second_cut partition drain move anonymous growth one_way reboot restore both_cut}; do
     echo "  -- $part"
     { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
 done
