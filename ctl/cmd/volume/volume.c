@@ -5,7 +5,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/model/compose_rules.h"
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
@@ -103,11 +102,8 @@ static const char *users_text(struct ctl *c, const struct volume_view *view, con
 
     for (size_t i = 0; i < v->n_claims; i++) {
         const char *name = v->claims[i]->service;
-        bool exists = volume_view_has_claimant(view, v, name);
 
-        if (!exists && !v->anonymous && compose_name_is_of_run(name))
-            continue;
-        if (!exists)
+        if (!volume_view_has_claimant(view, v, name))
             name = arena_printf(&c->arena, "%s (%s)", name, v->anonymous ? "formerly" : "removed");
         if (!strings_has(&names, name))
             strings_add(&c->arena, &names, name);

@@ -93,16 +93,6 @@ TEST(the_volumes_that_keep_a_mirror_are_named)
     ck_assert_str_eq(notes("q"), "");
 }
 
-TEST(a_finished_run_is_no_user_of_a_volume)
-{
-    (void)add(VOLUME("v") "volume.claims[0].service=db volume.claims[1].service=db-run-cbec5d26");
-    struct result r =
-        fake_run(&manager, (const char *const[]){ "volume", "ls", "--format", "{{.Users}}", NULL });
-
-    ck_assert_msg(strcmp(r.out, "db (removed)\n") == 0, "%s%s", r.out, r.err);
-    result_free(&r);
-}
-
 TEST(an_update_that_asks_for_a_mirror_fails_if_the_data_does_not_get_there)
 {
     Skep__ServiceSpec *spec = fake_service(&manager, FAKE_WEB)->spec;
