@@ -131,6 +131,16 @@ static void find_in_left(struct scan *s, const Skep__Volume *v)
     }
 }
 
+/* The record of a removed volume stays until the hosts have deleted its copies. */
+static bool is_removed(const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (!v->copies[i]->removing)
+            return false;
+    }
+    return v->released && volume_is_missing(v);
+}
+
 void find_in_volume(struct scan *s, const void *object)
 {
     const Skep__Volume *v = object;
@@ -139,8 +149,8 @@ void find_in_volume(struct scan *s, const void *object)
 
     if (v->remote || restore_holds_volume(s->store, volume_name(v)) || awaits_restore(s->store, v))
         return;
-    if (v->released && volume_is_missing(v))
-        return; /* it was given up, and its record only waits for the removal of its copies */
+    if (is_removed(v))
+        return;
     s->name = volume_name(v);
     if (volume_is_missing(v))
         scan_report(s, PROBLEM_VOLUME_MISSING, "is missing", "The node %s no longer has it%s",
