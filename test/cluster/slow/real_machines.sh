@@ -53,6 +53,7 @@ cat >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml" <<END
 skep_packages: $root/build/packages
 skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}
 END
+echo 'skep_dns: true' | install -D -m 644 /dev/stdin "$MACHINES/.config/skep/contexts/cluster/host_vars/$NET.1.yml"
 mkdir "$MACHINES/site" && echo "$MACHINES/site" >"$MACHINES/workstation.folder"
 cat >"$MACHINES/site/compose.yaml" <<'END'
 services:
@@ -67,6 +68,7 @@ END
 cp "$outside/s3.env" "$MACHINES/site"
 
 readme_says 1 || finish
+[[ $platform != debian12* ]] || check "the host with skep_dns has lexicon" on m1 lexicon --version
 check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
 prepare_all 'domain shop.example.com; registry-images' || finish
 readme_says 2 || finish
