@@ -17,14 +17,22 @@ static void job_run(struct job *j);
 
 /* ---- queues ---- */
 
-static enum executor_lane lane_of(enum task_op op)
+static bool is_on_mirror(const Skep__TaskAssignment *a)
 {
-    switch (op) {
+    for (size_t i = 0; a != NULL && i < a->n_volumes; i++)
+        if (a->volumes[i]->mirror_id[0] != '\0')
+            return true;
+    return false;
+}
+
+static enum executor_lane lane_of(const struct job *j)
+{
+    switch (j->op) {
     case TASK_OP_PULL:
         return LANE_PULL;
     case TASK_OP_CREATE:
     case TASK_OP_START:
-        return LANE_BUILD;
+        return is_on_mirror(j->entry->assignment) ? LANE_BUILD_MIRRORED : LANE_BUILD;
     case TASK_OP_ATTACH:
         return LANE_ATTACH;
     case TASK_OP_STOP:
@@ -42,9 +50,13 @@ static enum executor_lane lane_of(enum task_op op)
 static uint32_t lane_limit(enum executor_lane lane)
 {
     static const uint32_t limits[LANE_COUNT] = {
-        [LANE_PULL] = EXECUTOR_PULL_MAX,     [LANE_BUILD] = EXECUTOR_BUILD_MAX,
-        [LANE_ATTACH] = EXECUTOR_ATTACH_MAX, [LANE_INSPECT] = EXECUTOR_INSPECT_MAX,
-        [LANE_STOP] = EXECUTOR_STOP_MAX,     [LANE_REMOVE] = EXECUTOR_REMOVE_MAX,
+        [LANE_PULL] = EXECUTOR_PULL_MAX,
+        [LANE_BUILD] = EXECUTOR_BUILD_MAX,
+        [LANE_ATTACH] = EXECUTOR_ATTACH_MAX,
+        [LANE_INSPECT] = EXECUTOR_INSPECT_MAX,
+        [LANE_STOP] = EXECUTOR_STOP_MAX,
+        [LANE_REMOVE] = EXECUTOR_REMOVE_MAX,
+        [LANE_BUILD_MIRRORED] = EXECUTOR_BUILD_MAX,
     };
 
     return limits[lane];
@@ -116,7 +128,7 @@ void job_end(struct job *j, enum task_result result, const char *error)
 {
     struct executor *ex = j->ex;
     struct task_entry *en = j->entry;
-    enum executor_lane lane = lane_of(j->op);
+    enum executor_lane lane = j->lane;
     void (*on_event)(void *, struct task_entry *, const struct task_event *) = j->on_event;
     void *ctx = j->ctx;
     struct container_facts facts = j->facts;
@@ -156,7 +168,7 @@ void job_notify(struct job *j, enum task_event_type type)
 
 void job_leave_place(struct job *j)
 {
-    enum executor_lane lane = lane_of(j->op);
+    enum executor_lane lane = j->lane;
 
     ASSERT(j->running);
     j->running = false;
@@ -166,7 +178,7 @@ void job_leave_place(struct job *j)
 
 void job_take_place(struct job *j, void (*then)(struct job *j))
 {
-    enum executor_lane lane = lane_of(j->op);
+    enum executor_lane lane = j->lane;
 
     if (j->running) {
         then(j);
@@ -253,12 +265,11 @@ static void job_run(struct job *j)
 
 void job_enqueue(struct job *j)
 {
-    enum executor_lane lane = lane_of(j->op);
-
     ASSERT(j->entry->shell == NULL);
     j->entry->shell = j;
-    queue_add(&j->ex->queue[lane], j);
-    lane_fill(j->ex, lane);
+    j->lane = lane_of(j);
+    queue_add(&j->ex->queue[j->lane], j);
+    lane_fill(j->ex, j->lane);
 }
 
 void executor_start(struct executor *ex, struct task_entry *en, enum task_op op)
@@ -283,7 +294,7 @@ void executor_cancel(struct executor *ex, struct task_entry *en)
     enum executor_lane lane;
 
     ASSERT(j != NULL && (j->op == TASK_OP_PULL || j->op == TASK_OP_ATTACH));
-    lane = lane_of(j->op);
+    lane = j->lane;
     engine_call_cancel(j->call);
     pull_leave(j);
     if (j->running)

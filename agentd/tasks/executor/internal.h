@@ -30,6 +30,9 @@ enum {
 enum executor_lane {
     LANE_PULL,
     LANE_BUILD,
+    /* After a failover, the other lost tasks come first, while the mirror is being mounted. The
+     * database must not wait for them, nor they for a start that hangs on a frozen mirror. */
+    LANE_BUILD_MIRRORED,
     LANE_ATTACH,
     LANE_INSPECT,
     LANE_STOP,
@@ -64,6 +67,7 @@ struct job {
     struct executor *ex;
     struct task_entry *entry;
     enum task_op op;
+    enum executor_lane lane;
     void (*on_event)(void *ctx, struct task_entry *en, const struct task_event *ev);
     void *ctx;
     struct job *next;            /* in the lane's queue, or in the pull that it waits for */
