@@ -34,6 +34,7 @@ static const ProtobufCMessageDescriptor *const others[] = {
     PB(volume_listing),
     PB(device_request),
     PB(logged_request),
+    PB(floating_report),
 };
 
 #define ROW(name, request, answer, ...) [SKEP__METHOD__METHOD_##name] = { request, answer },
