@@ -18,6 +18,9 @@ static int open_resources(struct agent *ag, struct err *e)
 
     if (rc == 0)
         rc = files_open(ag->o.run_dir, ag->o.engine_socket, &ag->files_dir, e);
+    /* A thread of the last agent may wait for a frozen mirror, which only an agent can thaw. */
+    if (rc == 0 && lock_break_if_ended(ag->o.run_dir, "agentd"))
+        log_warn("agentd.lock", "error=\"a thread of the last agent still waits for a disk\"");
     if (rc == 0)
         rc = lock_take(ag->o.run_dir, "agentd", &ag->lock_fd, e);
     if (rc < 0)

@@ -12,5 +12,8 @@
 int lock_take(const char *directory, const char *program, int *ret_fd, struct err *e) MUST_CHECK;
 /* Whether another process holds it: asks only, so it is in nobody's way. */
 bool lock_is_held(const char *directory, const char *program);
+/* Makes the lock free if its holder has ended but for a thread that the kernel does not let go, as
+ * on a frozen disk. That thread may still finish its system call. Returns whether it did so. */
+bool lock_break_if_ended(const char *directory, const char *program);
 
 #endif
