@@ -57,7 +57,9 @@ bool lock_break_if_ended(const char *directory, const char *program)
 {
     CLEANUP_FREE char *path = xasprintf("%s/%s.lock", directory, program);
     CLEANUP_BUF struct buf holder = BUF_INIT(TEXT_BYTES_MAX);
+    CLEANUP_CLOSE int turn = -1; /* of two successors, one could remove the other's new lock */
 
-    return lock_is_held(directory, program) && buf_read_file(&holder, path, NULL) == 0 &&
+    return lock_is_held(directory, program) && lock_take(directory, "break", &turn, NULL) == 0 &&
+           buf_read_file(&holder, path, NULL) == 0 &&
            is_zombie(strtol(buf_str(&holder), NULL, DECIMAL)) && unlink(path) == 0;
 }
