@@ -97,7 +97,7 @@ power_cut() {
     local others before tasks
     mapfile -t others < <(engines_but "$1")
     # Tasks that an earlier step has replaced may still be stopping.
-    before=$(containers "${others[@]}" | grep -Ff <(ctl stack ps -q --no-trunc --filter desired-state=running shop)) ||
+    before=$(containers "${others[@]}" | grep -Ff <(ctl stack ps -q --no-trunc --filter desired-state=running shop </dev/null)) ||
         failed "the shop has no container on the other hosts"
     tasks=$(lab containers | sed -n "s/^$1 shop_\([a-z]*\).*/\1/p" | sort | xargs)
     began=${EPOCHREALTIME/./}
@@ -334,7 +334,11 @@ step_mirror() {
 
 step_mirror_loss() {
     local old
-    has_left() { within 60 node_is "$old" Down && within 30 orders_flow && result "orders succeed again, with the database on $(db_host) and the address on $(holder)"; }
+    has_left() {
+        within 60 node_is "$old" Down
+        within 30 through $entrance -d '{"item": "honey"}' "$shop_url/orders"
+        result "orders succeed again, with the database on $(db_host) and the address on $(holder)"
+    }
     old=$(db_host)
     [ "$(holder)" = "$old" ] || failed "$(holder) holds the address, not $old"
     say "$old has the database and the address, and loses power"

@@ -69,11 +69,13 @@ part_move() {
         same "it returns when the task runs there" "$heir" "$(running books_ledger)"
 }
 
+is_mirrored_for() { ctl volume ls | grep "$1.*two copies"; }
 # A volume that began on the host's own disk would have to move, which restarts its task.
 part_anonymous() {
     mkdir "$work/notes" && echo 'x-skep: {mirror: 64M}
 services: {pad: {image: busybox, pull_policy: never, command: sleep 3600, stop_grace_period: 0s, volumes: [/pad]}}' >"$work/notes/compose.yaml"
     check "a project with an anonymous volume" lab exec m1 env -C "$work/notes" ctl compose up --wait </dev/null || return
+    eventually 30 "the volume has two copies" is_mirrored_for notes_pad
     same "its task starts only once" 1 "$(ctl service ps -q notes_pad | wc -l)"
     check "the project goes" lab exec m1 env -C "$work/notes" ctl compose down --volumes </dev/null
 }

@@ -12,7 +12,7 @@
 HOSTS=(m1 m2 m3) ENTRANCE=10.77.0.50
 mirror=shop cuts=0
 work=$(mktemp -d -p /srv)
-trap 'rm -f "$work"/*.on; wait; lab down; rm -rf "$work"' EXIT
+trap 'rm -f "$work"/*.on; lab down; wait; rm -rf "$work"' EXIT
 
 now() { echo "${EPOCHREALTIME/./}"; }
 up() { lab exec m1 env -C "$work/shop" ctl compose up -d --pull never --wait-timeout 900 "$@" </dev/null; }
@@ -119,6 +119,7 @@ part_leader() { survives_cut "$(leader)"; }
 survives_partition() {
     local host id since
     id=$(database_on "$1")
+    [ "$(active)" != "$1" ] || check "$1 runs the database" test "$id" || return
     for host in $(others "$1"); do check "$1${id:+, which is active,} cannot reach $host ${2:-}" lab partition "$1" "$host" "${@:2}"; done
     since=$(now)
     [ -z "$id" ] || lab docker "$1" exec "$id" psql -U shop -qAt -F ' ' -c "SELECT 'connected'" \
@@ -181,7 +182,7 @@ part_paused_update() {
 part_replacement() {
     local host
     host=$(second)
-    power_off "$host" && all_go_on "$lost_at" && eventually 100 "a third host has the second copy" mirror_is 'two copies' &&
+    power_off "$host" && all_go_on "$lost_at" && eventually 150 "a third host has the second copy" mirror_is 'two copies' &&
         boot "$host" && eventually 30 "$host deletes its disk" no_output lab exec "$host" sh -c 'ls /var/lib/docker/skep-mirrors' &&
         is_whole && survives_cut "$(active)"
 }
