@@ -620,6 +620,7 @@ int main(int argc, char **argv)
             failed += !good;
         }
     }
+    EXPECT(netns_sh(own_ns, "insmod /modules/wireguard.ko") == 0, "%s", "the next test needs it");
     (void)printf("%d passed, %d failed\n", passed, failed);
     return failed == 0 && passed > 0 ? 0 : 1;
 }
