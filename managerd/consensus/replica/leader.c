@@ -168,6 +168,7 @@ static void leader_start(struct replica *replica, uint64_t term)
         return;
     replica_step_down(replica);
     (void)FAILPOINT("leader.start");
+    silence_begin(replica->silence, loop_now_ms(replica->loop));
     replica->term = term;
     replica->leadership = prng_next(&replica->prng);
     replica->check_number = 0;

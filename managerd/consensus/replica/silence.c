@@ -21,6 +21,8 @@ enum {
     LOOK_MS = 150,     /* least time between two reads of the connections */
     LOOK_SHARE = 20,   /* the pause is also at least this many times a read's duration */
     OWED_TIMEOUTS = 3, /* retransmissions in a row: well over a second without an acknowledgement */
+    ANSWER_MS = 100,   /* a retransmission that is younger may still be answered */
+    TIMER_RETRANSMIT = 1,
     DUMP_BYTES = 64 << 10,
     /* values of linux/tcp_states.h, which user space does not have */
     /* states of established and closing connections */
@@ -36,7 +38,7 @@ struct host {
 
 struct silence {
     struct host *hosts;
-    uint64_t next_look_ms;
+    uint64_t since_ms, look_ms, next_look_ms;
     uint8_t *answer;
 };
 
@@ -76,6 +78,20 @@ static struct in6_addr map_v4(const void *v4)
     return a;
 }
 
+/* Tells whether the connection's latest retransmission counts, and has got no answer. */
+static bool has_asked(const struct silence *s, const struct inet_diag_msg *m,
+                      const struct tcp_info *info)
+{
+    if (info->tcpi_unacked == 0 || info->tcpi_backoff < OWED_TIMEOUTS)
+        return false;
+    uint64_t timeout_ms = info->tcpi_rto / 1000;
+    uint64_t left_ms = m->idiag_timer == TIMER_RETRANSMIT ? MIN(m->idiag_expires, timeout_ms) : 0;
+    uint64_t ago_ms = timeout_ms - left_ms;
+
+    /* The retransmission before the latest one was half a timeout earlier. */
+    return s->since_ms + (ago_ms < ANSWER_MS ? ago_ms + timeout_ms / 2 : ago_ms) <= s->look_ms;
+}
+
 static void note(struct silence *s, const struct inet_diag_msg *m, const struct tcp_info *info)
 {
     struct in6_addr address;
@@ -93,7 +109,7 @@ static void note(struct silence *s, const struct inet_diag_msg *m, const struct 
         HASH_ADD(hh, s->hosts, address, sizeof(address), h);
     }
     h->heard_ms = MIN(h->heard_ms, info->tcpi_last_ack_recv);
-    h->owes = h->owes || (info->tcpi_unacked > 0 && info->tcpi_backoff >= OWED_TIMEOUTS);
+    h->owes = h->owes || has_asked(s, m, info);
 }
 
 static void read_connection(struct silence *s, const struct nlmsghdr *n)
@@ -159,6 +175,12 @@ static void look(struct silence *s, uint8_t family)
     (void)close(fd);
 }
 
+void silence_begin(struct silence *s, uint64_t now_ms)
+{
+    s->since_ms = now_ms;
+    s->next_look_ms = 0;
+}
+
 uint64_t silence_ms(struct silence *s, const char *address, uint64_t now_ms)
 {
     struct in6_addr key;
@@ -173,6 +195,7 @@ uint64_t silence_ms(struct silence *s, const char *address, uint64_t now_ms)
         uint64_t begin_ns = clock_thread_ns();
 
         forget(s);
+        s->look_ms = now_ms;
         look(s, AF_INET);
         look(s, AF_INET6);
         uint64_t took_ms = (clock_thread_ns() - begin_ns) / 1000000;

@@ -11,6 +11,9 @@ struct silence;
 
 struct silence *silence_new(void);
 void silence_free(struct silence *s);
+/* Lets only later retransmissions count. A connection from a partition that has ended may wait a
+ * minute for its next one, and be the only one that a new leader has to that host. */
+void silence_begin(struct silence *s, uint64_t now_ms);
 /* Returns for how long no connection has heard from the host at this address while it owed an
  * acknowledgement; 0: it answers, or no connection can tell. Reads the connections a few times a
  * second at most. */
