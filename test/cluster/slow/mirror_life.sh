@@ -3,7 +3,7 @@
 #   PROOF_PARTS         some of the parts at the end of this file
 # lab: -m 3 -w 0
 # vm: yes
-# seconds: 1800
+# seconds: 2400
 # shellcheck disable=SC2317 # the parts are called by name
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/mirror.sh"
@@ -91,14 +91,23 @@ size_mib() { ctl exec books_ledger.1 df -m /data </dev/null | awk 'END { print $
 is_larger_than() { [ "$(size_mib | tee /dev/stderr)" -gt "$1" ]; }
 part_growth() { check "a larger size" set_size 384M && eventually 30 "the file system grows" is_larger_than 300; }
 
-part_restore() {
+access=(--repository "$work/repository" --password-file "$work/password")
+back_up() {
     writers_stop
     echo password >"$work/password"
-    check "a repository" ctl backup configure --repository "$work/repository" --password-file "$work/password" &&
-        check "a backup" ctl backup run && check "a mistake" ctl exec books_ledger.1 rm /data/ledger &&
+    check "a repository" ctl backup configure "${access[@]}" && check "a backup" ctl backup run
+}
+
+part_restore() {
+    back_up && check "a mistake" ctl exec books_ledger.1 rm /data/ledger &&
         check "the restore" ctl backup restore --volume books_data || return
     writers_start m1 m2 m3
     same "the volume is still on the mirror" "two copies" "$(ctl volume ls --filter name=books_data | grep -o 'two copies')"
+}
+
+part_recovery() {
+    back_up && check "empty hosts replace all" lab replace 3 0 && check "the recovery" ctl backup restore "${access[@]}" &&
+        writers_start m1 m2 m3 && eventually 60 "the volume is on a mirror again" is_mirrored_for books_ledger
 }
 
 has_no_disks() { no_output on_each 'm1 m2 m3' drbdsetup show; }
@@ -107,7 +116,7 @@ mkdir "$work/books" && ledger_file >"$work/books/compose.yaml" && touch "$work/a
 check "a project without a mirror" up || finish
 writers_start m1 m2 m3
 { writes_go_on && check "it gets one" set_size 256M && is_whole; } || finish
-for part in ${PROOF_PARTS:-active_cut second_cut partition drain move anonymous growth one_way reboot restore both_cut}; do
+for part in ${PROOF_PARTS:-active_cut second_cut partition drain move anonymous growth one_way reboot restore both_cut recovery}; do
     echo "  -- $part"
     { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
 done
