@@ -116,7 +116,7 @@ mkdir "$work/books" && ledger_file >"$work/books/compose.yaml" && touch "$work/a
 check "a project without a mirror" up || finish
 writers_start m1 m2 m3
 { writes_go_on && check "it gets one" set_size 256M && is_whole; } || finish
-for part in ${PROOF_PARTS:-active_cut second_cut partition drain move anonymous growth one_way reboot restore both_cut recovery}; do
+for part in ${PROOF_PARTS:-recovery active_cut second_cut partition drain move anonymous growth one_way reboot restore both_cut}; do
     echo "  -- $part"
     { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
 done

@@ -14,8 +14,10 @@ static const char *const hosts[] = { "127.0.77.1", "127.0.77.2" };
 
 static void await_silence(struct silence *s, const char *host)
 {
-    while (silence_ms(s, host, clock_now_ms()) == 0)
+    for (unsigned tries = 0; silence_ms(s, host, clock_now_ms()) == 0; tries++) {
+        ck_assert_msg(tries < 3000, "%s never counts as silent", host);
         (void)usleep(10 * 1000);
+    }
 }
 
 TEST_LOOP(a_new_leader_believes_only_what_it_has_asked, 0, 2)
