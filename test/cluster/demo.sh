@@ -336,7 +336,7 @@ step_mirror_loss() {
     local old
     has_left() {
         within 60 node_is "$old" Down
-        within 30 through $entrance -d '{"item": "honey"}' "$shop_url/orders"
+        within 30 through "$entrance" -d '{"item": "honey"}' "$shop_url/orders"
         result "orders succeed again, with the database on $(db_host) and the address on $(holder)"
     }
     old=$(db_host)

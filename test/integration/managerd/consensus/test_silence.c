@@ -10,8 +10,6 @@
 #include "common/mem.h"
 #include "test/lib/unit.h"
 
-static const char *const hosts[] = { "127.0.77.1", "127.0.77.2" };
-
 static void await_silence(struct silence *s, const char *host)
 {
     for (unsigned tries = 0; silence_ms(s, host, clock_now_ms()) == 0; tries++) {
@@ -23,7 +21,10 @@ static void await_silence(struct silence *s, const char *host)
 TEST_LOOP(a_new_leader_believes_only_what_it_has_asked, 0, 2)
 {
     const bool heals = _i == 1;
-    struct sockaddr_in to = { .sin_family = AF_INET, .sin_addr.s_addr = inet_addr(hosts[_i]) };
+    /* The connection of an earlier run may linger, so each has an address of its own. */
+    CLEANUP_FREE char *host =
+        xasprintf("127.%d.%d.%d", 77 + _i, getpid() / 256 % 256, getpid() % 256);
+    struct sockaddr_in to = { .sin_family = AF_INET, .sin_addr.s_addr = inet_addr(host) };
     socklen_t size = sizeof(to);
     struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
     const struct sock_fprog filter = { 1, &drop };
@@ -36,16 +37,16 @@ TEST_LOOP(a_new_leader_believes_only_what_it_has_asked, 0, 2)
               connect(near, (struct sockaddr *)&to, size) == 0);
     CLEANUP_CLOSE int far = accept(listener, NULL, NULL);
 
-    ck_assert_uint_eq(silence_ms(s, hosts[_i], clock_now_ms()), 0);
+    ck_assert_uint_eq(silence_ms(s, host, clock_now_ms()), 0);
     ck_assert_int_eq(setsockopt(far, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)), 0);
     ck_assert_int_eq(write(near, "?", 1), 1);
-    await_silence(s, hosts[_i]);
+    await_silence(s, host);
     if (heals)
         ck_assert_int_eq(setsockopt(far, SOL_SOCKET, SO_DETACH_FILTER, &_i, sizeof(_i)), 0);
     silence_begin(s, clock_now_ms());
     if (heals)
-        ck_assert_uint_eq(silence_ms(s, hosts[_i], clock_now_ms()), 0);
+        ck_assert_uint_eq(silence_ms(s, host, clock_now_ms()), 0);
     else
-        await_silence(s, hosts[_i]);
+        await_silence(s, host);
     silence_free(s);
 }
