@@ -32,6 +32,11 @@ void silence_free(struct silence *s)
     (void)s;
 }
 
+void silence_begin(struct silence *s, uint64_t now_ms)
+{
+    (void)s, (void)now_ms;
+}
+
 uint64_t silence_ms(struct silence *s, const char *address, uint64_t now_ms)
 {
     (void)s, (void)address, (void)now_ms;
