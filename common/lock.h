@@ -1,5 +1,5 @@
-/* One daemon of a kind per folder. The kernel lets go of the lock when its holder ends, however
- * that happens, so there is nothing stale to clean up. */
+/* One daemon of a kind per folder. The kernel lets go of the lock when its holder's last thread
+ * ends, however that happens. */
 #ifndef SKEP_COMMON_LOCK_H
 #define SKEP_COMMON_LOCK_H
 
