@@ -9,11 +9,10 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/spawn.h"
 #include "ctl/cli/target.h"
 #include "ctl/client/contexts.h"
 #include "ctl/client/hosts.h"
-#include "ctl/ops/program.h"
+#include "ctl/cmd/cluster/playbook.h"
 
 /* The files in the context's folder. Only a successful run changes the list of hosts, so that a
  * mistyped host does not stay in it. */
@@ -21,7 +20,7 @@
 #define FILE_INVENTORY "inventory.ini"
 #define FILE_MANAGERS "managers"
 
-enum { HOSTS_MAX = 1000, LIST_BYTES_MAX = 1 << 20, EXIT_NO_PROGRAM = 127 };
+enum { HOSTS_MAX = 1000, LIST_BYTES_MAX = 1 << 20 };
 
 struct target {
     const char *url;
@@ -272,92 +271,16 @@ static int make_variables(const struct provision *p, const char **ret, struct er
     return 0;
 }
 
-static int show(FILE *stream, const char *data, size_t size)
-{
-    (void)fwrite(data, 1, size, stream);
-    (void)fflush(stream);
-    return 0;
-}
-
-static int on_output(void *ctx, const char *data, size_t size, struct err *e)
-{
-    (void)e;
-    return show(((struct ctl *)ctx)->out, data, size);
-}
-
-static int on_errors(void *ctx, const char *data, size_t size, struct err *e)
-{
-    (void)e;
-    return show(((struct ctl *)ctx)->err, data, size);
-}
-
-/* Returns the program's exit status, or -ERR_*. */
-static int run(struct ctl *c, const char *const argv[], struct err *e)
-{
-    const struct program program = {
-        .argv = (char *const *)argv, .on_output = on_output, .on_errors = on_errors, .ctx = c
-    };
-
-    program_hold_signals();
-    int rc = program_run(&program, e);
-
-    program_release_signals();
-    return rc;
-}
-
-/* Lets ssh ask about unknown host keys one by one. Ansible connects to all hosts at once, and the
- * user could not answer their questions. It also reports the hosts that fail here. */
-static void confirm_host_keys(const struct provision *p)
-{
-    for (int i = 0; i < flags_arg_count(p->c->flags) && isatty(STDIN_FILENO); i++) {
-        struct target host;
-
-        if (parse_target(p->arena, flags_arg(p->c->flags, i), &host, NULL) == 0)
-            (void)run(p->c,
-                      (const char *[]){ "ssh", "-o", "ConnectTimeout=10", host.url, "true", NULL },
-                      NULL);
-    }
-}
-
 static int run_playbook(const struct provision *p, const char *variables, struct err *e)
 {
-    CLEANUP_FREE char *folder = spawn_find("../share/skep/ansible", NULL);
+    struct playbook playbook = { .folder = p->folder,
+                                 .inventory = path_of(p, FILE_INVENTORY),
+                                 .variables = variables };
 
-    if (folder == NULL) /* ctl may run from the build tree */
-        folder = spawn_find("../../deploy/ansible", NULL);
-    if (folder == NULL)
-        return err_set(e, ERR_NOT_FOUND,
-                       "the playbook in share/skep/ansible is missing; reinstall Skep");
-    const char *const argv[] = {
-        "env",
-        "LC_ALL=C.UTF-8",            /* Ansible refuses other encodings */
-        "PYTHONDONTWRITEBYTECODE=1", /* the playbook's folder belongs to the package */
-        "ANSIBLE_STDOUT_CALLBACK=skep_progress",
-        "ANSIBLE_DEPRECATION_WARNINGS=false",
-        "ANSIBLE_HOST_PATTERN_MISMATCH=ignore",
-        "ANSIBLE_PYTHON_INTERPRETER=auto_silent",
-        "ANSIBLE_PIPELINING=true",
-        "ansible-playbook",
-        arena_printf(p->arena, "--inventory=%s", path_of(p, FILE_INVENTORY)),
-        arena_printf(p->arena, "--extra-vars=%s", variables),
-        arena_printf(p->arena, "%s/skep.yml", folder),
-        NULL,
-    };
-
-    confirm_host_keys(p);
+    for (size_t i = 0; i < p->host_count; i++)
+        strings_add(p->arena, &playbook.hosts, p->hosts[i].url);
     (void)unlink(path_of(p, FILE_MANAGERS));
-    int status = run(p->c, argv, e);
-
-    if (status == EXIT_NO_PROGRAM)
-        return err_set(
-            e, ERR_NOT_FOUND,
-            "this command needs Ansible; install it with 'sudo apt install ansible-core'");
-    if (status > 0)
-        return err_set(e, ERR_PRECONDITION,
-                       "The playbook has stopped. Remove the cause, and repeat this command to "
-                       "continue. Variables go in group_vars/all.yml or host_vars/HOST.yml in %s",
-                       p->folder);
-    return status;
+    return playbook_run(p->c, &playbook, e);
 }
 
 /* ---- the commands ---- */

@@ -10,72 +10,12 @@
 # shellcheck disable=SC2317 # the parts are called by name
 . "$(dirname "$0")/../lib/test.sh"
 raise_session_priority
-. "$here/lib/machines.sh"
-. "$here/lib/shop.sh"
-root=$here/../..
+. "$here/lib/laptop.sh"
 second=${PROOF_SECOND:-debian13}
-MACHINES=$(mktemp -d -p /run)
 HOSTS='root@10.78.0.1 admin@10.78.0.2 third' # only ssh's configuration knows the last
-trap machines_down EXIT
 
-# laptop COMMAND: runs it in the shop's folder, as a user without privileges.
-laptop() { on laptop "cd /home/dev/shop && runuser -u dev -- env ${SHOP_IMAGES[*]} sh -c ${1@Q}"; }
-lab() { laptop "${*@Q}"; } # for ask.sh and shop.sh
-has_file() { compgen -G "$MACHINES/$1/root$2" >/dev/null; }
-has_joined() { has_file "$1" /var/lib/skep/identity/node.pem; }
-version_on() { on "$1" "dpkg-query -W -f '\${Version}' skep"; }
-roles() { nodes | sed -E 's/Leader|Reachable/manager/' | sort | xargs; }
 order() { laptop "curl -fsS -m 20 -d '{\"item\": \"honey\"}' http://$1:8080/orders"; }
-load_images() { on "$1" docker load -q <"$("$here/images/build.sh")"; }
-package_options() { laptop "printf -- '--package %s ' $1/skep_*.deb"; }
-cluster() { laptop "ctl cluster $1 $(package_options /srv/packages) ${*:2}"; }
 files() { find "$MACHINES"/h[123]/up/{etc,usr,var/cache,var/lib} -type f -printf '%p %T@\n' | sort; }
-
-set_up_host() {
-    on "$1" sh -e <<SCRIPT
-echo 'deb [trusted=yes] file:/srv/packages ./' >/etc/apt/sources.list
-echo '127.0.0.1 localhost $1' >/etc/hosts
-: >/etc/resolv.conf
-useradd -m -p '*' admin && cp -r /root/.ssh /home/admin && chown -R admin /home/admin
-echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
-printf '#!/bin/sh\nexec /usr/bin/gcc "\$@" %s\n' '${PROOF_CFLAGS:-}' >/usr/local/bin/gcc && chmod +x /usr/local/bin/gcc
-! command -v dockerd
-SCRIPT
-}
-
-set_up_laptop() {
-    local disk=$MACHINES/laptop/root packages=("$root"/build/packages/*+debian12_"$(dpkg --print-architecture)".deb)
-    [ -z "${PROOF_PACKAGES:-}" ] || packages=("$PROOF_PACKAGES"/*.deb)
-    mkdir -p "$disk"/{srv/packages,home/dev/.ssh}
-    cp "${packages[@]}" "$disk/srv/packages" && cp -r "$SHOP" "$disk/home/dev" &&
-        cp "$MACHINES/key" "$disk/home/dev/.ssh/id_ed25519" || return 1
-    on laptop sh -e <<'SCRIPT'
-rm "$(command -v dockerd)"
-: >/etc/resolv.conf
-printf '%s\n' 'StrictHostKeyChecking accept-new' 'LogLevel ERROR' 'Host third' 'HostName 10.78.0.3' 'User root' >/home/dev/.ssh/config
-useradd dev && chown -R dev /home/dev
-dpkg -i /srv/packages/skep-client_*+debian12_*.deb
-SCRIPT
-}
-
-set_up() {
-    local host old
-    [ -n "${PROOF_PACKAGES:-}" ] || check "the packages for Debian 12" make -s -C "$root" deb || finish
-    old=$("$here/machines/empty_disk.sh" debian12) &&
-        MACHINE_DISKS=([h1]=$old [h2]=$("$here/machines/empty_disk.sh" "$second") [h3]=$old [h4]=$old) &&
-        machines_up h1 h2 h3 h4 laptop
-    report $? "five machines boot"
-    [ "$failed" -eq 0 ] || finish
-    for host in h1 h2 h3 h4; do check "$host is empty" set_up_host $host || finish; done
-    check "h3 has no sudo" on h3 rm /usr/bin/sudo
-    check "the laptop has only the client" set_up_laptop || finish
-}
-
-# firewall HOST [RULES]: replaces the host's rules for incoming packets.
-firewall() {
-    on "$1" nft -f - <<<"add table inet own; delete table inet own
-        table inet own { chain in { type filter hook input priority 0; ${2:-} }; }"
-}
 missing_rules() { cluster "$@" 2>&1 | grep -o 'Allow .*'; }
 
 part_checks() {
@@ -220,7 +160,8 @@ part_public() {
     same "their cluster encrypts its networks" true "$(ctl info --format '{{.Swarm.Cluster.EncryptNetworks}}')"
 }
 
-set_up
+laptop_up h1 "h2:$second" h3 h4
+check "h3 has no sudo" on h3 rm /usr/bin/sudo
 for part in ${PROOF_PARTS:-checks interruptions create shop deployer add upgrade public}; do
     declare -F "part_$part" >/dev/null || report 1 "there is a part named $part"
     "part_$part"
