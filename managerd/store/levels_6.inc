@@ -21,6 +21,8 @@
 { FIELD(replica_hostname, "container_digest"), .level = LEVEL_6, .below = LEVEL_KEEP },
 { FIELD(replica_hostname, "hostname"), .level = LEVEL_6, .below = LEVEL_KEEP },
 { FIELD(task_status, "closed_ports"), .level = LEVEL_6, .below = LEVEL_OMIT },
+{ FIELD(container_status, "started_at"), .level = LEVEL_6, .below = LEVEL_OMIT },
+{ FIELD(container_status, "has_health_check"), .level = LEVEL_6, .below = LEVEL_OMIT },
 { FIELD(task, "hostname"), .level = LEVEL_6, .below = LEVEL_OMIT },
 { FIELD(endpoint, "replica_addresses"), .level = LEVEL_6, .below = LEVEL_OMIT },
 { FIELD(replica_address, "slot"), .level = LEVEL_6, .below = LEVEL_KEEP },
