@@ -267,22 +267,31 @@ static void on_enrolled(void *ctx, int rc, const Skep__Response *response, const
     next_step(en, succeed);
 }
 
-/* ---- step 2: connect again, now that the root is known ---- */
+/* ---- step 2: verify the manager, now that the root is known ---- */
 
-static int connect_verified(struct enrol *en, struct err *e)
+static int connect_with(struct enrol *en, const struct tls_context_options *tls, struct err *e)
 {
-    struct tls_context_options tls = { .check = TLS_CHECK_SERVER,
-                                       .root_ca_pem = buf_str(&en->root) };
-    struct rpc_client_options o = { .url = en->urls[en->current], .server_role = TLS_ROLE_MANAGER };
+    struct rpc_client_options o = { .url = en->urls[en->current] };
 
-    disconnect(en);
-    en->tls = tls_context_new(&tls, e);
-    o.tls = en->tls;
+    o.tls = en->tls = tls_context_new(tls, e);
     en->client = en->tls != NULL ? rpc_client_new(en->rpc, &o, e) : NULL;
     if (en->client == NULL)
         return -ERR_UNAVAILABLE;
     rpc_client_set_patience(en->client, ENROL_DEADLINE_MS);
     return 0;
+}
+
+/* Keeps the connection that brought the root, if it is a manager's: a handshake is most of what a
+ * join costs. */
+static int connect_verified(struct enrol *en, struct err *e)
+{
+    const struct tls_context_options tls = { .check = TLS_CHECK_SERVER,
+                                             .root_ca_pem = buf_str(&en->root) };
+    int rc = en->client != NULL ? tls_context_update(en->tls, &tls, e) : connect_with(en, &tls, e);
+
+    if (rc == 0)
+        rpc_client_require_server(en->client, TLS_ROLE_MANAGER);
+    return rc;
 }
 
 static void send_csr(struct enrol *en)
@@ -367,20 +376,15 @@ static void on_root(void *ctx, int rc, const Skep__Response *response, const str
 
 static void begin_remote(struct enrol *en)
 {
-    struct tls_context_options tls = { .check = TLS_CHECK_NONE };
-    struct rpc_client_options o = { .url = en->urls[en->current] };
+    const struct tls_context_options tls = { .check = TLS_CHECK_NONE };
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_ROOT_CA,
                              .deadline_ms =
                                  en->put_off_ms == 0 ? ROOT_DEADLINE_MS : ENROL_DEADLINE_MS };
     struct err e = { 0 };
+    int rc = connect_with(en, &tls, &e);
 
-    en->tls = tls_context_new(&tls, &e);
-    o.tls = en->tls;
-    en->client = en->tls != NULL ? rpc_client_new(en->rpc, &o, &e) : NULL;
-    if (en->client != NULL)
-        rpc_client_set_patience(en->client, ENROL_DEADLINE_MS);
-    int rc =
-        en->client == NULL ? -ERR_UNAVAILABLE : rpc_call_start(en->client, &r, on_root, en, &e);
+    if (rc == 0)
+        rc = rpc_call_start(en->client, &r, on_root, en, &e);
     if (rc < 0)
         fail_here(en, &e, rc);
 }

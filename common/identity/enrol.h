@@ -1,7 +1,7 @@
 /* Enrols a host in a cluster: fetches the root CA from the enrolment port without trusting it,
- * compares it with the token's digest before anything is sent, connects again verified, sends token
- * and CSR, stores the identity. Asynchronous on the loop; one remote after another until one works;
- * a manager that is overloaded or has no leader is asked again after growing pauses. */
+ * compares it with the token's digest before anything is sent, verifies the manager by it, sends
+ * token and CSR, stores the identity. Asynchronous on the loop; one remote after another until one
+ * works; a manager that is overloaded or has no leader is asked again after growing pauses. */
 #ifndef SKEP_COMMON_IDENTITY_ENROL_H
 #define SKEP_COMMON_IDENTITY_ENROL_H
 

@@ -527,6 +527,14 @@ void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms)
     c->handshake_ms = c->pong_ms = patience_ms;
 }
 
+void rpc_client_require_server(struct rpc_client *c, enum tls_role role)
+{
+    ASSERT(c->call_count == 0 && role != TLS_ROLE_NONE);
+    c->server_role = role; /* also for a handshake that has begun without checks */
+    if (c->state == CLIENT_READY && (!still_trusted(c->conn, NULL) || check_server(c, NULL) < 0))
+        connection_close(c); /* the next handshake says what is wrong */
+}
+
 uint32_t rpc_client_call_count(const struct rpc_client *c)
 {
     return c->call_count;

@@ -46,6 +46,16 @@ bool mbed_is_key_pair(const mbedtls_pk_context *public_key, const mbedtls_pk_con
 #endif
 }
 
+bool mbed_same_public_key(mbedtls_pk_context *a, mbedtls_pk_context *b)
+{
+    unsigned char of_a[256], of_b[sizeof(of_a)];
+    int size = mbedtls_pk_write_pubkey_der(a, of_a, sizeof(of_a));
+
+    /* The library writes at the end of the buffer. */
+    return size > 0 && mbedtls_pk_write_pubkey_der(b, of_b, sizeof(of_b)) == size &&
+           memcmp(of_a + sizeof(of_a) - size, of_b + sizeof(of_b) - size, (size_t)size) == 0;
+}
+
 mbedtls_ecp_group_id mbed_curve_of(const mbedtls_pk_context *key)
 {
     if (!mbedtls_pk_can_do(key, MBEDTLS_PK_ECDSA))

@@ -37,6 +37,9 @@ int mbed_err(struct err *e, enum err_code code, int mbed_rc, const char *format,
 
 int mbed_parse_key(const char *pem, mbedtls_pk_context *ret) MUST_CHECK;
 bool mbed_is_key_pair(const mbedtls_pk_context *public_key, const mbedtls_pk_context *private_key);
+/* Compares elliptic-curve keys by the public key that each one states. mbed_is_key_pair() also
+ * computes one, which takes milliseconds, and is for keys that come from outside. */
+bool mbed_same_public_key(mbedtls_pk_context *a, mbedtls_pk_context *b);
 /* Returns MBEDTLS_ECP_DP_NONE for a key that cannot make ECDSA signatures. */
 mbedtls_ecp_group_id mbed_curve_of(const mbedtls_pk_context *key);
 int mbed_sign(mbedtls_pk_context *key, const uint8_t digest[SHA256_BYTES],

@@ -45,18 +45,6 @@ int tls_ignore_time(void *ctx, mbedtls_x509_crt *crt, int depth, uint32_t *flags
     return 0;
 }
 
-/* Compares the public keys. mbed_is_key_pair() would also compute one, which takes milliseconds. */
-static bool has_key_of_leaf(struct tls_credentials *c)
-{
-    unsigned char own[256], of_leaf[sizeof(own)];
-    int size = mbedtls_pk_write_pubkey_der(&c->key, own, sizeof(own));
-
-    /* The library writes at the end of the buffer. */
-    return size > 0 &&
-           mbedtls_pk_write_pubkey_der(&c->chain.pk, of_leaf, sizeof(of_leaf)) == size &&
-           memcmp(own + sizeof(own) - size, of_leaf + sizeof(own) - size, (size_t)size) == 0;
-}
-
 int tls_check_user_expiry(const struct tls_credentials *c, const struct tls_user *user,
                           struct err *e)
 {
@@ -82,7 +70,7 @@ static int check_own(struct tls_credentials *c, struct err *e)
     char when[32];
     struct tls_user user;
 
-    if (!has_key_of_leaf(c))
+    if (!mbed_same_public_key(&c->chain.pk, &c->key))
         return err_set(e, ERR_INVALID, "node certificate: the private key belongs to another");
     if (c->check == TLS_CHECK_CLUSTER && x509_crt_user(&c->chain, &user, NULL) == 0)
         return check_user(c, &c->chain, &user, &c->own.cluster, e);

@@ -117,7 +117,7 @@ bool tls_conn_outdated(const struct tls_conn *conn)
     const struct tls_state *s = tls_state_of(conn);
     const struct tls_credentials *own = s->credentials;
     struct tls_credentials *now = tls_credentials_get(own->context);
-    bool replaced = now->version != own->version;
+    bool replaced = now->version != own->version && own->check != TLS_CHECK_NONE;
     int64_t expires_ns = own->own.role == TLS_ROLE_WORKER ? s->session_expires_ns : 0;
 
     tls_credentials_put(now);

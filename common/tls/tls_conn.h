@@ -57,7 +57,8 @@ void tls_conn_send_revoked(struct tls_conn *conn);
 
 /* Whether a peer that was accepted would be accepted again now: by the roots of now, not removed,
  * not expired. Returns 0, or 1 when signatures had to be checked for that, which takes some
- * milliseconds and is not repeated, or -ERR_* with e. */
+ * milliseconds and is not repeated, or -ERR_* with e. A server that was accepted without any check
+ * is verified, and gets its identity, once the context has been updated to check servers. */
 int tls_conn_check(struct tls_conn *conn, struct err *e) MUST_CHECK;
 /* Tells a client to connect again: its certificate or its roots have been replaced since the
  * handshake began, or it is a worker whose session ticket has expired. A worker always needs a

@@ -391,12 +391,29 @@ static int verify_again(struct tls_state *s, struct tls_credentials *now, struct
                    why->code != 0 ? why->message : "its certificate is no longer trusted");
 }
 
+/* The handshake has proved that the server holds the key of its leaf, even without a check. */
+static int verify_late(struct tls_state *s, struct err *e)
+{
+    struct tls_peer *peer = &s->conn.peer;
+    struct tls_credentials *now = tls_credentials_get(s->credentials->context);
+    int rc = now->check == TLS_CHECK_NONE || peer->has_identity ? 0 : verify_again(s, now, e);
+
+    tls_credentials_put(now);
+    if (rc <= 0)
+        return rc;
+    rc = tls_check_leaf(s, tls_peer_chain(s), &peer->identity, e);
+    peer->has_identity = rc == 0;
+    return rc < 0 ? rc : 1;
+}
+
 int tls_conn_check(struct tls_conn *conn, struct err *e)
 {
     struct tls_state *s = tls_state_of(conn);
     struct tls_credentials *own = s->credentials;
     const struct tls_user *user = &conn->peer.user;
 
+    if (conn->peer.handshake_done && own->check == TLS_CHECK_NONE && !s->server)
+        return verify_late(s, e);
     if (!conn->peer.handshake_done || own->check != TLS_CHECK_CLUSTER)
         return 0;
     int rc = conn->peer.has_identity ? tls_context_check(own->context, &conn->peer.identity, e)

@@ -81,7 +81,7 @@ static int check_parsed_csr(mbedtls_x509_csr *csr, struct err *e)
     return rc == 0 ? 0 : mbed_err(e, ERR_INVALID, rc, "CSR: signature");
 }
 
-int x509_parse_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr, struct err *e)
+int x509_read_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr, struct err *e)
 {
     CLEANUP_FREE char *text = NULL; /* mbedTLS takes PEM only with its NUL */
 
@@ -91,9 +91,14 @@ int x509_parse_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr, stru
         return err_set(e, ERR_INVALID, "CSR: not PEM");
     text = xstrndup(csr_pem, size);
     int rc = mbedtls_x509_csr_parse(csr, (const unsigned char *)text, size + 1);
-    if (rc != 0)
-        return mbed_err(e, ERR_INVALID, rc, "CSR");
-    return check_parsed_csr(csr, e);
+    return rc == 0 ? 0 : mbed_err(e, ERR_INVALID, rc, "CSR");
+}
+
+int x509_parse_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr, struct err *e)
+{
+    int rc = x509_read_csr(csr_pem, size, csr, e);
+
+    return rc < 0 ? rc : check_parsed_csr(csr, e);
 }
 
 int x509_check_csr(const void *csr_pem, size_t size, struct err *e)

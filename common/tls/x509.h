@@ -71,6 +71,7 @@ struct x509_guest {
 struct x509_issue {
     const void *csr_pem; /* checked as by x509_check_csr() */
     size_t csr_size;
+    bool csr_checked;               /* x509_check_csr() has accepted it already */
     struct tls_identity identity;   /* not_after_ns too: cut to the authority's own end */
     int64_t now_ns;                 /* notBefore is an hour earlier */
     const struct x509_guest *guest; /* NULL: a node; else identity gives only cluster and expiry */

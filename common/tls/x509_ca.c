@@ -54,7 +54,7 @@ struct x509_ca *x509_ca_new(const char *chain_pem, const char *key_pem, struct e
         rc = x509_parse_key(key_pem, &ca->key, e);
     if (rc == 0 && !x509_basic_constraints(&ca->chain).authority)
         rc = err_set(e, ERR_INVALID, "CA certificate: may not sign certificates");
-    if (rc == 0 && !mbed_is_key_pair(&ca->chain.pk, &ca->key))
+    if (rc == 0 && !mbed_same_public_key(&ca->chain.pk, &ca->key))
         rc = err_set(e, ERR_INVALID, "CA certificate: the private key belongs to another");
     if (rc < 0) {
         x509_ca_free(ca);
@@ -120,7 +120,8 @@ int x509_ca_issue(const struct x509_ca *ca, const struct x509_issue *issue, stru
     ASSERT(guest != NULL || id_valid(id->node.s));
     ASSERT(id_valid(id->cluster.s));
     mbedtls_x509_csr_init(&csr);
-    int rc = x509_parse_csr(issue->csr_pem, issue->csr_size, &csr, e);
+    int rc = issue->csr_checked ? x509_read_csr(issue->csr_pem, issue->csr_size, &csr, e)
+                                : x509_parse_csr(issue->csr_pem, issue->csr_size, &csr, e);
     if (rc < 0)
         return rc;
     t.subject_key = &csr.pk;

@@ -15,6 +15,9 @@ int x509_parse_key(const char *key_pem, mbedtls_pk_context *pk, struct err *e) M
 /* All certificates of pem, within X509_PEM_BYTES_MAX and X509_CHAIN_CERTIFICATES_MAX; other PEM
  * blocks, such as the key of a node's chain-and-key file, are skipped. */
 int x509_parse_chain(const char *pem, mbedtls_x509_crt *crt, struct err *e) MUST_CHECK;
+/* Parses a CSR without checking its key or signature. */
+int x509_read_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr,
+                  struct err *e) MUST_CHECK;
 /* Parses a CSR with the checks of x509_check_csr(). */
 int x509_parse_csr(const void *csr_pem, size_t size, mbedtls_x509_csr *csr,
                    struct err *e) MUST_CHECK;

@@ -87,6 +87,7 @@ static void job_sign(void *arg)
     struct x509_issue issue = {
         .csr_pem = j->csr.data,
         .csr_size = j->csr.len,
+        .csr_checked = j->enrol, /* by ca_check_enrol(), before the node was stored */
         .identity = j->identity,
         .now_ns = j->now_ns,
         .guest = j->guest.unit != NULL ? &j->guest : NULL,

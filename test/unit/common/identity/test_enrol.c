@@ -275,6 +275,32 @@ TEST(stores_the_identity)
     identity_free(id);
 }
 
+TEST(needs_one_handshake)
+{
+    ck_assert_int_eq(enrol_once(token).rc, 0);
+    ck_assert_uint_eq(tls_context_stats(door_tls).full, 1);
+}
+
+/* The root is public, so anybody can show the right one. */
+TEST_LOOP(token_goes_only_to_a_manager_of_that_root, 0, 2)
+{
+    const struct pki *by = _i == 0 ? &other : &cluster;
+    CLEANUP_FREE char *pem = pki_node(by, pki_id(2), _i == 0 ? TLS_ROLE_MANAGER : TLS_ROLE_WORKER);
+    const struct tls_context_options o = { .check = TLS_CHECK_SERVER,
+                                           .root_ca_pem = by->root_pem,
+                                           .node_pem = pem };
+
+    ck_assert_int_eq(tls_context_update(door_tls, &o, &e), 0);
+    struct result r = enrol_once(token);
+
+    ck_assert_int_lt(r.rc, 0);
+    ck_assert_msg(strstr(r.e.message, _i == 0 ? "not signed by" : "not a manager") != NULL, "%s",
+                  r.e.message);
+    ck_assert_uint_eq(root_count, 1);
+    ck_assert_uint_eq(enrol_count, 0);
+    check_nothing_stored();
+}
+
 /* As while a leader is elected, or with a whole fleet behind one address. */
 TEST(asks_again_when_put_off)
 {
