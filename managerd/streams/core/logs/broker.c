@@ -221,14 +221,18 @@ static bool is_available(const Skep__Node *n)
 
 static void expect_task(struct subscription *s, const struct core_env *env, const Skep__Task *t)
 {
+    const Skep__Node *n = store_node(env->store, t->node_id);
+
     if (t->node_id[0] == '\0') {
         if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !s->request->follow &&
             s->warning_count < WARNINGS_MAX / 2) /* leaves room for missing nodes */
             warn(s, "task", t->id, "has not been scheduled");
-    } else if (!is_available(store_node(env->store, t->node_id))) {
-        warn(s, "node", t->node_id, "is not available");
-    } else {
+    } else if (is_available(n)) {
         await(s, t->node_id);
+    } else if (n != NULL || (s->request->n_task_ids == 1 && s->request->n_service_ids == 0)) {
+        /* No retry brings back the logs of a removed node, so they are missed only by a reader who
+         * wants nothing else. */
+        warn(s, "node", t->node_id, "is not available");
     }
 }
 

@@ -208,6 +208,21 @@ TEST(unreachable_node_is_a_warning_not_a_wait)
     world_free(w);
 }
 
+TEST(removed_node_is_not_missed)
+{
+    struct world *w = world_new();
+    Skep__LogsReadResponse out;
+
+    store_tx_remove(w->f.tx, SKEP__KIND__KIND_NODE, node_b, 0);
+    ck_assert_int_eq(fixture_apply(&w->f, NULL, NULL), 0);
+    struct id id = open_service(w, false);
+    (void)publish(w, node_a, id, "t1", 0);
+    ck_assert(read_logs(w, id, w, &out));
+    ck_assert(out.done);
+    ck_assert_uint_eq(out.n_warnings, 0);
+    world_free(w);
+}
+
 static void on_event(void *ctx, const struct store_event *ev)
 {
     log_broker_on_event(ctx, ev);
