@@ -29,6 +29,7 @@ void image_source_call(struct incoming *in)
     }
     order.grant = answer.grant;
     order.image = req->image;
+    order.takes_outline = req->takes_outline;
     if (order.grant != NULL && !log_broker_grant(streams_of(calls)->logs, &order)) {
         /* The source has not found this leader yet. A registry is quicker than waiting for it. */
         answer.grant = NULL;
