@@ -260,7 +260,7 @@ help:
 	@echo "make format    clang-format every source"
 	@echo "make install   DESTDIR= PREFIX=/usr/local"
 	@echo "make deb       install what building needs, and make the Debian packages skep and skep-client"
-	@echo "               DEBIAN=12|13 ARCH=amd64|arm64: for another system than this one (root)"
+	@echo "               DEBIAN=12|13 ARCH=amd64|arm64: for another system than this one (root or sudo)"
 	@echo "make platforms tests on Debian 13 and arm64, and of mixed clusters (test/platforms/README.md)"
 	@echo "make deps      install Debian packages for building, testing and the demo (root)"
 	@echo "SAN=address,undefined|thread  FAILPOINTS=1  V=1"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the Debian packages given as arguments, if any is missing. Root only when there is work.
+# Installs the Debian packages given as arguments, if any is missing. It uses sudo only when there is work.
 missing=
 for p in "$@"; do
     [ "$p" != docker.io ] || ! command -v dockerd >/dev/null || continue # Docker's own package would make way for it
@@ -10,7 +10,9 @@ for p in "$@"; do
 done
 [ -z "$missing" ] && exit 0
 if [ "$(id -u)" -ne 0 ]; then
-    echo "missing packages:$missing; run 'make deps' as root" >&2
+    # shellcheck disable=SC2086 # a list of names
+    command -v sudo >/dev/null && echo "Packages are missing, so this runs sudo." >&2 && sudo "$0" $missing && exit 0
+    echo "missing packages; run as root: apt install --no-install-recommends$missing" >&2
     exit 1
 fi
 # apt fails at once if another apt runs, and parts of `make check-all` install packages at the same time.

@@ -2,6 +2,7 @@
 # Installs the playbook that `ctl cluster` runs, and the source from which it builds a package that is missing.
 # Usage: install_playbook.sh FOLDER
 set -eu
+export LC_ALL=C # the order of the files
 target=$1
 playbook="deploy/ansible/skep.yml deploy/ansible/hosts.example.ini deploy/ansible/callback_plugins deploy/ansible/roles"
 
@@ -11,7 +12,7 @@ pack() {
 }
 
 install -d "$target"
-rm -rf "$target/ansible"
+rm -rf "$target/ansible" "$target/packages" # make_deb.sh adds the packages of this source
 install -d "$target/ansible"
 # shellcheck disable=SC2086 # a list of paths
 pack $playbook | tar -xp --no-same-owner --strip-components=1 -C "$target"

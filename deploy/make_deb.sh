@@ -1,6 +1,7 @@
 #!/bin/sh
 # make deb: the package skep has all that `make install` installs, and skep-client has the part for workstations.
 # Each installs from its file alone, so they conflict instead of depending on each other.
+# skep-client carries the hosts' packages of the same source that the output folder has, so that no host compiles it again.
 # Usage: make_deb.sh VERSION+SYSTEM ARCH BUILD-FOLDER OUTPUT-FOLDER
 set -e
 umask 022
@@ -12,8 +13,6 @@ eval "$(dpkg-architecture -a "$arch" -s 2>/dev/null)" # for dpkg-shlibdeps and t
 built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd \
     deploy/ansible/skep.yml deploy/ansible/roles deploy/ansible/callback_plugins deploy/deb_*.sh "$0" \
     -type f ! -name '*.pyc' -printf '%Ts\n' | sort -n | tail -n 1)
-export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
-full_version=$version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -27,6 +26,8 @@ libraries_of() {
 # pack PACKAGE: reads the package's own control fields from standard input.
 pack() {
     tree=$work/$1 doc=$work/$1/usr/share/doc/$1
+    SOURCE_DATE_EPOCH=$built
+    full_version=$version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
     mkdir -p "$tree/DEBIAN" "$doc" "$output"
     install -D -m 0644 "deploy/lintian/$1" "$tree/usr/share/lintian/overrides/$1"
     gzip -9n <CHANGELOG.md >"$doc/NEWS.gz"
@@ -41,6 +42,7 @@ Maintainer: $maintainer
 Installed-Size: $(du -sk --apparent-size "$tree/usr" | cut -f 1)
 Section: admin
 Priority: optional
+Skep-Source: $source_id
 $(cat)
 CONTROL
     rm -f "$output/$1"_*+"${version##*+}_$arch.deb" # the playbook takes the one that is there
@@ -49,24 +51,13 @@ CONTROL
 }
 
 usr=$work/skep/usr
+export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
 make -s install DESTDIR="$work/skep" PREFIX=/usr ARCH="$arch"
 mv "$usr/share/zsh/site-functions" "$usr/share/zsh/vendor-completions" # where Debian's zsh looks
 "$DEB_HOST_GNU_TYPE-strip" --strip-unneeded --remove-section=.comment "$usr"/bin/* "$usr"/libexec/skep/*
 gzip -9n "$usr"/share/man/man*/*
-
-mkdir "$work/skep-client"
-(cd "$work/skep" && cp -a --parents usr/bin/ctl usr/libexec/skep/skep-api usr/libexec/skep/skep-tar usr/share/skep \
-    usr/share/man/man1 usr/share/bash-completion usr/share/zsh usr/share/fish ../skep-client)
-needs=$(libraries_of skep-client)
-pack skep-client <<CONTROL
-Depends: $needs, openssh-client, tzdata
-Recommends: ansible-core, ca-certificates
-Suggests: docker-cli | docker-ce-cli | docker.io, docker-buildx | docker-buildx-plugin
-Conflicts: skep
-Description: client of the container orchestrator Skep
- The command ctl creates clusters over SSH, and deploys Compose projects on
- them. This package is for workstations and CI. It has no daemons.
-CONTROL
+# Only names and contents count, because the bytes of the archive may depend on the versions of tar and gzip.
+source_id=$({ tar -tf "$usr/share/skep/source.tar.gz" && tar -xOf "$usr/share/skep/source.tar.gz"; } | sha256sum | cut -c 1-16)
 
 needs=$(libraries_of skep)
 # After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
@@ -85,4 +76,27 @@ Description: container orchestrator
  .
  Installing it starts nothing. To start the daemons, run:
  systemctl enable --now skep-managerd skep-agentd
+CONTROL
+
+mkdir "$work/skep-client"
+(cd "$work/skep" && cp -a --parents usr/bin/ctl usr/libexec/skep/skep-api usr/libexec/skep/skep-tar usr/share/skep \
+    usr/share/man/man1 usr/share/bash-completion usr/share/zsh usr/share/fish ../skep-client)
+for package in "$output"/skep_*+*_*.deb; do
+    [ "$(dpkg-deb -f "$package" Skep-Source 2>/dev/null)" = "$source_id" ] || continue
+    install -D -m 0644 -t "$work/skep-client/usr/share/skep/packages" "$package"
+    # A client that has gained a package for another system must be an upgrade too.
+    [ "$package" = "$output/skep_${version}_$arch.deb" ] || built=$({ echo "$built" && stat -c %Y "$package"; } | sort -n | tail -n 1)
+done
+needs=$(libraries_of skep-client)
+# Debian 12 has Docker's client only in docker.io, with the engine. The alternatives keep apt from replacing another client.
+docker=docker.io
+[ "${version##*+}" != debian13 ] || docker='docker-buildx | docker-buildx-plugin | moby-buildx | podman-docker, docker-cli'
+pack skep-client <<CONTROL
+Depends: $needs, openssh-client, tzdata
+Recommends: ansible-core, ca-certificates, $docker | docker-ce-cli | moby-cli | podman-docker
+Conflicts: skep
+Description: client of the container orchestrator Skep
+ The command ctl creates clusters over SSH, and deploys Compose projects on
+ them. This package is for workstations and CI. It runs no daemons, but
+ carries the package that it installs on the hosts.
 CONTROL

@@ -29,6 +29,7 @@ SYSTEM := $(if $(DEBIAN),debian$(DEBIAN),$(HOST_SYSTEM))
 CROSS := $(filter-out $(HOST_ARCH),$(ARCH))
 BUILD_ROOT := $(SYSTEM)$(if $(CROSS),-cross-$(CROSS))
 PACKAGE := build/packages/skep_$(VERSION)+$(SYSTEM)_$(ARCH).deb
+CLIENT_PACKAGE := build/skep-client.deb# for this machine, under a name that needs no pattern
 ifneq ($(CROSS),)
   CPU := $(if $(filter arm64,$(ARCH)),aarch64,x86_64)
   EMULATOR := qemu-$(CPU)-static
@@ -38,13 +39,16 @@ else
   DEB_BUILD_FOR_ARCH = $(DEB_BUILD)
 endif
 
-.PHONY: deb
+.PHONY: deb own-build-folder
+own-build-folder:
+	@[ ! -e build ] || [ -w build ] || { echo "Another user owns the folder build; run: sudo chown -R $$(id -un): build" >&2; exit 1; }
+
 ifneq ($(filter $(BUILD_ROOT),$(HOST_SYSTEM) $(SKEP_ROOT)),)
 ifneq ($(CROSS),)
   CC := $(CPU)-linux-gnu-gcc
   export PKG_CONFIG_LIBDIR := /usr/lib/$(CPU)-linux-gnu/pkgconfig:/usr/share/pkgconfig# for the make that builds
 endif
-deb:
+deb: own-build-folder
 	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) dpkg-dev
 	@$(MAKE) --no-print-directory programs
 	+@deploy/make_deb.sh $(VERSION)+$(SYSTEM) $(ARCH) $(B) $(dir $(PACKAGE))
@@ -52,11 +56,16 @@ else
 ifneq ($(filter-out deb,$(or $(MAKECMDGOALS),all)),)
   $(error ARCH and DEBIAN go with `make deb` only; deploy/debian_root.sh runs other targets on another system)
 endif
-deb:
-	@deploy/debian_root.sh $(BUILD_ROOT) make -j"$$(nproc)" deb ARCH=$(ARCH) PACKAGE_ONLY=1
+# Only root can enter that system. What the build writes goes to the owner of the source folder, also after an interruption.
+deb: own-build-folder
+	@mkdir -p build/packages build/$(BUILD_ROOT)/packages
+	@$(if $(filter 0,$(shell id -u)),,sudo --preserve-env=SKEP_ROOTS,SKEP_MIRROR) deploy/debian_root.sh $(BUILD_ROOT) \
+	    bash -c 'trap "chown -R --reference=. build" EXIT; make -j"$$(nproc)" deb ARCH=$(ARCH) PACKAGE_ONLY=1'
+	@echo "An installed ctl gets this package with: make deb && sudo apt install ./$(CLIENT_PACKAGE)" >&2
 endif
 # A package for this machine's release also has the name that scripts know from 0.2.0.
 ifeq ($(SYSTEM)$(PACKAGE_ONLY),$(HOST_SYSTEM))
 	@rm -f build/skep_*_$(ARCH).deb
+	@$(if $(CROSS),:,cp $(subst /skep_,/skep-client_,$(PACKAGE)) $(CLIENT_PACKAGE))
 	@cp $(PACKAGE) build/skep_$(VERSION)_$(ARCH).deb && echo build/skep_$(VERSION)_$(ARCH).deb
 endif

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "common/buf.h"
@@ -93,9 +94,14 @@ static void add_all(struct arena *a, struct strings *to, const char *prefix,
 
 static int no_client(struct err *e)
 {
+    struct utsname self = { 0 };
+
+    (void)uname(&self);
     return err_set(e, ERR_NOT_FOUND,
-                   "the docker client is not installed on this host; building and pushing images "
-                   "need it, with its buildx plugin");
+                   "the docker client is not installed on this host (%.30s), where ctl runs; "
+                   "run 'sudo apt install docker-cli docker-buildx', or on Debian 12 "
+                   "'sudo apt install docker.io'",
+                   self.nodename);
 }
 
 static int run(struct arena *a, const char *const *args, struct sink *s, struct err *e)
@@ -177,7 +183,8 @@ static const char *find_client(struct context *c, bool legacy, bool *ret_buildki
     if (first != NULL)
         (void)fprintf(c->warnings,
                       "Warning: docker's buildx plugin is not installed, so the legacy builder is "
-                      "used. It does not know RUN --mount or here-documents.\n");
+                      "used. It does not know RUN --mount or here-documents. On Debian 13, run "
+                      "'sudo apt install docker-buildx' where ctl runs.\n");
     return first;
 }
 

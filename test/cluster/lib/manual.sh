@@ -11,7 +11,6 @@ MACHINES=$(mktemp -d -p /run) # out of sight of other tests: their tasks mount /
 # shellcheck disable=SC2034 # page.sh uses it
 printed=$MACHINES/printed
 acme_servers=()
-platform=$(. /etc/os-release && echo "$ID$VERSION_ID")_$(dpkg --print-architecture)
 
 manual_down() {
     kill "${acme_servers[@]}" 2>/dev/null
@@ -49,10 +48,9 @@ prepare_workstation() {
 # run HOST COMMAND: a host keeps its current folder from one command to the next.
 run() {
     local command=${2//10.0.0.1/$NET.} folder=$MACHINES/$1.folder
-    command=${command//debian12_amd64/$platform}
     case $1:$command in
     workstation:make*) env -C "$root" bash -c "$command" ;; # it may install packages, so it needs this machine's network
-    workstation:"apt install "*) on_workstation "dpkg-deb -x ${command##* } ~" ;; # this machine stays as it is
+    workstation:"sudo apt install "*) on_workstation "dpkg-deb -x ${command##* } ~" ;; # this machine stays as it is
     workstation:"cd "*) on_workstation "$command && pwd >$folder" ;;
     workstation:*) on_workstation "$command" ;;
     *:"cd "*) on "$1" "$command && pwd" >"$folder" ;;

@@ -8,7 +8,9 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 system=$(. /etc/os-release && echo "$ID$VERSION_ID")
-check "the packages are built" deploy/make_deb.sh "1.0.0+$system" "$(dpkg --print-architecture)" build/release "$work"
+arch=$(dpkg --print-architecture)
+build() { deploy/make_deb.sh "1.0.0+$system" "$arch" build/release "$work"; }
+check "the packages are built" build
 # Skep has no licence yet.
 check "they pass lintian" lintian --allow-root --fail-on error,warning --suppress-tags no-copyright-file "$work"/*.deb
 says_not "skep installs alone" skep dpkg-deb -f "$work"/skep_*.deb Depends
@@ -19,6 +21,19 @@ tar -xf "$work/usr/share/skep/source.tar.gz" -C "$work"
 check "its source has all that make needs" make -n -C "$work/skep" install
 check "and gives the same archive again" env -C "$work/skep" sh -c \
     'deploy/install_playbook.sh again && cmp again/source.tar.gz ../usr/share/skep/source.tar.gz'
+
+# other SYSTEM SOURCE: adds a package for hosts, as a build for that system does.
+other() {
+    printf '%s\n' 'Package: skep' 'Version: 1' 'Architecture: arm64' 'Maintainer: -' 'Description: -' "Skep-Source: $2" |
+        install -D /dev/stdin "$work/other/DEBIAN/control" && dpkg-deb -b "$work/other" "$work/skep_1.0.0+$1_arm64.deb"
+}
+carried() { dpkg-deb -c "$work"/skep-client_*.deb | grep -o 'skep_.*[.]deb$' | sort | xargs; }
+before=$(dpkg-deb -f "$work"/skep-client_*.deb Version)
+check "a package of the same source" other same "$(dpkg-deb -f "$work"/skep-client_*.deb Skep-Source)"
+check "and one of another" other stale 0123456789abcdef
+check "the packages are built again" build
+same "the client carries those of its source" "skep_1.0.0+${system}_$arch.deb skep_1.0.0+same_arm64.deb" "$(carried)"
+check "it upgrades the former client" dpkg --compare-versions "$(dpkg-deb -f "$work"/skep-client_*.deb Version)" gt "$before"
 
 # test/cluster/slow/cluster_create.sh has real hosts. Here, nothing listens on the host's port.
 client=(env XDG_CONFIG_HOME="$work/config" ANSIBLE_HOME="$work/ansible" unshare --net "$work/usr/bin/ctl")

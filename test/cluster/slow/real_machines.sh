@@ -48,9 +48,8 @@ use_s3
 manual_up
 # Without a package, one of the hosts would compile Skep, which takes hours under emulation.
 check "the packages" run workstation 'make -j2 deb' || finish
-check "the client" run workstation "apt install ./build/packages/skep-client_*+$platform.deb" || finish
+check "the client" run workstation 'sudo apt install ./build/skep-client.deb' || finish
 cat >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml" <<END
-skep_packages: $root/build/packages
 skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}
 END
 echo 'skep_dns: true' | install -D -m 644 /dev/stdin "$MACHINES/.config/skep/contexts/cluster/host_vars/$NET.1.yml"
@@ -68,7 +67,7 @@ END
 cp "$outside/s3.env" "$MACHINES/site"
 
 readme_says 1 || finish
-[[ $platform != debian12* ]] || check "the host with skep_dns has lexicon" on m1 lexicon --version
+! grep -qx VERSION_CODENAME=bookworm /etc/os-release || check "the host with skep_dns has lexicon" on m1 lexicon --version
 check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
 prepare_all 'domain shop.example.com; registry-images' || finish
 readme_says 2 || finish

@@ -1,5 +1,5 @@
 # The directory with the packages from `make deb`, on the machine that runs Ansible. Each host gets the package for
-# its release and architecture.
+# its release and architecture. If there is none, it gets the one that the installed skep-client carries.
 skep_packages: "{{ playbook_dir }}/../../build/packages"
 # Package files to choose from instead of that directory. They must keep their names, skep_VERSION+SYSTEM_ARCH.deb.
 skep_package_list: []

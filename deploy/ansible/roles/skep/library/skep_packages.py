@@ -103,6 +103,10 @@ class Packages:
         version = run("dpkg-deb", "--field", file, "Version").strip()
         present = installed_versions().get("skep", "")
         if subprocess.run(["dpkg", "--compare-versions", present, "gt", version]).returncode == 0:
+            # A colleague, or a host, may have compiled the same source later.
+            source = run("dpkg-deb", "--field", file, "Skep-Source").strip()
+            if source and source == run("dpkg-query", "-W", "-f", "${Skep-Source}", "skep"):
+                return
             raise Failure(f"A later version of Skep is already installed: {present}. The package has {version}.")
         if present != version:
             # The package takes the place of skep-client, which apt must therefore remove.

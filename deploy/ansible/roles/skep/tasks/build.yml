@@ -13,6 +13,16 @@
     kept: "{{ skep_cache }}/{{ skep_source_id }}/{{ skep_builder }}/skep_{{ skep_platform }}.deb"
     builds: "{{ inventory_hostname == skep_builder and not ansible_check_mode }}"
   block:
+    - name: Say which host gets a compiler
+      vars:
+        target: "DEBIAN={{ skep_profile.system[6:] }} ARCH={{ skep_profile.arch }}"
+      ansible.builtin.debug:
+        msg: >-
+          This machine has no package for {{ skep_platform }}, so {{ skep_builder }} gets a compiler and builds one, unless it
+          has done so before.{{ ' To avoid that, run in the source folder: make deb ' + target
+          + ' && make deb && sudo apt install ./build/skep-client.deb' if skep_profile.system in ['debian12', 'debian13'] else '' }}
+      when: inventory_hostname == skep_builder
+
     - name: Copy the source to the host
       ansible.builtin.copy:
         src: "{{ skep_source }}"

@@ -4,11 +4,16 @@
     platform: "{{ skep_profile.system }}_{{ skep_profile.arch }}"
     offered: "{{ skep_package_list or query('fileglob', skep_packages + '/skep_*.deb') if skep_packages is directory
       else skep_package_list }}"
-    exact: "{{ offered | select('search', '(^|/)skep_[^/]*[+]' + platform | regex_escape + '[.]deb$') | list }}"
+    fitting: "(^|/)skep_[^/]*[+]{{ platform | regex_escape }}[.]deb$"
+    exact: "{{ offered | select('search', fitting) | list }}"
+    # skep-client carries the packages that were built from the source beside them. They cannot stand for another source.
+    share: "{{ playbook_dir }}/.."
+    carried: "{{ [] if skep_source is file and skep_source | realpath != (share + '/source.tar.gz') | realpath
+      or (share + '/packages') is not directory else query('fileglob', share + '/packages/*.deb') | select('search', fitting) | list }}"
     # `make deb` cannot target other systems. They get this machine's package, and apt checks its dependencies.
     local: "{{ [] if skep_profile.system in ['debian12', 'debian13'] or skep_source is file
       else query('fileglob', playbook_dir + '/../../build/skep_*_' + skep_profile.arch + '.deb') }}"
-    files: "{{ [skep_package] if skep_package | length > 0 else exact or local }}"
+    files: "{{ [skep_package] if skep_package | length > 0 else exact or carried or local }}"
   ansible.builtin.set_fact:
     skep_platform: "{{ platform }}"
     skep_package_files: "{{ files }}"
