@@ -45,15 +45,15 @@ empty() {
 }
 tools_on() { on "$1" "cd /usr/bin && for tool in ${*:2}; do [ ! -e \$tool ] || echo \$tool; done"; }
 
-# note_compiles ROOT: the compiler of that system notes its source files in /tmp/compiled.
+# note_compiles ROOT: the compiler of that system notes its source files in /var/tmp/compiled.
 note_compiles() {
     install -D /dev/stdin "$1/usr/local/bin/gcc" <<END
 #!/bin/sh
-for word; do case \$word in *.c) echo "\$word" >>/tmp/compiled ;; esac; done
+for word; do case \$word in *.c) echo "\$word" >>/var/tmp/compiled ;; esac; done
 exec /usr/bin/gcc "\$@" ${PROOF_CFLAGS:-}
 END
 }
-compiled_once() { grep -qx managerd/main.c "$1/tmp/compiled" && no_output uniq -d <(sort "$1/tmp/compiled"); }
+compiled_once() { grep -qx managerd/main.c "$1/var/tmp/compiled" && no_output uniq -d <(sort "$1/var/tmp/compiled"); }
 
 set_up_workstation() {
     local home=$disk/home/dev
