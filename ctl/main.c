@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "ctl/cli/cli.h"
+#include "ctl/cmd/cluster/askpass.h"
 #include "ctl/show/terminal.h"
 #include "ctl/commands.h"
 
@@ -24,6 +25,8 @@ int main(int argc, char **argv)
 {
     /* Disables core dumps: ctl handles keys, tokens and secrets. */
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    if (askpass_is_called(argv[0]))
+        return askpass_main(argc, argv);
     struct winsize w = { 0 };
     struct ctl c = {
         .out = stdout,

@@ -1,8 +1,9 @@
 #include "ctl/cmd/cluster/playbook.h"
 
-#include <unistd.h>
+#include <stdlib.h>
 
 #include "common/spawn.h"
+#include "ctl/cmd/cluster/askpass.h"
 #include "ctl/ops/program.h"
 
 enum { EXIT_NO_PROGRAM = 127 };
@@ -40,16 +41,6 @@ static int run(struct ctl *c, const char *const argv[], struct err *e)
     return rc;
 }
 
-/* Lets ssh ask about unknown host keys one by one. Ansible connects to all hosts at once, and the
- * user could not answer their questions. It also reports the hosts that fail here. */
-static void confirm_host_keys(struct ctl *c, const struct strings *hosts)
-{
-    for (size_t i = 0; i < hosts->count && isatty(STDIN_FILENO); i++)
-        (void)run(
-            c, (const char *[]){ "ssh", "-o", "ConnectTimeout=10", hosts->items[i], "true", NULL },
-            NULL);
-}
-
 int playbook_run(struct ctl *c, const struct playbook *p, struct err *e)
 {
     CLEANUP_FREE char *folder = spawn_find("../share/skep/ansible", NULL);
@@ -59,6 +50,7 @@ int playbook_run(struct ctl *c, const struct playbook *p, struct err *e)
     if (folder == NULL)
         return err_set(e, ERR_NOT_FOUND,
                        "the playbook in share/skep/ansible is missing; reinstall Skep");
+    const char *transfer = getenv("ANSIBLE_SSH_TRANSFER_METHOD");
     const char *const argv[] = {
         "env",
         "LC_ALL=C.UTF-8",            /* Ansible refuses other encodings */
@@ -68,14 +60,18 @@ int playbook_run(struct ctl *c, const struct playbook *p, struct err *e)
         "ANSIBLE_HOST_PATTERN_MISMATCH=ignore",
         "ANSIBLE_PYTHON_INTERPRETER=auto_silent",
         "ANSIBLE_PIPELINING=true",
+        /* A greeting in .bashrc breaks sftp and scp. */
+        arena_printf(&c->arena, "ANSIBLE_SSH_TRANSFER_METHOD=%s",
+                     transfer != NULL ? transfer : "piped"),
         "ansible-playbook",
+        "--extra-vars={\"skep_ssh_aliases\": true}",
         arena_printf(&c->arena, "--inventory=%s", p->inventory),
         arena_printf(&c->arena, "--extra-vars=%s", p->variables),
         arena_printf(&c->arena, "%s/%s", folder, p->file != NULL ? p->file : "skep.yml"),
         NULL,
     };
 
-    confirm_host_keys(c, &p->hosts);
+    askpass_start(c);
     int status = run(c, argv, e);
 
     if (status == EXIT_NO_PROGRAM)

@@ -1,15 +1,20 @@
 """Shows the playbook's progress for `ctl cluster`: one line per step, the role's notes, and each host's error.
 
-A step is a named import or include of tasks. A task outside of any is shown when it changes a host.
+A step is a named import or include of tasks. A task outside of any is shown when it changes a host. After a
+silence, a line says which task is running on which hosts, and how long the step has taken.
 """
+import os
 import re
 import sys
+import threading
+import time
 from typing import Any
 
 from ansible.playbook.task_include import TaskInclude  # type: ignore
 from ansible.plugins.callback import CallbackBase  # type: ignore
 
 ERROR_LINES = 20
+SILENCE_SECONDS = 15
 
 
 def step_of(task: Any) -> str:
@@ -39,6 +44,12 @@ def error_of(result: dict[str, Any]) -> list[str]:
     return lines or lines_of(result.get("censored"))
 
 
+def user_is_asked() -> bool:
+    """ctl/cmd/cluster/askpass.h describes the file."""
+    link = os.environ.get("SKEP_ASKPASS", "")
+    return link != "" and os.path.exists(os.path.join(os.path.dirname(link), "asking"))
+
+
 class CallbackModule(CallbackBase):  # type: ignore
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "stdout"
@@ -47,20 +58,54 @@ class CallbackModule(CallbackBase):  # type: ignore
     def __init__(self) -> None:
         super().__init__()
         self.said = {""}
+        self.step = self.task = ""
+        self.step_began = self.silence_began = time.monotonic()
+        self.running: tuple[str, ...] = ()  # is replaced, not changed, because the other thread reads it
+        threading.Thread(target=self.show_life, daemon=True).start()
+
+    def show_life(self) -> None:
+        while True:
+            time.sleep(1)
+            now, hosts = time.monotonic(), self.running
+            if user_is_asked():
+                self.silence_began = now
+            elif hosts and now - self.silence_began >= SILENCE_SECONDS:
+                self.silence_began = now
+                minutes, seconds = divmod(int(now - self.step_began), 60)
+                try:
+                    # print() takes a lock, which a worker that is forked meanwhile would find taken for ever.
+                    os.write(1, f"  {minutes}:{seconds:02} {', '.join(hosts)}: {self.task}\n".encode())
+                except OSError:
+                    return
+
+    def note_end(self, result: Any) -> None:
+        self.running = tuple(name for name in self.running if name != result._host.name)
 
     def say(self, line: str) -> None:
         if line in self.said:
             return
         self.said.add(line)
+        self.silence_began = time.monotonic()
         try:
             print(line, flush=True)
         except BrokenPipeError:
             sys.exit(1)  # ctl was killed, and its next run must not meet this one
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
-        self.say(step_of(task))
+        step = step_of(task)
+        if step != self.step:
+            self.step, self.step_began = step, time.monotonic()
+        self.task, self.running = task.name or step, ()
+        self.say(step)
+
+    def v2_runner_on_start(self, host: Any, task: Any) -> None:
+        self.running += (host.name,)
+
+    def v2_runner_on_skipped(self, result: Any) -> None:
+        self.note_end(result)
 
     def v2_runner_on_ok(self, result: Any) -> None:
+        self.note_end(result)
         if result._task.action.startswith("skep_"):
             for line in lines_of(list(result._result.get("warnings", []))):
                 self.say(f"  {result._host.name}: {line}")
@@ -72,9 +117,16 @@ class CallbackModule(CallbackBase):  # type: ignore
             self.say(result._task.name)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
+        self.note_end(result)
         if not ignore_errors:
-            title = f'{result._host.name}: "{result._task.name}" failed:'
-            print(title, *error_of(result._result), sep="\n  ", file=sys.stderr, flush=True)
+            self.report(result)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
-        self.v2_runner_on_failed(result, bool(result._task.ignore_unreachable))
+        self.note_end(result)
+        if not result._task.ignore_unreachable:
+            host = result._task.delegate_to or result._host.name
+            self.report(result, f"The SSH connection to {host} has failed or was lost.")
+
+    def report(self, result: Any, *reasons: str) -> None:
+        title = f'{result._host.name}: "{result._task.name}" failed:'
+        print(title, *reasons, *error_of(result._result), sep="\n  ", file=sys.stderr, flush=True)

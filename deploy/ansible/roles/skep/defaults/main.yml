@@ -22,10 +22,12 @@ skep_encryption_port: 51820
 skep_ssh_access: "{{ skep_role_is_open }}"
 # The checks to leave out, of "system", "clock", "swarm", "addresses", "ports" and "network".
 skep_skip_checks: []
+# How many seconds the login and each examination of a host may take.
+skep_check_seconds: 120
 # The package that provides the Docker Engine on hosts without one.
 skep_engine_package: docker.io
 # Whether the host runs tasks. A dedicated manager does not, and needs no engine. The others also get DRBD, and can hold
-# mirrors if their firewalls admit 7800-7899/tcp and 7800-7899/udp from each other. The playbook does not check that.
+# mirrors if their firewalls admit 7800-7899/tcp and 7800-7899/udp from each other. The playbook warns if they do not.
 skep_agent: true
 # Whether managers serve Prometheus metrics on port 4781 (9323 on hosts where 0.1.0 had metrics enabled).
 skep_metrics: false
@@ -34,9 +36,12 @@ skep_dns: false
 # Whether to serve the cluster's Docker API at /run/skep/docker.sock.
 skep_docker_api: true
 # The IP address at which other hosts reach this host. It must not be a DNS name.
-# The default is the address by which the inventory names the host, or else that of its default route.
+# The default is the address by which the inventory names the host, or else that of its default route. If that is
+# public, ctl prefers the private HostName of an SSH alias, provided that all nodes then have private addresses.
 skep_address: "{{ ansible_host if ansible_host | default('') is match('[0-9.]+$|.*:')
-  else ansible_default_ipv4.address | default(ansible_default_ipv6.address) | default('') }}"
+  else skep_private[inventory_hostname] | default(ansible_default_ipv4.address) | default(ansible_default_ipv6.address) | default('') }}"
+# Whether `ssh -G` is asked what the hosts' names stand for. ctl sets this.
+skep_ssh_aliases: false
 # Daemon options, as listed by `managerd --help` and `agentd --help`. A list repeats its option. Lines that you add to
 # the files in /etc/skep by hand are kept. Example: {log-level: debug, allow: [host-pid, host-ipc]}
 skep_managerd_options: {}

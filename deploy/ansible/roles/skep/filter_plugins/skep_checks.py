@@ -10,6 +10,7 @@ from typing import Any
 Host = dict[str, Any]
 Hosts = dict[str, Host]
 Plan = dict[str, Any]
+Records = dict[str, dict[str, str]]
 
 # Certificates tolerate 300 seconds. The measurement includes the time that Ansible takes to reach a host.
 CLOCK_SECONDS_MAX = 120
@@ -19,6 +20,8 @@ TRANSFER_PORT = 4782
 ENCRYPTION_PORT = 51820
 # The range is enough for 60 encrypted networks.
 ENCRYPTION_PORTS = 180
+# The last ports stand for the range, because the first may belong to a mirror that a probe would disturb.
+MIRROR_PORTS = ["7899/tcp", "7899/udp"]
 PRIVATE_NETWORKS = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8",
                     "fc00::/7", "fe80::/10"]
 
@@ -37,6 +40,24 @@ def is_public(ip: str) -> bool:
     return ip != "" and not any(ipaddress.ip_address(ip) in ipaddress.ip_network(net) for net in PRIVATE_NETWORKS)
 
 
+def records(listing: str) -> Records:
+    """Returns the address and the hostname that the cluster has for each node ID."""
+    rows = [line.split(",", 2) for line in listing.splitlines()]
+    return {row[0]: {"ip": ip_of(row[1]), "hostname": row[2]} for row in rows if len(row) == 3}
+
+
+def private_addresses(offers: Hosts, nodes: Records) -> dict[str, str]:
+    """Returns the new hosts that take the address of their SSH alias instead of a public one.
+
+    An address that the host does not own belongs to NAT or a tunnel. A node with a public address may be unable to
+    reach a private one, so it keeps all hosts on theirs.
+    """
+    public = {name: offer for name, offer in offers.items() if offer and is_public(offer["ip"])}
+    private = {name: offer["alias"] for name, offer in public.items()
+               if offer["alias"] in offer["own"] and not is_public(offer["alias"])}
+    return private if len(private) == len(public) and not any(is_public(node["ip"]) for node in nodes.values()) else {}
+
+
 def number_in(pattern: str, text: str, default: int) -> int:
     match = re.search(pattern, text)
     return int(match[1]) if match else default
@@ -51,7 +72,8 @@ def ports_of(host: Host, rpc_port: int, data_port: int, tunnels: list[str]) -> d
     """Returns the ports at which all hosts, and those at which the hosts with tasks, must reach this host."""
     control = [f"{rpc_port}/tcp", f"{rpc_port + 1}/tcp"]
     data = [f"{host['transfer_port'] or TRANSFER_PORT}/tcp", f"{data_port}/udp"] + tunnels
-    return {"control": control if host["manager"] else [], "data": data if host["agent"] else []}
+    return {"control": control if host["manager"] else [], "data": data if host["agent"] else [],
+            "mirrors": MIRROR_PORTS if host["agent"] else []}
 
 
 def plan(hosts: Hosts, cluster: Host, encrypt: Any, first_port: int = ENCRYPTION_PORT) -> Plan:
@@ -80,6 +102,39 @@ def plan(hosts: Hosts, cluster: Host, encrypt: Any, first_port: int = ENCRYPTION
             "tunnel_rule": f"{first_port}-{first_port + ENCRYPTION_PORTS - 1}/udp"}
 
 
+def overview(hosts: Hosts, planned: Plan) -> list[str]:
+    rows = [["HOST", "HOSTNAME", "ADDRESS", "ROLE"]]
+    for name, host in hosts.items():
+        change = " (new)" if host["new"] else " (promoted)" if host["promoted"] else ""
+        rows.append([name, host["hostname"], host["ip"], ("manager" if host["manager"] else "worker") + change])
+    widths = [max(map(len, column)) for column in zip(*rows)]
+    lines = ["   ".join(cell.ljust(width) for cell, width in zip(row, widths)).rstrip() for row in rows]
+    how = "will be encrypted" if planned["encrypted"] else "will not be encrypted, unless their network asks for it"
+    return lines + [f"The containers' traffic between the hosts {how}."]
+
+
+def warnings(hosts: Hosts, nodes: Records) -> list[str]:
+    """Returns what a new host may join with, although it will cause trouble."""
+    found = []
+    bearers: dict[str, list[str]] = {}
+    listed = {host["id"] for host in hosts.values()}
+    for name, host in hosts.items():
+        bearers.setdefault(host["hostname"], []).append(name)
+    for node_id, node in nodes.items():
+        if node_id not in listed:
+            bearers.setdefault(node["hostname"], []).append(f"the node {node_id}")
+    for hostname, names in bearers.items():
+        if len(names) > 1 and any(hosts[name]["new"] for name in names if name in hosts):
+            found.append(f'Warning: {" and ".join(names)} have the same hostname, "{hostname}", so commands and '
+                         "constraints cannot tell them apart by name. To rename a host, run there: "
+                         "hostnamectl set-hostname NAME && systemctl try-restart skep-agentd")
+    for name, host in hosts.items():
+        for port, program in host["web"].items() if host["new"] and host["agent"] else []:
+            found.append(f"Warning: {program} uses {port} on {name}. HTTPS routes need that port on every host, so "
+                         "stop the program or give it another port before you use them.")
+    return found
+
+
 def address_problem(name: str, hosts: Hosts) -> str:
     ip = hosts[name]["ip"]
     if not ip:
@@ -95,10 +150,6 @@ def address_problem(name: str, hosts: Hosts) -> str:
 
 def host_problems(name: str, hosts: Hosts, ports: list[str], tunnels: list[str]) -> dict[str, str]:
     host, found = hosts[name], {}
-    if not host["systemd"] or host["arch"] not in ("amd64", "arm64"):
-        found["system"] = f"{name} needs Debian 12 or 13 with systemd, on amd64 or arm64."
-    elif number_in(r"^debian(\d+)$", host["system"], 12) < 12:
-        found["system"] = f"{name} runs {host['system']}. Upgrade it to Debian 12 or 13."
     # The cluster's time counts if there is one. Otherwise the machine that runs Ansible says which host is right.
     reference = min(hosts, key=lambda other: (hosts[other]["new"], abs(hosts[other]["clock_offset"])))
     difference = abs(host["clock_offset"] - hosts[reference]["clock_offset"])
@@ -146,7 +197,7 @@ def paths(hosts: Hosts, planned: Plan, source: str) -> list[dict[str, str]]:
     for name, host in hosts.items():
         if name != source and host["ip"] and (host["new"] or host["promoted"] or hosts[source]["new"]):
             ports = planned["ports"][name]
-            for port in ports["control"] + (ports["data"] if hosts[source]["agent"] else []):
+            for port in ports["control"] + (ports["data"] + ports["mirrors"] if hosts[source]["agent"] else []):
                 rule = planned["tunnel_rule"] if port in planned["tunnels"] else port
                 found.append({"source": source, "target": name, "address": host["ip"], "port": port, "rule": rule})
     return found
@@ -155,13 +206,21 @@ def paths(hosts: Hosts, planned: Plan, source: str) -> list[dict[str, str]]:
 def missing_rules(hosts: Hosts, sent: list[dict[str, str]], marks: dict[str, list[str]]) -> list[str]:
     sources: dict[tuple[str, str], set[str]] = {}
     for path in sent:
-        if path["mark"] not in marks[path["target"]]:
+        if path["mark"] not in marks[path["target"]] and path["port"] not in MIRROR_PORTS:
             sources.setdefault((path["target"], path["rule"]), set()).add(hosts[path["source"]]["ip"])
     return [f"Allow {rule} to {hosts[name]['ip']} ({name}) from {', '.join(sorted(addresses))}."
             for (name, rule), addresses in sorted(sources.items())]
 
 
+def mirror_warnings(sent: list[dict[str, str]], marks: dict[str, list[str]]) -> list[str]:
+    closed = {path["target"] for path in sent
+              if path["mark"] not in marks[path["target"]] and path["port"] in MIRROR_PORTS}
+    return [f"Note: before you use mirrors, let the other hosts reach 7800-7899/tcp and 7800-7899/udp on "
+            f"{', '.join(sorted(closed))}."] if closed else []
+
+
 class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {"skep_ip": ip_of, "skep_plan": plan, "skep_problems": problems, "skep_paths": paths,
-                "skep_missing_rules": missing_rules}
+                "skep_missing_rules": missing_rules, "skep_mirror_warnings": mirror_warnings, "skep_records": records,
+                "skep_private_addresses": private_addresses, "skep_overview": overview, "skep_warnings": warnings}

@@ -3,6 +3,7 @@
 
 The argument `step` is one of:
   describe  Reports the system, the clock and the ports in use as `host`.
+  locks     Warns if another package manager runs, for which skep_packages would wait.
   watch     Starts a process that notes the probes that arrive at `ports`, and reports its name as `watcher`.
   send      Sends a probe along each of `paths`, and reports them with the probe's `mark`.
   collect   Ends `watcher`, and reports the `marks` that arrived.
@@ -12,6 +13,7 @@ and the watcher of an interrupted run is in nobody's way.
 """
 import ctypes
 import errno
+import fcntl
 import json
 import os
 import platform
@@ -23,6 +25,7 @@ import subprocess
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -41,6 +44,9 @@ UDP_HEADER_BYTES = 8
 IP_HEADER_BYTES = {socket.AF_INET: 20, socket.AF_INET6: 0}
 # The offset, mask and value of the header field that tells a probe: TCP's flags say SYN, and UDP's length fits.
 SIGNATURES = {"tcp": (12, 0x12, 0x02), "udp": (4, 0xffff, UDP_HEADER_BYTES + len(PAYLOAD))}
+WEB_PORTS = ["80/tcp", "443/tcp"]
+LOCKS = ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/apt/lists/lock"]
+FLOCK = struct.Struct("hhqqi4x")
 PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP}
 
 
@@ -64,31 +70,61 @@ def is_local(address: str) -> bool:
     return True
 
 
-def ports_in_use() -> list[str]:
-    found = set()
+def ports_in_use() -> dict[str, str]:
+    """Returns each port with one of its sockets, as /proc names it."""
+    found = {}
     for protocol, listening in ("tcp", "0A"), ("udp", "07"):
         for table in filter(Path.exists, [Path(f"/proc/net/{protocol}"), Path(f"/proc/net/{protocol}6")]):
             for line in table.read_text().splitlines()[1:]:
-                _, local, _, state = line.split()[:4]
+                _, local, _, state, *others = line.split()
                 if state == listening:
-                    found.add(f"{int(local.partition(':')[2], 16)}/{protocol}")
-    return sorted(found)
+                    found[f"{int(local.partition(':')[2], 16)}/{protocol}"] = f"socket:[{others[5]}]"
+    return found
+
+
+def program_of(pid: str) -> str:
+    with suppress(OSError):
+        return Path(f"/proc/{pid}/comm").read_text(errors="replace").strip()
+    return "another program"
+
+
+def holder_of(name: str) -> str:
+    """Returns the program that has the socket. The last process counts, because systemd keeps what it passes on."""
+    for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int, reverse=True):
+        with suppress(OSError):
+            for descriptor in os.listdir(f"/proc/{pid}/fd"):
+                with suppress(OSError):
+                    if os.readlink(f"/proc/{pid}/fd/{descriptor}") == name:
+                        return program_of(pid)
+    return "another program"
+
+
+def lock_warnings() -> list[str]:
+    for path in LOCKS:
+        with suppress(OSError), open(path, "rb") as file:
+            kind, *_, pid = FLOCK.unpack(fcntl.fcntl(file, fcntl.F_GETLK, FLOCK.pack(fcntl.F_WRLCK, 0, 0, 0, 0)))
+            if kind != fcntl.F_UNLCK:
+                return [f"{program_of(str(pid))} (process {pid}) holds {path}. "
+                        "Each installation waits up to 10 minutes for it."]
+    return []
 
 
 def describe(address: str, now: float) -> Result:
     release = platform.freedesktop_os_release()
     offset = time.time() - now
     swarm = output("docker", "-H", "unix:///run/docker.sock", "info", "--format", "{{.Swarm.LocalNodeState}}")
+    busy = ports_in_use()
     return {
+        "hostname": socket.gethostname(),
         "system": release["ID"] + release.get("VERSION_ID", ""),
         "arch": output("dpkg", "--print-architecture"),
-        "systemd": os.path.isdir("/run/systemd/system"),
         "clock_offset": round(offset),
         "swarm": swarm not in ("", "inactive"),
         "installed": bool(shutil.which("managerd")),
         "identity": os.path.exists("/var/lib/skep/identity/node.pem"),
         "nat": not is_local(address),
-        "busy": ports_in_use(),
+        "busy": sorted(busy),
+        "web": {port: holder_of(busy[port]) for port in WEB_PORTS if port in busy},
     }
 
 
@@ -172,7 +208,7 @@ def collect(watcher: str) -> Any:
 
 def main() -> None:
     module = AnsibleModule(supports_check_mode=True, argument_spec={
-        "step": {"required": True, "choices": ["describe", "watch", "send", "collect"]},
+        "step": {"required": True, "choices": ["describe", "locks", "watch", "send", "collect"]},
         "address": {},
         "now": {"type": "float"},
         "ports": {"type": "list", "elements": "str"},
@@ -183,6 +219,10 @@ def main() -> None:
     try:
         if params["step"] == "describe":
             module.exit_json(host=describe(params["address"], params["now"]))
+        elif params["step"] == "locks":
+            for warning in lock_warnings():
+                module.warn(warning)
+            module.exit_json()
         elif params["step"] == "watch":
             module.exit_json(watcher=watch(params["address"], params["ports"]))
         elif params["step"] == "send":

@@ -1,9 +1,35 @@
+# The cluster may have nodes that this run does not see. Without a leader, it may not answer.
+- name: Read the nodes' addresses and hostnames
+  ansible.builtin.shell: >-
+    ctl node ls -q | xargs -r ctl node inspect --format {{ '{{.ID}},{{.Status.Addr}},{{.Description.Hostname}}' | quote }}
+  delegate_to: "{{ skep_member or inventory_hostname }}"
+  register: skep_listed
+  when: skep_member != '' and skep_known[skep_member].leader != ''
+  timeout: "{{ skep_check_seconds }}"
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  run_once: true
+
+- name: Note the addresses that each new host could use
+  ansible.builtin.set_fact:
+    skep_recorded: "{{ skep_listed.stdout | default('') | skep_records }}"
+    skep_offer: "{{ {} if skep_node.id else
+      {'ip': skep_ip, 'alias': skep_ssh.hostname, 'own': ansible_facts.all_ipv4_addresses | default([])} }}"
+
+- name: Choose between them
+  ansible.builtin.set_fact:
+    skep_private: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, 'skep_offer')))
+      | skep_private_addresses(skep_recorded) }}"
+  run_once: true
+
 - name: Examine the hosts
   skep_probe:
     step: describe
     address: "{{ skep_ip }}"
     now: "{{ now().timestamp() }}"
   register: skep_described
+  timeout: "{{ skep_check_seconds }}"
 
 # Other hosts cannot read this host's role variables, but they can read its facts.
 - name: Note each host's settings
@@ -14,7 +40,8 @@
       promoted: "{{ inventory_hostname in skep_chosen and skep_node.id != '' and not skep_node.manager }}"
       agent: "{{ skep_agent | bool }}"
       address: "{{ skep_address }}"
-      ip: "{{ skep_node.advertised | skep_ip or skep_ip }}"
+      id: "{{ skep_node.id }}"
+      ip: "{{ skep_node.advertised | skep_ip or skep_recorded.get(skep_node.id, {}).get('ip') or skep_ip }}"
       listen: "{{ skep_node.advertised or skep_managerd_options.listen | default('') }}"
       transfer_port: "{{ skep_agentd_options['transfer-port'] | default('') }}"
       init_options: "{{ skep_init_options }}"
@@ -25,6 +52,12 @@
   ansible.builtin.set_fact:
     skep_plan: "{{ skep_profiles | skep_plan(skep_known.get(skep_member, {}),
       'auto' if skep_encrypt_networks == 'auto' else skep_encrypt_networks | bool, skep_encryption_port | int) }}"
+  run_once: true
+
+- name: Say what the cluster will be
+  ansible.builtin.debug:
+    msg: "{{ skep_profiles | skep_overview(skep_plan) + skep_profiles | skep_warnings(skep_recorded) }}"
+  when: skep_grows or not skep_upgrade | bool
   run_once: true
 
 - name: Check the systems, clocks and addresses

@@ -1,3 +1,8 @@
+- name: Look for another package manager
+  skep_probe:
+    step: locks
+  when: skep_installs
+
 # An offline host works without the optional programs. Skep names a missing program when it needs one.
 - name: Install Docker and the programs for HTTPS, backups and mirrors
   skep_packages:

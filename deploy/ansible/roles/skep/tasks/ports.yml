@@ -4,6 +4,7 @@
     address: "{{ skep_profile.ip }}"
     ports: "{{ skep_plan.ports[inventory_hostname].values() | flatten }}"
   register: skep_watch
+  timeout: "{{ skep_check_seconds }}"
 
 - name: Probe the ports between the hosts
   skep_probe:
@@ -16,8 +17,9 @@
     step: collect
     watcher: "{{ skep_watch.watcher }}"
   register: skep_arrived
+  timeout: "{{ skep_check_seconds }}"
 
-- name: Check the firewalls
+- name: Judge the probes
   vars:
     sent: "{{ ansible_play_hosts | map('extract', hostvars, ['skep_sent', 'paths']) | flatten }}"
     marks: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, ['skep_arrived', 'marks']))) }}"
@@ -25,7 +27,14 @@
     advice: >-
       No host was changed. Add these rules to the firewalls of the hosts or of their provider. If an address is wrong,
       list the host by the right one, or set skep_address.
-  ansible.builtin.fail:
-    msg: "{{ rules + [advice] }}"
-  when: rules | length > 0
   run_once: true
+  block:
+    - name: Report the closed ports of mirrors
+      ansible.builtin.debug:
+        msg: "{{ sent | skep_mirror_warnings(marks) }}"
+      when: sent | skep_mirror_warnings(marks) | length > 0
+
+    - name: Check the firewalls
+      ansible.builtin.fail:
+        msg: "{{ rules + [advice] }}"
+      when: rules | length > 0
