@@ -20,7 +20,7 @@ if 'merge' in sys.argv[1]:
 m1, w1, w2 = map(json.loads, sys.argv[2].splitlines())
 nodes, empty = sys.argv[3].splitlines(), {'state': 'inactive'}
 def host(ip, **changes):
-    return dict(ip=ip, address=ip, new=True, manager=True, agent=True, system='debian12', arch='amd64', systemd=True, busy=[],
+    return dict(ip=ip, address=ip, new=True, manager=True, agent=True, system='debian12', arch='amd64', busy=[],
                 promoted=False, clock_offset=0, swarm=False, installed=False, listen='', transfer_port='', init_options='') | changes
 def faults(**changes):
     hosts = dict(a=host('10.0.0.1') | changes, b=host('10.0.0.2'))
@@ -63,8 +63,8 @@ same "managers outside the run count" a "$(rule 'chosen(dict(m1, addresses=[1, 2
 same "listed roles stand" bcd "$(rule 'chosen(*[empty] * 4, workers=["a"], managers=["d"])')"
 
 same "sound hosts pass the checks" "[]" "$(rule 'faults()')"
-says "each fault is named" 'runs debian11.*clock of a .* 400 seconds.*Docker swarm.*same address' \
-    rule 'faults(system="debian11", clock_offset=-400, swarm=True, ip="10.0.0.2")'
+says "each fault is named" 'clock of a .* 400 seconds.*Docker swarm.*same address' \
+    rule 'faults(clock_offset=-400, swarm=True, ip="10.0.0.2")'
 same "a swarm may stay on its own ports" "[]" \
     "$(rule 'faults(swarm=True, busy=["2377/tcp"], init_options="--listen-addr 0.0.0.0:2387 --data-path-port 4790")')"
 same "a node is not judged" "[]" "$(rule 'faults(new=False, swarm=True)')"

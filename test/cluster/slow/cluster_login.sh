@@ -37,7 +37,7 @@ sudo_password() {
     on "$1" 'cat >/etc/sudoers.d/admin' <<<"admin ALL=(ALL) $([ $# -eq 2 ] || echo NOPASSWD:) ALL"
 }
 # greeting HOST COMMAND: makes it the whole .bashrc of admin.
-greeting() { on "$1" 'usermod -s /bin/bash admin 2>/dev/null; cat >/home/admin/.bashrc' <<<"$2" && ssh_config; }
+greeting() { on "$1" 'usermod -s /bin/bash admin >/dev/null; cat >/home/admin/.bashrc' <<<"$2" && ssh_config; }
 # listen HOST PORT: a program takes the port. With 2377 on a new manager, a run ends after the checks.
 listen() { on "$1" "systemd-run -q --collect -u port$2 python3 -m http.server -d /nonexistent $2"; }
 lacks_secrets() {

@@ -23,6 +23,11 @@
           + ' && make deb && sudo apt install ./build/skep-client.deb' if skep_profile.system in ['debian12', 'debian13'] else '' }}
       when: inventory_hostname == skep_builder
 
+    - name: Look for another package manager
+      skep_probe:
+        step: locks
+      when: builds
+
     - name: Copy the source to the host
       ansible.builtin.copy:
         src: "{{ skep_source }}"

@@ -60,7 +60,7 @@
   when: skep_grows or not skep_upgrade | bool
   run_once: true
 
-- name: Check the systems, clocks and addresses
+- name: Check the clocks, ports and addresses
   vars:
     problems: "{{ skep_profiles | skep_problems(skep_plan, skep_skip_checks) }}"
   ansible.builtin.fail:

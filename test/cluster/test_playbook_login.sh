@@ -1,0 +1,60 @@
+#!/bin/bash
+# The filters of the Ansible role that judge a host's system, choose its address, and word the warnings.
+# slow/cluster_login.sh runs them with real hosts.
+# lab: own
+# seconds: 5
+. "$(dirname "$0")/lib/test.sh"
+
+# rule EXPRESSION: prints its value.
+rule() {
+    PYTHONPATH=$here/../../deploy/ansible/roles/skep/filter_plugins python3 -B -c "
+import sys
+from skep_checks import *
+from skep_login import *
+def verdict(skipped=(), **changes):
+    facts = dict(user='ann', python='/usr/bin/python3', system='debian', version='12', arch='amd64', libc='2.36', systemd='yes', skep='')
+    line = ' '.join(f'{key}={value}' for key, value in (facts | changes).items())
+    return unfit(login_facts(f'Welcome, system=x\r\nno newline{line}\r\nGoodbye, arch=y\r\n'), 'a', skipped) or 'fit'
+def offer(ip='203.0.113.1', alias='10.0.0.1'):
+    return dict(ip=ip, alias=alias, own=[ip, '10.0.0.1'])
+def host(**changes):
+    return dict(id='', hostname='debian', ip='10.0.0.1', new=True, promoted=False, manager=False, agent=True, web={}) | changes
+print(eval(sys.argv[1]))" "$1"
+}
+
+same "Debian 12, testing, and Ubuntu from 24.04 on are fit" "fit fit fit fit" \
+    "$(rule '" ".join([verdict(), verdict(version=""), verdict(system="ubuntu", version="24.04"), verdict(system="ubuntu", version="26.04")])')"
+says "Ubuntu 22.04 is not" 'a runs Ubuntu 22.04, whose libraries are too old.*Debian 12 or 13' rule 'verdict(system="ubuntu", version="22.04")'
+says "nor is Debian 11" 'Debian 11' rule 'verdict(version="11")'
+says "nor a system that is derived from an old one" 'Linuxmint 21.3.*too old' rule 'verdict(system="linuxmint", version="21.3", libc="2.35")'
+says "nor one without dpkg" 'Rocky 9.4, which takes no Debian packages' rule 'verdict(system="rocky", version="9.4", arch="")'
+says "nor another architecture" 'architecture armhf' rule 'verdict(arch="armhf")'
+says "nor a host without systemd" 'does not run systemd' rule 'verdict(systemd="")'
+says "Python is needed" 'apt install python3' rule 'verdict(python="")'
+same "the check can be skipped, and spares a host that has Skep" "fit fit" \
+    "$(rule 'verdict(["system"], version="11") + " " + verdict(version="11", skep="/usr/bin/managerd")')"
+says "a login that runs nothing is reported" 'did not run the command' rule 'unfit(login_facts("Please log in as debian"), "a", [])'
+
+says "missing sudo is named" 'ann cannot use sudo' rule 'setup_advice(dict(module_stderr="sh: 1: sudo: not found"), "ann", "")'
+same "it is not blamed for other failures" "['No space left']" "$(rule 'setup_advice(dict(msg="No space left"), "ann", "")')"
+says "a greeting that looks like JSON is" 'bracket' rule 'setup_advice(dict(msg="MODULE FAILURE"), "ann", "[prod] careful")'
+
+same "an alias replaces a public address" "{'a': '10.0.0.1'}" \
+    "$(rule 'private_addresses(dict(a=offer(), b=offer("10.0.0.2", "b"), c={}), records("x,10.0.0.3,c"))')"
+same "it does not replace a private one" "{}" "$(rule 'private_addresses(dict(a=offer("192.168.0.1")), {})')"
+same "an address of NAT or of a tunnel is not taken" "[{}, {}, {}]" \
+    "$(rule '[private_addresses(dict(a=offer(alias=alias)), {}) for alias in ("10.9.9.9", "127.0.0.1", "a.example")]')"
+same "a public host or node keeps all on their public addresses" "[{}, {}]" \
+    "$(rule '[private_addresses(dict(a=offer(), b=offer(alias="b")), {}), private_addresses(dict(a=offer()), records("x,203.0.113.9,c"))]')"
+
+says "a hostname is compared with the nodes outside the run" 'a and the node x have the same hostname' \
+    rule 'warnings(dict(a=host()), records("x,10.0.0.3,debian"))'
+same "nodes cause no warning by themselves" "[]" \
+    "$(rule 'warnings(dict(a=host(id="x", new=False, web={"80/tcp": "haproxy"})), records("x,10.0.0.1,debian\ny,10.0.0.2,debian"))')"
+says "a web server is named" 'nginx uses 443/tcp on a' rule 'warnings(dict(a=host(web={"443/tcp": "nginx"})), {})'
+same "it may stay on a dedicated manager" "[]" "$(rule 'warnings(dict(a=host(agent=False, web={"443/tcp": "nginx"})), {})')"
+says "the overview names a promotion" 'a +debian +10.0.0.1 +manager \(promoted\)' \
+    rule 'overview(dict(a=host(new=False, manager=True, promoted=True)), dict(encrypted=True))'
+same "a closed port of mirrors is a note, and no missing rule" "(0, 1)" \
+    "$(rule '(len(missing_rules({}, sent := [dict(target="a", port="7899/udp", mark="m")], dict(a=[]))), len(mirror_warnings(sent, dict(a=[]))))')"
+finish
