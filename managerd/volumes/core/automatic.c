@@ -368,6 +368,8 @@ static void note_refresh(struct round *o, const Skep__Volume *v, int64_t interva
 {
     const Skep__VolumeCopy *copy = volume_standby(v);
 
+    if (copy != NULL && store_node(o->r->env->store, copy->host->node_id) == NULL)
+        copy = NULL; /* it has left the cluster with its node */
     if (!has_data(o->r, v) || !run_reached(o->r, run_memo(o->r, v)->retry_ms) ||
         (copy != NULL && !has_passed(o->r, copy->taken_at, interval_ns)))
         return;

@@ -277,6 +277,19 @@ TEST(a_standby_copy_is_refreshed_and_replaced)
     ck_assert_uint_eq(store_count(w->store, SKEP__KIND__KIND_TASK), 1);
 }
 
+TEST(the_standby_copy_of_a_removed_node_is_replaced_at_once)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    settle(20 * 1000);
+    const char *first = standby_node();
+
+    lose(first);
+    world_node_remove(w, first);
+    run_ms(15 * 1000);
+    ck_assert_str_ne(standby_node(), first);
+    ck_assert_uint_eq(volume("data")->n_copies, 1);
+}
+
 /* Only one node has room. In the second half of the cases, a copy exists before that. */
 TEST_LOOP(a_standby_copy_tries_every_node, 0, 2 * (DISKS_HOSTS - 1))
 {
