@@ -6,6 +6,7 @@
 
 #include "common/model/image_name.h"
 #include "common/model/level.h"
+#include "common/text_list.h"
 
 enum { COPIES = 2, FAILURES_MAX = 3, LOOKED_AT_MAX = 8 };
 
@@ -224,15 +225,30 @@ static int add_keeper(struct context *c, Skep__Image *record, const struct strin
     return rc < 0 ? rc : fetch_on(c, node, record->reference, e);
 }
 
-int image_replicate(struct context *c, const struct cluster_image *image, struct err *e)
+static void leave_out(struct image_nodes *nodes, const char *node_id)
 {
-    Skep__Image record = *image->record;
+    size_t before = nodes->count;
+
+    nodes->count = 0;
+    for (size_t i = 0; i < before; i++) {
+        if (strcmp(nodes->items[i]->id, node_id) != 0)
+            nodes->items[nodes->count++] = nodes->items[i];
+    }
+    nodes->cluster_size -= before - nodes->count;
+}
+
+/* The node `without` may be a source, but does not count as a holder. */
+static int replicate(struct context *c, const Skep__Image *image, const char *without,
+                     struct err *e)
+{
+    Skep__Image record = *image;
     struct strings held = { 0 }, sources = { 0 };
     struct image_nodes nodes;
     int failure = 0, rc = image_nodes_list(c, &record, &nodes, e);
 
     if (rc < 0)
         return rc;
+    leave_out(&nodes, without);
     size_t present = holders_first(c, &nodes, record.reference);
 
     for (size_t i = 0; i < MIN(record.n_keepers, (size_t)COPIES + 1); i++)
@@ -263,4 +279,32 @@ int image_replicate(struct context *c, const struct cluster_image *image, struct
                       "old, or restrict engine-calls.\n",
                       record.name);
     return rc;
+}
+
+int image_replicate(struct context *c, const struct cluster_image *image, struct err *e)
+{
+    return replicate(c, image->record, "", e);
+}
+
+int image_hand_over(struct context *c, const char *node_id, struct err *e)
+{
+    struct image_inventory all = { 0 };
+    Skep__Node *node = NULL;
+    int failure = 0, rc = image_records_list(c, &all, e);
+    bool exists = rc == 0 && node_get(c, node_id, &node, NULL) == 0;
+
+    for (size_t i = 0; rc == 0 && i < all.image_count; i++) {
+        const Skep__Image *m = all.images[i];
+        char tag[IMAGE_LOCAL_BYTES_MAX];
+        struct err why = { 0 };
+
+        image_name_local(m->reference, tag);
+        /* An image that the node has lost must not keep it in the cluster. */
+        if (!text_list_has(m->keepers, m->n_keepers, node_id) ||
+            (exists && image_inspect_on(c, node, tag, NULL, NULL) == -ERR_NOT_FOUND))
+            continue;
+        if (replicate(c, m, node_id, &why) < 0 && failure == 0)
+            failure = err_set(e, why.code, "%s", why.message);
+    }
+    return rc < 0 ? rc : failure;
 }

@@ -28,7 +28,7 @@ refuses "it uses no manager of another cluster" 'another cluster' laptop ctl nod
 laptop sh -c 'echo ssh://m1:1 >/run/config/skep/contexts/prod/hosts'
 laptop ctl context create --force prod m1:1 w1 root@m1
 says "until it is written again" Leader laptop ctl node ls
-refuses "which forgets the hosts to upgrade" 'no list of hosts' laptop ctl cluster upgrade
+check "which forgets the former hosts" laptop test ! -e /run/config/skep/contexts/prod/hosts
 
 refuses "swarm leave ignores the current context" 'not running on this host' laptop ctl swarm leave --force
 refuses "it refuses a named context" 'changes one host' laptop ctl --context prod swarm leave --force

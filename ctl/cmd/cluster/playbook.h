@@ -9,7 +9,6 @@ struct playbook {
     const char *folder;    /* where the user may keep group_vars and host_vars */
     const char *inventory; /* the path of the file */
     const char *variables; /* a JSON object */
-    struct strings hosts;  /* ssh://[USER@]HOST[:PORT] of each host that the run logs in to */
 };
 
 /* Returns 0 if the playbook has succeeded, or -ERR_*. */

@@ -1,5 +1,5 @@
 /* Implements `cluster create`, `add` and `upgrade`. The Ansible role does all the work on the
- * hosts; these commands write its inventory, run it, and save a context. */
+ * hosts; these commands choose the hosts, run it, and save a context. */
 #include "ctl/cmd/cluster/provision.h"
 
 #include <errno.h>
@@ -8,172 +8,177 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/json_member.h"
 #include "ctl/cli/target.h"
 #include "ctl/client/contexts.h"
-#include "ctl/client/hosts.h"
-#include "ctl/cmd/cluster/playbook.h"
+#include "ctl/cmd/cluster/lookup.h"
+#include "ctl/ops/redact.h"
 
-/* The files in the context's folder. Only a successful run changes the list of hosts, so that a
- * mistyped host does not stay in it. */
-#define FILE_HOSTS "hosts"
-#define FILE_INVENTORY "inventory.ini"
-#define FILE_MANAGERS "managers"
-
-enum { HOSTS_MAX = 1000, LIST_BYTES_MAX = 1 << 20 };
-
-struct target {
-    const char *url;
-    const char *name; /* in the inventory */
-    struct ssh_address ssh;
-};
+/* The playbook writes it into the context's folder; see roles/skep/tasks/finish.yml. */
+#define FILE_OUTCOME "outcome.json"
 
 struct provision {
-    struct ctl *c;
-    struct arena *arena;
-    const char *folder;
-    struct saved_context context;
-    struct target hosts[HOSTS_MAX];
-    size_t host_count;
+    struct lookup lookup;
+    struct lookup_run run;
     bool creates, upgrades;
 };
 
 /* ---- the hosts ---- */
 
-static char *path_of(const struct provision *p, const char *file)
+static bool is_in_run(const struct provision *p, const char *url)
 {
-    return arena_printf(p->arena, "%s/%s", p->folder, file);
-}
+    struct roster scratch = { .arena = &p->lookup.c->arena };
+    struct roster_host *h = NULL;
 
-static int read_list(const struct provision *p, const char *file, struct strings *list,
-                     struct err *e)
-{
-    CLEANUP_BUF struct buf text = BUF_INIT(LIST_BYTES_MAX);
-    int rc = buf_read_file(&text, path_of(p, file), e);
-    char *rest = arena_strdup(p->arena, buf_str(&text));
-
-    while (rc == 0 && rest != NULL) {
-        const char *word = strsep(&rest, " \t\r\n");
-
-        if (word[0] != '\0')
-            strings_add(p->arena, list, word);
+    for (size_t i = 0; i < p->run.host_count && roster_add(&scratch, url, &h, NULL) == 0; i++) {
+        if (strcmp(p->run.hosts[i]->name, h->name) == 0)
+            return true;
     }
-    return rc;
-}
-
-static int parse_target(struct arena *a, const char *text, struct target *ret, struct err *e)
-{
-    struct ssh_address ssh;
-    int rc = hosts_parse_ssh(a, text, &ssh, e);
-
-    if (rc < 0)
-        return rc;
-    ret->ssh = ssh;
-    ret->url = hosts_is_ssh(text) ? text : arena_printf(a, "ssh://%s", text);
-    char *name =
-        ssh.port != NULL ? arena_printf(a, "%s_%s", ssh.host, ssh.port) : arena_strdup(a, ssh.host);
-
-    /* In an inventory, a colon would introduce a port. */
-    for (char *colon = strchr(name, ':'); colon != NULL; colon = strchr(colon, ':'))
-        *colon = '_';
-    ret->name = name;
-    return 0;
-}
-
-static struct target *find_host(struct provision *p, const char *name)
-{
-    for (size_t i = 0; i < p->host_count; i++) {
-        if (strcmp(p->hosts[i].name, name) == 0)
-            return &p->hosts[i];
-    }
-    return NULL;
-}
-
-/* A host that is named again keeps its place, and takes the new user. */
-static int add_host(struct provision *p, const char *text, struct err *e)
-{
-    struct target host;
-    int rc = parse_target(p->arena, text, &host, e);
-
-    if (rc < 0)
-        return rc;
-    struct target *known = find_host(p, host.name);
-
-    if (known != NULL)
-        *known = host;
-    else if (p->host_count < HOSTS_MAX)
-        p->hosts[p->host_count++] = host;
-    else
-        return err_set(e, ERR_TOO_BIG, "a context has at most %d hosts; run the playbook yourself",
-                       HOSTS_MAX);
-    return 0;
-}
-
-static int add_arguments(struct provision *p, struct err *e)
-{
-    int rc = 0;
-
-    for (int i = 0; rc == 0 && i < flags_arg_count(p->c->flags); i++)
-        rc = add_host(p, flags_arg(p->c->flags, i), e);
-    return rc;
+    return false;
 }
 
 /* A repeated `create` is welcome, but it must not take the context of another cluster, or forget
  * hosts that were added. */
 static int open_new_context(struct provision *p, struct err *e)
 {
-    const char *name = p->context.name;
+    struct lookup *l = &p->lookup;
     struct saved_context former = { 0 };
-    int rc = add_arguments(p, e);
+    int rc = contexts_make_folder(&l->c->arena, l->context, &l->folder, e);
 
-    if (rc == 0)
-        rc = contexts_make_folder(p->arena, name, &p->folder, e);
     if (rc < 0)
         return rc;
-    rc = read_list(p, FILE_HOSTS, &former.hosts, e);
+    rc = lookup_read(l, LOOKUP_FILE_HOSTS, &former.hosts, e);
     if (rc == -ERR_NOT_FOUND)
-        rc = contexts_load(p->arena, name, &former, e);
+        rc = contexts_load(&l->c->arena, l->context, &former, e);
     for (size_t i = 0; rc == 0 && i < former.hosts.count; i++) {
-        const char *url = former.hosts.items[i];
-        struct target host;
-
-        if (parse_target(p->arena, url, &host, NULL) < 0 || find_host(p, host.name) == NULL)
+        if (!is_in_run(p, former.hosts.items[i]))
             return err_set(e, ERR_EXISTS,
                            "context %s already has the host %s; use 'ctl cluster add' for that "
                            "cluster, or --name for another one",
-                           name, url);
+                           l->context, former.hosts.items[i]);
     }
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int open_saved_context(struct provision *p, struct err *e)
+/* Without an answer from the managers, the playbook may still start or upgrade them. It does so
+ * only if no known host is missing, and it tells at its end which nodes there are. */
+static bool include_known_hosts(struct provision *p)
 {
-    const char *name = p->context.name;
-    struct saved_context former;
-    struct strings urls = { 0 };
+    const struct roster *r = &p->lookup.roster;
+    struct strings ids = { 0 };
+    bool has_manager = false;
 
-    if (strcmp(name, CONTEXTS_DEFAULT) == 0)
-        return err_set(
-            e, ERR_PRECONDITION,
-            "this command needs a context from 'ctl cluster create'; without one, %s",
+    for (size_t i = 0; i < r->host_count; i++) {
+        struct roster_host *h = r->hosts[i];
+
+        if (h->answer == ROSTER_NO_LOGIN)
+            return false;
+        if (h->answer != ROSTER_SILENT &&
+            (h->answer != ROSTER_MEMBER || strings_has(&ids, h->node_id)))
+            continue;
+        strings_add(r->arena, &ids, h->node_id);
+        lookup_include(&p->lookup, &p->run, h);
+        has_manager |= roster_is_trusted(h) && (h->is_manager || h->answer == ROSTER_SILENT);
+    }
+    return has_manager;
+}
+
+/* A reinstalled host is a new node, and has none of the former one's data. */
+static int check_successor(const struct provision *p, const struct roster_node *n, struct err *e)
+{
+    const struct roster *r = &p->lookup.roster;
+
+    for (size_t i = 0; i < r->host_count && n->down; i++) {
+        const struct roster_host *h = r->hosts[i];
+
+        if (!h->named || (h->answer != ROSTER_EMPTY && h->answer != ROSTER_IDLE))
+            continue;
+        if (n->manager && roster_resembles(h, n))
+            return err_set(e, ERR_PRECONDITION,
+                           "%.50s has the address of the manager %.40s, which is down; first run "
+                           "'ctl cluster remove %s'",
+                           h->name, n->name, n->id.s);
+        if (roster_resembles(h, n) || strcmp(h->hostname, n->name) == 0)
+            (void)fprintf(p->lookup.c->err,
+                          "Warning: %s becomes a new node, although it has the name or address of "
+                          "%s, which is down. 'ctl cluster remove %s' removes that one.\n",
+                          h->name, n->name, n->id.s);
+    }
+    return 0;
+}
+
+static void warn_of_majority(const struct provision *p, const char *missing)
+{
+    const struct roster *r = &p->lookup.roster;
+    size_t managers = 0, reachable = 0;
+
+    for (size_t i = 0; i < r->node_count; i++) {
+        managers += r->nodes[i].manager;
+        reachable += r->nodes[i].manager && !r->nodes[i].unreachable;
+    }
+    if (p->upgrades && reachable <= managers / 2 + 1)
+        (void)fprintf(p->lookup.c->err,
+                      "Warning: the manager %s is unreachable, so the cluster has no leader for "
+                      "some seconds while each other one restarts. Containers keep running.\n",
+                      missing);
+}
+
+/* `upgrade` includes a node that is down if it can log in there, because it may repair it. */
+static int include_nodes(struct provision *p, struct err *e)
+{
+    const struct roster *r = &p->lookup.roster;
+    const json_t *told = json_object_get(p->run.variables, "skep_roster");
+    const char *missing = NULL;
+
+    for (size_t i = 0; i < r->node_count; i++) {
+        const struct roster_node *n = &r->nodes[i];
+        struct roster_host *h = roster_host_of(r, n);
+        int rc = check_successor(p, n, e);
+
+        if (rc < 0)
+            return rc;
+        if (h != NULL && (p->upgrades || !n->down || h->named)) {
+            lookup_include(&p->lookup, &p->run, h);
+            json_object_set_new(json_object_get(told, "ids"), h->name, json_string(n->id.s));
+            continue;
+        }
+        (void)fprintf(p->lookup.c->out, "  Leaving out %s, %s\n", n->name,
+                      n->down ? "which is down" : "for which there is no login");
+        if (n->manager && (n->unreachable || n->down)) {
+            json_array_append_new(json_object_get(told, "absent"), json_string(n->id.s));
+            missing = n->name;
+        }
+    }
+    (void)fflush(p->lookup.c->out);
+    if (missing != NULL)
+        warn_of_majority(p, missing);
+    return 0;
+}
+
+/* Returns the exit status. */
+static int open_saved_context(struct provision *p)
+{
+    struct lookup *l = &p->lookup;
+    struct err e = { 0 };
+
+    if (strcmp(l->context, CONTEXTS_DEFAULT) == 0)
+        return ctl_fail(
+            l->c,
+            "this command needs a context from 'ctl cluster create' or 'ctl context create'; "
+            "without one, %s",
             p->upgrades
                 ? "install the package in the order that 'ctl cluster upgrade --dry-run' shows"
                 : "use 'ctl swarm join'");
-    int rc = contexts_load(p->arena, name, &former, e);
+    int rc = lookup_open(l, &e);
 
-    if (rc == 0)
-        rc = contexts_make_folder(p->arena, name, &p->folder, e);
     if (rc < 0)
-        return rc;
-    rc = read_list(p, FILE_HOSTS, &urls, e);
-    if (rc == -ERR_NOT_FOUND || (rc == 0 && urls.count == 0))
-        return err_set(e, ERR_PRECONDITION,
-                       "context %s has no list of hosts; run 'ctl cluster create --name %s' with "
-                       "all hosts first, which keeps their cluster",
-                       name, name);
-    for (size_t i = 0; rc == 0 && i < urls.count; i++)
-        rc = add_host(p, urls.items[i], e);
-    return rc < 0 ? err_wrap(e, rc, "%s", path_of(p, FILE_HOSTS)) : add_arguments(p, e);
+        return ctl_error(l->c, rc, &e);
+    rc = lookup_find_nodes(l, &e);
+    /* The tunnel refuses the managers of another cluster with ERR_PRECONDITION. */
+    if (rc < 0)
+        return rc != -ERR_PRECONDITION && include_known_hosts(p) ? 0 : lookup_fail(l, &e);
+    rc = include_nodes(p, &e);
+    return rc < 0 ? ctl_error(l->c, rc, &e) : 0;
 }
 
 int provision_forget_hosts(struct ctl *c, const char *context, struct err *e)
@@ -183,48 +188,20 @@ int provision_forget_hosts(struct ctl *c, const char *context, struct err *e)
 
     if (rc < 0)
         return rc;
-    const char *list = arena_printf(&c->arena, "%s/" FILE_HOSTS, folder);
+    const char *list = arena_printf(&c->arena, "%s/" LOOKUP_FILE_HOSTS, folder);
     const char *aside = arena_printf(&c->arena, "%s.former", list);
 
-    (void)unlink(arena_printf(&c->arena, "%s/" FILE_INVENTORY, folder));
+    (void)unlink(arena_printf(&c->arena, "%s/" LOOKUP_FILE_INVENTORY, folder));
     if (rename(list, aside) < 0)
         return errno == ENOENT ? 0 : err_errno(e, errno, "rename %.150s", list);
     (void)fprintf(c->err,
                   "The list of hosts for 'ctl cluster add' and 'upgrade' was moved to %s. If the "
-                  "cluster is the same, rename it to \"" FILE_HOSTS "\".\n",
+                  "cluster is the same, rename it to \"" LOOKUP_FILE_HOSTS "\".\n",
                   aside);
     return 0;
 }
 
 /* ---- the playbook ---- */
-
-static int write_lines(const struct provision *p, const char *file, struct strings *lines,
-                       struct err *e)
-{
-    strings_add(p->arena, lines, "");
-    return buf_replace_file(p->folder, file, strings_join(p->arena, lines, "\n"), e);
-}
-
-static int write_inventory(const struct provision *p, struct err *e)
-{
-    struct strings lines = { 0 };
-
-    strings_add(
-        p->arena, &lines,
-        "# ctl rewrites this file. Variables belong in group_vars/ and host_vars/.\n[skep]");
-    for (size_t i = 0; i < p->host_count; i++) {
-        const struct ssh_address *ssh = &p->hosts[i].ssh;
-        const char *line =
-            arena_printf(p->arena, "%s ansible_host=%s", p->hosts[i].name, ssh->host);
-
-        if (ssh->user != NULL)
-            line = arena_printf(p->arena, "%s ansible_user=%s", line, ssh->user);
-        if (ssh->port != NULL)
-            line = arena_printf(p->arena, "%s ansible_port=%s", line, ssh->port);
-        strings_add(p->arena, &lines, line);
-    }
-    return write_lines(p, FILE_INVENTORY, &lines, e);
-}
 
 static int append_package(json_t *list, const char *file, struct err *e)
 {
@@ -243,14 +220,19 @@ static int append_package(json_t *list, const char *file, struct err *e)
     return 0;
 }
 
-/* Returns the role's variables as JSON; roles/skep/defaults/main.yml describes them. */
-static int make_variables(const struct provision *p, const char **ret, struct err *e)
+/* Sets the role's variables; roles/skep/defaults/main.yml describes them. */
+static int set_variables(const struct provision *p, struct err *e)
 {
-    const struct flags *flags = p->c->flags;
+    const struct flags *flags = p->lookup.c->flags;
     json_auto_t *packages = json_array();
-    json_auto_t *all = json_pack("{s:b, s:s}", "skep_upgrade", p->upgrades, "skep_report",
-                                 "{{ inventory_dir }}/" FILE_MANAGERS);
+    json_t *all = p->run.variables, *joiners = json_array();
 
+    for (size_t i = 0; i < p->run.host_count; i++)
+        json_array_append_new(joiners, json_string(p->run.hosts[i]->name));
+    json_object_set_new(all, "skep_upgrade", json_boolean(p->upgrades));
+    json_object_set_new(all, "skep_roster",
+                        json_pack("{sb so s{} s[] ss}", "creates", p->creates, "joiners", joiners,
+                                  "ids", "absent", "outcome", FILE_OUTCOME));
     for (size_t i = 0; i < flags_list_count(flags, "package"); i++) {
         int rc = append_package(packages, flags_list_at(flags, "package", i), e);
 
@@ -265,87 +247,175 @@ static int make_variables(const struct provision *p, const char **ret, struct er
     if (p->creates && flags_given(flags, "encryption-port"))
         json_object_set_new(all, "skep_encryption_port",
                             json_integer((json_int_t)flags_u64(flags, "encryption-port")));
-    CLEANUP_FREE char *text = json_dumps(all, JSON_COMPACT);
-
-    *ret = arena_strdup(p->arena, text);
     return 0;
 }
 
-static int run_playbook(const struct provision *p, const char *variables, struct err *e)
+/* Brings the roster up to date with the nodes that the playbook has seen at its end. */
+static int take_outcome(struct provision *p, const json_t *outcome, struct err *e)
 {
-    struct playbook playbook = { .folder = p->folder,
-                                 .inventory = path_of(p, FILE_INVENTORY),
-                                 .variables = variables };
+    const json_t *ids = json_object_get(outcome, "ids"), *rows = json_object_get(outcome, "nodes");
+    struct roster *r = &p->lookup.roster;
+    struct roster_node *nodes = arena_array(r->arena, json_array_size(rows) + 1, sizeof(*nodes));
 
-    for (size_t i = 0; i < p->host_count; i++)
-        strings_add(p->arena, &playbook.hosts, p->hosts[i].url);
-    (void)unlink(path_of(p, FILE_MANAGERS));
-    return playbook_run(p->c, &playbook, e);
+    if (json_array_size(rows) == 0)
+        return err_set(e, ERR_PRECONDITION, "the playbook has named no node in %s/" FILE_OUTCOME,
+                       p->lookup.folder);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *id = json_member_text(row, "ID");
+        const struct roster_node *former = roster_node(r, id);
+        struct roster_node *n = &nodes[i];
+
+        if (!id_valid(id))
+            return err_set(e, ERR_PROTO, "the playbook has named a node without an ID");
+        *n = former != NULL ? *former : (struct roster_node){ .id = id_from_str(id) };
+        n->manager = json_member_text(row, "ManagerStatus")[0] != '\0';
+        n->down = strcmp(json_member_text(row, "Status"), "Down") == 0;
+        n->ready = strcmp(json_member_text(row, "Status"), "Ready") == 0 &&
+                   strcmp(json_member_text(row, "ManagerStatus"), "Unreachable") != 0;
+        (void)snprintf(
+            n->name, sizeof(n->name), "%s",
+            redact_printable(r->arena, json_member_text(row, "Hostname"), sizeof(n->name)));
+    }
+    r->nodes = nodes;
+    r->node_count = json_array_size(rows);
+    for (size_t i = 0; i < p->run.host_count; i++) {
+        struct roster_host *h = p->run.hosts[i];
+
+        h->node_id = arena_strdup(r->arena, json_member_text(ids, h->name));
+        h->answer = h->node_id[0] != '\0' ? ROSTER_MEMBER : ROSTER_IDLE;
+    }
+    return 0;
 }
 
 /* ---- the commands ---- */
 
-static int save_context(struct provision *p, struct err *e)
+static bool was_in_run(const struct provision *p, const struct roster_node *n)
 {
-    struct strings managers = { 0 }, urls = { 0 };
-    int rc = read_list(p, FILE_MANAGERS, &managers, e);
-
-    for (size_t i = 0; i < p->host_count; i++) {
-        strings_add(p->arena, &urls, p->hosts[i].url);
-        if (strings_has(&managers, p->hosts[i].name))
-            strings_add(p->arena, &p->context.hosts, p->hosts[i].url);
+    for (size_t i = 0; i < p->run.host_count; i++) {
+        if (strcmp(p->run.hosts[i]->node_id, n->id.s) == 0)
+            return true;
     }
-    if (rc < 0 || p->context.hosts.count == 0)
-        return err_set(e, ERR_PRECONDITION, "the playbook has named no manager in %s",
-                       path_of(p, FILE_MANAGERS));
-    rc = write_lines(p, FILE_HOSTS, &urls, e);
-    if (rc == 0)
-        rc = contexts_save(p->arena, &p->context, e);
-    if (rc == 0 && p->creates)
-        rc = contexts_use(p->arena, p->context.name, e);
-    return rc;
+    return false;
 }
 
-static int provision(struct ctl *c, struct provision *p)
+static void report_missed(const struct provision *p, const struct roster_node *n, const json_t *row)
 {
-    const char *variables = "";
+    struct ctl *c = p->lookup.c;
+    const char *version = json_member_text(row, "AgentVersion");
+
+    if (version[0] == '\0')
+        version = json_member_text(row, "ManagerVersion");
+    (void)fprintf(c->err, "%s was not upgraded, and has version %s.\n", n->name,
+                  version[0] != '\0' ? redact_printable(&c->arena, version, ID_CHARS) : "unknown");
+    if (n->down)
+        (void)fprintf(c->err,
+                      "  It is down. Start it and repeat this command, or if it is lost for good, "
+                      "run 'ctl cluster remove %s'.\n",
+                      n->id.s);
+    else
+        (void)fprintf(c->err,
+                      "%s\n  Name an SSH address of it with 'ctl cluster add USER@HOST', and "
+                      "repeat this command.\n",
+                      roster_why_missed(&p->lookup.roster, n));
+}
+
+/* Returns the exit status. */
+static int conclude(const struct provision *p, const json_t *rows)
+{
+    const struct roster *r = &p->lookup.roster;
+    struct ctl *c = p->lookup.c;
+    struct strings ailing = { 0 };
+    size_t managers = 0, missed = 0;
+
+    for (size_t i = 0; i < r->node_count; i++) {
+        const struct roster_node *n = &r->nodes[i];
+
+        managers += n->manager;
+        if (was_in_run(p, n))
+            continue;
+        missed++;
+        if (p->upgrades)
+            report_missed(p, n, json_array_get(rows, i));
+        else if (!n->ready)
+            strings_add(&c->arena, &ailing, n->name);
+    }
+    if (p->upgrades && missed > 0)
+        return ctl_fail(c, "Only %zu of %zu hosts were upgraded.", r->node_count - missed,
+                        r->node_count);
+    if (ailing.count == 0)
+        (void)fprintf(c->out, "The cluster is ready (hosts: %zu, managers: %zu).\n", r->node_count,
+                      managers);
+    else
+        (void)fprintf(c->out,
+                      "The hosts have joined (hosts: %zu, managers: %zu), but these are not "
+                      "ready: %s. 'ctl cluster remove' removes one that is lost for good.\n",
+                      r->node_count, managers, strings_join(&c->arena, &ailing, ", "));
+    if (p->creates)
+        (void)fprintf(c->out, "The current context is now \"%s\".\n", p->lookup.context);
+    return 0;
+}
+
+/* Only a successful run changes the cache, so that a mistyped host does not stay in it. */
+static int play(struct provision *p)
+{
+    struct ctl *c = p->lookup.c;
+    const char *path = arena_printf(&c->arena, "%s/" FILE_OUTCOME, p->lookup.folder);
     struct err e = { 0 };
 
-    p->c = c;
-    p->arena = &c->arena;
-    p->context.name = p->creates ? flags_string(c->flags, "name") : ctl_context_name(c);
-    int rc = make_variables(p, &variables, &e);
+    (void)unlink(path);
+    int rc = lookup_play(&p->lookup, &p->run, &e);
+    json_auto_t *outcome = json_load_file(path, 0, NULL);
 
     if (rc == 0)
-        rc = p->creates ? open_new_context(p, &e) : open_saved_context(p, &e);
+        rc = take_outcome(p, outcome, &e);
     if (rc == 0)
-        rc = write_inventory(p, &e);
+        rc = lookup_save(&p->lookup, &e);
+    if (rc == 0 && p->creates)
+        rc = contexts_use(&c->arena, p->lookup.context, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : conclude(p, json_object_get(outcome, "nodes"));
+}
+
+static int provision(struct ctl *c, bool creates, bool upgrades)
+{
+    json_auto_t *variables = json_object();
+    struct provision p = {
+        .lookup = lookup_new(c, creates ? flags_string(c->flags, "name") : ctl_context_name(c)),
+        .run.variables = variables,
+        .creates = creates,
+        .upgrades = upgrades,
+    };
+    struct err e = { 0 };
+    int rc = 0;
+
+    for (int i = 0; rc == 0 && i < flags_arg_count(c->flags); i++)
+        rc = lookup_name(&p.lookup, flags_arg(c->flags, i), &e);
+    for (size_t i = 0; i < p.lookup.roster.host_count; i++)
+        lookup_include(&p.lookup, &p.run, p.lookup.roster.hosts[i]);
     if (rc == 0)
-        rc = run_playbook(p, variables, &e);
-    if (rc == 0)
-        rc = save_context(p, &e);
+        rc = set_variables(&p, &e);
+    if (rc == 0 && creates)
+        rc = open_new_context(&p, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    (void)fprintf(c->out, "The cluster is ready (hosts: %zu, managers: %zu).\n", p->host_count,
-                  p->context.hosts.count);
-    if (p->creates)
-        (void)fprintf(c->out, "The current context is now \"%s\".\n", p->context.name);
-    return 0;
+    int status = creates ? 0 : open_saved_context(&p);
+
+    return status != 0 ? status : play(&p);
 }
 
 static int cluster_create(struct ctl *c)
 {
-    return provision(c, &(struct provision){ .creates = true });
+    return provision(c, true, false);
 }
 
 static int cluster_add(struct ctl *c)
 {
-    return provision(c, &(struct provision){ 0 });
+    return provision(c, false, false);
 }
 
 int provision_upgrade(struct ctl *c)
 {
-    return provision(c, &(struct provision){ .upgrades = true });
+    return provision(c, false, true);
 }
 
 /* clang-format off */
@@ -365,7 +435,8 @@ const struct cmd command_cluster_create = {
 const struct cmd command_cluster_add = {
     .name = "cluster add", .run = cluster_add, ARGS(1, CMD_ARGS_ANY, "[USER@]HOST[:PORT]..."),
     .summary = "Add hosts to the cluster of the current context",
-    .details = "Works like 'cluster create', which must have saved the context. The other hosts keep their version of Skep.",
+    .details = "Works like 'cluster create'. The other hosts keep their version of Skep, and those that are down are left out. "
+               "For a host that is a node already, it only notes the SSH address.",
     OPTIONS(FLAG_PACKAGE),
 };
 /* clang-format on */

@@ -232,8 +232,9 @@ static int cluster_upgrade(struct ctl *c)
 const struct cmd command_cluster_upgrade = {
     .name = "cluster upgrade", .run = cluster_upgrade, .own_dry_run = true,
     .summary = "Upgrade the cluster's hosts, or show how to",
-    .details = "Installs the version of this ctl, or --package, on the hosts of a context that 'cluster create' saved. "
-               "Their daemons restart one host at a time.\n\n"
+    .details = "Installs the version of this ctl, or --package, on all nodes of the current context's cluster. "
+               "Their daemons restart one host at a time. If a host is down or refuses the login, the command upgrades the "
+               "others, names it, and exits with 1.\n\n"
                "--dry-run changes nothing, and needs no context. "
                "Hosts with the same step may be upgraded together. Containers go on meanwhile, and old and new "
                "versions work together for as long as it takes. Exits with 1 when something stands in the way, and "

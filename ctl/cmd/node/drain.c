@@ -15,7 +15,9 @@ struct follower {
     struct screen screen;
     int status; /* the exit status, or WAITING */
     bool empty;
-    json_t *reported; /* the last status that --progress=json printed */
+    bool has_deadline, has_timeout; /* this command has given one */
+    bool removes;                   /* the caller goes on to remove the node */
+    json_t *reported;               /* the last status that --progress=json printed */
 };
 
 bool node_drain_is_awaited(const struct ctl *c)
@@ -74,8 +76,9 @@ static void show(struct follower *f, const struct drain_status *d)
 
 /* ---- the end ---- */
 
-static int conclude(struct ctl *c, const struct drain_status *d)
+static int conclude(const struct follower *f, const struct drain_status *d)
 {
+    struct ctl *c = f->c;
     const char *node = node_name(d->node);
     int status = 0;
 
@@ -104,7 +107,7 @@ static int conclude(struct ctl *c, const struct drain_status *d)
                           "update --availability active %s' lets it start again.\n",
                           d->items[i].name, node, node);
     }
-    for (size_t i = 0; i < d->unused_count; i++)
+    for (size_t i = 0; i < d->unused_count && !f->removes; i++)
         (void)fprintf(c->err,
                       "Warning: volume %s stays on %s, because no service uses it now; 'ctl volume "
                       "move %s@%s NODE' moves it\n",
@@ -116,17 +119,18 @@ static int conclude(struct ctl *c, const struct drain_status *d)
         (void)fprintf(
             c->err, "Warning: node %s is down, so it cannot confirm that its tasks have stopped.\n",
             node);
-    else if (status == 0 && !flags_bool(c->flags, "quiet"))
+    else if (status == 0 && !f->screen.quiet && !f->removes)
         (void)fprintf(c->out, "Node %s is empty.\n", node);
     return status;
 }
 
 /* The leader repeats a failed move without end, so a wait without a time limit has to give up. */
-static int wait_unless_moves_fail(struct ctl *c, const struct drain_status *d)
+static int wait_unless_moves_fail(const struct follower *f, const struct drain_status *d)
 {
+    struct ctl *c = f->c;
     const char *node = node_name(d->node);
 
-    if (flags_duration(c->flags, "wait-timeout") > 0 || flags_given(c->flags, "deadline"))
+    if (f->has_timeout || f->has_deadline)
         return WAITING;
     for (size_t i = 0; i < d->item_count; i++) {
         const Skep__VolumeOperation *move = d->items[i].failed_move;
@@ -166,13 +170,13 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         return 0;
     }
     /* A later wait has no deadline to end it: it is the way to wait for the remaining volumes. */
-    bool overdue = flags_given(f->c->flags, "deadline") && d.node->drain_deadline != 0 &&
-                   clock_wall_ns() >= d.node->drain_deadline;
+    bool overdue =
+        f->has_deadline && d.node->drain_deadline != 0 && clock_wall_ns() >= d.node->drain_deadline;
     bool waits = d.counts[DRAIN_TASK] > 0 ||
                  (d.counts[DRAIN_VOLUME] > 0 ? !overdue : d.counts[DRAIN_STARTING] > 0);
 
     show(f, &d);
-    f->status = waits ? wait_unless_moves_fail(f->c, &d) : conclude(f->c, &d);
+    f->status = waits ? wait_unless_moves_fail(f, &d) : conclude(f, &d);
     w->done = f->status != WAITING;
     if (waits && w->overdue && f->screen.quiet)
         list_remaining(f->c, &d);
@@ -180,16 +184,15 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
     return 0;
 }
 
-int node_drain_wait(struct ctl *c, const char *node_ref)
+static int follow(struct follower f, uint64_t deadline_ms)
 {
-    struct follower f = { .c = c,
-                          .node_ref = node_ref,
-                          .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
+    struct ctl *c = f.c;
+    const char *node_ref = f.node_ref;
     struct watch w = { .look = look,
                        .ctx = &f,
                        .pause_ms = LOOK_MS,
-                       .deadline_ms = ctl_wait_deadline(c),
-                       .catch_interrupt = true };
+                       .deadline_ms = deadline_ms,
+                       .catch_interrupt = !f.removes };
     struct err e = { 0 };
 
     (void)fflush(c->out);
@@ -215,4 +218,23 @@ int node_drain_wait(struct ctl *c, const char *node_ref)
         return ctl_error(c, rc, &e);
     report_outcome(c, NULL, OUTCOME_INTERRUPTED);
     return CMD_EXIT_FAILED;
+}
+
+int node_drain_wait(struct ctl *c, const char *node_ref)
+{
+    return follow((struct follower){ .c = c,
+                                     .node_ref = node_ref,
+                                     .screen = screen_of(c, flags_bool(c->flags, "quiet")),
+                                     .has_deadline = flags_given(c->flags, "deadline"),
+                                     .has_timeout = flags_duration(c->flags, "wait-timeout") > 0 },
+                  ctl_wait_deadline(c));
+}
+
+int node_drain_before_removal(struct ctl *c, const char *node_ref)
+{
+    const struct follower f = {
+        .c = c, .node_ref = node_ref, .screen = screen_of(c, false), .removes = true
+    };
+
+    return follow(f, 0);
 }

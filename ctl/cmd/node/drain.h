@@ -8,5 +8,7 @@
 bool node_drain_is_awaited(const struct ctl *c);
 /* Returns the command's exit status. */
 int node_drain_wait(struct ctl *c, const char *node_ref);
+/* Does the same for a command that has none of the options, and that moves the unused volumes. */
+int node_drain_before_removal(struct ctl *c, const char *node_ref);
 
 #endif

@@ -47,5 +47,5 @@ refuses "the client's package is not for hosts" 'the name must be' "${client[@]}
 refuses "add needs a context" 'needs a context' "${client[@]}" cluster add 127.0.0.1
 check "a context is made by hand" "${client[@]}" context create cluster ssh://127.0.0.2
 refuses "another cluster does not replace it" 'already has the host' "${client[@]}" cluster create 127.0.0.1
-refuses "an upgrade needs all its hosts" 'no list of hosts' "${client[@]}" --context cluster cluster upgrade
+refuses "an upgrade needs a manager" 'No manager of context cluster answers' "${client[@]}" --context cluster cluster upgrade
 finish

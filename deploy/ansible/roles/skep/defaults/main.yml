@@ -13,6 +13,10 @@ skep_cache: "{{ lookup('env', 'XDG_CACHE_HOME') or lookup('env', 'HOME') + '/.ca
 skep_upgrade: true
 # A file on the machine that runs Ansible. A successful run writes the managers' inventory names to it, one per line.
 skep_report: ""
+# What ctl knows about the cluster. The inventory is then only the part of it that ctl has reached. The keys are:
+#   creates  whether a cluster may be created    joiners  the hosts that may join    ids  the other hosts' node IDs
+#   absent   the IDs of unreachable managers     outcome  a file beside the inventory that gets the nodes at the end
+skep_roster: {}
 # Whether a new cluster encrypts every network. With "auto", it does if a host's address is public.
 skep_encrypt_networks: auto
 # The first of the 180 UDP ports for the encrypted networks of a new cluster.

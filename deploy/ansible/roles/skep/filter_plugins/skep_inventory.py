@@ -43,6 +43,21 @@ def choose_managers(hosts: Hosts, groups: dict[str, list[str]]) -> list[str]:
     return chosen + candidates[:max(wanted - count, 0)]
 
 
+def is_stranger(host: dict[str, Any], name: str, roster: dict[str, Any]) -> bool:
+    """Tells whether a host must be left alone, because it is not the node that ctl has looked for.
+
+    ctl cannot tell that by itself if the account needs a password for sudo, or if managerd is stopped.
+    """
+    if not roster or name in roster["joiners"]:
+        return False
+    return host["state"] == "inactive" or host["id"] not in ("", roster["ids"].get(name, host["id"]))
+
+
+def electable(hosts: Hosts, roster: dict[str, Any]) -> dict[str, list[str]]:
+    """Returns the groups from which a run of ctl chooses the managers. An upgrade changes no role."""
+    return {"skep": [name for name, host in hosts.items() if roster["joiners"] or host["manager"]]}
+
+
 def obstacles(hosts: Hosts, started: bool = True) -> list[str]:
     """Returns the reasons why no cluster may be created, joined or changed.
 
@@ -128,7 +143,13 @@ def compare(lines: list[str], hosts: Hosts, managers: list[str], agents: list[st
     return {"pending": pending, "wrong": wrong, "unlisted": unlisted}
 
 
+def outcome(lines: list[str], hosts: Hosts) -> str:
+    """Returns the lines of `ctl node ls --format json` and each host's node ID, as JSON for ctl."""
+    return json.dumps({"nodes": list(map(json.loads, lines)), "ids": {name: hosts[name]["id"] for name in hosts}})
+
+
 class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {"skep_provider": provider, "skep_obstacles": obstacles, "skep_agents": hosts_with_agent,
-                "skep_turns": turns, "skep_compare": compare, "skep_choose_managers": choose_managers}
+                "skep_turns": turns, "skep_compare": compare, "skep_choose_managers": choose_managers,
+                "skep_is_stranger": is_stranger, "skep_electable": electable, "skep_outcome": outcome}

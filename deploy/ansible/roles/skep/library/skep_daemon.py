@@ -4,7 +4,7 @@
 The argument `step` is one of:
   check    Checks the configuration that `options` would give, and changes nothing.
   start    Applies it if the daemon serves no cluster yet. Otherwise it reports whether a restart is `due`.
-  restart  Applies it to a daemon that serves a cluster.
+  restart  Applies it to a daemon that serves a cluster. It does not wait for the managers whose IDs are `absent`.
   revert   Puts the configuration back that the last restart replaced.
   enable   Enables or disables `units`, and starts or stops the sockets among them.
   survey   Reports the host's place in the cluster as `node`.
@@ -115,9 +115,10 @@ def enable(units: dict[str, bool], dry: bool) -> Result:
     return {"changed": bool(changes)}
 
 
-def managers_are_reachable() -> bool:
-    nodes = run("ctl", "node", "ls", "--format", "{{.ManagerStatus}}")
-    return nodes.returncode == 0 and "Leader" in nodes.stdout and "Unreachable" not in nodes.stdout
+def managers_are_reachable(absent: list[str]) -> bool:
+    nodes = run("ctl", "node", "ls", "--format", "{{.ID}} {{.ManagerStatus}}")
+    states = [line.partition(" ")[2] for line in nodes.stdout.splitlines() if line.partition(" ")[0] not in absent]
+    return nodes.returncode == 0 and "Leader" in nodes.stdout and "Unreachable" not in states
 
 
 def is_locked() -> bool:
@@ -128,6 +129,7 @@ class Daemon:
     def __init__(self, params: dict[str, Any]) -> None:
         self.name: str = params["name"]
         self.seconds: int = params["seconds"]
+        self.absent: list[str] = params["absent"]
         self.unit = f"skep-{self.name}"
         self.program = os.path.join(params["programs"], self.name)
         self.path = Path(f"/etc/skep/{self.name}.conf").resolve()
@@ -208,10 +210,10 @@ class Daemon:
         if not survey()["manager"]:
             return self.apply(lambda: True)
         # A failed manager still counts as reachable for two election timeouts.
-        if not wait_until(managers_are_reachable, self.seconds, 6):
+        if not wait_until(lambda: managers_are_reachable(self.absent), self.seconds, 6):
             raise Failure("managerd was not restarted, because a manager is missing. Start it, or remove it with "
                           f"ctl node demote and ctl node rm.\n{run('ctl', 'node', 'ls').stdout}")
-        result = self.apply(lambda: is_locked() or managers_are_reachable())
+        result = self.apply(lambda: is_locked() or managers_are_reachable(self.absent))
         if is_locked():
             raise Failure("managerd is locked after its restart. Run ctl swarm unlock, and the playbook again.")
         return result
@@ -230,6 +232,7 @@ def main() -> None:
         # The options may contain a token. They are one JSON text, or Ansible would hide each value in messages.
         "options": {"default": "{}", "no_log": True},
         "units": {"type": "dict"},
+        "absent": {"type": "list", "elements": "str", "default": []},
         "programs": {"default": "/usr/bin"},
         "seconds": {"default": 60, "type": "int"},
     })

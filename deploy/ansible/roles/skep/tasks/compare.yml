@@ -6,7 +6,7 @@
     skep_promoted: "{{ skep_hosts | dict2items | selectattr('value.manager') | map(attribute='key') | list }}"
     skep_managers: "{{ skep_chosen | intersect(skep_promoted) if ansible_check_mode else skep_chosen }}"
     skep_differences: "{{ skep_nodes.stdout.splitlines()
-      | skep_compare(skep_joined, skep_managers, skep_starts | skep_agents, skep_excluded | length == 0) }}"
+      | skep_compare(skep_joined, skep_managers, skep_starts | skep_agents, not skep_excluded and not skep_roster) }}"
   block:
     - name: Wait until every node is Ready and has its role
       ansible.builtin.command: ctl node ls --format json

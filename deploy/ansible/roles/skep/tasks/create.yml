@@ -1,3 +1,9 @@
+- name: Check that a cluster is to be created
+  ansible.builtin.fail:
+    msg: None of the hosts is a manager, and only ctl cluster create makes a new cluster.
+  when: not skep_roster.creates | default(true)
+  run_once: true
+
 - name: Check that a manager can create the cluster
   ansible.builtin.fail:
     msg: No host belongs to a cluster yet. Run the playbook with a host of the group "managers" or "skep".

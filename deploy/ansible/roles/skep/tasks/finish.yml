@@ -21,18 +21,28 @@
   ignore_errors: "{{ groups.skep | default([]) | difference(groups.managers | default([]) + groups.workers | default([])) == [] }}"
   run_once: true
 
-- name: Report the managers
-  ansible.builtin.copy:
-    content: |
-      {% for name in skep_chosen %}
-      {{ name }}
-      {% endfor %}
-    dest: "{{ skep_report }}"
-    mode: "0600"
+- name: Write the reports
   vars:
     ansible_become: false
     ansible_connection: local # the inventory may have an SSH host named localhost
   delegate_to: localhost
-  changed_when: false
-  when: skep_report != ''
   run_once: true
+  block:
+    - name: Report the managers
+      ansible.builtin.copy:
+        content: |
+          {% for name in skep_chosen %}
+          {{ name }}
+          {% endfor %}
+        dest: "{{ skep_report }}"
+        mode: "0600"
+      changed_when: false
+      when: skep_report != ''
+
+    - name: Report the nodes to ctl
+      ansible.builtin.copy:
+        content: "{{ skep_nodes.stdout_lines | skep_outcome(skep_hosts) }}"
+        dest: "{{ inventory_dir }}/{{ skep_roster.outcome }}"
+        mode: "0600"
+      changed_when: false
+      when: skep_roster.outcome is defined

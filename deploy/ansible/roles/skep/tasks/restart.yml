@@ -9,6 +9,7 @@
         name: "{{ skep_turn.daemon }}"
         options: "{{ skep_options[skep_turn.daemon] | to_json }}"
         seconds: "{{ skep_ready_seconds }}"
+        absent: "{{ skep_roster.absent | default([]) }}"
       register: skep_restart
 
     - name: Wait until the node is Ready

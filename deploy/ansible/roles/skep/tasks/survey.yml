@@ -3,6 +3,10 @@
     step: survey
   register: skep_survey
 
+- name: Leave out a host that is not the node for which ctl took it
+  ansible.builtin.meta: end_host
+  when: skep_node | skep_is_stranger(inventory_hostname, skep_roster)
+
 - name: Look for the cluster on the hosts that --limit excludes
   skep_daemon:
     step: survey
@@ -20,7 +24,8 @@
     skep_known: "{{ known }}"
     skep_member: "{{ known | skep_provider }}"
     # The choice stands once hosts begin to join.
-    skep_chosen: "{{ skep_chosen if skep_joining | default(false) else known | skep_choose_managers(groups) }}"
+    skep_chosen: "{{ skep_chosen if skep_joining | default(false) else
+      known | skep_choose_managers(skep_hosts | skep_electable(skep_roster) if skep_roster else groups) }}"
   run_once: true
 
 - name: Check that the hosts can form one cluster

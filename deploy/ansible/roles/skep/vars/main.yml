@@ -25,5 +25,7 @@ skep_profiles: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extra
 skep_grows: "{{ skep_profiles.values() | selectattr('new') | list | length > 0 }}"
 skep_installs: "{{ skep_upgrade | bool or skep_profile.new }}"
 # A node that is "not connected" is a dedicated manager or no part of this run, because compare.yml found the others Ready.
+# ctl itself reports those that are down.
+skep_harmless: "^Warning: |: not connected${{ '|: down$' if skep_roster else '' }}"
 skep_network_faults: "{{ [] if skep_network.rc | default(0) == 0
-  else skep_network.stdout.splitlines() + skep_network.stderr.splitlines() | reject('search', '^Warning: |: not connected$') | list }}"
+  else skep_network.stdout.splitlines() + skep_network.stderr.splitlines() | reject('search', skep_harmless) | list }}"

@@ -1,0 +1,355 @@
+#include "ctl/cmd/cluster/evacuate.h"
+
+#include <string.h>
+
+#include "common/model/node.h"
+#include "ctl/cmd/cluster/removal.h"
+#include "ctl/cmd/node/drain.h"
+#include "ctl/ops/dry_run.h"
+#include "ctl/ops/image.h"
+#include "ctl/ops/lost_files.h"
+#include "ctl/ops/mirror_view.h"
+#include "ctl/ops/node.h"
+#include "ctl/ops/what_if.h"
+#include "ctl/show/screen.h"
+#include "ctl/show/what_if.h"
+#include "ctl/watch/watch.h"
+#include "proto/volume_moves.pb-c.h"
+
+enum { LOOK_MS = 500, COPY_START_MS = 20 * 1000 };
+
+static int read_view(struct context *c, const char *node_id, struct removal_view *ret,
+                     struct err *e)
+{
+    Skep__ObjectFilter here = SKEP__OBJECT_FILTER__INIT;
+    struct removal_view v = { .node_id = node_id };
+
+    LIST_ADD(c->arena, here.n_node_ids, here.node_ids, arena_strdup(c->arena, node_id));
+    int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &v.cluster.nodes, e);
+
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &v.cluster.services, e);
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &v.volumes, e);
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_TASK, &here, &v.tasks, e);
+    if (rc == 0)
+        rc = mirror_view_list(c, &v.cluster.mirrors, e);
+    if (rc == 0)
+        *ret = v;
+    return rc;
+}
+
+static void print_lines(FILE *out, const struct strings *lines)
+{
+    for (size_t i = 0; i < lines->count; i++)
+        (void)fprintf(out, "  %s\n", lines->items[i]);
+}
+
+/* ---- before anything changes ---- */
+
+static int send_drain(struct context *c, const char *node_id, struct err *e)
+{
+    Skep__Node *n = NULL;
+    int rc = node_get(c, node_id, &n, e);
+
+    if (rc < 0 || node_is_drained(n))
+        return rc;
+    n->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    return node_send_spec(c, n, 0, e);
+}
+
+/* Adds a sentence for each service that the drain would leave without a node. */
+static int foresee_drain(struct ctl *c, const char *node_id, struct strings *obstacles,
+                         struct err *e)
+{
+    json_auto_t *warnings = json_array();
+    struct dry_run d;
+
+    dry_run_begin(&d, ctl_context(c));
+    int rc = send_drain(ctl_context(c), node_id, e);
+
+    if (rc == 0 && d.count > 0)
+        rc = dry_run_ask(&d, e);
+    dry_run_end(&d);
+    if (rc < 0 || d.count == 0)
+        return rc;
+    for (size_t i = 0; i < d.plan->n_services; i++) {
+        const Skep__PlanService *s = d.plan->services[i];
+        const char *waits = "";
+
+        for (size_t k = 0; k < s->n_tasks && waits[0] == '\0'; k++)
+            waits = strcmp(s->tasks[k]->old_node_id, node_id) == 0 ? s->tasks[k]->waits : "";
+        if (waits[0] != '\0')
+            strings_add(&c->arena, obstacles,
+                        arena_printf(&c->arena,
+                                     "%s would have to wait: %s. Add a host, or change or stop "
+                                     "the service.",
+                                     s->name, waits));
+    }
+    if (obstacles->count == 0)
+        rc = lost_files_warn(ctl_context(c), d.plan, warnings, e);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        (void)fprintf(c->err, "Warning: %s\n", json_string_value(json_array_get(warnings, i)));
+    return rc;
+}
+
+static int find_obstacles(struct ctl *c, const char *node_id, struct strings *ret, struct err *e)
+{
+    struct removal_view v;
+    int rc = read_view(ctl_context(c), node_id, &v, e);
+
+    if (rc < 0)
+        return rc;
+    *ret = removal_folders(&c->arena, &v);
+    if (ret->count == 0)
+        *ret = removal_last_copies(&c->arena, &v);
+    return ret->count == 0 ? foresee_drain(c, node_id, ret, e) : 0;
+}
+
+int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data)
+{
+    json_auto_t *report = NULL;
+    struct removal_view v;
+    struct err e = { 0 };
+    int rc = what_if_ask(ctl_context(c), (const char *[]){ n->id.s }, 1, &report, &e);
+
+    if (rc == 0)
+        rc = read_view(ctl_context(c), n->id.s, &v, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    const struct strings folders = removal_folders(&c->arena, &v),
+                         copies = removal_last_copies(&c->arena, &v);
+
+    what_if_print(c->out, report);
+    if (folders.count + copies.count > 0)
+        (void)fprintf(c->out, "\nThis data would be out of reach:\n");
+    print_lines(c->out, &folders);
+    print_lines(c->out, &copies);
+    *ret_has_data =
+        folders.count + copies.count > 0 || json_array_size(json_object_get(report, "Images")) > 0;
+    for (size_t i = 0; i < v.volumes.count; i++) {
+        const Skep__Volume *volume = v.volumes.items[i]->volume;
+
+        *ret_has_data |= volume_is_whole(v.volumes.items[i]) && volume->n_claims > 0 &&
+                         strcmp(volume->holder->node_id, n->id.s) == 0;
+    }
+    return 0;
+}
+
+/* ---- the volumes that a drain leaves ---- */
+
+struct mover {
+    struct ctl *c;
+    const struct roster_node *node;
+    struct screen screen;
+    struct strings begun; /* the IDs of volumes */
+    struct id target;     /* of the last move, because a project's volumes belong together */
+};
+
+static bool is_moving(const Skep__Volume *v)
+{
+    return v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
+}
+
+static int move_to(struct mover *m, struct context *c, const Skep__Volume *v, const char *target,
+                   struct err *e)
+{
+    Skep__VolumeMoveRequest body = SKEP__VOLUME_MOVE_REQUEST__INIT;
+
+    body.ref = v->id;
+    body.node = arena_strdup(c->arena, target);
+    int rc = context_send(c, METHOD(VOLUME_MOVE), &body.base, NULL, e);
+
+    if (rc == 0) {
+        m->target = id_from_str(body.node);
+        strings_add(&m->c->arena, &m->begun, v->id);
+    }
+    return rc;
+}
+
+static int begin_move(struct mover *m, struct context *c, const struct removal_view *view,
+                      const Skep__Volume *v, struct err *e)
+{
+    const Skep__Mirror *mirror = mirror_view_get(&view->cluster.mirrors, v->mirror_id);
+    const Skep__MirrorSide *other = mirror != NULL ? mirror_standby_side(mirror) : NULL;
+    const char *first = other != NULL ? other->node_id : m->target.s;
+    int rc = first[0] != '\0' ? move_to(m, c, v, first, e)
+                              : err_set(e, ERR_PRECONDITION, "no other node is ready and active");
+
+    for (size_t i = 0; rc < 0 && !client_is_outage(rc) && i < view->cluster.nodes.count; i++) {
+        const Skep__Node *n = view->cluster.nodes.items[i]->node;
+
+        if (node_is_ready(n) && !node_is_drained(n))
+            rc = move_to(m, c, v, n->id, e);
+    }
+    return rc;
+}
+
+/* Moves one volume at a time. */
+static int look_at_volumes(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct mover *m = w->ctx;
+    struct removal_view view;
+    int rc = read_view(scratch, m->node->id.s, &view, e);
+
+    for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
+        const Skep__Volume *v = view.volumes.items[i]->volume;
+
+        if (!removal_is_left_over(&view, view.volumes.items[i]))
+            continue;
+        const char *name = v->spec->annotations->name;
+
+        if (is_moving(v) && v->operation->target != NULL)
+            screen_say(&m->screen, name, "moving to %s", v->operation->target->hostname);
+        else if (!strings_has(&m->begun, v->id))
+            rc = begin_move(m, scratch, &view, v, e);
+        else if (v->last_move != NULL && v->last_move->error[0] != '\0')
+            rc = err_set(e, ERR_PRECONDITION, "%s", v->last_move->error);
+        else if (v->mirror_id[0] == '\0' ||
+                 mirror_view_get(&view.cluster.mirrors, v->mirror_id) == NULL ||
+                 mirror_view_get(&view.cluster.mirrors, v->mirror_id)->wished_node_id[0] == '\0')
+            rc = err_set(e, ERR_PRECONDITION, "its move has ended without a result");
+        return rc < 0 ? err_wrap(e, rc, "move or remove the volume %.40s first", name) : 0;
+    }
+    w->done = rc == 0;
+    return rc;
+}
+
+/* Fails if a mirror is still in use there. */
+static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct err *e)
+{
+    struct strings names = { 0 };
+    struct removal_view view;
+    int rc = read_view(ctl_context(c), n->id.s, &view, e);
+
+    for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
+        const Skep__Volume *v = view.volumes.items[i]->volume;
+
+        if (!volume_is_whole(view.volumes.items[i]) || v->missing ||
+            strcmp(v->holder->node_id, n->id.s) != 0)
+            continue;
+        if (v->mirror_id[0] != '\0')
+            return err_set(e, ERR_PRECONDITION,
+                           "the mirror of volume %.40s is still active on %.40s; move it with 'ctl "
+                           "volume move'",
+                           v->spec->annotations->name, n->name);
+        strings_add(&c->arena, &names, v->spec->annotations->name);
+    }
+    if (names.count > 0)
+        (void)fprintf(c->out,
+                      "These volumes stay on %s, because they belong to that host or to no "
+                      "service: %s\n",
+                      n->name, strings_join(&c->arena, &names, ", "));
+    return rc;
+}
+
+int evacuate_node(struct ctl *c, const struct roster_node *n)
+{
+    struct mover m = { .c = c, .node = n, .screen = screen_of(c, false) };
+    struct watch volumes = { .look = look_at_volumes, .ctx = &m, .pause_ms = LOOK_MS };
+    struct strings obstacles = { 0 };
+    struct err e = { 0 };
+    int rc = find_obstacles(c, n->id.s, &obstacles, &e);
+
+    if (rc == 0 && obstacles.count > 0) {
+        (void)fprintf(c->err, "%s cannot be emptied:\n", n->name);
+        print_lines(c->err, &obstacles);
+        return ctl_fail(c, "Nothing was changed.");
+    }
+    if (rc == 0)
+        rc = send_drain(ctl_context(c), n->id.s, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    (void)fprintf(c->out, "Drain %s\n", n->name);
+    int status = node_drain_before_removal(c, n->id.s);
+
+    if (status == 0) {
+        rc = watch_run(ctl_context(c), &volumes, &e);
+        if (rc == 0)
+            rc = image_hand_over(ctl_context(c), n->id.s, &e);
+        if (rc == 0)
+            rc = tell_what_stays(c, n, &e);
+        status = rc < 0 ? ctl_error(c, rc, &e) : 0;
+    }
+    if (status != 0)
+        (void)fprintf(c->err,
+                      "%s stays in the cluster, drained. Repeat this command to continue, or run "
+                      "'ctl node update --availability active %s'.\n",
+                      n->name, n->id.s);
+    return status;
+}
+
+/* ---- second copies ---- */
+
+struct copier {
+    struct ctl *c;
+    const struct roster_node *node;
+    struct screen screen;
+    uint64_t busy_ms; /* when a copy was last under way */
+};
+
+static bool lacks_standby(const Skep__Volume *v, const char *node_id)
+{
+    for (size_t i = 0; i < v->n_copies && v->n_claims > 0; i++) {
+        const Skep__VolumeCopy *copy = v->copies[i];
+
+        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !copy->removing &&
+            copy->host != NULL && strcmp(copy->host->node_id, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int look_at_copies(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct copier *k = w->ctx;
+    struct strings lacking = { 0 };
+    struct removal_view view;
+    uint64_t now_ms = client_now_ms(scratch->client);
+    int rc = read_view(scratch, k->node->id.s, &view, e);
+
+    for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
+        const Skep__Volume *v = view.volumes.items[i]->volume;
+
+        if (!volume_is_whole(view.volumes.items[i]) || !lacks_standby(v, view.node_id) ||
+            !volume_view_is_mounted(&view.cluster, v))
+            continue;
+        screen_say(&k->screen, v->spec->annotations->name, "making another standby copy");
+        k->busy_ms = v->operation != NULL && v->standby_error[0] == '\0' ? now_ms : k->busy_ms;
+        strings_add(scratch->arena, &lacking,
+                    arena_printf(scratch->arena, "volume %s has no standby copy",
+                                 v->spec->annotations->name));
+    }
+    for (size_t i = 0; rc == 0 && i < view.cluster.mirrors.count; i++) {
+        const Skep__Mirror *m = view.cluster.mirrors.items[i]->mirror;
+        const struct mirror_state s = mirror_view_state(scratch->arena, m, &view.cluster.nodes);
+
+        if (m->removing || s.safety == MIRROR_SAFE)
+            continue;
+        screen_say(&k->screen, m->spec->annotations->name, "%s", s.brief);
+        k->busy_ms = s.safety == MIRROR_SYNCING ? now_ms : k->busy_ms;
+        strings_add(scratch->arena, &lacking,
+                    mirror_view_sentence(scratch->arena, m, &view.cluster.nodes));
+    }
+    w->done = rc == 0 && (lacking.count == 0 || now_ms - k->busy_ms > COPY_START_MS);
+    for (size_t i = 0; w->done && i < lacking.count; i++)
+        (void)fprintf(k->c->err, "Warning: %s; see 'ctl status'\n", lacking.items[i]);
+    return rc;
+}
+
+int evacuate_await_copies(struct ctl *c, const struct roster_node *n)
+{
+    struct copier k = {
+        .c = c, .node = n, .screen = screen_of(c, false), .busy_ms = client_now_ms(c->client)
+    };
+    struct watch w = { .look = look_at_copies, .ctx = &k, .pause_ms = LOOK_MS };
+    struct err e = { 0 };
+
+    /* The node is gone, so an image that only it had is no reason to fail. */
+    if (image_hand_over(ctl_context(c), n->id.s, &e) < 0)
+        (void)fprintf(c->err, "Warning: %s\n", e.message);
+    int rc = watch_run(ctl_context(c), &w, &e);
+
+    return rc < 0 ? ctl_error(c, rc, &e) : 0;
+}

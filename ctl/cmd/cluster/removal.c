@@ -1,0 +1,220 @@
+#include "ctl/cmd/cluster/removal.h"
+
+#include <string.h>
+
+#include "common/model/compose_rules.h"
+#include "common/model/node.h"
+#include "ctl/ops/mirror_view.h"
+
+/* ---- the managers ---- */
+
+static bool is_alive(const struct roster_node *n)
+{
+    return !n->unreachable && !n->down;
+}
+
+/* Tells whether a context can name the node. */
+static bool is_direct(const struct roster *r, const struct roster_node *n)
+{
+    const struct roster_host *h = roster_host_of(r, n);
+
+    return h != NULL && h->jump == NULL;
+}
+
+/* The newest worker is usually the one that was added as the replacement. */
+static struct roster_node *best_worker(const struct roster *r, const struct roster_node *leaving)
+{
+    struct roster_node *best = NULL;
+
+    for (size_t i = 0; i < r->node_count; i++) {
+        struct roster_node *n = &r->nodes[i];
+
+        if (n == leaving || n->manager || !n->ready || !n->active)
+            continue;
+        if (best == NULL ||
+            (is_direct(r, n) != is_direct(r, best) ? is_direct(r, n)
+                                                   : n->created_at > best->created_at))
+            best = n;
+    }
+    return best;
+}
+
+static int worth(const struct roster *r, const struct roster_node *n)
+{
+    return 4 * is_alive(n) + 2 * is_direct(r, n) + n->leader;
+}
+
+int removal_plan_roles(const struct roster *r, const struct roster_node *leaving,
+                       struct removal_roles *ret, struct err *e)
+{
+    struct removal_roles roles = { 0 };
+    struct roster_node *least = NULL;
+    size_t managers = 0, alive = 0;
+    bool direct = false;
+
+    for (size_t i = 0; i < r->node_count; i++) {
+        struct roster_node *n = &r->nodes[i];
+
+        if (n == leaving || !n->manager)
+            continue;
+        managers++;
+        alive += is_alive(n);
+        direct |= is_alive(n) && is_direct(r, n);
+        least = least == NULL || worth(r, n) <= worth(r, least) ? n : least;
+    }
+    if (least == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "%.64s is the last manager; make another node one with 'ctl node promote "
+                       "NODE', and repeat this command",
+                       leaving->name);
+    if (managers % 2 == 0) {
+        roles.promote = best_worker(r, leaving);
+        roles.demote = roles.promote == NULL ? least : NULL;
+    }
+    size_t added = roles.promote != NULL;
+
+    if (alive + added <= (managers + added) / 2)
+        return err_set(e, ERR_PRECONDITION,
+                       "without %.50s the managers would have no majority, because %.50s is "
+                       "unreachable; start or remove that one first",
+                       leaving->name, least->name);
+    if (!direct && (roles.promote == NULL || !is_direct(r, roles.promote)))
+        return err_set(e, ERR_PRECONDITION,
+                       "this machine can log in to no other manager than %.64s; first name the SSH "
+                       "address of one with 'ctl cluster add USER@HOST'",
+                       leaving->name);
+    *ret = roles;
+    return 0;
+}
+
+/* ---- data ---- */
+
+/* Every host has its own sockets and devices. */
+static bool may_hold_data(const Skep__Mount *m)
+{
+    static const char *const system[] = { "/dev", "/proc", "/run", "/sys", "/var/run" };
+
+    for (size_t i = 0; i < ARRAY_LEN(system); i++) {
+        size_t size = strlen(system[i]);
+
+        if (strncmp(m->source, system[i], size) == 0 &&
+            (m->source[size] == '/' || m->source[size] == '\0'))
+            return false;
+    }
+    return m->type == SKEP__MOUNT__TYPE__BIND && !m->read_only;
+}
+
+static bool runs_there(const struct removal_view *v, const Skep__Service *s)
+{
+    for (size_t i = 0; i < v->tasks.count; i++) {
+        const Skep__Task *t = v->tasks.items[i]->task;
+
+        if (strcmp(t->service_id, s->id) == 0 && t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING)
+            return true;
+    }
+    return false;
+}
+
+static const char *folder_of(struct arena *a, const struct removal_view *v, const Skep__Service *s)
+{
+    const Skep__Annotations *labels = s->spec->annotations;
+    const Skep__ContainerSpec *c = s->spec->task != NULL ? s->spec->task->container : NULL;
+    const char *tie =
+        labels != NULL ? kv_get(labels->n_labels, labels->labels, BINDS_LABEL_NODE) : NULL;
+    struct strings paths = { 0 };
+
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        if (may_hold_data(c->mounts[i]))
+            strings_add(a, &paths, c->mounts[i]->source);
+    }
+    if (tie != NULL && strcmp(tie, v->node_id) == 0)
+        return arena_printf(a,
+                            "%s is bound to this host%s%s. To move it, run 'ctl compose down "
+                            "SERVICE', copy its folders, and run 'ctl compose up --node NODE'.",
+                            service_name(s), paths.count > 0 ? " by " : "",
+                            strings_join(a, &paths, ", "));
+    if (paths.count == 0 || s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+        !runs_there(v, s))
+        return NULL;
+    return arena_printf(a,
+                        "%s writes to %s on this host. Copy that to the other hosts if it is "
+                        "needed, and run 'ctl node update --availability drain --wait %s'.",
+                        service_name(s), strings_join(a, &paths, ", "), v->node_id);
+}
+
+struct strings removal_folders(struct arena *a, const struct removal_view *v)
+{
+    struct strings found = { 0 };
+
+    for (size_t i = 0; i < v->cluster.services.count; i++) {
+        const Skep__Service *s = v->cluster.services.items[i]->service;
+        const char *text = s->spec != NULL ? folder_of(a, v, s) : NULL;
+
+        if (text != NULL)
+            strings_add(a, &found, text);
+    }
+    return found;
+}
+
+static bool has_copy(const Skep__Volume *volume, const char *node_id)
+{
+    for (size_t i = 0; i < volume->n_copies; i++) {
+        const Skep__VolumeCopy *c = volume->copies[i];
+
+        if (c->host != NULL && strcmp(c->host->node_id, node_id) == 0 && !c->removing && !c->absent)
+            return true;
+    }
+    return false;
+}
+
+struct strings removal_last_copies(struct arena *a, const struct removal_view *v)
+{
+    const struct objects *nodes = &v->cluster.nodes;
+    struct strings found = { 0 };
+
+    for (size_t i = 0; i < v->volumes.count; i++) {
+        const Skep__Volume *volume = v->volumes.items[i]->volume;
+
+        if (volume_is_whole(v->volumes.items[i]) && has_copy(volume, v->node_id) &&
+            (volume->missing || node_is_down(objects_node(nodes, volume->holder->node_id))))
+            strings_add(a, &found,
+                        arena_printf(a,
+                                     "The volume %s is lost on %s, and this host has a copy. See "
+                                     "'ctl volume failover' and 'ctl volume rm'.",
+                                     volume->spec->annotations->name, volume->holder->hostname));
+    }
+    for (size_t i = 0; i < v->cluster.mirrors.count; i++) {
+        const Skep__Mirror *m = v->cluster.mirrors.items[i]->mirror;
+        const Skep__MirrorSide *active = mirror_active_side(m);
+
+        if (!m->removing && m->formatted && mirror_side_on(m, v->node_id) != NULL &&
+            (active == NULL || !active->whole ||
+             !node_is_ready(objects_node(nodes, active->node_id))))
+            strings_add(a, &found,
+                        arena_printf(a,
+                                     "The mirror %s is unavailable, and this host has a copy. See "
+                                     "'ctl status'.",
+                                     m->spec->annotations->name));
+    }
+    return found;
+}
+
+bool removal_is_left_over(const struct removal_view *v, const Skep__Object *o)
+{
+    const Skep__Volume *volume = o->volume;
+
+    if (!volume_is_whole(o) || strcmp(volume->holder->node_id, v->node_id) != 0 ||
+        volume->missing || volume_view_is_mounted(&v->cluster, volume))
+        return false;
+    if (volume->mirror_id[0] != '\0')
+        return true;
+    /* The volumes of a global service have one name on all nodes, and each belongs to its own. */
+    for (size_t i = 0; i < v->volumes.count; i++) {
+        const Skep__Volume *other = v->volumes.items[i]->volume;
+
+        if (other != volume && volume_is_whole(v->volumes.items[i]) && other->n_claims > 0 &&
+            strcmp(other->spec->annotations->name, volume->spec->annotations->name) == 0)
+            return false;
+    }
+    return volume->n_claims > 0 && !volume->anonymous;
+}

@@ -1,0 +1,33 @@
+/* Decides what `cluster remove` does about the managers, and which data keeps a node in the
+ * cluster. Pure. */
+#ifndef SKEP_CTL_CMD_CLUSTER_REMOVAL_H
+#define SKEP_CTL_CMD_CLUSTER_REMOVAL_H
+
+#include "ctl/cmd/cluster/roster.h"
+#include "ctl/ops/volume_view.h"
+
+/* The change that makes the number of the remaining managers odd. At most one member is set. */
+struct removal_roles {
+    struct roster_node *promote, *demote;
+};
+/* Refuses to remove the last manager, one that the majority needs, or the last one at which this
+ * machine can log in. */
+int removal_plan_roles(const struct roster *r, const struct roster_node *leaving,
+                       struct removal_roles *ret, struct err *e) MUST_CHECK;
+
+struct removal_view {
+    const char *node_id;
+    struct volume_view cluster;
+    struct objects volumes;
+    struct objects tasks; /* of the node */
+};
+/* Returns a sentence for each service whose data is in a folder of the host. */
+struct strings removal_folders(struct arena *a, const struct removal_view *v);
+/* Returns a sentence for each volume and mirror of which the node has the only usable copy,
+ * although it does not hold it. */
+struct strings removal_last_copies(struct arena *a, const struct removal_view *v);
+/* Tells whether the volume is on the node, and is data of services that no longer mount it, as
+ * after `compose down`. A drain leaves such a volume behind. */
+bool removal_is_left_over(const struct removal_view *v, const Skep__Object *volume);
+
+#endif
