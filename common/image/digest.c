@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/json_member.h"
 #include "common/text.h"
 #include "common/tls/crypto.h"
 
@@ -17,6 +18,24 @@ static json_t *either(const json_t *o, const char *inspected, const char *in_fil
 const json_t *image_layers(const json_t *image)
 {
     return either(either(image, "RootFS", "rootfs"), "Layers", "diff_ids");
+}
+
+size_t image_shared_layers(const json_t *a, const json_t *b)
+{
+    size_t count = 0;
+
+    while (json_equal(json_array_get(a, count), json_array_get(b, count)))
+        count++;
+    return count;
+}
+
+const char *image_original_id(const json_t *image)
+{
+    const char *comment = json_member_text(image, "Comment");
+    size_t size = strlen(IMAGE_COPY_COMMENT);
+
+    return strncmp(comment, IMAGE_COPY_COMMENT, size) == 0 ? comment + size
+                                                           : json_member_text(image, "Id");
 }
 
 /* Leaves out empty values, which engines write in different ways or not at all. */

@@ -15,5 +15,12 @@
 void image_digest(const json_t *image, char ret_hex[IMAGE_HEX_CHARS + 1]);
 /* Returns the array of the layers' digests in either form, lowest first, or NULL. */
 const json_t *image_layers(const json_t *image);
+/* Returns how many of the lowest layers two such arrays have in common. */
+size_t image_shared_layers(const json_t *a, const json_t *b);
+
+/* Begins the comment of a copy that has another id than its original, which follows. */
+#define IMAGE_COPY_COMMENT "Skep's copy of "
+/* Returns the id of an inspected image, or that of its original. */
+const char *image_original_id(const json_t *image);
 
 #endif

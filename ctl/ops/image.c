@@ -2,13 +2,9 @@
 
 #include <string.h>
 
-#include "common/buf.h"
 #include "common/image/digest.h"
-#include "common/image/loaded.h"
 #include "common/random.h"
 #include "common/text.h"
-
-enum { LOAD_ANSWER_BYTES_MAX = 1 << 20 };
 
 static char *member(struct arena *a, const json_t *o, const char *key)
 {
@@ -192,47 +188,6 @@ int image_build(struct context *c, const struct image_build *b, struct cluster_i
 
 /* ---- push ---- */
 
-static int read_loaded(struct context *c, struct exchange *x, const char **ret_id, struct err *e)
-{
-    CLEANUP_BUF struct buf answer = BUF_INIT(LOAD_ANSWER_BYTES_MAX);
-    char data[4096], id[IMAGE_LOADED_BYTES_MAX];
-    ssize_t n;
-
-    while ((n = exchange_read(x, data, sizeof(data), e)) > 0) {
-        if (buf_append(&answer, data, (size_t)n) < 0)
-            return err_set(e, ERR_TOO_BIG, "the engine's answer is too long");
-    }
-    int rc = n < 0 ? (int)n : image_loaded(buf_str(&answer), id, e);
-
-    if (rc == 0)
-        *ret_id = arena_strdup(c->arena, id);
-    return rc;
-}
-
-static int upload(struct context *c, struct arrival *in, struct err *e)
-{
-    const struct exchange_header type = { "Content-Type", "application/x-tar" };
-    const struct exchange_request q = { .node = in->node->id,
-                                        .method = "POST",
-                                        .path = "/images/load?quiet=1",
-                                        .headers = &type,
-                                        .header_count = 1,
-                                        .has_body = true };
-    struct exchange *x = NULL;
-    int rc = exchange_open(c->client, &q, &x, e);
-
-    if (rc == 0)
-        rc = image_docker_save(c, in->id, x, e);
-    if (rc == 0)
-        rc = exchange_end(x, e);
-    if (rc == 0)
-        rc = engine_check(x, e);
-    if (rc == 0)
-        rc = read_loaded(c, x, &in->id, e);
-    exchange_free(x);
-    return rc < 0 ? err_wrap(e, rc, "load on node %s", node_name(in->node)) : 0;
-}
-
 /* Returns whether the engine of the manager's own node has the image, which saves the upload. */
 static bool is_on_own_node(struct context *c, struct arrival *in)
 {
@@ -253,17 +208,16 @@ int image_push(struct context *c, const char *name, struct cluster_image *ret, s
     if (rc < 0)
         return rc;
     const struct image_choice any = { in.name, NULL, member(c->arena, local, "Architecture") };
+    bool dry = client_is_dry(c->client);
 
     in.id = member(c->arena, local, "Id");
+    if (dry || !is_on_own_node(c, &in)) {
+        rc = image_nodes_choose(c, &any, &in.node, e);
+        if (rc == 0 && !dry)
+            rc = image_upload(c, &(struct image_upload){ in.name, local, in.node }, &in.id, e);
+    }
     json_decref(local);
-    if (client_is_dry(c->client)) {
-        rc = image_nodes_choose(c, &any, &in.node, e);
-        return rc < 0 ? rc : pretend(c, &in, ret, e);
-    }
-    if (!is_on_own_node(c, &in)) {
-        rc = image_nodes_choose(c, &any, &in.node, e);
-        if (rc == 0 && image_inspect_on(c, in.node, in.id, NULL, NULL) < 0)
-            rc = upload(c, &in, e);
-    }
-    return rc < 0 ? rc : record(c, &in, ret, e);
+    if (rc < 0)
+        return rc;
+    return dry ? pretend(c, &in, ret, e) : record(c, &in, ret, e);
 }

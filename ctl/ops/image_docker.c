@@ -30,7 +30,8 @@ enum {
 struct sink {
     struct buf output, tail; /* tail: the end of its messages */
     FILE *show;
-    struct exchange *exchange;
+    export_write_fn *write; /* takes the output instead */
+    void *ctx;
 };
 #define SINK(...)                                                                                  \
     {                                                                                              \
@@ -47,8 +48,8 @@ static int take_output(void *ctx, const char *data, size_t size, struct err *e)
 {
     struct sink *s = ctx;
 
-    if (s->exchange != NULL)
-        return exchange_write(s->exchange, data, size, e);
+    if (s->write != NULL)
+        return s->write(s->ctx, data, size, e);
     return buf_append(&s->output, data, size) < 0
                ? err_set(e, ERR_TOO_BIG, "docker has printed too much")
                : 0;
@@ -112,7 +113,7 @@ static int run(struct arena *a, const char *const *args, struct sink *s, struct 
     const struct program p = { terminated(a, &argv), NULL, take_output, take_messages, s };
     int rc = program_run(&p, e);
 
-    if (rc == -ERR_NOT_FOUND && s->exchange == NULL)
+    if (rc == -ERR_NOT_FOUND && s->write == NULL)
         return no_client(e);
     return rc > 0 ? err_set(e, ERR_IO, "%s", last_line(a, s)) : rc;
 }
@@ -120,7 +121,7 @@ static int run(struct arena *a, const char *const *args, struct sink *s, struct 
 int image_docker_inspect(struct context *c, const char *name, json_t **ret, struct err *e)
 {
     const char *const args[] = { "docker", "image", "inspect", "--", name, NULL };
-    struct sink s = SINK(NULL, NULL);
+    struct sink s = SINK(.show = NULL);
     int rc = run(c->arena, args, &s, e);
     json_t *list = rc == 0 ? json_loads(buf_str(&s.output), JSON_ALLOW_NUL, NULL) : NULL;
 
@@ -133,10 +134,11 @@ int image_docker_inspect(struct context *c, const char *name, json_t **ret, stru
     return rc;
 }
 
-int image_docker_save(struct context *c, const char *id, struct exchange *to, struct err *e)
+int image_docker_save(struct context *c, const char *id, export_write_fn *write, void *ctx,
+                      struct err *e)
 {
     const char *const args[] = { "docker", "image", "save", "--", id, NULL };
-    struct sink s = SINK(NULL, to);
+    struct sink s = SINK(.write = write, .ctx = ctx);
     int rc = run(c->arena, args, &s, e);
 
     sink_deinit(&s);
@@ -149,7 +151,7 @@ static bool has_buildkit(struct arena *a, const char *docker)
 {
     const char *const version[] = { docker, "--version", NULL };
     const char *const buildx[] = { docker, "buildx", "version", NULL };
-    struct sink s = SINK(NULL, NULL);
+    struct sink s = SINK(.show = NULL);
     const char *number =
         run(a, version, &s, NULL) == 0 ? strpbrk(buf_str(&s.output), "0123456789") : NULL;
     bool has = number != NULL &&
@@ -306,7 +308,7 @@ static char **arguments(const struct build *w)
 
 static int run_build(const struct build *w, struct err *e)
 {
-    struct sink s = SINK(w->b->output, NULL);
+    struct sink s = SINK(.show = w->b->output);
     const struct program p = { arguments(w), environment(w), take_messages, take_messages, &s };
     int rc = program_run(&p, e);
 

@@ -2,6 +2,7 @@
 #ifndef SKEP_CTL_OPS_IMAGE_INTERNAL_H
 #define SKEP_CTL_OPS_IMAGE_INTERNAL_H
 
+#include "common/image/export.h"
 #include "ctl/client/engine.h"
 #include "ctl/client/objects.h"
 #include "ctl/ops/image.h"
@@ -52,8 +53,19 @@ int image_docker_build(struct context *c, const struct image_build *b, const Ske
 /* Inspects an image of the local engine. The caller owns *ret. */
 int image_docker_inspect(struct context *c, const char *name, json_t **ret,
                          struct err *e) MUST_CHECK;
-/* Writes an image of the local engine to an exchange, as an archive. */
-int image_docker_save(struct context *c, const char *id, struct exchange *to,
+/* Passes on an image of the local engine, as an archive. */
+int image_docker_save(struct context *c, const char *id, export_write_fn *write, void *ctx,
                       struct err *e) MUST_CHECK;
+
+/* ---- image_upload.c ---- */
+
+struct image_upload {
+    const char *name;
+    const json_t *local; /* from image_docker_inspect() */
+    const Skep__Node *node;
+};
+/* Sends what the node's engine lacks of the image. *ret_id is that engine's id for it. */
+int image_upload(struct context *c, const struct image_upload *what, const char **ret_id,
+                 struct err *e) MUST_CHECK;
 
 #endif

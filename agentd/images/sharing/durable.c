@@ -217,7 +217,7 @@ bool sharing_is_sound(const struct sharing *s, const struct engine_response *r)
     {
         const json_t *chain = json_object_get(layer, "chain");
 
-        sound &= shared_layers(chain, image_layers(image)) < json_array_size(chain);
+        sound &= image_shared_layers(chain, image_layers(image)) < json_array_size(chain);
     }
     json_decref(image);
     return sound;

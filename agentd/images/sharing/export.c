@@ -1,205 +1,155 @@
-/* Exports an image into a temporary file, and finds its configuration and layers there. An engine
- * exports only whole images, and names their parts at the end of the archive. */
+/* Exports an image of the engine into a temporary file. The engine saves only whole images, which
+ * takes seconds. If only a few small layers are wanted, it pushes them to sink.c instead. */
 #include "agentd/images/sharing/internal.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include "agentd/images/core/outline.h"
+#include "common/clock.h"
 #include "common/fd.h"
+#include "common/image/digest.h"
+#include "common/image/loaded.h"
 
-enum {
-    ENTRIES_MAX = 8192,
-    SPARE_BYTES = 64 << 20, /* stay free, because a manager's log may be on the same disk */
-    CHECK_BYTES = 8 << 20,
-};
+#define TAG_PREFIX "127.0.0.1:"
+#define TAG_SUFFIX "/" SINK_REPOSITORY ":latest"
+/* {"reference":["127.0.0.1:PORT/skep-export"]}, with a star for the port */
+#define TAG_FILTER "%7B%22reference%22:%5B%22" TAG_PREFIX "*/" SINK_REPOSITORY "%22%5D%7D"
 
-/* ---- reading the archive ---- */
-
-struct entry {
-    struct tar_header header;
-    uint64_t offset;
-};
-struct entries {
-    struct entry *items;
-    size_t count;
-};
-
-static int damaged(struct err *e)
-{
-    return err_set(e, ERR_CORRUPT, "the engine has exported an incomplete or unknown archive");
-}
-
-int export_read(const struct export *x, uint64_t offset, void *data, size_t size, struct err *e)
-{
-    ssize_t n = pread(x->fd, data, size, (off_t)offset);
-
-    if (n < 0)
-        return err_errno(e, errno, "read the exported image");
-    return (size_t)n == size ? 0 : damaged(e);
-}
-
-/* Returns the size in an extended header, which a file of 8 GB or more has; otherwise 0. */
-static uint64_t extended_size(const struct export *x, const struct entry *en)
-{
-    char text[TAR_BLOCK + 1] = "";
-
-    if (export_read(x, en->offset, text, MIN(en->header.size, (uint64_t)TAR_BLOCK), NULL) < 0)
-        return 0;
-    const char *record = strstr(text, " size=");
-
-    return record != NULL ? strtoull(record + strlen(" size="), NULL, 10) : 0;
-}
-
-static int list_entries(const struct export *x, struct entries *to, struct err *e)
-{
-    uint64_t at = 0, next_size = 0;
-    char block[TAR_BLOCK];
-    struct entry en;
-    struct stat st;
-
-    if (fstat(x->fd, &st) < 0)
-        return err_errno(e, errno, "stat the exported image");
-    while (export_read(x, at, block, sizeof(block), NULL) == 0 && tar_parse(block, &en.header)) {
-        en.offset = at + TAR_BLOCK;
-        en.header.size = next_size > 0 ? next_size : en.header.size;
-        if (to->count == ENTRIES_MAX || en.header.size > (uint64_t)st.st_size - en.offset)
-            return damaged(e);
-        next_size = en.header.type == 'x' ? extended_size(x, &en) : 0;
-        to->items = xrealloc_array(to->items, to->count + 1, sizeof(*to->items));
-        to->items[to->count++] = en;
-        at = en.offset + en.header.size + tar_padding(en.header.size);
-    }
-    return 0;
-}
-
-static const struct entry *find_entry(const struct entries *all, const char *name)
-{
-    for (size_t i = 0; name != NULL && i < all->count; i++) {
-        if (strcmp(all->items[i].header.name, name) == 0)
-            return &all->items[i];
-    }
-    return NULL;
-}
-
-/* Follows the link that engines before 25 write for a layer that occurs twice. */
-static const struct entry *find_file(const struct entries *all, const char *name)
-{
-    const struct entry *en = find_entry(all, name);
-
-    if (en != NULL && en->header.type == '2' && strncmp(en->header.link, "../", 3) == 0)
-        en = find_entry(all, en->header.link + 3);
-    return en != NULL && en->header.type == '0' ? en : NULL;
-}
-
-static int read_file(const struct export *x, const struct entry *en, struct buf *to, struct err *e)
-{
-    if (en == NULL || en->header.size == 0)
-        return damaged(e);
-    uint8_t *data = en->header.size <= to->size_max ? buf_reserve(to, en->header.size) : NULL;
-
-    if (data == NULL)
-        return err_set(e, ERR_TOO_BIG, "the image's description has more than %zu bytes",
-                       to->size_max);
-    int rc = export_read(x, en->offset, data, en->header.size, e);
-
-    if (rc == 0)
-        buf_commit(to, en->header.size);
-    return rc;
-}
-
-static int take_manifest(struct export *x, const struct entries *all, const json_t *manifest,
-                         struct err *e)
-{
-    const json_t *layers = docker_json_get(manifest, "Layers");
-
-    if (json_array_size(layers) > SHARING_LAYERS_MAX)
-        return err_set(e, ERR_TOO_BIG, "the image has more than %d layers", SHARING_LAYERS_MAX);
-    for (size_t i = 0; i < json_array_size(layers); i++) {
-        const struct entry *en = find_file(all, json_string_value(json_array_get(layers, i)));
-
-        if (en == NULL)
-            return damaged(e);
-        x->layers[x->layer_count++] = (struct export_part){ en->offset, en->header.size };
-    }
-    return read_file(x, find_file(all, docker_json_str(manifest, "Config")), &x->config, e);
-}
-
-int export_open(struct export *x, int fd, struct err *e)
-{
-    CLEANUP_BUF struct buf text = BUF_INIT(SHARING_CONFIG_BYTES_MAX);
-    struct entries all = { 0 };
-
-    *x = (struct export){ .fd = fd, .config = BUF_INIT(SHARING_CONFIG_BYTES_MAX) };
-    int rc = list_entries(x, &all, e);
-
-    if (rc == 0)
-        rc = read_file(x, find_file(&all, "manifest.json"), &text, e);
-    if (rc == 0) {
-        json_t *manifests = docker_json_parse(buf_str(&text), text.size, NULL);
-
-        rc = take_manifest(x, &all, json_array_get(manifests, 0), e);
-        json_decref(manifests);
-    }
-    free(all.items);
-    if (rc < 0)
-        export_deinit(x);
-    return rc;
-}
-
-void export_deinit(struct export *x)
-{
-    mem_cleanup_close(&x->fd);
-    x->fd = -1;
-    buf_deinit(&x->config);
-}
-
-/* ---- writing it ---- */
-
-struct spool {
-    int fd;
-    const char *folder;
-    size_t unchecked;
-};
-
-static int append(void *ctx, const char *data, size_t size, struct err *e)
-{
-    struct spool *s = ctx;
-    struct statvfs fs;
-
-    s->unchecked += size;
-    if (s->unchecked >= CHECK_BYTES) {
-        s->unchecked = 0;
-        if (fstatvfs(s->fd, &fs) == 0 && fs.f_blocks > 0 &&
-            (uint64_t)fs.f_bavail * fs.f_frsize < SPARE_BYTES)
-            return err_set(e, ERR_NO_SPACE, "too little space left in %.100s to export the image",
-                           s->folder);
-    }
-    if (!fd_write_all(s->fd, data, size))
-        return err_errno(e, errno, "export the image to %.100s", s->folder);
-    return 0;
-}
+enum { PUSH_PAUSE_MS = 10 * 60 * 1000 };
 
 int export_init(struct export *x, const struct host *h, const char *image, struct err *e)
 {
-    CLEANUP_FREE char *name = xasprintf("%s/image-XXXXXX", h->state_dir);
     CLEANUP_FREE char *path = xasprintf("/images/%s/get", image);
-    struct spool s = { mkostemp(name, O_CLOEXEC), h->state_dir, 0 };
+    struct export_spool s;
     const struct engine_client_request c = {
-        .method = "GET", .path = path, .consume = append, .ctx = &s
+        .method = "GET", .path = path, .consume = export_spool_write, .ctx = &s
     };
+    int rc = export_spool_open(&s, h->state_dir, e);
 
-    if (s.fd < 0)
-        return err_errno(e, errno, "export the image to %.100s", h->state_dir);
-    (void)unlink(name);
-    int rc = host_call(h, c, e);
-
+    if (rc < 0)
+        return rc;
+    rc = host_call(h, c, e);
     if (rc == 0)
         return export_open(x, s.fd, e);
     (void)close(s.fd);
+    return rc;
+}
+
+/* Also removes the tags that an agent has left when it was killed during a push. */
+static void remove_tags(const struct host *h)
+{
+    json_t *list = NULL;
+
+    if (host_json(h, "GET", "/images/json?filters=" TAG_FILTER, &list, NULL) < 0)
+        return;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *tags = docker_json_get(json_array_get(list, i), "RepoTags");
+
+        for (size_t k = 0; k < json_array_size(tags); k++) {
+            const char *tag = json_string_value(json_array_get(tags, k));
+
+            if (tag == NULL || strncmp(tag, TAG_PREFIX, strlen(TAG_PREFIX)) != 0 ||
+                strcmp(tag + strcspn(tag, "/"), TAG_SUFFIX) != 0)
+                continue;
+            CLEANUP_FREE char *path = xasprintf("/images/%s?noprune=1", tag);
+            int rc = host_json(h, "DELETE", path, NULL, NULL);
+
+            (void)rc; /* the next push tries again */
+        }
+    }
+    json_decref(list);
+}
+
+void export_tidy(const struct host *h, struct pushes *pushes)
+{
+    if (pthread_mutex_trylock(&pushes->lock) != 0)
+        return; /* the owner of that push comes here later */
+    if (pushes->has_tags)
+        remove_tags(h);
+    pushes->has_tags = false;
+    (void)pthread_mutex_unlock(&pushes->lock);
+}
+
+/* Returns the connection on which the engine answers. The push lasts until that is closed. */
+static int start_push(const struct host *h, const char *tag, struct err *e)
+{
+    CLEANUP_FREE char *request =
+        xasprintf("POST /images/%s/push HTTP/1.1\r\nHost: docker\r\nX-Registry-Auth: e30=\r\n"
+                  "Content-Length: 0\r\nConnection: close\r\n\r\n",
+                  tag); /* the credentials are {} */
+    int fd = fd_connect_unix(h->engine_socket, SOCK_NONBLOCK);
+
+    if (fd >= 0 && fd_send_all(fd, request, strlen(request)))
+        return fd;
+    int rc = err_errno(e, errno, "ask the engine to push");
+
+    mem_cleanup_close(&fd);
+    return rc;
+}
+
+/* A push needs a tag that names the registry, which goes to another image of the same layers. With
+ * a new tag, the original would seem newer than its successors to `ctl compose up`, and count as
+ * the host's owner's when the disk is full. */
+static int push_layers(struct export *x, const struct host *h, const json_t *image, struct err *e)
+{
+    uint16_t port = 0;
+    CLEANUP_CLOSE int listener = sink_listen(&port, e);
+
+    if (listener < 0)
+        return listener;
+    CLEANUP_FREE char *tag = xasprintf(TAG_PREFIX "%u" TAG_SUFFIX, port);
+    char id[IMAGE_LOADED_BYTES_MAX];
+    int rc = host_load_layers(h, image_layers(image), tag, id, e);
+    CLEANUP_CLOSE int push = rc < 0 ? rc : start_push(h, tag, e);
+    const struct sink_options o = { .host = h,
+                                    .listener = listener,
+                                    .push = push,
+                                    .layers = image_layers(image),
+                                    .bytes_max = (uint64_t)docker_json_int(image, "Size") };
+
+    return push < 0 ? push : sink_take(&o, x, e);
+}
+
+static int push_in_turn(struct export *x, const struct upper_layers *u, struct err *e)
+{
+    int rc = -ERR_UNSUPPORTED;
+
+    (void)pthread_mutex_lock(&u->pushes->lock);
+    u->pushes->has_tags = true;
+    if (clock_now_ms() >= u->pushes->paused_until_ms)
+        rc = push_layers(x, u->host, u->image, e);
+    if (rc == -ERR_TIMEOUT) /* a firewall must not delay every transfer */
+        u->pushes->paused_until_ms = clock_now_ms() + PUSH_PAUSE_MS;
+    (void)pthread_mutex_unlock(&u->pushes->lock);
+    return rc;
+}
+
+int export_init_upper(struct export *x, const struct upper_layers *u, struct err *e)
+{
+    CLEANUP_FREE char *path = xasprintf("/images/%s/history", docker_json_str(u->image, "Id"));
+    json_t *history = NULL;
+    int rc = host_json(u->host, "GET", path, &history, e);
+
+    if (rc < 0)
+        return rc;
+    CLEANUP_FREE char *config = outline_config(u->image, history);
+
+    *x = (struct export){ .fd = -1,
+                          .config = BUF_INIT(EXPORT_CONFIG_BYTES_MAX),
+                          .layer_count = json_array_size(image_layers(u->image)),
+                          .first_layer = u->first_layer };
+    if (x->layer_count > EXPORT_LAYERS_MAX ||
+        !outline_favors_push(u->image, history, u->first_layer) ||
+        buf_append(&x->config, config, strlen(config)) < 0)
+        rc = -ERR_UNSUPPORTED;
+    else if (x->first_layer < x->layer_count)
+        rc = push_in_turn(x, u, e);
+    json_decref(history);
+    if (rc < 0)
+        export_deinit(x);
     return rc;
 }

@@ -330,6 +330,9 @@ static void ask(void *ctx, uint64_t now_ms)
     req.image = f->reference;
     req.failed_nodes = f->failed;
     req.n_failed_nodes = f->failed_count;
+    /* After a failure the source exports all layers. So it does for a host with damage, which may
+     * remove its own copy only when another has proved to be whole. */
+    req.takes_outline = f->of_cluster && f->reason.code == 0 && f->s->damage == NULL;
     if (f->waits == NULL || (!f->of_cluster && now_ms < f->s->unreachable_until_ms)) {
         end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "other nodes are not asked"));
         return;

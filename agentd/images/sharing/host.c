@@ -1,6 +1,9 @@
 /* Makes blocking calls to the engine, with bodies of any size in both directions. */
 #include "agentd/images/sharing/internal.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "agentd/images/core/image.h"
 
 enum {
@@ -65,4 +68,47 @@ int host_inspect(const struct host *h, const char *image, json_t **ret, struct e
     int rc = image_ref_parse(image, &checked, e);
 
     return rc < 0 ? rc : host_json(h, "GET", path, ret, e);
+}
+
+static int append(void *archive, const char *data, size_t size, struct err *e)
+{
+    return buf_append(archive, data, size) < 0
+               ? err_set(e, ERR_TOO_BIG, "the image's description is too large")
+               : 0;
+}
+
+static ssize_t produce(void *ctx, char *data, size_t room, struct err *e)
+{
+    struct buf *archive = ctx;
+    size_t size = MIN(room, archive->size);
+
+    (void)e;
+    memcpy(data, buf_str(archive), size);
+    buf_consume(archive, size);
+    return (ssize_t)size;
+}
+
+int host_load_layers(const struct host *h, const json_t *layers, const char *tag,
+                     char ret_id[IMAGE_LOADED_BYTES_MAX], struct err *e)
+{
+    CLEANUP_BUF struct buf archive = BUF_INIT(JSON_BYTES_MAX), answer = BUF_INIT(JSON_BYTES_MAX);
+    const struct engine_client_request c = { .method = "POST",
+                                             .path = "/images/load?quiet=1",
+                                             .produce = produce,
+                                             .ctx = &archive,
+                                             .answer = &answer };
+    struct export x = { .fd = -1, .config = BUF_INIT(EXPORT_CONFIG_BYTES_MAX) };
+    CLEANUP_FREE char *list = json_dumps(layers, JSON_COMPACT);
+    CLEANUP_FREE char *config = xasprintf("{\"os\":\"linux\",\"comment\":\"skep\",\"config\":{},"
+                                          "\"rootfs\":{\"type\":\"layers\",\"diff_ids\":%s}}",
+                                          list);
+    int rc = append(&x.config, config, strlen(config), e);
+
+    x.first_layer = x.layer_count = json_array_size(layers);
+    if (rc == 0)
+        rc = export_pack(&x, tag, append, &archive, e);
+    export_deinit(&x);
+    if (rc == 0)
+        rc = host_call(h, c, e);
+    return rc < 0 ? rc : image_loaded(buf_str(&answer), ret_id, e);
 }

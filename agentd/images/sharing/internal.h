@@ -11,15 +11,21 @@
 #include "agentd/images/sharing/sharing.h"
 #include "common/buf.h"
 #include "common/engine_client.h"
+#include "common/image/export.h"
+#include "common/image/loaded.h"
 #include "common/model/image_name.h"
 #include "common/job.h"
 
 enum {
-    SHARING_LAYERS_MAX = 256, /* an engine takes 125 */
-    SHARING_CONFIG_BYTES_MAX = 4 << 20,
-    SHARING_BLOCK_BYTES = 256 << 10,
     SHARING_THREADS_MAX = TRANSFER_STREAMS_MAX, /* in each direction */
     SHARING_CALL_MS = 60 * 1000,
+};
+
+/* The engine's pushes take turns, because they share its few slots for uploads. */
+struct pushes {
+    pthread_mutex_t lock;
+    uint64_t paused_until_ms;
+    bool has_tags;
 };
 
 struct sharing {
@@ -35,6 +41,7 @@ struct sharing {
     struct shared_export *exports;
     size_t service_count;
     struct loop_timer serve_timer;
+    struct pushes pushes; /* other threads use it */
     /* durable.c */
     struct sharing_sync *syncs; /* the oldest first */
     struct round *round;        /* under way */
@@ -63,42 +70,44 @@ int host_call(const struct host *h, struct engine_client_request c, struct err *
 int host_json(const struct host *h, const char *method, const char *path, json_t **ret,
               struct err *e) MUST_CHECK;
 int host_inspect(const struct host *h, const char *image, json_t **ret, struct err *e) MUST_CHECK;
+/* Loads an image without settings, of layers that the classic store has. tag may be NULL. */
+int host_load_layers(const struct host *h, const json_t *layers, const char *tag,
+                     char ret_id[IMAGE_LOADED_BYTES_MAX], struct err *e) MUST_CHECK;
 
 /* ---- export.c: an image's files, in a temporary file; any thread ---- */
 
-struct export_part {
-    uint64_t offset, size;
-};
-struct export
-{
-    int fd;
-    struct buf config;
-    struct export_part layers[SHARING_LAYERS_MAX];
-    size_t layer_count;
-};
 /* Exports an image of the engine. x needs export_deinit() only after a success. */
 int export_init(struct export *x, const struct host *h, const char *image,
                 struct err *e) MUST_CHECK;
-/* Finds the configuration and the layers in an archive of `docker save`, and takes over fd. */
-int export_open(struct export *x, int fd, struct err *e) MUST_CHECK;
-void export_deinit(struct export *x);
-/* Reads exactly size bytes at an offset of the archive. */
-int export_read(const struct export *x, uint64_t offset, void *data, size_t size,
-                struct err *e) MUST_CHECK;
 
-/* ---- tar.c; pure ---- */
-
-enum { TAR_BLOCK = 512, TAR_NAME_BYTES = 100 };
-struct tar_header {
-    char name[TAR_NAME_BYTES + 1], link[TAR_NAME_BYTES + 1];
-    char type;
-    uint64_t size;
+struct upper_layers {
+    const struct host *host;
+    struct pushes *pushes;
+    const json_t *image; /* as the classic store has described it */
+    size_t first_layer;
 };
-/* Returns false for a block that is no header, such as the zeros at the end. */
-bool tar_parse(const char block[TAR_BLOCK], struct tar_header *ret);
-void tar_format(const char *name, uint64_t size, char ret[TAR_BLOCK]);
-/* Returns the number of zeros that follow a file of this size. */
-size_t tar_padding(uint64_t size);
+/* Exports only these layers, with the configuration of agentd/images/core/outline.h. Returns
+ * -ERR_UNSUPPORTED, and leaves e alone, if export_init() is the better way. */
+int export_init_upper(struct export *x, const struct upper_layers *u, struct err *e) MUST_CHECK;
+/* Removes what that has left in the engine, also after a failure. No target need wait for this. */
+void export_tidy(const struct host *h, struct pushes *pushes);
+
+/* ---- sink.c: a registry for one push; any thread ---- */
+
+#define SINK_REPOSITORY "skep-export"
+
+/* Returns a socket that listens on 127.0.0.1, or -ERR_*. */
+int sink_listen(uint16_t *ret_port, struct err *e) MUST_CHECK;
+
+struct sink_options {
+    const struct host *host;
+    int listener;
+    int push;             /* the call to the engine, which is shut down at the end */
+    const json_t *layers; /* the digests of all layers */
+    uint64_t bytes_max;   /* that are read and written */
+};
+/* Gives x a file with its layers from x->first_layer on. */
+int sink_take(const struct sink_options *o, struct export *x, struct err *e) MUST_CHECK;
 
 /* ---- stream.c: blocking input and output on a stream; any thread ---- */
 
@@ -128,8 +137,6 @@ struct reception {
     uint64_t bytes;
 };
 int receive_image(struct reception *r, struct err *e) MUST_CHECK;
-/* Returns how many of the lowest layers two lists of digests have in common. */
-size_t shared_layers(const json_t *a, const json_t *b);
 
 /* ---- repair.c; any thread ---- */
 

@@ -13,6 +13,7 @@
 #include "agentd/images/core/image.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
+#include "common/image/tar.h"
 #include "common/log.h"
 #include "common/message.h"
 #include "common/utf8.h"
@@ -33,6 +34,7 @@ struct load {
     struct arena arena;
     Skep__ImageOffer *offer;
     json_t *config;
+    bool outlined;       /* the base was looked for before the offer */
     size_t present;      /* so many of the lowest layers are here … */
     const char *base_id; /* … in this image */
     struct export base;  /* fd is -1 unless the engine wants those layers in the archive too */
@@ -52,29 +54,43 @@ static int check_digest(const struct reception *r, const json_t *image, struct e
     return err_set(e, ERR_CORRUPT, "its image does not match the digest");
 }
 
+/* Replaces the offer with the next one from the stream. */
 static int read_offer(struct load *l, struct err *e)
 {
-    struct pollfd greeting = { .fd = transfer_fd(l->r->stream), .events = POLLIN };
     ProtobufCMessage *m = NULL;
+    int rc = stream_receive(l->r->stream, &skep__image_offer__descriptor, &m, e);
+
+    if (rc < 0)
+        return rc;
+    message_free((ProtobufCMessage *)l->offer);
+    json_decref(TAKE_PTR(l->config));
+    l->offer = (Skep__ImageOffer *)m;
+    if (l->offer->config.len > 0)
+        l->config = docker_json_parse((char *)l->offer->config.data, l->offer->config.len, NULL);
+    l->r->layer_count = json_array_size(image_layers(l->config));
+    return 0;
+}
+
+static int read_greeting(struct load *l, struct err *e)
+{
+    struct pollfd greeting = { .fd = transfer_fd(l->r->stream), .events = POLLIN };
 
     if (poll(&greeting, 1, l->r->greeting_ms) == 0)
         return err_set(e, ERR_TIMEOUT, "it does not answer on its transfer port");
-    int rc = stream_receive(l->r->stream, &skep__image_offer__descriptor, &m, e);
+    int rc = read_offer(l, e);
 
-    message_free(TAKE_PTR(m));
     l->r->reached = rc == 0;
-    if (rc == 0)
-        rc = stream_receive(l->r->stream, &skep__image_offer__descriptor, &m, e);
-    if (rc < 0)
-        return rc;
-    l->offer = (Skep__ImageOffer *)m;
+    /* Only the cluster's digest proves that the offer will have the layers of the outline. */
+    l->outlined = rc == 0 && l->offer->config.len > 0 && image_name_is_cluster(l->r->reference);
+    return l->outlined ? check_digest(l->r, l->config, e) : rc;
+}
+
+static int check_offer(const struct load *l, struct err *e)
+{
     if (l->offer->error[0] != '\0')
         return err_set(e, ERR_IO, "%s", l->offer->error);
-    if (l->offer->config.len > 0)
-        l->config = docker_json_parse((char *)l->offer->config.data, l->offer->config.len, NULL);
-    l->r->layer_count = l->offer->n_layer_sizes;
-    bool valid = json_is_object(l->config) && l->r->layer_count <= SHARING_LAYERS_MAX &&
-                 l->r->layer_count == json_array_size(image_layers(l->config));
+    bool valid = json_is_object(l->config) && l->r->layer_count <= EXPORT_LAYERS_MAX &&
+                 l->r->layer_count == l->offer->n_layer_sizes;
 
     for (size_t i = 0; valid && i < l->r->layer_count; i++)
         valid = l->offer->layer_sizes[i] <= LAYER_BYTES_MAX;
@@ -95,15 +111,6 @@ static int check_form(const struct load *l, struct err *e)
 }
 
 /* ---- what is here already ---- */
-
-size_t shared_layers(const json_t *a, const json_t *b)
-{
-    size_t count = 0;
-
-    while (json_equal(json_array_get(a, count), json_array_get(b, count)))
-        count++;
-    return count;
-}
 
 static bool is_nameless(const json_t *image)
 {
@@ -126,7 +133,7 @@ static void find_base(struct load *l)
 
         if (host_inspect(&l->r->host, id, &image, NULL) < 0)
             continue;
-        size_t shared = shared_layers(image_layers(image), image_layers(l->config));
+        size_t shared = image_shared_layers(image_layers(image), image_layers(l->config));
 
         /* containerd's store also lists an image whose layers it could not unpack. */
         if (shared > l->present && !(l->r->containerd && is_nameless(image))) {
@@ -299,25 +306,45 @@ static int load_archive(struct load *l, struct err *e)
     return rc;
 }
 
+static int send_want(struct load *l, struct err *e)
+{
+    Skep__ImageWant want = SKEP__IMAGE_WANT__INIT;
+
+    want.first_layer = (uint32_t)l->present;
+    l->r->layers_fetched = l->r->layer_count - l->present;
+    return stream_send(l->r->stream, &want.base, e);
+}
+
+static int agree_on_layers(struct load *l, struct err *e)
+{
+    int rc = read_greeting(l, e);
+
+    if (rc == 0 && l->outlined) {
+        find_base(l);
+        rc = send_want(l, e);
+        open_base(l); /* while the source exports */
+    }
+    if (rc == 0)
+        rc = read_offer(l, e);
+    if (rc == 0)
+        rc = check_offer(l, e);
+    if (rc == 0)
+        rc = check_form(l, e);
+    if (rc == 0 && !l->outlined) {
+        find_base(l);
+        open_base(l);
+    }
+    if (rc == 0)
+        rc = check_space(l, e);
+    return rc < 0 ? rc : send_want(l, e);
+}
+
 int receive_image(struct reception *r, struct err *e)
 {
     struct load l = { .r = r, .base.fd = -1 };
-    Skep__ImageWant want = SKEP__IMAGE_WANT__INIT;
     Skep__ImageReceived received = SKEP__IMAGE_RECEIVED__INIT;
-    int rc = read_offer(&l, e);
+    int rc = agree_on_layers(&l, e);
 
-    if (rc == 0)
-        rc = check_form(&l, e);
-    if (rc == 0) {
-        find_base(&l);
-        open_base(&l);
-        rc = check_space(&l, e);
-    }
-    if (rc == 0) {
-        want.first_layer = (uint32_t)l.present;
-        r->layers_fetched = r->layer_count - l.present;
-        rc = stream_send(r->stream, &want.base, e);
-    }
     if (rc == 0) {
         plan_archive(&l);
         rc = load_archive(&l, e);
@@ -340,7 +367,7 @@ static int load_base(struct load *l, struct err *e)
     l->offer = MESSAGE_NEW(&l->arena, image_offer);
     l->offer->config.data = (uint8_t *)buf_str(&l->base.config);
     l->offer->config.len = l->base.config.size;
-    l->offer->layer_sizes = arena_array(&l->arena, SHARING_LAYERS_MAX, sizeof(uint64_t));
+    l->offer->layer_sizes = arena_array(&l->arena, EXPORT_LAYERS_MAX, sizeof(uint64_t));
     for (size_t i = 0; i < l->base.layer_count; i++)
         l->offer->layer_sizes[i] = l->base.layers[i].size;
     l->config = docker_json_parse(buf_str(&l->base.config), l->base.config.size, e);

@@ -18,7 +18,6 @@
 #define DIGEST_PREFIX "sha256:"
 
 enum {
-    ANSWER_BYTES_MAX = 1 << 20,
     NAMES_BYTES_MAX = 70, /* an error has room for these and the remedy */
     SHORT_ID_CHARS = 12,
     EXPORTS_MS = 5 * 60 * 1000, /* no export begins later, because tasks are waiting */
@@ -50,7 +49,7 @@ struct repair {
 /* Returns "" for a file that cannot be read. */
 static const char *read_text(struct repair *r, const char *folder, const char *name)
 {
-    CLEANUP_BUF struct buf text = BUF_INIT(SHARING_CONFIG_BYTES_MAX);
+    CLEANUP_BUF struct buf text = BUF_INIT(EXPORT_CONFIG_BYTES_MAX);
     int rc = buf_read_file(&text, arena_printf(&r->arena, "%s/%s", folder, name), NULL);
 
     return rc == 0 ? arena_strdup(&r->arena, buf_str(&text)) : "";
@@ -60,7 +59,7 @@ static json_t *chain_of(struct repair *r, const char *layer)
 {
     json_t *chain = json_array();
 
-    for (size_t i = 0; i < SHARING_LAYERS_MAX; i++) {
+    for (size_t i = 0; i < EXPORT_LAYERS_MAX; i++) {
         const char *parent = read_text(r, layer, "parent");
 
         (void)json_array_insert_new(chain, 0, json_string(read_text(r, layer, "diff")));
@@ -76,7 +75,7 @@ static bool is_part_of(const struct layer *l, const json_t *layers)
 {
     size_t depth = json_array_size(l->chain);
 
-    return depth > 0 && shared_layers(l->chain, layers) == depth;
+    return depth > 0 && image_shared_layers(l->chain, layers) == depth;
 }
 
 static bool is_damaged(const struct layer *l)
@@ -322,58 +321,14 @@ static void remove_damaged(struct repair *r)
 
 /* ---- layers without an image ---- */
 
-struct archive {
-    char *data;
-    size_t size, sent;
-};
-
-static void add_file(struct archive *a, const char *name, const char *text)
-{
-    size_t size = strlen(text);
-
-    tar_format(name, size, a->data + a->size);
-    memcpy(a->data + a->size + TAR_BLOCK, text, size + 1);
-    a->size += TAR_BLOCK + size + tar_padding(size);
-}
-
-static ssize_t produce(void *ctx, char *data, size_t room, struct err *e)
-{
-    struct archive *a = ctx;
-    size_t size = MIN(room, a->size - a->sent);
-
-    (void)e;
-    memcpy(data, a->data + a->sent, size);
-    a->sent += size;
-    return (ssize_t)size;
-}
-
 /* An interrupted load or pull leaves layers that no image has, and the next one would use them. The
- * engine removes a layer only with its last image, so this gives it one and removes that. The
- * archive needs no files for layers that are present. */
+ * engine removes a layer only with its last image, so this gives it one and removes that. */
 static void release_layer(struct repair *r, json_t *chain)
 {
-    CLEANUP_BUF struct buf answer = BUF_INIT(ANSWER_BYTES_MAX);
-    CLEANUP_FREE char *layers = json_dumps(chain, JSON_COMPACT);
-    const char *config = arena_printf(&r->arena,
-                                      "{\"os\":\"linux\",\"comment\":\"skep repair\",\"config\":{},"
-                                      "\"rootfs\":{\"type\":\"layers\",\"diff_ids\":%s}}",
-                                      layers);
-    const char *manifest =
-        arena_printf(&r->arena, "[{\"Config\":\"config.json\",\"Layers\":%s}]", layers);
-    CLEANUP_FREE char *data = xcalloc(strlen(config) + strlen(manifest) + 6 * (size_t)TAR_BLOCK, 1);
-    struct archive a = { .data = data };
-    const struct engine_client_request c = { .method = "POST",
-                                             .path = "/images/load?quiet=1",
-                                             .produce = produce,
-                                             .ctx = &a,
-                                             .answer = &answer };
     char id[IMAGE_LOADED_BYTES_MAX] = "";
     struct err e = { 0 };
 
-    add_file(&a, "config.json", config);
-    add_file(&a, "manifest.json", manifest);
-    a.size += 2 * (size_t)TAR_BLOCK;
-    if (host_call(r->host, c, &e) < 0 || image_loaded(buf_str(&answer), id, &e) < 0 ||
+    if (host_load_layers(r->host, chain, NULL, id, &e) < 0 ||
         host_json(r->host, "DELETE", arena_printf(&r->arena, "/images/%s", id), NULL, &e) < 0)
         log_warn("image.not_removed", "id=%s error=\"%s\"", id, e.message);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agentd/images/core/outline.h"
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -22,9 +23,9 @@ struct shared_export {
     size_t users;
     uint64_t used_ms;
     bool suspect;         /* a target has rejected it, so the next one gets a new export */
-    pthread_mutex_t lock; /* held while the export is made */
-    bool ready;
-    struct export export;
+    pthread_mutex_t lock; /* held while an export is made */
+    bool has_whole, has_upper;
+    struct export whole, upper;
 };
 
 /* One grant. */
@@ -34,10 +35,13 @@ struct service {
     char *reference, *target;
     struct transfer_offer *offer;
     uint64_t until_ms; /* unless its thread runs */
-    bool refused;
+    bool refused, outlines, containerd;
     bool rejected;                  /* the target got all layers, and did not accept them */
     struct transfer_stream *stream; /* set while the thread runs */
     struct shared_export *shared;
+    json_t *image;               /* as the engine describes it; the thread's, like the next two */
+    size_t first_layer;          /* that the target wants */
+    const struct export *export; /* one of those in `shared` */
     struct host host;
     struct job *job;
     int rc;
@@ -46,57 +50,95 @@ struct service {
 
 /* ---- on the thread ---- */
 
-static int find_and_export(struct service *v, struct err *e)
+static int find_image(struct service *v, struct err *e)
 {
     char tag[IMAGE_LOCAL_BYTES_MAX];
-    json_t *image = NULL;
-    int rc = -ERR_NOT_FOUND;
+    int rc = v->image != NULL ? 0 : -ERR_NOT_FOUND;
 
     image_name_local(v->reference, tag);
-    if (!image_name_is_cluster(v->reference))
-        rc = host_inspect(&v->host, v->reference, &image, e);
+    if (rc == -ERR_NOT_FOUND && !image_name_is_cluster(v->reference))
+        rc = host_inspect(&v->host, v->reference, &v->image, e);
     if (rc == -ERR_NOT_FOUND)
-        rc = host_inspect(&v->host, tag, &image, e);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(e, ERR_NOT_FOUND, "it no longer has the image");
+        rc = host_inspect(&v->host, tag, &v->image, e);
+    return rc == -ERR_NOT_FOUND ? err_set(e, ERR_NOT_FOUND, "it no longer has the image") : rc;
+}
+
+static int read_want(struct service *v, struct err *e)
+{
+    ProtobufCMessage *want = NULL;
+    int rc = stream_receive(v->stream, &skep__image_want__descriptor, &want, e);
+
     if (rc == 0)
-        rc = export_init(&v->shared->export, &v->host, docker_json_str(image, "Id"), e);
-    json_decref(image);
+        v->first_layer = ((Skep__ImageWant *)want)->first_layer;
+    message_free(want);
     return rc;
+}
+
+static int greet(struct service *v, struct err *e)
+{
+    Skep__ImageOffer greeting = SKEP__IMAGE_OFFER__INIT;
+    CLEANUP_FREE char *outline =
+        v->outlines && find_image(v, NULL) == 0 ? outline_config(v->image, NULL) : NULL;
+
+    if (outline != NULL)
+        greeting.config = (ProtobufCBinaryData){ strlen(outline), (uint8_t *)outline };
+    int rc = stream_send(v->stream, &greeting.base, e);
+
+    return rc < 0 || outline == NULL ? rc : read_want(v, e);
+}
+
+/* containerd's store saves its layers as they are, and pushes in another way. */
+static bool export_upper(struct service *v)
+{
+    struct shared_export *x = v->shared;
+    const struct upper_layers u = { &v->host, &v->s->pushes, v->image, v->first_layer };
+    char quotable[PLAIN_QUOTABLE_MAX];
+    struct err e = { 0 };
+
+    if (!x->has_upper && v->first_layer > 0 && !v->containerd)
+        x->has_upper = export_init_upper(&x->upper, &u, &e) == 0;
+    if (!x->has_upper && e.code != 0)
+        log_info("image.saved_whole", "image=%s error=\"%s\"", v->reference,
+                 plain_quotable(quotable, e.message));
+    return x->has_upper && x->upper.first_layer <= v->first_layer;
 }
 
 static int prepare(struct service *v, struct err *e)
 {
+    struct shared_export *x = v->shared;
     int rc = 0;
 
     if (v->refused)
         return err_set(e, ERR_PERMISSION, "its agentd.conf has \"share-images cluster\"");
-    (void)pthread_mutex_lock(&v->shared->lock);
-    if (!v->shared->ready)
-        rc = find_and_export(v, e);
-    v->shared->ready = rc == 0;
-    (void)pthread_mutex_unlock(&v->shared->lock);
+    (void)pthread_mutex_lock(&x->lock);
+    v->export = !x->has_whole && export_upper(v) ? &x->upper : &x->whole;
+    if (v->export == &x->whole && !x->has_whole) {
+        rc = find_image(v, e);
+        if (rc == 0)
+            rc = export_init(&x->whole, &v->host, docker_json_str(v->image, "Id"), e);
+        x->has_whole = rc == 0;
+    }
+    (void)pthread_mutex_unlock(&x->lock);
     return rc;
 }
 
-static int send_layers(struct service *v, size_t first, struct err *e)
+static int write_block(void *stream, const char *data, size_t size, struct err *e)
 {
-    const struct export *x = &v->shared->export;
-    CLEANUP_FREE char *block = xmalloc(SHARING_BLOCK_BYTES);
+    return stream_write(stream, data, size, e);
+}
+
+static int send_layers(struct service *v, struct err *e)
+{
     ProtobufCMessage *received = NULL;
     int rc = 0;
 
-    for (size_t i = first; i < x->layer_count; i++) {
-        for (uint64_t done = 0; rc == 0 && done < x->layers[i].size; done += SHARING_BLOCK_BYTES) {
-            size_t size = (size_t)MIN(x->layers[i].size - done, (uint64_t)SHARING_BLOCK_BYTES);
-
-            rc = export_read(x, x->layers[i].offset + done, block, size, e);
-            if (rc == 0)
-                rc = stream_write(v->stream, block, size, e);
-        }
-    }
+    if (v->first_layer < v->export->first_layer)
+        return err_set(e, ERR_PROTO, "the other node wants more layers than it did at first");
+    for (size_t i = v->first_layer; rc == 0 && i < v->export->layer_count; i++)
+        rc = export_copy(v->export, i, write_block, v->stream, e);
     if (rc < 0)
         return rc;
+    export_tidy(&v->host, &v->s->pushes);
     rc = stream_receive(v->stream, &skep__image_received__descriptor, &received, e);
     message_free(received);
     v->rejected = rc < 0;
@@ -106,10 +148,8 @@ static int send_layers(struct service *v, size_t first, struct err *e)
 static int serve(struct service *v, struct err *e)
 {
     Skep__ImageOffer offer = SKEP__IMAGE_OFFER__INIT;
-    const struct export *x = &v->shared->export;
-    uint64_t sizes[SHARING_LAYERS_MAX];
-    ProtobufCMessage *want = NULL;
-    int rc = stream_send(v->stream, &offer.base, e);
+    uint64_t sizes[EXPORT_LAYERS_MAX];
+    int rc = greet(v, e);
 
     if (rc < 0)
         return rc;
@@ -121,6 +161,8 @@ static int serve(struct service *v, struct err *e)
             transfer_abort(v->stream);
         return rc;
     }
+    const struct export *x = v->export;
+
     for (size_t i = 0; i < x->layer_count; i++)
         sizes[i] = x->layers[i].size;
     offer.config = (ProtobufCBinaryData){ x->config.size, x->config.data };
@@ -128,11 +170,8 @@ static int serve(struct service *v, struct err *e)
     offer.n_layer_sizes = x->layer_count;
     rc = stream_send(v->stream, &offer.base, e);
     if (rc == 0)
-        rc = stream_receive(v->stream, &skep__image_want__descriptor, &want, e);
-    if (rc == 0)
-        rc = send_layers(v, ((Skep__ImageWant *)want)->first_layer, e);
-    message_free(want);
-    return rc;
+        rc = read_want(v, e);
+    return rc < 0 ? rc : send_layers(v, e);
 }
 
 static void run(void *arg, struct job *job)
@@ -141,6 +180,8 @@ static void run(void *arg, struct job *job)
 
     (void)job; /* services_free() ends it through its stream */
     v->rc = serve(v, &v->why);
+    export_tidy(&v->host, &v->s->pushes);
+    json_decref(TAKE_PTR(v->image));
 }
 
 /* ---- on the loop ---- */
@@ -148,8 +189,10 @@ static void run(void *arg, struct job *job)
 static void export_free(struct sharing *s, struct shared_export *x)
 {
     DL_DELETE(s->exports, x);
-    if (x->ready)
-        export_deinit(&x->export);
+    if (x->has_whole)
+        export_deinit(&x->whole);
+    if (x->has_upper)
+        export_deinit(&x->upper);
     (void)pthread_mutex_destroy(&x->lock);
     free(x->reference);
     free(x);
@@ -243,6 +286,8 @@ static int add_service(struct sharing *s, const Skep__ImageGrant *g, struct err 
     v->reference = xstrdup(g->image);
     v->target = xstrdup(g->grant->target_node_id);
     v->refused = !sharing_covers(s, g->image);
+    v->outlines = g->takes_outline && image_name_is_cluster(g->image);
+    v->containerd = images_in_containerd(s->o.images);
     v->until_ms = now_ms + CONNECT_MS;
     v->shared = export_use(s, g->image);
     DL_APPEND(s->services, v);

@@ -20,6 +20,7 @@ struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
     struct sharing *s = xcalloc(1, sizeof(*s));
 
     s->o = *o;
+    (void)pthread_mutex_init(&s->pushes.lock, NULL);
     syncs_init(s);
     (void)e; /* nothing here can fail */
     return s;
@@ -46,6 +47,7 @@ void sharing_free(struct sharing *s)
     {
         removal_free(r);
     }
+    (void)pthread_mutex_destroy(&s->pushes.lock);
     free(s);
 }
 

@@ -7,7 +7,7 @@
 
 #include "common/fd.h"
 
-enum { FRAME_BYTES_MAX = SHARING_CONFIG_BYTES_MAX + (64 << 10) };
+enum { FRAME_BYTES_MAX = EXPORT_CONFIG_BYTES_MAX + (64 << 10) };
 
 static int broken(struct transfer_stream *s, struct err *e)
 {

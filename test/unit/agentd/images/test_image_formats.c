@@ -8,6 +8,7 @@
 
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
+#include "common/image/tar.h"
 #include "managerd/model/validation/image_ref.h"
 #include "test/lib/unit.h"
 
@@ -122,6 +123,36 @@ TEST_LOOP(an_export_is_complete_or_refused, 0, 3)
     ck_assert_uint_eq(x.layers[1].size, strlen("upper"));
     ck_assert_int_eq(export_read(&x, x.layers[1].offset, text, strlen("upper"), NULL), 0);
     ck_assert_str_eq(text, "upper");
+    export_deinit(&x);
+}
+
+static int write_file(void *fd, const char *data, size_t size, struct err *e)
+{
+    (void)e;
+    ck_assert_int_eq(write(*(int *)fd, data, size), size);
+    return 0;
+}
+
+TEST_LOOP(a_packed_export_has_the_layers_from_the_first_one_on, 0, 2)
+{
+    int from = memfd_create("export", MFD_CLOEXEC), to = memfd_create("packed", MFD_CLOEXEC);
+    char packed[16 * TAR_BLOCK];
+    struct export x;
+
+    add_file(from, "a", "the low one");
+    add_file(from, "b", "the upper one");
+    add_file(from, "c", "{}");
+    add_file(from, "manifest.json", "[{\"Config\":\"c\",\"Layers\":[\"a\",\"b\"]}]");
+    ck_assert_int_eq(export_open(&x, from, NULL), 0);
+    x.first_layer = (size_t)_i;
+    ck_assert_int_eq(export_pack(&x, NULL, write_file, &to, NULL), 0);
+    export_deinit(&x);
+    ssize_t size = pread(to, packed, sizeof(packed), 0);
+
+    ck_assert_int_gt(size, 0);
+    ck_assert_ptr_nonnull(memmem(packed, (size_t)size, "the upper", strlen("the upper")));
+    ck_assert_int_eq(memmem(packed, (size_t)size, "the low", strlen("the low")) != NULL, _i == 0);
+    ck_assert_int_eq(export_open(&x, to, NULL), _i == 0 ? 0 : -ERR_CORRUPT);
     export_deinit(&x);
 }
 

@@ -1,6 +1,4 @@
-/* Reads and writes the headers of the plain tar archives that engines exchange. The layers inside
- * stay opaque. libarchive would add its XML and Unicode libraries to every idle agent. */
-#include "agentd/images/sharing/internal.h"
+#include "common/image/tar.h"
 
 #include <stdio.h>
 #include <string.h>

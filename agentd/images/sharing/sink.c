@@ -1,0 +1,334 @@
+/* Takes layers from the engine's push, as a registry on a loopback port. It gives nothing out, and
+ * keeps only uploads that have the digest of a wanted layer, so other local users gain nothing by
+ * connecting. The engine pushes the upper layers first, and the rest is not waited for. */
+#include "agentd/images/sharing/internal.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+#define ZLIB_CONST
+#include <zlib.h>
+
+#include "agentd/engine/docker/http_answer.h"
+#include "common/assert.h"
+#include "common/clock.h"
+#include "common/fd.h"
+#include "common/text.h"
+#include "common/tls/crypto.h"
+
+enum {
+    REQUESTS_MAX = 32, /* at a time; an engine uploads five layers at once by default */
+    UPLOADS_MAX = 2 * EXPORT_LAYERS_MAX,
+    REQUEST_LINE_BYTES_MAX = 1024,
+    BLOCK_BYTES = 32 << 10,
+    POLL_MS = 200,
+    /* The push is given up when it falls so far behind this speed. */
+    BEHIND_MS_MAX = 5000,
+    BYTES_PER_MS_MIN = 1000,
+    GZIP_WINDOW = MAX_WBITS + 16,
+};
+
+/* One connection. */
+struct request {
+    struct sink *sink;
+    int fd;
+    char line[REQUEST_LINE_BYTES_MAX];
+    size_t line_size;
+    bool has_line;
+    struct http_answer rest; /* after their first lines, requests and answers look the same */
+    struct sha256 *hash;     /* set for an upload, like the following */
+    z_stream gzip;
+    struct export_part part;
+};
+
+struct sink {
+    const struct sink_options *o;
+    struct export_spool spool;
+    struct export *x;
+    struct request *requests[REQUESTS_MAX];
+    size_t upload_count, missing;
+    uint64_t bytes;       /* that were read or written */
+    struct buf committed; /* the digests by which the engine has named its uploads */
+    int rc;
+    struct err *e;
+};
+
+int sink_listen(uint16_t *ret_port, struct err *e)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof(at);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd < 0 || bind(fd, (struct sockaddr *)&at, size) < 0 || listen(fd, REQUESTS_MAX) < 0 ||
+        getsockname(fd, (struct sockaddr *)&at, &size) < 0) {
+        int rc = err_errno(e, errno, "listen on a loopback port");
+
+        mem_cleanup_close(&fd);
+        return rc;
+    }
+    *ret_port = ntohs(at.sin_port);
+    return fd;
+}
+
+/* ---- uploads ---- */
+
+static void count_bytes(struct sink *s, size_t size)
+{
+    s->bytes += size;
+    if (s->rc == 0 && s->bytes > s->o->bytes_max)
+        s->rc = err_set(s->e, ERR_TOO_BIG, "the layers are larger than expected");
+}
+
+static void store(struct request *r, const char *data, size_t size)
+{
+    struct sink *s = r->sink;
+
+    count_bytes(s, size);
+    if (s->rc == 0 && lseek(s->spool.fd, (off_t)(r->part.offset + r->part.size), SEEK_SET) < 0)
+        s->rc = err_errno(s->e, errno, "seek in the exported image");
+    if (s->rc == 0)
+        s->rc = export_spool_write(&s->spool, data, size, s->e);
+    sha256_add(r->hash, data, size);
+    r->part.size += size;
+}
+
+/* Ignores what it cannot unpack, because such an upload has no wanted digest. */
+static void on_body(void *ctx, const char *data, size_t size)
+{
+    struct request *r = ctx;
+    char block[BLOCK_BYTES];
+
+    r->gzip.next_in = (const Bytef *)data;
+    r->gzip.avail_in = (uInt)size;
+    for (int status = Z_OK; r->hash != NULL && r->sink->rc == 0 && status == Z_OK;) {
+        r->gzip.next_out = (Bytef *)block;
+        r->gzip.avail_out = sizeof(block);
+        status = inflate(&r->gzip, Z_NO_FLUSH);
+        store(r, block, sizeof(block) - r->gzip.avail_out);
+    }
+}
+
+static void begin_upload(struct request *r)
+{
+    struct sink *s = r->sink;
+    int status = inflateInit2(&r->gzip, GZIP_WINDOW);
+
+    ASSERT(status == Z_OK);
+    r->hash = sha256_new();
+    r->part.offset = s->upload_count++ * s->o->bytes_max; /* the gaps take no room on the disk */
+    if (s->upload_count > UPLOADS_MAX)
+        s->rc =
+            err_set(s->e, ERR_TOO_BIG, "the engine has pushed more than %d layers", UPLOADS_MAX);
+}
+
+static void end_upload(struct request *r)
+{
+    struct sink *s = r->sink;
+    uint8_t digest[SHA256_BYTES];
+    char name[sizeof("sha256:") + IMAGE_HEX_CHARS] = "sha256:";
+
+    sha256_finish(TAKE_PTR(r->hash), digest);
+    text_format_hex(name + strlen(name), digest, sizeof(digest));
+    for (size_t i = s->x->first_layer; i < s->x->layer_count; i++) {
+        const char *wanted = json_string_value(json_array_get(s->o->layers, i));
+
+        if (r->part.size > 0 && s->x->layers[i].size == 0 && wanted != NULL &&
+            strcmp(wanted, name) == 0) {
+            s->x->layers[i] = r->part;
+            s->missing--;
+        }
+    }
+}
+
+/* ---- requests ---- */
+
+static bool has_method(const struct request *r, const char *method)
+{
+    return strncmp(r->line, method, strlen(method)) == 0 && r->line[strlen(method)] == ' ';
+}
+
+/* Returns the digest at the end of the request's path or query, to be freed, or NULL. */
+static char *named_digest(const struct request *r)
+{
+    const char *end = strrchr(r->line, ' ');
+
+    return end - r->line > IMAGE_HEX_CHARS ? xstrndup(end - IMAGE_HEX_CHARS, IMAGE_HEX_CHARS)
+                                           : NULL;
+}
+
+static const char *choose_status(struct request *r)
+{
+    if (has_method(r, "GET"))
+        return "200 OK";
+    if (has_method(r, "POST") || has_method(r, "PATCH"))
+        return "202 Accepted";
+    if (!has_method(r, "PUT") && !has_method(r, "HEAD"))
+        return "400 Bad Request";
+    CLEANUP_FREE char *digest = named_digest(r);
+    struct buf *committed = &r->sink->committed;
+
+    if (digest != NULL && has_method(r, "PUT") && buf_printf(committed, "%s ", digest) == 0)
+        return "201 Created";
+    return digest != NULL && strstr(buf_str(committed), digest) != NULL ? "200 OK"
+                                                                        : "404 Not Found";
+}
+
+/* The engine reads the size of an upload from the range, and needs it only for the manifest. */
+static void answer(struct request *r)
+{
+    CLEANUP_FREE char *text =
+        xasprintf("HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: 0\r\nRange: 0-0\r\n"
+                  "Docker-Distribution-API-Version: registry/2.0\r\nDocker-Upload-UUID: 1\r\n"
+                  "Location: /v2/" SINK_REPOSITORY "/blobs/uploads/1\r\n\r\n",
+                  choose_status(r));
+
+    (void)fd_send_all(r->fd, text, strlen(text));
+}
+
+static void on_head(void *ctx, unsigned status, const struct http_header *headers, size_t count)
+{
+    (void)ctx, (void)status, (void)headers, (void)count;
+}
+
+static int begin_request(struct request *r)
+{
+    static const struct http_answer_ops ops = { on_head, on_body };
+    static const char first[] = "HTTP/1.1 200 OK\r\n";
+
+    r->has_line = true;
+    http_answer_init(&r->rest, !has_method(r, "PATCH"), &ops, r);
+    if (has_method(r, "PATCH"))
+        begin_upload(r);
+    return http_answer_feed(&r->rest, first, strlen(first), NULL);
+}
+
+/* Returns whether the request goes on. */
+static bool read_request(struct request *r)
+{
+    char data[BLOCK_BYTES];
+    ssize_t n = fd_read(r->fd, data, sizeof(data));
+    size_t at = 0;
+    int rc = 0;
+
+    if (n <= 0)
+        return n < 0 && errno == EAGAIN;
+    count_bytes(r->sink, (size_t)n);
+    while (rc == 0 && !r->has_line && at < (size_t)n) {
+        r->line[r->line_size++] = data[at++];
+        /* The engine tries TLS first, and a refusal in plain text makes it do without. */
+        if (r->line[0] < 'A' || r->line_size == sizeof(r->line) - 1)
+            rc = -ERR_PROTO;
+        else if (data[at - 1] == '\n')
+            rc = begin_request(r);
+    }
+    if (rc == 0 && r->has_line)
+        rc = http_answer_feed(&r->rest, data + at, (size_t)n - at, NULL);
+    if (rc == 0 && r->rest.state != HTTP_DONE)
+        return true;
+    if (rc < 0)
+        r->line[0] = '\0';
+    else if (r->hash != NULL)
+        end_upload(r);
+    if (r->sink->missing > 0)
+        answer(r);
+    return false;
+}
+
+static void request_free(struct request *r)
+{
+    if (r == NULL)
+        return;
+    (void)inflateEnd(&r->gzip); /* also takes a stream that has not begun */
+    sha256_free(r->hash);
+    http_answer_deinit(&r->rest);
+    (void)close(r->fd);
+    free(r);
+}
+
+/* ---- waiting ---- */
+
+static void accept_request(struct sink *s, struct request **slot)
+{
+    int fd = accept4(s->o->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+    if (fd < 0 && errno != EAGAIN && errno != ECONNABORTED)
+        s->rc = err_errno(s->e, errno, "accept the engine's connection");
+    if (fd < 0)
+        return;
+    *slot = xcalloc(1, sizeof(**slot));
+    (*slot)->sink = s;
+    (*slot)->fd = fd;
+}
+
+/* The answer to the push reports its progress, and ends early only after a failure. */
+static void read_progress(struct sink *s)
+{
+    char text[BLOCK_BYTES];
+    ssize_t n = fd_read(s->o->push, text, sizeof(text) - 1);
+
+    text[MAX(n, 0)] = '\0';
+    const char *why = strstr(text, "\"message\":");
+
+    if (why != NULL)
+        why += strlen("\"message\":");
+    else if (n <= 0)
+        why = "it gave no reason";
+    if (why != NULL)
+        s->rc = err_set(s->e, ERR_IO, "the engine's push has failed: %.*s", (int)strcspn(why, "}"),
+                        why);
+}
+
+static void take_turn(struct sink *s)
+{
+    struct pollfd fds[REQUESTS_MAX + 2];
+    struct pollfd *listener = &fds[REQUESTS_MAX], *push = listener + 1;
+    struct request **vacant = NULL;
+
+    for (size_t i = 0; i < REQUESTS_MAX; i++) {
+        fds[i] = (struct pollfd){ s->requests[i] != NULL ? s->requests[i]->fd : -1, POLLIN, 0 };
+        vacant = s->requests[i] == NULL ? &s->requests[i] : vacant;
+    }
+    *listener = (struct pollfd){ vacant != NULL ? s->o->listener : -1, POLLIN, 0 };
+    *push = (struct pollfd){ s->o->push, POLLIN, 0 };
+    if (poll(fds, ARRAY_LEN(fds), POLL_MS) <= 0)
+        return;
+    for (size_t i = 0; s->rc == 0 && i < REQUESTS_MAX; i++) {
+        if (s->requests[i] != NULL && fds[i].revents != 0 && !read_request(s->requests[i]))
+            request_free(TAKE_PTR(s->requests[i]));
+    }
+    if (s->rc == 0 && vacant != NULL && listener->revents != 0)
+        accept_request(s, vacant);
+    if (s->rc == 0 && s->missing > 0 && push->revents != 0)
+        read_progress(s);
+}
+
+int sink_take(const struct sink_options *o, struct export *x, struct err *e)
+{
+    struct sink s = { .o = o,
+                      .x = x,
+                      .missing = x->layer_count - x->first_layer,
+                      .committed = BUF_INIT((size_t)UPLOADS_MAX * (IMAGE_HEX_CHARS + 1)),
+                      .e = e };
+    uint64_t began_ms = clock_now_ms();
+
+    s.rc = export_spool_open(&s.spool, o->host->state_dir, e);
+    x->fd = s.spool.fd;
+    while (s.rc == 0 && s.missing > 0) {
+        if (o->host->stop)
+            s.rc = err_set(e, ERR_CANCELED, "the agent stops");
+        else if (clock_now_ms() > began_ms + BEHIND_MS_MAX + s.bytes / BYTES_PER_MS_MIN)
+            s.rc = err_set(e, ERR_TIMEOUT, "the engine's push is too slow");
+        else
+            take_turn(&s);
+    }
+    /* The engine would repeat the open uploads if they ended before the push. */
+    (void)shutdown(o->push, SHUT_RDWR);
+    for (size_t i = 0; i < REQUESTS_MAX; i++)
+        request_free(s.requests[i]);
+    buf_deinit(&s.committed);
+    return s.rc;
+}
