@@ -142,8 +142,10 @@ part_create() {
 
 part_add() {
     on h3 hostname h2 && sudo_password h3 "$PASSWORD" && ssh_config
+    variables "skep_address: \"{{ ansible_host | replace('0.2', '0.99') }}\""
     at_terminal "add admin@10.78.0.3" passphrase "$PHRASE" 'sudo on' "$PASSWORD"
     shows "add needs one answer for each secret" 'status 0 with the echo on and 0'
+    shows "a worker keeps its address" '^  10.78.0.2 +h2 +10.78.0.2 '
     shows "it warns of a node's hostname" 'Warning: 10.78.0.2 and 10.78.0.3 have the same hostname'
     check "the advice is followed" on h3 "$(sed -n 's/NAME/h3/; s/.*To rename a host, run there: //p' "$log")"
     eventually 30 "it works" on h1 "ctl node ls | grep ' h3 '"
