@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/clock.h"
 #include "common/fd.h"
 #include "common/model/node.h"
 #include "ctl/client/contexts.h"
@@ -20,6 +21,7 @@ enum {
     ANSWER_BYTES_MAX = 64 << 10,
     NODES_BYTES_MAX = 64 << 20,
     TEXT_WIDTH = 200,
+    VISIT_MS = 120 * 1000, /* sshd gives a user as long to answer the questions of ssh */
 };
 
 /* ---- the context and its cache ---- */
@@ -159,7 +161,6 @@ static const char *reason_in(struct arena *a, const char *errors)
     return redact_printable(a, reason, TEXT_WIDTH);
 }
 
-/* There is no deadline, because ssh may be asking the user. */
 static int visit(struct arena *a, struct roster_host *h, struct err *e)
 {
     static const char *const fixed[] = { "ssh",
@@ -191,8 +192,10 @@ static int visit(struct arena *a, struct roster_host *h, struct err *e)
     const struct spawn s = { .argv = argv,
                              .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_PIPE },
                              .input = roster_question };
-    int rc =
-        spawn_run(&s, &(struct spawn_watch){ .output = &output, .errors = &errors }, &ssh, &why);
+    const struct spawn_watch w = { .deadline_ms = clock_now_ms() + VISIT_MS,
+                                   .output = &output,
+                                   .errors = &errors };
+    int rc = spawn_run(&s, &w, &ssh, &why);
 
     if (rc == -ERR_NOT_FOUND)
         return err_set(e, ERR_NOT_FOUND, "ssh is not installed; install openssh-client");

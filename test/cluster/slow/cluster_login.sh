@@ -40,6 +40,7 @@ sudo_password() {
 greeting() { on "$1" 'usermod -s /bin/bash admin >/dev/null; cat >/home/admin/.bashrc' <<<"$2" && ssh_config; }
 # listen HOST PORT: a program takes the port. With 2377 on a new manager, a run ends after the checks.
 listen() { on "$1" "systemd-run -q --collect -u port$2 python3 -m http.server -d /nonexistent $2"; }
+rename_h3() { on h3 "$(sed -n 's/NAME/h3/; s/.*To rename a host, run there: //p' "$log")" </dev/null && on h3 hostname | grep -x h3; }
 lacks_secrets() {
     ! grep -rlsF -e "$PHRASE" -e '{{ 2 }}' "$log" "$MACHINES"/laptop/up/{home,tmp} "$MACHINES"/h?/up/{home,var/log}
 }
@@ -65,13 +66,14 @@ part_overview() {
     shows "a greeting does no harm, and an alias gives its private address" '^  two +h2 +10.78.0.2 +manager \(new\)$'
     shows "the encryption is announced" 'will not be encrypted'
     shows "equal hostnames cause a warning" 'Warning: two and three have the same hostname, "h2"'
-    shows "so does a web server" 'Warning: python3 uses 80/tcp on two'
+    check "its advice works before Skep is installed" rename_h3
+    shows "a web server causes a warning" 'Warning: python3 uses 80/tcp on two'
     on laptop ip addr add 203.0.113.4/24 dev eth0
     logged cluster create root@one admin@203.0.113.2
     shows "beside a public host, an alias keeps its public address" '^  one +h1 +203.0.113.1 +manager'
     shows "their traffic is encrypted" 'will be encrypted'
     for i in 1 2 3; do on h$i "ip route replace default via $MACHINE_GATEWAY && ip addr del 203.0.113.$i/24 dev eth0"; done
-    on h3 hostname h3 && on h2 systemctl stop port80
+    on h2 systemctl stop port80
 }
 
 part_passphrase() {
@@ -147,7 +149,7 @@ part_add() {
     shows "add needs one answer for each secret" 'status 0 with the echo on and 0'
     shows "a worker keeps its address" '^  10.78.0.2 +h2 +10.78.0.2 '
     shows "it warns of a node's hostname" 'Warning: 10.78.0.2 and 10.78.0.3 have the same hostname'
-    check "the advice is followed" on h3 "$(sed -n 's/NAME/h3/; s/.*To rename a host, run there: //p' "$log")"
+    check "the advice is followed" rename_h3
     eventually 30 "it works" on h1 "ctl node ls | grep ' h3 '"
     at_terminal upgrade passphrase "$PHRASE" 'sudo on' "$PASSWORD"
     shows "upgrade asks once too" 'status 0 with the echo on and 0'

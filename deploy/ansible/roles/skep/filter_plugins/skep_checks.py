@@ -125,9 +125,9 @@ def warnings(hosts: Hosts, nodes: Records) -> list[str]:
             bearers.setdefault(node["hostname"], []).append(f"the node {node_id}")
     for hostname, names in bearers.items():
         if len(names) > 1 and any(hosts[name]["new"] for name in names if name in hosts):
-            found.append(f'Warning: {" and ".join(names)} have the same hostname, "{hostname}", so commands and '
-                         "constraints cannot tell them apart by name. To rename a host, run there: "
-                         "hostnamectl set-hostname NAME && systemctl try-restart skep-agentd")
+            found.append(f'Warning: {" and ".join(sorted(names))} have the same hostname, "{hostname}", so '
+                         "commands and constraints cannot tell them apart by name. To rename a host, run there: "
+                         "hostnamectl set-hostname NAME && systemctl try-restart 'skep-agentd*'")
     for name, host in hosts.items():
         for port, program in host["web"].items() if host["new"] and host["agent"] else []:
             found.append(f"Warning: {program} uses {port} on {name}. HTTPS routes need that port on every host, so "
