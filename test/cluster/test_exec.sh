@@ -48,6 +48,10 @@ copy() {
         ctl cp in there.1:/tmp/there && ctl cp there.1:/tmp/there back && cmp in/data back/data; rc=$?; rm -r $d; exit $rc'
 }
 check "a directory goes there and comes back" copy
+slow_copy="tar -C /run -c slow | { head -c 2000000; sleep 1; cat; } | ctl cp - there.1:/tmp"
+lab exec "$follower" truncate -s 3M /run/slow
+says "a long copy shows its progress on a terminal" "Copied [0-9.]+MiB" \
+    lab exec "$follower" script -qec "$slow_copy" /dev/null </dev/null
 says "the processes of a task" "sleep 3600" at "$follower" top there.1
 says "what all tasks use" "doomed\.1.* w2 [0-9.]+%" at "$follower" stats --no-stream --format '{{.Name}} {{.Node}} {{.CPUPerc}}'
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/clock.h"
 #include "common/fd.h"
 #include "common/spawn.h"
 #include "common/text.h"
@@ -20,7 +21,7 @@
 #include "ctl/cmd/task/copy_plan.h"
 #include "ctl/cmd/task/task.h"
 
-enum { PIECE_BYTES = 1 << 20, LINKS_MAX = 32 };
+enum { PIECE_BYTES = 1 << 20, LINKS_MAX = 32, PROGRESS_MS = 500 };
 
 /* Bits of Go's os.FileMode. The first does not fit in an enum's int. */
 #define GO_MODE_DIR (1U << 31)
@@ -30,7 +31,21 @@ struct copy {
     struct ctl *c;
     const char *task, *path; /* in the container */
     uint64_t bytes;          /* size of the archive */
+    FILE *terminal;          /* for the progress; NULL: none is shown */
+    uint64_t shown_ms;
 };
+
+static void count_bytes(struct copy *p, size_t count)
+{
+    char size[TEXT_SHORT_MAX];
+
+    p->bytes += count;
+    if (p->terminal == NULL || clock_now_ms() - p->shown_ms < PROGRESS_MS)
+        return;
+    p->shown_ms = clock_now_ms();
+    (void)fprintf(p->terminal, "\033[KCopied %s\r", text_format_bytes(size, (int64_t)p->bytes));
+    (void)fflush(p->terminal);
+}
 
 /* ---- tar ---- */
 
@@ -153,7 +168,7 @@ static int receive(struct copy *p, struct exchange *x, int fd, struct err *e)
 
     while (rc == 0 && (n = exchange_read(x, data, PIECE_BYTES, e)) != 0) {
         rc = n < 0 ? (int)n : put_all(fd, data, (size_t)n, e);
-        p->bytes += n > 0 ? (uint64_t)n : 0;
+        count_bytes(p, n > 0 ? (size_t)n : 0);
     }
     return rc;
 }
@@ -219,7 +234,7 @@ static int send_all(struct copy *p, int fd, struct exchange *x, struct err *e)
             rc = exchange_write(x, data, (size_t)n, e);
         if (n == 0 || rc < 0)
             break;
-        p->bytes += (uint64_t)n;
+        count_bytes(p, (size_t)n);
     }
     if (rc == 0)
         rc = exchange_end(x, e);
@@ -327,11 +342,15 @@ int task_copy_between(struct ctl *c, const char *from, const char *to)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     (void)signal(SIGPIPE, SIG_IGN); /* tar may exit early, and prints its own error */
+    p.terminal = !flags_bool(c->flags, "quiet") && strcmp(to, "-") != 0 ? c->err_terminal : NULL;
+    const uint64_t began_ms = p.shown_ms = clock_now_ms();
     int rc = out ? copy_out(&p, to, &e) : copy_in(&p, from, &e);
 
+    if (p.terminal != NULL && p.shown_ms != began_ms)
+        (void)fputs("\033[K", p.terminal);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    if (c->err_terminal != NULL && !flags_bool(c->flags, "quiet") && strcmp(to, "-") != 0)
+    if (p.terminal != NULL)
         (void)fprintf(c->err, "Successfully copied %s to %s\n",
                       text_format_bytes(size, (int64_t)p.bytes), to);
     return 0;
