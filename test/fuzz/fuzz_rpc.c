@@ -11,6 +11,7 @@
 #include "proto/objects.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/requests.pb-c.h"
+#include "proto/volume_pages.pb-c.h"
 
 /* The messages that no row of proto/methods.h names. New ones go to the end. */
 static const ProtobufCMessageDescriptor *const others[] = {
@@ -35,6 +36,9 @@ static const ProtobufCMessageDescriptor *const others[] = {
     PB(device_request),
     PB(logged_request),
     PB(floating_report),
+    PB(volume_pages_request),
+    PB(volume_page_sums),
+    PB(volume_pages),
 };
 
 #define ROW(name, request, answer, ...) [SKEP__METHOD__METHOD_##name] = { request, answer },

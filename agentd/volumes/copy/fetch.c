@@ -3,7 +3,8 @@
  *
  * A pass receives the source's listing, marks the files that may have changed, and runs rsync,
  * which checks each file that it writes against a checksum of the whole file. A consistent pass
- * then compares the whole tree with the source's digest. */
+ * first updates large files by itself (pages.h), and in the end compares the whole tree with the
+ * source's digest. */
 #include "agentd/volumes/copy/internal.h"
 
 #include <errno.h>
@@ -13,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agentd/volumes/copy/pages.h"
 #include "agentd/volumes/copy/stamps.h"
 #include "common/assert.h"
 #include "common/buf.h"
@@ -34,6 +36,7 @@ struct pass {
     time_t synced_until;
     bool was_exact; /* see EXACT_FILE */
     struct rsync_run run;
+    struct pages_source pages;
 
     int fd;
     struct transfer_stream *stream; /* NULL if the source is this node */
@@ -115,6 +118,7 @@ static int receive_listings(struct pass *p, struct err *e)
 
     request.consistency = p->kind;
     request.pause_ms = p->job->pause_ms;
+    request.pages = p->kind != CONSISTENCY_LIVE; /* rsync would repeat a file that changes */
     int rc = job_send(p->job, p->fd, &request.base, e);
     while (rc == 0 && p->summary == NULL) {
         Skep__VolumeListing *l =
@@ -178,13 +182,20 @@ static int mark_file(struct pass *p, const struct tree_entry *f, struct err *e)
     return rc == 0 ? 0 : err_errno(e, errno, "cannot update %s in the copy", f->name);
 }
 
+static int update_file(struct pass *p, const struct tree_entry *f, struct err *e)
+{
+    int rc = p->summary->pages ? pages_fetch(&p->pages, f, e) : 0;
+
+    return rc == 0 ? mark_file(p, f, e) : MIN(rc, 0);
+}
+
 /* Decides what rsync does with an entry of the copy. The digest still covers a skipped folder. */
 static int plan_entry(void *ctx, const struct tree_entry *f, struct err *e)
 {
     struct pass *p = ctx;
 
     if (!stamps_unchanged(p->stamps, f->path_hash))
-        return S_ISREG(f->st->st_mode) ? mark_file(p, f, e) : 0;
+        return S_ISREG(f->st->st_mode) ? update_file(p, f, e) : 0;
     if (S_ISDIR(f->st->st_mode) && p->was_exact &&
         (f->parent == NULL || !stamps_unchanged(p->stamps, f->parent->path_hash))) {
         CLEANUP_FREE char *path = tree_path(f);
@@ -227,11 +238,14 @@ static int receive_files(struct pass *p, struct err *e)
                                  .sparse = p->summary->sparse,
                                  .live = p->kind == CONSISTENCY_LIVE,
                                  .remote = p->stream != NULL };
+    p->pages = (struct pages_source){ p->job, p->fd, p->summary->sparse };
     int rc = check_room(p->job, p->copy, p->summary->size_bytes, e);
 
     p->job->bytes_total = p->summary->size_bytes;
     if (rc == 0)
         rc = tree_walk(p->job, p->run.to, &marks, e);
+    if (rc == 0 && p->summary->pages)
+        rc = pages_end(&p->pages, e);
     if (rc == 0)
         rc = rsync_run(p->job, &p->run, e);
     return rc == 0 ? source_wait(p, e) : rc;

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 
 #include "agentd/session/core/plain.h"
+#include "agentd/volumes/copy/pages.h"
 #include "agentd/volumes/copy/stamps.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -20,6 +21,7 @@ struct pass {
     int64_t since_ns;
     unsigned entries, single_syncs;
     bool needs_full_sync;
+    bool pages;
     bool listed; /* the stream now belongs to rsync */
     Skep__VolumeListing listing;
     struct manifest manifest; /* of the entries of that listing */
@@ -76,8 +78,11 @@ static int send_volume(struct pass *p, struct err *e)
     p->listing.taken_at = taken_at_ns;
     p->listing.description = p->volume.description;
     p->listing.pause_ms = p->job->pause_ms;
+    p->listing.pages = p->pages;
     p->listed = true;
     rc = send_listing(p, e);
+    if (rc == 0 && p->pages)
+        rc = pages_serve(p->job, p->fd, p->volume.path, e);
     if (rc == 0)
         rc = rsync_run(p->job, &run, e);
     if (rc == 0 && p->kind != CONSISTENCY_LIVE) /* a container may have started meanwhile */
@@ -139,6 +144,7 @@ int serve_pass(struct volumes_job *job, int fd, bool *ret_told, struct err *e)
     p->job = job;
     p->fd = fd;
     p->kind = ((Skep__VolumePass *)request)->consistency;
+    p->pages = ((Skep__VolumePass *)request)->pages;
     job->pause_ms = ((Skep__VolumePass *)request)->pause_ms;
     if (job->pause_ms == 0 || job->pause_ms > job->v->o.pause_ms)
         job->pause_ms = job->v->o.pause_ms;

@@ -137,6 +137,70 @@ TEST(a_long_live_pass_is_followed_by_another)
     ck_assert_uint_le(passes, 3);
 }
 
+static const struct {
+    const char *change; /* of a file of 9 MB */
+    bool by_pages;
+} page_cases[] = {
+    { "put 0; put 8191; put 5000000; put 8999999", true },
+    { "head -c 1000000 /dev/urandom >>big", true },
+    { "truncate -s 100 big", true },
+    { "truncate -s 0 big", true },
+    { "fallocate -p -o 0 -l 8M big; truncate -s 10M big", true },
+    { "head -c 17M /dev/urandom >>big", false },
+    { "rm big", false },
+    { "mv big ../outside; ln -s ../outside big", false },
+    { "rm big; mkfifo big", false },
+};
+
+/* Runs a last pass whose rsync does nothing, and then a complete one. */
+static void expect_pages(bool by_pages)
+{
+    b.options.rsync = "/usr/bin/false";
+    restart(&b);
+    fails(fetch(STOPPED), "", true);
+    if (by_pages)
+        sh("show() (cd $1; md5sum big; stat -c %%y big); [ \"$(show " DATA ")\" = \"$(show " PARTIAL
+           ")\" ]");
+    else
+        sh("[ $(stat -c %%Y " PARTIAL "/big) = 86413 ]");
+    b.options.rsync = NULL;
+    restart(&b);
+    succeeds(fetch(STOPPED));
+    expect_equal(DATA, WHOLE);
+    sh("[ $(du -sk " WHOLE " | cut -f 1) -le $(($(du -sk " DATA " | cut -f 1) + 64)) ]");
+}
+
+#define PUT "put() { printf xy | dd of=big bs=1 seek=$1 conv=notrunc status=none; }; cd " DATA "; "
+
+TEST_LOOP(the_last_pass_copies_the_changed_pages_of_a_large_file, 0, ARRAY_LEN(page_cases))
+{
+    sh("head -c 9000000 /dev/urandom >" DATA "/big");
+    succeeds(fetch(LIVE));
+    sh(PUT "chmod 4711 big; %s", page_cases[_i].change);
+    expect_pages(page_cases[_i].by_pages);
+}
+
+/* A write removes a file's capabilities, so rsync has to set them again. */
+TEST(pages_are_copied_in_every_part_of_a_file)
+{
+    const char *attributes = "touch -d @1000 big; setfattr -n security.capability -v "
+                             "0x0100000200200000000000000000000000000000 big";
+
+    sh(PUT "truncate -s 130M big; %s", attributes);
+    succeeds(fetch(LIVE));
+    sh(PUT "put 134217727; put 136000000; %s", attributes);
+    expect_pages(true);
+}
+
+TEST(a_large_file_is_not_changed_through_a_link_that_the_source_has_broken)
+{
+    sh(PUT "head -c 9000000 /dev/urandom >big; ln big other");
+    succeeds(fetch(LIVE));
+    sh(PUT "rm big; cp other big; put 7; touch -d @1000 big other");
+    succeeds(fetch(STOPPED));
+    expect_equal(DATA, WHOLE);
+}
+
 TEST(a_link_in_the_copy_does_not_lead_out_of_it)
 {
     sh("mkdir outside; echo kept >outside/f; ln -s \"$PWD/outside\" " DATA "/d");
