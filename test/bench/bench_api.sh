@@ -1,7 +1,8 @@
 #!/bin/bash
 # Docker's clients at `ctl api`, on the leader of three managers: what 20 progress loops cost it, `docker service ls`
-# with 1 000 services beside Docker's own swarm on the same host, and `docker cp` of 100 MB from another host beside
-# its engine alone. The last two take turns, ROUNDS (20) times; medians.
+# with 1 000 services beside Docker's own swarm on the same host, and `docker cp` and `ctl cp` of 100 MB from and to another
+# host beside its engine alone, after a check of their checksums.
+# The last two take turns, ROUNDS (20) times; medians.
 # The arguments name the parts to run: progress, cp and ls. The default is all of them.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
@@ -47,14 +48,38 @@ in_turns() {
     show_medians "$1" "${first[*]}" "${second[*]}"
 }
 
-copy_skep() { on "$at" $skep cp "$container:/big" -; }
-copy_engine() { on w1 $engine cp "$container:/big" -; }
+out_api() { on "$at" $skep cp "$container:/big" -; }
+out_ctl() { lab exec "$at" ctl cp web.1:/big -; }
+out_engine() { on w1 $engine cp "$container:/big" -; }
+in_api() { on "$at" $skep cp - "$container:/in" <"$archive"; }
+in_ctl() { lab exec "$at" ctl cp - web.1:/in <"$archive"; }
+in_engine() { on w1 $engine cp - "$container:/in" <"$archive"; }
+first_api() { out_api 2>/dev/null | head -c 1; }
+first_engine() { out_engine 2>/dev/null | head -c 1; }
+read_slowly() { for _ in {1..10}; do head -c 9000000 && sleep 0.2; done && cat; }
+in_container() { lab docker w1 exec "$container" sh -c "$1"; }
+check_copies() {
+    local way sum
+    sum=$(in_container 'sha256sum </big')
+    for way in api ctl; do
+        [ "$("out_$way" | tar -xO | sha256sum)" = "$sum" ] || die "out_$way: the copy differs"
+        [ "$("out_$way" | read_slowly | tar -xO | sha256sum)" = "$sum" ] || die "out_$way: a slow reader's copy differs"
+        "in_$way" && [ "$(in_container 'sha256sum </in/big && rm /in/big')" = "$sum" ] && continue
+        die "in_$way: the copy differs"
+    done
+}
 stalls() { lab exec "$at" ctl metrics | sed -n 's/^skep_loop_stalls_total //p'; }
 part_cp() {
+    local goal="its engine alone (goal: ratio <= 2)" archive=$SKEP_LAB_DIR/data/big.tar
     container=$(lab docker w1 ps -q --no-trunc --filter label=com.docker.swarm.service.name=web)
-    lab docker w1 exec "$container" sh -c 'head -c 100000000 /dev/urandom >/big' || die "no file"
+    { in_container 'mkdir /in && head -c 100000000 /dev/urandom >/big' && out_engine >"$archive"; } || die "no file"
+    check_copies
     before=$(stalls)
-    in_turns "docker cp of 100 MB through Skep from another host, its engine alone (goal: ratio <= 2)" copy_skep copy_engine
+    in_turns "docker cp of 100 MB through Skep from another host, $goal" out_api out_engine
+    in_turns "ctl cp from there, $goal" out_ctl out_engine
+    in_turns "docker cp through Skep to there, $goal" in_api in_engine
+    in_turns "ctl cp to there, $goal" in_ctl in_engine
+    in_turns "the first byte of docker cp through Skep, of its engine alone" first_api first_engine
     echo "meanwhile the leader's loop was late by more than 50 ms $(($(stalls) - before)) times (goal: 0)"
 }
 
