@@ -1,5 +1,5 @@
 /* Encrypts the records that follow a handshake between Skep's programs, with OpenSSL's libcrypto.
- * The ciphers of mbedTLS take about eight times as long, which is most of the cost of a bulk copy.
+ * The ciphers of mbedTLS take several times as long, which is most of the cost of a bulk copy.
  *
  * As with the kernel's TLS, the library negotiates and exports the keys, and the bytes on the wire
  * stay the same. So the peer may use any implementation. This file knows the suite that each
