@@ -334,6 +334,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
         x->running_ms = now_ms;
     return now_ms - x->running_ms >= SETTLE_MS ||
            (h != NULL && h->n_test > 0 && strcmp(h->test[0], "NONE") != 0) ||
+           (t->status->container != NULL && t->status->container->has_health_check) ||
            (t->meta->version <= w->o->since && t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED);
 }
 

@@ -1,7 +1,8 @@
 #!/bin/bash
 # The time from `up -d` until the example shop has taken its first order, with `docker compose` and with `ctl compose`.
 # They take turns on one host, each time with an empty database and with the image built already. The result is the
-# median of ROUNDS (5) rounds. COMPOSE names Compose's program. Goal: ctl within 1.1 of Compose.
+# median of ROUNDS (5) rounds. COMPOSE names Compose's program. Goal: ctl is no slower than Compose.
+# Then it times `ctl compose up -d` of one service with a health check of the default interval. Goal: 3 s.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 die() { echo "bench_compose: $*" >&2 && exit 1; }
@@ -41,6 +42,18 @@ measure() {
     sleep 2 # the next peer finds an idle host
 }
 
+# measure_check SECONDS: prints the milliseconds that `up -d` takes for a service which is healthy after that time.
+measure_check() {
+    cat >$dir/checked.yaml <<YAML
+services:
+  checked: {image: busybox, init: true, command: sh -c 'sleep $1; touch /ok; exec sleep 999', healthcheck: {test: test -e /ok}}
+YAML
+    local begin=${EPOCHREALTIME/./}
+    compose ctl -f $dir/checked.yaml up -d --pull never
+    echo $(((${EPOCHREALTIME/./} - begin) / 1000))
+    compose ctl -f $dir/checked.yaml down
+}
+
 median() { sort -n "$dir/$1.ms" | sed -n "$(((rounds + 1) / 2))p"; }
 
 # The engine's own builder works in every version of Compose and of the engine.
@@ -50,8 +63,12 @@ for ((round = 0; round < rounds; round++)); do
     measure docker >>$dir/docker.ms
     measure docker --wait >>$dir/wait.ms
     measure ctl --pull never >>$dir/ctl.ms # the lab has no registry to ask for digests
+    measure_check 0 >>$dir/at-once.ms
+    measure_check 2 >>$dir/later.ms
 done
 "$program" version | head -n 1
 awk -v docker="$(median docker)" -v wait="$(median wait)" -v ctl="$(median ctl)" 'BEGIN {
-    printf "docker compose up %6d ms\nctl compose up    %6d ms, %.2f of Compose (goal: at most 1.1)\n", docker, ctl, ctl / docker
+    printf "docker compose up %6d ms\nctl compose up    %6d ms, %.2f of Compose (goal: at most 1.0)\n", docker, ctl, ctl / docker
     printf "with --wait       %6d ms; ctl, which always waits for health checks, takes %.2f of that\n", wait, ctl / wait }'
+printf 'default health check, healthy at once %6d ms (goal: at most 3000)\n' "$(median at-once)"
+printf 'default health check, after 2 s       %6d ms\n' "$(median later)"

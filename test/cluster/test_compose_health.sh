@@ -74,13 +74,13 @@ services:
     image: busybox
     init: true
     command: sh -c 'echo hi >/tmp/name; exec httpd -f -h /tmp'
-    healthcheck: {test: "true", interval: 1h}
+    healthcheck: {test: "false", interval: 1h}
     deploy: {replicas: 2}
   client: {image: busybox, init: true, command: sleep 999, depends_on: [cache]}
 YAML
-compose up -d --wait-timeout 20 client >/dev/null 2>&1 # may wait for the first check
-eventually 10 "a service answers before its first check" answers_are cache hi
-check "that check has not run" health_is cache "starting starting"
+compose up -d --wait-timeout 20 client >/dev/null 2>&1 # may wait for a check to pass
+eventually 10 "a service answers before a check has passed" answers_are cache hi
+check "it is still starting" health_is cache "starting starting"
 compose down -t 0 >/dev/null
 
 put compose.yaml <<'YAML'

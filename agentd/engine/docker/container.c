@@ -227,6 +227,9 @@ struct health_log container_health_log(const json_t *container)
     struct health_log log = {
         .interval_ns = positive_or(check, "Interval", DEFAULT_CHECK_S * TEXT_NS_PER_S),
         .timeout_ns = positive_or(check, "Timeout", DEFAULT_CHECK_S * TEXT_NS_PER_S),
+        .start_period_ns = positive_or(check, "StartPeriod", 0),
+        .start_interval_ns = positive_or(check, "StartInterval", 0),
+        .undecided = strcmp(docker_json_str(health, "Status"), "starting") == 0,
         .retries = (uint32_t)positive_or(check, "Retries", DEFAULT_RETRIES),
         .streak = (uint32_t)positive_or(health, "FailingStreak", 0),
     };
@@ -408,6 +411,8 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
     plain_format(f.error, sizeof(f.error), "%s", docker_json_str(state, "Error"));
     f.start_failed = f.error[0] != '\0';
     f.start_stamp = hash_str(docker_json_str(state, "StartedAt"), 0) | 1;
+    if (text_parse_time(docker_json_str(state, "StartedAt"), &f.started_at_ns, NULL) < 0)
+        f.started_at_ns = 0; /* It was never started. */
     f.of_project = docker_json_get(labels, PROJECT_LABEL) != NULL &&
                    docker_json_get(labels, STACK_LABEL) != NULL;
     if (f.health == HEALTH_UNHEALTHY && f.error[0] == '\0')

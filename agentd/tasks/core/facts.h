@@ -34,6 +34,8 @@ struct health_result {
 
 struct health_log {
     int64_t interval_ns, timeout_ns;
+    int64_t start_period_ns, start_interval_ns; /* 0 = not set */
+    bool undecided; /* no check has passed yet, and too few have failed */
     uint32_t retries;
     uint32_t streak; /* failures in a row */
     uint32_t count;
@@ -53,6 +55,7 @@ struct container_facts {
     bool start_failed;                     /* the engine could not start it */
     bool of_project;                       /* it has the label of a Compose project */
     uint64_t start_stamp;                  /* differs after every start */
+    int64_t started_at_ns;                 /* 0 = unknown */
     char error[CONTAINER_ERROR_BYTES_MAX]; /* State.Error, or a failed health check's output */
     struct container_port *ports;
     uint32_t port_count;

@@ -1,5 +1,6 @@
 #include "agentd/tasks/core/health.h"
 
+#include "common/mem.h"
 #include "common/model/compose_rules.h"
 
 static bool mounts_data(const Skep__ContainerSpec *c)
@@ -19,18 +20,71 @@ void task_health_init(struct task_health *h, const Skep__TaskAssignment *a)
 
     *h = (struct task_health){ .compose = compose_rules_apply(a->spec) };
     if (a->spec != NULL && a->spec->task != NULL && a->spec->task->container != NULL) {
+        const Skep__HealthConfig *check = a->spec->task->container->healthcheck;
+
+        h->start_interval_ns = check != NULL ? check->start_interval : 0;
         h->action = a->spec->task->container->on_unhealthy;
         h->writes_data = mounts_data(a->spec->task->container);
     }
-    if (reported != NULL) {
-        h->failing = reported->unhealthy;
-        h->unproven = reported->last_resort;
+    /* Other services have Swarm's timing, on which the pace and the rollback of their updates
+     * depend, unless they ask for checks during the start. */
+    h->checks_early = h->compose || h->start_interval_ns > 0;
+    if (reported == NULL)
+        return;
+    h->failing = h->provisional = reported->unhealthy;
+    h->unproven = reported->last_resort;
+    if (h->checks_early && reported->state == SKEP__TASK_STATE__TASK_RUNNING &&
+        reported->container != NULL) {
+        h->passed_at_ns = reported->timestamp;
+        h->passed_start_ns = reported->container->started_at;
     }
 }
 
-bool task_health_stops(const struct task_health *h, bool was_healthy, bool comes_back)
+bool task_health_stops(const struct task_health *h, bool is_running, bool comes_back)
 {
+    /* A slow starter may pass an early check before its real work begins. */
+    bool was_healthy = is_running && !h->provisional;
+
     if (h->action != SKEP__UNHEALTHY_ACTION__UNHEALTHY_DEFAULT)
         return h->action == SKEP__UNHEALTHY_ACTION__UNHEALTHY_RESTART;
     return !h->compose || (was_healthy && comes_back && !h->writes_data);
+}
+
+void task_health_pass(struct task_health *h, const struct container_facts *c, int64_t wall_ns)
+{
+    h->passed_at_ns = wall_ns;
+    h->passed_start_ns = c->started_at_ns;
+}
+
+bool task_health_passed_early(const struct task_health *h, const struct container_facts *c)
+{
+    return h->passed_start_ns != 0 && h->passed_start_ns == c->started_at_ns;
+}
+
+/* The engine knows nothing of the early pass, so it excuses failures for the whole start period. */
+static bool has_relapsed(const struct task_health *h, const struct container_facts *c)
+{
+    uint32_t failures = 0;
+
+    if (!c->checks.undecided || !task_health_passed_early(h, c))
+        return false;
+    for (uint32_t i = 0; i < c->checks.count; i++)
+        failures += c->checks.results[i].failed && c->checks.results[i].start_ns > h->passed_at_ns;
+    return failures >= MIN(c->checks.retries, (uint32_t)HEALTH_RESULTS_MAX);
+}
+
+void task_health_follow(struct task_health *h, const struct container_facts *c)
+{
+    if (c->health == HEALTH_HEALTHY)
+        h->failing = h->provisional = false;
+    h->failing |= c->health == HEALTH_UNHEALTHY || has_relapsed(h, c);
+    h->provisional |= c->checks.undecided;
+}
+
+void task_health_weigh(struct task_health *h, const struct container_facts *c,
+                       Skep__TaskState state)
+{
+    h->unproven =
+        h->failing || (c->health == HEALTH_STARTING && state < SKEP__TASK_STATE__TASK_RUNNING &&
+                       !task_health_passed_early(h, c));
 }

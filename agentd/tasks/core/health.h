@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "agentd/tasks/core/facts.h"
 #include "proto/dispatcher.pb-c.h"
 
 #define HEALTH_ERROR_PREFIX "unhealthy: "
@@ -21,10 +22,26 @@ struct task_health {
     bool failing;  /* the container is unhealthy, and is left running */
     bool frozen;   /* a pause could not be ended */
     bool unproven; /* its process runs, but it is not healthy */
+
+    /* early checks (early.h) */
+    bool checks_early;
+    bool provisional; /* the engine has not called this process healthy yet */
+    int64_t start_interval_ns;
+    int64_t passed_at_ns;    /* when one passed */
+    int64_t passed_start_ns; /* started_at_ns of the process that passed it; 0 = none did */
 };
 
 /* Goes on from what the managers know, so that a restart of the agent changes nothing. */
 void task_health_init(struct task_health *h, const Skep__TaskAssignment *a);
-bool task_health_stops(const struct task_health *h, bool was_healthy, bool comes_back);
+bool task_health_stops(const struct task_health *h, bool is_running, bool comes_back);
+
+/* Notes that the container's present process has passed an early check. */
+void task_health_pass(struct task_health *h, const struct container_facts *c, int64_t wall_ns);
+bool task_health_passed_early(const struct task_health *h, const struct container_facts *c);
+/* Updates `failing` and `provisional` from the facts of a running container. */
+void task_health_follow(struct task_health *h, const struct container_facts *c);
+/* Updates `unproven`. */
+void task_health_weigh(struct task_health *h, const struct container_facts *c,
+                       Skep__TaskState state);
 
 #endif

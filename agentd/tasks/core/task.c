@@ -14,18 +14,6 @@
 
 #define UNHEALTHY_TEXT "dockerexec: unhealthy container" /* scripts look for swarm's words */
 
-const char *task_op_str(enum task_op op)
-{
-    static const char *const names[] = {
-#define X(id, text) [TASK_OP_##id] = (text),
-        TASK_OPS(X)
-#undef X
-    };
-
-    ASSERT((size_t)op < ARRAY_LEN(names));
-    return names[op];
-}
-
 bool task_is_terminal(Skep__TaskState state)
 {
     return state >= SKEP__TASK_STATE__TASK_COMPLETE;
@@ -70,6 +58,7 @@ void task_init(struct task *t, const Skep__TaskStatus *reported, enum container_
         if (reported->container != NULL) {
             t->container.exit_code = reported->container->exit_code;
             t->container.pid = reported->container->pid;
+            t->container.started_at_ns = reported->container->started_at;
             t->inherited_at_ns = reported->container->inherited_at;
         }
         if (container_id[0] == '\0' && reported->container != NULL)
@@ -189,12 +178,16 @@ static bool waits_at_gate(const struct task *t)
     return t->networks && !t->attached;
 }
 
-bool task_needs_checks(const struct task *t)
+bool task_can_be_checked(const struct task *t)
 {
-    return (t->readiness.checked || listening_needs_looks(&t->listening)) &&
-           t->state >= SKEP__TASK_STATE__TASK_STARTING && !task_is_terminal(t->state) &&
+    return t->state >= SKEP__TASK_STATE__TASK_STARTING && !task_is_terminal(t->state) &&
            t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN && !t->unassigned && !waits_at_gate(t) &&
            (t->container.phase == CONTAINER_RUNNING || t->container.phase == CONTAINER_UNKNOWN);
+}
+
+bool task_needs_checks(const struct task *t)
+{
+    return (t->readiness.checked || listening_needs_looks(&t->listening)) && task_can_be_checked(t);
 }
 
 bool task_is_unready(const struct task *t)
@@ -354,28 +347,22 @@ static bool stops_if_unhealthy(const struct task *t)
                              restart_permits(&t->restart, &end));
 }
 
-static void note_unproven(struct task *t)
-{
-    t->health.unproven = t->health.failing || (t->container.health == HEALTH_STARTING &&
-                                               t->state < SKEP__TASK_STATE__TASK_RUNNING);
-}
-
 /* Reports a failing check with its first output only, because each report is a write to the
  * managers' log. */
 static void note_health(struct task *t)
 {
     const struct container_facts *c = &t->container;
+    bool was_failing = t->health.failing;
 
-    if (c->health == HEALTH_UNHEALTHY && !t->health.failing) {
-        t->health.failing = true;
+    task_health_follow(&t->health, c);
+    if (t->health.failing && !was_failing) {
         t->reason = REASON(UNHEALTHY);
         plain_format(t->error, sizeof(t->error), HEALTH_ERROR_PREFIX "%s",
                      c->error[0] != '\0' ? c->error : "its health check fails");
-    } else if (c->health == HEALTH_HEALTHY && t->health.failing) {
-        t->health.failing = false;
+    } else if (was_failing && !t->health.failing) {
         t->error[0] = '\0';
     }
-    note_unproven(t);
+    task_health_weigh(&t->health, c, t->state);
 }
 
 static enum task_op next_when_running(struct task *t)
@@ -707,7 +694,11 @@ static void on_event(struct task *t, const struct task_event *ev)
     case TASK_EV_OPENED:
         ASSERT(t->op == TASK_OP_ATTACH);
         t->attached = true;
-        note_unproven(t); /* the report that lets dependents start must also bring it traffic */
+        /* The report that lets dependents start must also bring it traffic. */
+        task_health_weigh(&t->health, &t->container, t->state);
+        break;
+    case TASK_EV_HEALTHY:
+        task_health_pass(&t->health, &t->container, ev->wall_ns);
         break;
     case TASK_EV_NETWORKS:
         if (t->for_networks)

@@ -77,6 +77,7 @@ enum task_event_type {
     TASK_EV_ENGINE_BACK, /* the engine answers again: no need to wait for the timer */
     TASK_EV_ENGINE_LOST, /* the engine may be restarting, which stops its containers */
     TASK_EV_CHECKED,     /* a readiness check, or a look at the routed ports, ended */
+    TASK_EV_HEALTHY,     /* an early run of the health check passed (early.h) */
     TASK_EV_HOST_STOPS,  /* host_stops has been set */
     TASK_EV_CREATING,    /* CREATE has all that it needs, and asks the engine */
 };
@@ -84,6 +85,7 @@ enum task_event_type {
 struct task_event {
     enum task_event_type type;
     uint64_t now_ms;
+    int64_t wall_ns;         /* HEALTHY */
     Skep__TaskState desired; /* DESIRED */
     enum task_result result; /* DONE */
     const char *error;       /* DONE with RETRY or FATAL; CHECKED: NULL if it passed */
@@ -167,6 +169,8 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
 
 /* Tells whether the next step needs to know if a proxy has a request on the task. */
 bool task_asks_for_requests(const struct task *t, uint64_t now_ms);
+/* Tells whether the task's program runs, and is meant to go on. */
+bool task_can_be_checked(const struct task *t);
 /* Tells whether the task's readiness checks, or the looks at its routed ports, should run now. */
 bool task_needs_checks(const struct task *t);
 /* Tells whether the task has not ended, and its readiness check keeps it out of service. */

@@ -619,6 +619,8 @@ void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskS
     ret->container->container_id = arena_strdup(a, t->container.id);
     ret->container->pid = t->container.pid;
     ret->container->exit_code = t->container.exit_code;
+    ret->container->started_at = t->container.started_at_ns;
+    ret->container->has_health_check = t->container.health != HEALTH_NONE;
     ret->container->inherited_at = t->inherited_at_ns;
     const Skep__TaskStatus *mounted =
         en->mounted != NULL ? en->mounted : en->assignment->task->status;

@@ -105,9 +105,9 @@ static void inspected(void *ctx, const struct engine_response *r)
     c->exec_id[0] = '\0';
     const char *line = last_line(c);
 
-    if (stale)
+    if (stale && c->early == NULL)
         create(c);
-    else if (!known)
+    else if (stale || !known)
         checker_skip(c);
     else if (code == 0)
         checker_pass(c);
@@ -193,8 +193,10 @@ static void created(void *ctx, const struct engine_response *r)
 
 static void create(struct checker *c)
 {
-    json_t *o = json_pack("{sbsbs[sss+]}", "AttachStdout", 1, "AttachStderr", 1, "Cmd", "/bin/sh",
-                          "-c", PRELUDE, c->check.command);
+    json_t *arguments = c->early != NULL
+                            ? json_incref(c->early->arguments)
+                            : json_pack("[sss+]", "/bin/sh", "-c", PRELUDE, c->check.command);
+    json_t *o = json_pack("{sbsbso}", "AttachStdout", 1, "AttachStderr", 1, "Cmd", arguments);
     char *body = o != NULL ? json_dumps(o, JSON_COMPACT) : NULL;
     char path[128];
 
@@ -208,14 +210,22 @@ static void create(struct checker *c)
     free(body);
 }
 
+bool command_reserve(struct checker *c, uint32_t limit)
+{
+    if (!c->counted && c->ready->command_count < limit) {
+        c->ready->command_count++;
+        c->counted = true;
+    }
+    return c->counted;
+}
+
 void command_start(struct checker *c)
 {
-    if (c->ready->command_count >= READY_COMMANDS_MAX) {
+    if (!command_reserve(c, READY_COMMANDS_MAX)) {
         checker_skip(c);
         return;
     }
-    c->ready->command_count++;
-    c->counted = c->stale = true;
+    c->stale = true;
     if (c->excused) { /* A command that timed out while it was frozen needs time to end. */
         c->overdue = false;
         c->due_ms = c->began_ms + c->check.timeout_ms;

@@ -2,12 +2,15 @@
 #ifndef SKEP_AGENTD_TASKS_READY_INTERNAL_H
 #define SKEP_AGENTD_TASKS_READY_INTERNAL_H
 
+#include <jansson.h>
+
 #include "agentd/tasks/ready/ready.h"
 #include "common/model/ready_check.h"
 #include "common/worker.h"
 
 enum {
     READY_COMMANDS_MAX = 128, /* at once, so that the engine has calls left for the tasks */
+    READY_EARLY_MAX = 8,      /* no early health check starts beside so many commands */
     READY_SEARCHES_MAX = 256, /* for listening sockets, waiting or running */
     READY_AGAIN_MS = 1000,    /* after a check that could not be made */
     READY_PAUSED_MS = 100,    /* between two looks at a paused container */
@@ -21,12 +24,21 @@ struct ready {
     uint32_t command_count;
 };
 
+struct early {
+    json_t *arguments; /* of the check's command */
+    uint64_t first_ms; /* of the first attempt */
+    uint64_t took_ms;  /* the duration of the last check */
+    bool listens;
+    bool spent; /* there are no more attempts */
+};
+
 struct search;
 struct routed_job;
 struct checker {
     struct ready *ready;
     struct task_entry *entry;
     Skep__ReadyCheck *spec; /* owned block; `check` points into it; NULL: see routed.c */
+    struct early *early;    /* owned; NULL unless this is entry->early */
     struct ready_check check;
     int32_t pid;
     int proc_fd;                 /* /proc/PID, which never names a later process with that number */
@@ -63,12 +75,19 @@ void checker_fail(struct checker *c, const char *format, ...) PRINTF(2, 3);
 void checker_looked(struct checker *c, struct listening_look look);
 /* Ends a check that says nothing about the task, because the agent or the engine is at fault. */
 void checker_skip(struct checker *c);
+void checker_plan_next(struct checker *c, uint32_t wait_ms);
 
 /* Makes the inbox of the workers, if there is none. */
 bool ready_have_inbox(struct ready *r);
 
-/* routed.c */
-void routed_start(struct checker *c);
+/* early.c */
+bool early_is_wanted(const struct task *t);
+void early_start(struct checker *c);
+void early_looked(struct checker *c, bool listens);
+void early_ended(struct checker *c, bool passed);
+
+/* routed.c: with any_port, every port that is open for clients counts as the first of `ports`. */
+void routed_start(struct checker *c, const struct listening *ports, bool any_port);
 void routed_cancel(struct checker *c);
 
 /* connect.c */
@@ -76,6 +95,8 @@ void connect_start(struct checker *c);
 void connect_cancel(struct checker *c);
 
 /* command.c */
+/* Counts c's command, unless `limit` others are counted. */
+bool command_reserve(struct checker *c, uint32_t limit);
 void command_start(struct checker *c);
 void command_cancel(struct checker *c);
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "agentd/tasks/core/early.h"
 #include "common/message.h"
 
 /* Returns false while the agent is out of descriptors. A process that is gone is not looked for
@@ -24,7 +25,7 @@ static bool open_process(struct checker *c)
     return c->looked_up;
 }
 
-static void plan_next(struct checker *c, uint32_t wait_ms);
+static void checker_free(struct checker *c);
 
 static bool has_met_pause(const struct checker *c)
 {
@@ -33,7 +34,13 @@ static bool has_met_pause(const struct checker *c)
 
 static bool hold_pauses(const struct checker *c, bool held)
 {
-    return pauses_hold(c->ready->o.pauses, c->entry->task.container.id, held);
+    return c->early != NULL || pauses_hold(c->ready->o.pauses, c->entry->task.container.id, held);
+}
+
+/* An early checker outlasts the engine's verdict until its command has ended. */
+static bool early_is_over(const struct checker *c)
+{
+    return !early_is_wanted(&c->entry->task) && c->call == NULL && c->exec_id[0] == '\0';
 }
 
 static void check_due(void *ctx, uint64_t now_ms)
@@ -43,12 +50,16 @@ static void check_due(void *ctx, uint64_t now_ms)
 
     c->began_ms = now_ms;
     c->text_size = c->received = 0;
-    if (c->spec == NULL)
-        routed_start(c);
+    if (c->early != NULL && early_is_over(c))
+        checker_free(c);
+    else if (c->early == NULL && c->spec == NULL)
+        routed_start(c, &c->entry->task.listening, false);
     else if (!open_process(c))
         checker_skip(c);
+    else if (c->early != NULL)
+        early_start(c);
     else if ((c->excused && !hold_pauses(c, true)) || has_met_pause(c))
-        plan_next(c, READY_PAUSED_MS);
+        checker_plan_next(c, READY_PAUSED_MS);
     else if (ready_check_read(c->spec, &c->check, &e) < 0)
         checker_fail(c, "%s", e.message);
     else if (c->check.command != NULL)
@@ -57,7 +68,7 @@ static void check_due(void *ctx, uint64_t now_ms)
         connect_start(c);
 }
 
-static void plan_next(struct checker *c, uint32_t wait_ms)
+void checker_plan_next(struct checker *c, uint32_t wait_ms)
 {
     struct loop *l = c->ready->o.loop;
 
@@ -74,15 +85,19 @@ static void deliver(struct checker *c, const char *reason)
                                    .now_ms = loop_now_ms(o->loop),
                                    .error = reason };
 
+    if (c->early != NULL) {
+        early_ended(c, reason == NULL);
+        return;
+    }
     /* A check is repeated only once, because that of a task that hangs may last into every next
      * pause. So the next pause waits for the repetition. */
     c->excused = reason != NULL && !c->excused && has_met_pause(c);
     (void)hold_pauses(c, c->excused);
     if (c->excused) {
-        plan_next(c, READY_PAUSED_MS);
+        checker_plan_next(c, READY_PAUSED_MS);
         return;
     }
-    plan_next(c, readiness_interval_ms(&c->entry->task.readiness));
+    checker_plan_next(c, readiness_interval_ms(&c->entry->task.readiness));
     o->on_event(o->ctx, c->entry, &ev);
 }
 
@@ -109,29 +124,35 @@ void checker_looked(struct checker *c, struct listening_look look)
                                    .now_ms = loop_now_ms(o->loop),
                                    .look = look };
 
-    plan_next(c, listening_interval_ms(&c->entry->task.listening));
+    if (c->early != NULL) {
+        early_looked(c, look.open != 0);
+        return;
+    }
+    checker_plan_next(c, listening_interval_ms(&c->entry->task.listening));
     o->on_event(o->ctx, c->entry, &ev);
 }
 
 void checker_skip(struct checker *c)
 {
     (void)hold_pauses(c, false);
-    plan_next(c, READY_AGAIN_MS);
+    checker_plan_next(c, READY_AGAIN_MS);
 }
 
-static void checker_new(struct ready *r, struct task_entry *en)
+static struct checker *checker_new(struct ready *r, struct task_entry *en, bool early)
 {
     struct checker *c = xcalloc(1, sizeof(*c));
 
     c->ready = r;
     c->entry = en;
-    if (en->task.readiness.checked)
+    if (early)
+        c->early = xcalloc(1, sizeof(*c->early));
+    else if (en->task.readiness.checked)
         c->spec = (Skep__ReadyCheck *)message_clone(
             &en->assignment->spec->task->container->ready_check->base);
     c->pid = en->task.container.pid;
     c->fd = c->proc_fd = -1;
-    en->checker = c;
-    plan_next(c, 0);
+    checker_plan_next(c, early ? EARLY_FIRST_MS : 0);
+    return c;
 }
 
 static void checker_free(struct checker *c)
@@ -145,7 +166,13 @@ static void checker_free(struct checker *c)
     loop_timer_cancel(c->ready->o.loop, &c->timer);
     if (c->proc_fd >= 0)
         (void)close(c->proc_fd);
-    c->entry->checker = NULL;
+    if (c->early != NULL) {
+        json_decref(c->early->arguments);
+        c->entry->early = NULL;
+    } else {
+        c->entry->checker = NULL;
+    }
+    free(c->early);
     free(c->spec);
     free(c);
 }
@@ -158,7 +185,13 @@ void ready_track(struct ready *r, struct task_entry *en)
     if (en->checker != NULL && (!wanted || en->checker->pid != t->container.pid))
         checker_free(en->checker);
     if (wanted && en->checker == NULL && t->container.phase == CONTAINER_RUNNING)
-        checker_new(r, en);
+        en->checker = checker_new(r, en, false);
+    if (en->early != NULL &&
+        (!task_can_be_checked(t) || en->early->pid != t->container.pid || early_is_over(en->early)))
+        checker_free(en->early);
+    if (en->early == NULL && task_can_be_checked(t) && early_is_wanted(t) &&
+        t->container.phase == CONTAINER_RUNNING && t->op != TASK_OP_ATTACH)
+        en->early = checker_new(r, en, true);
 }
 
 bool ready_have_inbox(struct ready *r)
@@ -180,8 +213,10 @@ void ready_free(struct ready *r)
 {
     if (r == NULL)
         return;
-    for (size_t i = 0; i < r->o.table->count; i++)
+    for (size_t i = 0; i < r->o.table->count; i++) {
         checker_free(r->o.table->entries[i]->checker);
+        checker_free(r->o.table->entries[i]->early);
+    }
     if (r->worker != NULL)
         worker_free(r->worker);
     if (r->routed_worker != NULL)

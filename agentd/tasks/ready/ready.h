@@ -1,5 +1,6 @@
-/* Runs the readiness checks of this node's tasks, and hands their results to the task machines. The
- * decisions are in tasks/core/readiness.h and listening.h. Nothing here blocks. Loop thread. */
+/* Runs the readiness checks and the early health checks of this node's tasks, and hands their
+ * results to the task machines. The decisions are in tasks/core/readiness.h, listening.h and
+ * early.h. Nothing here blocks. Loop thread. */
 #ifndef SKEP_AGENTD_TASKS_READY_READY_H
 #define SKEP_AGENTD_TASKS_READY_READY_H
 
@@ -12,7 +13,7 @@ struct ready_options { /* pointers are borrowed */
     struct engine *engine;
     struct pauses *pauses;
     const struct task_table *table;
-    /* Delivers TASK_EV_CHECKED. It never runs inside ready_track(). */
+    /* Delivers TASK_EV_CHECKED, HEALTHY and HINT. It never runs inside ready_track(). */
     void (*on_event)(void *ctx, struct task_entry *en, const struct task_event *ev);
     void *ctx;
 };

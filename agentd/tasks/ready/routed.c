@@ -9,6 +9,7 @@
 struct routed_job {
     struct checker *checker; /* NULL: nobody waits for the result any more */
     struct listening listening;
+    bool any_port;
     struct listening_look look;
 };
 
@@ -24,6 +25,8 @@ static void run(void *job)
         j->look.open |= (uint64_t)((reach & ON_OTHERS) != 0) << i;
         j->look.local |= (uint64_t)(reach == ON_LOOPBACK) << i;
     }
+    for (size_t port = 0; j->any_port && port < PORT_COUNT; port++)
+        j->look.open |= (s->tcp[port] & ON_OTHERS) != 0;
 }
 
 static void done(void *ctx, void *job)
@@ -45,11 +48,11 @@ static bool have_worker(struct ready *r)
     return r->routed_worker != NULL;
 }
 
-void routed_start(struct checker *c)
+void routed_start(struct checker *c, const struct listening *ports, bool any_port)
 {
     struct routed_job *j = xcalloc(1, sizeof(*j));
 
-    *j = (struct routed_job){ .checker = c, .listening = c->entry->task.listening };
+    *j = (struct routed_job){ .checker = c, .listening = *ports, .any_port = any_port };
     if (have_worker(c->ready) && worker_submit(c->ready->routed_worker, run, done, NULL, j) == 0) {
         c->routed_job = j;
         return;

@@ -61,6 +61,14 @@ static const char *health_of(const Skep__ServiceSpec *spec, const Skep__Task *t)
                                                                  : "";
 }
 
+/* Older agents do not report a container's start, and its task runs only once it is healthy. */
+static int64_t up_since_ns(const Skep__Task *t)
+{
+    if (t->status->container != NULL && t->status->container->started_at > 0)
+        return t->status->container->started_at;
+    return t->running_at != 0 ? t->running_at : t->status->timestamp;
+}
+
 static const char *status_of(struct ctl *c, const Skep__Task *t, const char *health)
 {
     const Skep__TaskStatus *s = t->status;
@@ -68,13 +76,11 @@ static const char *status_of(struct ctl *c, const Skep__Task *t, const char *hea
     char age[TEXT_SHORT_MAX];
 
     if (s->state == SKEP__TASK_STATE__TASK_RUNNING || s->unhealthy)
-        return arena_printf(
-            &c->arena, "Up %s%s",
-            text_format_age(age, c->now_ns - (t->running_at != 0 ? t->running_at : s->timestamp)),
-            s->unhealthy        ? " (unhealthy)"
-            : s->unready        ? " (unready)"
-            : health[0] != '\0' ? " (healthy)"
-                                : "");
+        return arena_printf(&c->arena, "Up %s%s", text_format_age(age, c->now_ns - up_since_ns(t)),
+                            s->unhealthy        ? " (unhealthy)"
+                            : s->unready        ? " (unready)"
+                            : health[0] != '\0' ? " (healthy)"
+                                                : "");
     if (s->state > SKEP__TASK_STATE__TASK_RUNNING && s->state != SKEP__TASK_STATE__TASK_REJECTED &&
         s->container != NULL)
         return arena_printf(&c->arena, "Exited (%" PRId32 ") %s", s->container->exit_code,

@@ -1,0 +1,67 @@
+#!/bin/bash
+# The agent runs a health check before the engine does. With an interval of an hour, every pass here is an early one.
+# lab: -m 1 -w 0
+# seconds: 60
+. "$(dirname "$0")/lib/test.sh"
+. "$here/lib/project.sh"
+dir=/run/early-health/early
+health_is() { [ "$(compose ps "$1" --format '{{.Health}}')" = "$2" ]; }
+state_is() { lab ctl service ps "$1" --format '{{.CurrentState}}' | grep -q "^$2"; }
+
+put Dockerfile <<'DOCKERFILE'
+FROM busybox
+HEALTHCHECK --interval=1h CMD ["touch", "/checked"]
+DOCKERFILE
+put compose.yaml <<'YAML'
+x-idle: &idle {image: busybox, init: true, command: sleep 999}
+services:
+  slow:
+    <<: *idle
+    command: sh -c 'sleep 3; touch /tmp/ok; exec sleep 999'
+    user: "1234"
+    working_dir: /tmp
+    environment: [WORD=honey]
+    healthcheck: {test: 'test -e ok && test "$$(id -u) $$WORD" = "1234 honey"', interval: 1h, retries: 1}
+  dependant: {<<: *idle, depends_on: {slow: {condition: service_healthy}}}
+  built: {<<: *idle, image: early-built, build: .}
+  hanging:
+    <<: *idle
+    healthcheck:
+      test: 'if mkdir /hung; then trap "" TERM; exec sleep 777; fi; ! pgrep -f "^sleep 777" || touch /overlap'
+      interval: 1h
+      timeout: 2s
+      retries: 1
+  server:
+    <<: *idle
+    profiles: [later]
+    command: sh -c 'httpd -p 127.0.0.1:81; until [ -e /go ]; do sleep 0.1; done; exec httpd -f'
+    expose: [80]
+    healthcheck: {test: touch /checked, interval: 1h}
+  brief: {<<: *idle, profiles: [later], command: "false", healthcheck: {test: "true", interval: 1h}}
+YAML
+check "a plain service is created" lab ctl service create -d --name plain --health-cmd true --health-interval 1h --init busybox sleep 999
+check "so is one with a start interval" lab ctl service create -d --name asking --health-cmd true --health-interval 1h \
+    --health-start-interval 1s --init busybox sleep 999
+compose up -d --wait-timeout 1 server >/dev/null 2>&1 # It cannot become healthy yet.
+check "up ends, although the first checks fail or hang" compose up -d --wait-timeout 120 || finish
+check "the check ran as the container's user, with its environment" health_is slow healthy
+says "the engine has not checked yet" '^starting 0$' lab docker m1 inspect -f '{{.State.Health.Status}} {{len .State.Health.Log}}' \
+    "$(compose ps -q slow)"
+check "the image's check ran" inside built 'test -e /checked'
+check "a check that hung was killed before the next one" inside hanging 'test -e /hung && test ! -e /overlap'
+eventually 20 "a plain service with a start interval runs" state_is asking Running
+check "one without it waits for the engine" state_is plain Starting
+
+check "a server that takes no clients is not checked" inside server 'test ! -e /checked'
+inside server 'touch /go'
+eventually 30 "it is checked once it listens" health_is server healthy
+says_not "its uptime counts from its start" 'Up (Less than a|1) second' compose ps server --format '{{.Status}}'
+refuses "a program that ends at once is not called healthy" "brief cannot start" compose up -d brief
+
+before=$(compose ps -q slow)
+lab kill m1 agentd && lab start m1 agentd && lab settle
+check "a task stays healthy when its agent restarts" health_is slow healthy
+same "it keeps its container" "$before" "$(compose ps -q slow)"
+compose --profile later down -t 0 >/dev/null
+lab ctl service rm plain asking >/dev/null
+finish

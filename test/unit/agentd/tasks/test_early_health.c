@@ -1,0 +1,192 @@
+/* Early health checks: their pace, and what a pass means for the task machine. */
+#include "agentd/tasks/core/early.h"
+#include "agentd/tasks/core/task.h"
+#include "common/text.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define STATE(name) SKEP__TASK_STATE__TASK_##name
+#define S TEXT_NS_PER_S
+#define BEGIN (1000 * S)
+
+static struct task t;
+static struct container_facts facts;
+
+static void setup(void)
+{
+    facts = (struct container_facts){
+        .phase = CONTAINER_RUNNING,
+        .id = "c1",
+        .pid = 7,
+        .started_at_ns = BEGIN,
+        .health = HEALTH_STARTING,
+        .checks = { .interval_ns = 30 * S, .retries = 2, .undecided = true },
+    };
+}
+
+FIXTURE(setup, NULL);
+
+static enum task_op feed(struct task_event ev)
+{
+    struct task_effects fx;
+
+    ev.now_ms = 1000;
+    task_step(&t, &ev, &fx);
+    return fx.op;
+}
+
+static enum task_op look(void)
+{
+    (void)feed((struct task_event){ .type = TASK_EV_HINT });
+    return feed((struct task_event){ .type = TASK_EV_DONE, .facts = &facts });
+}
+
+/* Starts an agent that finds the task's container running. */
+static enum task_op adopt(const char *settings, Skep__TaskStatus *known)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Task task = SKEP__TASK__INIT;
+    Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
+
+    task.status = known;
+    assignment.task = &task;
+    assignment.spec = spec_service(&a, "web", "task.restart.delay=5s");
+    spec_set_all(&assignment.spec->base, &a, settings);
+    task_init(&t, known, CONTAINER_UNKNOWN, "c1");
+    task_configure(&t, &assignment);
+    (void)feed((struct task_event){ .type = TASK_EV_DESIRED, .desired = STATE(RUNNING) });
+    return feed((struct task_event){ .type = TASK_EV_DONE, .facts = &facts });
+}
+
+static void pass(void)
+{
+    (void)feed((struct task_event){ .type = TASK_EV_HEALTHY, .wall_ns = BEGIN + 40 * S });
+}
+
+static Skep__TaskStatus flags(void)
+{
+    Skep__TaskStatus status = SKEP__TASK_STATUS__INIT;
+
+    task_reported_flags(&t, &status);
+    return status;
+}
+
+static void restart_agent(void)
+{
+    Skep__ContainerStatus container = SKEP__CONTAINER_STATUS__INIT;
+    Skep__TaskStatus known = flags();
+
+    container.started_at = BEGIN;
+    known.container = &container;
+    known.state = t.state;
+    known.timestamp = BEGIN + 40 * S;
+    ck_assert_int_eq(adopt(SPEC_OF_PROJECT, &known), TASK_OP_NONE);
+}
+
+static void engine_decides(enum container_health health)
+{
+    facts.health = health;
+    facts.checks.undecided = false;
+}
+
+static void engine_fails_at(int64_t seconds)
+{
+    facts.checks.results[facts.checks.count++] =
+        (struct health_result){ BEGIN + seconds * S, BEGIN + seconds * S, true };
+    ck_assert_int_eq(look(), TASK_OP_NONE);
+}
+
+TEST(attempts_are_bounded_and_begin_close_together)
+{
+    unsigned count = 1;
+    uint32_t pause_ms;
+
+    facts.checks.interval_ns = 3600 * S;
+    for (uint64_t at_ms = 0; (pause_ms = early_pause_ms(&facts.checks, at_ms, 0)) != 0; count++) {
+        ck_assert(at_ms > 1000 || pause_ms <= 250);
+        ck_assert_uint_lt(count, 52);
+        at_ms += pause_ms;
+    }
+    ck_assert_uint_gt(count, 40);
+}
+
+TEST(a_slow_check_and_a_start_interval_lengthen_the_pause)
+{
+    ck_assert_uint_eq(early_pause_ms(&facts.checks, 0, 4000), 4000);
+    ck_assert_uint_eq(early_pause_ms(&facts.checks, 0, 30000), 0);
+    facts.checks.start_interval_ns = 5 * S;
+    ck_assert_uint_eq(early_pause_ms(&facts.checks, 0, 50), 5000);
+    ck_assert_uint_eq(early_pause_ms(&facts.checks, 0, 0), 100);
+}
+
+TEST(no_check_starts_just_before_one_of_the_engine)
+{
+    struct health_log *log = &facts.checks;
+
+    ck_assert(!early_collides(log, BEGIN, BEGIN + 5 * S, 50));
+    ck_assert(!early_collides(log, BEGIN, BEGIN + 28 * S, 50));
+    ck_assert(early_collides(log, BEGIN, BEGIN + 28 * S, 2000));
+    ck_assert(early_collides(log, BEGIN, BEGIN + 30 * S, 0));
+    log->start_period_ns = 60 * S;
+    ck_assert(early_collides(log, BEGIN, BEGIN + 5 * S, 50));
+    log->results[log->count++].end_ns = BEGIN + 10 * S;
+    ck_assert(!early_collides(log, BEGIN, BEGIN + 30 * S, 0));
+    ck_assert(early_collides(log, BEGIN, BEGIN + 40 * S, 0));
+}
+
+TEST(projects_get_them_and_other_services_only_with_a_start_interval)
+{
+    (void)adopt(SPEC_OF_PROJECT, NULL);
+    ck_assert(t.health.checks_early);
+    (void)adopt("task.container.healthcheck.interval=30s", NULL);
+    ck_assert(!t.health.checks_early);
+    (void)adopt("task.container.healthcheck.start_interval=1s", NULL);
+    ck_assert(t.health.checks_early);
+}
+
+TEST(a_pass_makes_the_task_run_and_holds_only_for_that_process)
+{
+    (void)adopt(SPEC_OF_PROJECT, NULL);
+    ck_assert(t.state == STATE(STARTING) && flags().last_resort);
+    pass();
+    ck_assert(t.state == STATE(RUNNING) && !flags().last_resort);
+    facts.started_at_ns++;
+    ck_assert(!task_health_passed_early(&t.health, &facts));
+}
+
+/* _i == 1: the agent restarts at every step. */
+TEST_LOOP(only_a_pass_of_the_engine_lets_a_project_restart_the_container, 0, 2)
+{
+    (void)adopt(SPEC_OF_PROJECT, NULL);
+    pass();
+    if (_i == 1)
+        restart_agent();
+    engine_decides(HEALTH_UNHEALTHY);
+    ck_assert_int_eq(look(), TASK_OP_NONE);
+    if (_i == 1)
+        restart_agent();
+    ck_assert(flags().unhealthy);
+    engine_decides(HEALTH_HEALTHY);
+    ck_assert_int_eq(look(), TASK_OP_NONE);
+    ck_assert(!flags().unhealthy);
+    engine_decides(HEALTH_UNHEALTHY);
+    ck_assert_int_eq(look(), TASK_OP_STOP);
+}
+
+/* _i == 1: the agent restarts after the pass. */
+TEST_LOOP(failures_after_a_pass_are_reported_during_the_start_period, 0, 2)
+{
+    (void)adopt(SPEC_OF_PROJECT, NULL);
+    engine_fails_at(15);
+    engine_fails_at(30);
+    pass();
+    if (_i == 1)
+        restart_agent();
+    engine_fails_at(60);
+    ck_assert(t.state == STATE(RUNNING) && !flags().unhealthy);
+    engine_fails_at(90);
+    ck_assert(flags().unhealthy && flags().unready);
+    engine_decides(HEALTH_HEALTHY);
+    (void)look();
+    ck_assert(!flags().unhealthy && t.error[0] == '\0');
+}
