@@ -12,6 +12,7 @@ put Dockerfile <<'DOCKERFILE'
 FROM busybox
 HEALTHCHECK --interval=1h CMD ["touch", "/checked"]
 DOCKERFILE
+printf 'FROM busybox\nEXPOSE 80\n' | put server/Dockerfile
 put compose.yaml <<'YAML'
 x-idle: &idle {image: busybox, init: true, command: sleep 999}
 services:
@@ -35,14 +36,15 @@ services:
     <<: *idle
     profiles: [later]
     command: sh -c 'httpd -p 127.0.0.1:81; until [ -e /go ]; do sleep 0.1; done; exec httpd -f'
-    expose: [80]
+    image: early-server
+    build: server
     healthcheck: {test: touch /checked, interval: 1h}
   brief: {<<: *idle, profiles: [later], command: "false", healthcheck: {test: "true", interval: 1h}}
 YAML
 check "a plain service is created" lab ctl service create -d --name plain --health-cmd true --health-interval 1h --init busybox sleep 999
 check "so is one with a start interval" lab ctl service create -d --name asking --health-cmd true --health-interval 1h \
     --health-start-interval 1s --init busybox sleep 999
-compose up -d --wait-timeout 1 server >/dev/null 2>&1 # It cannot become healthy yet.
+refuses "a server that takes no clients does not become healthy" "server has not started" compose up -d --wait-timeout 3 server
 check "up ends, although the first checks fail or hang" compose up -d --wait-timeout 120 || finish
 check "the check ran as the container's user, with its environment" health_is slow healthy
 says "the engine has not checked yet" '^starting 0$' lab docker m1 inspect -f '{{.State.Health.Status}} {{len .State.Health.Log}}' \

@@ -34,8 +34,10 @@ static void done(void *ctx, void *job)
     CLEANUP_FREE struct routed_job *j = job;
 
     (void)ctx;
-    if (j->checker != NULL)
-        checker_looked(j->checker, j->look);
+    if (j->checker == NULL)
+        return;
+    j->checker->routed_job = NULL;
+    checker_looked(j->checker, j->look);
 }
 
 static bool have_worker(struct ready *r)
