@@ -1,5 +1,5 @@
 #!/bin/bash
-# The agent runs a health check before the engine does. With an interval of an hour, every pass here is an early one.
+# The agent runs a health check before the engine does. With an interval of an hour, every pass is an early one.
 # lab: -m 1 -w 0
 # seconds: 60
 . "$(dirname "$0")/lib/test.sh"
@@ -32,6 +32,8 @@ services:
       interval: 1h
       timeout: 2s
       retries: 1
+  outlasting: {<<: *idle, healthcheck: {test: '! mkdir /hung || exec sleep 777', interval: 4s, timeout: 6s}}
+  relapsing: {<<: *idle, healthcheck: {test: mkdir /once, interval: 6s, retries: 1, start_period: 1h}}
   server:
     <<: *idle
     profiles: [later]
@@ -51,6 +53,8 @@ says "the engine has not checked yet" '^starting 0$' lab docker m1 inspect -f '{
     "$(compose ps -q slow)"
 check "the image's check ran" inside built 'test -e /checked'
 check "a check that hung was killed before the next one" inside hanging 'test -e /hung && test ! -e /overlap'
+eventually 30 "one that still hangs after the engine's verdict is ended too" inside outlasting '! pgrep -f "^sleep 777"'
+eventually 30 "failures after a pass count during the start period" health_is relapsing unhealthy
 eventually 20 "a plain service with a start interval runs" state_is asking Running
 check "one without it waits for the engine" state_is plain Starting
 

@@ -170,6 +170,24 @@ TEST_LOOP(inspect_becomes_facts, 0, ARRAY_LEN(inspects))
     free(f.ports);
 }
 
+TEST(inspect_tells_the_start_and_whether_the_engine_has_a_verdict)
+{
+    struct engine_response r =
+        answer(200, "{\"Id\":\"" ID "\",\"Config\":{\"Healthcheck\":{\"StartInterval\":5}},"
+                    "\"State\":{\"Status\":\"running\",\"StartedAt\":\"1970-01-01T00:00:02.5Z\","
+                    "\"Health\":{\"Status\":\"starting\"}}}");
+    struct container_facts f;
+    struct container_identity who;
+
+    ck_assert_int_eq(container_parse_inspect(&r, ID, &f, &who, NULL), 0);
+    ck_assert_int_eq(f.started_at_ns, 2500000000);
+    ck_assert(f.checks.undecided && f.checks.start_interval_ns == 5);
+    r = answer(200, "{\"Id\":\"" ID "\",\"State\":{\"Status\":\"created\","
+                    "\"StartedAt\":\"0001-01-01T00:00:00Z\"}}");
+    ck_assert_int_eq(container_parse_inspect(&r, ID, &f, &who, NULL), 0);
+    ck_assert(f.started_at_ns == 0 && !f.checks.undecided);
+}
+
 TEST(unhealthy_says_why)
 {
     static const char *const outputs[][2] = {
