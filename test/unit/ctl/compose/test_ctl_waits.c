@@ -212,6 +212,30 @@ TEST_LOOP(a_wait_says_how_it_ends, 0, ARRAY_LEN(endings))
                   "outcome %d: %s", (int)end.outcome, end.text);
 }
 
+/* _i == 1: the task's image has a health check, which the task has passed. */
+TEST_LOOP(up_watches_a_new_task_for_a_second_unless_it_was_checked, 0, 2)
+{
+    const struct situation s = { .replicas = 1,
+                                 .tasks = { { .slot = 1, S(RUNNING), S(RUNNING) } } };
+    struct fake k = { .now_ms = 1 };
+    struct situation_objects *o = situation_build(&k.arena, &s);
+    Skep__ContainerStatus container = SKEP__CONTAINER_STATUS__INIT;
+    FILE *out = tmpfile();
+    struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
+
+    container.has_health_check = _i == 1;
+    o->tasks[0]->status->container = &container;
+    o->tasks[0]->meta->version = SITUATION_BEFORE + 1;
+    for (size_t i = 0; i < o->count; i++)
+        k.objects[k.object_count++] = o->all[i];
+    ck_assert(compose_waits(&c, &k, &s, UP));
+    ck_assert_int_eq(k.now_ms > 1000, _i == 0);
+    (void)fclose(out);
+    client_close(c.client);
+    arena_deinit(&c.arena);
+    fake_deinit(&k);
+}
+
 TEST(a_new_placement_is_awaited_until_the_update_ends)
 {
     CLEANUP_ARENA struct arena a = { 0 };
