@@ -143,6 +143,13 @@ lose_client() {
     check "its advice helps" ctl compose up -d --build
 }
 
+# A host's record of its package stands for a colleague's later build.
+upgrade_after_colleague() {
+    on m1 "sed -i '/^Package: skep$/,/^$/s/^Version: .*/&.1/' /var/lib/dpkg/status"
+    check "an upgrade accepts a later build of the same source" ctl cluster upgrade
+    says "the host keeps it" '\.1$' on m1 dpkg-query -W skep
+}
+
 # The root file system for the other build stands for the one that debootstrap would download.
 add_other_system() {
     local other=$disk/var/cache/skep-roots/debian13
@@ -166,5 +173,5 @@ create_cluster
 deploy
 back_up
 lose_client
-[ "$system" != debian12 ] || add_other_system
+if [ "$system" = debian12 ]; then add_other_system; else upgrade_after_colleague; fi
 finish
