@@ -41,6 +41,7 @@ rm "$(command -v dockerd)"
 printf '%s\n' 'StrictHostKeyChecking accept-new' 'LogLevel ERROR' 'Host third' 'HostName 10.78.0.3' 'User root' >/home/dev/.ssh/config
 useradd dev && chown -R dev /home/dev
 dpkg -i /srv/packages/skep-client_*+debian12_*.deb
+rm -f /usr/share/skep/packages/*+debian13_* # whatever was built before, a host builds it
 SCRIPT
 }
 

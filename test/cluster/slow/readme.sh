@@ -89,9 +89,10 @@ start_s3() {
 }
 
 boot() {
-    local host
+    local host image
     use_s3
-    for host in m1 m2 m3 workstation; do MACHINE_DISKS[$host]=$("$here/machines/empty_disk.sh" "$system") || exit 1; done
+    image=$("$here/machines/empty_disk.sh" "$system") || exit 1
+    MACHINE_DISKS=([m1]=$image [m2]=$image [m3]=$image [workstation]=$image)
     machines_up m1 m2 m3 workstation
     report $? "four machines boot"
     [ "$failed" -eq 0 ] || finish
