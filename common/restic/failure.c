@@ -57,7 +57,7 @@ static const struct cause {
       { "internal error", "internal server error", "Save(<" } },
     { ERR_NOT_FOUND,
       "this host finds no repository at that address; a folder must be mounted on every host",
-      { "unable to open config file" } },
+      { "unable to open config file", "specified bucket does not exist" } },
     { ERR_CORRUPT,
       "the repository is damaged; `restic check --read-data` shows where",
       { "ciphertext verification failed", "invalid data returned", "does not match",

@@ -142,7 +142,7 @@ static void inspect(struct restic *r, uint64_t now_ms)
         (void)err_set(&e, ERR_TIMEOUT,
                       "restic has moved no data for %u s; check that the repository can be reached",
                       r->stall_ms / 1000);
-    if (stalled || rc == -ERR_NO_SPACE || rc == -ERR_PERMISSION)
+    if (stalled || rc == -ERR_NO_SPACE || rc == -ERR_PERMISSION || rc == -ERR_NOT_FOUND)
         stop(r, &e);
 }
 

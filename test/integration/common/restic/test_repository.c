@@ -782,6 +782,15 @@ TEST(a_failing_server_is_not_called_damaged_or_empty)
         ck_assert_msg(restic_may_pass(restic_explain(messages[i], own, NULL)), "%s", messages[i]);
 }
 
+/* restic 0.18 repeats the request, and never says that there is no repository. */
+TEST(a_missing_bucket_is_a_missing_repository)
+{
+    const char *message = "Stat(<config/>) returned error, retrying after 1.3s: Stat: The "
+                          "specified bucket does not exist";
+
+    ck_assert_int_eq(restic_explain(message, own, NULL), -ERR_NOT_FOUND);
+}
+
 TEST(output_is_bounded)
 {
     const struct restic_command c = { .access = own,
