@@ -1,18 +1,44 @@
 #include "agentd/tasks/core/early.h"
 
 #include "common/mem.h"
+#include "common/model/compose_rules.h"
+#include "common/model/service.h"
 #include "common/text.h"
 
 enum {
+    FIRST_MS_MIN = 1000, /* a process that ends at once must not have been called healthy */
+    DEFAULT_MONITOR_S = 5,
     PAUSE_MS_MIN = 100,
     PAUSE_SHARE = 8,                 /* the pause grows by this part of the time that has passed */
     MARGIN_MS = 200,                 /* for the engine to start a check, or to end one */
     ENGINE_START_INTERVAL_MS = 5000, /* the default of engines from 25 on */
 };
 
-bool early_helps(const struct health_log *log)
+static bool asks_for_caution(const Skep__UpdateConfig *u)
 {
-    return log->undecided && log->interval_ns > EARLY_FIRST_MS * TEXT_NS_PER_MS;
+    return u != NULL && (u->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST ||
+                         u->failure_action == SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK ||
+                         u->monitor > DEFAULT_MONITOR_S * TEXT_NS_PER_S || u->canary > 0);
+}
+
+/* A pass stops the old task, gives the next replica its turn, and starts the monitor period. Where
+ * that matters, a program that crashes before the engine's first check must not have passed. This
+ * holds for every successor, because the restart of a failed task also ends the old one. */
+bool early_is_default(const Skep__ServiceSpec *spec, Skep__TaskCause cause)
+{
+    return compose_rules_apply(spec) &&
+           (cause == SKEP__TASK_CAUSE__CAUSE_CREATED ||
+            (service_has_one_replica(spec) && !asks_for_caution(spec->update) &&
+             !asks_for_caution(spec->rollback)));
+}
+
+uint32_t early_first_ms(const struct health_log *log)
+{
+    int64_t first_ms = MAX(log->start_interval_ns / TEXT_NS_PER_MS, (int64_t)FIRST_MS_MIN);
+
+    return first_ms < log->interval_ns / TEXT_NS_PER_MS && first_ms <= EARLY_SPAN_MS
+               ? (uint32_t)first_ms
+               : 0;
 }
 
 uint32_t early_pause_ms(const struct health_log *log, uint64_t elapsed_ms, uint64_t took_ms)

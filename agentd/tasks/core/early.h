@@ -4,14 +4,16 @@
 #define SKEP_AGENTD_TASKS_CORE_EARLY_H
 
 #include "agentd/tasks/core/facts.h"
+#include "proto/objects.pb-c.h"
 
 enum {
-    EARLY_FIRST_MS = 1000, /* a process that ends at once must not have been called healthy */
     EARLY_SPAN_MS = 5 * 60 * 1000, /* the growing pauses leave room for 52 attempts */
 };
 
-/* Tells whether the engine's own checks are far enough apart for early ones to help. */
-bool early_helps(const struct health_log *log);
+/* Tells whether a task gets early checks without a start interval. spec may be NULL. */
+bool early_is_default(const Skep__ServiceSpec *spec, Skep__TaskCause cause);
+/* Returns the wait before the first attempt, or 0 if there is none. */
+uint32_t early_first_ms(const struct health_log *log);
 /* Returns the pause before the next attempt, or 0 if there is none. elapsed_ms counts from the
  * first attempt. took_ms is the duration of a check that has just failed, or 0 if none ran. */
 uint32_t early_pause_ms(const struct health_log *log, uint64_t elapsed_ms, uint64_t took_ms);

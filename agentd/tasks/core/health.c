@@ -1,5 +1,6 @@
 #include "agentd/tasks/core/health.h"
 
+#include "agentd/tasks/core/early.h"
 #include "common/mem.h"
 #include "common/model/compose_rules.h"
 
@@ -26,9 +27,7 @@ void task_health_init(struct task_health *h, const Skep__TaskAssignment *a)
         h->action = a->spec->task->container->on_unhealthy;
         h->writes_data = mounts_data(a->spec->task->container);
     }
-    /* Other services have Swarm's timing, on which the pace and the rollback of their updates
-     * depend, unless they ask for checks during the start. */
-    h->checks_early = h->compose || h->start_interval_ns > 0;
+    h->checks_early = h->start_interval_ns > 0 || early_is_default(a->spec, a->task->cause);
     if (reported == NULL)
         return;
     h->failing = h->provisional = reported->unhealthy;

@@ -27,12 +27,18 @@ static void tell(struct checker *c, enum task_event_type type)
     o->on_event(o->ctx, c->entry, &ev);
 }
 
-static void try_later(struct checker *c, uint64_t took_ms)
+static struct health_log log_of(const struct task *t)
 {
-    struct health_log log = c->entry->task.container.checks;
+    struct health_log log = t->container.checks;
 
     /* Engines before 25 forget this setting. */
-    log.start_interval_ns = MAX(log.start_interval_ns, c->entry->task.health.start_interval_ns);
+    log.start_interval_ns = MAX(log.start_interval_ns, t->health.start_interval_ns);
+    return log;
+}
+
+static void try_later(struct checker *c, uint64_t took_ms)
+{
+    const struct health_log log = log_of(&c->entry->task);
     uint32_t pause_ms = early_pause_ms(&log, now_ms_of(c) - c->early->first_ms, took_ms);
 
     c->early->spent = pause_ms == 0;
@@ -160,10 +166,17 @@ static void inspected(void *ctx, const struct engine_response *r)
         early_looked(c, true);
 }
 
+uint32_t early_wait_ms(const struct task *t)
+{
+    const struct health_log log = log_of(t);
+
+    return early_first_ms(&log);
+}
+
 bool early_is_wanted(const struct task *t)
 {
     return t->health.checks_early && t->container.started_at_ns != 0 &&
-           early_helps(&t->container.checks);
+           t->container.checks.undecided && early_wait_ms(t) > 0;
 }
 
 void early_start(struct checker *c)

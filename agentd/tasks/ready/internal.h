@@ -82,6 +82,7 @@ bool ready_have_inbox(struct ready *r);
 
 /* early.c */
 bool early_is_wanted(const struct task *t);
+uint32_t early_wait_ms(const struct task *t); /* before the first attempt */
 void early_start(struct checker *c);
 void early_looked(struct checker *c, bool listens);
 void early_ended(struct checker *c, bool passed);

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "agentd/tasks/core/early.h"
 #include "common/message.h"
 
 /* Returns false while the agent is out of descriptors. A process that is gone is not looked for
@@ -151,7 +150,7 @@ static struct checker *checker_new(struct ready *r, struct task_entry *en, bool 
             &en->assignment->spec->task->container->ready_check->base);
     c->pid = en->task.container.pid;
     c->fd = c->proc_fd = -1;
-    checker_plan_next(c, early ? EARLY_FIRST_MS : 0);
+    checker_plan_next(c, early ? early_wait_ms(&en->task) : 0);
     return c;
 }
 

@@ -11,9 +11,11 @@
 
 static struct task t;
 static struct container_facts facts;
+static Skep__TaskCause cause;
 
 static void setup(void)
 {
+    cause = SKEP__TASK_CAUSE__CAUSE_CREATED;
     facts = (struct container_facts){
         .phase = CONTAINER_RUNNING,
         .id = "c1",
@@ -49,6 +51,7 @@ static enum task_op adopt(const char *settings, Skep__TaskStatus *known)
     Skep__TaskAssignment assignment = SKEP__TASK_ASSIGNMENT__INIT;
 
     task.status = known;
+    task.cause = cause;
     assignment.task = &task;
     assignment.spec = spec_service(&a, "web", "task.restart.delay=5s");
     spec_set_all(&assignment.spec->base, &a, settings);
@@ -142,6 +145,43 @@ TEST(projects_get_them_and_other_services_only_with_a_start_interval)
     ck_assert(!t.health.checks_early);
     (void)adopt("task.container.healthcheck.start_interval=1s", NULL);
     ck_assert(t.health.checks_early);
+}
+
+#define SINGLE SPEC_OF_PROJECT " replicated.replicas=1 update.monitor=5s "
+
+static const struct {
+    const char *settings;
+    bool early;
+} successors[] = {
+    { SINGLE, true },
+    { SPEC_OF_PROJECT " replicated.replicas=2", false },
+    { SINGLE "update.order=ORDER_START_FIRST", false },
+    { SINGLE "update.failure_action=FAILURE_ROLLBACK", false },
+    { SINGLE "update.monitor=6s", false },
+    { SINGLE "update.canary=1", false },
+    { SINGLE "rollback.order=ORDER_START_FIRST", false },
+    { SINGLE "update.order=ORDER_START_FIRST task.container.healthcheck.start_interval=1s", true },
+};
+
+TEST_LOOP(a_successor_waits_for_the_engine_if_its_failure_would_save_the_old_version, 0,
+          ARRAY_LEN(successors))
+{
+    (void)adopt(successors[_i].settings, NULL);
+    ck_assert(t.health.checks_early);
+    for (cause = SKEP__TASK_CAUSE__CAUSE_RESTARTED; cause <= SKEP__TASK_CAUSE__CAUSE_EVICTED;
+         cause++) {
+        (void)adopt(successors[_i].settings, NULL);
+        ck_assert_int_eq(t.health.checks_early, successors[_i].early);
+    }
+}
+
+TEST(the_first_check_waits_for_the_start_interval)
+{
+    ck_assert_uint_eq(early_first_ms(&facts.checks), 1000);
+    facts.checks.start_interval_ns = 5 * S;
+    ck_assert_uint_eq(early_first_ms(&facts.checks), 5000);
+    facts.checks.start_interval_ns = facts.checks.interval_ns;
+    ck_assert_uint_eq(early_first_ms(&facts.checks), 0);
 }
 
 TEST(a_pass_makes_the_task_run_and_holds_only_for_that_process)
