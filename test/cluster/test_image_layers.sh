@@ -41,11 +41,13 @@ check "also without a save" is_pushed
 check "more layers than the engine uploads at once" deploy three "$(printf 'COPY version /%s\n' a b c d e f)"
 says "are all sent" "layers=7/11 " sent
 check "without a save" is_pushed
+check "a return to earlier layers" deploy two "ENV A=c"
+says "sends none" "layers=0/5 " sent
 
 if is_classic; then
     check "the source loses the image" lab docker m1 rmi -f "$(told m1 '{{.Id}}')"
     check "and gets a task of it" run back "$(image_of shop_web)" m1
-    eventually 30 "which runs" shows back m1 three
+    eventually 30 "which runs" shows back m1 two
     same "on the same copy" "$(told w1 '{{.Id}}')" "$(told m1 '{{.Id}}')"
     # An agent would take a second load for its host's owner's, and keep the image when the disk is full.
     same "which the other node has not loaded again" load \

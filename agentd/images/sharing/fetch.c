@@ -255,6 +255,7 @@ static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *an
     f->source_name = xstrdup(answer->source_name);
     host_init(&r->host, s);
     r->stream = stream;
+    r->known = &s->known;
     r->reference = f->reference;
     r->engine_folder = xstrdup(images_engine_folder(s->o.images));
     r->containerd = images_in_containerd(s->o.images);

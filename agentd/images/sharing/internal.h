@@ -28,12 +28,19 @@ struct pushes {
     bool has_tags;
 };
 
+/* The layers of the engine's images by their ids, which spares a fetch one call for each image. */
+struct known_layers {
+    pthread_mutex_t lock;
+    json_t *by_id;
+};
+
 struct sharing {
     struct sharing_options o;
 
     /* fetch.c */
     struct fetch *fetches;
     uint64_t unreachable_until_ms; /* until then, pulls do not wait for other nodes */
+    struct known_layers known;     /* other threads use it */
     /* sharing.c */
     struct removal *removals;
     /* serve.c */
@@ -125,6 +132,7 @@ int stream_receive(struct transfer_stream *s, const ProtobufCMessageDescriptor *
 struct reception {
     struct host host;
     struct transfer_stream *stream;
+    struct known_layers *known;
     const char *reference;
     char *engine_folder; /* "" if unknown */
     bool containerd;     /* the engine's image store */

@@ -118,30 +118,49 @@ static bool is_nameless(const json_t *image)
            json_array_size(docker_json_get(image, "RepoDigests")) == 0;
 }
 
+/* Takes an image as the base if it shares more layers, and notes its layers. */
+static void compare_image(struct load *l, const char *id, json_t *by_id)
+{
+    json_t *image = NULL;
+
+    if (host_inspect(&l->r->host, id, &image, NULL) < 0)
+        return;
+    size_t shared = image_shared_layers(image_layers(image), image_layers(l->config));
+
+    /* containerd's store also lists an image whose layers it could not unpack. */
+    if (shared > l->present && !(l->r->containerd && is_nameless(image))) {
+        l->present = shared;
+        l->base_id = arena_strdup(&l->arena, id);
+    }
+    (void)json_object_set_new(by_id, id, json_deep_copy(image_layers(image)));
+    json_decref(image);
+}
+
 /* Finds the image that shares the most layers. An engine lists the newest images first. */
 static void find_base(struct load *l)
 {
+    struct known_layers *known = l->r->known;
     json_t *list = NULL;
 
     if (host_json(&l->r->host, "GET", "/images/json", &list, NULL) < 0)
         return;
-    for (size_t i = 0; i < MIN(json_array_size(list), (size_t)IMAGES_COMPARED_MAX) &&
-                       l->present < l->r->layer_count && !l->r->host.stop;
-         i++) {
+    json_t *by_id = json_object();
+
+    (void)pthread_mutex_lock(&known->lock);
+    for (size_t i = 0; i < MIN(json_array_size(list), (size_t)IMAGES_COMPARED_MAX); i++) {
         const char *id = docker_json_str(json_array_get(list, i), "Id");
-        json_t *image = NULL;
+        json_t *layers = json_object_get(known->by_id, id);
+        size_t at_best = layers != NULL ? image_shared_layers(layers, image_layers(l->config))
+                                        : l->r->layer_count;
 
-        if (host_inspect(&l->r->host, id, &image, NULL) < 0)
-            continue;
-        size_t shared = image_shared_layers(image_layers(image), image_layers(l->config));
-
-        /* containerd's store also lists an image whose layers it could not unpack. */
-        if (shared > l->present && !(l->r->containerd && is_nameless(image))) {
-            l->present = shared;
-            l->base_id = arena_strdup(&l->arena, id);
-        }
-        json_decref(image);
+        if (layers != NULL)
+            (void)json_object_set(by_id, id, layers);
+        if (at_best > l->present && !l->r->host.stop)
+            compare_image(l, id, by_id);
     }
+    json_decref(known->by_id);
+    known->by_id = by_id;
+    (void)pthread_mutex_unlock(&known->lock);
     json_decref(list);
 }
 

@@ -21,6 +21,7 @@ struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
 
     s->o = *o;
     (void)pthread_mutex_init(&s->pushes.lock, NULL);
+    (void)pthread_mutex_init(&s->known.lock, NULL);
     syncs_init(s);
     (void)e; /* nothing here can fail */
     return s;
@@ -48,6 +49,8 @@ void sharing_free(struct sharing *s)
         removal_free(r);
     }
     (void)pthread_mutex_destroy(&s->pushes.lock);
+    (void)pthread_mutex_destroy(&s->known.lock);
+    json_decref(s->known.by_id);
     free(s);
 }
 
