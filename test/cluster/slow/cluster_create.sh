@@ -15,7 +15,7 @@ second=${PROOF_SECOND:-debian13}
 HOSTS='root@10.78.0.1 admin@10.78.0.2 third' # only ssh's configuration knows the last
 
 order() { laptop "curl -fsS -m 20 -d '{\"item\": \"honey\"}' http://$1:8080/orders"; }
-files() { find "$MACHINES"/h[123]/up/{etc,usr,var/cache,var/lib} -type f -printf '%p %T@\n' | sort; }
+files() { find "$MACHINES"/h[123]/up -regextype egrep -regex '.*/up/(etc|usr|var/cache|var/lib)/.*' -type f -printf '%p %T@\n' | sort; }
 missing_rules() { cluster "$@" 2>&1 | grep -o 'Allow .*'; }
 
 part_checks() {
