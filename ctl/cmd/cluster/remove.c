@@ -361,7 +361,7 @@ static int cluster_remove(struct ctl *c)
 
 /* clang-format off */
 const struct cmd command_cluster_remove = {
-    .name = "cluster remove", .run = cluster_remove, ARGS(1, 1, "HOST"), .complete = "node",
+    .name = "cluster remove", .alias = "cluster rm", .run = cluster_remove, ARGS(1, 1, "HOST"), .complete = "node",
     .summary = "Remove a host from the cluster of the current context",
     .details = "HOST is a node's name, ID or address, or [USER@]HOST[:PORT] as for ssh. The command drains the node, moves its "
                "data, and uninstalls Skep. It promotes a worker or demotes another manager if that makes the number of "

@@ -103,7 +103,8 @@ make_later_package() {
 part_dead() {
     local host
     check "a later package" make_later_package
-    [ "$(holder former)" = h3 ] || check "a volume lies on the third host" ctl volume move former h3
+    check "a volume leaves a copy on h4" ctl volume move former h4
+    check "and moves to h3" ctl volume move former h3
     machine_cut h3
     eventually 60 "that manager is down" node_is h3 Down
     refuses "a manager that the majority needs is not removed" 'no majority, because h3' remove h2
@@ -116,6 +117,10 @@ part_dead() {
         same "its manager runs it" /usr/bin/managerd "$(on $host 'readlink /proc/$(pidof managerd)/exe')"
     done
     check "the removed host, which was on that list, has not joined again" has_left h1
+    on h1 ip addr add 10.78.0.3/32 dev eth0
+    refuses "a new host at the dead manager's address has to wait for its removal" "first run 'ctl cluster remove" \
+        laptop 'ctl cluster add root@10.78.0.1'
+    on h1 ip addr del 10.78.0.3/32 dev eth0
     says "a host is added beside the dead one" 'hosts: 4, managers: 3.*not ready: h3' \
         laptop "ctl cluster add $(package_options /srv/later) root@10.78.0.1"
     refuses "removing the dead one first says what is lost, and asks" 'former on h3' remove third
@@ -126,14 +131,19 @@ part_dead() {
     says "its volume stays" '^former ' volume_file h3 former
 }
 
-part_shrink() {
-    local worker
+part_refused() {
     firewall h4 'tcp dport 22 ct state new ip saddr != 10.78.0.254 reject with tcp reset;'
     refuses "a refused login does not make a node dead" 'h4 is ready, but this machine cannot log in' remove h4
     refuses "an upgrade names that node" 'h4 was not upgraded' \
         keeps_output upgrade laptop "ctl cluster upgrade $(package_options /srv/later)"
     says_not "it does not advise removing it" 'remove|node rm' cat "$MACHINES/upgrade.log"
     firewall h4
+}
+
+part_last() {
+    local worker
+    refuses "the host with the last copy of a lost volume stays" 'volume former is lost on h3' remove h4
+    check "the advice works" ctl volume failover former
     says "two hosts keep one manager" 'hosts: 2, managers: 1' remove admin@10.78.0.4
     worker=$(nodes | awk 'NF == 2 { print $1 }')
     colleague "ctl context create --force shop admin@10.78.0.${worker#h}" >/dev/null 2>&1
@@ -143,8 +153,19 @@ part_shrink() {
     refuses "a context without any node says what it has tried" '10.78.0.3: Skep is not installed' colleague 'ctl cluster upgrade'
 }
 
+# Only the playbook can find out what a host is whose managerd is stopped.
+part_stopped() {
+    local worker manager
+    worker=$(nodes | awk 'NF == 2 { print $1 }') manager=$(leader)
+    on "$worker" 'ctl swarm leave --force && systemctl stop skep-managerd' >/dev/null
+    on "$manager" systemctl stop skep-managerd
+    refuses "an upgrade starts the only manager, and misses a host that has left" "$worker was not upgraded" \
+        laptop "ctl cluster upgrade $(package_options /srv/later)"
+    check "that host has not joined again" has_left "$worker"
+}
+
 laptop_up h1 h2 h3 h4
-for part in ${PROOF_PARTS:-create colleague replace dead shrink}; do
+for part in ${PROOF_PARTS:-create colleague replace dead refused last stopped}; do
     declare -F "part_$part" >/dev/null || report 1 "there is a part named $part"
     "part_$part"
 done
