@@ -20,6 +20,7 @@ told() { lab docker "$1" image inspect -f "$2" "$(tag)"; }
 steps() { lab docker "$1" history --no-trunc --format '{{.CreatedAt}} {{.CreatedBy}} {{.Size}}' "$(tag)"; }
 # is_pushed: only the layers from a push come with this comment.
 is_pushed() { [ "$(told w1 '{{.Comment}}')" = "Skep's copy of $(told m1 '{{.Id}}')" ] || ! is_classic; }
+restart_agent() { lab stop "$1" agentd && env "${@:2}" lab start "$1" agentd && lab settle; }
 sent() { fetched w1 "$(image_of shop_web)" | tail -n 1; }
 
 echo "between nodes"
@@ -61,6 +62,10 @@ if is_classic; then
     check "the rule goes" lab exec m1 nft delete table inet cut
 fi
 
+check "a tag as a killed agent leaves it" lab docker m1 tag large 127.0.0.1:40000/skep-export
+check "the agent starts again" restart_agent m1
+eventually 10 "and removes it" lacks skep-export lab docker m1 images
+
 echo "from a laptop"
 credential=$(lab exec m1 sh -ec 'ctl user create -o /run/ann ann >/dev/null 2>&1; cat /run/ann/credential')
 # push_below KILOBYTES: the laptop pushes app:1, and sends less than that.
@@ -79,7 +84,6 @@ eventually 30 "runs" shows app w1 two
 
 echo "agents of the latest release"
 needs_release "$LATEST_RELEASE"
-restart_agent() { lab stop "$1" agentd && env "${@:2}" lab start "$1" agentd && lab settle; }
 check "the target is old" restart_agent w1 "SKEP_BUILD_w1=$old"
 check "a change" deploy five
 says "sends one layer" "layers=1/5 " sent

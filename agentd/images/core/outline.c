@@ -12,6 +12,7 @@ enum {
     PUSH_IMAGE_BYTES_MIN = 16 << 20, /* a smaller image is saved as quickly as a push starts */
     /* A push compresses, at a fifth of the speed of a save, and works on other layers meanwhile. */
     PUSH_SHARE = 16,
+    START_INTERVAL_VERSION = 144,
 };
 
 static json_int_t number(const json_t *o, const char *key)
@@ -106,6 +107,13 @@ char *outline_config(const json_t *image, const json_t *history)
     ASSERT(text != NULL);
     json_decref(config);
     return text;
+}
+
+bool outline_is_complete(const json_t *image, unsigned api_version)
+{
+    const json_t *check = json_object_get(json_object_get(image, "Config"), "Healthcheck");
+
+    return api_version >= START_INTERVAL_VERSION || json_object_size(check) == 0;
 }
 
 bool outline_favors_push(const json_t *image, const json_t *history, size_t first_layer)

@@ -10,10 +10,13 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-/* Both take the answers to GET /images/ID/json and /images/ID/history. The history may be NULL. */
+/* These take the answers to GET /images/ID/json and /images/ID/history. The history may be NULL. */
 
 /* Returns a text to be freed. */
 char *outline_config(const json_t *image, const json_t *history);
+/* Returns false if the image may have a setting that this engine keeps but does not tell: a health
+ * check's StartInterval, before version 25. The digest would not show that loss. */
+bool outline_is_complete(const json_t *image, unsigned api_version);
 /* Returns whether the layers from first_layer on are so small a part of the image that the engine
  * pushes them sooner than it saves all. */
 bool outline_favors_push(const json_t *image, const json_t *history, size_t first_layer);

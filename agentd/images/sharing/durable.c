@@ -178,6 +178,7 @@ static void run(void *ctx, struct job *job)
         buf_replace_file(r->host.state_dir, RECORD, buf_str(&now), &e) < 0)
         log_debug("images.sync", "error=\"%s\"", e.message);
     free(u.paths);
+    export_tidy(&r->host, &r->s->pushes); /* a tag that is left would keep its layers for ever */
 }
 
 /* ---- on the loop ---- */

@@ -19,7 +19,12 @@
 /* {"reference":["127.0.0.1:PORT/skep-export"]}, with a star for the port */
 #define TAG_FILTER "%7B%22reference%22:%5B%22" TAG_PREFIX "*/" SINK_REPOSITORY "%22%5D%7D"
 
-enum { PUSH_PAUSE_MS = 10 * 60 * 1000 };
+enum {
+    PUSH_PAUSE_MS = 10 * 60 * 1000,
+    /* A push may take this much longer than a slow save of the whole image. */
+    PUSH_EXTRA_MS = 15 * 1000,
+    SAVE_BYTES_PER_MS = 50 * 1000,
+};
 
 int export_init(struct export *x, const struct host *h, const char *image, struct err *e)
 {
@@ -39,38 +44,43 @@ int export_init(struct export *x, const struct host *h, const char *image, struc
     return rc;
 }
 
-/* Also removes the tags that an agent has left when it was killed during a push. */
-static void remove_tags(const struct host *h)
+bool export_owns_tag(const char *tag)
+{
+    if (strncmp(tag, TAG_PREFIX, strlen(TAG_PREFIX)) != 0)
+        return false;
+    const char *port = tag + strlen(TAG_PREFIX);
+
+    return strcmp(port + strspn(port, "0123456789"), TAG_SUFFIX) == 0;
+}
+
+/* Returns whether all are gone. */
+static bool remove_tags(const struct host *h)
 {
     json_t *list = NULL;
+    bool gone = host_json(h, "GET", "/images/json?filters=" TAG_FILTER, &list, NULL) == 0;
 
-    if (host_json(h, "GET", "/images/json?filters=" TAG_FILTER, &list, NULL) < 0)
-        return;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *tags = docker_json_get(json_array_get(list, i), "RepoTags");
 
         for (size_t k = 0; k < json_array_size(tags); k++) {
             const char *tag = json_string_value(json_array_get(tags, k));
 
-            if (tag == NULL || strncmp(tag, TAG_PREFIX, strlen(TAG_PREFIX)) != 0 ||
-                strcmp(tag + strcspn(tag, "/"), TAG_SUFFIX) != 0)
+            if (tag == NULL || !export_owns_tag(tag))
                 continue;
             CLEANUP_FREE char *path = xasprintf("/images/%s?noprune=1", tag);
-            int rc = host_json(h, "DELETE", path, NULL, NULL);
 
-            (void)rc; /* the next push tries again */
+            gone &= host_json(h, "DELETE", path, NULL, NULL) == 0;
         }
     }
     json_decref(list);
+    return gone;
 }
 
 void export_tidy(const struct host *h, struct pushes *pushes)
 {
     if (pthread_mutex_trylock(&pushes->lock) != 0)
         return; /* the owner of that push comes here later */
-    if (pushes->has_tags)
-        remove_tags(h);
-    pushes->has_tags = false;
+    pushes->has_tags = pushes->has_tags && !remove_tags(h);
     (void)pthread_mutex_unlock(&pushes->lock);
 }
 
@@ -105,11 +115,13 @@ static int push_layers(struct export *x, const struct host *h, const json_t *ima
     char id[IMAGE_LOADED_BYTES_MAX];
     int rc = host_load_layers(h, image_layers(image), tag, id, e);
     CLEANUP_CLOSE int push = rc < 0 ? rc : start_push(h, tag, e);
+    uint64_t size = (uint64_t)docker_json_int(image, "Size");
     const struct sink_options o = { .host = h,
                                     .listener = listener,
                                     .push = push,
                                     .layers = image_layers(image),
-                                    .bytes_max = (uint64_t)docker_json_int(image, "Size") };
+                                    .bytes_max = size,
+                                    .limit_ms = PUSH_EXTRA_MS + size / SAVE_BYTES_PER_MS };
 
     return push < 0 ? push : sink_take(&o, x, e);
 }
@@ -130,6 +142,8 @@ static int push_in_turn(struct export *x, const struct upper_layers *u, struct e
 
 int export_init_upper(struct export *x, const struct upper_layers *u, struct err *e)
 {
+    if (!outline_is_complete(u->image, u->host->api_version))
+        return -ERR_UNSUPPORTED;
     CLEANUP_FREE char *path = xasprintf("/images/%s/history", docker_json_str(u->image, "Id"));
     json_t *history = NULL;
     int rc = host_json(u->host, "GET", path, &history, e);

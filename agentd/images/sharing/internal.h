@@ -25,7 +25,7 @@ enum {
 struct pushes {
     pthread_mutex_t lock;
     uint64_t paused_until_ms;
-    bool has_tags;
+    bool has_tags; /* the engine may have some, also from an agent that was killed */
 };
 
 /* The layers of the engine's images by their ids, which spares a fetch one call for each image. */
@@ -98,6 +98,8 @@ struct upper_layers {
 int export_init_upper(struct export *x, const struct upper_layers *u, struct err *e) MUST_CHECK;
 /* Removes what that has left in the engine, also after a failure. No target need wait for this. */
 void export_tidy(const struct host *h, struct pushes *pushes);
+/* Returns whether a tag is one of those. Its image is of no value. */
+bool export_owns_tag(const char *tag);
 
 /* ---- sink.c: a registry for one push; any thread ---- */
 
@@ -112,6 +114,7 @@ struct sink_options {
     int push;             /* the call to the engine, which is shut down at the end */
     const json_t *layers; /* the digests of all layers */
     uint64_t bytes_max;   /* that are read and written */
+    uint64_t limit_ms;
 };
 /* Gives x a file with its layers from x->first_layer on. */
 int sink_take(const struct sink_options *o, struct export *x, struct err *e) MUST_CHECK;

@@ -160,7 +160,7 @@ static enum verdict examine(struct repair *r, const char *id, const json_t *laye
 struct names {
     const char *own, *of_cluster; /* one of each kind, or NULL */
     const char *shown;
-    bool has_source; /* a registry or another node has the image */
+    bool has_source; /* a registry or another node has the image, or nobody needs it */
 };
 
 static struct names names_of(struct repair *r, const char *id)
@@ -175,7 +175,8 @@ static struct names names_of(struct repair *r, const char *id)
         {
             if (!json_is_string(image) || strcmp(json_string_value(image), wanted) != 0)
                 continue;
-            n.has_source |= strchr(name, '@') != NULL || json_object_get(r->u->fetched, name);
+            n.has_source |= strchr(name, '@') != NULL || json_object_get(r->u->fetched, name) ||
+                            export_owns_tag(name);
             if (strncmp(name, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) == 0)
                 n.of_cluster = arena_strdup(&r->arena, name);
             else if (n.own == NULL || strchr(name, '@') == NULL)

@@ -20,6 +20,7 @@ struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
     struct sharing *s = xcalloc(1, sizeof(*s));
 
     s->o = *o;
+    s->pushes.has_tags = true;
     (void)pthread_mutex_init(&s->pushes.lock, NULL);
     (void)pthread_mutex_init(&s->known.lock, NULL);
     syncs_init(s);

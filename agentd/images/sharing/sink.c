@@ -1,6 +1,7 @@
 /* Takes layers from the engine's push, as a registry on a loopback port. It gives nothing out, and
- * keeps only uploads that have the digest of a wanted layer, so other local users gain nothing by
- * connecting. The engine pushes the upper layers first, and the rest is not waited for. */
+ * keeps only uploads that have the digest of a wanted layer, so other local users can at most
+ * cause a save, after a limited time. The engine pushes the upper layers first, and the rest is not
+ * waited for. */
 #include "agentd/images/sharing/internal.h"
 
 #include <arpa/inet.h>
@@ -26,9 +27,7 @@ enum {
     REQUEST_LINE_BYTES_MAX = 1024,
     BLOCK_BYTES = 32 << 10,
     POLL_MS = 200,
-    /* The push is given up when it falls so far behind this speed. */
-    BEHIND_MS_MAX = 5000,
-    BYTES_PER_MS_MIN = 1000,
+    SILENCE_MS_MAX = 5000,
     GZIP_WINDOW = MAX_WBITS + 16,
 };
 
@@ -39,6 +38,7 @@ struct request {
     char line[REQUEST_LINE_BYTES_MAX];
     size_t line_size;
     bool has_line;
+    bool ignored;            /* it gets no answer */
     struct http_answer rest; /* after their first lines, requests and answers look the same */
     struct sha256 *hash;     /* set for an upload, like the following */
     z_stream gzip;
@@ -51,7 +51,8 @@ struct sink {
     struct export *x;
     struct request *requests[REQUESTS_MAX];
     size_t upload_count, missing;
-    uint64_t bytes;       /* that were read or written */
+    uint64_t bytes; /* that were read or written */
+    uint64_t heard_ms;
     struct buf committed; /* the digests by which the engine has named its uploads */
     int rc;
     struct err *e;
@@ -79,6 +80,7 @@ int sink_listen(uint16_t *ret_port, struct err *e)
 static void count_bytes(struct sink *s, size_t size)
 {
     s->bytes += size;
+    s->heard_ms = clock_now_ms();
     if (s->rc == 0 && s->bytes > s->o->bytes_max)
         s->rc = err_set(s->e, ERR_TOO_BIG, "the layers are larger than expected");
 }
@@ -125,9 +127,11 @@ static void begin_upload(struct request *r)
             err_set(s->e, ERR_TOO_BIG, "the engine has pushed more than %d layers", UPLOADS_MAX);
 }
 
-static void end_upload(struct request *r)
+/* Returns whether it is a wanted layer. */
+static bool end_upload(struct request *r)
 {
     struct sink *s = r->sink;
+    bool is_wanted = false;
     uint8_t digest[SHA256_BYTES];
     char name[sizeof("sha256:") + IMAGE_HEX_CHARS] = "sha256:";
 
@@ -136,12 +140,13 @@ static void end_upload(struct request *r)
     for (size_t i = s->x->first_layer; i < s->x->layer_count; i++) {
         const char *wanted = json_string_value(json_array_get(s->o->layers, i));
 
-        if (r->part.size > 0 && s->x->layers[i].size == 0 && wanted != NULL &&
-            strcmp(wanted, name) == 0) {
-            s->x->layers[i] = r->part;
-            s->missing--;
-        }
+        if (r->part.size == 0 || wanted == NULL || strcmp(wanted, name) != 0)
+            continue;
+        is_wanted = true;
+        s->missing -= s->x->layers[i].size == 0;
+        s->x->layers[i] = r->part;
     }
+    return is_wanted;
 }
 
 /* ---- requests ---- */
@@ -232,7 +237,11 @@ static bool read_request(struct request *r)
     if (rc < 0)
         r->line[0] = '\0';
     else if (r->hash != NULL)
-        end_upload(r);
+        r->ignored = !end_upload(r);
+    /* After an answer the engine would pack the next lower layer, and add this port to a list that
+     * it keeps for each layer and never shortens. */
+    if (r->ignored)
+        return true;
     if (r->sink->missing > 0)
         answer(r);
     return false;
@@ -312,15 +321,18 @@ int sink_take(const struct sink_options *o, struct export *x, struct err *e)
                       .x = x,
                       .missing = x->layer_count - x->first_layer,
                       .committed = BUF_INIT((size_t)UPLOADS_MAX * (IMAGE_HEX_CHARS + 1)),
+                      .heard_ms = clock_now_ms(),
                       .e = e };
-    uint64_t began_ms = clock_now_ms();
+    uint64_t until_ms = s.heard_ms + o->limit_ms;
 
     s.rc = export_spool_open(&s.spool, o->host->state_dir, e);
     x->fd = s.spool.fd;
     while (s.rc == 0 && s.missing > 0) {
         if (o->host->stop)
             s.rc = err_set(e, ERR_CANCELED, "the agent stops");
-        else if (clock_now_ms() > began_ms + BEHIND_MS_MAX + s.bytes / BYTES_PER_MS_MIN)
+        else if (clock_now_ms() > s.heard_ms + SILENCE_MS_MAX)
+            s.rc = err_set(e, ERR_TIMEOUT, "the engine's push sends nothing");
+        else if (clock_now_ms() > until_ms)
             s.rc = err_set(e, ERR_TIMEOUT, "the engine's push is too slow");
         else
             take_turn(&s);

@@ -65,6 +65,17 @@ TEST(a_copy_of_a_copy_is_the_same_and_names_the_original)
     json_decref(image);
 }
 
+TEST(an_old_engine_may_hide_a_part_of_a_health_check)
+{
+    json_t *image = make_image(9);
+
+    ck_assert(outline_is_complete(image, 144));
+    ck_assert(!outline_is_complete(image, 143));
+    ck_assert_int_eq(json_object_del(json_object_get(image, "Config"), "Healthcheck"), 0);
+    ck_assert(outline_is_complete(image, 141));
+    json_decref(image);
+}
+
 enum { MB = 1 << 20 };
 static const struct {
     json_int_t base_mb, copy_mb;

@@ -40,6 +40,7 @@ static void push_init(struct push *p)
         .push = pair[1],
         .layers = json_pack("[ssss]", "sha256:low", "sha256:" ABC, "sha256:" A, "sha256:" ABC),
         .bytes_max = 100000,
+        .limit_ms = 60000,
     };
     ck_assert_int_ge(p->o.listener, 0);
 }
@@ -68,7 +69,7 @@ static int request(struct push *p, const char *text)
     return fd;
 }
 
-static void upload(struct push *p, const char *layer, size_t size)
+static int upload(struct push *p, const char *layer, size_t size)
 {
     uint8_t packed[2048];
     z_stream z = { .next_in = (const Bytef *)layer,
@@ -85,6 +86,7 @@ static void upload(struct push *p, const char *layer, size_t size)
     ck_assert(fd_send_all(fd, packed, z.total_out));
     ck_assert_int_gt(dprintf(fd, "\r\n0\r\n\r\n"), 0);
     (void)deflateEnd(&z);
+    return fd;
 }
 
 static void assert_status(int fd, const char *want)
@@ -107,8 +109,8 @@ TEST(the_wanted_layers_are_found_by_their_content)
     int known = request(&p, "HEAD /v2/x/blobs/sha256:" A " HTTP/1.1\r\nHost: x\r\n\r\n");
 
     (void)request(&p, "PATCH / HTTP/1.1\r\nContent-Length: 999\r\n\r\nno gzip, and no end");
-    upload(&p, "a", 1);
-    upload(&p, "abd", 3);
+    int wanted = upload(&p, "a", 1), lower = upload(&p, "abd", 3);
+
     upload(&p, "abc", 3);
     ck_assert_msg(sink_take(&p.o, &p.x, &p.e) == 0, "%s", p.e.message);
     for (size_t i = 0; i < ARRAY_LEN(want); i++) {
@@ -122,6 +124,8 @@ TEST(the_wanted_layers_are_found_by_their_content)
     assert_status(unknown, "404");
     assert_status(put, "201");
     assert_status(known, "200");
+    assert_status(wanted, "202");
+    ck_assert_int_eq(fd_read(lower, &p.port, 1), 0);
     ck_assert_int_eq(fd_read(p.engine, &p.port, 1), 0); /* the push was ended */
     push_deinit(&p);
 }
@@ -136,6 +140,30 @@ TEST(an_upload_cannot_fill_the_disk)
     ck_assert_int_eq(sink_take(&p.o, &p.x, &p.e), -ERR_TOO_BIG);
     ck_assert_int_le(lseek(p.x.fd, 0, SEEK_END), p.o.bytes_max);
     push_deinit(&p);
+}
+
+TEST(a_push_has_a_time_limit)
+{
+    struct push p;
+
+    push_init(&p);
+    p.o.limit_ms = 10;
+    upload(&p, "a", 1);
+    ck_assert_int_eq(sink_take(&p.o, &p.x, &p.e), -ERR_TIMEOUT);
+    ck_assert_str_eq(p.e.message, "the engine's push is too slow");
+    push_deinit(&p);
+}
+
+TEST(tags_are_remembered_until_the_engine_has_removed_them)
+{
+    const struct host h = { .engine_socket = "/dev/null/none" };
+    struct pushes pushes = { .lock = PTHREAD_MUTEX_INITIALIZER, .has_tags = true };
+
+    export_tidy(&h, &pushes);
+    ck_assert(pushes.has_tags);
+    ck_assert(export_owns_tag("127.0.0.1:40000/skep-export:latest"));
+    ck_assert(!export_owns_tag("127.0.0.1:5000/shop:latest"));
+    ck_assert(!export_owns_tag("example.org:5000/skep-export:latest"));
 }
 
 TEST(a_failed_push_gives_its_reason)
