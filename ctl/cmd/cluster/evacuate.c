@@ -1,6 +1,7 @@
 #include "ctl/cmd/cluster/evacuate.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "common/model/node.h"
 #include "ctl/cmd/cluster/removal.h"
@@ -16,7 +17,7 @@
 #include "ctl/watch/watch.h"
 #include "proto/volume_moves.pb-c.h"
 
-enum { LOOK_MS = 500, COPY_START_MS = 20 * 1000 };
+enum { LOOK_MS = 500, COPY_START_MS = 20 * 1000, NEED_MS = 60 * 1000 };
 
 static int read_view(struct context *c, const char *node_id, struct removal_view *ret,
                      struct err *e)
@@ -91,6 +92,12 @@ static int foresee_drain(struct ctl *c, const char *node_id, struct strings *obs
         rc = lost_files_warn(ctl_context(c), d.plan, warnings, e);
     for (size_t i = 0; i < json_array_size(warnings); i++)
         (void)fprintf(c->err, "Warning: %s\n", json_string_value(json_array_get(warnings, i)));
+    /* Unlike a drain, a removal deletes the former containers. */
+    if (rc == 0 && json_array_size(warnings) > 0 && isatty(STDIN_FILENO) &&
+        !flags_bool(c->flags, "force") &&
+        !user_confirms(
+            c, "These files are deleted, unless you save them with 'ctl compose cp'. Go on?"))
+        return err_set(e, ERR_PRECONDITION, "Nothing was changed.");
     return rc;
 }
 
@@ -105,6 +112,29 @@ static int find_obstacles(struct ctl *c, const char *node_id, struct strings *re
     if (ret->count == 0)
         *ret = removal_last_copies(&c->arena, &v);
     return ret->count == 0 ? foresee_drain(c, node_id, ret, e) : 0;
+}
+
+void evacuate_tell_backups(struct ctl *c, const struct roster_node *n,
+                           const struct roster_host *host)
+{
+    struct objects found = { 0 };
+    struct err e = { 0 };
+
+    /* Older managers do not know the kind. */
+    if (object_list(ctl_context(c), SKEP__KIND__KIND_BACKUP_REPOSITORY, NULL, &found, &e) < 0 ||
+        found.count == 0 || found.items[0]->object_case != SKEP__OBJECT__OBJECT_BACKUP_REPOSITORY)
+        return;
+    const Skep__BackupAccess *access = found.items[0]->backup_repository->access;
+    const char *names[] = { n->name, n->address, host != NULL ? host->ssh.host : "" };
+    bool here = false;
+
+    for (size_t i = 0; access != NULL && i < ARRAY_LEN(names); i++)
+        here |= removal_hosts_repository(access->repository, names[i]);
+    if (here)
+        (void)fprintf(c->err,
+                      "Warning: the backup repository is on %s. Before you give that host up, copy "
+                      "the repository, and name the copy with 'ctl backup configure'.\n",
+                      n->name);
 }
 
 int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data)
@@ -216,7 +246,6 @@ static int look_at_volumes(struct watch *w, struct context *scratch, struct err 
     return rc;
 }
 
-/* Fails if a mirror is still in use there. */
 static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct err *e)
 {
     struct strings names = { 0 };
@@ -226,15 +255,9 @@ static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct er
     for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
         const Skep__Volume *v = view.volumes.items[i]->volume;
 
-        if (!volume_is_whole(view.volumes.items[i]) || v->missing ||
-            strcmp(v->holder->node_id, n->id.s) != 0)
-            continue;
-        if (v->mirror_id[0] != '\0')
-            return err_set(e, ERR_PRECONDITION,
-                           "the mirror of volume %.40s is still active on %.40s; move it with 'ctl "
-                           "volume move'",
-                           v->spec->annotations->name, n->name);
-        strings_add(&c->arena, &names, v->spec->annotations->name);
+        if (volume_is_whole(view.volumes.items[i]) && !v->missing &&
+            strcmp(v->holder->node_id, n->id.s) == 0)
+            strings_add(&c->arena, &names, v->spec->annotations->name);
     }
     if (names.count > 0)
         (void)fprintf(c->out,
@@ -242,6 +265,56 @@ static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct er
                       "service: %s\n",
                       n->name, strings_join(&c->arena, &names, ", "));
     return rc;
+}
+
+static int look_at_needs(struct watch *w, struct context *scratch, struct err *e)
+{
+    const struct roster_node *n = w->ctx;
+    Skep__Cluster *cluster = NULL;
+    struct removal_view view;
+    int rc = read_view(scratch, n->id.s, &view, e);
+
+    if (rc == 0)
+        rc = cluster_get(scratch, &cluster, e);
+    if (rc < 0)
+        return rc;
+    const char *need = removal_need(scratch->arena, &view, cluster);
+
+    w->done = need == NULL || w->overdue;
+    if (need != NULL && w->overdue)
+        return err_set(e, ERR_PRECONDITION, "%.40s is still needed. %s", n->name, need);
+    return 0;
+}
+
+/* A floating address takes a moment to move, and nodes take one to return after an election. */
+static int await_no_need(struct ctl *c, const struct roster_node *n, struct err *e)
+{
+    struct roster_node node = *n;
+    struct watch w = { .look = look_at_needs,
+                       .ctx = &node,
+                       .pause_ms = LOOK_MS,
+                       .deadline_ms = client_now_ms(c->client) + NEED_MS };
+    int rc = watch_run(ctl_context(c), &w, e);
+
+    return rc == WATCH_TIMED_OUT ? err_set(e, ERR_TIMEOUT, "the managers do not answer") : rc;
+}
+
+static int tell_state(struct ctl *c, const struct roster_node *n, int status)
+{
+    if (status != 0)
+        (void)fprintf(c->err,
+                      "%s stays in the cluster, drained. Repeat this command to continue, or run "
+                      "'ctl node update --availability active %s'.\n",
+                      n->name, n->id.s);
+    return status;
+}
+
+int evacuate_verify(struct ctl *c, const struct roster_node *n)
+{
+    struct err e = { 0 };
+    int rc = await_no_need(c, n, &e);
+
+    return rc < 0 ? tell_state(c, n, ctl_error(c, rc, &e)) : 0;
 }
 
 int evacuate_node(struct ctl *c, const struct roster_node *n)
@@ -269,15 +342,12 @@ int evacuate_node(struct ctl *c, const struct roster_node *n)
         if (rc == 0)
             rc = image_hand_over(ctl_context(c), n->id.s, &e);
         if (rc == 0)
+            rc = await_no_need(c, n, &e);
+        if (rc == 0)
             rc = tell_what_stays(c, n, &e);
         status = rc < 0 ? ctl_error(c, rc, &e) : 0;
     }
-    if (status != 0)
-        (void)fprintf(c->err,
-                      "%s stays in the cluster, drained. Repeat this command to continue, or run "
-                      "'ctl node update --availability active %s'.\n",
-                      n->name, n->id.s);
-    return status;
+    return tell_state(c, n, status);
 }
 
 /* ---- second copies ---- */

@@ -9,6 +9,11 @@
 /* Drains a node that is ready, and moves the volumes and images that a drain leaves. It changes
  * nothing if it foresees that data or tasks cannot move. */
 int evacuate_node(struct ctl *c, const struct roster_node *n);
+/* Fails if the cluster keeps needing a node that has been emptied, as after the loss of another. */
+int evacuate_verify(struct ctl *c, const struct roster_node *n);
+/* Warns if the backups are on the node's host. `host` may be NULL. */
+void evacuate_tell_backups(struct ctl *c, const struct roster_node *n,
+                           const struct roster_host *host);
 /* Prints what is lost with a node that is down, and tells whether a service's data is among it. */
 int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data);
 /* Waits until the mirrors and standby copies that a removed node had are on other nodes. Warns of

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/fd.h"
@@ -15,6 +16,7 @@
 
 /* Has a URL and a node's ID in each line. Earlier releases read only LOOKUP_FILE_HOSTS. */
 #define FILE_IDS "node-ids"
+#define FILE_VISIT "visit.ini"
 
 enum {
     LIST_BYTES_MAX = 1 << 20,
@@ -204,6 +206,53 @@ static int visit(struct arena *a, struct roster_host *h, struct err *e)
     return 0;
 }
 
+static const char *inventory_line(struct arena *a, const struct roster_host *h)
+{
+    const char *line = arena_printf(a, "%s ansible_host=%s", h->name, h->ssh.host);
+
+    if (h->ssh.user != NULL)
+        line = arena_printf(a, "%s ansible_user=%s", line, h->ssh.user);
+    if (h->ssh.port != NULL)
+        line = arena_printf(a, "%s ansible_port=%s", line, h->ssh.port);
+    if (h->jump != NULL)
+        line = arena_printf(a, "%s ansible_ssh_common_args=-oProxyJump=%s", line, h->jump);
+    return line;
+}
+
+/* A key, a port or a jump host may be set only in host_vars/, group_vars/ or ansible.cfg. After a
+ * failure, the host keeps the error of ssh. */
+static void visit_with_ansible(const struct lookup *l, struct roster_host *h)
+{
+    struct arena *a = &l->c->arena;
+    const char *inventory = arena_printf(a, "%s/" FILE_VISIT, l->folder);
+    /* Ansible would take the question's braces for a template. */
+    const char *script =
+        base64_encode(a, roster_question, strlen(roster_question), BASE64_STANDARD);
+    const char *const argv[] = { "env",
+                                 "LC_ALL=C.UTF-8",
+                                 "ANSIBLE_LOAD_CALLBACK_PLUGINS=false",
+                                 "ANSIBLE_NOCOLOR=true",
+                                 "ANSIBLE_SSH_CONTROL_PATH=none",
+                                 "ansible",
+                                 arena_printf(a, "--inventory=%s", inventory),
+                                 "--module-name=raw",
+                                 arena_printf(a, "--args=echo %s | base64 -d | sh", script),
+                                 "skep",
+                                 NULL };
+    CLEANUP_BUF struct buf output = BUF_INIT(ANSWER_BYTES_MAX);
+    const struct spawn s = { .argv = argv, .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_NULL } };
+    const struct spawn_watch w = { .deadline_ms = clock_now_ms() + VISIT_MS, .output = &output };
+    struct child ansible;
+    struct err e = { 0 };
+
+    if (buf_replace_file(l->folder, FILE_VISIT,
+                         arena_printf(a, "[skep]\n%s\n", inventory_line(a, h)), &e) == 0 &&
+        spawn_run(&s, &w, &ansible, &e) == 0)
+        roster_note_answer(a, h, buf_str(&output));
+    (void)unlink(inventory);
+    h->needs_ansible = h->answer != ROSTER_NO_LOGIN;
+}
+
 int lookup_visit(struct lookup *l, struct err *e)
 {
     struct roster_host *h;
@@ -211,6 +260,8 @@ int lookup_visit(struct lookup *l, struct err *e)
 
     while (rc == 0 && (h = roster_next_visit(&l->roster)) != NULL) {
         rc = visit(&l->c->arena, h, e);
+        if (rc == 0 && h->answer == ROSTER_NO_LOGIN && (h->cached || h->named))
+            visit_with_ansible(l, h);
         if (rc == 0 && h->answer == ROSTER_NO_LOGIN)
             (void)fprintf(l->c->out, "  No login at %s%s%s\n", h->url,
                           h->jump != NULL ? " through " : "", h->jump != NULL ? h->jump : "");
@@ -309,7 +360,8 @@ int lookup_find_nodes(struct lookup *l, struct err *e)
     for (size_t i = 0; i < r->host_count; i++) {
         const struct roster_host *h = r->hosts[i];
 
-        if ((h->is_manager || h->answer == ROSTER_SILENT) && roster_is_trusted(h))
+        if ((h->is_manager || h->answer == ROSTER_SILENT) && roster_is_trusted(h) &&
+            roster_is_direct(h))
             strings_add(r->arena, &urls, h->url);
     }
     if (urls.count == 0)
@@ -342,6 +394,10 @@ int lookup_fail(const struct lookup *l, const struct err *e)
         if (roster_is_trusted(h) && !h->is_manager)
             (void)fprintf(l->c->err, "  %s: %s\n", h->url,
                           h->answer == ROSTER_NO_LOGIN ? h->error : answers[h->answer]);
+        else if (h->needs_ansible)
+            (void)fprintf(l->c->err,
+                          "  %s: only Ansible can log in; put its settings in ~/.ssh/config\n",
+                          h->url);
     }
     (void)fprintf(l->c->err,
                   "If the cluster has other managers now, name one with 'ctl context create "
@@ -360,19 +416,6 @@ void lookup_include(const struct lookup *l, struct lookup_run *run, struct roste
             return;
     }
     LIST_ADD(&l->c->arena, run->host_count, run->hosts, h);
-}
-
-static const char *inventory_line(struct arena *a, const struct roster_host *h)
-{
-    const char *line = arena_printf(a, "%s ansible_host=%s", h->name, h->ssh.host);
-
-    if (h->ssh.user != NULL)
-        line = arena_printf(a, "%s ansible_user=%s", line, h->ssh.user);
-    if (h->ssh.port != NULL)
-        line = arena_printf(a, "%s ansible_port=%s", line, h->ssh.port);
-    if (h->jump != NULL)
-        line = arena_printf(a, "%s ansible_ssh_common_args=-oProxyJump=%s", line, h->jump);
-    return line;
 }
 
 int lookup_play(const struct lookup *l, const struct lookup_run *run, struct err *e)

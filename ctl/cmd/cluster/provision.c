@@ -137,7 +137,8 @@ static int include_nodes(struct provision *p, struct err *e)
 
         if (rc < 0)
             return rc;
-        if (h != NULL && (p->upgrades || !n->down || h->named)) {
+        /* A manager whose agentd is switched off is down, and may be the only one. */
+        if (h != NULL && (p->upgrades || !n->down || h->named || (n->manager && !n->unreachable))) {
             lookup_include(&p->lookup, &p->run, h);
             json_object_set_new(json_object_get(told, "ids"), h->name, json_string(n->id.s));
             continue;

@@ -4,6 +4,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
+#include "ctl/ops/floating.h"
 #include "ctl/ops/mirror_view.h"
 
 /* ---- the managers ---- */
@@ -16,9 +17,7 @@ static bool is_alive(const struct roster_node *n)
 /* Tells whether a context can name the node. */
 static bool is_direct(const struct roster *r, const struct roster_node *n)
 {
-    const struct roster_host *h = roster_host_of(r, n);
-
-    return h != NULL && h->jump == NULL;
+    return roster_is_direct(roster_host_of(r, n));
 }
 
 /* The newest worker is usually the one that was added as the replacement. */
@@ -188,7 +187,7 @@ struct strings removal_last_copies(struct arena *a, const struct removal_view *v
         const Skep__MirrorSide *active = mirror_active_side(m);
 
         if (!m->removing && m->formatted && mirror_side_on(m, v->node_id) != NULL &&
-            (active == NULL || !active->whole ||
+            (m->in_doubt || active == NULL || !active->whole ||
              !node_is_ready(objects_node(nodes, active->node_id))))
             strings_add(a, &found,
                         arena_printf(a,
@@ -199,12 +198,27 @@ struct strings removal_last_copies(struct arena *a, const struct removal_view *v
     return found;
 }
 
+static bool is_of_global_service(const struct removal_view *v, const Skep__Volume *volume)
+{
+    for (size_t i = 0; i < v->cluster.services.count; i++) {
+        const Skep__Service *s = v->cluster.services.items[i]->service;
+        const struct volume_view own = { .services = { .items = &v->cluster.services.items[i],
+                                                       .count = 1 } };
+
+        if (s->spec != NULL &&
+            (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
+             s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB) &&
+            volume_view_is_mounted(&own, volume))
+            return true;
+    }
+    return false;
+}
+
 bool removal_is_left_over(const struct removal_view *v, const Skep__Object *o)
 {
     const Skep__Volume *volume = o->volume;
 
-    if (!volume_is_whole(o) || strcmp(volume->holder->node_id, v->node_id) != 0 ||
-        volume->missing || volume_view_is_mounted(&v->cluster, volume))
+    if (!volume_is_whole(o) || strcmp(volume->holder->node_id, v->node_id) != 0 || volume->missing)
         return false;
     if (volume->mirror_id[0] != '\0')
         return true;
@@ -216,5 +230,44 @@ bool removal_is_left_over(const struct removal_view *v, const Skep__Object *o)
             strcmp(other->spec->annotations->name, volume->spec->annotations->name) == 0)
             return false;
     }
-    return volume->n_claims > 0 && !volume->anonymous;
+    return volume->n_claims > 0 && !volume->anonymous && !is_of_global_service(v, volume);
+}
+
+const char *removal_need(struct arena *a, const struct removal_view *v,
+                         const Skep__Cluster *cluster)
+{
+    const struct strings copies = removal_last_copies(a, v);
+
+    if (copies.count > 0)
+        return copies.items[0];
+    for (size_t i = 0; i < v->volumes.count; i++) {
+        if (removal_is_left_over(v, v->volumes.items[i]))
+            return arena_printf(a, "The volume %s is on this host.",
+                                v->volumes.items[i]->volume->spec->annotations->name);
+    }
+    for (size_t i = 0; i < cluster->n_floating; i++) {
+        const Skep__FloatingAddress *f = cluster->floating[i];
+
+        if (strcmp(f->node_id, v->node_id) == 0 ||
+            (strcmp(f->former_node_id, v->node_id) == 0 && !f->arrived))
+            return arena_printf(a, "The floating address %s. See 'ctl status'.",
+                                floating_text(a, f));
+    }
+    return node_is_drained(objects_node(&v->cluster.nodes, v->node_id))
+               ? NULL
+               : "Its drain was called off.";
+}
+
+bool removal_hosts_repository(const char *repository, const char *host)
+{
+    const char *at = repository + strcspn(repository, ":/");
+    size_t size = strlen(host);
+
+    if (*at != ':' || size == 0)
+        return false;
+    at = strstr(at, "://") != NULL ? strstr(at, "://") + strlen("://") : at + 1;
+    if (at[strcspn(at, "@/")] == '@')
+        at = strchr(at, '@') + 1;
+    at += *at == '[';
+    return strncmp(at, host, size) == 0 && strchr(":/]", at[size]) != NULL;
 }

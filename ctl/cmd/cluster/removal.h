@@ -26,8 +26,13 @@ struct strings removal_folders(struct arena *a, const struct removal_view *v);
 /* Returns a sentence for each volume and mirror of which the node has the only usable copy,
  * although it does not hold it. */
 struct strings removal_last_copies(struct arena *a, const struct removal_view *v);
-/* Tells whether the volume is on the node, and is data of services that no longer mount it, as
- * after `compose down`. A drain leaves such a volume behind. */
+/* Tells whether the volume is on the node, and has to leave it. A drain leaves it behind if no
+ * service uses it, as after `compose down`. */
 bool removal_is_left_over(const struct removal_view *v, const Skep__Object *volume);
+/* Returns why the cluster still needs the node after its drain, or NULL. */
+const char *removal_need(struct arena *a, const struct removal_view *v,
+                         const Skep__Cluster *cluster);
+/* Tells whether the address of a backup repository has this name or IP address as its host. */
+bool removal_hosts_repository(const char *repository, const char *host);
 
 #endif

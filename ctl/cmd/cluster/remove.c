@@ -123,7 +123,7 @@ static int connect_to_others(struct remover *m, struct err *e)
             const struct roster_node *n = &r->nodes[i];
             const struct roster_host *h = roster_host_of(r, n);
 
-            if (h != NULL && h->jump == NULL && (n->manager || n == m->roles.promote) &&
+            if (roster_is_direct(h) && (n->manager || n == m->roles.promote) &&
                 last == (n == m->node || n == m->roles.demote || n == m->roles.promote))
                 strings_add(r->arena, &urls, h->url);
         }
@@ -285,11 +285,16 @@ static int remove_node(struct remover *m)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     m->host = roster_host_of(&m->lookup.roster, m->node);
+    evacuate_tell_backups(c, m->node, m->host);
     int status = m->node->ready ? empty_node(m) : confirm_loss(m);
 
     if (status != 0)
         return status;
     rc = change_managers(m, &e);
+    /* That may take minutes, in which a mirror or an address may have come back. */
+    status = rc == 0 && m->node->ready ? evacuate_verify(c, m->node) : 0;
+    if (status != 0)
+        return status;
     if (rc == 0 && m->host != NULL)
         rc = uninstall(m, json_pack("[s]", m->node->id.s), &e);
     if (rc == 0)
@@ -365,9 +370,9 @@ const struct cmd command_cluster_remove = {
     .summary = "Remove a host from the cluster of the current context",
     .details = "HOST is a node's name, ID or address, or [USER@]HOST[:PORT] as for ssh. The command drains the node, moves its "
                "data, and uninstalls Skep. It promotes a worker or demotes another manager if that makes the number of "
-               "managers odd. It deletes no volume, folder or container of yours. After an interruption, repeat it.\n\n"
+               "managers odd. It deletes the node's tasks with their containers, but no named volume and no folder. After an interruption, repeat it.\n\n"
                "For a node that is down, it shows what would be lost, and asks. It refuses the last manager, a manager that "
                "the majority needs, and a node whose tasks or data cannot move.",
-    OPTIONS(BOOL("force", 'f', "Do not ask about a node that is down, and go on if the host refuses the login")),
+    OPTIONS(BOOL("force", 'f', "Ask no question, and go on if the host refuses the login")),
 };
 /* clang-format on */

@@ -165,6 +165,11 @@ bool roster_is_trusted(const struct roster_host *h)
     return !h->named || h->cached || h->in_context;
 }
 
+bool roster_is_direct(const struct roster_host *h)
+{
+    return h != NULL && h->jump == NULL && !h->needs_ansible;
+}
+
 /* A former manager that has become a worker knows its successors. */
 static struct roster_host *guess_manager(struct roster *r)
 {
@@ -251,11 +256,12 @@ bool roster_resembles(const struct roster_host *h, const struct roster_node *n)
     return same(h->last_id, n->id.s) || has_address(h, n);
 }
 
-/* Returns 0 for a host that is not the node. A clone has the node's ID, but not its address. */
+/* Returns 0 for a host that is not the node. A clone has the node's ID, but not its address. A
+ * host that was another node last time may be lying. */
 static int likeness(const struct roster_host *h, const struct roster_node *n)
 {
     if (h->answer == ROSTER_MEMBER && same(h->node_id, n->id.s))
-        return 2 + has_address(h, n);
+        return 2 + has_address(h, n) + 2 * (h->last_id[0] == '\0' || same(h->last_id, n->id.s));
     return h->answer == ROSTER_SILENT && roster_resembles(h, n);
 }
 

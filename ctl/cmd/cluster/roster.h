@@ -42,6 +42,7 @@ struct roster_host {
     const char *error; /* of ssh */
     const char *node_id, *hostname, *user, *port;
     bool is_manager;
+    bool needs_ansible;                 /* the login needs settings that only Ansible has */
     struct strings addresses, managers; /* IP addresses: its own, and those of its managers */
 };
 
@@ -65,6 +66,8 @@ extern const char roster_question[];
 void roster_note_answer(struct arena *a, struct roster_host *h, const char *output);
 /* Tells whether the host may say which nodes there are. An argument may be of another cluster. */
 bool roster_is_trusted(const struct roster_host *h);
+/* Tells whether a tunnel can lead to the host, which may be NULL. */
+bool roster_is_direct(const struct roster_host *h);
 /* Returns the next host to visit, or NULL. When the known ones are used up, it adds guesses: for a
  * manager if none has been found, and for each node that lacks a host. */
 struct roster_host *roster_next_visit(struct roster *r);

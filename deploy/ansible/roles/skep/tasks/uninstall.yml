@@ -18,7 +18,8 @@
   when: skep_node.state != 'inactive'
 
 # Before it ends, agentd removes the containers and networks of the cluster that the host has left. It is started for
-# that in case it was stopped, which is the reason why many nodes are down.
+# that in case it was stopped, which is the reason why many nodes are down. It does not wait for the disks of
+# mirrors when it is stopped, and without it they would stay attached and connected.
 - name: Let agentd clean up
   ansible.builtin.shell: |
     systemctl is-enabled -q skep-agentd && systemctl start skep-agentd || exit 0
@@ -28,7 +29,13 @@
             sleep 1
         done
     done
-    systemctl stop skep-agentd
+    attached() { find /run/skep/mirrors/disks/ -mindepth 2 -maxdepth 2 -type f -exec losetup -j {} ';' 2>/dev/null | grep .; }
+    for _ in $(seq {{ skep_ready_seconds | int }}); do
+        attached >/dev/null || exec systemctl stop skep-agentd
+        sleep 1
+    done
+    echo "These disks of mirrors are still in use. See journalctl -u skep-agentd. $(attached)" >&2
+    exit 1
 
 - name: Remove the package
   ansible.builtin.shell: |

@@ -107,6 +107,15 @@ TEST(a_clone_does_not_replace_its_original)
     ck_assert_ptr_eq(roster_host_of(&r, &nodes[0]), original);
 }
 
+TEST(a_known_worker_cannot_pose_as_another_node)
+{
+    add_nodes("mw");
+    cached("liar", member(1))->last_id = id_of(2);
+    struct roster_host *real = cached("real", member(1));
+
+    ck_assert_ptr_eq(roster_host_of(&r, &nodes[0]), real);
+}
+
 TEST(a_silent_host_is_taken_for_the_live_node_at_its_address)
 {
     add_nodes("Ww");
@@ -232,6 +241,9 @@ TEST(the_context_keeps_a_manager_that_it_can_name)
     cached("h1", member(1));
     cached("h2", member(2))->jump = "h1";
     ck_assert_ptr_nonnull(strstr(plan(), "no other manager than h1"));
+    cached("by-ansible", member(2))->needs_ansible = true;
+    r.hosts[1]->answer = ROSTER_NO_LOGIN;
+    ck_assert_ptr_nonnull(strstr(plan(), "no other manager than h1"));
     cached("h3", member(3));
     nodes[1].leader = true;
     ck_assert_str_eq(plan(), "demote h2");
@@ -279,6 +291,57 @@ TEST(only_the_data_of_former_services_is_moved_by_hand)
     ck_assert(removal_is_left_over(&v, former));
     ck_assert(!removal_is_left_over(&v, foreign));
     ck_assert(!removal_is_left_over(&v, everywhere));
+}
+
+TEST(a_volume_that_the_drain_has_left_moves_unless_its_service_is_global)
+{
+    struct removal_view v = { .node_id = "here" };
+    Skep__Object *o = add_volume(&v, "data", "here");
+    Skep__Service *s = MESSAGE_NEW(&arena, service);
+
+    add_object(&v.cluster.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
+    s->spec = MESSAGE_NEW(&arena, service_spec);
+    s->spec->annotations = named("db");
+    s->update_status = MESSAGE_NEW(&arena, update_status);
+    s->update_status->state = SKEP__UPDATE_STATUS__STATE__PAUSED;
+    o->volume->claims[0]->service = (char *)"db";
+    ck_assert(removal_is_left_over(&v, o));
+    s->spec->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL;
+    ck_assert(!removal_is_left_over(&v, o));
+}
+
+TEST(a_drained_node_is_needed_for_an_address_or_a_mirror_that_has_come_back)
+{
+    struct removal_view v = { .node_id = "here" };
+    Skep__Cluster *cluster = MESSAGE_NEW(&arena, cluster);
+    Skep__FloatingAddress *f = MESSAGE_NEW(&arena, floating_address);
+    Skep__Node *n = MESSAGE_NEW(&arena, node);
+
+    add_object(&v.cluster.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
+    n->id = f->node_id = (char *)"here";
+    n->spec = MESSAGE_NEW(&arena, node_spec);
+    ck_assert_ptr_nonnull(removal_need(&arena, &v, cluster));
+    n->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    ck_assert_ptr_null(removal_need(&arena, &v, cluster));
+    LIST_ADD(&arena, cluster->n_floating, cluster->floating, f);
+    ck_assert_ptr_nonnull(removal_need(&arena, &v, cluster));
+    f->former_node_id = f->node_id;
+    f->node_id = (char *)"there";
+    ck_assert_ptr_nonnull(removal_need(&arena, &v, cluster));
+    f->arrived = true;
+    ck_assert_ptr_null(removal_need(&arena, &v, cluster));
+    add_volume(&v, "data", "here")->volume->mirror_id = (char *)"shop";
+    ck_assert_ptr_nonnull(removal_need(&arena, &v, cluster));
+}
+
+TEST(a_repository_is_on_the_host_that_its_address_names)
+{
+    ck_assert(removal_hosts_repository("sftp:bob@h1:/srv", "h1"));
+    ck_assert(removal_hosts_repository("rest:http://10.0.0.1:8000/", "10.0.0.1"));
+    ck_assert(removal_hosts_repository("s3:https://[fd00::1]/bucket", "fd00::1"));
+    ck_assert(!removal_hosts_repository("sftp:h1@h10:/srv/h1", "h1"));
+    ck_assert(!removal_hosts_repository("/mnt/a:h1", "h1"));
+    ck_assert(!removal_hosts_repository("sftp:h1:/srv", ""));
 }
 
 TEST(the_last_copies_keep_a_node)
