@@ -31,7 +31,7 @@ FOLDERS := $(filter-out agentd/tasks/gate test/sim/link,\
 GATE := $(B)/skep-gate
 API := $(B)/skep-api
 TAR := $(B)/skep-tar
-PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd libarchive libpcre2-8 libcrypto zlib
+PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1 libmicrohttpd libarchive libpcre2-8 libxxhash zlib
 PKG_CFLAGS := $(shell pkg-config --cflags $(PACKAGES) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
 
@@ -215,8 +215,8 @@ demo:
 
 DEB_BUILD := gcc libc6-dev make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
              protobuf-c-compiler libjansson-dev libmnl-dev libcurl4-openssl-dev libsystemd-dev \
-             libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev libarchive-dev libpcre2-dev libssl-dev zlib1g-dev
-DEB_TEST := check libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
+             libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev libarchive-dev libpcre2-dev libxxhash-dev zlib1g-dev
+DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
             docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
             procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 qemu-utils kmod iperf3 jq \
             systemd-container openssh-client openssh-server sudo openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \

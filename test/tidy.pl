@@ -129,9 +129,8 @@ sub check_layers {
         # The next version of the TLS library must be a change in one folder.
         finding($file, $n, "only common/tls uses mbedTLS, and only its public headers, not <$inc>")
             if $inc =~ m{^(mbedtls|psa)/} && ($file !~ m{^common/tls/} || $inc =~ /internal|private/);
-        finding($file, $n, "the product uses mbedTLS and libcrypto's ciphers, behind common/tls, not <$inc>")
-            if $inc =~ m{^(openssl|gnutls)/} && $file !~ m{^test/}
-            && !($file =~ m{^common/tls/} && $inc =~ m{^openssl/(crypto|evp)\.h$});
+        finding($file, $n, "the product has one cryptographic library, behind common/tls, not <$inc>")
+            if $inc =~ m{^(openssl|gnutls)/} && $file !~ m{^test/};
         finding($file, $n, "a pure core includes <$inc>")
             if $file =~ $core && !$pure_system{$inc};
         return;

@@ -8,7 +8,7 @@
 #include "common/assert.h"
 
 /* Output that stops further writing: beyond it there is room for a record and an alert. */
-enum { OUT_BYTES_ENOUGH = TLS_WIRE_BYTES_MAX / 2, RECORD_ROOM_BYTES = 17 << 10 };
+enum { OUT_BYTES_ENOUGH = TLS_WIRE_BYTES_MAX / 2 };
 
 /* ---- mbedTLS's idea of a network ---- */
 
@@ -27,13 +27,14 @@ static void remember_input(struct tls_state *s, const uint8_t *mem, size_t size)
     memcpy(s->last_input + kept, mem + size - added, added);
 }
 
-size_t tls_take_input(struct tls_state *s, uint8_t *mem, size_t size)
+static int net_recv(void *ctx, unsigned char *mem, size_t size)
 {
+    struct tls_state *s = ctx;
     struct buf *in = &s->conn.in;
 
     size = MIN(size, in->size - s->in_at);
     if (size == 0)
-        return 0;
+        return MBEDTLS_ERR_SSL_WANT_READ;
     memcpy(mem, in->data + s->in_at, size);
     if (!s->conn.peer.handshake_done)
         remember_input(s, mem, size);
@@ -42,13 +43,7 @@ size_t tls_take_input(struct tls_state *s, uint8_t *mem, size_t size)
         buf_clear(in);
         s->in_at = 0;
     }
-    return size;
-}
-
-static int net_recv(void *ctx, unsigned char *mem, size_t size)
-{
-    size = tls_take_input(ctx, mem, size);
-    return size > 0 ? (int)size : MBEDTLS_ERR_SSL_WANT_READ;
+    return (int)size;
 }
 
 /* ---- data ---- */
@@ -61,7 +56,7 @@ int tls_conn_read(struct tls_conn *conn, uint8_t *mem, size_t size)
     if (rc <= 0)
         return rc;
     do
-        rc = s->has_records ? tls_records_read(s, mem, size) : mbedtls_ssl_read(&s->ssl, mem, size);
+        rc = mbedtls_ssl_read(&s->ssl, mem, size);
     while (rc == MBEDTLS_ERR_SSL_WANT_READ && conn->in.size > 0); /* a warning was read */
     if (rc > 0)
         return rc;
@@ -76,10 +71,7 @@ int tls_conn_read(struct tls_conn *conn, uint8_t *mem, size_t size)
 
 bool tls_conn_pending(const struct tls_conn *conn)
 {
-    const struct tls_state *s = tls_state_of(conn);
-
-    return conn->in.size > 0 || (s->has_records ? tls_records_pending(s->records)
-                                                : mbedtls_ssl_check_pending(&s->ssl) != 0);
+    return conn->in.size > 0 || mbedtls_ssl_check_pending(&tls_state_of(conn)->ssl) != 0;
 }
 
 size_t tls_conn_write(struct tls_conn *conn, const uint8_t *mem, size_t size)
@@ -87,12 +79,8 @@ size_t tls_conn_write(struct tls_conn *conn, const uint8_t *mem, size_t size)
     struct tls_state *s = tls_state_of(conn);
     size_t sent = 0;
 
-    if (size > RECORD_ROOM_BYTES) /* only saves copies */
-        (void)buf_reserve(&conn->out, MIN(size, (size_t)OUT_BYTES_ENOUGH) + RECORD_ROOM_BYTES);
     while (tls_conn_handshake(conn) > 0 && sent < size && conn->out.size < OUT_BYTES_ENOUGH) {
-        int rc = s->has_records ? tls_records_write(s, MBEDTLS_SSL_MSG_APPLICATION_DATA, mem + sent,
-                                                    size - sent)
-                                : mbedtls_ssl_write(&s->ssl, mem + sent, size - sent);
+        int rc = mbedtls_ssl_write(&s->ssl, mem + sent, size - sent);
 
         if (rc < 0)
             s->failed = -ERR_UNAVAILABLE;
@@ -104,15 +92,9 @@ size_t tls_conn_write(struct tls_conn *conn, const uint8_t *mem, size_t size)
 
 static void send_last_alert(struct tls_state *s, unsigned char level, unsigned char alert)
 {
-    const uint8_t content[] = { level, alert };
-
     if (s->failed != 0)
         return;
-    /* The connection ends whether or not that succeeds. */
-    if (s->has_records)
-        (void)tls_records_write(s, MBEDTLS_SSL_MSG_ALERT, content, sizeof(content));
-    else
-        (void)mbedtls_ssl_send_alert_message(&s->ssl, level, alert);
+    (void)mbedtls_ssl_send_alert_message(&s->ssl, level, alert); /* the connection ends anyway */
     s->failed = -ERR_UNAVAILABLE;
 }
 
@@ -193,7 +175,6 @@ static struct tls_conn *conn_new(struct tls_context *t, bool server, const char 
     mbedtls_ssl_init(&s->ssl);
     ASSERT(mbedtls_ssl_setup(&s->ssl, &s->config) == 0);
     mbedtls_ssl_set_bio(&s->ssl, s, net_send, net_recv, NULL);
-    tls_records_configure(s);
     if (tls_wants_node(s)) /* tls_check_leaf() compares the node's id instead of a name */
         ASSERT(mbedtls_ssl_set_hostname(&s->ssl, NULL) == 0);
     else if (!server) /* managers carry their role as a SAN, so that mbedTLS checks a server name
@@ -226,7 +207,6 @@ void tls_conn_free(struct tls_conn *conn)
     mbedtls_ssl_free(&s->ssl);
     mbedtls_ssl_config_free(&s->config);
     tls_resume_deinit(s);
-    tls_records_free(s->records);
     tls_credentials_put(s->credentials);
     buf_deinit(&s->verdict);
     buf_deinit(&conn->in);

@@ -16,7 +16,7 @@
 enum {
     CHAIN_DEPTH_MAX = 3, /* leaf 0, two cross-signed intermediates, root 3 */
     VERDICT_HEADER_BYTES = 3,
-    VERDICT_BYTES_MAX = TLS_TICKET_BYTES_MAX + 256, /* one record, as tls_records.c assumes */
+    VERDICT_BYTES_MAX = TLS_TICKET_BYTES_MAX + 256, /* fits into one record */
     ALERT_UNKNOWN = -1,
 };
 
@@ -292,7 +292,6 @@ static int succeed(struct tls_state *s)
     peer->has_identity = peer->identity.role != TLS_ROLE_NONE;
     peer->resumed = needs_certificate(s) && s->verified == NULL;
     peer->handshake_done = true;
-    tls_records_take_over(s, has_verdict(s));
     tls_context_count(s->credentials->context, peer);
     return 1;
 }

@@ -51,10 +51,6 @@ struct tls_state {
     _Atomic int64_t session_expires_ns;     /* of a client's session; 0: it has none */
     mbedtls_x509_crt *resumed_leaf;         /* the peer's, which TLS 1.3 does not send again */
     bool ticket_refused;                    /* by this server, with TLS 1.3 */
-
-    /* tls_records.c */
-    struct tls_records *records;
-    bool has_records; /* they have taken over, and `ssl` must neither read nor write any more */
 };
 
 static inline struct tls_state *tls_state_of(const struct tls_conn *conn)
@@ -89,24 +85,6 @@ int tls_check_user_expiry(const struct tls_credentials *c, const struct tls_user
                           struct err *e) MUST_CHECK;
 /* 0, or the MBEDTLS_X509_BADCERT_* flag that says how now is outside of a validity. */
 uint32_t tls_check_time(const struct tls_credentials *c, const mbedtls_x509_crt *crt);
-
-/* ---- tls_conn.c ---- */
-
-/* Moves up to `size` bytes out of `in`, and returns how many. */
-size_t tls_take_input(struct tls_state *s, uint8_t *mem, size_t size);
-
-/* ---- tls_records.c ---- */
-
-/* Asks the library for the keys. Call it after mbedtls_ssl_setup(). */
-void tls_records_configure(struct tls_state *s);
-/* Sets s->has_records if that is possible. Call it when the handshake has succeeded. */
-void tls_records_take_over(struct tls_state *s, bool after_verdict);
-/* These return what mbedtls_ssl_read() and mbedtls_ssl_write() do. `type` is a MBEDTLS_SSL_MSG_*.
- */
-int tls_records_read(struct tls_state *s, uint8_t *mem, size_t size);
-int tls_records_write(struct tls_state *s, uint8_t type, const uint8_t *mem, size_t size);
-bool tls_records_pending(const struct tls_records *r);
-void tls_records_free(struct tls_records *r);
 
 /* ---- tls_handshake.c ---- */
 

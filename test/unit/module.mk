@@ -39,7 +39,6 @@ $(B)/unit/test_rpc_overload: LDFLAGS += -Wl,--wrap=clock_now_ms
 $(B)/unit/test_mirrored_volumes: LDFLAGS += -Wl,--wrap=mirrors_new,--wrap=mirrors_is_usable,--wrap=mirrors_is_frozen \
     -Wl,--wrap=mirrors_list_usable,--wrap=mirrors_are_known,--wrap=link_call
 # The test counts these calls.
-$(B)/unit/test_tls_records: LDFLAGS += -Wl,--wrap=EVP_EncryptFinal_ex
 $(B)/unit/test_leader_work: LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 
 .PHONY: unit unit-programs unit-plain unit-plain-programs unit-long

@@ -3,10 +3,10 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "common/fd.h"
 #include "common/random.h"
-#include "common/tls/fingerprint.h"
 #include "proto/volume_pages.pb-c.h"
 
 enum {
@@ -27,10 +27,10 @@ struct part {
     struct volumes_job *job;
     int peer_fd, fd;
     uint64_t offset;
-    struct fingerprinter *fingerprinter;
+    uint64_t seed;
     bool failed; /* the file is left to rsync, but the messages of this part still follow */
     size_t count;
-    struct fingerprint pages[PART_PAGES];
+    XXH128_canonical_t pages[PART_PAGES];
     uint8_t chunk[CHUNK_BYTES];
 };
 
@@ -43,23 +43,31 @@ static void free_message(ProtobufCMessage **m)
 
 static void free_part(struct part **p)
 {
-    fingerprinter_free((*p)->fingerprinter);
     mem_cleanup_close(&(*p)->fd);
     free(*p);
 }
 #define CLEANUP_PART __attribute__((cleanup(free_part)))
 
 /* Takes fd, which may be -1. */
-static struct part *part_new(struct volumes_job *job, int peer_fd, int fd, const uint8_t *key)
+static struct part *part_new(struct volumes_job *job, int peer_fd, int fd, uint64_t seed)
 {
     struct part *p = xcalloc(1, sizeof(*p));
 
     p->job = job;
     p->peer_fd = peer_fd;
     p->fd = fd;
-    p->fingerprinter = fingerprinter_new(key);
-    p->failed = fd < 0 || p->fingerprinter == NULL;
+    p->seed = seed;
+    p->failed = fd < 0;
     return p;
+}
+
+/* rsync trusts the same hash, XXH128. The seed is new for each file, so that no collision lasts. */
+static XXH128_canonical_t fingerprint_of(const struct part *p, const void *mem, size_t size)
+{
+    XXH128_canonical_t result;
+
+    XXH128_canonicalFromHash(&result, XXH3_128bits_withSeed(mem, size, p->seed));
+    return result;
 }
 
 /* Returns how many bytes of a file of this size lie in the part. */
@@ -85,16 +93,15 @@ static int part_read(struct part *p, uint64_t size, struct err *e)
 
         p->failed = pread(p->fd, p->chunk, n, (off_t)(p->offset + at)) != (ssize_t)n;
         for (size_t i = 0; i < n; i += PAGE_BYTES)
-            p->pages[p->count++] =
-                fingerprint_of(p->fingerprinter, p->chunk + i, MIN(n - i, (size_t)PAGE_BYTES));
+            p->pages[p->count++] = fingerprint_of(p, p->chunk + i, MIN(n - i, (size_t)PAGE_BYTES));
         rc = job_check(p->job, e);
     }
     return rc;
 }
 
-static struct fingerprint part_digest(const struct part *p)
+static XXH128_canonical_t part_digest(const struct part *p)
 {
-    return fingerprint_of(p->fingerprinter, p->pages, p->count * sizeof(p->pages[0]));
+    return fingerprint_of(p, p->pages, p->count * sizeof(p->pages[0]));
 }
 
 static int invalid(struct err *e)
@@ -153,7 +160,7 @@ static int send_pages(struct part *p, const struct stat *st, const ProtobufCBina
 {
     uint32_t numbers[CHUNK_PAGES];
     Skep__VolumePages m = SKEP__VOLUME_PAGES__INIT;
-    struct fingerprint digest;
+    XXH128_canonical_t digest;
 
     m.numbers = numbers;
     m.data.data = p->chunk;
@@ -177,7 +184,7 @@ static int send_pages(struct part *p, const struct stat *st, const ProtobufCBina
     m.last = true;
     if (!p->failed) {
         digest = part_digest(p);
-        m.digest = (ProtobufCBinaryData){ .len = sizeof(digest), .data = digest.bytes };
+        m.digest = (ProtobufCBinaryData){ .len = sizeof(digest), .data = digest.digest };
         m.size_bytes = (uint64_t)st->st_size;
         m.modified_s = st->st_mtim.tv_sec;
         m.modified_ns = (uint32_t)st->st_mtim.tv_nsec;
@@ -189,11 +196,8 @@ static int serve_part(struct volumes_job *job, int fd, const char *folder,
                       const Skep__VolumePagesRequest *request, struct err *e)
 {
     struct stat st = { 0 };
-
-    if (request->key.len != FINGERPRINT_KEY_BYTES)
-        return invalid(e);
     CLEANUP_PART struct part *p =
-        part_new(job, fd, open_below(folder, &request->path, &st), request->key.data);
+        part_new(job, fd, open_below(folder, &request->path, &st), request->seed);
 
     p->offset = request->offset;
     int rc = part_read(p, (uint64_t)st.st_size, e);
@@ -242,7 +246,7 @@ static int write_pages(struct part *p, const Skep__VolumePages *m, bool sparse, 
             return invalid(e);
         p->failed =
             !(sparse && make_hole(p->fd, data, n, at)) && pwrite(p->fd, data, n, at) != (ssize_t)n;
-        p->pages[m->numbers[i]] = fingerprint_of(p->fingerprinter, data, n);
+        p->pages[m->numbers[i]] = fingerprint_of(p, data, n);
     }
     return 0;
 }
@@ -258,7 +262,7 @@ static void verify(struct part *p, const Skep__VolumePages *last, struct wanted 
     if (p->offset == 0)
         *w = (struct wanted){ last->size_bytes, { last->modified_s, last->modified_ns } };
     p->count = pages_in(part_bytes(p, w->size));
-    const struct fingerprint digest = part_digest(p);
+    const XXH128_canonical_t digest = part_digest(p);
 
     p->failed |= last->digest.len != sizeof(digest) ||
                  memcmp(last->digest.data, &digest, sizeof(digest)) != 0;
@@ -292,7 +296,6 @@ static int receive_part(struct part *p, bool sparse, struct wanted *w, struct er
 int pages_fetch(const struct pages_source *source, const struct tree_entry *f, struct err *e)
 {
     Skep__VolumePagesRequest request = SKEP__VOLUME_PAGES_REQUEST__INIT;
-    uint8_t key[FINGERPRINT_KEY_BYTES];
     struct wanted w = { 0 };
     struct stat st;
     int rc = 0;
@@ -301,13 +304,13 @@ int pages_fetch(const struct pages_source *source, const struct tree_entry *f, s
     if (fstatat(f->dir_fd, f->name, &st, AT_SYMLINK_NOFOLLOW) < 0 || st.st_size < FILE_BYTES_MIN ||
         st.st_nlink > 1)
         return 0;
-    random_bytes(key, sizeof(key));
+    request.seed = random_u64();
     CLEANUP_FREE char *path = tree_path(f);
-    CLEANUP_PART struct part *p = part_new(
-        source->job, source->fd, openat(f->dir_fd, f->name, O_RDWR | O_NOFOLLOW | O_CLOEXEC), key);
+    CLEANUP_PART struct part *p =
+        part_new(source->job, source->fd,
+                 openat(f->dir_fd, f->name, O_RDWR | O_NOFOLLOW | O_CLOEXEC), request.seed);
 
     request.path = (ProtobufCBinaryData){ .len = strlen(path), .data = (uint8_t *)path };
-    request.key = (ProtobufCBinaryData){ .len = sizeof(key), .data = key };
     for (; rc == 0 && !p->failed && (p->offset == 0 || p->offset < w.size);
          p->offset += PART_BYTES) {
         request.offset = p->offset;
