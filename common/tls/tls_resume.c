@@ -295,7 +295,8 @@ void tls_resume_forget(struct tls_state *s)
 
 const mbedtls_x509_crt *tls_peer_chain(const struct tls_state *s)
 {
-    bool by_psk = s->verified == NULL && is_tls13(s);
+    /* A client without checks verifies nothing in a full handshake either. */
+    bool by_psk = s->verified == NULL && is_tls13(s) && s->credentials->check != TLS_CHECK_NONE;
 
     return by_psk ? s->resumed_leaf : mbedtls_ssl_get_peer_cert(&s->ssl);
 }

@@ -135,7 +135,7 @@ static int open_below(const char *folder, const ProtobufCBinaryData *path, struc
         return -1;
     CLEANUP_FREE char *opened = fd_path(fd);
 
-    return open(opened, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    return open(opened, O_RDONLY | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
 }
 
 static bool differs(const struct part *p, size_t page, const ProtobufCBinaryData *theirs)

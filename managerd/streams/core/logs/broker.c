@@ -231,7 +231,7 @@ static void expect_task(struct subscription *s, const struct core_env *env, cons
         await(s, t->node_id);
     } else if (n != NULL || (s->request->n_task_ids == 1 && s->request->n_service_ids == 0)) {
         /* No retry brings back the logs of a removed node, so they are missed only by a reader who
-         * wants nothing else. */
+         * names that one task. */
         warn(s, "node", t->node_id, "is not available");
     }
 }
