@@ -11,8 +11,9 @@ done
 [ -z "$missing" ] && exit 0
 if [ "$(id -u)" -ne 0 ]; then
     # shellcheck disable=SC2086 # a list of names
-    command -v sudo >/dev/null && echo "Packages are missing, so this runs sudo." >&2 && sudo "$0" $missing && exit 0
-    echo "missing packages; run as root: apt install --no-install-recommends$missing" >&2
+    command -v sudo >/dev/null && echo "This runs sudo to install:$missing" >&2 && sudo "$0" $missing && exit 0
+    # Plain apt would start the packages' services, and could remove another engine.
+    echo "missing packages; run as root: $0$missing" >&2
     exit 1
 fi
 # apt fails at once if another apt runs, and parts of `make check-all` install packages at the same time.

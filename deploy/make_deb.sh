@@ -8,11 +8,6 @@ umask 022
 version=$1 arch=$2 build=$3 output=${4%/}
 maintainer='Skep maintainers <maintainers@skep.invalid>'
 eval "$(dpkg-architecture -a "$arch" -s 2>/dev/null)" # for dpkg-shlibdeps and the name of strip
-# A later build of the same version is an upgrade too, or apt would not install it. So is a build for a later
-# release of Debian, whose name comes first in the version.
-built=$(find "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" deploy/systemd \
-    deploy/ansible/skep.yml deploy/ansible/roles deploy/ansible/callback_plugins deploy/deb_*.sh "$0" \
-    -type f ! -name '*.pyc' -printf '%Ts\n' | sort -n | tail -n 1)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -26,7 +21,7 @@ libraries_of() {
 # pack PACKAGE: reads the package's own control fields from standard input.
 pack() {
     tree=$work/$1 doc=$work/$1/usr/share/doc/$1
-    SOURCE_DATE_EPOCH=$built
+    export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
     full_version=$version.$(date -u -d "@$built" +%Y%m%d.%H%M%S)
     mkdir -p "$tree/DEBIAN" "$doc" "$output"
     install -D -m 0644 "deploy/lintian/$1" "$tree/usr/share/lintian/overrides/$1"
@@ -51,13 +46,17 @@ CONTROL
 }
 
 usr=$work/skep/usr
-export SOURCE_DATE_EPOCH="$built" # the same build gives the same package
 make -s install DESTDIR="$work/skep" PREFIX=/usr ARCH="$arch"
 mv "$usr/share/zsh/site-functions" "$usr/share/zsh/vendor-completions" # where Debian's zsh looks
 "$DEB_HOST_GNU_TYPE-strip" --strip-unneeded --remove-section=.comment "$usr"/bin/* "$usr"/libexec/skep/*
 gzip -9n "$usr"/share/man/man*/*
 # Only names and contents count, because the bytes of the archive may depend on the versions of tar and gzip.
 source_id=$({ tar -tf "$usr/share/skep/source.tar.gz" && tar -xOf "$usr/share/skep/source.tar.gz"; } | sha256sum | cut -c 1-16)
+# A later build of the same version is an upgrade too, or apt would not install it. So is a build for a later
+# release of Debian, whose name comes first in the version. Every file of the source counts, because all are in the package.
+built=$(tar -tf "$usr/share/skep/source.tar.gz" --quoting-style=literal | sed '\,/$,d; s,^skep/,,' |
+    xargs -d '\n' stat -c %Y "$build/managerd" "$build/agentd" "$build/ctl" "$build/skep-gate" "$build/skep-api" "$build/skep-tar" |
+    sort -n | tail -n 1)
 
 needs=$(libraries_of skep)
 # After Debian 12, old names of time zones such as US/Eastern have their own package. Every leader must know the same names.
@@ -89,11 +88,13 @@ for package in "$output"/skep_*+*_*.deb; do
 done
 needs=$(libraries_of skep-client)
 # Debian 12 has Docker's client only in docker.io, with the engine. The alternatives keep apt from replacing another client.
-docker=docker.io
-[ "${version##*+}" != debian13 ] || docker='docker-buildx | docker-buildx-plugin | moby-buildx | podman-docker, docker-cli'
+# Debian's buildx needs them too: it recommends docker-cli, for which apt would remove docker-ce.
+others='docker-ce-cli | moby-cli | podman-docker'
+docker="docker.io | $others"
+[ "${version##*+}" != debian13 ] || docker="docker-buildx | $others, docker-cli | $others"
 pack skep-client <<CONTROL
 Depends: $needs, openssh-client, tzdata
-Recommends: ansible-core, ca-certificates, $docker | docker-ce-cli | moby-cli | podman-docker
+Recommends: ansible-core, ca-certificates, $docker
 Conflicts: skep
 Description: client of the container orchestrator Skep
  The command ctl creates clusters over SSH, and deploys Compose projects on

@@ -41,7 +41,8 @@ endif
 
 .PHONY: deb own-build-folder
 own-build-folder:
-	@[ ! -e build ] || [ -w build ] || { echo "Another user owns the folder build; run: sudo chown -R $$(id -un): build" >&2; exit 1; }
+	@for d in build build/packages $(B); do [ ! -e $$d ] || [ -w $$d ] || \
+	    { echo "Another user owns the folder $$d; run: sudo chown -R $$(id -un): build" >&2; exit 1; }; done
 
 ifneq ($(filter $(BUILD_ROOT),$(HOST_SYSTEM) $(SKEP_ROOT)),)
 ifneq ($(CROSS),)

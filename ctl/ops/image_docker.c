@@ -186,7 +186,7 @@ static const char *find_client(struct context *c, bool legacy, bool *ret_buildki
         (void)fprintf(c->warnings,
                       "Warning: docker's buildx plugin is not installed, so the legacy builder is "
                       "used. It does not know RUN --mount or here-documents. On Debian 13, run "
-                      "'sudo apt install docker-buildx' where ctl runs.\n");
+                      "'sudo apt install --no-install-recommends docker-buildx' where ctl runs.\n");
     return first;
 }
 

@@ -34,6 +34,27 @@ check "and one of another" other stale 0123456789abcdef
 check "the packages are built again" build
 same "the client carries those of its source" "skep_1.0.0+${system}_$arch.deb skep_1.0.0+same_arm64.deb" "$(carried)"
 check "it upgrades the former client" dpkg --compare-versions "$(dpkg-deb -f "$work"/skep-client_*.deb Version)" gt "$before"
+before=$(dpkg-deb -f "$work/skep_1.0.0+${system}_$arch.deb" Version)
+touch deploy/sysctl/60-skep.conf
+check "a file changes that is in no program" build
+check "that is an upgrade for the hosts" dpkg --compare-versions "$(dpkg-deb -f "$work/skep_1.0.0+${system}_$arch.deb" Version)" gt "$before"
+
+# apt_adds RECOMMENDS INSTALLED: prints what apt does about a client, among packages that are related as in Debian 13.
+apt_adds() {
+    local folder=$work/apt
+    local apt=(apt-get -qq -o Dir="$folder" -o Dir::State::status="$folder/status" -o APT::Install-Recommends=true)
+    mkdir -p "$folder"/{etc/apt/{preferences,sources.list}.d,var/lib/apt/lists/partial,var/cache/apt/archives/partial}
+    printf 'Package: %s\nVersion: 1\nArchitecture: all\nFilename: x\nSize: 1\n%s\n\n' client "Recommends: $1" \
+        docker-buildx 'Recommends: docker-cli' docker-cli 'Conflicts: docker-ce-cli, podman-docker' >"$folder/Packages"
+    printf 'Package: %s\nVersion: 1\nArchitecture: all\nStatus: install ok installed\n' "$2" >"$folder/status"
+    "${apt[@]}" -s --with-source "$folder/Packages" install client | grep -oE '^(Inst|Remv) [^ ]+' | sort | xargs
+}
+check "the packages for Debian 13" deploy/make_deb.sh 1.0.0+debian13 "$arch" build/release "$work/13"
+recommends=$(dpkg-deb -f "$work"/13/skep-client_*.deb Recommends)
+same "an empty workstation gets Docker's client" 'Inst client Inst docker-buildx Inst docker-cli' "$(apt_adds "$recommends" base-files)"
+for other in docker-ce-cli podman-docker; do
+    same "one with $other keeps that" 'Inst client' "$(apt_adds "$recommends" $other)"
+done
 
 # test/cluster/slow/cluster_create.sh has real hosts. Here, nothing listens on the host's port.
 client=(env XDG_CONFIG_HOME="$work/config" ANSIBLE_HOME="$work/ansible" unshare --net "$work/usr/bin/ctl")

@@ -32,6 +32,12 @@
     msg: "{{ place }} has {{ skep_package_files | length }} packages for {{ system }} on {{ arch }}; {{ advice }}"
   when: skep_installs and skep_package_files | length != 1 and skep_build_for == ''
 
+- name: Say that none of the given packages fits
+  ansible.builtin.debug:
+    msg: None of the given packages is for {{ skep_platform }}, so such hosts get the version of this machine's ctl.
+  when: skep_installs and skep_package_list | length > 0 and skep_package | length == 0
+    and skep_package_files | intersect(skep_package_list) | length == 0
+
 - name: Build the packages that are missing
   ansible.builtin.include_tasks: build.yml
   when: skep_platform in ansible_play_hosts | map('extract', hostvars, 'skep_build_for')
