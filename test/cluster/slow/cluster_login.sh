@@ -65,7 +65,7 @@ part_overview() {
     logged cluster create root@one admin@two admin@three
     shows "a greeting does no harm, and an alias gives its private address" '^  two +h2 +10.78.0.2 +manager \(new\)$'
     shows "the encryption is announced" 'will not be encrypted'
-    shows "equal hostnames cause a warning" 'Warning: two and three have the same hostname, "h2"'
+    shows "equal hostnames cause a warning" 'Warning: three and two have the same hostname, "h2"'
     check "its advice works before Skep is installed" rename_h3
     shows "a web server causes a warning" 'Warning: python3 uses 80/tcp on two'
     on laptop ip addr add 203.0.113.4/24 dev eth0
