@@ -29,15 +29,6 @@ size_t image_shared_layers(const json_t *a, const json_t *b)
     return count;
 }
 
-const char *image_original_id(const json_t *image)
-{
-    const char *comment = json_member_text(image, "Comment");
-    size_t size = strlen(IMAGE_COPY_COMMENT);
-
-    return strncmp(comment, IMAGE_COPY_COMMENT, size) == 0 ? comment + size
-                                                           : json_member_text(image, "Id");
-}
-
 /* Leaves out empty values, which engines write in different ways or not at all. */
 static void put(json_t *to, const char *key, const json_t *value)
 {

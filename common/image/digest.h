@@ -18,9 +18,4 @@ const json_t *image_layers(const json_t *image);
 /* Returns how many of the lowest layers two such arrays have in common. */
 size_t image_shared_layers(const json_t *a, const json_t *b);
 
-/* Begins the comment of a copy that has another id than its original, which follows. */
-#define IMAGE_COPY_COMMENT "Skep's copy of "
-/* Returns the id of an inspected image, or that of its original. */
-const char *image_original_id(const json_t *image);
-
 #endif

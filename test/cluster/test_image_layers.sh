@@ -7,7 +7,8 @@
 . "$here/lib/releases.sh"
 trap 'lab down 2>/dev/null' EXIT
 
-check "a cluster and a laptop" lab up -m 1 -w 1 --standalone || finish
+check "a cluster and a laptop" lab up -m 1 -w 1 --standalone --registry || finish
+pushed=10.77.0.250:5000/shop
 is_classic() { lacks io.containerd.snapshotter lab docker m1 info >/dev/null 2>&1; }
 # deploy TEXT [LINES]: builds a project on m1 and runs it on w1. Its image has the text in /version, and ends with the lines.
 deploy() {
@@ -17,9 +18,10 @@ deploy() {
 }
 tag() { image_of shop_web | sed 's/:latest@sha256//'; }
 told() { lab docker "$1" image inspect -f "$2" "$(tag)"; }
-steps() { lab docker "$1" history --no-trunc --format '{{.CreatedAt}} {{.CreatedBy}} {{.Size}}' "$(tag)"; }
-# is_pushed: only the layers from a push come with this comment.
-is_pushed() { [ "$(told w1 '{{.Comment}}')" = "Skep's copy of $(told m1 '{{.Id}}')" ] || ! is_classic; }
+has_same_id() { [ "$(told m1 '{{.Id}}')" = "$(told w1 '{{.Id}}')" ] || ! is_classic; }
+events() { lab docker "$1" events --since 10m --until 0s -f "event=$2" -f "image=$(told "$1" '{{.Id}}')" --format '{{.Action}} {{.Actor}}'; }
+is_pushed() { ! is_classic || { no_output events m1 save && has_same_id; }; }
+is_prepared() { lab logs m1 agentd | grep -F image.prepared && lacks skep-export lab docker m1 images; }
 restart_agent() { lab stop "$1" agentd && env "${@:2}" lab start "$1" agentd && lab settle; }
 sent() { fetched w1 "$(image_of shop_web)" | tail -n 1; }
 
@@ -28,24 +30,36 @@ check "a large base" make_image m1 large base 24
 check "a project" lab exec m1 sh -ec 'mkdir /run/shop; echo "services: {web: {build: ., command: sleep 600, stop_signal: KILL,
     deploy: {update_config: {monitor: 1ms}, placement: {constraints: [node.hostname==w1]}}}}" >/run/shop/compose.yaml'
 check "is deployed" deploy one
+check "the first change" deploy first
+says "sends one layer" "layers=1/5 " sent
+if is_classic; then
+    says "from a save" save events m1 save
+    eventually 60 "and the engine then compresses the base" is_prepared
+fi
 check "a changed line" deploy two
 says "sends one layer" "layers=1/5 " sent
-check "without a save" is_pushed
-same "the history is the same" "$(steps m1)" "$(steps w1)"
-eventually 10 "the source keeps no tag for it" lacks skep-export lab docker m1 images
-if is_classic; then
-    same "the project shows the ID of the build" "$(told m1 '{{slice .Id 7}}')" "$(lab exec m1 env -C /run/shop ctl compose images -q)"
-fi
-check "a changed setting" deploy two "ENV A=b"
+check "without a save, and with the same ID" is_pushed
+eventually 10 "the source keeps no name for it" lacks skep-export lab docker m1 images --digests
+check "and has not made the image seem newer" lacks skep-export events m1 tag
+check "a new health check" deploy two "HEALTHCHECK --interval=1s CMD true"
 says "sends no layer" "layers=0/5 " sent
 check "also without a save" is_pushed
 check "more layers than the engine uploads at once" deploy three "$(printf 'COPY version /%s\n' a b c d e f)"
 says "are all sent" "layers=7/11 " sent
+three=$(tag)
 check "without a save" is_pushed
 check "a return to earlier layers" deploy two "ENV A=c"
 says "sends none" "layers=0/5 " sent
+check "the target loses a version" lab exec w1 sh -c "docker ps -aq -f ancestor=$three | xargs -r docker rm -f; docker rmi $three"
+check "whose layers the source's engine has pushed before" deploy three "$(printf 'COPY version /%s\n' a b c d e f)\nENV A=d"
+says "they are sent again" "layers=7/11 " sent
+check "without a save" is_pushed
+check "and the next change" deploy two "ENV A=e"
+check "still needs none" is_pushed
 
 if is_classic; then
+    check "the image goes to a real registry" lab exec m1 sh -c "docker tag $(tag) $pushed && docker push $pushed"
+    check "and comes back whole" lab exec standalone sh -c "docker run --rm --network none $pushed test -s /data && docker rmi $pushed"
     check "the source loses the image" lab docker m1 rmi -f "$(told m1 '{{.Id}}')"
     check "and gets a task of it" run back "$(image_of shop_web)" m1
     eventually 30 "which runs" shows back m1 two
@@ -58,7 +72,7 @@ if is_classic; then
         add rule inet cut out ip daddr 127.0.0.1 tcp flags == syn reject with tcp reset'
     check "a change arrives all the same" deploy four
     says "and the log says why it was slow" "image.saved_whole.*refused" lab logs m1 agentd
-    eventually 10 "no tag is left" lacks skep-export lab docker m1 images
+    eventually 10 "no tag is left" lacks skep-export lab docker m1 images --digests
     check "the rule goes" lab exec m1 nft delete table inet cut
 fi
 

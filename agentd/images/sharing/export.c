@@ -8,22 +8,28 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agentd/images/core/outline.h"
 #include "common/clock.h"
 #include "common/fd.h"
 #include "common/image/digest.h"
 #include "common/image/loaded.h"
 
 #define TAG_PREFIX "127.0.0.1:"
-#define TAG_SUFFIX "/" SINK_REPOSITORY ":latest"
+#define TAG_PATH "/" SINK_REPOSITORY
+#define TAG_FORMAT TAG_PREFIX "%u" TAG_PATH ":latest"
 /* {"reference":["127.0.0.1:PORT/skep-export"]}, with a star for the port */
 #define TAG_FILTER "%7B%22reference%22:%5B%22" TAG_PREFIX "*/" SINK_REPOSITORY "%22%5D%7D"
 
 enum {
+    PUSH_IMAGE_BYTES_MIN = 16 << 20, /* a smaller image is saved as quickly as a push starts */
+    PUSH_SHARE = 16, /* of the image; a push compresses, at a fifth of the speed of a save */
+    PUSH_SILENCE_MS = 5000,
     PUSH_PAUSE_MS = 10 * 60 * 1000,
     /* A push may take this much longer than a slow save of the whole image. */
     PUSH_EXTRA_MS = 15 * 1000,
     SAVE_BYTES_PER_MS = 50 * 1000,
+    /* Nobody waits for an introduction, and it may wait for the pushes of the host's owner. */
+    INTRODUCTION_SILENCE_MS = 60 * 1000,
+    INTRODUCTION_BYTES_PER_MS = 1000,
 };
 
 int export_init(struct export *x, const struct host *h, const char *image, struct err *e)
@@ -44,16 +50,17 @@ int export_init(struct export *x, const struct host *h, const char *image, struc
     return rc;
 }
 
-bool export_owns_tag(const char *tag)
+bool export_owns_name(const char *name)
 {
-    if (strncmp(tag, TAG_PREFIX, strlen(TAG_PREFIX)) != 0)
+    if (strncmp(name, TAG_PREFIX, strlen(TAG_PREFIX)) != 0)
         return false;
-    const char *port = tag + strlen(TAG_PREFIX);
+    const char *port = name + strlen(TAG_PREFIX), *path = port + strspn(port, "0123456789");
 
-    return strcmp(port + strspn(port, "0123456789"), TAG_SUFFIX) == 0;
+    return strcmp(path, TAG_PATH ":latest") == 0 ||
+           strncmp(path, TAG_PATH "@", strlen(TAG_PATH "@")) == 0;
 }
 
-/* Returns whether all are gone. */
+/* Returns whether all are gone. The engine removes a pulled digest together with its tag. */
 static bool remove_tags(const struct host *h)
 {
     json_t *list = NULL;
@@ -65,7 +72,7 @@ static bool remove_tags(const struct host *h)
         for (size_t k = 0; k < json_array_size(tags); k++) {
             const char *tag = json_string_value(json_array_get(tags, k));
 
-            if (tag == NULL || !export_owns_tag(tag))
+            if (tag == NULL || !export_owns_name(tag))
                 continue;
             CLEANUP_FREE char *path = xasprintf("/images/%s?noprune=1", tag);
 
@@ -80,90 +87,149 @@ void export_tidy(const struct host *h, struct pushes *pushes)
 {
     if (pthread_mutex_trylock(&pushes->lock) != 0)
         return; /* the owner of that push comes here later */
-    pushes->has_tags = pushes->has_tags && !remove_tags(h);
+    pushes->has_tags = pushes->has_tags && (pushes->introduces || !remove_tags(h));
     (void)pthread_mutex_unlock(&pushes->lock);
 }
 
-/* Returns the connection on which the engine answers. The push lasts until that is closed. */
-static int start_push(const struct host *h, const char *tag, struct err *e)
+/* Serves a call, which lasts until its connection is closed. The credentials are
+ * {"username":"skep"}: the engine prefers the digests that it has seen with the same credentials,
+ * and so a push to a real registry still tries that registry's own first. */
+static int call_engine(struct sink_options o, const char *path, struct export *x, struct err *e)
 {
     CLEANUP_FREE char *request =
-        xasprintf("POST /images/%s/push HTTP/1.1\r\nHost: docker\r\nX-Registry-Auth: e30=\r\n"
-                  "Content-Length: 0\r\nConnection: close\r\n\r\n",
-                  tag); /* the credentials are {} */
-    int fd = fd_connect_unix(h->engine_socket, SOCK_NONBLOCK);
+        xasprintf("POST %s HTTP/1.0\r\nHost: docker\r\nContent-Length: 0\r\n"
+                  "X-Registry-Auth: eyJ1c2VybmFtZSI6InNrZXAifQ==\r\n\r\n",
+                  path);
+    CLEANUP_CLOSE int fd = fd_connect_unix(o.host->engine_socket, SOCK_NONBLOCK);
 
-    if (fd >= 0 && fd_send_all(fd, request, strlen(request)))
-        return fd;
-    int rc = err_errno(e, errno, "ask the engine to push");
-
-    mem_cleanup_close(&fd);
-    return rc;
+    if (fd < 0 || !fd_send_all(fd, request, strlen(request)))
+        return err_errno(e, errno, "ask the engine to push");
+    o.call = fd;
+    return sink_serve(&o, x, e);
 }
 
-/* A push needs a tag that names the registry, which goes to another image of the same layers. With
- * a new tag, the original would seem newer than its successors to `ctl compose up`, and count as
- * the host's owner's when the disk is full. */
-static int push_layers(struct export *x, const struct host *h, const json_t *image, struct err *e)
+/* A push needs a tag that names the registry. The image gets it by a pull, which loads nothing.
+ * After `docker tag` it would seem newer than its successors to `ctl compose up`, and count as the
+ * host's owner's when the disk is full. */
+static int push_image(struct export *x, const struct upper_layers *u, enum sink_goal goal,
+                      uint16_t *port, struct err *e)
 {
-    uint16_t port = 0;
-    CLEANUP_CLOSE int listener = sink_listen(&port, e);
+    CLEANUP_CLOSE int listener = sink_listen(port, e);
 
     if (listener < 0)
         return listener;
-    CLEANUP_FREE char *tag = xasprintf(TAG_PREFIX "%u" TAG_SUFFIX, port);
-    char id[IMAGE_LOADED_BYTES_MAX];
-    int rc = host_load_layers(h, image_layers(image), tag, id, e);
-    CLEANUP_CLOSE int push = rc < 0 ? rc : start_push(h, tag, e);
-    uint64_t size = (uint64_t)docker_json_int(image, "Size");
-    const struct sink_options o = { .host = h,
-                                    .listener = listener,
-                                    .push = push,
-                                    .layers = image_layers(image),
-                                    .bytes_max = size,
-                                    .limit_ms = PUSH_EXTRA_MS + size / SAVE_BYTES_PER_MS };
+    CLEANUP_FREE char *pull = xasprintf("/images/create?fromImage=" TAG_FORMAT, *port);
+    CLEANUP_FREE char *push = xasprintf("/images/" TAG_FORMAT "/push", *port);
+    uint64_t size = (uint64_t)docker_json_int(u->image, "Size");
+    struct sink_options o = { .host = u->host,
+                              .goal = SINK_NAME,
+                              .listener = listener,
+                              .id = docker_json_str(u->image, "Id"),
+                              .layers = image_layers(u->image),
+                              .upload_bytes = size / PUSH_SHARE,
+                              .bytes_max = size,
+                              .limit_ms = PUSH_EXTRA_MS + size / SAVE_BYTES_PER_MS,
+                              .silence_ms = PUSH_SILENCE_MS };
+    int rc = call_engine(o, pull, x, e);
 
-    return push < 0 ? push : sink_take(&o, x, e);
+    o.goal = goal;
+    return rc < 0 ? rc : call_engine(o, push, x, e);
 }
 
-static int push_in_turn(struct export *x, const struct upper_layers *u, struct err *e)
+/* The first push is told that every layer it asks about is there, because the question does not
+ * show which one it means. If it has skipped a wanted layer, a second one goes to an empty
+ * registry. That has another port, or the engine would forget what it knows about the lower layers.
+ */
+static int push_files(struct export *x, const struct upper_layers *u, struct err *e)
 {
-    int rc = -ERR_UNSUPPORTED;
+    int rc = push_image(x, u, SINK_CONFIG, &u->pushes->port, e);
 
-    (void)pthread_mutex_lock(&u->pushes->lock);
-    u->pushes->has_tags = true;
-    if (clock_now_ms() >= u->pushes->paused_until_ms)
-        rc = push_layers(x, u->host, u->image, e);
-    if (rc == -ERR_TIMEOUT) /* a firewall must not delay every transfer */
-        u->pushes->paused_until_ms = clock_now_ms() + PUSH_PAUSE_MS;
-    (void)pthread_mutex_unlock(&u->pushes->lock);
+    for (size_t i = x->first_layer; rc == 0 && i < x->layer_count; i++) {
+        if (x->layers[i].size == 0)
+            return push_image(x, u, SINK_LAYERS, &(uint16_t){ 0 }, e);
+    }
     return rc;
+}
+
+/* The caller holds the lock. Returns whether a push may begin. */
+static bool begin_turn(const struct upper_layers *u)
+{
+    if (u->pushes->introduces || clock_now_ms() < u->pushes->paused_until_ms)
+        return false;
+    if (u->pushes->has_tags) /* a tag that moves to another image leaves its digest behind */
+        (void)remove_tags(u->host);
+    u->pushes->has_tags = true;
+    return true;
 }
 
 int export_init_upper(struct export *x, const struct upper_layers *u, struct err *e)
 {
-    if (!outline_is_complete(u->image, u->host->api_version))
-        return -ERR_UNSUPPORTED;
-    CLEANUP_FREE char *path = xasprintf("/images/%s/history", docker_json_str(u->image, "Id"));
-    json_t *history = NULL;
-    int rc = host_json(u->host, "GET", path, &history, e);
-
-    if (rc < 0)
-        return rc;
-    CLEANUP_FREE char *config = outline_config(u->image, history);
+    int rc = -ERR_UNSUPPORTED;
 
     *x = (struct export){ .fd = -1,
                           .config = BUF_INIT(EXPORT_CONFIG_BYTES_MAX),
                           .layer_count = json_array_size(image_layers(u->image)),
                           .first_layer = u->first_layer };
-    if (x->layer_count > EXPORT_LAYERS_MAX ||
-        !outline_favors_push(u->image, history, u->first_layer) ||
-        buf_append(&x->config, config, strlen(config)) < 0)
-        rc = -ERR_UNSUPPORTED;
-    else if (x->first_layer < x->layer_count)
-        rc = push_in_turn(x, u, e);
-    json_decref(history);
+    if (x->layer_count > EXPORT_LAYERS_MAX || x->first_layer > x->layer_count ||
+        docker_json_int(u->image, "Size") < PUSH_IMAGE_BYTES_MIN)
+        return rc;
+    (void)pthread_mutex_lock(&u->pushes->lock);
+    if (begin_turn(u))
+        rc = push_files(x, u, e);
+    if (rc == -ERR_TIMEOUT) /* a firewall must not delay every transfer */
+        u->pushes->paused_until_ms = clock_now_ms() + PUSH_PAUSE_MS;
+    (void)pthread_mutex_unlock(&u->pushes->lock);
     if (rc < 0)
         export_deinit(x);
+    return rc;
+}
+
+/* The tag stays for a while, so it goes to another image, which has only the lower layers. */
+static int push_lower(const struct upper_layers *u, struct err *e)
+{
+    CLEANUP_CLOSE int listener = sink_listen(&u->pushes->port, e);
+
+    if (listener < 0)
+        return listener;
+    CLEANUP_FREE char *tag = xasprintf(TAG_FORMAT, u->pushes->port);
+    CLEANUP_FREE char *push = xasprintf("/images/%s/push", tag);
+    uint64_t size = (uint64_t)docker_json_int(u->image, "Size");
+    const struct sink_options o = { .host = u->host,
+                                    .goal = SINK_NOTHING,
+                                    .listener = listener,
+                                    .bytes_max = UINT64_MAX,
+                                    .limit_ms =
+                                        INTRODUCTION_SILENCE_MS + size / INTRODUCTION_BYTES_PER_MS,
+                                    .silence_ms = INTRODUCTION_SILENCE_MS };
+    json_t *lower = json_array();
+    char id[IMAGE_LOADED_BYTES_MAX];
+
+    for (size_t i = 0; i < u->first_layer; i++)
+        (void)json_array_append(lower, json_array_get(image_layers(u->image), i));
+    int rc = host_load_layers(u->host, lower, tag, id, e);
+
+    json_decref(lower);
+    return rc < 0 ? rc : call_engine(o, push, &(struct export){ .fd = -1 }, e);
+}
+
+int export_introduce(const struct upper_layers *u, struct err *e)
+{
+    struct pushes *p = u->pushes;
+
+    (void)pthread_mutex_lock(&p->lock);
+    bool has_turn = begin_turn(u);
+
+    p->introduces |= has_turn;
+    (void)pthread_mutex_unlock(&p->lock);
+    if (!has_turn)
+        return err_set(e, ERR_BUSY, "an earlier push has failed");
+    int rc = push_lower(u, e);
+
+    (void)pthread_mutex_lock(&p->lock);
+    p->introduces = false;
+    if (rc < 0)
+        p->paused_until_ms = clock_now_ms() + PUSH_PAUSE_MS;
+    (void)pthread_mutex_unlock(&p->lock);
+    export_tidy(u->host, p);
     return rc;
 }

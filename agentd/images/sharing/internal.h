@@ -25,7 +25,9 @@ enum {
 struct pushes {
     pthread_mutex_t lock;
     uint64_t paused_until_ms;
-    bool has_tags; /* the engine may have some, also from an agent that was killed */
+    uint16_t port;   /* is used again, because the engine notes each new one for each layer */
+    bool has_tags;   /* the engine may have some, also from an agent that was killed */
+    bool introduces; /* export_introduce() has the turn, and nobody waits for that */
 };
 
 /* The layers of the engine's images by their ids, which spares a fetch one call for each image. */
@@ -48,7 +50,8 @@ struct sharing {
     struct shared_export *exports;
     size_t service_count;
     struct loop_timer serve_timer;
-    struct pushes pushes; /* other threads use it */
+    struct pushes pushes;              /* other threads use it */
+    struct introduction *introduction; /* under way */
     /* durable.c */
     struct sharing_sync *syncs; /* the oldest first */
     struct round *round;        /* under way */
@@ -93,31 +96,46 @@ struct upper_layers {
     const json_t *image; /* as the classic store has described it */
     size_t first_layer;
 };
-/* Exports only these layers, with the configuration of agentd/images/core/outline.h. Returns
- * -ERR_UNSUPPORTED, and leaves e alone, if export_init() is the better way. */
+/* Exports only these layers and the configuration. Returns -ERR_UNSUPPORTED, and leaves e alone, if
+ * export_init() is the better way, and -ERR_BUSY if export_introduce() must come first. */
 int export_init_upper(struct export *x, const struct upper_layers *u, struct err *e) MUST_CHECK;
-/* Removes what that has left in the engine, also after a failure. No target need wait for this. */
+/* Lets the engine push the layers below u->first_layer, and discards them. It compresses a layer
+ * until it has once pushed or pulled it, and from then on only asks whether it is there. */
+int export_introduce(const struct upper_layers *u, struct err *e) MUST_CHECK;
+/* Removes what those have left in the engine, also after a failure. No target need wait for this.
+ */
 void export_tidy(const struct host *h, struct pushes *pushes);
-/* Returns whether a tag is one of those. Its image is of no value. */
-bool export_owns_tag(const char *tag);
+/* Returns whether an image's tag or digest is one of those. */
+bool export_owns_name(const char *name);
 
-/* ---- sink.c: a registry for one push; any thread ---- */
+/* ---- sink.c: a registry for one call to the engine; any thread ---- */
 
 #define SINK_REPOSITORY "skep-export"
 
-/* Returns a socket that listens on 127.0.0.1, or -ERR_*. */
-int sink_listen(uint16_t *ret_port, struct err *e) MUST_CHECK;
+/* Returns a socket that listens on 127.0.0.1, or -ERR_*. Replaces a port that is 0 or in use. */
+int sink_listen(uint16_t *port, struct err *e) MUST_CHECK;
 
+enum sink_goal {
+    SINK_NAME,    /* a pull finds that the engine has the image, which gets the pulled name */
+    SINK_CONFIG,  /* a push brings the configuration, and the layers that are new to the engine */
+    SINK_LAYERS,  /* a push brings all wanted layers */
+    SINK_NOTHING, /* a push runs through all layers */
+};
 struct sink_options {
     const struct host *host;
+    enum sink_goal goal;
     int listener;
-    int push;             /* the call to the engine, which is shut down at the end */
-    const json_t *layers; /* the digests of all layers */
-    uint64_t bytes_max;   /* that are read and written */
-    uint64_t limit_ms;
+    int call;              /* to the engine; it is shut down at the end */
+    const char *id;        /* of the image */
+    const json_t *layers;  /* the digests of all layers */
+    uint64_t upload_bytes; /* the layers that the engine compresses may have this size together */
+    uint64_t bytes_max;    /* that are read and written */
+    uint64_t limit_ms, silence_ms;
 };
-/* Gives x a file with its layers from x->first_layer on. */
-int sink_take(const struct sink_options *o, struct export *x, struct err *e) MUST_CHECK;
+/* The layers from x->first_layer on are wanted. A goal that brings some gives x a file, and a size
+ * to those that have come. Beyond o->upload_bytes, it fails with -ERR_BUSY if a lower layer is
+ * among the uploads, and otherwise with -ERR_UNSUPPORTED, which leaves e alone. */
+int sink_serve(const struct sink_options *o, struct export *x, struct err *e) MUST_CHECK;
 
 /* ---- stream.c: blocking input and output on a stream; any thread ---- */
 

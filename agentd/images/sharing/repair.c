@@ -168,6 +168,7 @@ static struct names names_of(struct repair *r, const char *id)
     const char *wanted = arena_printf(&r->arena, DIGEST_PREFIX "%s", id), *repository, *name;
     struct names n = { .shown = arena_printf(&r->arena, "%.*s", SHORT_ID_CHARS, id) };
     json_t *names, *image;
+    bool of_export = false;
 
     json_object_foreach(json_object_get(r->names, "Repositories"), repository, names)
     {
@@ -175,14 +176,18 @@ static struct names names_of(struct repair *r, const char *id)
         {
             if (!json_is_string(image) || strcmp(json_string_value(image), wanted) != 0)
                 continue;
-            n.has_source |= strchr(name, '@') != NULL || json_object_get(r->u->fetched, name) ||
-                            export_owns_tag(name);
+            if (export_owns_name(name)) {
+                of_export = true;
+                continue;
+            }
+            n.has_source |= strchr(name, '@') != NULL || json_object_get(r->u->fetched, name);
             if (strncmp(name, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) == 0)
                 n.of_cluster = arena_strdup(&r->arena, name);
             else if (n.own == NULL || strchr(name, '@') == NULL)
                 n.own = arena_strdup(&r->arena, name);
         }
     }
+    n.has_source |= of_export && n.own == NULL && n.of_cluster == NULL;
     if (n.own != NULL)
         n.shown = n.own;
     else if (n.of_cluster != NULL)

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agentd/images/core/outline.h"
 #include "agentd/session/core/plain.h"
+#include "common/image/digest.h"
 #include "common/log.h"
 #include "common/message.h"
 
@@ -28,6 +28,18 @@ struct shared_export {
     struct export whole, upper;
 };
 
+/* A push in the background, after which the next small change of an image needs no save. */
+struct introduction {
+    struct sharing *s;
+    char *reference;
+    json_t *image;
+    size_t first_layer;
+    struct host host;
+    struct job *job;
+    int rc;
+    struct err why;
+};
+
 /* One grant. */
 struct service {
     struct service *prev, *next;
@@ -36,6 +48,7 @@ struct service {
     struct transfer_offer *offer;
     uint64_t until_ms; /* unless its thread runs */
     bool refused, outlines, containerd;
+    bool needs_introduction;
     bool rejected;                  /* the target got all layers, and did not accept them */
     struct transfer_stream *stream; /* set while the thread runs */
     struct shared_export *shared;
@@ -74,11 +87,24 @@ static int read_want(struct service *v, struct err *e)
     return rc;
 }
 
+/* Returns as much of the configuration as tells the layers and proves the digest, to be freed. */
+static char *make_outline(const json_t *image)
+{
+    json_t *o =
+        json_pack("{sssssO?s{sO?}}", "architecture", docker_json_str(image, "Architecture"), "os",
+                  docker_json_str(image, "Os"), "config", json_object_get(image, "Config"),
+                  "rootfs", "diff_ids", image_layers(image));
+    char *text = json_dumps(o, JSON_COMPACT);
+
+    json_decref(o);
+    return text;
+}
+
 static int greet(struct service *v, struct err *e)
 {
     Skep__ImageOffer greeting = SKEP__IMAGE_OFFER__INIT;
     CLEANUP_FREE char *outline =
-        v->outlines && find_image(v, NULL) == 0 ? outline_config(v->image, NULL) : NULL;
+        v->outlines && find_image(v, NULL) == 0 ? make_outline(v->image) : NULL;
 
     if (outline != NULL)
         greeting.config = (ProtobufCBinaryData){ strlen(outline), (uint8_t *)outline };
@@ -95,8 +121,12 @@ static bool export_upper(struct service *v)
     char quotable[PLAIN_QUOTABLE_MAX];
     struct err e = { 0 };
 
-    if (!x->has_upper && v->first_layer > 0 && !v->containerd)
-        x->has_upper = export_init_upper(&x->upper, &u, &e) == 0;
+    if (!x->has_upper && v->first_layer > 0 && !v->containerd) {
+        int rc = export_init_upper(&x->upper, &u, &e);
+
+        x->has_upper = rc == 0;
+        v->needs_introduction = rc == -ERR_BUSY;
+    }
     if (!x->has_upper && e.code != 0)
         log_info("image.saved_whole", "image=%s error=\"%s\"", v->reference,
                  plain_quotable(quotable, e.message));
@@ -181,10 +211,55 @@ static void run(void *arg, struct job *job)
     (void)job; /* services_free() ends it through its stream */
     v->rc = serve(v, &v->why);
     export_tidy(&v->host, &v->s->pushes);
-    json_decref(TAKE_PTR(v->image));
+}
+
+static void introduce(void *arg, struct job *job)
+{
+    struct introduction *n = arg;
+    const struct upper_layers u = { &n->host, &n->s->pushes, n->image, n->first_layer };
+
+    (void)job; /* host.stop ends it */
+    n->rc = export_introduce(&u, &n->why);
 }
 
 /* ---- on the loop ---- */
+
+static void introduction_free(struct introduction *n)
+{
+    n->s->introduction = NULL;
+    json_decref(n->image);
+    free(n->reference);
+    free(n);
+}
+
+static void on_introduced(void *ctx)
+{
+    struct introduction *n = ctx;
+    char quotable[PLAIN_QUOTABLE_MAX];
+
+    if (n->rc == 0)
+        log_info("image.prepared", "image=%s", n->reference);
+    else
+        log_info("image.not_prepared", "image=%s error=\"%s\"", n->reference,
+                 plain_quotable(quotable, n->why.message));
+    introduction_free(n);
+}
+
+/* It begins after the save, which it would slow down. */
+static void start_introduction(struct service *v)
+{
+    struct introduction *n = xcalloc(1, sizeof(*n));
+
+    n->s = v->s;
+    n->reference = xstrdup(v->reference);
+    n->image = TAKE_PTR(v->image);
+    n->first_layer = v->first_layer;
+    host_init(&n->host, v->s);
+    v->s->introduction = n;
+    n->job = job_launch(v->s->o.loop, introduce, on_introduced, n, NULL);
+    if (n->job == NULL)
+        introduction_free(n);
+}
 
 static void export_free(struct sharing *s, struct shared_export *x)
 {
@@ -222,6 +297,7 @@ static void service_free(struct service *v)
     v->shared->used_ms = loop_now_ms(v->s->o.loop);
     transfer_close(v->stream);
     transfer_withdraw(v->offer);
+    json_decref(v->image);
     free(v->reference);
     free(v->target);
     free(v);
@@ -236,6 +312,8 @@ static void on_served(void *ctx)
     if (v->rc < 0)
         log_info("image.not_served", "image=%s node=%s error=\"%s\"", v->reference, v->target,
                  plain_quotable(quotable, v->why.message));
+    if (v->rc == 0 && v->needs_introduction && v->s->introduction == NULL)
+        start_introduction(v);
     service_free(v);
 }
 
@@ -327,6 +405,11 @@ void services_free(struct sharing *s)
     {
         job_join(v->job);
         service_free(v);
+    }
+    if (s->introduction != NULL) {
+        s->introduction->host.stop = true;
+        job_join(s->introduction->job);
+        introduction_free(s->introduction);
     }
     while (s->exports != NULL)
         export_free(s, s->exports);

@@ -2,7 +2,6 @@
 #include <regex.h>
 #include <string.h>
 
-#include "common/image/digest.h"
 #include "common/json_member.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
@@ -143,7 +142,7 @@ static json_t *image_row(struct ctl *c, const struct compose_container *k, const
 {
     struct arena *a = &c->arena;
     const char *name = compose_label(k->service->spec, STACK_LABEL_IMAGE);
-    const char *id = image_original_id(image), *created = json_member_text(image, "Created");
+    const char *id = json_member_text(image, "Id"), *created = json_member_text(image, "Created");
     const char *hex = strchr(id, ':') != NULL ? strchr(id, ':') + 1 : id;
     json_int_t size = json_integer_value(json_object_get(image, "Size"));
     char age[TEXT_SHORT_MAX], bytes[TEXT_SHORT_MAX];

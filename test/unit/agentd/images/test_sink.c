@@ -1,4 +1,4 @@
-/* The registry that takes layers from an engine's push. The requests wait before it starts. */
+/* The registry that takes files from an engine's push. The requests wait before it starts. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,8 @@
 #include "common/fd.h"
 #include "test/lib/unit.h"
 
-/* sha256sum of "abc" and of "a" */
+/* sha256sum of "abc", of "a" and of "{}" */
+#define ID "44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a"
 #define ABC "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
 #define A "ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb"
 
@@ -31,13 +32,19 @@ static void push_init(struct push *p)
     int pair[2];
 
     ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
-    *p = (struct push){ .host.state_dir = "/tmp",
-                        .x = { .layer_count = 4, .first_layer = 1 },
-                        .engine = pair[0] };
+    *p = (struct push){
+        .host.state_dir = "/tmp",
+        .x = { .fd = -1, .config = BUF_INIT(100), .layer_count = 4, .first_layer = 1 },
+        .engine = pair[0]
+    };
     p->o = (struct sink_options){
         .host = &p->host,
         .listener = sink_listen(&p->port, NULL),
-        .push = pair[1],
+        .goal = SINK_LAYERS,
+        .call = pair[1],
+        .id = "sha256:" ID,
+        .upload_bytes = 1000,
+        .silence_ms = 5000,
         .layers = json_pack("[ssss]", "sha256:low", "sha256:" ABC, "sha256:" A, "sha256:" ABC),
         .bytes_max = 100000,
         .limit_ms = 60000,
@@ -50,7 +57,7 @@ static void push_deinit(struct push *p)
     while (p->client_count > 0)
         (void)close(p->clients[--p->client_count]);
     (void)close(p->engine);
-    (void)close(p->o.push);
+    (void)close(p->o.call);
     (void)close(p->o.listener);
     json_decref((json_t *)p->o.layers);
     export_deinit(&p->x);
@@ -112,7 +119,7 @@ TEST(the_wanted_layers_are_found_by_their_content)
     int wanted = upload(&p, "a", 1), lower = upload(&p, "abd", 3);
 
     upload(&p, "abc", 3);
-    ck_assert_msg(sink_take(&p.o, &p.x, &p.e) == 0, "%s", p.e.message);
+    ck_assert_msg(sink_serve(&p.o, &p.x, &p.e) == 0, "%s", p.e.message);
     for (size_t i = 0; i < ARRAY_LEN(want); i++) {
         char text[4] = "";
 
@@ -130,6 +137,73 @@ TEST(the_wanted_layers_are_found_by_their_content)
     push_deinit(&p);
 }
 
+TEST(the_configuration_is_the_upload_with_the_id_of_the_image)
+{
+    struct push p;
+
+    push_init(&p);
+    p.o.goal = SINK_CONFIG;
+    int layer = request(&p, "HEAD /v2/x/blobs/sha256:" A " HTTP/1.1\r\nHost: x\r\n\r\n");
+    int config = request(&p, "HEAD /v2/x/blobs/sha256:" ID " HTTP/1.1\r\nHost: x\r\n\r\n");
+    int manifest = request(&p, "PUT /v2/x/manifests/latest HTTP/1.1\r\nHost: x\r\n\r\n");
+    int lower = upload(&p, "abd", 3);
+
+    upload(&p, "a", 1);
+    (void)request(&p, "PATCH / HTTP/1.1\r\nContent-Length: 3\r\n\r\n{ }");
+    (void)request(&p, "PATCH / HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}");
+    ck_assert_msg(sink_serve(&p.o, &p.x, &p.e) == 0, "%s", p.e.message);
+    ck_assert_str_eq(buf_str(&p.x.config), "{}");
+    ck_assert_uint_eq(p.x.layers[1].size, 0);
+    ck_assert_uint_eq(p.x.layers[2].size, 1);
+    assert_status(layer, "200");
+    assert_status(config, "404");
+    assert_status(manifest, "400");
+    assert_status(lower, "202");
+    push_deinit(&p);
+}
+
+static const struct {
+    enum sink_goal goal;
+    const char *second;
+    int want;
+} large_uploads[] = {
+    { SINK_CONFIG, "low", -ERR_BUSY },
+    { SINK_CONFIG, "ba7816bf8f01", -ERR_UNSUPPORTED },
+    { SINK_CONFIG, "ca978112ca1b", -ERR_IO }, /* the same layer counts once */
+    { SINK_LAYERS, "low", -ERR_IO },          /* that upload is not waited for */
+};
+
+TEST_LOOP(a_push_ends_when_the_engine_begins_to_compress_too_much, 0, ARRAY_LEN(large_uploads))
+{
+    const char *const ids[] = { "ca978112ca1b", large_uploads[_i].second };
+    struct push p;
+
+    push_init(&p);
+    p.o.goal = large_uploads[_i].goal;
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++)
+        ck_assert_int_gt(
+            dprintf(p.engine, "{\"progressDetail\":{\"total\":600},\"id\":\"%s\"}\r\n", ids[i]), 0);
+    ck_assert_int_eq(shutdown(p.engine, SHUT_WR), 0);
+    ck_assert_int_eq(sink_serve(&p.o, &p.x, &p.e), large_uploads[_i].want);
+    push_deinit(&p);
+}
+
+TEST(a_port_is_used_again_unless_it_is_taken)
+{
+    uint16_t first = 0;
+    int fd = sink_listen(&first, NULL);
+    uint16_t second = first, third = first;
+    CLEANUP_CLOSE int other = sink_listen(&second, NULL);
+
+    ck_assert_int_ge(other, 0);
+    ck_assert_uint_ne(second, first);
+    ck_assert_int_eq(close(fd), 0);
+    CLEANUP_CLOSE int again = sink_listen(&third, NULL);
+
+    ck_assert_int_ge(again, 0);
+    ck_assert_uint_eq(third, first);
+}
+
 TEST(an_upload_cannot_fill_the_disk)
 {
     static const char zeros[1 << 20];
@@ -137,7 +211,7 @@ TEST(an_upload_cannot_fill_the_disk)
 
     push_init(&p);
     upload(&p, zeros, sizeof(zeros));
-    ck_assert_int_eq(sink_take(&p.o, &p.x, &p.e), -ERR_TOO_BIG);
+    ck_assert_int_eq(sink_serve(&p.o, &p.x, &p.e), -ERR_TOO_BIG);
     ck_assert_int_le(lseek(p.x.fd, 0, SEEK_END), p.o.bytes_max);
     push_deinit(&p);
 }
@@ -149,7 +223,7 @@ TEST(a_push_has_a_time_limit)
     push_init(&p);
     p.o.limit_ms = 10;
     upload(&p, "a", 1);
-    ck_assert_int_eq(sink_take(&p.o, &p.x, &p.e), -ERR_TIMEOUT);
+    ck_assert_int_eq(sink_serve(&p.o, &p.x, &p.e), -ERR_TIMEOUT);
     ck_assert_str_eq(p.e.message, "the engine's push is too slow");
     push_deinit(&p);
 }
@@ -161,9 +235,10 @@ TEST(tags_are_remembered_until_the_engine_has_removed_them)
 
     export_tidy(&h, &pushes);
     ck_assert(pushes.has_tags);
-    ck_assert(export_owns_tag("127.0.0.1:40000/skep-export:latest"));
-    ck_assert(!export_owns_tag("127.0.0.1:5000/shop:latest"));
-    ck_assert(!export_owns_tag("example.org:5000/skep-export:latest"));
+    ck_assert(export_owns_name("127.0.0.1:40000/skep-export:latest"));
+    ck_assert(export_owns_name("127.0.0.1:40000/skep-export@sha256:" A));
+    ck_assert(!export_owns_name("127.0.0.1:5000/shop:latest"));
+    ck_assert(!export_owns_name("example.org:5000/skep-export:latest"));
 }
 
 TEST(a_failed_push_gives_its_reason)
@@ -171,8 +246,8 @@ TEST(a_failed_push_gives_its_reason)
     struct push p;
 
     push_init(&p);
-    ck_assert_int_gt(dprintf(p.engine, "{\"errorDetail\":{\"message\":\"refused\"}}"), 0);
-    ck_assert_int_eq(sink_take(&p.o, &p.x, &p.e), -ERR_IO);
-    ck_assert_str_eq(p.e.message, "the engine's push has failed: \"refused\"");
+    ck_assert_int_gt(dprintf(p.engine, "{\"errorDetail\":{\"message\":\"refused\"}}\r\n"), 0);
+    ck_assert_int_eq(sink_serve(&p.o, &p.x, &p.e), -ERR_IO);
+    ck_assert_str_eq(p.e.message, "the engine's push has failed: refused");
     push_deinit(&p);
 }
