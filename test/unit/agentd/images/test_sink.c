@@ -163,14 +163,14 @@ TEST(the_configuration_is_the_upload_with_the_id_of_the_image)
 }
 
 static const struct {
-    enum sink_goal goal;
     const char *second;
+    enum sink_goal goal;
     int want;
 } large_uploads[] = {
-    { SINK_CONFIG, "low", -ERR_BUSY },
-    { SINK_CONFIG, "ba7816bf8f01", -ERR_UNSUPPORTED },
-    { SINK_CONFIG, "ca978112ca1b", -ERR_IO }, /* the same layer counts once */
-    { SINK_LAYERS, "low", -ERR_IO },          /* that upload is not waited for */
+    { "low", SINK_CONFIG, -ERR_BUSY },
+    { "ba7816bf8f01", SINK_CONFIG, -ERR_UNSUPPORTED },
+    { "ca978112ca1b", SINK_CONFIG, -ERR_IO }, /* the same layer counts once */
+    { "low", SINK_LAYERS, -ERR_IO },          /* that upload is not waited for */
 };
 
 TEST_LOOP(a_push_ends_when_the_engine_begins_to_compress_too_much, 0, ARRAY_LEN(large_uploads))
