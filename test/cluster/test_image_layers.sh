@@ -21,7 +21,7 @@ told() { lab docker "$1" image inspect -f "$2" "$(tag)"; }
 has_same_id() { [ "$(told m1 '{{.Id}}')" = "$(told w1 '{{.Id}}')" ] || ! is_classic; }
 events() { lab docker "$1" events --since 10m --until 0s -f "event=$2" -f "image=$(told "$1" '{{.Id}}')" --format '{{.Action}} {{.Actor}}'; }
 is_pushed() { ! is_classic || { no_output events m1 save && has_same_id; }; }
-is_prepared() { lab logs m1 agentd | grep -F image.prepared && lacks skep-export lab docker m1 images; }
+is_prepared() { lab logs m1 agentd | grep -F "image.prepared image=$(image_of shop_web)" && lacks skep-export lab docker m1 images; }
 restart_agent() { lab stop "$1" agentd && env "${@:2}" lab start "$1" agentd && lab settle; }
 sent() { fetched w1 "$(image_of shop_web)" | tail -n 1; }
 
