@@ -19,6 +19,9 @@ def offer(ip='203.0.113.1', alias='10.0.0.1'):
     return dict(ip=ip, alias=alias, own=[ip, '10.0.0.1'])
 def host(**changes):
     return dict(id='', hostname='debian', ip='10.0.0.1', new=True, promoted=False, manager=False, agent=True, web={}) | changes
+def planned(encrypt='auto', cluster={}, **changes):
+    result = plan(dict(a=host(manager=True, init_options='', listen='', transfer_port='', **changes)), cluster, encrypt)
+    return result['encrypted'], result['exposed']
 print(eval(sys.argv[1]))" "$1"
 }
 
@@ -46,6 +49,9 @@ same "an address of NAT or of a tunnel is not taken" "[{}, {}, {}]" \
     "$(rule '[private_addresses(dict(a=offer(alias=alias)), {}) for alias in ("10.9.9.9", "127.0.0.1", "a.example")]')"
 same "a public host or node keeps all on their public addresses" "[{}, {}]" \
     "$(rule '[private_addresses(dict(a=offer(), b=offer(alias="b")), {}), private_addresses(dict(a=offer()), records("x,203.0.113.9,c"))]')"
+same "the replaced address still turns the encryption on" "(True, [])" "$(rule 'planned(also_public=True)')"
+same "it does not overrule the user or a cluster, and private hosts need none" "{(False, ())}" \
+    "$(rule '{(on, tuple(exposed)) for on, exposed in (planned(False, also_public=True), planned(cluster=dict(encrypted=False), also_public=True), planned())}')"
 
 says "a hostname is compared with the nodes outside the run" 'a and the node x have the same hostname' \
     rule 'warnings(dict(a=host()), records("x,10.0.0.3,debian"))'

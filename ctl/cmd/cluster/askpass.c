@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -48,6 +49,10 @@ struct keeper {
     size_t answer_count;
 };
 
+/* Only the command itself uses these. */
+static struct child keeper_process;
+static char asking_path[PARENT_BYTES_MAX * 2];
+
 /* ---- the terminal ---- */
 
 /* Returns -1 in a background job too, which a question would stop. */
@@ -67,6 +72,18 @@ static bool is_follow_up(const char *question)
 static bool is_confirmation(const char *question)
 {
     return strstr(question, "(yes/no") != NULL || is_follow_up(question);
+}
+
+/* A code is valid only once. A wrong PIN would lock its token, because each ssh tries it without
+ * asking again. ssh puts "(USER@HOST) " before a server's question, which therefore gets neither
+ * another server's answer nor a passphrase. */
+static bool may_reuse_answer(const struct question *q)
+{
+    if (!q->from_ssh || fnmatch("Enter passphrase for *", q->text, 0) == 0)
+        return true;
+    if (is_confirmation(q->text))
+        return !is_follow_up(q->text);
+    return fnmatch("*'s password: ", q->text, 0) == 0 || fnmatch("(*) Password: ", q->text, 0) == 0;
 }
 
 /* Returns false if the command has been interrupted, or has ended. */
@@ -152,7 +169,7 @@ static const char *find_answer(struct keeper *k, const struct question *q)
     bool is_new = a->askers.count == 0;
     bool is_wrong = a->text != NULL && strings_has(&a->askers, q->asker);
 
-    if (is_new || is_wrong || is_follow_up(q->text)) {
+    if (is_new || is_wrong || !may_reuse_answer(q)) {
         CLEANUP_CLOSE int terminal = open_terminal();
 
         *a = (struct answer){ .question = a->question };
@@ -283,6 +300,13 @@ int askpass_main(int argc, char **argv)
 
 /* ---- the command ---- */
 
+/* A question may still be open. The shell would keep the modes that it finds at the command's end.
+ */
+static void await_keeper(void)
+{
+    (void)spawn_wait(&keeper_process);
+}
+
 /* The keeper's standard input is a pipe that stays open until this process ends. */
 static int start_keeper(struct keeper *k, const char *program, struct err *e)
 {
@@ -292,13 +316,12 @@ static int start_keeper(struct keeper *k, const char *program, struct err *e)
     const struct spawn s = { .argv = argv,
                              .streams = { SPAWN_PIPE, SPAWN_NULL, SPAWN_SAME },
                              .extra_fd = &fd };
-    struct child child;
 
     if (symlink(program, argv[0]) < 0 ||
         bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
         listen(fd, SOMAXCONN) < 0)
         return err_errno(e, errno, "listen at %s", address.sun_path);
-    return spawn_start(&s, &child, e);
+    return spawn_start(&s, &keeper_process, e);
 }
 
 static int start(struct keeper *k, struct err *e)
@@ -320,6 +343,8 @@ static int start(struct keeper *k, struct err *e)
         remove_folder(k);
         return rc;
     }
+    (void)atexit(await_keeper);
+    (void)snprintf(asking_path, sizeof(asking_path), "%s", path_of(k, FILE_ASKING));
     (void)setenv("SKEP_ASKPASS", path_of(k, FILE_LINK), 1);
     /* The user's own program goes on answering ssh where it would without ctl. */
     if (getenv("SSH_ASKPASS") == NULL || (terminal >= 0 && getenv("SSH_ASKPASS_REQUIRE") == NULL)) {
@@ -327,6 +352,11 @@ static int start(struct keeper *k, struct err *e)
         (void)setenv("SSH_ASKPASS_REQUIRE", "force", 1);
     }
     return 0;
+}
+
+bool askpass_is_asking(void)
+{
+    return access(asking_path, F_OK) == 0;
 }
 
 void askpass_start(struct ctl *c)

@@ -12,6 +12,8 @@
 /* Starts that process unless it runs, and names the link in SSH_ASKPASS and SKEP_ASKPASS. A command
  * calls this before it connects to a manager. A failure is only a warning. */
 void askpass_start(struct ctl *c);
+/* Tells whether a question waits for the user's answer. Any thread. */
+bool askpass_is_asking(void);
 
 /* Tells whether ctl was started through the link. */
 bool askpass_is_called(const char *argv0);

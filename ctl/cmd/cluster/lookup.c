@@ -1,5 +1,6 @@
 #include "ctl/cmd/cluster/lookup.h"
 
+#include <stdatomic.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -7,6 +8,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/fd.h"
+#include "common/job.h"
 #include "common/model/node.h"
 #include "ctl/client/contexts.h"
 #include "ctl/client/tunnel.h"
@@ -24,6 +26,15 @@ enum {
     NODES_BYTES_MAX = 64 << 20,
     TEXT_WIDTH = 200,
     VISIT_MS = 120 * 1000, /* sshd gives a user as long to answer the questions of ssh */
+    SECOND_MS = 1000,
+    SILENCE_SECONDS = 15, /* as in skep_progress.py */
+};
+
+/* A job watches each visit. */
+struct progress {
+    FILE *out;
+    const char *url;
+    atomic_bool has_asked;
 };
 
 /* ---- the context and its cache ---- */
@@ -172,7 +183,8 @@ static int visit(struct arena *a, struct roster_host *h, struct err *e)
                                          "-oRemoteCommand=none",
                                          "-oClearAllForwardings=yes",
                                          "-oConnectTimeout=10",
-                                         "-oServerAliveInterval=5" };
+                                         "-oServerAliveInterval=5",
+                                         "-oServerAliveCountMax=5" };
     CLEANUP_BUF struct buf output = BUF_INIT(ANSWER_BYTES_MAX);
     CLEANUP_BUF struct buf errors = BUF_INIT(ANSWER_BYTES_MAX);
     const char **argv = NULL;
@@ -253,15 +265,45 @@ static void visit_with_ansible(const struct lookup *l, struct roster_host *h)
     h->needs_ansible = h->answer != ROSTER_NO_LOGIN;
 }
 
+static void show_life(void *ctx, struct job *job)
+{
+    struct progress *p = ctx;
+
+    for (int seconds = 1; !job_is_canceled(job_cancel_fd(job), SECOND_MS); seconds++) {
+        if (askpass_is_asking()) {
+            p->has_asked = true;
+        } else if (seconds % SILENCE_SECONDS == 0) {
+            (void)fprintf(p->out, "  %d:%02d %s: Log in\n", seconds / 60, seconds % 60, p->url);
+            (void)fflush(p->out);
+        }
+    }
+}
+
+static int try_logins(const struct lookup *l, struct roster_host *h, struct err *e)
+{
+    struct progress p = { .out = l->c->out, .url = h->url };
+    struct loop *loop = loop_new(NULL); /* a job needs one, but it never runs */
+    struct job *job = loop != NULL ? job_launch(loop, show_life, NULL, &p, NULL) : NULL;
+    int rc = visit(&l->c->arena, h, e);
+
+    /* ConnectTimeout runs while the user answers the questions about a jump host. */
+    if (rc == 0 && h->answer == ROSTER_NO_LOGIN && p.has_asked &&
+        strstr(h->error, "timed out") != NULL)
+        rc = visit(&l->c->arena, h, e);
+    if (rc == 0 && h->answer == ROSTER_NO_LOGIN && (h->cached || h->named))
+        visit_with_ansible(l, h);
+    job_join(job);
+    loop_free(loop);
+    return rc;
+}
+
 int lookup_visit(struct lookup *l, struct err *e)
 {
     struct roster_host *h;
     int rc = 0;
 
     while (rc == 0 && (h = roster_next_visit(&l->roster)) != NULL) {
-        rc = visit(&l->c->arena, h, e);
-        if (rc == 0 && h->answer == ROSTER_NO_LOGIN && (h->cached || h->named))
-            visit_with_ansible(l, h);
+        rc = try_logins(l, h, e);
         if (rc == 0 && h->answer == ROSTER_NO_LOGIN)
             (void)fprintf(l->c->out, "  No login at %s%s%s\n", h->url,
                           h->jump != NULL ? " through " : "", h->jump != NULL ? h->jump : "");

@@ -33,7 +33,7 @@ int lookup_read(const struct lookup *l, const char *file, struct strings *list,
                 struct err *e) MUST_CHECK;
 /* Loads the context and its cache, and visits their hosts and the named ones. */
 int lookup_open(struct lookup *l, struct err *e) MUST_CHECK;
-/* Asks a manager for the nodes, and looks for the hosts of all of them. It starts no thread. */
+/* Asks a manager for the nodes, and looks for the hosts of all of them. It leaves no thread. */
 int lookup_find_nodes(struct lookup *l, struct err *e) MUST_CHECK;
 /* Prints the error of that function with the hosts that were tried. Returns the exit status. */
 int lookup_fail(const struct lookup *l, const struct err *e);

@@ -15,6 +15,7 @@ from ansible.plugins.callback import CallbackBase  # type: ignore
 
 ERROR_LINES = 20
 SILENCE_SECONDS = 15
+TIMED_OUT = re.compile(r"in the expected time frame|Timed out after \d+ second")
 
 
 def step_of(task: Any) -> str:
@@ -58,6 +59,7 @@ class CallbackModule(CallbackBase):  # type: ignore
     def __init__(self) -> None:
         super().__init__()
         self.said = {""}
+        self.has_failed = False
         self.step = self.task = ""
         self.step_began = self.silence_began = time.monotonic()
         self.running: tuple[str, ...] = ()  # is replaced, not changed, because the other thread reads it
@@ -126,7 +128,14 @@ class CallbackModule(CallbackBase):  # type: ignore
         if not result._task.ignore_unreachable:
             host = result._task.delegate_to or result._host.name
             self.report(result, f"The SSH connection to {host} has failed or was lost.")
+            if self.running and not self.has_failed:
+                print(f"The command has failed. It ends when this task has ended on {', '.join(self.running)}.",
+                      file=sys.stderr, flush=True)
+            self.has_failed = True
 
     def report(self, result: Any, *reasons: str) -> None:
         title = f'{result._host.name}: "{result._task.name}" failed:'
-        print(title, *reasons, *error_of(result._result), sep="\n  ", file=sys.stderr, flush=True)
+        lines = error_of(result._result)
+        if any(TIMED_OUT.search(line) for line in lines):
+            lines.append("If the host is only slow, raise the variable skep_check_seconds.")
+        print(title, *reasons, *lines, sep="\n  ", file=sys.stderr, flush=True)

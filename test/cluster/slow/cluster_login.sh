@@ -64,7 +64,7 @@ part_overview() {
     ssh_config 'Host one' 'HostName 10.78.0.1' 'Host two' 'HostName 10.78.0.2' 'Host three' 'HostName 10.78.0.3'
     logged cluster create root@one admin@two admin@three
     shows "a greeting does no harm, and an alias gives its private address" '^  two +h2 +10.78.0.2 +manager \(new\)$'
-    shows "the encryption is announced" 'will not be encrypted'
+    shows "the hosts' public addresses still turn the encryption on" 'will be encrypted'
     shows "equal hostnames cause a warning" 'Warning: three and two have the same hostname, "h2"'
     check "its advice works before Skep is installed" rename_h3
     shows "a web server causes a warning" 'Warning: python3 uses 80/tcp on two'
@@ -101,6 +101,8 @@ part_sudo() {
         ANSIBLE_BECOME_PASSWORD_FILE=../pass ctl cluster create root@10.78.0.1 admin@10.78.0.3"
     at_terminal "create $HOSTS" 'on 10.78.0.2, 10.78.0.3: ' wrong 'on 10.78.0.2, 10.78.0.3: ' "$PASSWORD" 'on 10.78.0.3: ' 12345
     shows "a wrong password is asked for again, and a host may have its own" "$CHECKED"
+    variables 'ansible_become_pass: wrong' && at_terminal "create admin@10.78.0.3" 'sudo on' 12345 && variables '{}'
+    shows "a wrong password in a variable is tried only once" 'status 1 with the echo on and 1'
     on h3 rm /etc/sudoers.d/admin
     at_terminal "create admin@10.78.0.3" 'sudo on' 12345
     shows "a user whom sudo does not admit is told so" 'admin cannot use sudo'
@@ -112,6 +114,7 @@ part_hanging() {
     logged cluster create "$HOSTS"
     shows "a wait shows its time, host and task" '^  0:[0-9]+ 10.78.0.3: Connect to the hosts$'
     shows "a login that hangs is ended" '^10.78.0.3: "Connect to the hosts" failed'
+    shows "the limit is named" 'raise the variable skep_check_seconds'
     greeting h3 '' && variables '{}'
 }
 

@@ -81,7 +81,9 @@ def plan(hosts: Hosts, cluster: Host, encrypt: Any, first_port: int = ENCRYPTION
     creator = "" if cluster else next((name for name, host in hosts.items() if host["manager"]), "")
     options = hosts[creator]["init_options"] if creator else ""
     public = [name for name, host in hosts.items() if host["new"] and is_public(host["ip"])]
-    wanted = bool(public) if encrypt == "auto" else bool(encrypt)
+    # A provider's private network may be shared, so the choice of an alias's address must not end the encryption.
+    also_public = any(host["new"] and host.get("also_public") for host in hosts.values())
+    wanted = bool(public) or also_public if encrypt == "auto" else bool(encrypt)
     given = re.search(r"--encrypt-networks(=false)?", options)
     encrypted = cluster.get("encrypted", not given[1] if given else wanted)
     data_port = cluster.get("data_port") or number_in(r"--data-path-port[ =]+(\d+)", options, DATA_PORT)

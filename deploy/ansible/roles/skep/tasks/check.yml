@@ -14,7 +14,7 @@
 - name: Note the addresses that each new host could use
   ansible.builtin.set_fact:
     skep_recorded: "{{ skep_listed.stdout | default('') | skep_records }}"
-    skep_offer: "{{ {} if skep_node.id else
+    skep_offer: "{{ {'ip': skep_node.advertised | skep_ip, 'alias': '', 'own': []} if skep_node.id else
       {'ip': skep_ip, 'alias': skep_ssh.hostname, 'own': ansible_facts.all_ipv4_addresses | default([])} }}"
 
 - name: Choose between them
@@ -42,6 +42,7 @@
       address: "{{ skep_address }}"
       id: "{{ skep_node.id }}"
       ip: "{{ skep_node.advertised | skep_ip or skep_recorded.get(skep_node.id, {}).get('ip') or skep_ip }}"
+      also_public: "{{ inventory_hostname in skep_private }}"
       listen: "{{ skep_node.advertised or skep_managerd_options.listen | default('') }}"
       transfer_port: "{{ skep_agentd_options['transfer-port'] | default('') }}"
       init_options: "{{ skep_init_options }}"

@@ -3,13 +3,14 @@
   ansible.builtin.setup:
     gather_subset: ["!all", network]
   register: skep_setup
-  timeout: "{{ skep_check_seconds }}"
+  timeout: "{{ skep_check_seconds | int * 5 }}" # Ansible runs several programs for each container's interface
   ignore_errors: true # login.yml says what to do
 
 # Hosts that put the same question share one answer. Once a host has accepted it, the others need their own.
 - name: Ask for the password of sudo
   vars:
-    wanted: (Missing|Incorrect) sudo password
+    # A wrong password from the user's variables may outrank the answer, and more tries could lock the account.
+    wanted: "{{ 'Incorrect' if skep_sudo_tries is defined else 'Missing' }} sudo password"
     everyone: "{{ ansible_play_hosts | map('extract', hostvars) }}"
     accepted: "{{ everyone | selectattr('skep_sudo_tries', 'defined') | rejectattr('skep_setup', 'failed') | list | length > 0 }}"
     names: "{{ [inventory_hostname] if accepted else everyone | selectattr('skep_setup.msg', 'defined')
