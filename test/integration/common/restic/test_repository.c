@@ -785,8 +785,7 @@ TEST(a_failing_server_is_not_called_damaged_or_empty)
 /* restic 0.18 repeats the request, and never says that there is no repository. */
 TEST(a_missing_bucket_is_a_missing_repository)
 {
-    const char *message = "Stat(<config/>) returned error, retrying after 1.3s: Stat: The "
-                          "specified bucket does not exist";
+    const char *message = "retrying after 1.3s: Stat: The specified bucket does not exist";
 
     ck_assert_int_eq(restic_explain(message, own, NULL), -ERR_NOT_FOUND);
 }
