@@ -49,6 +49,25 @@ static void print_lines(FILE *out, const struct strings *lines)
 
 /* ---- before anything changes ---- */
 
+/* A script gets only the warnings that come before the question. */
+static int ask_to_go_on(struct ctl *c, const char *question, struct err *e)
+{
+    if (!isatty(STDIN_FILENO) || flags_bool(c->flags, "force") || user_confirms(c, question))
+        return 0;
+    return err_set(e, ERR_PRECONDITION, "Nothing was changed.");
+}
+
+/* Returns whether there was a reason to warn. */
+static bool warn_of_lone_copies(struct ctl *c, const struct removal_view *v)
+{
+    const struct strings lone = removal_lone_copies(&c->arena, v);
+
+    (void)fflush(c->out);
+    for (size_t i = 0; i < lone.count; i++)
+        (void)fprintf(c->err, "Warning: %s\n", lone.items[i]);
+    return lone.count > 0;
+}
+
 static int send_drain(struct context *c, const char *node_id, struct err *e)
 {
     Skep__Node *n = NULL;
@@ -93,11 +112,9 @@ static int foresee_drain(struct ctl *c, const char *node_id, struct strings *obs
     for (size_t i = 0; i < json_array_size(warnings); i++)
         (void)fprintf(c->err, "Warning: %s\n", json_string_value(json_array_get(warnings, i)));
     /* Unlike a drain, a removal deletes the former containers. */
-    if (rc == 0 && json_array_size(warnings) > 0 && isatty(STDIN_FILENO) &&
-        !flags_bool(c->flags, "force") &&
-        !user_confirms(
-            c, "These files are deleted, unless you save them with 'ctl compose cp'. Go on?"))
-        return err_set(e, ERR_PRECONDITION, "Nothing was changed.");
+    if (rc == 0 && json_array_size(warnings) > 0)
+        rc = ask_to_go_on(
+            c, "These files are deleted, unless you save them with 'ctl compose cp'. Go on?", e);
     return rc;
 }
 
@@ -111,7 +128,11 @@ static int find_obstacles(struct ctl *c, const char *node_id, struct strings *re
     *ret = removal_folders(&c->arena, &v);
     if (ret->count == 0)
         *ret = removal_last_copies(&c->arena, &v);
-    return ret->count == 0 ? foresee_drain(c, node_id, ret, e) : 0;
+    if (ret->count == 0)
+        rc = foresee_drain(c, node_id, ret, e);
+    if (rc == 0 && ret->count == 0 && warn_of_lone_copies(c, &v))
+        rc = ask_to_go_on(c, "This data stays on a single host until you add another. Go on?", e);
+    return rc;
 }
 
 void evacuate_tell_backups(struct ctl *c, const struct roster_node *n,
@@ -156,6 +177,7 @@ int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has
         (void)fprintf(c->out, "\nThis data would be out of reach:\n");
     print_lines(c->out, &folders);
     print_lines(c->out, &copies);
+    (void)warn_of_lone_copies(c, &v);
     *ret_has_data =
         folders.count + copies.count > 0 || json_array_size(json_object_get(report, "Images")) > 0;
     for (size_t i = 0; i < v.volumes.count; i++) {

@@ -18,6 +18,8 @@
 
 /* Has a URL and a node's ID in each line. Earlier releases read only LOOKUP_FILE_HOSTS. */
 #define FILE_IDS "node-ids"
+/* Exists if the cache was first made without `cluster create`. */
+#define FILE_KEEPS "keeps-settings"
 #define FILE_VISIT "visit.ini"
 
 enum {
@@ -70,11 +72,17 @@ int lookup_read(const struct lookup *l, const char *file, struct strings *list, 
     return rc;
 }
 
+static const char *path_of(const struct lookup *l, const char *file)
+{
+    return arena_printf(&l->c->arena, "%s/%s", l->folder, file);
+}
+
 static int load_cache(struct lookup *l, struct err *e)
 {
     struct strings urls = { 0 }, ids = { 0 };
     int rc = lookup_read(l, LOOKUP_FILE_HOSTS, &urls, e);
 
+    l->keeps = rc == -ERR_NOT_FOUND || access(path_of(l, FILE_KEEPS), F_OK) == 0;
     if (rc == 0)
         rc = lookup_read(l, FILE_IDS, &ids, e);
     rc = rc == -ERR_NOT_FOUND ? 0 : rc;
@@ -148,6 +156,10 @@ int lookup_save(const struct lookup *l, struct err *e)
     const struct saved_context context = { .name = l->context, .hosts = m.managers };
     int rc = write_lines(l, FILE_IDS, &m.ids, e);
 
+    if (!l->keeps)
+        (void)unlink(path_of(l, FILE_KEEPS));
+    else if (rc == 0)
+        rc = buf_replace_file(l->folder, FILE_KEEPS, "", e);
     if (rc == 0)
         rc = write_lines(l, LOOKUP_FILE_HOSTS, &m.urls, e);
     if (rc < 0 || l->by_tls || m.managers.count == 0)

@@ -14,6 +14,7 @@ struct lookup {
     struct ctl *c;
     const char *context, *folder;
     bool by_tls; /* the context has a credential, and so it is left as it is */
+    bool keeps;  /* `cluster create` has not made the context, which may lack the variables */
     struct roster roster;
 };
 

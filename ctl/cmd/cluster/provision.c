@@ -174,6 +174,8 @@ static int open_saved_context(struct provision *p)
 
     if (rc < 0)
         return ctl_error(l->c, rc, &e);
+    json_object_set_new(json_object_get(p->run.variables, "skep_roster"), "keeps",
+                        json_boolean(l->keeps));
     rc = lookup_find_nodes(l, &e);
     /* The tunnel refuses the managers of another cluster with ERR_PRECONDITION. */
     if (rc < 0)

@@ -198,6 +198,57 @@ struct strings removal_last_copies(struct arena *a, const struct removal_view *v
     return found;
 }
 
+/* Tells whether the node is one of a pair, and no third one can take its place. */
+static bool is_irreplaceable(const struct removal_view *v, const char *first, const char *second)
+{
+    for (size_t i = 0; i < v->cluster.nodes.count; i++) {
+        const Skep__Node *n = v->cluster.nodes.items[i]->node;
+
+        if (strcmp(n->id, first) != 0 && strcmp(n->id, second) != 0 && node_is_ready(n) &&
+            n->spec != NULL &&
+            n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+            return false;
+    }
+    return strcmp(v->node_id, first) == 0 || strcmp(v->node_id, second) == 0;
+}
+
+static bool loses_standby(const struct removal_view *v, const Skep__Volume *volume)
+{
+    for (size_t i = 0; i < volume->n_copies; i++) {
+        const Skep__VolumeCopy *c = volume->copies[i];
+
+        if (c->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !c->removing && c->host != NULL &&
+            is_irreplaceable(v, volume->holder->node_id, c->host->node_id))
+            return volume_view_is_mounted(&v->cluster, volume);
+    }
+    return false;
+}
+
+struct strings removal_lone_copies(struct arena *a, const struct removal_view *v)
+{
+    static const char why[] = "because too few other nodes are ready and active.";
+    struct strings found = { 0 };
+
+    for (size_t i = 0; i < v->cluster.mirrors.count; i++) {
+        const Skep__Mirror *m = v->cluster.mirrors.items[i]->mirror;
+
+        if (!m->removing && m->n_sides == 2 &&
+            is_irreplaceable(v, m->sides[0]->node_id, m->sides[1]->node_id))
+            strings_add(a, &found,
+                        arena_printf(a, "the mirror %s will have no second copy, %s",
+                                     m->spec->annotations->name, why));
+    }
+    for (size_t i = 0; i < v->volumes.count; i++) {
+        const Skep__Volume *volume = v->volumes.items[i]->volume;
+
+        if (volume_is_whole(v->volumes.items[i]) && loses_standby(v, volume))
+            strings_add(a, &found,
+                        arena_printf(a, "the volume %s will have no standby copy, %s",
+                                     volume->spec->annotations->name, why));
+    }
+    return found;
+}
+
 static bool is_of_global_service(const struct removal_view *v, const Skep__Volume *volume)
 {
     for (size_t i = 0; i < v->cluster.services.count; i++) {

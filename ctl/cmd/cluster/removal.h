@@ -26,6 +26,9 @@ struct strings removal_folders(struct arena *a, const struct removal_view *v);
 /* Returns a sentence for each volume and mirror of which the node has the only usable copy,
  * although it does not hold it. */
 struct strings removal_last_copies(struct arena *a, const struct removal_view *v);
+/* Returns a sentence for each mirror and volume that has one of its two copies on the node, if no
+ * node is left to take that copy. It does not judge constraints or free space. */
+struct strings removal_lone_copies(struct arena *a, const struct removal_view *v);
 /* Tells whether the volume is on the node, and has to leave it. A drain leaves it behind if no
  * service uses it, as after `compose down`. */
 bool removal_is_left_over(const struct removal_view *v, const Skep__Object *volume);

@@ -20,7 +20,21 @@ standby_hosts() { ctl volume inspect kept | jq -r '.[0].Copies[] | select(.Role 
 # keeps_output NAME COMMAND...: also writes the output to a file, so that several statements can judge one run.
 keeps_output() { (set -o pipefail && "${@:2}" 2>&1 | tee "$MACHINES/$1.log"); }
 
+# variables FILE LINE...: writes variables of the role, in a file below the laptop's home.
+variables() { laptop "mkdir -p ../${1%/*} && printf '%s\n' $(printf "'%s' " "${@:2}") >../$1"; }
+owner=.config/skep/contexts/cluster
+owners_settings='log-level info allow host-uts enabled disabled'
+
+# settings HOST: prints the options in the role's blocks, and the states of the metrics and the Docker API.
+settings() {
+    on "$1" "sed -n '/^# BEGIN/,/^# END/{/^#/!p}' /etc/skep/managerd.conf /etc/skep/agentd.conf
+        systemctl is-enabled skep-metrics.socket skep-api.socket" | xargs
+}
+
 part_create() {
+    variables $owner/group_vars/all.yml 'skep_managerd_options: {log-level: info}' 'skep_agentd_options: {allow: [host-uts]}' \
+        'skep_metrics: true' 'skep_docker_api: false'
+    variables $owner/host_vars/third.yml 'skep_agent: false'
     says "one admin creates the cluster" 'hosts: 3, managers: 3' cluster create root@10.78.0.1 admin@10.78.0.2 third || finish
 }
 
@@ -28,10 +42,19 @@ part_colleague() {
     colleague 'ctl context create shop admin@10.78.0.9 admin@10.78.0.1 && ctl context use shop' >/dev/null
     firewall h3 'ip saddr 10.78.0.5 tcp dport 22 reject with tcp reset;'
     says "a colleague adds a host with a context that names a former manager" 'ready \(hosts: 4, managers: 3' \
-        colleague "ctl cluster add $(package_options /srv/packages) admin@10.78.0.4" || finish
+        keeps_output add colleague "ctl cluster add $(package_options /srv/packages) admin@10.78.0.4" || finish
+    same "a node keeps the settings that this context lacks" "$owners_settings" "$(settings h2)"
+    same "the dedicated manager gets no engine and no agent" inactive "$(on h3 'command -v dockerd; systemctl is-active skep-agentd')"
+    same "the new host has the defaults" "disabled enabled" "$(settings h4)"
+    same "one warning says that it lacks the options" 1 "$(grep -c 'Warning: the options .* not copied to 10.78.0.4' "$MACHINES/add.log")"
+    says_not "it does not show them" 'host-uts|log-level' cat "$MACHINES/add.log"
     says "it has reached one host through a manager" '^10.78.0.3 .*ProxyJump=admin@10.78.0.1' \
         colleague 'cat ../colleague/skep/contexts/shop/inventory.ini'
     says "the context has learnt of another manager" 'admin@10.78.0.2' context_hosts colleague
+    variables colleague/skep/contexts/shop/group_vars/all.yml 'skep_agent: true'
+    laptop "rm ../$owner/host_vars/third.yml"
+    check "the colleague defines a variable, and repeats the command" colleague 'ctl cluster add admin@10.78.0.4' || finish
+    check "that variable applies" node_is h3 Ready
     firewall h3
 }
 
@@ -111,6 +134,7 @@ part_dead() {
     refuses "the colleague's upgrade fails for the dead host" 'h3 was not upgraded' \
         keeps_output upgrade colleague "ctl cluster upgrade $(package_options /srv/later)"
     says "it has warned of the interruptions" 'no leader for some seconds' cat "$MACHINES/upgrade.log"
+    same "it has kept the settings" "$owners_settings" "$(settings h2)"
     for host in h2 h4; do
         says "$host has the later package" '\.1$' version_on $host
         # shellcheck disable=SC2016
@@ -121,8 +145,10 @@ part_dead() {
     refuses "a new host at the dead manager's address has to wait for its removal" "first run 'ctl cluster remove" \
         laptop 'ctl cluster add root@10.78.0.1'
     on h1 ip addr del 10.78.0.3/32 dev eth0
+    variables $owner/group_vars/all.yml 'skep_managerd_options: {log-level: info}'
     says "a host is added beside the dead one" 'hosts: 4, managers: 3.*not ready: h3' \
         laptop "ctl cluster add $(package_options /srv/later) root@10.78.0.1"
+    same "in the first admin's context, removing variables removes the settings" "log-level info disabled enabled" "$(settings h2)"
     refuses "removing the dead one first says what is lost, and asks" 'former on h3' remove third
     says "--force removes it by its SSH alias" 'Skep is still installed' remove --force third
     same "the added host has replaced it" "h1 Ready manager h2 Ready manager h4 Ready manager" "$(roles)"

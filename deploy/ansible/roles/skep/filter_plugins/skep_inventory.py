@@ -91,6 +91,25 @@ def obstacles(hosts: Hosts, started: bool = True) -> list[str]:
     return []
 
 
+def option_names(options: dict[str, Any], present: dict[str, list[str]]) -> dict[str, dict[str, list[str]]]:
+    """Returns the names of the options that each daemon is given, and of those that it keeps."""
+    return {"given": {daemon: list(value) for daemon, value in options.items() if value != "keep"},
+            "kept": {daemon: names for daemon, names in present.items() if options[daemon] == "keep"}}
+
+
+def missed_options(profiles: Hosts) -> list[str]:
+    """Returns one warning if nodes keep options that a new host is not given. `profiles` is from check.yml."""
+    missed = [(old, new, daemon) for new, host in profiles.items() if host["new"]
+              for old, node in profiles.items() for daemon, names in node["options"]["kept"].items()
+              if (host["agent"] or daemon != "agentd") and set(names) - set(host["options"]["given"].get(daemon, []))]
+    if not missed:
+        return []
+    olds, news, daemons = (list(dict.fromkeys(column)) for column in zip(*missed))
+    return [f"Warning: the options in /etc/skep on {', '.join(olds)} are not copied to {', '.join(news)}. If they are "
+            f"needed there, set {' and '.join(f'skep_{daemon}_options' for daemon in daemons)} in this context as in "
+            "the one that created the cluster, and repeat this command."]
+
+
 def hosts_with_agent(starts: Starts) -> list[str]:
     return [name for name, results in starts.items() if any(result["item"] == "agentd" for result in results)]
 
@@ -152,4 +171,5 @@ class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {"skep_provider": provider, "skep_obstacles": obstacles, "skep_agents": hosts_with_agent,
                 "skep_turns": turns, "skep_compare": compare, "skep_choose_managers": choose_managers,
-                "skep_is_stranger": is_stranger, "skep_electable": electable, "skep_outcome": outcome}
+                "skep_is_stranger": is_stranger, "skep_electable": electable, "skep_outcome": outcome,
+                "skep_option_names": option_names, "skep_missed_options": missed_options}

@@ -8,6 +8,7 @@ The argument `step` is one of:
   revert   Puts the configuration back that the last restart replaced.
   enable   Enables or disables `units`, and starts or stops the sockets among them.
   survey   Reports the host's place in the cluster as `node`.
+  settings Reports what an earlier run has set up. Of most options it gives only the names, because one may be a token.
 """
 import json
 import os
@@ -115,6 +116,24 @@ def enable(units: dict[str, bool], dry: bool) -> Result:
     return {"changed": bool(changes)}
 
 
+def is_on(unit: str) -> bool:
+    return any(run("systemctl", verb, f"skep-{unit}").returncode == 0 for verb in ("is-enabled", "is-active"))
+
+
+def options_in_block(daemon: str) -> dict[str, str]:
+    path = Path(f"/etc/skep/{daemon}.conf")
+    text = path.read_text(errors="replace") if path.exists() else ""
+    options = map(split_option, text.partition(BEGIN)[2].partition(END)[0].splitlines())
+    return {option[0]: option[1] for option in options if len(option) == 2 and not option[0].startswith("#")}
+
+
+def settings() -> Result:
+    managerd, agentd = options_in_block("managerd"), options_in_block("agentd")
+    return {"agent": is_on("agentd"), "metrics": is_on("metrics.socket"), "docker_api": is_on("api.socket"),
+            "options": {"managerd": list(managerd), "agentd": list(agentd)},
+            "listen": managerd.get("listen", ""), "transfer_port": agentd.get("transfer-port", "")}
+
+
 def managers_are_reachable(absent: list[str]) -> bool:
     nodes = run("ctl", "node", "ls", "--format", "{{.ID}} {{.ManagerStatus}}")
     states = [line.partition(" ")[2] for line in nodes.stdout.splitlines() if line.partition(" ")[0] not in absent]
@@ -135,7 +154,8 @@ class Daemon:
         self.path = Path(f"/etc/skep/{self.name}.conf").resolve()
         self.previous = Path(f"{self.path}.previous")
         self.old = os.fsdecode(self.path.read_bytes()) if self.path.exists() else ""
-        self.new = merge(self.path, self.old, json.loads(params["options"]))
+        options = json.loads(params["options"])
+        self.new = self.old if options == "keep" else merge(self.path, self.old, options)
 
     def show(self, name: str) -> str:
         return run("systemctl", "show", "--timestamp=us+utc", "-P", name, self.unit).stdout.strip()
@@ -227,7 +247,7 @@ class Daemon:
 
 def main() -> None:
     module = AnsibleModule(supports_check_mode=True, argument_spec={
-        "step": {"required": True, "choices": ["check", "start", "restart", "revert", "enable", "survey"]},
+        "step": {"required": True, "choices": ["check", "start", "restart", "revert", "enable", "survey", "settings"]},
         "name": {"choices": ["managerd", "agentd"]},
         # The options may contain a token. They are one JSON text, or Ansible would hide each value in messages.
         "options": {"default": "{}", "no_log": True},
@@ -241,6 +261,8 @@ def main() -> None:
     try:
         if step == "survey":
             result = {"node": survey()}
+        elif step == "settings":
+            result = settings()
         elif step == "enable":
             result = enable(module.params["units"], module.check_mode)
         elif step == "check":

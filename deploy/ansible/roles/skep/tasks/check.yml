@@ -31,11 +31,17 @@
   register: skep_described
   timeout: "{{ skep_check_seconds }}"
 
+- name: Read the settings that a node keeps
+  skep_daemon:
+    step: settings
+  register: skep_kept
+  when: skep_roster.keeps | default(false) and not skep_is_new
+
 # Other hosts cannot read this host's role variables, but they can read its facts.
 - name: Note each host's settings
   vars:
     settings:
-      new: "{{ skep_node.state == 'inactive' or skep_node.state == 'unknown' and not skep_described.host.identity }}"
+      new: "{{ skep_is_new }}"
       manager: "{{ inventory_hostname in skep_chosen }}"
       promoted: "{{ inventory_hostname in skep_chosen and skep_node.id != '' and not skep_node.manager }}"
       agent: "{{ skep_agent | bool }}"
@@ -43,8 +49,9 @@
       id: "{{ skep_node.id }}"
       ip: "{{ skep_node.advertised | skep_ip or skep_recorded.get(skep_node.id, {}).get('ip') or skep_ip }}"
       also_public: "{{ inventory_hostname in skep_private }}"
-      listen: "{{ skep_node.advertised or skep_managerd_options.listen | default('') }}"
-      transfer_port: "{{ skep_agentd_options['transfer-port'] | default('') }}"
+      listen: "{{ skep_node.advertised or skep_managerd_options.listen | default(skep_kept.listen) | default('') }}"
+      transfer_port: "{{ skep_agentd_options['transfer-port'] | default(skep_kept.transfer_port) | default('') }}"
+      options: "{{ skep_options | skep_option_names(skep_kept.options | default({})) }}"
       init_options: "{{ skep_init_options }}"
   ansible.builtin.set_fact:
     skep_profile: "{{ skep_described.host | combine(settings) }}"
@@ -57,7 +64,8 @@
 
 - name: Say what the cluster will be
   ansible.builtin.debug:
-    msg: "{{ skep_profiles | skep_overview(skep_plan) + skep_profiles | skep_warnings(skep_recorded) }}"
+    msg: "{{ skep_profiles | skep_overview(skep_plan) + skep_profiles | skep_warnings(skep_recorded)
+      + skep_profiles | skep_missed_options }}"
   when: skep_grows or not skep_upgrade | bool
   run_once: true
 

@@ -21,6 +21,7 @@ skep_ip: "{{ skep_address | skep_ip or ansible_facts[skep_address.split(':')[0] 
 skep_address_options: "{{ ['--advertise-addr', skep_address]
   + (['--data-path-addr', skep_ip] if skep_profile.nat and skep_role_is_open else []) }}"
 # The results of check.yml.
+skep_is_new: "{{ skep_node.state == 'inactive' or skep_node.state == 'unknown' and not skep_described.host.identity }}"
 skep_profiles: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, 'skep_profile'))) }}"
 skep_grows: "{{ skep_profiles.values() | selectattr('new') | list | length > 0 }}"
 skep_installs: "{{ skep_upgrade | bool or skep_profile.new }}"

@@ -364,6 +364,75 @@ TEST(the_last_copies_keep_a_node)
     ck_assert_uint_eq(removal_last_copies(&arena, &v).count, 2);
 }
 
+static Skep__Node *add_ready_node(struct removal_view *v, const char *id)
+{
+    Skep__Node *n = MESSAGE_NEW(&arena, node);
+
+    add_object(&v->cluster.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
+    n->id = arena_strdup(&arena, id);
+    n->spec = MESSAGE_NEW(&arena, node_spec);
+    n->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+    n->status = MESSAGE_NEW(&arena, node_status);
+    n->status->state = SKEP__NODE_STATE__NODE_READY;
+    return n;
+}
+
+/* Adds a mirror, and a service's volume with a standby copy, each on the nodes a and b. */
+static void add_pairs(struct removal_view *v)
+{
+    Skep__Volume *volume = add_volume(v, "data", "a")->volume;
+    Skep__VolumeCopy *copy = MESSAGE_NEW(&arena, volume_copy);
+    Skep__Service *s = MESSAGE_NEW(&arena, service);
+    Skep__Mirror *m = MESSAGE_NEW(&arena, mirror);
+
+    add_object(&v->cluster.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
+    s->spec = MESSAGE_NEW(&arena, service_spec);
+    s->spec->annotations = named("db");
+    s->update_status = MESSAGE_NEW(&arena, update_status);
+    s->update_status->state = SKEP__UPDATE_STATUS__STATE__PAUSED;
+    volume->claims[0]->service = (char *)"db";
+    copy->role = SKEP__VOLUME_COPY__ROLE__STANDBY;
+    copy->host = MESSAGE_NEW(&arena, volume_host);
+    copy->host->node_id = (char *)"b";
+    LIST_ADD(&arena, volume->n_copies, volume->copies, copy);
+    add_object(&v->cluster.mirrors, SKEP__OBJECT__OBJECT_MIRROR)->mirror = m;
+    m->spec = MESSAGE_NEW(&arena, mirror_spec);
+    m->spec->annotations = named("shop");
+    for (size_t i = 0; i < 2; i++) {
+        LIST_ADD(&arena, m->n_sides, m->sides, MESSAGE_NEW(&arena, mirror_side));
+        m->sides[i]->node_id = add_ready_node(v, i == 0 ? "a" : "b")->id;
+    }
+}
+
+TEST_LOOP(a_second_copy_needs_a_third_node_that_is_ready_and_active, 0, 2)
+{
+    struct removal_view v = { .node_id = _i == 0 ? "a" : "b" };
+
+    add_pairs(&v);
+    const struct strings lone = removal_lone_copies(&arena, &v);
+
+    ck_assert_uint_eq(lone.count, 2);
+    ck_assert_ptr_nonnull(strstr(lone.items[0], "mirror shop will have no second copy"));
+    ck_assert_ptr_nonnull(strstr(lone.items[1], "volume data will have no standby copy"));
+    add_ready_node(&v, "down")->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    add_ready_node(&v, "drained")->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    ck_assert_uint_eq(removal_lone_copies(&arena, &v).count, 2);
+    add_ready_node(&v, "spare");
+    ck_assert_uint_eq(removal_lone_copies(&arena, &v).count, 0);
+}
+
+TEST(only_the_copies_of_the_leaving_node_that_are_in_use_count)
+{
+    struct removal_view v = { .node_id = "other" };
+
+    add_pairs(&v);
+    ck_assert_uint_eq(removal_lone_copies(&arena, &v).count, 0);
+    v.node_id = "b";
+    v.cluster.services.count = 0;
+    v.cluster.mirrors.items[0]->mirror->removing = true;
+    ck_assert_uint_eq(removal_lone_copies(&arena, &v).count, 0);
+}
+
 TEST(a_bound_service_keeps_its_node_even_without_tasks)
 {
     struct removal_view v = { .node_id = "here" };
