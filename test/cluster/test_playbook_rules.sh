@@ -66,6 +66,11 @@ same "an upgrade promotes nobody" "['a']" \
 same "ctl leaves a host alone that is empty or another node, unless the user has named it" "[False, True, True, False]" \
     "$(rule '[is_stranger(h, n, dict(joiners=["new"], ids=dict(a=w1["id"]))) for h, n in ((w1, "a"), (w2, "a"), (empty, "a"), (empty, "new"))]')"
 
+same "a new host is warned about only if nodes keep options that it needs and is not given" "[1, 0, 0, 0]" "$(rule '[len(missed_options(dict(
+    a=host("", new=False, options=option_names(dict(agentd=old), dict(agentd=["pull"]))),
+    b=host("", agent=agent, options=option_names(dict(agentd=new), {})))))
+    for old, new, agent in (("keep", {}, True), ("keep", {"pull": "missing"}, True), ("keep", {}, False), ({}, {}, True))]')"
+
 same "sound hosts pass the checks" "[]" "$(rule 'faults()')"
 says "each fault is named" 'clock of a .* 400 seconds.*Docker swarm.*same address' \
     rule 'faults(clock_offset=-400, swarm=True, ip="10.0.0.2")'
