@@ -27,7 +27,7 @@ owners_settings='log-level info allow host-uts enabled disabled'
 
 # settings HOST: prints the options in the role's blocks, and the states of the metrics and the Docker API.
 settings() {
-    on "$1" "sed -n '/^# BEGIN/,/^# END/{/^#/!p}' /etc/skep/managerd.conf /etc/skep/agentd.conf
+    on "$1" "sed -n '/^# BEGIN/,/^# END/{/^#/!p}' /etc/skep/managerd.conf /etc/skep/agentd.conf 2>/dev/null
         systemctl is-enabled skep-metrics.socket skep-api.socket" | xargs
 }
 

@@ -93,7 +93,7 @@ def obstacles(hosts: Hosts, started: bool = True) -> list[str]:
 
 def option_names(options: dict[str, Any], present: dict[str, list[str]]) -> dict[str, dict[str, list[str]]]:
     """Returns the names of the options that each daemon is given, and of those that it keeps."""
-    return {"given": {daemon: list(value) for daemon, value in options.items() if value != "keep"},
+    return {"given": {daemon: list(value or []) for daemon, value in options.items() if value != "keep"},
             "kept": {daemon: names for daemon, names in present.items() if options[daemon] == "keep"}}
 
 
