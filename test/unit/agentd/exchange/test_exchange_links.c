@@ -57,6 +57,11 @@ void rpc_client_set_patience(struct rpc_client *c, uint32_t patience_ms)
     (void)c, (void)patience_ms;
 }
 
+void rpc_client_require_server(struct rpc_client *c, enum tls_role role)
+{
+    (void)c, (void)role;
+}
+
 int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_fn *done, void *ctx,
                    struct err *e)
 {
