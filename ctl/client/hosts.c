@@ -77,6 +77,34 @@ int hosts_parse_ssh(struct arena *a, const char *text, struct ssh_address *ret, 
     return 0;
 }
 
+const char **hosts_ssh_argv(struct arena *a, const struct ssh_address *address,
+                            const struct strings *options, const char *command)
+{
+    static const char *const fixed[] = { "ssh",
+                                         "-T",
+                                         "-x",
+                                         "-a",
+                                         "-oRemoteCommand=none",
+                                         "-oClearAllForwardings=yes",
+                                         "-oServerAliveInterval=5" };
+    const char **argv = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
+        LIST_ADD(a, count, argv, fixed[i]);
+    for (size_t i = 0; i < options->count; i++)
+        LIST_ADD(a, count, argv, options->items[i]);
+    if (address->user != NULL)
+        LIST_ADD(a, count, argv, arena_printf(a, "-l%s", address->user));
+    if (address->port != NULL)
+        LIST_ADD(a, count, argv, arena_printf(a, "-p%s", address->port));
+    LIST_ADD(a, count, argv, "--");
+    LIST_ADD(a, count, argv, address->host);
+    LIST_ADD(a, count, argv, command);
+    LIST_ADD(a, count, argv, NULL);
+    return argv;
+}
+
 int hosts_parse(struct arena *a, const char *text, struct strings *ret, struct err *e)
 {
     struct strings hosts = { 0 };

@@ -54,39 +54,20 @@ static bool wait_readable(int fd, int wait_ms)
 
 static int start_ssh(const char *host, bool has_others, struct child *ret, struct err *e)
 {
-    /* These undo the user's settings for interactive logins, and detect a silent host. */
-    static const char *const fixed[] = { "ssh",
-                                         "-T",
-                                         "-x",
-                                         "-a",
-                                         "-oRemoteCommand=none",
-                                         "-oClearAllForwardings=yes",
-                                         "-oServerAliveInterval=5" };
     CLEANUP_ARENA struct arena a = { 0 };
-    struct strings args = { 0 };
+    struct strings options = { 0 };
     struct ssh_address address;
     int rc = hosts_parse_ssh(&a, host, &address, e);
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
-        strings_add(&a, &args, fixed[i]);
     if (has_others)
-        strings_add(&a, &args, "-oConnectTimeout=5");
-    if (address.user != NULL)
-        strings_add(&a, &args, arena_printf(&a, "-l%s", address.user));
-    if (address.port != NULL)
-        strings_add(&a, &args, arena_printf(&a, "-p%s", address.port));
-    strings_add(&a, &args, "--");
-    strings_add(&a, &args, address.host);
-    strings_add(&a, &args, arena_printf(&a, "ctl dial-stdio %s", address.socket));
-    if (has_others)
-        strings_add(&a, &args, "--while-manager");
-    const char **argv = arena_array(&a, args.count + 1, sizeof(*argv));
-    const struct spawn s = { .argv = argv, .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_SAME } };
+        strings_add(&a, &options, "-oConnectTimeout=5");
+    const char *command = arena_printf(&a, "ctl dial-stdio %s%s", address.socket,
+                                       has_others ? " --while-manager" : "");
+    const struct spawn s = { .argv = hosts_ssh_argv(&a, &address, &options, command),
+                             .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_SAME } };
 
-    for (size_t i = 0; i < args.count; i++)
-        argv[i] = args.items[i];
     rc = spawn_start(&s, ret, e);
     if (rc == -ERR_NOT_FOUND)
         return err_set(e, ERR_NOT_FOUND, "ssh is not installed; install openssh-client");

@@ -188,34 +188,18 @@ static const char *reason_in(struct arena *a, const char *errors)
 
 static int visit(struct arena *a, struct roster_host *h, struct err *e)
 {
-    static const char *const fixed[] = { "ssh",
-                                         "-T",
-                                         "-x",
-                                         "-a",
-                                         "-oRemoteCommand=none",
-                                         "-oClearAllForwardings=yes",
-                                         "-oConnectTimeout=10",
-                                         "-oServerAliveInterval=5",
-                                         "-oServerAliveCountMax=5" };
     CLEANUP_BUF struct buf output = BUF_INIT(ANSWER_BYTES_MAX);
     CLEANUP_BUF struct buf errors = BUF_INIT(ANSWER_BYTES_MAX);
-    const char **argv = NULL;
-    size_t count = 0;
+    struct strings options = { 0 };
     struct child ssh;
     struct err why = { 0 };
 
-    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
-        LIST_ADD(a, count, argv, fixed[i]);
+    strings_add(a, &options, "-oConnectTimeout=10");
+    strings_add(a, &options, "-oServerAliveCountMax=5");
     if (h->jump != NULL)
-        LIST_ADD(a, count, argv, arena_printf(a, "-oProxyJump=%s", h->jump));
-    if (h->ssh.user != NULL)
-        LIST_ADD(a, count, argv, arena_printf(a, "-l%s", h->ssh.user));
-    if (h->ssh.port != NULL)
-        LIST_ADD(a, count, argv, arena_printf(a, "-p%s", h->ssh.port));
-    LIST_ADD(a, count, argv, h->ssh.host);
-    LIST_ADD(a, count, argv, "sh"); /* the account's own shell may be any */
-    LIST_ADD(a, count, argv, NULL);
-    const struct spawn s = { .argv = argv,
+        strings_add(a, &options, arena_printf(a, "-oProxyJump=%s", h->jump));
+    /* The account's own shell may be any. */
+    const struct spawn s = { .argv = hosts_ssh_argv(a, &h->ssh, &options, "sh"),
                              .streams = { SPAWN_PIPE, SPAWN_PIPE, SPAWN_PIPE },
                              .input = roster_question };
     const struct spawn_watch w = { .deadline_ms = clock_now_ms() + VISIT_MS,
