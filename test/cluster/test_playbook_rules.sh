@@ -61,8 +61,7 @@ same "a third host makes three managers" abc "$(rule 'chosen(m1, w1, empty)')"
 same "a complete cluster keeps its only manager" b "$(rule 'chosen(w1, m1, w2)')"
 same "managers outside the run count" a "$(rule 'chosen(dict(m1, addresses=[1, 2, 3]), empty, empty)')"
 same "listed roles stand" bcd "$(rule 'chosen(*[empty] * 4, workers=["a"], managers=["d"])')"
-same "an upgrade promotes nobody" "['a']" \
-    "$(rule 'choose_managers(h := dict(a=dict(m1, addresses=[1, 2]), b=w1, c=w2), electable(h, dict(joiners=[])))')"
+same "two managers get a third" ab "$(rule 'chosen(dict(m1, addresses=[1, 2]), w1, w2)')"
 same "ctl leaves a host alone that is empty or another node, unless the user has named it" "[False, True, True, False]" \
     "$(rule '[is_stranger(h, n, dict(joiners=["new"], ids=dict(a=w1["id"]))) for h, n in ((w1, "a"), (w2, "a"), (empty, "a"), (empty, "new"))]')"
 

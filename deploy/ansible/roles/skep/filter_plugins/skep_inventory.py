@@ -53,11 +53,6 @@ def is_stranger(host: dict[str, Any], name: str, roster: dict[str, Any]) -> bool
     return host["state"] == "inactive" or host["id"] not in ("", roster["ids"].get(name, host["id"]))
 
 
-def electable(hosts: Hosts, roster: dict[str, Any]) -> dict[str, list[str]]:
-    """Returns the groups from which a run of ctl chooses the managers. An upgrade changes no role."""
-    return {"skep": [name for name, host in hosts.items() if roster["joiners"] or host["manager"]]}
-
-
 def obstacles(hosts: Hosts, started: bool = True) -> list[str]:
     """Returns the reasons why no cluster may be created, joined or changed.
 
@@ -171,5 +166,5 @@ class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {"skep_provider": provider, "skep_obstacles": obstacles, "skep_agents": hosts_with_agent,
                 "skep_turns": turns, "skep_compare": compare, "skep_choose_managers": choose_managers,
-                "skep_is_stranger": is_stranger, "skep_electable": electable, "skep_outcome": outcome,
+                "skep_is_stranger": is_stranger, "skep_outcome": outcome,
                 "skep_option_names": option_names, "skep_missed_options": missed_options}

@@ -25,7 +25,7 @@
     skep_member: "{{ known | skep_provider }}"
     # The choice stands once hosts begin to join.
     skep_chosen: "{{ skep_chosen if skep_joining | default(false) else
-      known | skep_choose_managers(skep_hosts | skep_electable(skep_roster) if skep_roster else groups) }}"
+      known | skep_choose_managers({'skep': ansible_play_hosts} if skep_roster else groups) }}"
   run_once: true
 
 - name: Check that the hosts can form one cluster
