@@ -5,6 +5,7 @@ silence, a line says which task is running on which hosts, and how long the step
 """
 import os
 import re
+import signal
 import sys
 import threading
 import time
@@ -15,6 +16,7 @@ from ansible.plugins.callback import CallbackBase  # type: ignore
 
 ERROR_LINES = 20
 SILENCE_SECONDS = 15
+GRACE_SECONDS = 15  # for the other hosts, after a lost connection
 TIMED_OUT = re.compile(r"in the expected time frame|Timed out after \d+ second")
 
 
@@ -129,9 +131,15 @@ class CallbackModule(CallbackBase):  # type: ignore
             host = result._task.delegate_to or result._host.name
             self.report(result, f"The SSH connection to {host} has failed or was lost.")
             if self.running and not self.has_failed:
-                print(f"The command has failed. It ends when this task has ended on {', '.join(self.running)}.",
-                      file=sys.stderr, flush=True)
+                signal.signal(signal.SIGALRM, self.give_up)
+                signal.alarm(GRACE_SECONDS)
             self.has_failed = True
+
+    def give_up(self, *_: Any) -> None:
+        """Ansible would wait for the task on every host, and a build takes minutes. It ends its workers on exit."""
+        if self.running:
+            print(f'"{self.task}" may go on for a while on {", ".join(self.running)}.', file=sys.stderr, flush=True)
+            sys.exit(1)
 
     def report(self, result: Any, *reasons: str) -> None:
         title = f'{result._host.name}: "{result._task.name}" failed:'

@@ -124,9 +124,25 @@ fcntl.lockf(lock := open(\"/var/lib/dpkg/lock-frontend\", \"w\"), fcntl.LOCK_EX)
 time.sleep(900)'"
 }
 
+# The run would take ten minutes if it waited for h1.
+part_lost() {
+    local run
+    on h1 systemctl stop port2377
+    hold_lock h1 && hold_lock h2
+    logged laptop "timeout 400 ctl cluster create $(package_options /srv/packages) root@10.78.0.1 admin@10.78.0.2" &
+    run=$!
+    eventually 60 "two hosts are in a long task" has_shown '^  [0-9:]+ 10.78.0.1, 10.78.0.2: Install Docker'
+    machine_cut h2
+    wait $run
+    same "the command fails when one is lost" 1 $?
+    shows "it does not wait for the other" 'may go on for a while on 10.78.0.1\.$'
+    prints_nothing "no worker of Ansible stays" on laptop "pgrep -af '[a]nsible-playbook' || true"
+    machine_start h2 10.78.0.2 && machine_ready h2 && on h1 systemctl stop locker
+}
+
 part_create() {
     local run two='root@10.78.0.1 admin@10.78.0.2'
-    on h1 systemctl stop port2377
+    on h1 systemctl stop port2377 2>/dev/null
     greeting h2 'echo Welcome' && hold_lock h2 && firewall h1 'udp dport 7800-7899 drop;'
     logged laptop "timeout 400 ctl cluster create $(package_options /srv/packages) $two" &
     run=$!
@@ -161,7 +177,7 @@ part_add() {
 laptop_up h1 h2 h3
 cp "$here/machines/terminal.py" "$MACHINES/laptop/root/srv"
 listen h1 2377
-for part in ${PROOF_PARTS:-systems overview passphrase sudo hanging create add}; do
+for part in ${PROOF_PARTS:-systems overview passphrase sudo hanging lost create add}; do
     declare -F "part_$part" >/dev/null || report 1 "there is a part named $part"
     "part_$part"
 done
