@@ -60,16 +60,24 @@ bool task_health_passed_early(const struct task_health *h, const struct containe
     return h->passed_start_ns != 0 && h->passed_start_ns == c->started_at_ns;
 }
 
-/* The engine knows nothing of the early pass, so it excuses failures for the whole start period. */
+/* The engine knows nothing of the early pass, so it excuses failures for the whole start period.
+ * From version 25 it checks more often then, which must not use the retries up sooner. */
 static bool has_relapsed(const struct task_health *h, const struct container_facts *c)
 {
-    uint32_t failures = 0;
+    uint32_t failures = 0, retries = MIN(c->checks.retries, (uint32_t)HEALTH_RESULTS_MAX);
+    int64_t intervals = 0;
 
     if (!c->checks.undecided || !task_health_passed_early(h, c))
         return false;
-    for (uint32_t i = 0; i < c->checks.count; i++)
-        failures += c->checks.results[i].failed && c->checks.results[i].start_ns > h->passed_at_ns;
-    return failures >= MIN(c->checks.retries, (uint32_t)HEALTH_RESULTS_MAX);
+    for (uint32_t i = 0; i < c->checks.count; i++) {
+        const struct health_result *r = &c->checks.results[i];
+
+        if (!r->failed || r->start_ns <= h->passed_at_ns)
+            continue;
+        failures++;
+        intervals = (r->start_ns - h->passed_at_ns) / MAX(c->checks.interval_ns, (int64_t)1);
+    }
+    return failures >= retries && intervals >= (int64_t)retries - 1;
 }
 
 void task_health_follow(struct task_health *h, const struct container_facts *c)

@@ -230,3 +230,15 @@ TEST_LOOP(failures_after_a_pass_are_reported_during_the_start_period, 0, 2)
     (void)look();
     ck_assert(!flags().unhealthy && t.error[0] == '\0');
 }
+
+TEST(frequent_checks_in_the_start_period_do_not_use_the_retries_up_sooner)
+{
+    (void)adopt(SPEC_OF_PROJECT, NULL);
+    pass();
+    engine_fails_at(45);
+    engine_fails_at(50);
+    engine_fails_at(65);
+    ck_assert(!flags().unhealthy);
+    engine_fails_at(70);
+    ck_assert(flags().unhealthy);
+}
