@@ -337,6 +337,12 @@ void syncs_init(struct sharing *s)
     set_damage(s, read_damage(s->o.state_dir));
 }
 
+void syncs_stop(struct sharing *s)
+{
+    if (s->round != NULL)
+        s->round->host.stop = true;
+}
+
 void syncs_free(struct sharing *s)
 {
     loop_timer_cancel(s->o.loop, &s->sync_timer);
@@ -344,7 +350,6 @@ void syncs_free(struct sharing *s)
     json_decref(s->fetched);
     if (s->round == NULL)
         return;
-    s->round->host.stop = true;
     job_join(s->round->job);
     round_free(TAKE_PTR(s->round));
 }

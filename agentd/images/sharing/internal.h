@@ -189,6 +189,8 @@ int repair_images(const struct host *h, const struct unsynced *u, json_t **damag
 
 /* durable.c: finds out whether the host has booted since the last check. */
 void syncs_init(struct sharing *s);
+/* durable.c: asks its thread to end, which may hold the lock that others wait for. */
+void syncs_stop(struct sharing *s);
 /* durable.c, fetch.c and serve.c: end everything, for sharing_free(). */
 void syncs_free(struct sharing *s);
 void fetches_free(struct sharing *s);

@@ -395,6 +395,8 @@ void services_free(struct sharing *s)
 {
     struct service *v, *next;
 
+    if (s->introduction != NULL)
+        s->introduction->host.stop = true;
     DL_FOREACH(s->services, v)
     {
         v->host.stop = true;
@@ -407,7 +409,6 @@ void services_free(struct sharing *s)
         service_free(v);
     }
     if (s->introduction != NULL) {
-        s->introduction->host.stop = true;
         job_join(s->introduction->job);
         introduction_free(s->introduction);
     }

@@ -42,6 +42,7 @@ void sharing_free(struct sharing *s)
 
     if (s == NULL)
         return;
+    syncs_stop(s);
     fetches_free(s);
     services_free(s);
     syncs_free(s);
