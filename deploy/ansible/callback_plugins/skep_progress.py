@@ -137,7 +137,9 @@ class CallbackModule(CallbackBase):  # type: ignore
 
     def give_up(self, *_: Any) -> None:
         """Ansible would wait for the task on every host, and a build takes minutes. It ends its workers on exit."""
-        if self.running:
+        if user_is_asked():  # the rest of a passphrase would go to the shell
+            signal.alarm(GRACE_SECONDS)
+        elif self.running:
             print(f'"{self.task}" may go on for a while on {", ".join(self.running)}.', file=sys.stderr, flush=True)
             sys.exit(1)
 
