@@ -15,11 +15,12 @@ struct rollout {
 
 /* The progress of one slot in a rolling update. */
 struct progress {
-    bool stale;                /* has to be replaced, can be now */
-    bool busy;                 /* keeps a place */
-    bool watched;              /* the slot's outcome is still open */
-    bool stood;                /* a task stayed up for the monitor period */
-    bool concerned;            /* the update made a task in this slot */
+    bool stale;     /* has to be replaced, can be now */
+    bool busy;      /* keeps a place */
+    bool watched;   /* the slot's outcome is still open */
+    bool failing;   /* its task has failed with this spec before the update was sent again */
+    bool stood;     /* a task stayed up for the monitor period */
+    bool concerned; /* the update made a task in this slot */
     const Skep__Task *failure; /* a task that ended early, or did not start in time */
     const Skep__Task *missing; /* like `failure`, but not the spec's fault */
 };

@@ -170,6 +170,16 @@ static void wait_out(struct pass *p, const struct rollout *r, const Skep__Task *
     g->watched = g->busy || (at != 0 && !pass_elapsed(p, at, r->config->monitor));
 }
 
+/* Tells whether the last task that has ended in s had the current spec, and failed. */
+static bool failed_last(struct pass *p, const struct slot *s)
+{
+    for (size_t i = s->task_count; i-- > 0;) {
+        if (task_has_ended(s->tasks[i]))
+            return task_failed(s->tasks[i]) && !service_task_stale(p, s->tasks[i]);
+    }
+    return false;
+}
+
 /* Judges a slot in which no task has failed and none has stayed up long enough yet. */
 static void look_on(struct pass *p, const struct rollout *r, const struct slot *s, bool made,
                     struct progress *g)
@@ -185,6 +195,7 @@ static void look_on(struct pass *p, const struct rollout *r, const struct slot *
     g->busy = g->watched && made && !s->away &&
               (t == NULL || t->running_at == 0 || t->status->unready ||
                !pass_elapsed(p, t->running_at, r->config->delay));
+    g->failing = g->watched && !made && !s->away && failed_last(p, s);
 }
 
 /* Tells whether a drain has taken the update's task away untried, and is done with the slot. */

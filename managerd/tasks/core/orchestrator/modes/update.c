@@ -29,7 +29,7 @@ struct update {
     struct rollout rollout;
     state_t state;
     struct progress *progress; /* one per slot */
-    size_t slot_count, stale_count, busy_count, watched_count;
+    size_t slot_count, stale_count, busy_count, watched_count, failing_count;
     size_t concerned_count, failed_count;
     size_t stood_count;
     const Skep__Task *failure; /* the latest */
@@ -88,6 +88,7 @@ static void count(struct update *u, const struct progress *g)
     u->stale_count += g->stale;
     u->busy_count += g->busy;
     u->watched_count += g->watched;
+    u->failing_count += g->failing;
     u->concerned_count += g->concerned || g->stale || f != NULL;
     u->stood_count += g->stood;
     u->failed_count += f != NULL;
@@ -244,6 +245,9 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
     bool from_top = canary_limits(p) && settings_keep_low_slots(p);
 
     for (enum turn turn = 0; turn < TURN_COUNT; turn++) {
+        /* Otherwise each repetition of a failed update would take one more good task away. */
+        if (turn == TURN_RUNNING && !rolling_back(u->state))
+            used += u->failing_count;
         for (size_t k = 0; k < n && used < places; k++) {
             size_t i = from_top ? n - 1 - k : k;
 
