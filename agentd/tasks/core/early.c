@@ -23,10 +23,10 @@ static bool asks_for_caution(const Skep__UpdateConfig *u)
 
 /* A pass stops the old task, gives the next replica its turn, and starts the monitor period. Where
  * that matters, a program that crashes before the engine's first check must not have passed. This
- * holds for every successor, because the restart of a failed task also ends the old one. */
+ * holds for every successor. After a failure, a pass may just come before the next one. */
 bool early_is_default(const Skep__ServiceSpec *spec, Skep__TaskCause cause)
 {
-    return compose_rules_apply(spec) &&
+    return compose_rules_apply(spec) && cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED &&
            (cause == SKEP__TASK_CAUSE__CAUSE_CREATED ||
             (service_has_one_replica(spec) && !asks_for_caution(spec->update) &&
              !asks_for_caution(spec->rollback)));

@@ -171,7 +171,9 @@ TEST_LOOP(a_successor_waits_for_the_engine_if_its_failure_would_save_the_old_ver
     for (cause = SKEP__TASK_CAUSE__CAUSE_RESTARTED; cause <= SKEP__TASK_CAUSE__CAUSE_EVICTED;
          cause++) {
         (void)adopt(successors[_i].settings, NULL);
-        ck_assert_int_eq(t.health.checks_early, successors[_i].early);
+        ck_assert_int_eq(t.health.checks_early,
+                         successors[_i].early && (cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED ||
+                                                  t.health.start_interval_ns > 0));
     }
 }
 
