@@ -27,7 +27,7 @@ check "so is the new one" lists 'left_new claimed left_db'
 
 host=$(node_of member)
 check "the member cannot join a second time" compose stop seed
-says "a drain's dry run names the member's files" "left_member.1 would start elsewhere without its own files; on $host it has written [0-9]" \
+says "a drain's dry run names the member's files" "left_member.1 would start elsewhere without its own files; on $host it has written [0-9].*such as /joined" \
     ctl node update --availability drain --dry-run "$host"
 refuses "the drain says how to get them back" "former container of left_member.1 stays on $host .*--availability active $host" \
     ctl node update --availability drain --wait --wait-timeout 2m "$host"

@@ -44,6 +44,8 @@ same "both replicas reach the host's server" "hello hello" \
     "$(for i in 1 2; do compose exec -T --index $i app wget -qO- http://host.docker.internal:7403/ </dev/null; done | xargs)"
 lab exec m1 kill "$server"
 says "the image's volume lies on the same host, which is the only one needed" "^Project site cannot lose m1 \(app, db\)\.$" last_line up -d
+check "a container writes a lock" inside notes 'mkdir -p /run/app && echo 1 >/run/app/lock'
+says_not "what-if does not count it" "site_notes.1 on" ctl node what-if "$(node_of notes)"
 check "a container writes outside its volumes" inside notes 'dd if=/dev/zero of=/state bs=1k count=3000'
 says "what-if names it" "site_notes.1 on w. has written [23][.0-9]* ?Mi?B outside its volumes" ctl node what-if "$(node_of notes)"
 says_not "what-if names no container that would wait for its host" "own files" ctl node what-if m1
