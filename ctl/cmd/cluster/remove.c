@@ -285,6 +285,10 @@ static int remove_node(struct remover *m)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     m->host = roster_host_of(&m->lookup.roster, m->node);
+    if (m->roles.demote != NULL)
+        (void)fprintf(c->err,
+                      "Warning: no worker can replace this manager, so %s becomes a worker too.\n",
+                      m->roles.demote->name);
     evacuate_tell_backups(c, m->node, m->host);
     int status = m->node->ready ? empty_node(m) : confirm_loss(m);
 
@@ -314,7 +318,10 @@ static int remove_stray(struct remover *m, const char *ref)
     int rc = roster_add(&m->lookup.roster, ref, &m->host, &e);
 
     if (rc < 0 || m->host->answer == ROSTER_NO_LOGIN || m->host->answer == ROSTER_EMPTY)
-        return ctl_fail(m->c, "the cluster has no node \"%.80s\"; see 'ctl node ls'", ref);
+        return ctl_fail(
+            m->c,
+            "the cluster has no node \"%.80s\"; it may be removed already. See 'ctl node ls'.",
+            ref);
     rc = connect_to_others(m, &e);
     if (rc == 0)
         rc = cluster_get(ctl_context(m->c), &cluster, &e);

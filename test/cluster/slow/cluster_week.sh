@@ -170,7 +170,8 @@ part_last() {
     local worker
     refuses "the host with the last copy of a lost volume stays" 'volume former is lost on h3' remove h4
     check "the advice works" ctl volume failover former
-    says "two hosts keep one manager" 'hosts: 2, managers: 1' remove admin@10.78.0.4
+    says "two hosts keep one manager" 'hosts: 2, managers: 1' keeps_output last remove admin@10.78.0.4
+    says "that was announced" 'becomes a worker too' cat "$MACHINES/last.log"
     worker=$(nodes | awk 'NF == 2 { print $1 }')
     colleague "ctl context create --force shop admin@10.78.0.${worker#h}" >/dev/null 2>&1
     refuses "a context that names only a former manager finds the last one, which stays" 'is the last manager' \
