@@ -193,6 +193,8 @@ struct verdict_replica verdict_of_task(const struct verdict_input *in, const Ske
         const Skep__Node *node = in->find_node(in->data, t->node_id);
 
         r.cause.reason = REASON(NODE_DOWN);
+        if (node != NULL && node->status != NULL)
+            r.cause.since_ns = MAX(r.cause.since_ns, node->status->since);
         r.cause.text =
             reason_sentence(node_lacks_engine(node) ? node_reason(node) : r.cause.reason);
     }
