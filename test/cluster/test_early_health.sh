@@ -41,6 +41,7 @@ services:
     image: early-server
     build: server
     healthcheck: {test: touch /checked, interval: 1h}
+  overtaken: {<<: *idle, profiles: [later], healthcheck: {test: "false", interval: 1h}}
   brief: {<<: *idle, profiles: [later], command: "false", healthcheck: {test: "true", interval: 1h}}
 YAML
 check "a plain service is created" lab ctl service create -d --name plain --health-cmd true --health-interval 1h --init busybox sleep 999
@@ -63,6 +64,10 @@ inside server 'touch /go'
 eventually 30 "it is checked once it listens" health_is server healthy
 says_not "its uptime counts from its start" 'Up (Less than a|1) second' compose ps server --format '{{.Status}}'
 refuses "a program that ends at once is not called healthy" "brief cannot start" compose up -d brief
+
+(eventually 30 "a colleague changes a service" lab ctl service update -d --health-cmd true --health-start-interval 1s early_overtaken) >/dev/null &
+says "an up that waits for it says so" "another command has changed overtaken" compose up -d overtaken
+wait
 
 before=$(compose ps -q slow)
 lab kill m1 agentd && lab start m1 agentd && lab settle
