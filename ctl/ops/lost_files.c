@@ -54,7 +54,7 @@ static json_t *ask(const struct finder *f, const char *node_id, const char *cont
 }
 
 /* Returns the first few paths that the container has written. The engine also lists their folders
- * and the mount points that it has made, and /run has only sockets and locks. */
+ * and the mount points that it has made, also for its init, and /run has only sockets and locks. */
 static json_t *written_paths(struct arena *a, const json_t *changes, const json_t *mounts)
 {
     json_auto_t *passed_over = json_object();
@@ -73,7 +73,7 @@ static json_t *written_paths(struct arena *a, const json_t *changes, const json_
     for (size_t i = 0; i < json_array_size(changes) && json_array_size(paths) < PATHS_MAX; i++) {
         const char *path = json_member_text(json_array_get(changes, i), "Path");
 
-        if (json_object_get(passed_over, path) == NULL &&
+        if (json_object_get(passed_over, path) == NULL && strstr(path, "bin/docker-init") == NULL &&
             strncmp(path, "/run/", strlen("/run/")) != 0 &&
             strncmp(path, "/var/run/", strlen("/var/run/")) != 0)
             (void)json_array_append_new(paths, json_string(redact_printable(a, path, PATH_WIDTH)));

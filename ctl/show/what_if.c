@@ -327,11 +327,14 @@ void what_if_print(FILE *out, const json_t *report)
     long long volumes = number_at(report, "VolumeCount"), images = number_at(report, "ImageCount");
     struct printer p = { .out = out };
     long long tasks = 0, moves = 0;
+    const char *no_task = "No task would be affected.\n";
 
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (json_is_true(json_object_get(json_array_get(nodes, i), "AlreadyDown")))
-            (void)fprintf(out, "Node %s is down already.\n",
-                          json_member_text(json_array_get(nodes, i), "Hostname"));
+        if (!json_is_true(json_object_get(json_array_get(nodes, i), "AlreadyDown")))
+            continue;
+        (void)fprintf(out, "Node %s is down already.\n",
+                      json_member_text(json_array_get(nodes, i), "Hostname"));
+        no_task = "No task would be affected, besides those that 'ctl status' already misses.\n";
     }
     print_managers(&p, json_object_get(report, "Managers"));
     for (int fate = 0; fate < FATE_COUNT; fate++) {
@@ -345,7 +348,7 @@ void what_if_print(FILE *out, const json_t *report)
     print_data(&p, json_object_get(report, "Volumes"), volumes, "volume", print_volume);
     print_data(&p, json_object_get(report, "Images"), images, "image", print_image);
     if (tasks == 0 || volumes + images == 0)
-        (void)fprintf(out, "\n%s%s", tasks == 0 ? "No task would be affected.\n" : "",
+        (void)fprintf(out, "\n%s%s", tasks == 0 ? no_task : "",
                       volumes + images == 0 ? "No volume or image would be out of reach.\n" : "");
     if (moves > 0)
         (void)fprintf(out, "The report assumes that the registries still supply the images that no "

@@ -61,6 +61,11 @@ int removal_plan_roles(const struct roster *r, const struct roster_node *leaving
         direct |= is_alive(n) && is_direct(r, n);
         least = least == NULL || worth(r, n) <= worth(r, least) ? n : least;
     }
+    if (r->node_count == 1)
+        return err_set(e, ERR_PRECONDITION,
+                       "%.40s is the last manager and the only host; to end the cluster, run 'ctl "
+                       "swarm leave --force' and 'apt purge skep' there",
+                       leaving->name);
     if (least == NULL)
         return err_set(e, ERR_PRECONDITION,
                        "%.64s is the last manager; make another node one with 'ctl node promote "

@@ -22,6 +22,7 @@ struct remover {
     struct roster_node *node;
     struct roster_host *host; /* NULL: Skep cannot be uninstalled */
     struct removal_roles roles;
+    bool leaves_data;
 };
 
 /* ---- waiting for a node ---- */
@@ -215,15 +216,14 @@ static int confirm_loss(struct remover *m)
 {
     struct ctl *c = m->c;
     struct err e = { 0 };
-    bool has_data = true;
 
     if (m->host == NULL)
         m->host = former_host(m, ROSTER_IDLE);
     else if (m->host->answer == ROSTER_SILENT) /* it could not leave */
         m->host = NULL;
-    int status = evacuate_tell_loss(c, m->node, &has_data);
+    int status = evacuate_tell_loss(c, m->node, &m->leaves_data);
     /* An interrupted removal leaves such a node. */
-    bool has_left = !m->node->active && !has_data &&
+    bool has_left = !m->node->active && !m->leaves_data &&
                     (former_host(m, ROSTER_IDLE) != NULL || former_host(m, ROSTER_EMPTY) != NULL);
 
     if (status != 0)
@@ -268,6 +268,9 @@ static void conclude(const struct remover *m)
         (void)fprintf(m->c->out,
                       "Skep is still installed there. When you can log in, 'ctl cluster remove "
                       "USER@HOST' uninstalls it.\n");
+    if (m->leaves_data)
+        (void)fprintf(m->c->out, "Its data has not moved. 'ctl status' shows the services that "
+                                 "wait for it, and how to bring it back.\n");
     (void)fflush(m->c->out);
 }
 

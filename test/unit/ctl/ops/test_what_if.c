@@ -90,6 +90,7 @@ TEST(the_majority_is_counted)
     contains(what_if("LJWW", "n1", NULL), "keep their majority: 1 of 1");
     lose("n3");
     contains(what_if("LRRW", "n3", NULL), "Node n3 is down already.");
+    contains(what_if("LRRW", "n3", NULL), "besides those that 'ctl status' already misses");
 }
 
 TEST(visitors_need_a_majority_and_a_holder_that_answers)

@@ -210,6 +210,7 @@ static const struct {
     { "MMmmm", "demote h2" },
     { "mm", "" },
     { "mww", "last manager" },
+    { "m", "only host" },
     { "mmM", "no majority" },
 };
 
