@@ -13,6 +13,7 @@ struct chosen_image {
     const struct image *pulled; /* if set, the name stands for this image of a registry */
     bool compared;              /* `local` was compared with the images of the other nodes */
     bool used;
+    bool replicated;
 };
 
 static const char *policy_of(const struct image_choice *c, const struct project_service *s)
@@ -282,7 +283,10 @@ int images_replicate(const struct image_choice *c, struct err *e)
 {
     int rc = 0;
 
-    for (const struct chosen_image *x = c->first; rc == 0 && x != NULL; x = x->next)
-        rc = x->used ? image_replicate(ctl_context(c->project->ctl), &x->image, e) : 0;
+    for (struct chosen_image *x = c->first; rc == 0 && x != NULL; x = x->next) {
+        if (x->used && !x->replicated)
+            rc = image_replicate(ctl_context(c->project->ctl), &x->image, e);
+        x->replicated = rc == 0;
+    }
     return rc;
 }

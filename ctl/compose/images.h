@@ -29,7 +29,8 @@ int images_find_built(struct image_choice *c, const char *name, struct cluster_i
                       struct err *e) MUST_CHECK;
 /* Tells whether a registry may be asked for the service's image under this pull policy. */
 bool images_may_pull(const struct project_service *s, const char *policy);
-/* Returns when the chosen images that no registry has would survive the loss of a node. */
+/* Returns when the chosen images that no registry has would survive the loss of a node. A further
+ * call tries only those that have failed. */
 int images_replicate(const struct image_choice *c, struct err *e) MUST_CHECK;
 
 #endif

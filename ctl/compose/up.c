@@ -188,6 +188,11 @@ int up_prepare(struct up *u, struct err *e)
         rc = deployment_rehearse(&u->deployment, deploy_copy, u, e);
     if (rc == 0)
         rc = images_choose(&u->images, e);
+    /* A service must not depend on the node that has built its image, however the command ends. A
+     * failure does not stop the deployment; the command tries again later, and reports it then. */
+    if (rc == 0 && !u->one_off && !client_is_dry(c->client) &&
+        images_replicate(&u->images, e) == -ERR_CANCELED)
+        rc = -ERR_CANCELED;
     if (rc == 0 && !u->one_off)
         stateless_find(u->project.ctl, u->images.nodes, &u->deployment);
     if (rc == 0) {

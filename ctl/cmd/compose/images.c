@@ -132,6 +132,17 @@ static int read_build_options(struct ctl *c, struct builder *o, struct err *e)
     return rc;
 }
 
+/* The build has succeeded even if no second node takes a copy. */
+static int copy_built(struct ctl *c, const struct cluster_image *image, struct err *e)
+{
+    int rc = client_is_dry(c->client) ? 0 : image_replicate(ctl_context(c), image, e);
+
+    if (rc == 0 || rc == -ERR_CANCELED)
+        return rc;
+    (void)fprintf(c->err, "Warning: %s\n", e->message);
+    return 0;
+}
+
 static int compose_build(struct ctl *c)
 {
     struct project p = { 0 };
@@ -156,6 +167,8 @@ static int compose_build(struct ctl *c)
         rc = build_service(&o, s, &image, &e);
         if (rc == 0)
             rc = pulled_write(&pulled, &e);
+        if (rc == 0)
+            rc = copy_built(c, &image, &e);
         if (rc == 0 && !o.quiet)
             (void)fprintf(c->out, "Built %s on %s\n", s->image, image.node);
         if (rc == 0 && flags_bool(c->flags, "push") && is_pushable(s))

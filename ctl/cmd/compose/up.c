@@ -251,7 +251,6 @@ static int run_up(struct ctl *c, struct up *u)
     /* Nothing was to start, or the service whose end was awaited has succeeded first. */
     if (rc == 0 && status == 0)
         rc = take_over_finish(&u->taking, &e);
-    /* By now the nodes of the tasks have the images, which mostly leaves nothing to copy. */
     if (rc == 0 && !is_attached(c))
         rc = images_replicate(&u->images, &e);
     if (rc == 0 && status == 0 && !is_attached(c) && !u->no_start && !u->deployment.scales)

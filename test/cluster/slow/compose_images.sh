@@ -130,6 +130,15 @@ if lab docker m1 buildx version >/dev/null 2>&1; then
     deploys "and again with --build" base-2 --build app
 fi
 
+current_holders() { lab ctl image ls --format '{{.Name}} {{.Current}} {{.Nodes}}' | awk '/-app:latest yes/ { print $3 }'; }
+project 'build: ., deploy: {placement: {constraints: [node.hostname == m1]}}}, bad: {image: busybox, pull_policy: never, command: "false"'
+source_is alone-1
+check "a build" compose build
+same "two nodes hold its image" m1,w1 "$(current_holders)"
+source_is alone-2
+refuses "an up fails for another service" 'bad cannot start' compose up -d --build
+same "two nodes hold that image too" m1,w1 "$(current_holders)"
+
 check "down" compose down
 check "prune" ctl image prune --all --force
 lab exec m1 rm -r $dir
