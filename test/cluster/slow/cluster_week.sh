@@ -153,6 +153,7 @@ part_dead() {
     says "--force removes it by its SSH alias" 'Skep is still installed' remove --force third
     same "the added host has replaced it" "h1 Ready manager h2 Ready manager h4 Ready manager" "$(roles)"
     machine_start h3 10.78.0.3 && machine_ready h3
+    refuses "it cannot be added as the node that it was" 'which this cluster does not have' laptop 'ctl cluster add third'
     says "when it is back, the same command uninstalls Skep" 'Skep is removed from it' remove third
     says "its volume stays" '^former ' volume_file h3 former
 }

@@ -17,6 +17,13 @@
     skep_offer: "{{ {'ip': skep_node.advertised | skep_ip, 'alias': '', 'own': []} if skep_node.id else
       {'ip': skep_ip, 'alias': skep_ssh.hostname, 'own': ansible_facts.all_ipv4_addresses | default([])} }}"
 
+- name: Check that the cluster still has each host's node
+  ansible.builtin.fail:
+    msg: >-
+      It is the node {{ skep_node.id }}, which this cluster does not have. No host was changed. If that node was removed,
+      run ctl swarm leave --force there, which keeps its volumes, and repeat this command.
+  when: skep_listed.rc | default(1) == 0 and skep_recorded | length > 0 and skep_node.id not in [''] + skep_recorded | list
+
 - name: Choose between them
   ansible.builtin.set_fact:
     skep_private: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, 'skep_offer')))
