@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/model/node.h"
 #include "ctl/ops/drain.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"
@@ -62,8 +63,8 @@ static void show(struct follower *f, const struct drain_status *d)
                tasks == 1 ? "" : "s", volumes, volumes == 1 ? "" : "s");
     for (size_t i = 1; i < f->screen.count; i++) {
         memcpy(id, f->screen.lines[i].id, sizeof(id));
-        if (!is_listed(d, id))
-            screen_say(&f->screen, id, "done");
+        if (!is_listed(d, id) && strcmp(f->screen.lines[i].text, "done") != 0)
+            screen_say(&f->screen, id, "%s", node_is_down(d->node) ? "the node is down" : "done");
     }
     for (size_t i = 0; i < d->item_count; i++) {
         struct progress_line l = { .steps = 0 };
@@ -112,6 +113,11 @@ static int conclude(const struct follower *f, const struct drain_status *d)
                       "Warning: volume %s stays on %s, because no service uses it now; 'ctl volume "
                       "move %s@%s NODE' moves it\n",
                       d->unused[i], node, d->unused[i], node);
+    if (status != 0 && f->removes && node_is_down(d->node))
+        (void)fprintf(c->err,
+                      "Start %s again, and the drain goes on. Removing it while it is down gives "
+                      "up its data.\n",
+                      node);
     if (d->counts[DRAIN_VOLUME] > 0)
         report_outcome(c, NULL, OUTCOME_TIMED_OUT);
     if (status == 0 && d->node->status != NULL &&
