@@ -375,6 +375,8 @@ static enum task_op next_when_running(struct task *t)
         t->unhealthy = true;
         return op_stop(t);
     }
+    if (t->state == SKEP__TASK_STATE__TASK_STARTING && t->reason == REASON(RETRYING))
+        t->error[0] = '\0'; /* the start has succeeded, but its health check may take long */
     note_health(t);
     /* After a start without a leader the managers' record is RUNNING, and they would drop a report
      * that says STARTING. */

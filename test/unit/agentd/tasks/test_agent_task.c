@@ -694,3 +694,30 @@ TEST(the_step_that_failed_gives_the_reason)
     ck_assert_int_eq(reason_of_failed(TASK_OP_CREATE, REASON(PROGRAM_NOT_FOUND)),
                      REASON(PROGRAM_NOT_FOUND));
 }
+
+TEST(the_error_of_a_repeated_start_ends_when_the_container_runs)
+{
+    const struct container_facts checked = { .phase = CONTAINER_RUNNING,
+                                             .id = "c1",
+                                             .health = HEALTH_STARTING };
+    Skep__TaskStatus reported = SKEP__TASK_STATUS__INIT;
+    struct task_effects fx;
+    struct task t;
+
+    reported.state = (Skep__TaskState)READY;
+    task_init(&t, &reported, CONTAINER_CREATED, "c1");
+    task_step(&t,
+              &(struct task_event){ .type = TASK_EV_DESIRED, .desired = (Skep__TaskState)RUNNING },
+              &fx);
+    ck_assert_int_eq(fx.op, TASK_OP_START);
+    task_step(&t,
+              &(struct task_event){
+                  .type = TASK_EV_DONE, .result = TASK_RESULT_RETRY, .error = "no engine" },
+              &fx);
+    ck_assert_str_eq(t.error, "no engine");
+    task_step(&t, &(struct task_event){ .type = TASK_EV_ENGINE_BACK }, &fx);
+    task_step(&t, &(struct task_event){ .type = TASK_EV_DONE, .facts = &checked }, &fx);
+    ck_assert_int_eq(t.state, STARTING);
+    ck_assert_str_eq(t.error, "");
+    task_deinit(&t);
+}
