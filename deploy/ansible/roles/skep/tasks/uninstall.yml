@@ -7,9 +7,10 @@
 - name: Check that the host is the node to be removed
   ansible.builtin.fail:
     msg: >-
-      {{ 'It is the node ' + skep_node.id + ', which this command is not removing.' if skep_node.id
+      {{ 'It is the node ' + skep_node.id + ', which this command is not removing. It may belong to another cluster; see ctl context ls.'
+         if skep_node.id
          else 'Its managerd does not say which node it is: ' + (skep_node.error or skep_node.state) }}
-      The host was not changed. If it is the right one, start skep-managerd and run ctl swarm leave --force there,
+      The host was not changed. Only if no cluster needs it, run ctl swarm leave --force there while skep-managerd runs,
       and repeat this command.
   when: skep_node.state != 'inactive' and skep_node.id not in skep_removed_ids
 
