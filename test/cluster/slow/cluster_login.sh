@@ -128,7 +128,7 @@ time.sleep(900)'"
 part_lost() {
     local run
     on h1 systemctl stop port2377
-    hold_lock h1 && hold_lock h2
+    hold_lock h1 && hold_lock h2 && : >"$log"
     logged laptop "timeout 400 ctl cluster create $(package_options /srv/packages) root@10.78.0.1 admin@10.78.0.2" &
     run=$!
     eventually 60 "two hosts are in a long task" has_shown '^  [0-9:]+ 10.78.0.1, 10.78.0.2: Install Docker'
@@ -143,7 +143,7 @@ part_lost() {
 part_create() {
     local run two='root@10.78.0.1 admin@10.78.0.2'
     on h1 systemctl stop port2377 2>/dev/null
-    greeting h2 'echo Welcome' && hold_lock h2 && firewall h1 'udp dport 7800-7899 drop;'
+    greeting h2 'echo Welcome' && hold_lock h2 && firewall h1 'udp dport 7800-7899 drop;' && : >"$log"
     logged laptop "timeout 400 ctl cluster create $(package_options /srv/packages) $two" &
     run=$!
     eventually 60 "the wait for dpkg's lock is announced" has_shown '10.78.0.2: python3 .* holds /var/lib/dpkg/lock-frontend.*10 minutes'
