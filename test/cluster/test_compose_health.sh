@@ -95,4 +95,18 @@ refuses "wait does not wait for its dependent" "migrate has failed" in_project t
 check "wait sees the exit of a container that is never healthy" in_project timeout 60 ctl compose wait sick
 eventually 10 "cp reaches a container that waits for its restart" compose cp compose.yaml crashed:/
 compose down -t 0 >/dev/null
+
+dir=/run/compose-health/boot
+put compose.yaml <<'YAML'
+x-idle: &idle {image: busybox, init: true, command: sleep 999, deploy: {placement: {constraints: [node.hostname==w1]}}}
+services:
+  late: {<<: *idle, restart: always, healthcheck: {test: test -e /ok, interval: 1s, retries: 999}}
+  dependant: {<<: *idle, depends_on: {late: {condition: service_healthy}}}
+YAML
+refuses "a service waits for a health check" 'has not started' compose up -d --wait-timeout 2
+eventually 20 "it has its container" eval "lab docker w1 ps -a -f status=created | grep boot_dependant"
+check "its host reboots" eval 'lab kill w1 && lab start w1 && lab settle'
+eventually 60 "the check passes" inside late 'touch /ok'
+eventually 60 "the service starts" inside dependant true
+compose down -t 0 >/dev/null
 finish

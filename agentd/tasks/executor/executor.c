@@ -136,7 +136,7 @@ void job_end(struct job *j, enum task_result result, const char *error)
                              .now_ms = loop_now_ms(ex->o.loop),
                              .result = result,
                              .reason = j->reason,
-                             .evicted = j->lacks_volume && result == TASK_RESULT_FATAL,
+                             .evicted = j->evicts && result == TASK_RESULT_FATAL,
                              .for_networks = j->for_networks && result == TASK_RESULT_RETRY,
                              .facts = j->has_facts ? &facts : NULL };
     char text[TASK_ERROR_BYTES_MAX], quotable[PLAIN_QUOTABLE_MAX];

@@ -92,7 +92,7 @@ struct job {
     struct attach *attach;     /* ATTACH */
     bool for_networks;         /* job_end() with RETRY: it waits for networks */
     Skep__Reason reason;       /* job_end(): why the engine refused the start */
-    bool lacks_volume;         /* job_end(): a volume does not have its data */
+    bool evicts;               /* job_end(): a volume or a file is missing, not by its fault */
     bool has_facts;
     struct container_facts facts;
     enum task_result result_after; /* what the operation came to; the facts are still asked for */

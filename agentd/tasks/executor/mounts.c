@@ -331,7 +331,7 @@ static void check_done(void *ctx, void *job)
     } else {
         loop_timer_cancel(ex->o.loop, &j->check_timer);
         j->check = NULL;
-        j->lacks_volume = c->lacks_volume;
+        j->evicts = c->lacks_volume;
         if (c->lacks_volume)
             ex->o.on_lost_volume(ex->o.lost_volume_ctx);
         if (c->may_pass || (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES))

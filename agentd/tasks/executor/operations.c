@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agentd/engine/docker/mounted.h"
 #include "agentd/tasks/files/files.h"
@@ -159,6 +160,14 @@ void job_inspect(struct job *j)
 
 /* ---- start ---- */
 
+/* A boot empties the folder of a task that waits with its container, such as for a dependency. */
+static bool misses_files(const struct job *j, const char *message)
+{
+    CLEANUP_FREE char *dir = files_task_dir(j->ex->o.files_dir, j->entry->id);
+
+    return strstr(message, dir) != NULL && access(dir, F_OK) < 0;
+}
+
 static void started(void *ctx, const struct engine_response *r)
 {
     struct job *j = ctx;
@@ -176,6 +185,11 @@ static void started(void *ctx, const struct engine_response *r)
         return;
     if (r->status < 400) {
         job_end_inspecting(j, TASK_RESULT_OK, "");
+        return;
+    }
+    if (misses_files(j, r->err.message)) {
+        j->evicts = true;
+        job_end_inspecting(j, TASK_RESULT_FATAL, "the host was restarted");
         return;
     }
     j->reason = engine_text_start_reason(r->err.message);
