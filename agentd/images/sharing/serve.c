@@ -73,7 +73,10 @@ static int find_image(struct service *v, struct err *e)
         rc = host_inspect(&v->host, v->reference, &v->image, e);
     if (rc == -ERR_NOT_FOUND)
         rc = host_inspect(&v->host, tag, &v->image, e);
-    return rc == -ERR_NOT_FOUND ? err_set(e, ERR_NOT_FOUND, "it no longer has the image") : rc;
+    if (rc != -ERR_NOT_FOUND)
+        return rc;
+    return err_set(e, ERR_NOT_FOUND, "it no longer has the image%s",
+                   image_name_is_cluster(v->reference) ? "; build or push it again" : "");
 }
 
 static int read_want(struct service *v, struct err *e)

@@ -35,6 +35,7 @@ struct search {
     size_t note_count;
     const Skep__Node *candidates[CANDIDATES_MAX];
     size_t count;
+    bool doubts_notes;
 };
 
 void image_sources_deinit(struct image_sources *s)
@@ -113,6 +114,16 @@ static bool can_serve(const struct search *h, const Skep__Node *n)
             strcmp(architecture(n), architecture(h->asker)) == 0);
 }
 
+static bool is_recent(const struct search *h, const struct image_note *n, uint64_t ms)
+{
+    return h->call->env->now_ms < n->at_ms + ms;
+}
+
+static bool is_receiving(const struct search *h, const struct image_note *n)
+{
+    return n->source.s[0] != '\0' && is_recent(h, n, IMAGE_SOURCES_BUSY_MS);
+}
+
 static void consider(struct search *h, const char *node_id)
 {
     const Skep__Node *n = store_node(h->store, node_id);
@@ -124,7 +135,8 @@ static void consider(struct search *h, const char *node_id)
             return;
     }
     for (size_t i = 0; i < h->note_count; i++) {
-        if (h->notes[i]->state != NOTE_PRESENT && strcmp(h->notes[i]->node.s, node_id) == 0)
+        if (h->notes[i]->state != NOTE_PRESENT && strcmp(h->notes[i]->node.s, node_id) == 0 &&
+            (!h->doubts_notes || is_receiving(h, h->notes[i])))
             return; /* it has said that it lacks the image */
     }
     h->candidates[h->count++] = n;
@@ -154,11 +166,6 @@ static void consider_tasks(struct search *h)
                 consider(h, t->node_id);
         }
     }
-}
-
-static bool is_recent(const struct search *h, const struct image_note *n, uint64_t ms)
-{
-    return h->call->env->now_ms < n->at_ms + ms;
 }
 
 static void consider_returned_keepers(struct search *h, const Skep__Image *m)
@@ -256,9 +263,14 @@ static void answer(struct image_sources *s, struct search *h, Skep__ImageSourceR
         if (strcmp(s->notes[i].hex, hex) == 0 && strcmp(s->notes[i].node.s, h->asker->id) != 0)
             h->notes[h->note_count++] = &s->notes[i];
     }
-    find_candidates(h);
-    const Skep__Node *source = choose(h);
     bool has_registry = !image_name_is_cluster(h->req->image);
+
+    find_candidates(h);
+    /* A node that has found no source may have got the image from a build or a push since. */
+    h->doubts_notes = h->count == 0 && !has_registry;
+    if (h->doubts_notes)
+        find_candidates(h);
+    const Skep__Node *source = choose(h);
 
     if (source != NULL)
         grant(h, source, ret);

@@ -229,6 +229,14 @@ TEST(a_busy_or_failed_source_gives_way)
     ck_assert_str_eq(ask(7, WANTED), "n1");
 }
 
+TEST(a_keeper_that_has_missed_the_image_is_tried_when_no_other_node_has_it)
+{
+    ck_assert_int_eq(put(V1, 0), 0);
+    deploy(V1, 0);
+    ck_assert_str_eq(ask(0, WANTED), "none");
+    ck_assert_str_eq(ask(1, WANTED), "n0");
+}
+
 TEST(one_node_pulls_for_all)
 {
     deploy(NGINX, 0);
