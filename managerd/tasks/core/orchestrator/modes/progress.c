@@ -91,6 +91,12 @@ static bool has_stood(struct pass *p, const struct rollout *r, const struct slot
     return false;
 }
 
+static bool is_done(const struct pass *p, const Skep__Task *t)
+{
+    return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
+           service_may_exit(p->service->spec);
+}
+
 static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
                                        const struct slot *s, const Skep__Task *updated)
 {
@@ -98,10 +104,8 @@ static const Skep__Task *early_failure(struct pass *p, const struct rollout *r,
 
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
-        bool done = t->status->state == SKEP__TASK_STATE__TASK_COMPLETE &&
-                    service_may_exit(p->service->spec);
 
-        if (service_task_in_update(p, t) && !done && ended_early(p, r, t) &&
+        if (service_task_in_update(p, t) && !is_done(p, t) && ended_early(p, r, t) &&
             (r->whole || (updated != NULL && t->attempt >= updated->attempt)))
             failure = t;
     }
@@ -174,8 +178,10 @@ static void wait_out(struct pass *p, const struct rollout *r, const Skep__Task *
 static bool failed_last(struct pass *p, const struct slot *s)
 {
     for (size_t i = s->task_count; i-- > 0;) {
-        if (task_has_ended(s->tasks[i]))
-            return task_failed(s->tasks[i]) && !service_task_stale(p, s->tasks[i]);
+        const Skep__Task *t = s->tasks[i];
+
+        if (task_has_ended(t))
+            return task_ended_itself(t) && !is_done(p, t) && !service_task_stale(p, t);
     }
     return false;
 }
