@@ -53,6 +53,7 @@ check "the check ran as the container's user, with its environment" health_is sl
 says "the engine has not checked yet" '^starting 0$' lab docker m1 inspect -f '{{.State.Health.Status}} {{len .State.Health.Log}}' \
     "$(compose ps -q slow)"
 check "the image's check ran" inside built 'test -e /checked'
+check "ps shows its result" health_is built healthy
 check "a check that hung was killed before the next one" inside hanging 'test -e /hung && test ! -e /overlap'
 eventually 30 "one that still hangs after the engine's verdict is ended too" inside outlasting '! pgrep -f "^sleep 777"'
 eventually 30 "failures after a pass count during the start period" health_is relapsing unhealthy

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
@@ -54,7 +55,8 @@ static const char *health_of(const Skep__ServiceSpec *spec, const Skep__Task *t)
 
     if (t->status->unhealthy)
         return "unhealthy";
-    if (h == NULL || h->n_test == 0 || strcmp(h->test[0], "NONE") == 0)
+    if ((h == NULL || h->n_test == 0 || strcmp(h->test[0], "NONE") == 0) &&
+        (t->status->container == NULL || !t->status->container->has_health_check))
         return "";
     return t->status->state == SKEP__TASK_STATE__TASK_RUNNING    ? "healthy"
            : t->status->state == SKEP__TASK_STATE__TASK_STARTING ? "starting"
@@ -82,7 +84,8 @@ static const char *status_of(struct ctl *c, const Skep__Task *t, const char *hea
                             : health[0] != '\0' ? " (healthy)"
                                                 : "");
     if (s->state > SKEP__TASK_STATE__TASK_RUNNING && s->state != SKEP__TASK_STATE__TASK_REJECTED &&
-        s->container != NULL)
+        s->container != NULL &&
+        (s->container->exit_code != 0 || task_reason(t) != REASON(START_FAILED)))
         return arena_printf(&c->arena, "Exited (%" PRId32 ") %s", s->container->exit_code,
                             text_format_ago(age, c->now_ns - s->timestamp));
     if (s->error[0] != '\0') {
