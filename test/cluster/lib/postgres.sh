@@ -30,14 +30,27 @@ start_db() {
         --restart-delay 1s --mount type=volume,src=pgdata,dst=/var/lib/postgresql/data "$@" postgres:lab
 }
 
+# unpaused COMMAND...: repeats it if it meets the pause for a standby copy, in which the engine executes nothing.
+unpaused() {
+    local said status
+    for _ in {1..60}; do
+        said=$("$@" 2>&1)
+        status=$?
+        [[ $said =~ (paused container|is paused) ]] || break
+        sleep 0.5
+    done
+    echo "$said"
+    return $status
+}
+
 # verify [TIME]: the database has all rows that were acknowledged, or all up to that time.
 verify() {
     acks | awk -v until="${1:-1e12}" -v from="${since:-0}" '$2 + 1 <= until && $2 > from { print $1 }' | sort >"$work/acked"
-    sql 'SELECT n FROM acks' | sort >"$work/stored"
+    unpaused sql 'SELECT n FROM acks' | sort >"$work/stored"
     check "rows were acknowledged: $(wc -l <"$work/acked")" test -s "$work/acked"
     prints_nothing "none is lost" comm -23 "$work/acked" "$work/stored"
-    same "pgbench's balances agree" t "$(sql "$BALANCED")"
-    check "pg_amcheck is clean" in_db pg_amcheck -U postgres --install-missing --heapallindexed postgres
+    same "pgbench's balances agree" t "$(unpaused sql "$BALANCED")"
+    check "pg_amcheck is clean" unpaused in_db pg_amcheck -U postgres --install-missing --heapallindexed postgres
 }
 
 # start_db_and_client [OPTION...]: the options are for the database.
