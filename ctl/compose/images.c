@@ -281,12 +281,18 @@ int images_find_built(struct image_choice *c, const char *name, struct cluster_i
 
 int images_replicate(const struct image_choice *c, struct err *e)
 {
-    int rc = 0;
+    int failure = 0;
 
-    for (struct chosen_image *x = c->first; rc == 0 && x != NULL; x = x->next) {
-        if (x->used && !x->replicated)
-            rc = image_replicate(ctl_context(c->project->ctl), &x->image, e);
+    for (struct chosen_image *x = c->first; x != NULL && failure != -ERR_CANCELED; x = x->next) {
+        struct err why = { 0 };
+
+        if (!x->used || x->replicated)
+            continue;
+        int rc = image_replicate(ctl_context(c->project->ctl), &x->image, &why);
+
         x->replicated = rc == 0;
+        if (rc == -ERR_CANCELED || (rc < 0 && failure == 0))
+            failure = err_set(e, -rc, "%s", why.message);
     }
-    return rc;
+    return failure;
 }

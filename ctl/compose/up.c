@@ -147,6 +147,18 @@ static void fit_tmpfs(struct ctl *c, const Skep__ServiceSpec *spec)
     }
 }
 
+/* A service must not depend on the node that has built its image, however the command ends. A
+ * failure does not stop the deployment, and the command tries again at its end. */
+static int copy_images(const struct up *u, struct err *e)
+{
+    int rc = images_replicate(&u->images, e);
+
+    if (rc == 0 || rc == -ERR_CANCELED)
+        return rc;
+    (void)fprintf(u->project.ctl->err, "Warning: %s\n", e->message);
+    return 0;
+}
+
 int up_prepare(struct up *u, struct err *e)
 {
     struct ctl *c = u->project.ctl;
@@ -188,11 +200,8 @@ int up_prepare(struct up *u, struct err *e)
         rc = deployment_rehearse(&u->deployment, deploy_copy, u, e);
     if (rc == 0)
         rc = images_choose(&u->images, e);
-    /* A service must not depend on the node that has built its image, however the command ends. A
-     * failure does not stop the deployment; the command tries again later, and reports it then. */
-    if (rc == 0 && !u->one_off && !client_is_dry(c->client) &&
-        images_replicate(&u->images, e) == -ERR_CANCELED)
-        rc = -ERR_CANCELED;
+    if (rc == 0 && !u->one_off && !client_is_dry(c->client))
+        rc = copy_images(u, e);
     if (rc == 0 && !u->one_off)
         stateless_find(u->project.ctl, u->images.nodes, &u->deployment);
     if (rc == 0) {
