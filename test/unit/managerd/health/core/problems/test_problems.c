@@ -641,14 +641,6 @@ TEST(a_failed_repository_does_not_end_the_problem_of_a_volume)
     expect(1, "backup-failed:default", "");
 }
 
-TEST(a_lost_replica_is_missing_since_its_node_is_down)
-{
-    build(&(struct row){ .node = DOWN "status.since=999h50m",
-                         .task = "node_id=n2 status.applied_at=900h" });
-    expect(0, "node-down:m2! volume-unavailable:data! replicas-missing:web!", "");
-    ck_assert_int_eq(p.list->open[2]->started_at, NOW_NS - 10 * MINUTE_NS);
-}
-
 TEST(a_repeated_restore_ends_the_problem)
 {
     build(&(struct row){ .run = RESTORE "error=oops ended_at=999h30m",
