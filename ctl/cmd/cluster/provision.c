@@ -302,13 +302,34 @@ static bool was_in_run(const struct provision *p, const struct roster_node *n)
     return false;
 }
 
+/* Returns "" if it is unknown. */
+static const char *version_in(const json_t *row)
+{
+    const char *version = json_member_text(row, "AgentVersion");
+
+    return version[0] != '\0' ? version : json_member_text(row, "ManagerVersion");
+}
+
+static bool has_several_versions(const json_t *rows)
+{
+    const char *known = "";
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const char *version = version_in(json_array_get(rows, i));
+
+        if (known[0] == '\0')
+            known = version;
+        else if (version[0] != '\0' && strcmp(version, known) != 0)
+            return true;
+    }
+    return false;
+}
+
 static void report_missed(const struct provision *p, const struct roster_node *n, const json_t *row)
 {
     struct ctl *c = p->lookup.c;
-    const char *version = json_member_text(row, "AgentVersion");
+    const char *version = version_in(row);
 
-    if (version[0] == '\0')
-        version = json_member_text(row, "ManagerVersion");
     (void)fprintf(c->err, "%s was not upgraded, and has version %s.\n", n->name,
                   version[0] != '\0' ? redact_printable(&c->arena, version, ID_CHARS) : "unknown");
     if (n->down)
@@ -354,6 +375,9 @@ static int conclude(const struct provision *p, const json_t *rows)
                       "The hosts have joined (hosts: %zu, managers: %zu), but these are not "
                       "ready: %s. 'ctl cluster remove' removes one that is lost for good.\n",
                       r->node_count, managers, strings_join(&c->arena, &ailing, ", "));
+    if (!p->upgrades && has_several_versions(rows))
+        (void)fprintf(c->err, "Warning: the nodes have different versions of Skep; see 'ctl "
+                              "cluster upgrade --dry-run'.\n");
     if (p->creates)
         (void)fprintf(c->out, "The current context is now \"%s\".\n", p->lookup.context);
     return 0;
