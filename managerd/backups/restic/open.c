@@ -135,10 +135,12 @@ static int read_key_id(struct operation *op, Skep__BackupAccess *access)
     const struct restic_command c = { .access = access,
                                       .args = RESTIC_ARGS("key", "list", "--json", "--no-lock"),
                                       .stall_ms = BRIEF_STALL_MS };
-    int rc = operation_run_locked(op, c);
+    /* restic 0.14 takes a lock all the same, which could make the owner's prune fail. A key's id
+     * only saves time. */
+    bool only_reads = op->opening.purpose == REPOSITORY_READ;
+    int rc = only_reads ? 0 : operation_run_locked(op, c);
 
-    /* restic 0.14 takes a lock all the same. A key's id only saves time. */
-    if (rc == -ERR_PERMISSION || rc == -ERR_NO_SPACE || rc == -ERR_BUSY)
+    if (only_reads || rc == -ERR_PERMISSION || rc == -ERR_NO_SPACE || rc == -ERR_BUSY)
         return operation_run(
             op, (struct restic_command){ .access = access,
                                          .args = RESTIC_ARGS("cat", "config", "--no-lock"),
