@@ -36,7 +36,7 @@ says_not "no refresh failed" 'action=FETCH.*error=' lab logs "$standby" agentd
 
 # The queries are execs, which a pause would refuse.
 check "no more refreshes" ctl service update -d --volume-standby 12h db
-eventually 60 "the last one ends" lacks '[Rr]efresh|REFRESH' volume '{{json .Operation}}'
+eventually 60 "the last one ends" lacks '"Operation"' volume '{{json .}}'
 verify
 
 echo "  ---- the standby copy"
