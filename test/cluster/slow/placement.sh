@@ -28,7 +28,7 @@ why() {
 # unplaced VERDICT OPTION...: a service with these options gets this verdict.
 unplaced() {
     sleeper stuck "${@:2}" >/dev/null
-    eventually 30 "why: $1" why stuck 2 "^stuck .*$1"
+    eventually 30 "why: $1" why stuck "${exits:-2}" "^stuck .*$1"
     remove stuck
 }
 
@@ -145,7 +145,8 @@ remove x y z
 
 # ---- tasks without a place ---------------------------------------------------------------------------
 unplaced "no node has label zone=c" --constraint node.labels.zone==c
-unplaced "no node meets node.labels.zone in \(c,d\)" --mode global --constraint 'node.labels.zone in (c,d)'
+# A global service only waits for such a node.
+exits=3 unplaced "no node meets node.labels.zone in \(c,d\)" --mode global --constraint 'node.labels.zone in (c,d)'
 unplaced "there is no service db; did you mean shop_db" --affinity service==db
 unplaced "no node has a task with the image mysql" --affinity image==mysql
 unplaced "w1 is excluded by image!=postgres" --affinity service==shop_db --affinity 'image!=postgres'
