@@ -86,11 +86,12 @@ static Skep__Problem *report_fault(struct scan *s, const Skep__Service *service,
     enum problem_code code = code_of(&v->cause);
     const char *summary = "does not work fully";
 
-    if (v->update == UPDATE_FAILED)
-        return report(s, PROBLEM_UPDATE_FAILED,
-                      service_in_rollback(service) ? "has a paused rollback"
-                                                   : "has a paused update",
-                      &v->cause);
+    if (v->update == UPDATE_FAILED) {
+        summary = arena_printf(s->arena, "has a paused %s%s",
+                               service_in_rollback(service) ? "rollback" : "update",
+                               v->running == 0 ? ", and no replica runs" : "");
+        return report(s, PROBLEM_UPDATE_FAILED, summary, &v->cause);
+    }
     if (v->update == UPDATE_BLOCKED && v->cause.reason == v->update_cause.reason)
         return report(s, PROBLEM_UPDATE_BLOCKED, "cannot be updated", &v->cause);
     if (v->schedule >= SCHEDULE_FAILED)
