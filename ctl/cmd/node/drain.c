@@ -19,6 +19,7 @@ struct follower {
     bool has_deadline, has_timeout; /* this command has given one */
     bool removes;                   /* the caller goes on to remove the node */
     json_t *reported;               /* the last status that --progress=json printed */
+    struct strings advanced;        /* the lines that have shown more than a task on the node */
 };
 
 bool node_drain_is_awaited(const struct ctl *c)
@@ -63,13 +64,17 @@ static void show(struct follower *f, const struct drain_status *d)
                tasks == 1 ? "" : "s", volumes, volumes == 1 ? "" : "s");
     for (size_t i = 1; i < f->screen.count; i++) {
         memcpy(id, f->screen.lines[i].id, sizeof(id));
+        bool cut = node_is_down(d->node) && !strings_has(&f->advanced, id);
+
         if (!is_listed(d, id) && strcmp(f->screen.lines[i].text, "done") != 0)
-            screen_say(&f->screen, id, "%s", node_is_down(d->node) ? "the node is down" : "done");
+            screen_say(&f->screen, id, "%s", cut ? "the node is down" : "done");
     }
     for (size_t i = 0; i < d->item_count; i++) {
         struct progress_line l = { .steps = 0 };
 
         line_id(&d->items[i], l.id);
+        if (d->items[i].kind != DRAIN_TASK && !strings_has(&f->advanced, l.id))
+            strings_add(&f->c->arena, &f->advanced, l.id);
         (void)snprintf(l.text, sizeof(l.text), "%s", d->items[i].text);
         screen_set(&f->screen, &l);
     }
@@ -115,8 +120,8 @@ static int conclude(const struct follower *f, const struct drain_status *d)
                       d->unused[i], node, d->unused[i], node);
     if (status != 0 && f->removes && node_is_down(d->node))
         (void)fprintf(c->err,
-                      "Start %s again, and the drain goes on. Removing it while it is down gives "
-                      "up its data.\n",
+                      "Start %s again, and the drain goes on. Repeat this command only when it is "
+                      "ready, because its removal while it is down gives up its data.\n",
                       node);
     if (d->counts[DRAIN_VOLUME] > 0)
         report_outcome(c, NULL, OUTCOME_TIMED_OUT);
