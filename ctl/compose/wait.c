@@ -9,6 +9,7 @@
 #include "ctl/compose/stop_timeout.h"
 #include "ctl/compose/ties.h"
 #include "ctl/ops/promote.h"
+#include "ctl/ops/task.h"
 #include "ctl/show/progress.h"
 #include "ctl/show/terminal.h"
 #include "ctl/watch/goal.h"
@@ -322,7 +323,6 @@ static int fail(struct waiter *w, const struct watched *x, enum outcome cause, s
 /* A process that exits at once is reported as running first. */
 static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_ms)
 {
-    const Skep__HealthConfig *h = x->now->spec->task->container->healthcheck;
     const Skep__Task *t = x->task;
 
     if (!x->held && (service_awaits_promotion(x->now) || awaited_canaries(x) != NULL))
@@ -333,9 +333,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
     }
     if (x->running_ms == 0)
         x->running_ms = now_ms;
-    return now_ms - x->running_ms >= SETTLE_MS ||
-           (h != NULL && h->n_test > 0 && strcmp(h->test[0], "NONE") != 0) ||
-           (t->status->container != NULL && t->status->container->has_health_check) ||
+    return now_ms - x->running_ms >= SETTLE_MS || task_has_health_check(t, x->now->spec) ||
            (t->meta->version <= w->o->since && t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED);
 }
 

@@ -201,3 +201,11 @@ int tasks_filter(struct context *c, Skep__ObjectFilter *f, bool with_node, struc
     }
     return 0;
 }
+
+bool task_has_health_check(const Skep__Task *t, const Skep__ServiceSpec *spec)
+{
+    const Skep__HealthConfig *h = spec->task->container->healthcheck;
+
+    return (h != NULL && h->n_test > 0 && strcmp(h->test[0], "NONE") != 0) ||
+           (t->status->container != NULL && t->status->container->has_health_check);
+}

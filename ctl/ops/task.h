@@ -29,4 +29,7 @@ int tasks_filter(struct context *c, Skep__ObjectFilter *f, bool with_node,
 /* Orders tasks of one slot, the newest first. */
 int task_compare_age(const Skep__Task *a, const Skep__Task *b);
 
+/* Tells whether t has a health check, from its service's spec or from its image. */
+bool task_has_health_check(const Skep__Task *t, const Skep__ServiceSpec *spec);
+
 #endif

@@ -51,12 +51,9 @@ static const char *state_of(const Skep__Task *t)
 
 static const char *health_of(const Skep__ServiceSpec *spec, const Skep__Task *t)
 {
-    const Skep__HealthConfig *h = spec->task->container->healthcheck;
-
     if (t->status->unhealthy)
         return "unhealthy";
-    if ((h == NULL || h->n_test == 0 || strcmp(h->test[0], "NONE") == 0) &&
-        (t->status->container == NULL || !t->status->container->has_health_check))
+    if (!task_has_health_check(t, spec))
         return "";
     return t->status->state == SKEP__TASK_STATE__TASK_RUNNING    ? "healthy"
            : t->status->state == SKEP__TASK_STATE__TASK_STARTING ? "starting"
@@ -69,6 +66,13 @@ static int64_t up_since_ns(const Skep__Task *t)
     if (t->status->container != NULL && t->status->container->started_at > 0)
         return t->status->container->started_at;
     return t->running_at != 0 ? t->running_at : t->status->timestamp;
+}
+
+/* The engine gives a container that has not run the exit code 0. */
+static bool never_started(const Skep__Task *t)
+{
+    return task_reason(t) == REASON(START_FAILED) ||
+           (task_reason(t) == REASON(EVICTED) && t->running_at == 0);
 }
 
 static const char *status_of(struct ctl *c, const Skep__Task *t, const char *health)
@@ -84,8 +88,7 @@ static const char *status_of(struct ctl *c, const Skep__Task *t, const char *hea
                             : health[0] != '\0' ? " (healthy)"
                                                 : "");
     if (s->state > SKEP__TASK_STATE__TASK_RUNNING && s->state != SKEP__TASK_STATE__TASK_REJECTED &&
-        s->container != NULL &&
-        (s->container->exit_code != 0 || task_reason(t) != REASON(START_FAILED)))
+        s->container != NULL && (s->container->exit_code != 0 || !never_started(t)))
         return arena_printf(&c->arena, "Exited (%" PRId32 ") %s", s->container->exit_code,
                             text_format_ago(age, c->now_ns - s->timestamp));
     if (s->error[0] != '\0') {
