@@ -93,6 +93,14 @@ static void name_refused_command(const struct cmd *cmd, char *message, size_t si
     }
 }
 
+int ctl_only_warn(struct ctl *c, int rc, const struct err *e)
+{
+    if (rc >= 0 || rc == -ERR_CANCELED)
+        return rc;
+    (void)fprintf(c->err, "Warning: %s\n", err_message(e, rc));
+    return 0;
+}
+
 int ctl_error(struct ctl *c, int rc, const struct err *e)
 {
     const char *advice = c->client != NULL ? client_advice(c->client) : "";

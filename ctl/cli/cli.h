@@ -118,6 +118,9 @@ uint64_t ctl_wait_deadline(struct ctl *c);
 /* Prints e's message, and what to do about it when the client knows, to c->err. Returns
  * CMD_EXIT_FAILED; FLAGS_EXIT_USAGE for an option's value. */
 int ctl_error(struct ctl *c, int rc, const struct err *e);
+/* Prints a failure as a warning and returns 0, for a step that the command can do without. An
+ * interruption is returned as it is. */
+int ctl_only_warn(struct ctl *c, int rc, const struct err *e) MUST_CHECK;
 /* Prints a sentence of the caller's own. Returns CMD_EXIT_FAILED. */
 int ctl_fail(struct ctl *c, const char *format, ...) PRINTF(2, 3);
 

@@ -151,12 +151,7 @@ static void fit_tmpfs(struct ctl *c, const Skep__ServiceSpec *spec)
  * failure does not stop the deployment, and the command tries again at its end. */
 static int copy_images(const struct up *u, struct err *e)
 {
-    int rc = images_replicate(&u->images, e);
-
-    if (rc == 0 || rc == -ERR_CANCELED)
-        return rc;
-    (void)fprintf(u->project.ctl->err, "Warning: %s\n", e->message);
-    return 0;
+    return ctl_only_warn(u->project.ctl, images_replicate(&u->images, e), e);
 }
 
 int up_prepare(struct up *u, struct err *e)

@@ -286,6 +286,28 @@ int image_replicate(struct context *c, const struct cluster_image *image, struct
     return replicate(c, image->record, "", e);
 }
 
+int images_replicate_single(struct context *c, FILE *out, struct err *e)
+{
+    struct image_inventory all = { 0 };
+    int failure = 0, rc = image_records_list(c, &all, e);
+
+    for (size_t i = 0; rc == 0 && i < all.image_count && failure != -ERR_CANCELED; i++) {
+        const Skep__Image *m = all.images[i];
+        struct err why = { 0 };
+
+        if (m->n_keepers != 1)
+            continue;
+        (void)fprintf(out, "Copy the image %s to a second node\n", m->name);
+        (void)fflush(out);
+        int copied = replicate(c, m, "", &why);
+
+        if (copied == -ERR_CANCELED || (copied < 0 && failure == 0))
+            failure = err_set(e, -copied, "%s", why.message);
+    }
+    /* Managers that are too old to keep images have none. */
+    return rc < 0 && rc != -ERR_UNSUPPORTED ? rc : failure;
+}
+
 int image_hand_over(struct context *c, const char *node_id, struct err *e)
 {
     struct image_inventory all = { 0 };

@@ -439,9 +439,9 @@ int evacuate_await_copies(struct ctl *c, const struct roster_node *n)
     struct err e = { 0 };
 
     /* The node is gone, so an image that only it had is no reason to fail. */
-    if (image_hand_over(ctl_context(c), n->id.s, &e) < 0)
-        (void)fprintf(c->err, "Warning: %s\n", e.message);
-    int rc = watch_run(ctl_context(c), &w, &e);
+    int rc = ctl_only_warn(c, image_hand_over(ctl_context(c), n->id.s, &e), &e);
 
+    if (rc == 0)
+        rc = watch_run(ctl_context(c), &w, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }

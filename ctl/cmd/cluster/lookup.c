@@ -320,6 +320,18 @@ int lookup_connect(struct lookup *l, const struct strings *urls, struct err *e)
     return tunnel_open(&c->arena, urls, cluster, &c->tunnel, e);
 }
 
+int lookup_open_client(const struct lookup *l, struct err *e)
+{
+    struct ctl *c = l->c;
+    const struct client_options o = { .host = c->tunnel->socket,
+                                      .name = c->tunnel->host,
+                                      .timeout_ns = flags_duration(c->globals, "timeout"),
+                                      .any_manager = true };
+
+    c->client = client_open(&o, e);
+    return c->client != NULL ? 0 : -e->code;
+}
+
 static struct roster_node describe(struct arena *a, const Skep__Node *n)
 {
     const Skep__ManagerStatus *m = n->manager;

@@ -42,6 +42,8 @@ int lookup_fail(const struct lookup *l, const struct err *e);
 int lookup_visit(struct lookup *l, struct err *e) MUST_CHECK;
 /* Replaces c->tunnel by one to these SSH addresses. */
 int lookup_connect(struct lookup *l, const struct strings *urls, struct err *e) MUST_CHECK;
+/* Opens c->client through c->tunnel. No other tunnel can be opened afterwards. */
+int lookup_open_client(const struct lookup *l, struct err *e) MUST_CHECK;
 
 /* Adds a host to a run, unless one of its name is there. */
 void lookup_include(const struct lookup *l, struct lookup_run *run, struct roster_host *h);

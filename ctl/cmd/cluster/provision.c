@@ -12,6 +12,7 @@
 #include "ctl/cli/target.h"
 #include "ctl/client/contexts.h"
 #include "ctl/cmd/cluster/lookup.h"
+#include "ctl/ops/image.h"
 #include "ctl/ops/redact.h"
 
 /* The playbook writes it into the context's folder; see roles/skep/tasks/finish.yml. */
@@ -383,6 +384,24 @@ static int conclude(const struct provision *p, const json_t *rows)
     return 0;
 }
 
+/* An image that was built while the cluster had one host would be lost with that host. The hosts
+ * have joined in any case, so a failure is only a warning. */
+static int copy_single_images(const struct provision *p, struct err *e)
+{
+    struct ctl *c = p->lookup.c;
+
+    if (p->creates || p->upgrades || p->lookup.roster.guide == NULL)
+        return 0;
+    int rc = lookup_open_client(&p->lookup, e);
+
+    if (rc == 0)
+        rc = images_replicate_single(ctl_context(c), c->out, e);
+    if (rc < 0 && rc != -ERR_CANCELED)
+        rc = err_wrap(e, rc,
+                      "a built image may be on one node only until the next 'ctl compose up'");
+    return ctl_only_warn(c, rc, e);
+}
+
 /* Only a successful run changes the cache, so that a mistyped host does not stay in it. */
 static int play(struct provision *p)
 {
@@ -400,6 +419,8 @@ static int play(struct provision *p)
         rc = lookup_save(&p->lookup, &e);
     if (rc == 0 && p->creates)
         rc = contexts_use(&c->arena, p->lookup.context, &e);
+    if (rc == 0)
+        rc = copy_single_images(p, &e);
     return rc < 0 ? ctl_error(c, rc, &e) : conclude(p, json_object_get(outcome, "nodes"));
 }
 

@@ -131,15 +131,7 @@ static int connect_to_others(struct remover *m, struct err *e)
     }
     int rc = lookup_connect(&m->lookup, &urls, e);
 
-    if (rc < 0)
-        return rc;
-    m->c->client = client_open(
-        &(struct client_options){ .host = m->c->tunnel->socket,
-                                  .name = m->c->tunnel->host,
-                                  .timeout_ns = flags_duration(m->c->globals, "timeout"),
-                                  .any_manager = true },
-        e);
-    return m->c->client != NULL ? 0 : -e->code;
+    return rc < 0 ? rc : lookup_open_client(&m->lookup, e);
 }
 
 /* A manager that is alive stays one until its successor votes. A dead one goes first, because it

@@ -135,12 +135,9 @@ static int read_build_options(struct ctl *c, struct builder *o, struct err *e)
 /* The build has succeeded even if no second node takes a copy. */
 static int copy_built(struct ctl *c, const struct cluster_image *image, struct err *e)
 {
-    int rc = client_is_dry(c->client) ? 0 : image_replicate(ctl_context(c), image, e);
-
-    if (rc == 0 || rc == -ERR_CANCELED)
-        return rc;
-    (void)fprintf(c->err, "Warning: %s\n", e->message);
-    return 0;
+    if (client_is_dry(c->client))
+        return 0;
+    return ctl_only_warn(c, image_replicate(ctl_context(c), image, e), e);
 }
 
 static int compose_build(struct ctl *c)

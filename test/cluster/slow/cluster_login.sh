@@ -161,11 +161,19 @@ part_create() {
     prints_nothing "ctl leaves nothing behind" on laptop "find /tmp -name 'skep-ask-*'"
 }
 
+push_to_one_node() {
+    on h2 systemctl stop skep-agentd && eventually 30 "the worker is down" on h1 "ctl node ls | grep ' Down '" &&
+        on h1 'tar -c -C /etc hostname | docker import - single && ctl image push single' &&
+        on h2 systemctl start skep-agentd && eventually 30 "it is back" on h1 "! ctl node ls | grep ' Down '"
+}
+
 part_add() {
+    says "an image is on one node" 'only one node holds the image' push_to_one_node
     on h3 hostname h2 && sudo_password h3 "$PASSWORD" && ssh_config
     variables "skep_address: \"{{ ansible_host | replace('0.2', '0.99') }}\""
     at_terminal "add admin@10.78.0.3" passphrase "$PHRASE" 'sudo on' "$PASSWORD"
     shows "add needs one answer for each secret" 'status 0 with the echo on and 0'
+    says "two nodes hold that image now" '^h., ?h.$' on h1 "ctl image ls --format '{{.Nodes}}'"
     shows "a worker keeps its address" '^  10.78.0.2 +h2 +10.78.0.2 '
     shows "it warns of a node's hostname" 'Warning: 10.78.0.2 and 10.78.0.3 have the same hostname'
     check "the advice is followed" rename_h3
