@@ -58,8 +58,8 @@ int image_find(struct context *c, const char *name, struct cluster_image *ret,
 /* Returns when two nodes hold the image, or one if no other node is able to. It costs little when
  * they do already. */
 int image_replicate(struct context *c, const struct cluster_image *image, struct err *e) MUST_CHECK;
-/* Does that for each image with one keeper, and says so on `out`. It goes on after a failure, and
- * returns the first. */
+/* Does that for each image that only one ready node has, and says so on `out`. It goes on after a
+ * failure, and returns the first. */
 int images_replicate_single(struct context *c, FILE *out, struct err *e) MUST_CHECK;
 /* Has other nodes keep the images that this node keeps, because it is being removed. It goes on
  * after a failure, and returns the first. */

@@ -293,9 +293,12 @@ int images_replicate_single(struct context *c, FILE *out, struct err *e)
 
     for (size_t i = 0; rc == 0 && i < all.image_count && failure != -ERR_CANCELED; i++) {
         const Skep__Image *m = all.images[i];
+        struct image_nodes nodes;
         struct err why = { 0 };
 
-        if (m->n_keepers != 1)
+        /* The record is no proof, because an interrupted copy leaves its node listed there. */
+        rc = image_nodes_list(c, m, &nodes, e);
+        if (rc < 0 || nodes.count < COPIES || holders_first(c, &nodes, m->reference) != 1)
             continue;
         (void)fprintf(out, "Copy the image %s to a second node\n", m->name);
         (void)fflush(out);

@@ -1,6 +1,5 @@
 #include "ctl/cmd/cluster/lookup.h"
 
-#include <stdatomic.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -8,11 +7,11 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/fd.h"
-#include "common/job.h"
 #include "common/model/node.h"
 #include "ctl/client/contexts.h"
 #include "ctl/client/tunnel.h"
 #include "ctl/cmd/cluster/askpass.h"
+#include "ctl/cmd/cluster/heartbeat.h"
 #include "ctl/cmd/cluster/playbook.h"
 #include "ctl/ops/redact.h"
 
@@ -28,15 +27,6 @@ enum {
     NODES_BYTES_MAX = 64 << 20,
     TEXT_WIDTH = 200,
     VISIT_MS = 120 * 1000, /* sshd gives a user as long to answer the questions of ssh */
-    SECOND_MS = 1000,
-    SILENCE_SECONDS = 15, /* as in skep_progress.py */
-};
-
-/* A job watches each visit. */
-struct progress {
-    FILE *out;
-    const char *url;
-    atomic_bool has_asked;
 };
 
 /* ---- the context and its cache ---- */
@@ -261,35 +251,21 @@ static void visit_with_ansible(const struct lookup *l, struct roster_host *h)
     h->needs_ansible = h->answer != ROSTER_NO_LOGIN;
 }
 
-static void show_life(void *ctx, struct job *job)
-{
-    struct progress *p = ctx;
-
-    for (int seconds = 1; !job_is_canceled(job_cancel_fd(job), SECOND_MS); seconds++) {
-        if (askpass_is_asking()) {
-            p->has_asked = true;
-        } else if (seconds % SILENCE_SECONDS == 0) {
-            (void)fprintf(p->out, "  %d:%02d %s: Log in\n", seconds / 60, seconds % 60, p->url);
-            (void)fflush(p->out);
-        }
-    }
-}
-
 static int try_logins(const struct lookup *l, struct roster_host *h, struct err *e)
 {
-    struct progress p = { .out = l->c->out, .url = h->url };
-    struct loop *loop = loop_new(NULL); /* a job needs one, but it never runs */
-    struct job *job = loop != NULL ? job_launch(loop, show_life, NULL, &p, NULL) : NULL;
+    struct heartbeat beat = { .out = l->c->out,
+                              .step = arena_printf(&l->c->arena, "%s: Log in", h->url) };
+
+    heartbeat_start(&beat);
     int rc = visit(&l->c->arena, h, e);
 
     /* ConnectTimeout runs while the user answers the questions about a jump host. */
-    if (rc == 0 && h->answer == ROSTER_NO_LOGIN && p.has_asked &&
+    if (rc == 0 && h->answer == ROSTER_NO_LOGIN && beat.has_asked &&
         strstr(h->error, "timed out") != NULL)
         rc = visit(&l->c->arena, h, e);
     if (rc == 0 && h->answer == ROSTER_NO_LOGIN && (h->cached || h->named))
         visit_with_ansible(l, h);
-    job_join(job);
-    loop_free(loop);
+    heartbeat_stop(&beat);
     return rc;
 }
 

@@ -11,6 +11,7 @@
 #include "common/json_member.h"
 #include "ctl/cli/target.h"
 #include "ctl/client/contexts.h"
+#include "ctl/cmd/cluster/heartbeat.h"
 #include "ctl/cmd/cluster/lookup.h"
 #include "ctl/ops/image.h"
 #include "ctl/ops/redact.h"
@@ -389,16 +390,18 @@ static int conclude(const struct provision *p, const json_t *rows)
 static int copy_single_images(const struct provision *p, struct err *e)
 {
     struct ctl *c = p->lookup.c;
+    struct heartbeat beat = { .out = c->out, .step = "Copy the built images" };
 
     if (p->creates || p->upgrades || p->lookup.roster.guide == NULL)
         return 0;
+    heartbeat_start(&beat);
     int rc = lookup_open_client(&p->lookup, e);
 
     if (rc == 0)
         rc = images_replicate_single(ctl_context(c), c->out, e);
+    heartbeat_stop(&beat);
     if (rc < 0 && rc != -ERR_CANCELED)
-        rc = err_wrap(e, rc,
-                      "a built image may be on one node only until the next 'ctl compose up'");
+        rc = err_wrap(e, rc, "repeat this command to give each built image a second copy");
     return ctl_only_warn(c, rc, e);
 }
 

@@ -1,0 +1,20 @@
+/* Prints a line every 15 seconds while the caller blocks in a step that prints nothing. */
+#ifndef SKEP_CTL_CMD_CLUSTER_HEARTBEAT_H
+#define SKEP_CTL_CMD_CLUSTER_HEARTBEAT_H
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+struct heartbeat {
+    FILE *out;
+    const char *step;
+    atomic_bool has_asked; /* the user was asked for a secret; nothing is printed meanwhile */
+    struct loop *loop;
+    struct job *job;
+};
+
+/* The caller sets `out` and `step`. If no thread can be started, nothing is printed. */
+void heartbeat_start(struct heartbeat *h);
+void heartbeat_stop(struct heartbeat *h);
+
+#endif
