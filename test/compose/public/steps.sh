@@ -16,7 +16,7 @@ keeps_notes() {
     local found note=note-$((1000 + passed + failed))
     eventually 40 "$project: answers after $1" read_notes || return
     found=$(grep -xE 'note-[0-9]+' "$answer" | sort -u | xargs)
-    same "$project: has its $(wc -w <<<"$notes") notes after $1" "$notes" "$found"
+    same "$project: has its $(wc -w <<<"$notes") notes after $1" "notes: $notes" "notes: $found"
     eventually 40 "$project: stores another" "${client}_write" "$note" && notes=${found:+$found }$note
 }
 
