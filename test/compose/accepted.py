@@ -62,6 +62,34 @@ class FormerVolume(Rule):
                     self.marks[container.replica, topic] = f'{container.replica}@{number}'
 
 
+class FormerHostname(Rule):
+    case = 'An unchanged service returns after scaling to 0'
+
+    def __init__(self, *observers):
+        super().__init__(*observers)
+        self.absent: set[str] = set()  # the replicas of the services that are scaled to 0
+        self.is_unchanged = True
+
+    def align(self, words):
+        if words[0] == 'down':
+            self.absent.clear()
+        if leaving := {replica for replica in self.subject.hostnames if f'{service_of(replica)}=0' in words}:
+            self.is_unchanged = self.is_unchanged or not self.absent
+            self.absent |= leaving
+        elif words[0] in ('edit', 'add-migration', 'rename', 'add-line', 'remove-line', 'rebuild') or \
+                {'-V', '--force-recreate', '--build'} & set(words):
+            self.is_unchanged = False
+
+    def adjust(self, words, expected, actual):
+        for key in {(replica, 'hostname') for replica in self.absent} & expected.keys() & actual.keys():
+            # A change may concern another service.
+            expected[key] = 'same' if self.is_unchanged else actual[key]
+
+    def remember(self, number, actual):
+        present = {container.service for container in self.subject.containers}
+        self.absent = {replica for replica in self.absent if service_of(replica) not in present}
+
+
 class ReturningLine(Rule):
     case = 'The removed line of an anonymous volume is put back'
 
