@@ -2,8 +2,7 @@
 #ifndef SKEP_TEST_UNIT_MANAGERD_HEALTH_CORE_PROBLEMS_FAULTS_H
 #define SKEP_TEST_UNIT_MANAGERD_HEALTH_CORE_PROBLEMS_FAULTS_H
 
-#include "common/clock.h"
-#include "managerd/health/core/problems/problems.h"
+#include "managerd/health/core/problems/scan.h"
 
 #define NOW_NS (1000 * HOUR_NS)
 #define RUNS "node_id=n1 desired_state=TASK_RUNNING status.state=TASK_RUNNING"
