@@ -195,6 +195,9 @@ static int fail_over(struct disks *d, char *ref, char *from)
     request.from = from;
     CLEANUP_FREE char *name = xasprintf("%.*s", (int)strcspn(ref, "@"), ref);
     const Skep__Volume *v = mirrors_volume_named(d->world->store, name);
+
+    if (v == NULL) /* a released volume still stands for its mirror */
+        v = volume_first_named(d->world->store, name);
     const struct id mirror = id_from_str(v != NULL ? v->mirror_id : "");
     bool of_sides = v != NULL && from[0] != '\0' && mirror_is_meant(d->world->store, v, from);
     int rc = world_change(d->world, control_volume_failover, &request.base);
