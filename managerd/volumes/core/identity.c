@@ -58,7 +58,8 @@ static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 static bool settle_twin(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 {
     const Skep__VolumeMark *own = draft->mark, *other = twin->mark;
-    bool gone = volume_is_gone(r->env->store, draft);
+    bool gone =
+        volume_is_gone(r->env->store, draft) && !plan_is_safe_on_mirror(r->env->store, draft);
     bool has_files = other->filled || !own->filled;
 
     if (has_files && (other->generation > volume_generation_max(draft) ||

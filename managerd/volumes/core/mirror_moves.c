@@ -159,6 +159,10 @@ void mirror_moves_clear_way(struct run *r, const Skep__Volume *v)
             mirror_side_on(m, o->holder->node_id) == NULL || volume_settings_of(s, o).in_use ||
             !run_may_change(r, both, 2))
             continue;
+        /* After a restore of the managers it may be the real data; identity_advance() decides. */
+        if (o == volume_twin(s, v) && volume_mark_of(o).filled &&
+            volume_mark_of(o).generation >= volume_mark_of(v).generation)
+            continue;
         Skep__Volume *draft = draft_of(&r->arena, v);
 
         if (!volume_is_missing(o))
