@@ -271,6 +271,8 @@ static void take_assignment(struct drbd *d, struct host *h, const Skep__MirrorAs
             remove_disk(d, k);
         return;
     }
+    if (k == NULL && as->own->state == MIRROR_STATE(STALE) && as->peer == NULL)
+        return; /* a former side that has no disk */
     if (k == NULL) {
         for (k = h->disks; k->stored != NULL; k++)
             ASSERT(k + 1 < h->disks + DRBD_DISKS_MAX);

@@ -29,14 +29,22 @@ const Skep__MirrorAssignment *side_confirmed(const struct side_facts *f)
     return message_equal(&keyless.base, &f->stored->base) ? f->given : NULL;
 }
 
-const Skep__MirrorAssignment *side_to_store(const struct side_facts *f)
-{
-    return is_accepted(f) && !is_removed(f) ? f->given : f->stored;
-}
-
 static bool is_stale(const Skep__MirrorSide *side)
 {
     return side == NULL || side->state == MIRROR_STATE(STALE);
+}
+
+static bool is_former(const Skep__MirrorAssignment *a)
+{
+    return a == NULL || (is_stale(a->own) && a->peer == NULL);
+}
+
+const Skep__MirrorAssignment *side_to_store(const struct side_facts *f)
+{
+    /* The leader forgets a former side that has no files, so nothing would remove its record. */
+    if (f->stored == NULL && !f->has_files && is_former(f->given))
+        return NULL;
+    return is_accepted(f) && !is_removed(f) ? f->given : f->stored;
 }
 
 static bool is_active(const struct side_facts *f)
@@ -98,10 +106,8 @@ static bool is_closing(const struct side_facts *f)
 
 static bool must_go_down(const struct side_facts *f)
 {
-    bool is_former = f->stored == NULL || (is_stale(f->stored->own) && f->stored->peer == NULL);
-
-    return is_closing(f) || is_former || is_removed(f) || side_has_failed(f) || !f->has_files ||
-           f->drbd.disk == DRBD_DISKLESS;
+    return is_closing(f) || is_former(f->stored) || is_removed(f) || side_has_failed(f) ||
+           !f->has_files || f->drbd.disk == DRBD_DISKLESS;
 }
 
 static bool serves(const struct side_facts *f)

@@ -156,6 +156,19 @@ TEST(a_lost_disk_is_not_made_again)
     ck_assert_int_eq(side_next_for_device(&f), SIDE_CREATE);
 }
 
+/* The leader forgets an absent disk, and would never ask for the removal of its record. */
+TEST(a_former_side_without_files_stores_nothing)
+{
+    own.state = S;
+    given.active = false;
+    given.peer = NULL;
+    f = (struct side_facts){ .given = &given };
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_NONE);
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__ABSENT);
+    f.has_files = true;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_STORE);
+}
+
 TEST(only_the_only_current_disk_gets_another_try)
 {
     f.drbd = (struct drbd_state){ .exists = false };
