@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/node.h"
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
@@ -117,6 +118,13 @@ bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m)
             return false;
     }
     return m->formatted;
+}
+
+const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *side = mirrors_is_lost(s, m) ? mirror_standby_side(m) : NULL;
+
+    return side != NULL && side->whole && node_is_ready(store_node(s, side->node_id)) ? side : NULL;
 }
 
 uint64_t mirrors_free_bytes(const Skep__Mirror *m)

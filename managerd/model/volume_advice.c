@@ -19,7 +19,7 @@ struct ways {
     struct way {
         const char *text;
         int64_t taken_at; /* 0: unknown */
-    } items[3];           /* a backup, a file, and a copy or else the release; newest first */
+    } items[4];           /* a backup, a file, and copies or else the release; newest first */
     size_t count;
 };
 
@@ -60,6 +60,17 @@ static void add_copy(struct ways *w)
             arena_printf(w->arena, "run 'ctl volume failover %s' to use the %s copy on %s from %s",
                          w->ref, c->role == ROLE(STANDBY) ? "standby" : "earlier",
                          c->host->hostname, when(w, c->taken_at)));
+}
+
+static void add_remnant(struct ways *w, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *side = m != NULL ? mirrors_remnant(w->store, m) : NULL;
+
+    if (side != NULL)
+        add(w, side->since,
+            arena_printf(w->arena,
+                         "run 'ctl volume failover %s --from %s' to use the mirror's copy from %s",
+                         volume_name(w->volume), side->hostname, when(w, side->since)));
 }
 
 /* Returns when the repository got its newest snapshot of v, or 0. A record names the former host
@@ -151,6 +162,7 @@ static char *list_ways(struct ways *w, size_t length_max)
                             "remove the node with 'ctl node rm' to use the same volume on %s",
                             twin->holder->hostname);
     w->ref = arena_printf(w->arena, "%s@%s", volume_name(w->volume), w->volume->holder->hostname);
+    add_remnant(w, m);
     add_copy(w);
     bool has_copy = w->count > 0;
 

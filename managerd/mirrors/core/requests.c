@@ -81,7 +81,7 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
 {
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
-    if (m == NULL || (mirrors_is_lost(s, m) && !is_usable(s, mirror_standby_side(m))))
+    if (m == NULL || (mirrors_is_lost(s, m) && mirrors_remnant(s, m) == NULL))
         return false;
     const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
 

@@ -30,7 +30,7 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
                             "Start them, and let those that the managers do not know join again. "
                             "If one is gone, 'ctl volume failover %s' says what is left",
                             s->name);
-    if (mirrors_is_lost(s->store, m))
+    if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";
     if (!mirror_side_is_current(second) || node_of(s, second) == NULL)
         return arena_printf(s->arena,

@@ -9,6 +9,7 @@
 #include "common/model/mirror.h"
 #include "managerd/model/mirror_hosts.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/volume_advice.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/plans/core/sandbox.h"
 #include "proto/volume_moves.pb-c.h"
@@ -410,7 +411,7 @@ TEST(a_host_that_joins_again_keeps_its_copy)
     ck_assert_str_eq(mirror_standby_side(mirror())->disk_id, disk_id);
 }
 
-TEST(only_an_operator_takes_a_stale_copy)
+TEST_LOOP(only_an_operator_takes_a_stale_copy, 0, 2)
 {
     refused(fail_over(""), "node n0 is not down");
     power(1, false);
@@ -422,6 +423,11 @@ TEST(only_an_operator_takes_a_stale_copy)
     ck_assert_int_eq(safety(), MIRROR_UNAVAILABLE);
     refused(fail_over(""), "the copy on n1 lacks the writes since");
     contains(w->e.message, "'ctl volume failover data --from n1'");
+    if (_i == 1) {
+        world_node_remove(w, "n0");
+        run_ms(3000);
+        contains(volume_advice(&arena, w->store, data(), 0), "failover data --from n1' to use");
+    }
     ck_assert_int_eq(fail_over("n1"), 0);
     (void)drbd_accept_loss(d, 1, mirror()->id);
     run_ms(3000);
