@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "common/model/compose_rules.h"
-#include "common/model/node.h"
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
@@ -124,7 +123,7 @@ const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirro
 {
     const Skep__MirrorSide *side = mirrors_is_lost(s, m) ? mirror_standby_side(m) : NULL;
 
-    return side != NULL && side->whole && node_is_ready(store_node(s, side->node_id)) ? side : NULL;
+    return side != NULL && side->whole && store_node(s, side->node_id) != NULL ? side : NULL;
 }
 
 uint64_t mirrors_free_bytes(const Skep__Mirror *m)

@@ -41,7 +41,7 @@ const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v)
 const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
 /* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
-/* Returns the stale side of a lost mirror if an operator can fail over to it now, or NULL. */
+/* Returns the stale side of a lost mirror if a node still has a whole copy there, or NULL. */
 const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirror *m);
 
 /* Returns the room for further data; an estimate until the host has reported it. */

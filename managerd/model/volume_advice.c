@@ -41,7 +41,8 @@ static const char *when(const struct ways *w, int64_t at_ns)
                                       : text_format_time(text, at_ns - at_ns % TEXT_NS_PER_S));
 }
 
-static void add_copy(struct ways *w)
+/* Beside a mirror's copy, the command without --from would mean that one. */
+static void add_copy(struct ways *w, bool beside_mirror)
 {
     const Skep__VolumeCopy *c = volume_best_copy(w->store, w->volume);
 
@@ -57,20 +58,29 @@ static void add_copy(struct ways *w)
                 w->ref, c->id, c->host->hostname));
     else
         add(w, c->taken_at,
-            arena_printf(w->arena, "run 'ctl volume failover %s' to use the %s copy on %s from %s",
-                         w->ref, c->role == ROLE(STANDBY) ? "standby" : "earlier",
-                         c->host->hostname, when(w, c->taken_at)));
+            arena_printf(w->arena,
+                         "run 'ctl volume failover %s%s%.12s' to use the %s copy on %s from %s",
+                         w->ref, beside_mirror ? " --from " : "", beside_mirror ? c->id : "",
+                         c->role == ROLE(STANDBY) ? "standby" : "earlier", c->host->hostname,
+                         when(w, c->taken_at)));
 }
 
 static void add_remnant(struct ways *w, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *side = m != NULL ? mirrors_remnant(w->store, m) : NULL;
 
-    if (side != NULL)
+    if (side == NULL)
+        return;
+    /* Without --from, the command says what all of the mirror's volumes lose, and asks for it. */
+    if (node_is_ready(store_node(w->store, side->node_id)))
+        add(w, side->since,
+            arena_printf(w->arena, "run 'ctl volume failover %s' for the mirror's copy from %s",
+                         w->ref, when(w, side->since)));
+    else
         add(w, side->since,
             arena_printf(w->arena,
-                         "run 'ctl volume failover %s --from %s' to use the mirror's copy from %s",
-                         volume_name(w->volume), side->hostname, when(w, side->since)));
+                         "start node %s for the mirror's copy from %s, or remove it if it is gone",
+                         side->hostname, when(w, side->since)));
 }
 
 /* Returns when the repository got its newest snapshot of v, or 0. A record names the former host
@@ -163,7 +173,7 @@ static char *list_ways(struct ways *w, size_t length_max)
                             twin->holder->hostname);
     w->ref = arena_printf(w->arena, "%s@%s", volume_name(w->volume), w->volume->holder->hostname);
     add_remnant(w, m);
-    add_copy(w);
+    add_copy(w, w->count > 0);
     bool has_copy = w->count > 0;
 
     add_backups(w);

@@ -81,7 +81,7 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
 {
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
-    if (m == NULL || (mirrors_is_lost(s, m) && mirrors_remnant(s, m) == NULL))
+    if (m == NULL || (mirrors_is_lost(s, m) && !is_usable(s, mirrors_remnant(s, m))))
         return false;
     const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
 
@@ -108,8 +108,9 @@ Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
     return v;
 }
 
-static int ask_for_consent(const Skep__Volume *v, const Skep__MirrorSide *chosen,
-                           const Skep__MirrorSide *other, struct err *e)
+static int ask_for_consent(const struct store *s, const Skep__Volume *v,
+                           const Skep__MirrorSide *chosen, const Skep__MirrorSide *other,
+                           struct err *e)
 {
     char time[TEXT_TIME_MAX], loss[2 * TEXT_TIME_MAX] = "may lack writes since the backup";
 
@@ -117,9 +118,10 @@ static int ask_for_consent(const Skep__Volume *v, const Skep__MirrorSide *chosen
         (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
                        text_format_time(time, chosen->since));
     return err_set(e, ERR_PRECONDITION,
-                   "the copy on %s %s; start node %s, or switch it off and run 'ctl volume "
+                   "the copy on %s %s; %s %s, or switch it off and run 'ctl volume "
                    "failover %s --from %s' to lose them for good, in all volumes of the mirror",
-                   chosen->hostname, loss, other->hostname, volume_name(v), chosen->hostname);
+                   chosen->hostname, loss, node_of(s, other) != NULL ? "start node" : "rejoin host",
+                   other->hostname, volume_name(v), chosen->hostname);
 }
 
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,
@@ -148,7 +150,7 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                        "restore a backup",
                        volume_name(v), active->hostname);
     if ((doubt || !mirror_side_is_current(chosen)) && !is_named(chosen, from))
-        return ask_for_consent(v, chosen, other, e);
+        return ask_for_consent(s, v, chosen, other, e);
     struct look l = look_begin(env->core, env->arena, m);
 
     if (!mirror_side_is_current(chosen))

@@ -32,11 +32,16 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
                             s->name);
     if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";
+    if (mirrors_is_lost(s->store, m) && !node_is_ready(node_of(s, second)))
+        return "No host with all its writes is left. Start the host of the older copy, or use 'ctl "
+               "backup restore'";
     if (!mirror_side_is_current(second) || node_of(s, second) == NULL)
         return arena_printf(s->arena,
-                            "Only %s has all its writes, so bring that host back. If it is gone, "
+                            "Only %s has all its writes, so %s. If it is gone, "
                             "'ctl volume failover VOLUME' says what is left",
-                            first != NULL ? first->hostname : "its former host");
+                            first != NULL ? first->hostname : "its former host",
+                            node_of(s, first) != NULL ? "bring that host back"
+                                                      : "let that host join again");
     if (node_is_ready(node_of(s, second)) && second->whole && !node_is_drained(node_of(s, second)))
         return arena_printf(s->arena, "The copy on %s has all writes, and is about to take over",
                             second->hostname);
