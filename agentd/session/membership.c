@@ -25,7 +25,6 @@ struct membership {
     uint64_t refused_stamp; /* of the last identity whose certificate was not usable */
     struct expiry *expiry;
     struct enrol *enrol;
-    struct enrol_join_id join_id;
     uint32_t enrol_retries;
     uint64_t enrol_at_ms;
     bool leaving; /* the identity is gone: containers are being removed */
@@ -189,7 +188,6 @@ static void enrol(struct membership *m, uint64_t now_ms)
         .remote_count = m->o.join_count,
         .token = m->o.token,
         .availability = m->o.availability,
-        .join_id = &m->join_id,
     };
     struct err e = { 0 };
 

@@ -39,7 +39,6 @@ struct enrol {
     char manager_address[IDENTITY_ADDRESS_CHARS_MAX + 1];
     bool no_agent;
     uint8_t request_id[16]; /* the same over all attempts: one node, however often we ask */
-    struct enrol_join_id *join_id;
 
     struct tls_context *tls;
     struct rpc_client *client;
@@ -192,8 +191,6 @@ static void succeed(struct enrol *en)
 {
     struct err none = { 0 };
 
-    if (en->join_id != NULL)
-        en->join_id->drawn = false;
     finish(en, 0, en->result, &none);
 }
 
@@ -248,8 +245,10 @@ static void on_enrolled(void *ctx, int rc, const Skep__Response *response, const
     if (en->finished || put_off(en, rc, response, e))
         return;
     if (rc < 0) {
-        if (response != NULL && final_refusal(rc))
+        if (response != NULL && final_refusal(rc)) {
             en->current = en->remote_count - 1;
+            identity_forget_join_id(en->state_dir); /* or clones of this machine would share it */
+        }
         fail_here(en, e, rc);
         return;
     }
@@ -297,7 +296,7 @@ static int connect_verified(struct enrol *en, struct err *e)
 static void send_csr(struct enrol *en)
 {
     Skep__EnrolRequest req = SKEP__ENROL_REQUEST__INIT;
-    char hostname[HOST_NAME_MAX + 1] = "";
+    char hostname[HOST_NAME_MAX + 1] = "", stored_id[IDENTITY_JOIN_ID_CHARS + 1] = "";
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_ENROL,
                              .body = &req.base,
                              .deadline_ms = ENROL_DEADLINE_MS,
@@ -309,17 +308,20 @@ static void send_csr(struct enrol *en)
         rc = x509_generate_key(&en->key, &e);
     if (rc == 0 && en->csr.size == 0)
         rc = x509_create_csr(buf_str(&en->key), &en->csr, &e);
+    if (rc == 0)
+        rc = identity_join_id(en->state_dir, stored_id, &e);
     req.token = en->token;
     req.csr_pem = (ProtobufCBinaryData){ .len = en->csr.size, .data = en->csr.data };
     req.availability = en->availability;
     req.manager_address = en->manager_address;
     req.has_agent = !en->no_agent;
     req.now = clock_wall_ns();
-    if (en->join_id != NULL)
-        req.join_id =
-            (ProtobufCBinaryData){ .len = sizeof(en->join_id->bytes), .data = en->join_id->bytes };
     if (gethostname(hostname, sizeof(hostname) - 1) == 0)
         req.hostname = hostname;
+    /* The hostname tells apart machines that were cloned after a failed attempt. */
+    CLEANUP_FREE char *join_id = xasprintf("%s%s", stored_id, req.hostname);
+
+    req.join_id = (ProtobufCBinaryData){ .len = strlen(join_id), .data = (uint8_t *)join_id };
     if (rc == 0)
         rc = rpc_call_start(en->client, &r, on_enrolled, en, &e);
     if (rc < 0)
@@ -440,11 +442,6 @@ struct enrol *enrol_start(struct rpc *rpc, struct loop *l, const struct enrol_op
     buf_init(&en->csr, X509_PEM_BYTES_MAX);
     buf_init(&en->root, X509_PEM_BYTES_MAX);
     random_bytes(en->request_id, sizeof(en->request_id));
-    en->join_id = o->join_id;
-    if (en->join_id != NULL && !en->join_id->drawn) {
-        random_bytes(en->join_id->bytes, sizeof(en->join_id->bytes));
-        en->join_id->drawn = true;
-    }
     if (o->remote_count == 0 || o->remote_count > IDENTITY_MANAGERS_MAX)
         rc = err_set(e, ERR_INVALID, "give 1 to %d managers to join", IDENTITY_MANAGERS_MAX);
     if (rc == 0)

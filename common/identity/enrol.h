@@ -18,26 +18,17 @@ struct enrol_remote {
 /* Parses a manager's address as operators write it: HOST or HOST:PORT. */
 int enrol_parse_remote(const char *remote, struct enrol_remote *ret, struct err *e) MUST_CHECK;
 
-/* Identifies one host's attempts to join, so that they make one node and use a limited token once,
- * even if an answer is lost. The caller zeroes it once; enrolment draws it, and clears it on
- * success. */
-struct enrol_join_id {
-    bool drawn;
-    uint8_t bytes[16];
-};
-
 struct enrol_options {
     const char *state_dir;
     char *const *remotes; /* host or host:port (of the cluster port; 2377 by default) */
     size_t remote_count;
     const char *token;
     Skep__NodeAvailability availability;
-    struct enrol_join_id *join_id; /* must outlive the enrolment; may be NULL */
-    const char *manager_address;   /* that this host would advertise; may be NULL */
-    bool no_agent;                 /* agentd does not run on this host */
+    const char *manager_address; /* that this host would advertise; may be NULL */
+    bool no_agent;               /* agentd does not run on this host */
 };
 /* rc 0: the identity is on disk and *id is it (borrowed). Otherwise e says which remote failed why;
- * nothing was written. */
+ * no identity was written. */
 typedef void enrol_done_fn(void *ctx, int rc, const struct identity *id, const struct err *e);
 
 struct enrol;

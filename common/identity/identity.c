@@ -10,6 +10,7 @@
 #include "common/assert.h"
 #include "common/buf.h"
 #include "common/folder.h"
+#include "common/random.h"
 #include "common/text.h"
 #include "common/text_list.h"
 
@@ -219,7 +220,36 @@ int identity_save(const char *state_dir, const char *node_pem, const char *root_
 
     if (rc == 0)
         rc = replace_file(state_dir, "ca.pem", root_ca_pem, e);
-    return rc == 0 ? replace_file(state_dir, "node.pem", node_pem, e) : rc;
+    if (rc == 0)
+        rc = replace_file(state_dir, "node.pem", node_pem, e);
+    if (rc == 0)
+        identity_forget_join_id(state_dir);
+    return rc;
+}
+
+void identity_forget_join_id(const char *state_dir)
+{
+    CLEANUP_FREE char *path = path_of(state_dir, "join-id");
+
+    (void)unlink(path); /* if it stays, it goes with the identity */
+}
+
+int identity_join_id(const char *state_dir, char ret[IDENTITY_JOIN_ID_CHARS + 1], struct err *e)
+{
+    CLEANUP_FREE char *stored = NULL;
+    uint8_t random[IDENTITY_JOIN_ID_CHARS / 2];
+    int rc = make_directory(state_dir, e);
+
+    if (rc < 0)
+        return rc;
+    if (read_text(state_dir, "join-id", 2 * (size_t)IDENTITY_JOIN_ID_CHARS, &stored, NULL) == 0 &&
+        strlen(stored) == IDENTITY_JOIN_ID_CHARS) {
+        memcpy(ret, stored, IDENTITY_JOIN_ID_CHARS + 1);
+        return 0;
+    }
+    random_bytes(random, sizeof(random));
+    text_format_hex(ret, random, sizeof(random));
+    return replace_file(state_dir, "join-id", ret, e);
 }
 
 /* Saves the addresses that `named` is about to replace on disk as former managers. */

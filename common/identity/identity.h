@@ -7,6 +7,7 @@
  * answers, one of them may still know the way. Names that this host joined by are among them
  *   generation highest generation of the cluster that this host has served, missing: none
  *   data-path  address for traffic of overlay networks, missing: as the managers see this host
+ *   join-id    names the attempts to join, until one succeeds or is refused
  *
  * The directory is ours and 0700; a symlink, a foreign owner or open modes are refused. Loop
  * thread. */
@@ -18,7 +19,7 @@
 #include "common/tls/tls.h"
 #include "common/tls/x509.h"
 
-enum { IDENTITY_MANAGERS_MAX = 32, IDENTITY_ADDRESS_CHARS_MAX = 127 };
+enum { IDENTITY_MANAGERS_MAX = 32, IDENTITY_ADDRESS_CHARS_MAX = 127, IDENTITY_JOIN_ID_CHARS = 32 };
 
 struct identity {
     struct tls_identity tls; /* node, cluster, role, expiry: from the certificate */
@@ -45,6 +46,11 @@ int identity_check(const char *node_pem, const char *root_ca_pem, struct err *e)
 /* Writes node.pem and ca.pem durably, ca.pem first. */
 int identity_save(const char *state_dir, const char *node_pem, const char *root_ca_pem,
                   struct err *e) MUST_CHECK;
+/* Gives the random ID that this host sends in all attempts to join, and stores a new one durably.
+ * The attempts thus make one node and use a limited token once, even across a power cut. */
+int identity_join_id(const char *state_dir, char ret[IDENTITY_JOIN_ID_CHARS + 1],
+                     struct err *e) MUST_CHECK;
+void identity_forget_join_id(const char *state_dir);
 /* Returns manager address n, wrapping around: current managers first, then former ones. NULL if
  * none is known. */
 const char *identity_manager(const struct identity *id, size_t n);

@@ -34,7 +34,6 @@ struct host {
 
     struct loop_timer host_timer, join_timer, unattended_timer;
     uint64_t join_began_ms, unattended_began_ms;
-    struct enrol_join_id join_id; /* of swarm join, also when an operator repeats it */
     uint64_t identity_stamp;
     uint64_t cluster_version; /* version of the cluster object that was applied to this process */
     struct tls_context *tls_enrol;

@@ -30,6 +30,11 @@ void swarm_end(struct host *host)
 
 void swarm_fail(struct host *host, int rc, const struct err *e)
 {
+    struct err left = { 0 };
+
+    if (swarm_enrolling(host) && identity_stamp(host->state_dir) == 0 &&
+        state_remove_addresses(host->state_dir, &left) < 0)
+        log_warn("swarm.undo", "error=\"%s\"", left.message);
     incoming_fail(host->swarm->in, rc, e);
     swarm_end(host);
 }

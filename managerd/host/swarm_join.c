@@ -73,8 +73,6 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
     }
     log_info("swarm.enrolled", "node=%s role=%d", id->tls.node.s, (int)id->tls.role);
     rc = swarm_load_identity(host, &err);
-    if (rc == 0)
-        rc = state_save_addresses(host->state_dir, host->listen, host->advertise, &err);
     if (rc == 0 && host->identity->tls.role != TLS_ROLE_MANAGER) {
         probe_manager(host);
         return;
@@ -113,6 +111,9 @@ void host_join_call(struct host *host, struct incoming *in)
                                       &e);
     if (rc == 0)
         rc = swarm_save_data_path(host, req->data_path_addr, &e);
+    /* Before the identity, with which a boot takes the host for a member. */
+    if (rc == 0)
+        rc = state_save_addresses(host->state_dir, host->listen, host->advertise, &e);
     if (rc == 0) {
         struct enrol_options o = { .state_dir = host->state_dir,
                                    .remotes = req->remotes,
@@ -120,8 +121,7 @@ void host_join_call(struct host *host, struct incoming *in)
                                    .token = req->token,
                                    .availability = req->availability,
                                    .manager_address = host->advertise,
-                                   .no_agent = !lock_is_held(host->run_dir, "agentd"),
-                                   .join_id = &host->join_id };
+                                   .no_agent = !lock_is_held(host->run_dir, "agentd") };
 
         t->enrol = enrol_start(host->rpc, host->loop, &o, on_enrolled, host, &e);
         rc = t->enrol != NULL ? 0 : (e.code != 0 ? -e.code : -ERR_INVALID);

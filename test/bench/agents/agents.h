@@ -54,7 +54,6 @@ struct agent {
     struct identity *identity;
     struct tls_context *tls;
     struct enrol *enrol;
-    struct enrol_join_id join_id;
     uint32_t enrol_retries;
     struct session session;
     struct connection connection, tries[SESSION_TRIES_MAX];

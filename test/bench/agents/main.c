@@ -113,11 +113,9 @@ static void on_enrolled(void *ctx, int rc, const struct identity *id, const stru
 static void enrol_one(struct agent *a)
 {
     CLEANUP_FREE char *dir = xasprintf("%s/%u", fleet.state_dir, a->number);
-    struct enrol_options o = { .state_dir = dir,
-                               .remotes = fleet.join,
-                               .remote_count = 1,
-                               .token = fleet.token,
-                               .join_id = &a->join_id };
+    struct enrol_options o = {
+        .state_dir = dir, .remotes = fleet.join, .remote_count = 1, .token = fleet.token
+    };
     struct err e = { 0 };
 
     if (fleet.token == NULL)

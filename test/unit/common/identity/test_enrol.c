@@ -29,6 +29,7 @@ static enum wrong wrong;
 static unsigned enrol_count, root_count;
 static unsigned puts_off, root_busy;     /* the first so many */
 static const struct identity *meanwhile; /* saved again while a renewal is being answered */
+static char join_id[128];                /* of the latest request */
 static struct err e;
 
 static char *issue(const Skep__EnrolRequest *req, enum tls_role role)
@@ -66,6 +67,8 @@ static void answer_enrol(struct rpc_call *call, const Skep__EnrolRequest *req)
     Skep__ManagerAddress address = SKEP__MANAGER_ADDRESS__INIT, *addresses[] = { &address };
 
     enrol_count++;
+    (void)snprintf(join_id, sizeof(join_id), "%.*s", (int)req->join_id.len,
+                   req->join_id.len > 0 ? (const char *)req->join_id.data : "");
     if (enrol_count <= puts_off) {
         rpc_reply_error(call, enrol_count == 1 ? ERR_UNAVAILABLE : ERR_RATE, "");
         return;
@@ -273,6 +276,35 @@ TEST(stores_the_identity)
     ck_assert_uint_eq(id->former_count, 1); /* as it was typed: may be a name */
     ck_assert_str_eq(id->former[0], remote);
     identity_free(id);
+}
+
+/* The attempts share only the disk, as they do across a power cut. */
+TEST(attempts_have_one_join_id_until_the_host_has_joined)
+{
+    wrong = WRONG_BYTES;
+    ck_assert_int_lt(enrol_once(token).rc, 0);
+    CLEANUP_FREE char *first = xstrdup(join_id);
+
+    ck_assert_uint_ge(strlen(first), 16);
+    wrong = RIGHT;
+    ck_assert_int_eq(enrol_once(token).rc, 0);
+    ck_assert_str_eq(join_id, first);
+    ck_assert_int_eq(enrol_once(token).rc, 0);
+    ck_assert_str_ne(join_id, first);
+}
+
+TEST(a_refusal_leaves_no_join_id)
+{
+    char mistyped[TOKEN_CHARS + 1];
+
+    memcpy(mistyped, token, sizeof(token));
+    mistyped[strlen(token) - 1] = token[strlen(token) - 1] == '0' ? '1' : '0';
+    ck_assert_int_eq(enrol_once(mistyped).rc, -ERR_PERMISSION);
+    CLEANUP_FREE char *first = xstrdup(join_id);
+
+    ck_assert_uint_eq(enrol_count, 1);
+    ck_assert_int_eq(enrol_once(token).rc, 0);
+    ck_assert_str_ne(join_id, first);
 }
 
 TEST(needs_one_handshake)
