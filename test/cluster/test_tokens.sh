@@ -72,9 +72,10 @@ lab exec client mkdir -p -m 700 "$top/8/state/identity" "$top/8/state/identity/c
 refuses "a host loses its certificate" "ca.pem" join 8 "$token"
 says "after the use was counted" "used up 1/1" row retry
 lab exec client rmdir "$top/8/state/identity/ca.pem"
-stop 1
+stop 1 8
+start 8 # as after a power cut
 eventually 30 "another manager leads" ask 2 swarm join-token --rotate -q worker
-eventually 30 "the host's next attempt succeeds" join 8 "$token"
+eventually 30 "the host's next attempt succeeds after its restart" join 8 "$token"
 same "as the same node" 1 "$(labelled zone=c)"
 says "and the same use" "used up 1/1" row retry
 says "join-token --rotate leaves other tokens valid" "active 0 " row forever
