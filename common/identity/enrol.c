@@ -38,6 +38,7 @@ struct enrol {
     Skep__NodeAvailability availability;
     char manager_address[IDENTITY_ADDRESS_CHARS_MAX + 1];
     bool no_agent;
+    bool is_first_request;  /* no earlier one with this join ID can have made a node */
     uint8_t request_id[16]; /* the same over all attempts: one node, however often we ask */
 
     struct tls_context *tls;
@@ -247,7 +248,8 @@ static void on_enrolled(void *ctx, int rc, const Skep__Response *response, const
     if (rc < 0) {
         if (response != NULL && final_refusal(rc)) {
             en->current = en->remote_count - 1;
-            identity_forget_join_id(en->state_dir); /* or clones of this machine would share it */
+            if (en->is_first_request) /* clones of this machine would share the ID */
+                identity_forget_join_id(en->state_dir);
         }
         fail_here(en, e, rc);
         return;
@@ -310,6 +312,7 @@ static void send_csr(struct enrol *en)
         rc = x509_create_csr(buf_str(&en->key), &en->csr, &e);
     if (rc == 0)
         rc = identity_join_id(en->state_dir, stored_id, &e);
+    en->is_first_request = rc == 1;
     req.token = en->token;
     req.csr_pem = (ProtobufCBinaryData){ .len = en->csr.size, .data = en->csr.data };
     req.availability = en->availability;
@@ -322,7 +325,7 @@ static void send_csr(struct enrol *en)
     CLEANUP_FREE char *join_id = xasprintf("%s%s", stored_id, req.hostname);
 
     req.join_id = (ProtobufCBinaryData){ .len = strlen(join_id), .data = (uint8_t *)join_id };
-    if (rc == 0)
+    if (rc >= 0)
         rc = rpc_call_start(en->client, &r, on_enrolled, en, &e);
     if (rc < 0)
         fail_here(en, &e, rc);

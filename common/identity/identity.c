@@ -249,7 +249,8 @@ int identity_join_id(const char *state_dir, char ret[IDENTITY_JOIN_ID_CHARS + 1]
     }
     random_bytes(random, sizeof(random));
     text_format_hex(ret, random, sizeof(random));
-    return replace_file(state_dir, "join-id", ret, e);
+    rc = replace_file(state_dir, "join-id", ret, e);
+    return rc < 0 ? rc : 1;
 }
 
 /* Saves the addresses that `named` is about to replace on disk as former managers. */

@@ -7,7 +7,7 @@
  * answers, one of them may still know the way. Names that this host joined by are among them
  *   generation highest generation of the cluster that this host has served, missing: none
  *   data-path  address for traffic of overlay networks, missing: as the managers see this host
- *   join-id    names the attempts to join, until one succeeds or is refused
+ *   join-id    names the attempts to join, until one has succeeded
  *
  * The directory is ours and 0700; a symlink, a foreign owner or open modes are refused. Loop
  * thread. */
@@ -47,7 +47,8 @@ int identity_check(const char *node_pem, const char *root_ca_pem, struct err *e)
 int identity_save(const char *state_dir, const char *node_pem, const char *root_ca_pem,
                   struct err *e) MUST_CHECK;
 /* Gives the random ID that this host sends in all attempts to join, and stores a new one durably.
- * The attempts thus make one node and use a limited token once, even across a power cut. */
+ * The attempts thus make one node and use a limited token once, even across a power cut.
+ * Returns 1 if the ID is new. */
 int identity_join_id(const char *state_dir, char ret[IDENTITY_JOIN_ID_CHARS + 1],
                      struct err *e) MUST_CHECK;
 void identity_forget_join_id(const char *state_dir);

@@ -117,11 +117,20 @@ static int ask_for_consent(const struct store *s, const Skep__Volume *v,
     if (!mirror_side_is_current(chosen))
         (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
                        text_format_time(time, chosen->since));
-    return err_set(e, ERR_PRECONDITION,
-                   "the copy on %s %s; %s %s, or switch it off and run 'ctl volume "
-                   "failover %s --from %s' to lose them for good, in all volumes of the mirror",
-                   chosen->hostname, loss, node_of(s, other) != NULL ? "start node" : "rejoin host",
-                   other->hostname, volume_name(v), chosen->hostname);
+    CLEANUP_FREE char *text = xasprintf(
+        "the copy on %s %s; %s %s, or switch it off and run 'ctl volume failover %s --from "
+        "%s' to lose them for good, in all volumes of the mirror",
+        chosen->hostname, loss, node_of(s, other) != NULL ? "start node" : "rejoin host",
+        other->hostname, volume_name(v), chosen->hostname);
+
+    if (strlen(text) < sizeof(e->message))
+        return err_set(e, ERR_PRECONDITION, "%s", text);
+    /* Long names must cut neither the warning nor the command. */
+    return err_set(
+        e, ERR_PRECONDITION,
+        "the copy %s; to lose them in all its volumes, switch the other host off and run "
+        "'ctl volume failover %s --from %s'",
+        loss, volume_name(v), chosen->node_id);
 }
 
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,

@@ -278,6 +278,15 @@ TEST(stores_the_identity)
     identity_free(id);
 }
 
+static void mistype_token(void)
+{
+    char mistyped[TOKEN_CHARS + 1];
+
+    memcpy(mistyped, token, sizeof(token));
+    mistyped[strlen(token) - 1] = token[strlen(token) - 1] == '0' ? '1' : '0';
+    ck_assert_int_eq(enrol_once(mistyped).rc, -ERR_PERMISSION);
+}
+
 /* The attempts share only the disk, as they do across a power cut. */
 TEST(attempts_have_one_join_id_until_the_host_has_joined)
 {
@@ -286,6 +295,7 @@ TEST(attempts_have_one_join_id_until_the_host_has_joined)
     CLEANUP_FREE char *first = xstrdup(join_id);
 
     ck_assert_uint_ge(strlen(first), 16);
+    mistype_token();
     wrong = RIGHT;
     ck_assert_int_eq(enrol_once(token).rc, 0);
     ck_assert_str_eq(join_id, first);
@@ -295,11 +305,7 @@ TEST(attempts_have_one_join_id_until_the_host_has_joined)
 
 TEST(a_refusal_leaves_no_join_id)
 {
-    char mistyped[TOKEN_CHARS + 1];
-
-    memcpy(mistyped, token, sizeof(token));
-    mistyped[strlen(token) - 1] = token[strlen(token) - 1] == '0' ? '1' : '0';
-    ck_assert_int_eq(enrol_once(mistyped).rc, -ERR_PERMISSION);
+    mistype_token();
     CLEANUP_FREE char *first = xstrdup(join_id);
 
     ck_assert_uint_eq(enrol_count, 1);

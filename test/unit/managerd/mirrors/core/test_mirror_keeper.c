@@ -249,6 +249,22 @@ TEST_LOOP(only_an_operator_takes_a_stale_copy, 0, 2)
     expect_serving("n1");
 }
 
+TEST(long_hostnames_cut_neither_the_warning_nor_the_command)
+{
+    power(1, false);
+    run_ms(2000);
+    power(0, false);
+    power(1, true);
+    Skep__Node *node = copy_of(&store_node(w->store, "n1")->base);
+
+    node->description->hostname = (char *)"ip-172-31-10-100.eu-central-1.compute.internal";
+    put(&node->base);
+    run_ms(3000);
+    refused(fail_over(""), "to lose them in all its volumes, switch the other host off");
+    contains(w->e.message, "'ctl volume failover data --from n1'");
+    ck_assert_int_eq(fail_over("n1"), 0);
+}
+
 /* ---- restored managers ---- */
 
 TEST(restored_managers_wait_for_the_host_that_knows_better)
