@@ -28,13 +28,18 @@ void swarm_end(struct host *host)
     free(t);
 }
 
+static void log_not_undone(const struct err *e)
+{
+    log_error("swarm.undo", "error=\"%s\" remedy=\"run ctl swarm leave --force\"", e->message);
+}
+
 void swarm_fail(struct host *host, int rc, const struct err *e)
 {
     struct err left = { 0 };
 
     if (swarm_enrolling(host) && identity_stamp(host->state_dir) == 0 &&
         state_remove_addresses(host->state_dir, &left) < 0)
-        log_warn("swarm.undo", "error=\"%s\"", left.message);
+        log_not_undone(&left);
     incoming_fail(host->swarm->in, rc, e);
     swarm_end(host);
 }
@@ -154,7 +159,7 @@ void swarm_undo(struct host *host)
     host_deactivate(host);
     if ((raft_node_exists(host->raft_dir) && raft_node_wipe(host->raft_dir, &e) < 0) ||
         identity_remove(host->state_dir, &e) < 0)
-        log_error("swarm.undo", "error=\"%s\" remedy=\"run ctl swarm leave --force\"", e.message);
+        log_not_undone(&e);
     state_end_init(host->state_dir);
     host_set_identity(host, NULL);
     host_reset_addresses(host);
