@@ -125,6 +125,7 @@ if [ "$scale" -gt 0 ]; then
     measure database start_pgbench
     measure_pauses
     $lab ctl service rm database >/dev/null
+    wait_until $lab ctl volume rm database # with its standby copy, which holds_no_copy would find
 fi
 if [ "$files" -gt 0 ]; then
     create files /data busybox sh -c 'trap exit TERM; sleep 86400 & wait'
