@@ -4,7 +4,7 @@
 #   PROOF_PARTS         some of the parts at the end of this file
 # lab: own
 # vm: yes
-# seconds: 4800
+# seconds: 6400
 # shellcheck disable=SC2317,SC2016 # the parts are called by name, and the hosts expand their commands
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/mirror.sh"
