@@ -77,11 +77,12 @@ check "the cluster settles" lab settle
 rm -f "/tmp/skep-doomed.$$"
 
 # ---- an engine that hangs ---------------------------------------------------------------------------------
+m1_carries_nothing() { at m1 metrics | grep '^skep_exchanges' | tee /dev/stderr | grep -qx 'skep_exchanges 0'; }
+eventually 10 "the earlier commands have left nothing at m1" m1_carries_nothing
 check "w1's engine hangs" lab pause w1 dockerd
 lab exec m1 sh -c "for i in \$(seq 300); do curl -s -m 2 --unix-socket /run/skep/docker.sock http://d/containers/$container/top & done; wait" >/dev/null
 says "who gave up asking it is in nobody's way" '"Hostname": ?"w1"' lab exec m1 curl -s -m 30 --unix-socket /run/skep/docker.sock http://d/nodes
-at_m1_is() { at m1 metrics | grep -qx "$1 $2"; }
-eventually 10 "and nothing is left of it" at_m1_is skep_exchanges 0
+eventually 10 "and nothing is left of it" m1_carries_nothing
 check "the engine goes on" lab resume w1 dockerd
 
 # ---- in place of the engine's socket ------------------------------------------------------------------
