@@ -29,6 +29,7 @@ struct exchange {
     Skep__ExchangeRequest *request; /* owned block */
     Skep__ExchangeAnswer *answer;   /* owned block; NULL until the engine answers */
     bool answer_told;               /* the client got the answer */
+    bool claimed;                   /* the client has used the id */
     bool taken;                     /* the agent has accepted the exchange */
     bool over;                      /* the agent's end is closed */
     struct err why;                 /* the error that it closed with, or code 0 */

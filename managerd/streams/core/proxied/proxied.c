@@ -106,6 +106,15 @@ static void party_free(struct exchanges *x, struct party *p)
     free(p);
 }
 
+static void drop_deserted(struct exchanges *x, struct exchange *ex)
+{
+    struct err why = { 0 };
+
+    (void)err_set(&why, ERR_CANCELED, "the operator's end is gone");
+    x->stats.deserted++;
+    exchange_remove(x, ex, &why);
+}
+
 /* Ends the exchanges of a party that has fallen silent or whose connection was cut. */
 static void party_lost(struct exchanges *x, struct party *p)
 {
@@ -115,9 +124,7 @@ static void party_lost(struct exchanges *x, struct party *p)
     HASH_ITER(hh, x->all, ex, next)
     {
         if (ex->client == p) {
-            (void)err_set(&why, ERR_CANCELED, "the operator's end is gone");
-            x->stats.deserted++;
-            exchange_remove(x, ex, &why);
+            drop_deserted(x, ex);
         } else if (ex->agent == p && ex->taken && !ex->over) {
             (void)err_set(&why, ERR_UNAVAILABLE,
                           "node %s is gone: its agent, or the connection to it, ended during the "
@@ -300,7 +307,8 @@ int exchanges_open(struct exchanges *x, const struct exchange_call *c,
     for (int i = 0; i < WAYS; i++)
         buf_init(&ex->ways[i].bytes, EXCHANGE_WINDOW_BYTES_MAX + EXCHANGE_WRITE_BYTES_MAX);
     agent->exchange_count++;
-    ex->client->exchange_count++;
+    client->exchange_count++;
+    client->heard_ms = c->env->now_ms;
     HASH_ADD_KEYPTR(hh, x->all, ex->id.s, ID_CHARS, ex);
     x->stats.count++;
     x->stats.opened++;
@@ -321,6 +329,7 @@ struct exchange *exchange_get(struct exchanges *x, const struct exchange_call *c
         return NULL;
     }
     ex->taken = ex->taken || agent;
+    ex->claimed = ex->claimed || !agent;
     return ex;
 }
 
@@ -351,6 +360,11 @@ static void scan_exchange(struct exchanges *x, struct exchange *ex, uint64_t now
 {
     struct err why = { 0 };
 
+    /* A client that has given its OPEN up does not know the id, and so can never close it. */
+    if (!ex->claimed && now_ms >= ex->opened_ms + EXCHANGE_CLAIM_MS_MAX) {
+        drop_deserted(x, ex);
+        return;
+    }
     if (!ex->taken && !ex->over && now_ms >= ex->opened_ms + EXCHANGE_ACCEPT_MS_MAX) {
         (void)err_set(&why, ERR_UNAVAILABLE,
                       "node %s: its agent did not come for the call within %d s; is it running, "

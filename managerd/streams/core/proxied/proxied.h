@@ -31,6 +31,8 @@ enum {
     EXCHANGE_WAIT_MS_MAX = 60 * 1000,
     EXCHANGE_AGENT_MS_MAX = 6000,       /* longest time an agent may go without attending */
     EXCHANGE_CLIENT_MS_MAX = 60 * 1000, /* the same for a client, which may be suspended */
+    /* For a client's first read or write. It may have to connect before, which takes up to 10 s. */
+    EXCHANGE_CLAIM_MS_MAX = 15 * 1000,
 };
 
 struct exchanges;

@@ -406,3 +406,41 @@ TEST(an_exchange_belongs_to_its_user)
     ck_assert_int_eq(exchanges_read(w->x, &other, &read, &w->e), -ERR_CANCELED);
     world_free(w);
 }
+
+static uint32_t count_after(struct world *w, uint64_t ms)
+{
+    struct exchange_stats s;
+
+    w->env.now_ms += ms;
+    (void)due(w, 0);
+    exchanges_stats(w->x, &s);
+    return s.count;
+}
+
+/* The client has given one OPEN up, and stays alive for its other exchange. */
+TEST(an_exchange_that_its_client_never_uses_ends)
+{
+    struct world *w = world_new();
+    struct id unknown = open_one(w, true), used = open_one(w, true);
+
+    attend(w, "", 1);
+    read_some(w, unknown, node_a, 2);
+    ck_assert_int_eq(write_some(w, used, "", 3, 1), 0);
+    ck_assert_uint_eq(count_after(w, EXCHANGE_CLAIM_MS_MAX - 100), 2);
+    ck_assert_uint_eq(count_after(w, 100), 1);
+    ck_assert_int_eq(write_some(w, used, "", 4, 1), 0);
+    world_free(w);
+}
+
+/* An idle client does not attend, and does so again only after its next OPEN. */
+TEST(opening_is_a_sign_of_life)
+{
+    struct world *w = world_new();
+
+    attend(w, "", 1);
+    (void)count_after(w, 3000);
+    (void)count_after(w, EXCHANGE_CLIENT_MS_MAX - 1);
+    (void)open_one(w, true);
+    ck_assert_uint_eq(count_after(w, 100), 1);
+    world_free(w);
+}
