@@ -729,6 +729,8 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
                                        .id = o->offer->exchange_id,
                                        .agent = true,
                                        .paused = true,
+                                       .probes = r->upgrade ||
+                                                 engine_calls_only_watches(r->method, r->path),
                                        .ops = &end_ops,
                                        .ctx = c };
 

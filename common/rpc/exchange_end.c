@@ -13,6 +13,8 @@ enum {
     WRITE_MS = RPC_DEADLINE_MS_MAX, /* the reader at the other end may be slow */
     BUSY_RETRY_MS = 20,
     BUSY_RETRY_MS_MAX = 500,
+    CLOSE_MS_MAX = 60 * 1000, /* a manager drops a client that it has not heard for this long */
+    PROBE_MS = 5 * 1000,
 };
 
 struct exchange_end {
@@ -30,11 +32,13 @@ struct exchange_end {
     uint64_t busy_since_ms;     /* the first refusal since the last success; 0: none */
     bool paused, failed;
     bool closed; /* freed when its calls have ended */
+    uint64_t closed_ms;
     int code;
     char reason[ERR_MESSAGE_BYTES_MAX];
-    unsigned held;           /* running callbacks that still use this end */
+    unsigned held;           /* running callbacks, and a pending close, that use this end */
     struct err why;          /* the failure to report to the owner */
-    struct loop_timer timer; /* retries a write, or reports a failure */
+    struct loop_timer timer; /* retries a call, or reports a failure */
+    struct loop_timer probe_timer;
 };
 
 static void start_write(struct exchange_end *x);
@@ -70,12 +74,42 @@ static void fail_soon(struct exchange_end *x, int rc, const struct err *why)
 
 /* ---- closing ---- */
 
-static void on_closed(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+static void release(struct exchange_end *x);
+static void send_close(struct exchange_end *x);
+
+static void close_fired(void *ctx, uint64_t now_ms)
 {
-    (void)ctx, (void)rc, (void)response, (void)e; /* if this fails, the manager notices by itself */
+    (void)now_ms;
+    send_close(ctx);
+    release(ctx);
 }
 
-static void send_close(const struct exchange_end *x)
+/* Repeats an operator's CLOSE that may not have arrived: the manager keeps an exchange while its
+ * client's process attends, and an API server may do that for ever. */
+static void close_again(struct exchange_end *x, int rc)
+{
+    if (x->o.agent || (rc != -ERR_BUSY && rc != -ERR_UNAVAILABLE && rc != -ERR_TIMEOUT))
+        return;
+    uint64_t now_ms = loop_now_ms(x->o.loop), elapsed_ms = now_ms - x->closed_ms;
+
+    if (elapsed_ms >= CLOSE_MS_MAX)
+        return;
+    x->held++;
+    loop_timer_set(x->o.loop, &x->timer,
+                   now_ms + backoff_elapsed_ms(elapsed_ms, BUSY_RETRY_MS, BUSY_RETRY_MS_MAX),
+                   close_fired, x);
+}
+
+static void on_closed(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    (void)response, (void)e;
+    if (ctx == NULL)
+        return;
+    close_again(ctx, rc);
+    release(ctx);
+}
+
+static void send_close(struct exchange_end *x)
 {
     Skep__ExchangeCloseRequest m = SKEP__EXCHANGE_CLOSE_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_EXCHANGE_CLOSE,
@@ -86,8 +120,12 @@ static void send_close(const struct exchange_end *x)
     m.agent = x->o.agent;
     m.code = (uint32_t)x->code;
     m.reason = (char *)x->reason;
-    int rc = rpc_call_start(x->o.client, &r, on_closed, NULL, NULL);
-    (void)rc; /* if this fails, the manager notices by itself */
+    int rc = rpc_call_start(x->o.client, &r, on_closed, x->o.agent ? NULL : x, NULL);
+
+    if (rc < 0)
+        close_again(x, rc);
+    else if (!x->o.agent)
+        x->held++;
 }
 
 static bool has_output(const struct exchange_end *x)
@@ -122,18 +160,20 @@ void exchange_end_close(struct exchange_end *x, int code, const char *reason)
     }
     ASSERT(!x->closed);
     x->closed = true;
+    x->closed_ms = loop_now_ms(x->o.loop);
     x->code = code < 0 ? -code : code;
     (void)snprintf(x->reason, sizeof(x->reason), "%s", reason != NULL ? reason : "");
     loop_timer_cancel(x->o.loop, &x->timer);
+    loop_timer_cancel(x->o.loop, &x->probe_timer);
     if (!x->failed || !x->o.agent)
         send_close(x); /* ends the calls in flight */
-    x->o.client = NULL;
     settle(x);
 }
 
 /* ---- reading ---- */
 
 static void start_read(struct exchange_end *x);
+static void probe_fired(void *ctx, uint64_t now_ms);
 
 static void retry_fired(void *ctx, uint64_t now_ms)
 {
@@ -167,6 +207,9 @@ static void take(struct exchange_end *x, const Skep__ExchangeReadResponse *r)
     x->busy_since_ms = 0;
     x->read_end = r->end;
     x->read_bytes += r->data.len;
+    if (r->end && x->o.probes)
+        loop_timer_set(x->o.loop, &x->probe_timer, loop_now_ms(x->o.loop) + PROBE_MS, probe_fired,
+                       x);
     if (r->end || r->data.len > 0 || r->answer != NULL)
         x->o.ops->on_read(x->o.ctx, r);
     start_read(x);
@@ -195,25 +238,56 @@ static void on_read(void *ctx, int rc, const Skep__Response *response, const str
     release(x);
 }
 
-static void start_read(struct exchange_end *x)
+static int send_read(struct exchange_end *x, rpc_done_fn *done, struct err *e)
 {
     Skep__ExchangeReadRequest m = SKEP__EXCHANGE_READ_REQUEST__INIT;
     struct rpc_request r = { .method = SKEP__METHOD__METHOD_EXCHANGE_READ,
                              .body = &m.base,
                              .deadline_ms = READ_WAIT_MS + CALL_MS };
-    struct err e = { 0 };
 
-    if (x->reading || x->read_end || x->paused || x->failed || x->closed)
-        return;
     m.exchange_id = x->id;
     m.agent = x->o.agent;
     m.wait_ms = READ_WAIT_MS;
     m.bytes_max = EXCHANGE_END_CALL_BYTES;
     m.offset = x->read_bytes;
-    int rc = rpc_call_start(x->o.client, &r, on_read, x, &e);
+    int rc = rpc_call_start(x->o.client, &r, done, x, e);
+
     x->reading = rc == 0;
+    return rc;
+}
+
+static void start_read(struct exchange_end *x)
+{
+    struct err e = { 0 };
+
+    if (x->reading || x->read_end || x->paused || x->failed || x->closed)
+        return;
+    int rc = send_read(x, on_read, &e);
+
     if (rc < 0)
         fail_soon(x, rc, &e);
+}
+
+static void on_probed(void *ctx, int rc, const Skep__Response *response, const struct err *e)
+{
+    struct exchange_end *x = ctx;
+
+    (void)response;
+    x->held++;
+    x->reading = false;
+    if (rc == -ERR_CANCELED)
+        fail(x, rc, e);
+    release(x);
+}
+
+/* Reads past the end of the input: only the answer to a call tells that an exchange is over. */
+static void probe_fired(void *ctx, uint64_t now_ms)
+{
+    struct exchange_end *x = ctx;
+
+    if (!x->reading && !x->writing && !x->failed)
+        (void)send_read(x, on_probed, NULL);
+    loop_timer_set(x->o.loop, &x->probe_timer, now_ms + PROBE_MS, probe_fired, x);
 }
 
 void exchange_end_pause(struct exchange_end *x, bool paused)
@@ -267,8 +341,7 @@ static void start_write(struct exchange_end *x)
                              .deadline_ms = WRITE_MS };
     struct err e = { 0 };
 
-    if (x->writing || x->failed || x->o.client == NULL || !has_output(x) ||
-        loop_timer_armed(&x->timer))
+    if (x->writing || x->failed || x->closed || !has_output(x) || loop_timer_armed(&x->timer))
         return;
     x->sending = MIN(x->out.size, (size_t)EXCHANGE_END_CALL_BYTES);
     x->answer_sending = x->answer != NULL;

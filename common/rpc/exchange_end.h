@@ -31,11 +31,12 @@ struct exchange_end_ops {
 
 struct exchange_end_options {
     struct loop *loop;
-    struct rpc_client *client; /* must live until exchange_end_close() */
+    struct rpc_client *client; /* must live until an agent's end is closed; else as the loop does */
     const char *id;            /* the exchange's id */
     int socket;                /* used instead of client and id; owned; 0: none */
     bool agent;
     bool paused; /* start with reading paused */
+    bool probes; /* after the last read, keep asking whether the other end is still there */
     const struct exchange_end_ops *ops;
     void *ctx;
 };

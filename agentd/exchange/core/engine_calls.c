@@ -151,6 +151,15 @@ const char *engine_calls_started(const char *method, const char *path, size_t *r
     return p.at[1];
 }
 
+bool engine_calls_only_watches(const char *method, const char *path)
+{
+    struct parts p;
+
+    split(path, &p);
+    return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
+           (p.count == 3 && part_is(&p, 0, "containers") && part_is(&p, 2, "wait"));
+}
+
 bool engine_calls_creates_image(const char *method, const char *path)
 {
     struct parts p;

@@ -26,10 +26,8 @@ int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_f
     (void)c;
     if (refuse != 0)
         return err_set(e, ERR_UNAVAILABLE, "no connection");
-    if (r->method == SKEP__METHOD__METHOD_EXCHANGE_CLOSE) {
+    if (r->method == SKEP__METHOD__METHOD_EXCHANGE_CLOSE)
         closes++;
-        return 0;
-    }
     for (size_t i = 0; i < CALLS_MAX; i++) {
         if (flights[i].method == 0) {
             flights[i] = (struct flight){ r->method, message_clone(r->body), done, ctx };
@@ -163,13 +161,17 @@ static void setup(void)
     refuse = 0;
     loop = loop_new(&e);
     ck_assert_ptr_nonnull(loop);
-    x = exchange_end_new(&(struct exchange_end_options){
-        .loop = loop, .client = (struct rpc_client *)&ops, .id = "x1", .ops = &ops });
+    x = exchange_end_new(&(struct exchange_end_options){ .loop = loop,
+                                                         .client = (struct rpc_client *)&ops,
+                                                         .id = "x1",
+                                                         .probes = true,
+                                                         .ops = &ops });
 }
 
 /* Whatever happened, nothing is left: the sanitizer looks. */
 static void teardown(void)
 {
+    refuse = 0;
     exchange_end_close(x, 0, NULL);
     for (size_t i = 0; i < CALLS_MAX; i++) {
         if (flights[i].method != 0)
@@ -279,4 +281,43 @@ TEST(the_owner_may_close_while_it_reads)
     ck_assert_ptr_null(x);
     ck_assert_uint_eq(closes, 1);
     ck_assert_ptr_null(read_in_flight());
+}
+
+TEST(a_close_is_repeated_until_the_manager_has_it)
+{
+    static const int results[] = { -ERR_UNAVAILABLE, -ERR_BUSY, -ERR_TIMEOUT, 0 };
+
+    refuse = 1;
+    exchange_end_close(TAKE_PTR(x), 0, NULL);
+    refuse = 0;
+    for (size_t i = 0; i < ARRAY_LEN(results); i++) {
+        run_for(1000);
+        finish(SKEP__METHOD__METHOD_EXCHANGE_CLOSE, results[i], NULL);
+    }
+    run_for(1000);
+    ck_assert_uint_eq(closes, ARRAY_LEN(results));
+}
+
+TEST(a_close_is_not_repeated_for_ever)
+{
+    exchange_end_close(TAKE_PTR(x), 0, NULL);
+    run_for(61000);
+    finish(SKEP__METHOD__METHOD_EXCHANGE_CLOSE, -ERR_TIMEOUT, NULL);
+    run_for(1000);
+    ck_assert_uint_eq(closes, 1);
+}
+
+TEST(an_end_that_has_read_all_learns_that_the_other_is_gone)
+{
+    read_gives("a", true);
+    got_end = false;
+    run_for(6000);
+    read_gives("", true);
+    ck_assert(!got_end);
+    run_for(6000);
+    finish(SKEP__METHOD__METHOD_EXCHANGE_READ, -ERR_BUSY, NULL);
+    run_for(6000);
+    ck_assert_uint_eq(failed, 0);
+    finish(SKEP__METHOD__METHOD_EXCHANGE_READ, -ERR_CANCELED, NULL);
+    ck_assert_uint_eq(failed, 1);
 }
