@@ -3,6 +3,7 @@
 #include <microhttpd.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/un.h>
 
 #include "common/assert.h"
@@ -19,6 +20,7 @@ enum {
     READ_RATE_MIN = 16 << 10,  /* bytes per second at which a client reads an answer */
     STACK_BYTES = 1 << 20,
     BLOCK_BYTES = 128 << 10, /* of a streamed answer */
+    DESCRIPTORS = 8192,      /* as in the systemd units */
 };
 
 static int fd_of(struct MHD_Connection *connection)
@@ -301,6 +303,18 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **i
     *idle = idle_entry_new(d, fd_of(connection), clock_wall_ns());
 }
 
+/* Raises a shell's usual limit of 1024, with which a few hundred requests would leave no descriptor
+ * for hangup_watch(). */
+static void allow_descriptors(void)
+{
+    struct rlimit files;
+
+    if (getrlimit(RLIMIT_NOFILE, &files) < 0 || files.rlim_cur >= DESCRIPTORS)
+        return;
+    files.rlim_cur = MIN(files.rlim_max, (rlim_t)DESCRIPTORS);
+    (void)setrlimit(RLIMIT_NOFILE, &files);
+}
+
 /* The idle tracker closes slow connections. libmicrohttpd's own timeout stays off, because version
  * 1.0 cannot lift it for a single connection that has its own thread. */
 int http_daemon_start(struct http_daemon *d, int fd, struct err *e)
@@ -316,6 +330,7 @@ int http_daemon_start(struct http_daemon *d, int fd, struct err *e)
     unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION |
                      MHD_USE_POLL | MHD_USE_ITC;
 
+    allow_descriptors();
     d->handed_over = fd < 0;
     (void)pthread_mutex_init(&d->users_lock, NULL);
     flags |= d->handed_over ? MHD_USE_NO_LISTEN_SOCKET : 0;
