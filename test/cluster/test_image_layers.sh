@@ -1,5 +1,6 @@
 #!/bin/bash
 # A small change of a large image is neither saved whole on a node, nor sent whole from a laptop.
+# FROM_RELEASE names the commit of the older agents, by default the latest release.
 # lab: own
 # seconds: 90
 . "$(dirname "$0")/lib/test.sh"
@@ -96,8 +97,8 @@ check "is pushed without the other layers" push_below "$(is_classic && echo 200 
 check "its service" run app app:1 w1
 eventually 30 "runs" shows app w1 two
 
-echo "agents of the latest release"
-needs_release "$LATEST_RELEASE"
+echo "agents of an earlier release"
+needs_release "${FROM_RELEASE:-$LATEST_RELEASE}"
 check "the target is old" restart_agent w1 "SKEP_BUILD_w1=$old"
 check "a change" deploy five
 says "sends one layer" "layers=1/5 " sent

@@ -55,7 +55,10 @@ if git -C "$here" cat-file -e "$release^{commit}" 2>/dev/null; then
     SKEP_BUILD=$old check "deploys a stack" deploy
     eventually 60 "which runs" settled
     before=$(kept)
-    refuses "it would ignore a mirror" "a mirror needs feature level 6" m1 ctl service create -d --volume-mirror 1G busybox
+    case $release in "$RELEASE_0_2" | "$RELEASE_0_3" | "$RELEASE_0_4")
+        refuses "it would ignore a mirror" "a mirror needs feature level 6" m1 ctl service create -d --volume-mirror 1G busybox
+        ;;
+    esac
     if [ "$release" = "$RELEASE_0_2" ]; then
         refuses "it keeps no history" "the history needs feature level 4" revisions
         history="1 before the upgrade: 2 services"

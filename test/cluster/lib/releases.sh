@@ -5,7 +5,8 @@ RELEASE_0_1=d892eec
 RELEASE_0_2=a46f1a8
 RELEASE_0_3=e52eb085
 RELEASE_0_4=e53357ef
-LATEST_RELEASE=$RELEASE_0_4
+RELEASE_0_5=67e7b18e
+LATEST_RELEASE=$RELEASE_0_5
 RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
 
 # build_latest_release: builds it if the history has it.
