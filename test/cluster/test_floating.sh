@@ -3,6 +3,7 @@
 # lab: own
 # seconds: 120
 # failover: yes
+# gate: the floating address
 # shellcheck disable=SC2317,SC2016 # the conditions are called by name, and the hosts expand their commands
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"
@@ -45,10 +46,13 @@ shut_down() {
     lab exec "$1" sh -c 'agent=$(pgrep -ox agentd) && kill -USR1 "$agent" && while pgrep -x agentd; do sleep 0.1; done' && lab kill "$1"
 }
 only_answer_is() { lab exec client busybox arping -b -c 2 -I eth0 "$V4" | grep -o '\[.*\]' | sort -u | tee /dev/stderr | xargs | grep -Fx "[$(mac_of "$1")]"; }
+# A host can take the addresses only after it has reported on them, on its network and on its proxy. Until then m3 would get them.
+other_is_next() { [ "$(ctl node what-if "$holder" | tee /dev/stderr | grep -cE "($V4|$V6) would move to $other")" -eq 2 ]; }
 boot() { lab start "$1" && lab settle; }
 swap() { read -r holder other <<<"$other $holder"; }
 
-check "three managers and a certificate authority" lab up -m 3 -w 0 --acme || finish
+# The lab is patient at first, so that a slow restart of an agent does not count as the loss of its host.
+check "three managers and a certificate authority" env LAB_PATIENT=1 lab up -m 3 -w 0 --acme || finish
 lab acme dns site.test "$V4" "$V6"
 check "a service on m3" web web 1 --constraint node.hostname==m3 --publish 8080:80
 check "which is paused, and so comes last" ctl node update --availability pause m3
@@ -74,7 +78,7 @@ check "a route whose name has only these addresses" ctl service update -q --no-r
 eventually 60 "gets its certificate, and they serve it and the published port" serves || finish
 check "m3 is paused again" ctl node update --availability pause m3
 eventually 20 "status names the holder" sh -c "lab ctl status | grep '$V4 is held by $holder'"
-says "what-if names the next one" "$V4 would move to $other" ctl node what-if "$holder"
+eventually 20 "what-if names the next one" other_is_next
 says_not "the holder's own traffic does not come from them" "src ($V4|$V6)" \
     lab exec "$holder" sh -c 'ip route get 10.77.0.200 && ip route get 198.51.100.7 && ip route get fd77::51'
 
@@ -85,6 +89,7 @@ check "and they stay" has_both "$holder"
 check "it starts" lab start "$holder" agentd
 lab settle
 check "and they have not moved" is_held_by "$holder"
+check "the cluster gets the default timeouts" ctl cluster update --fast-failover=true --dispatcher-heartbeat 5s
 
 planned_move "a drain" "$holder" "$other" ctl node update --availability drain "$holder"
 check "only $other answers ARP" only_answer_is "$other"
@@ -95,6 +100,7 @@ planned_move "a shutdown" "$holder" "$other" shut_down "$holder"
 swap
 check "that host boots" boot "$other"
 check "without the addresses" has_none "$other"
+eventually 20 "and could take them" other_is_next
 
 check "$holder loses power" lab kill "$holder"
 eventually 20 "the address answers again; 8 s is the aim" port_answers 0.3
@@ -102,6 +108,7 @@ eventually 20 "from $other" is_held_by "$other"
 swap
 eventually 20 "with all that it serves" serves
 check "that host boots" boot "$other"
+eventually 20 "and could take the addresses" other_is_next
 
 for host in "$other" m3; do lab partition "$holder" "$host"; done
 eventually 30 "a holder that only visitors can reach is replaced" is_held_by "$other"
