@@ -10,7 +10,7 @@ enum {
     LEVEL_3 = 3, /* 0.2.0 */
     LEVEL_4 = 4, /* 0.3.0 */
     LEVEL_5 = 5, /* 0.4.0 */
-    LEVEL_6 = 6,
+    LEVEL_6 = 6, /* 0.5.0 */
 
     LEVEL_NEXT = LEVEL_6,   /* the level of the version under development */
     LEVEL_NEWEST = LEVEL_6, /* the newest level that this program knows */

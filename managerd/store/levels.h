@@ -5,7 +5,9 @@
  * To add a stored field, an enum's value, an action or a kind of object (test_levels tells when
  * something is missing):
  *  1. Add it to proto/. What has been released keeps its name, number and type.
- *  2. Add a line to levels_6.inc: message, field, LEVEL_NEXT, and what happens below:
+ *  2. A released level takes nothing new. If LEVEL_NEXT is one, add a level N to
+ *     common/model/level.h, and include a new levels_N.inc in levels.c.
+ *     Add a line to levels_N.inc: message, field, LEVEL_NEXT, and what happens below:
  *     LEVEL_OMIT    the leader leaves it out: for what cores write by themselves;
  *     LEVEL_REFUSE  an operator's call is refused, and told which node is too old;
  *     LEVEL_KEEP    written at once: old managers keep it without acting on it, and need not.

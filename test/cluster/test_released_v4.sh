@@ -3,7 +3,6 @@
 # What takes longer is in test_released_v4_changes.sh and test_released_v4_recovery.sh.
 # lab: own
 # seconds: 60
-# gate: stored data
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/released_v4.sh"
 

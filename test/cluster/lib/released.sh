@@ -76,3 +76,67 @@ facts_hold() {
 
 runs() { [ "$(ctl service ps -f desired-state=running --format '{{.CurrentState}}' "${@:2}" | grep -c '^Running')" = "$1" ]; }
 inside() { m1 ctl exec "$@" </dev/null; }
+
+# ---- the disks and the repository, from v4 on ----------------------------------------------------------
+# The test also sets `repository` to its path on the hosts, and `scratch` to a folder that all hosts share. It defines
+# `empty_hosts`, which calls new_lab and starts the cluster's surroundings; `place_folders`, which fills m1's /opt; and `all_run`.
+
+# The ssh of the stored contexts only runs its command.
+laptop() { m1 sh -c 'PATH=$0/bin:$PATH XDG_CONFIG_HOME=$0/config exec ctl "$@"' "$kept" "$@"; }
+prints() { [ "$("${@:2}")" = "$1" ]; }
+
+# prepare HOST MACHINE-ID: mounts the repository, and gives the host a fingerprint that does not depend on this machine.
+prepare() {
+    lab exec "$1" sh -ec 'mkdir -p "$1"; mount --bind "$0/repository" "$1"; rm -f /etc/machine-id; printf "%032d\n" "$2" >/etc/machine-id
+        [ ! -d /sys/class/dmi/id ] || mount -t tmpfs none /sys/class/dmi/id' "$outside" "$repository" "$2"
+}
+
+# new_lab: also sets `outside` to a folder with the repository and the operator's files.
+new_lab() {
+    check "two hosts and a certificate authority" lab up -m 1 -w 1 --acme || finish
+    disks=$(lab_disks) outside=$(mktemp -d -p "$scratch")
+    tar xzf "$data/repository.tar.gz" -C "$outside"
+    tar xzf "$data/data.tar.gz" -C "$outside" --strip-components 2 m1/etc-skep/kept
+}
+
+# vacate HOST MACHINE-ID: stops the daemons. The host stays up, because a boot would undo `prepare`.
+vacate() {
+    local image=$outside/kept/app.tar
+    lab exec "$1" ctl swarm leave --force && { [ ! -e "$image" ] || lab docker "$1" load -q <"$image"; } &&
+        lab stop "$1" agentd && lab stop "$1" managerd && lab stop "$1" dockerd && prepare "$@"
+}
+
+# stored_disks: leaves only the engines running, on the release's disks. A worker whose engine started after the manager could
+# be given up, and its database would fail over.
+stored_disks() {
+    empty_hosts
+    check "the worker stops" vacate w1 2 || finish
+    check "the manager stops" vacate m1 1 || finish
+    check "they get the release's disks" unpack_disks || finish
+    check "m1 gets its folders" place_folders
+    check "m1's engine starts" lab start m1 dockerd
+    check "w1's engine starts" lab start w1 dockerd
+}
+
+start_on_disks() {
+    says "the manager's state verifies" "everything verifies" m1 managerd inspect --verify
+    check "the daemons start" lab start m1 w1 || finish
+}
+
+open_disks() {
+    stored_disks
+    start_on_disks
+    # The state folder is a copy now, and a manager on a copy does not vote.
+    check "as a cluster of their own" m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11 || finish
+    await_cluster
+}
+
+# The leader begins an overdue check of the repository at once, and from 29 February 2028 on a backup too. Either changes facts while it
+# runs, and keeps another backup from starting. Only an idle leader looks at the name in this request.
+repository_is_idle() { fails_with "no volume or stack named none-such" ctl backup run none-such; }
+
+await_cluster() {
+    eventually 80 "all tasks run" all_run || finish
+    eventually 60 "no check or backup is under way" repository_is_idle
+    eventually 30 "the newest feature level" newest_level
+}

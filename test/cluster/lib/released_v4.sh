@@ -21,74 +21,23 @@ trap 'lab down 2>/dev/null; rm -rf "$scratch"' EXIT
 
 as() { m1 ctl --identity "$kept/$1" --host 10.77.0.11 "${@:2}"; }
 shop() { m1 env -C /opt/shop ctl compose "$@"; }
-# The ssh of these contexts only runs its command.
-laptop() { m1 sh -c 'PATH=$0/bin:$PATH XDG_CONFIG_HOME=$0/config exec ctl "$@"' "$kept" "$@"; }
 update() { ctl service update -d --no-resolve-image "$@"; }
-prints() { [ "$("${@:2}")" = "$1" ]; }
 edition() { inside "$1" sh -c 'echo $EDITION'; }
 stored() { sed -n "s/^$1 = \"\(.*\)\"/\1/p" "$data/facts.txt"; }
 
 # ---- opening -------------------------------------------------------------------------------------------
 
-# prepare HOST MACHINE-ID: mounts the repository, and gives the host a fingerprint that does not depend on this machine.
-prepare() {
-    lab exec "$1" sh -ec 'mkdir -p "$1"; mount --bind "$0/repository" "$1"; rm -f /etc/machine-id; printf "%032d\n" "$2" >/etc/machine-id
-        [ ! -d /sys/class/dmi/id ] || mount -t tmpfs none /sys/class/dmi/id' "$outside" "$repository" "$2"
-}
-
 # empty_hosts: starts a new lab with the cluster's surroundings, which are the repository and the receivers.
 empty_hosts() {
-    check "two hosts and a certificate authority" lab up -m 1 -w 1 --acme || finish
-    disks=$(lab_disks) outside=$(mktemp -d -p "$scratch")
-    tar xzf "$data/repository.tar.gz" -C "$outside"
-    tar xzf "$data/data.tar.gz" -C "$outside" --strip-components 2 m1/etc-skep/kept
+    new_lab
     lab exec client setsid -f /usr/bin/python3 "$here/notify/server.py" "$outside" >/dev/null 2>"$outside/requests" </dev/null
     eventually 20 "the receivers listen" request -f http://127.0.0.1:8080/probe
 }
 
-# vacate HOST MACHINE-ID: stops the daemons. The host stays up, because a boot would undo `prepare`.
-vacate() {
-    lab exec "$1" ctl swarm leave --force && lab docker "$1" load -q <"$outside/kept/app.tar" &&
-        lab stop "$1" agentd && lab stop "$1" managerd && lab stop "$1" dockerd && prepare "$@"
-}
-
-# stored_disks: leaves only the engines running, on the release's disks. A worker whose engine started after the manager could
-# be given up, and its database would fail over.
-stored_disks() {
-    empty_hosts
-    check "the worker stops" vacate w1 2 || finish
-    check "the manager stops" vacate m1 1 || finish
-    check "they get the disks of 0.4.0" unpack_disks || finish
-    check "m1 gets the project" m1 cp -a "$kept/shop" /opt/
-    check "m1's engine starts" lab start m1 dockerd
-    check "w1's engine starts" lab start w1 dockerd
-}
-
-start_on_disks() {
-    says "the manager's state verifies" "everything verifies" m1 managerd inspect --verify
-    check "the daemons start" lab start m1 w1 || finish
-}
-
-open_disks() {
-    stored_disks
-    start_on_disks
-    # The state folder is a copy now, and a manager on a copy does not vote.
-    check "as a cluster of their own" m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11 || finish
-    await_cluster
-}
+place_folders() { m1 cp -a "$kept/shop" /opt/; }
 
 # Containers come first: until the agents have looked, the tasks count as running, as they did on the old disks.
 all_run() { [ "$(lab containers | wc -l)" -ge 13 ] && runs 13 shop_{site,db,cache,uploads} blog_{app,pages} admin files app web stuck; }
-
-# The leader begins an overdue check of the repository at once, and from 29 February 2028 on a backup too. Either changes facts while it
-# runs, and keeps another backup from starting. Only an idle leader looks at the name in this request.
-repository_is_idle() { fails_with "no volume or stack named none-such" ctl backup run none-such; }
-
-await_cluster() {
-    eventually 80 "all tasks run" all_run || finish
-    eventually 60 "no check or backup is under way" repository_is_idle
-    eventually 30 "the newest feature level" newest_level
-}
 
 # ---- facts ---------------------------------------------------------------------------------------------
 

@@ -2,7 +2,7 @@
  * message is made fit for a level as its rules say.
  *
  * test/data/v<N>/fields lists every field and enum value of a release. To make the next release's:
- * LEVELS_WRITE=test/data/v5/fields build/asan/unit/test_levels */
+ * LEVELS_WRITE=test/data/v6/fields build/asan/unit/test_levels */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -171,8 +171,9 @@ static const struct level_rule *rule_of(const void *type, const char *name)
 }
 
 static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields",
-                                        "test/data/v3/fields", "test/data/v4/fields" };
-enum { LEVEL_RELEASED = LEVEL_5 }; /* of the last of them */
+                                        "test/data/v3/fields", "test/data/v4/fields",
+                                        "test/data/v5/fields" };
+enum { LEVEL_RELEASED = LEVEL_6 }; /* of the last of them */
 
 TEST_LOOP(what_was_released_is_still_there, 0, ARRAY_LEN(releases))
 {
