@@ -149,12 +149,16 @@ vm_daemon_wait() {
 # vm_daemon_signal HOST DAEMON SIGNAL: a daemon that is ended stays down, although its unit would restart it. One that is
 # paused for half a minute is restarted by its unit's watchdog.
 vm_daemon_signal() {
-    local unit socket='' signal
+    local unit socket='' signal setting
     unit=$(vm_unit "$2") && signal="systemctl kill --kill-whom=main $unit -s"
     [ "$2" != dockerd ] || socket=docker.socket
     case $3 in
     TERM) on "$1" "systemctl stop $socket $unit" ;;
-    KILL) on "$1" "$signal STOP && systemctl stop --no-block $socket $unit && $signal KILL" ;;
+    KILL) # The unit is stopped last: its SIGTERM and SIGCONT would let the daemon end in good order.
+        setting=/run/systemd/system/$unit.d/killed.conf
+        on "$1" "$signal STOP && mkdir -p ${setting%/*} && printf '[Service]\nRestart=no\n' >$setting && systemctl daemon-reload &&
+            $signal KILL && systemctl stop $socket $unit && rm $setting && systemctl daemon-reload"
+        ;;
     *) on "$1" "$signal $3" ;;
     esac </dev/null
 }
