@@ -7,12 +7,16 @@ active() { mirror_json '.Sides[] | select(.Active) | .Node'; }
 second() { mirror_json '.Sides[] | select(.Active | not) | .Node'; }
 mirror_is() { [ "$(mirror_json '.State, .Cause' | tee /dev/stderr | head -n 1)" = "$1" ]; }
 is_active() { [ "$(active | tee /dev/stderr)" = "$1" ]; }
+mirror_identity() { mirror_json '{ID, CreatedAt, Name, Size, Port, Nodes: [.Sides[].NodeID] | sort}'; }
 
 # ---- the ledger: a server on port 8080 that acknowledges each line when it has flushed it --------------
 
+# It runs this script for each connection.
+LEDGER_SCRIPT='read -r line && echo "$line" >>/data/ledger && sync /data/ledger /data && echo "$line"'
+
 # ledger_file: prints its Compose file.
 ledger_file() {
-    cat <<'END'
+    cat <<END
 services:
   ledger:
     image: busybox
@@ -21,10 +25,18 @@ services:
     stop_grace_period: 0s
     ports: ["8080:80"]
     volumes: ["data:/data"]
-    command: [nc, -ll, -p, "80", -e, sh, -c, 'read -r line && echo "$$line" >>/data/ledger && sync /data/ledger /data && echo "$$line"']
+    command: [nc, -ll, -p, "80", -e, sh, -c, '${LEDGER_SCRIPT//$/\$\$}']
 volumes:
   data:
 END
+}
+
+# in_ledger COMMAND...: runs it in the task. `ledger` names the service, unless that is the one of the Compose file.
+in_ledger() { ctl exec "${ledger:-${mirror}_ledger}.1" "$@" </dev/null; }
+
+# volume_files: prints all that a copy must keep of the files in the ledger's volume.
+volume_files() {
+    in_ledger sh -ec 'cd /data; find . -exec stat -c "%N %F %a %u:%g, %h links, %Y" {} +; find . -type f -exec sha256sum {} +' | LC_ALL=C sort
 }
 
 # writers_start HOST...: one client writes through each host, also while that host is cut off from the others.
@@ -55,6 +67,6 @@ writes_go_on() { eventually 60 "writes go on${1:+ through $1}" acknowledges_sinc
 
 # lost_lines: prints the acknowledged lines that the ledger lacks. Had two hosts acknowledged writes, one's would be missing.
 lost_lines() {
-    sort "$work/acknowledged" >"$work/wanted" && [ -s "$work/wanted" ] && ctl exec "${mirror}_ledger.1" cat /data/ledger </dev/null >"$work/ledger" &&
+    sort "$work/acknowledged" >"$work/wanted" && [ -s "$work/wanted" ] && in_ledger cat /data/ledger >"$work/ledger" &&
         sort "$work/ledger" | comm -23 "$work/wanted" -
 }
