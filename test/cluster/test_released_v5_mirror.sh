@@ -1,0 +1,52 @@
+#!/bin/bash
+# The mirror that 0.5.0 wrote opens whole on both of its hosts (test/data/v5/mirror, made by test/data/release_mirror.sh).
+# lab: own
+# vm: yes
+# alone: yes
+# seconds: 200
+. "$(dirname "$0")/lib/test.sh"
+. "$here/lib/mirror.sh"
+mirror=books
+data=$here/../data/v5/mirror
+
+# A lab without a cluster does not know where a manager runs.
+ctl() { lab exec m1 ctl "$@"; }
+
+# start_on_disk HOST: the lab has masked Skep's units, so the daemons first run on the release's files.
+start_on_disk() {
+    lab exec "$1" sh -ec 'systemctl stop docker.socket docker
+        tar xz -C / --numeric-owner --xattrs
+        fallocate -l 64M /var/lib/docker/skep-mirrors/*/data # the archive has holes where the file had reserved blocks
+        systemctl unmask skep-managerd skep-agentd
+        systemctl start docker skep-managerd skep-agentd' <"$data/$1.tar.gz"
+}
+
+start_on_disks() {
+    local rc=0
+    start_on_disk w1 &
+    start_on_disk m1 || rc=1
+    wait $! && return $rc
+}
+
+# The engine comes first: until the agents have looked, the stored task counts as running.
+runs_on() { [ -n "$(task_on books_ledger "$1")" ] && only_on books_ledger "$1" 1; }
+
+is_whole_on() {
+    eventually 30 "the task runs on $1" runs_on "$1" || finish
+    says "its volume is on DRBD" '^/dev/drbd[0-9]+ /data ext4 rw' in_ledger cat /proc/mounts
+    same "it has all files, with their owners, modes and links" "$(<"$data/volume.txt")" "$(volume_files)"
+    eventually 30 "the mirror has two copies" mirror_is 'two copies' || finish
+}
+
+[ "$(dpkg --print-architecture)" = amd64 ] || { skip "the lab has virtual machines only on amd64" && finish; }
+check "two virtual machines" env LAB_NO_CLUSTER=1 lab up -m 1 -w 1 || finish
+# What falls due with the data's age then happens in every run, whatever its date.
+check "100 days pass" lab advance $((100 * 86400))
+check "the daemons start on the disks of 0.5.0" start_on_disks || finish
+# The state folder is a copy now, and a manager on a copy does not vote.
+check "as a cluster of their own" ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11 || finish
+is_whole_on w1
+check "the volume moves to the other side" ctl volume move books_data m1 || finish
+is_whole_on m1
+same "it is still the stored mirror" "$(<"$data/mirror.json")" "$(mirror_identity)"
+finish
