@@ -3,17 +3,23 @@
 # Prints the output of those that fail, the tests that failed or were skipped, and the totals.
 #   test/run_unit.sh PROGRAM...
 #   UNIT_JOBS=N      files at a time (default: four per core, because many of them mostly wait)
+#   UNIT_PROGRESS=1  reports on descriptor 7 how many files have run
 #   UNIT_SECONDS=N   ends a file that hangs (default 900)
 #   UNIT_SKIP=FILE   has lines "test_x reason" for files that cannot run here
 #   UNIT_STALL=N     stops each file of test/unit for N seconds at a time, which none of its tests may notice
 #   UNIT_TIMES=FILE  gets each file's processor time and elapsed time (default build/times/unit.tsv)
 set -u
 OUTPUT_LINES_MAX=60
+# The tests must not depend on the caller's shell. Their servers are all on this machine.
+umask 022
+ulimit -Sn 8192 2>/dev/null || ulimit -Sn hard
+unset {http,https,all,no}_proxy {HTTP,HTTPS,ALL,NO}_PROXY
+PATH=$PATH:/usr/sbin:/sbin
 seconds_max=${UNIT_SECONDS:-900} times=${UNIT_TIMES:-build/times/unit.tsv}
 
-# Each file has a host's ports to itself, and a folder of its own for the names of network namespaces.
+# Where namespaces are allowed, each file has a host's ports to itself, and a folder of its own for the names of network namespaces.
 apart() {
-    [ "$(id -u)" -eq 0 ] || { "$@"; return; }
+    unshare --mount --net ip link set lo up 2>/dev/null || { "$@"; return; }
     mkdir -p /run/netns
     # shellcheck disable=SC2016
     unshare --mount --net sh -c 'mount -t tmpfs none /run/netns && ip link set lo up && exec "$@"' sh "$@"
@@ -52,7 +58,7 @@ run_one() {
         apart timeout -k 10 "$seconds_max" "${stall[@]}" "$program" "$file" >"$at.output" 2>&1; } 2>"$at.time"
     status=$?
     passed=$(sed -nE 's/^([0-9]+) passed, [0-9]+ failed.*/\1/p' "$at.output" | tail -n 1)
-    grep -aoE "(failed|skipped): $file .*" "$at.output" >"$at.lines"
+    grep -aoE "(failed|skipped): ${file}[ :].*" "$at.output" >"$at.lines"
     if [ $status -ne 0 ] || [ -z "$passed" ]; then
         current=$(<"$at.current")
         # The program could not report a crash, a hang, an early exit or a leak itself.
@@ -66,8 +72,20 @@ run_one() {
         LC_ALL=C awk -v file="$file" -v passed="$passed" '{ printf "%s\t%.2f\t%.2f\t%d\n", file, $1 + $2, $3, passed }' >"$at.row"
 }
 
+# progress: reads a line for each file that has run.
+progress() {
+    local count=0 next=10
+    while read -r _; do
+        count=$((count + 1))
+        [ -n "${UNIT_PROGRESS-}" ] && [ $SECONDS -ge $next ] || continue
+        echo "   ran $count of $(wc -l <"$work/queue") files of tests ($SECONDS s)" >&7
+        next=$((SECONDS + 10))
+    done
+}
+
 if [ "${1-}" = --one ]; then
-    run_one "${@:2}"
+    run_one "${@:2}" >&8 8>&- 7>&-
+    echo ran
     exit 0
 elif [ "${1-}" = --stalled ]; then
     stalled "${@:2}"
@@ -87,10 +105,11 @@ for program; do
         fi
     done
 done >>"$work/all.lines"
-# By the record of times these wait for a minute or more, and would leave the processors idle if they came last.
-longest=' test_(net_overlay|raft_node|agent_place|volume_copies)$'
+# By the record of times these take a minute or more, and would leave the processors idle if they came last.
+longest=' test_(repository|proxy|net_overlay|net_replicas|net_proxy|raft_node|agent_place|volume_copies)$'
+exec 8>&1 # for the reports of failures
 { grep -E "$longest" "$work/queue"; grep -vE "$longest" "$work/queue"; } |
-    xargs -r -P "${UNIT_JOBS:-$((4 * $(nproc)))}" -n 2 "$0" --one "$work"
+    xargs -r -P "${UNIT_JOBS:-$((4 * $(nproc)))}" -n 2 "$0" --one "$work" | progress
 while read -r program file; do
     [ -s "$work/$file.row" ] || echo "failed: $file; run it alone with: $program $file"
 done <"$work/queue" >>"$work/all.lines"

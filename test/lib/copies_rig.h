@@ -177,7 +177,6 @@ static inline void host_deinit(struct host *h)
 
 static inline void set_up(bool in_memory)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     log_set_level(LOG_ERROR);
     char *made = tmpdir_new();
 

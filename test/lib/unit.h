@@ -39,11 +39,19 @@
  * setup, because it frees no local variables. */
 #define SKIP_UNLESS(condition, reason) ((condition) ? (void)0 : unit_skip(reason))
 
-/* Chooses a number of seeds or rounds: few under sanitizers, and all in `make unit-plain`. */
+/* Does the same unless this machine has all that the words name. A word is a program, a path, or
+ * "root", which means the rights to create namespaces and to mount. */
+#define NEEDS(words) unit_need(words)
+
+/* Skips the whole file, with its FILE_FIXTURE, unless this machine has all that the words name. */
+#define FILE_NEEDS(words) UNIT_ENTRY(file_needs, .kind = UNIT_FILE_NEEDS, .name = (words))
+
+/* Chooses a number of seeds or rounds: few under sanitizers and with UNIT_FEW=1, as in `make
+ * check`, and otherwise all. */
 #ifdef __SANITIZE_ADDRESS__
 #define FEW_OR_ALL(few, all) (few)
 #else
-#define FEW_OR_ALL(few, all) (all)
+#define FEW_OR_ALL(few, all) (unit_number_from("UNIT_FEW", 0) ? (few) : (all))
 #endif
 
 /* Returns the number in an environment variable, if that is set. */
@@ -56,7 +64,7 @@ struct unit_range {
 };
 
 struct unit_entry {
-    enum { UNIT_TEST, UNIT_FIXTURE, UNIT_FILE_FIXTURE, UNIT_TOOL } kind;
+    enum { UNIT_TEST, UNIT_FIXTURE, UNIT_FILE_FIXTURE, UNIT_FILE_NEEDS, UNIT_TOOL } kind;
     const char *path, *name;
     int line;
     void (*body)(int i);
@@ -75,6 +83,7 @@ struct unit_entry {
         __attribute__((used, section("unit_entries"))) = &unit_entry_##id
 
 void unit_skip(const char *reason) __attribute__((noreturn));
+void unit_need(const char *words);
 
 /* The library's version writes to a file for every assertion that holds. All of its other
  * assertions expand to this one. */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "test/lib/machine.h"
 #include "test/lib/unit.h"
 #include "test/unit/virtual_clock.h"
 
@@ -37,6 +38,13 @@ void unit_skip(const char *reason)
 {
     skip_reason = reason;
     longjmp(skip_point, 1);
+}
+
+void unit_need(const char *words)
+{
+    const char *lack = machine_lacks(words);
+
+    SKIP_UNLESS(lack == NULL, lack);
 }
 
 static void set_current(const char *name)
@@ -118,12 +126,19 @@ static void run_test(const char *wanted)
 static int run_file(const char *wanted)
 {
     const struct unit_entry *once = &no_fixture;
+    const char *lack = NULL;
 
     for (const struct unit_entry **x = begin; x < end; x++) {
         if ((*x)->kind == UNIT_TOOL && getenv((*x)->name) != NULL)
             return (*x)->tool(getenv((*x)->name));
         if ((*x)->kind == UNIT_FILE_FIXTURE)
             once = *x;
+        if ((*x)->kind == UNIT_FILE_NEEDS)
+            lack = machine_lacks((*x)->name);
+    }
+    if (lack != NULL) {
+        printf("skipped: %s: %s\n0 passed, 0 failed, 1 skipped\n", file, lack);
+        return EXIT_SUCCESS;
     }
     if (strncmp((*begin)->path, "test/unit/", strlen("test/unit/")) == 0)
         virtual_clock_start();

@@ -395,7 +395,7 @@ TEST(flooding_engine_degrades_the_node)
  */
 TEST_LOOP(delivers_secrets_and_configs, 0, 2)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    NEEDS("root");
     /* Containers' ids begin at 1000 and 2000, and SELinux watches. */
     struct fake_rule info = {
         .match = "GET /info",

@@ -6,6 +6,8 @@
 
 #include "agentd/backups/backups.h"
 
+FILE_NEEDS("root rsync restic");
+
 #define ITEM(type) SKEP__BACKUP_ITEM__TYPE__##type
 #define RESTIC "RESTIC_PASSWORD=secret /usr/bin/restic -q --no-cache -r repository "
 #define EXEC "eeeeeeeeeeeeeeee" HEX16 HEX16 HEX16

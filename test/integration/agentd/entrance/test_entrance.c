@@ -9,6 +9,8 @@
 #include "common/spawn.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip");
+
 #define OWN "192.0.2.1"
 #define FLOATING "192.0.2.50"
 #define MAC "02:00:00:00:00:07"

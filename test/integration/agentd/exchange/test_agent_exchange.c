@@ -204,7 +204,7 @@ static pid_t start_task(void)
     int ready[2];
     char byte;
 
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    NEEDS("root");
     ck_assert_int_eq(pipe(ready), 0);
     pid_t pid = fork();
     if (pid == 0) {

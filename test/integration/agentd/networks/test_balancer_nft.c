@@ -10,12 +10,7 @@
 #include "test/lib/balancer_cases.h"
 #include "test/lib/unit.h"
 
-static void setup(void)
-{
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
-}
-
-FIXTURE(setup, NULL);
+FILE_NEEDS("root ip nft");
 
 TEST(probe)
 {

@@ -25,6 +25,8 @@
 #include "test/lib/unit.h"
 #include "test/unit/virtual_clock.h"
 
+FILE_NEEDS("root ip busybox");
+
 static struct arena arena;
 static struct tables *t;
 static struct loop *l;

@@ -9,6 +9,8 @@
 #include "test/lib/streams.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft");
+
 static struct nethosts h;
 static struct err e;
 
@@ -37,7 +39,6 @@ int refuse_esp(struct nl *nl, struct err *why)
 static void setup(void)
 {
     memset(&e, 0, sizeof(e));
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(nethosts_begin(&h, 2));
     nethost_start(&h, 1);
     nethost_start(&h, 2);

@@ -15,6 +15,8 @@
 #include "test/lib/netns_lab.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft iptables");
+
 /* What firewalld 1.3 loads; eth0 is in zone public, as is whatever has no zone. */
 #define FIREWALLD(zones, public)                                                                   \
     "nft 'table inet firewalld { "                                                                 \

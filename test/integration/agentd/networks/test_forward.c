@@ -10,6 +10,8 @@
 #include "test/lib/netns_lab.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft iptables");
+
 /* What dockerd 20.10 does to iptables when it starts: its rules go to the top, again each time. */
 #define ENGINE                                                                                     \
     "engine() { iptables -P FORWARD DROP; for c in DOCKER-USER DOCKER-ISOLATION-STAGE-1; do "      \

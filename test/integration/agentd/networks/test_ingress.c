@@ -14,12 +14,7 @@
 #include "test/lib/ingress_cases.h"
 #include "test/lib/unit.h"
 
-static void setup(void)
-{
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
-}
-
-FIXTURE(setup, NULL);
+FILE_NEEDS("root ip nft");
 
 TEST_LOOP(case_of_all, 0, ingress_case_count)
 {

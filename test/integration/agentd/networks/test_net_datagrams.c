@@ -4,9 +4,10 @@
 #include "test/lib/datagram_cases.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft");
+
 TEST(all_cases)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert_uint_gt(datagram_cases_run((struct datagram_setup){ .balancer = NET_BALANCER_NFT }),
                       0);
 }

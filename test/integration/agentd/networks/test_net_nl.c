@@ -14,6 +14,8 @@
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip");
+
 static int own_ns = -1, ns = -1; /* ns: where the socket is */
 static struct nl n = NL_CLOSED;
 static struct err e;

@@ -11,6 +11,8 @@
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft iptables ping busybox");
+
 /* Two hosts, one network, a task on each; and a second network with the same subnet. */
 static const char two_hosts[] = "network n1 front 10.10.1.0/24 vni=4097\n"
                                 "network n2 back 10.10.1.0/24 vni=4098 internal\n"
@@ -28,7 +30,6 @@ static struct err e;
 static void setup(void)
 {
     memset(&e, 0, sizeof(e));
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(nethosts_begin(&h, 2));
     nethost_start(&h, 1);
     nethost_start(&h, 2);

@@ -15,6 +15,8 @@
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft");
+
 static const char *const underlays[] = {
     "peer m1 one 192.168.77.1\npeer m2 two 192.168.77.2\npeer m3 three 192.168.77.3\n",
     "peer m1 one fd77::1\npeer m2 two fd77::2\npeer m3 three fd77::3\n",
@@ -29,7 +31,6 @@ static struct nethosts h;
 
 static void setup(void)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(nethosts_begin(&h, 3));
     for (unsigned i = 1; i <= 3; i++)
         nethost_start(&h, i);

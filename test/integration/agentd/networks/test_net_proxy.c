@@ -5,6 +5,8 @@
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip busybox");
+
 static const char network[] = "network n0 ingress 10.10.0.0/24 vni=4096 ingress\n"
                               "peer m1 one 192.168.77.1 n0=10.10.0.2/24\n"
                               "peer m2 two 192.168.77.2 n0=10.10.0.3/24\n"
@@ -17,7 +19,6 @@ static void setup(void)
 {
     struct err e = { 0 };
 
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(nethosts_begin(&h, 2));
     nethost_start(&h, 1);
     nethost_start(&h, 2);

@@ -4,8 +4,9 @@
 #include "test/lib/replica_cases.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft");
+
 TEST_LOOP(case_of_all, 0, replica_case_count)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(replica_case_run(&replica_cases[_i], NET_BALANCER_NFT));
 }

@@ -9,6 +9,8 @@
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip busybox");
+
 /* The task's first network is internal, and the service is in its second one. */
 static const char networks[] = "network n1 front 10.10.1.0/24 vni=4097\n"
                                "network n2 back 10.10.2.0/24 vni=4098 internal\n"
@@ -23,7 +25,6 @@ static struct err e;
 
 static void setup(void)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(nethosts_begin(&h, 1));
     nethost_start(&h, 1);
     nethosts_apply(&h, networks);

@@ -10,6 +10,8 @@
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip nft");
+
 /* m1 and m2 are in front; m3 is a node that is only in back, as m1 is. */
 #define NODES                                                                                      \
     "network n1 front 10.10.1.0/24 vni=4097\nnetwork n2 back 10.10.2.0/24 vni=4098\n"              \
@@ -24,7 +26,6 @@ static struct err e;
 
 static void setup(void)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(nethosts_begin(&h, 3));
     nethost_start(&h, 1);
     nethost_start(&h, 2);

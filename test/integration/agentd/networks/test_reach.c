@@ -21,6 +21,8 @@
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip");
+
 /* The whole subnet is on the task's loopback device, so that the test can serve its addresses. */
 #define NETWORK "complete\nnetwork n1 back 10.5.0.0/24\n"
 #define WEB "service s1 web vip n1=10.5.0.2/24"
@@ -38,7 +40,6 @@ static void enter_new_namespace(void)
 {
     struct ifreq lo = { .ifr_name = "lo", .ifr_flags = IFF_UP };
 
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     ck_assert(unshare(CLONE_NEWNET) == 0);
     CLEANUP_CLOSE int fd = socket(AF_INET, SOCK_DGRAM, 0);
 

@@ -314,7 +314,7 @@ TEST(signals_end_it_as_process_one)
 {
     pid_t inner;
 
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    NEEDS("root");
     inner = start_as_process_one(ARGS("echo", "ran"));
     (void)close(open_gate());
     ck_assert_int_eq(kill(inner, SIGTERM), 0);

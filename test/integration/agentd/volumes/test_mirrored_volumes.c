@@ -18,6 +18,8 @@
 #include "test/lib/agent_rig.h"
 #include "test/lib/tmpdir.h"
 
+FILE_NEEDS("root dockerd docker busybox rsync");
+
 #define MIRROR "mmmmmmmmmmmmmmmmmmmmmmmmm"
 #define COPY "ccccccccccccccccccccccccc"
 #define ASIDE "aaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -157,8 +159,6 @@ static const char *listed(const char *name)
 
 static void start_engine(void)
 {
-    if (geteuid() != 0)
-        return;
     char *made = tmpdir_new();
 
     dir = realpath(made, NULL);
@@ -201,7 +201,6 @@ static void stop_engine(void)
 
 static void setup(void)
 {
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
     usable = frozen = hangs = false;
     rig_setup();
     options.engine_socket = socket_path;

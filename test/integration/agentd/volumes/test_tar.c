@@ -95,6 +95,7 @@ FIXTURE(setup, teardown);
 
 TEST(everything_about_a_file_survives)
 {
+    NEEDS("root setfacl setfattr");
     sh("cd from; mkdir -p dir/deep shut; echo one >dir/file; ln dir/file hard; : >empty; "
        "ln -s /nowhere/else absolute; ln -s dir/file relative; mkfifo fifo; mknod null c 1 3; "
        "echo x >$'caf\\xc3\\xa9'; echo y >$'cafe\\xcc\\x81'; echo z >$'\\xff\\xfe'; echo >..dots; "
@@ -135,6 +136,7 @@ static void expect_same_files(void)
 
 TEST(odd_names_of_sparse_files_and_attributes_survive)
 {
+    NEEDS("root setfacl setfattr");
     CLEANUP_FREE char *gnu_tar = xasprintf(
         "rm -r to; tar -xf /proc/$PPID/fd/%d --warning=none data; mv data to; diff -r from to >&2",
         archive_fd);
@@ -148,6 +150,7 @@ TEST(odd_names_of_sparse_files_and_attributes_survive)
 
 TEST(odd_names_in_an_archive_of_0_3_0_are_restored)
 {
+    NEEDS("root setfacl setfattr");
     CLEANUP_FREE char *load = xasprintf("zcat '%s' >/proc/$PPID/fd/%d", old_archive, archive_fd);
 
     sh(ODD_NAMES);
@@ -158,6 +161,7 @@ TEST(odd_names_in_an_archive_of_0_3_0_are_restored)
 
 TEST(large_ids_in_acls_survive)
 {
+    NEEDS("root setfacl setfattr");
     sh("cd from; touch file; mkdir dir; setfacl -m d:u:4000000000:rx dir; "
        "setfacl -m u:0:x,u:3000000000:r,u:3000000001:rw,g:4294967294:r file dir");
     (void)pack();
@@ -191,6 +195,7 @@ TEST(damage_is_found)
 
 TEST(a_full_disk_is_named)
 {
+    NEEDS("root");
     sh("seq 200000 >from/a");
     (void)pack();
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
@@ -201,6 +206,7 @@ TEST(a_full_disk_is_named)
 
 TEST(a_restore_leaves_space_for_the_tasks_of_its_host)
 {
+    NEEDS("root");
     sh("head -c 4M /dev/urandom >from/a");
     (void)pack();
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
@@ -237,6 +243,7 @@ static const struct {
 
 TEST_LOOP(foreign_archives_and_ways_out_are_refused, 0, ARRAY_LEN(hostile))
 {
+    NEEDS("root");
     struct archive *out = archive_write_new();
 
     ck_assert_int_eq(archive_write_set_format_pax(out), ARCHIVE_OK);

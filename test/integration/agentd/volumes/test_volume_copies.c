@@ -9,6 +9,8 @@
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 
+FILE_NEEDS("root rsync setfacl setfattr");
+
 static atomic_uint full_syncs;
 
 /* Takes the place of the C library's function, to count the calls. */

@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
+FILE_NEEDS("root rsync setfacl setfattr");
+
 /* The survey lists only copies whose ids have the cluster's form. */
 #define COPY "ccccccccccccccccccccccccc"
 #define OURS "aaaaaaaaaaaaaaaaaaaaaaaaa"

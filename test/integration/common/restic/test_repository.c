@@ -23,6 +23,8 @@
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root /usr/bin/restic /usr/sbin/sshd");
+
 #define PASSWORD "open-sesame"
 #define JOB(action) job_new(SKEP__BACKUP_STEP__ACTION__##action)
 #define TYPE(name) SKEP__BACKUP_ITEM__TYPE__##name
@@ -155,8 +157,6 @@ static void await(void)
 
 static void setup(void)
 {
-    SKIP_UNLESS(access("/usr/bin/restic", X_OK) == 0 && access("/usr/sbin/sshd", X_OK) == 0,
-                "needs restic and sshd");
     SKIP_UNLESS(unshare(CLONE_NEWNS) == 0 && mount("", "/", "", MS_REC | MS_PRIVATE, NULL) == 0,
                 "needs a mount namespace");
     fixture_init(&f, 1);

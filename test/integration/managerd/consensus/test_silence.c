@@ -20,6 +20,7 @@ static void await_silence(struct silence *s, const char *host)
 
 TEST_LOOP(a_new_leader_believes_only_what_it_has_asked, 0, 2)
 {
+    NEEDS("root");
     const bool heals = _i == 1;
     /* The connection of an earlier run may linger, so each has an address of its own. */
     CLEANUP_FREE char *host =

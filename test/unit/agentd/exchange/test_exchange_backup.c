@@ -80,6 +80,7 @@ static void run_call(struct exchange *x, struct rpc_client *manager, bool restor
 
 TEST_LOOP(the_hosts_setting_limits_backup_and_restore, 0, ARRAY_LEN(calls))
 {
+    NEEDS("/usr/bin/rsync");
     char *dir = tmpdir_new();
     CLEANUP_FREE char *socket = xasprintf("%s/engine", dir);
     struct err e = { 0 };

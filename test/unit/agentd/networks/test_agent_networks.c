@@ -553,6 +553,7 @@ TEST(adopted_behind_the_gate)
 /* The note that it is being opened is on disk, the word was never given. */
 TEST(adopted_between_note_and_word)
 {
+    NEEDS("root");
     CLEANUP_FREE char *note = NULL;
     int fd;
 

@@ -58,6 +58,7 @@ FIXTURE(setup, teardown);
 
 TEST(written_replaced_wiped)
 {
+    NEEDS("root");
     CLEANUP_FREE char *path = xasprintf("%s/" TASK "/s0", dir);
     CLEANUP_BUF struct buf content = BUF_INIT(100);
     struct stat st;
@@ -85,6 +86,7 @@ static bool keep_other(void *ctx, const char *task_id)
 /* What an earlier run left for tasks that are gone is removed, the rest is kept. */
 TEST(sweep_keeps_what_is_known)
 {
+    NEEDS("root");
     unsigned asked = 0;
 
     write_two(TASK, "one");
@@ -109,6 +111,7 @@ TEST(no_files_make_no_directory)
  * restart of the agent does, and everything goes with the task. */
 TEST(gates_are_pipes)
 {
+    NEEDS("root");
     CLEANUP_FREE char *gate = xasprintf("%s/" TASK "/gate/gate", dir);
     struct container_plan plan = { .gate = true };
     struct stat st;

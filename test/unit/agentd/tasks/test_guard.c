@@ -53,7 +53,7 @@ static void setup(void)
 {
     CLEANUP_FREE char *lib = NULL, *run = NULL, *link = NULL;
 
-    SKIP_UNLESS(geteuid() == 0, "it needs root");
+    NEEDS("root");
     ck_assert(unshare(CLONE_NEWNS) == 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     folder = tmpdir_new();

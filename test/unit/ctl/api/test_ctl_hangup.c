@@ -9,7 +9,7 @@
 #include "ctl/api/http/hangup.h"
 #include "test/lib/unit.h"
 
-enum { ROUNDS = FEW_OR_ALL(5000, 50000) };
+#define ROUNDS FEW_OR_ALL(5000, 50000)
 
 static void on_gone(void *ctx)
 {

@@ -18,6 +18,8 @@
 #include "test/lib/proxy_rig.h"
 #include "test/lib/tmpdir.h"
 
+FILE_NEEDS("root ip nft /usr/sbin/haproxy /usr/bin/node");
+
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define THUMBPRINT "0123456789012345678901234567890123456789-_A"
 #define GRPC "Content-Type: application/grpc+proto"
@@ -36,14 +38,13 @@
     ((message)->n_##field = proxy_rig_list(&rig, text, &(message)->field))
 
 static struct proxy_rig rig;
-static bool available;
 static Skep__ProxyService *web;
 static atomic_int reloads_until_loss;
 static atomic_uint extra_check_ms;
 
 static void start_rig(void)
 {
-    available = proxy_rig_init(&rig);
+    EXPECT(proxy_rig_init(&rig), "the proxy cannot run here");
 }
 
 static void end_rig(void)
@@ -53,7 +54,6 @@ static void end_rig(void)
 
 static void setup(void)
 {
-    SKIP_UNLESS(available, "needs root, haproxy and nodejs");
     reloads_until_loss = 0;
     extra_check_ms = 0;
     proxy_rig_clear(&rig);

@@ -14,6 +14,8 @@
 #include "common/tls/acme_keys.h"
 #include "test/lib/proxy_rig.h"
 
+FILE_NEEDS("root ip openssl /usr/sbin/haproxy /usr/bin/node");
+
 #define BALANCER "127.0.0.7"
 #define XFF "X-Forwarded-For: "
 #define THUMBPRINT "0123456789012345678901234567890123456789-_A"
@@ -31,11 +33,10 @@
     ((message)->n_##field = proxy_rig_list(&rig, text, &(message)->field))
 
 static struct proxy_rig rig;
-static bool available;
 
 static void start_rig(void)
 {
-    available = proxy_rig_init(&rig);
+    EXPECT(proxy_rig_init(&rig), "the proxy cannot run here");
 }
 
 static void end_rig(void)
@@ -46,7 +47,6 @@ static void end_rig(void)
 /* The list of inner.test includes the balancers' own addresses. */
 static void setup(void)
 {
-    SKIP_UNLESS(available, "needs root, haproxy and nodejs");
     proxy_rig_clear(&rig);
     (void)proxy_rig_service(&rig, "a.test:8000,*.w.test:8000", 1);
     Skep__ProxyService *inner = proxy_rig_service(&rig, "inner.test:8000", 2);

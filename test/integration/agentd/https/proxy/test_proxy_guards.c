@@ -9,6 +9,8 @@
 
 #include "test/lib/proxy_rig.h"
 
+FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define OTHER_HASH "$5$other$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define GET "GET / HTTP/1.1\r\nHost: a.test\r\n\r\n"
@@ -24,12 +26,11 @@
     ((message)->n_##field = proxy_rig_list(&rig, text, &(message)->field))
 
 static struct proxy_rig rig;
-static bool available;
 static Skep__ProxyService *web, *other;
 
 static void start_rig(void)
 {
-    available = proxy_rig_init(&rig);
+    EXPECT(proxy_rig_init(&rig), "the proxy cannot run here");
 }
 
 static void end_rig(void)
@@ -64,7 +65,6 @@ static void add_user(Skep__ProxyService *s, const char *name, const char *hash)
 
 static void setup(void)
 {
-    SKIP_UNLESS(available, "needs root, haproxy and nodejs");
     block_writes(false);
     proxy_rig_clear(&rig);
     web = proxy_rig_service(&rig, "a.test:8000,a.test/old:8000,*.w.test:8000", 1);

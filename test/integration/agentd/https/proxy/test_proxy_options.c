@@ -8,6 +8,8 @@
 
 #include "test/lib/proxy_rig.h"
 
+FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define GRPC "Content-Type: application/grpc"
 #define HSTS "strict-transport-security: max-age=63072000; includeSubDomains"
@@ -28,11 +30,10 @@
     ((message)->n_##field = proxy_rig_list(&rig, text, &(message)->field))
 
 static struct proxy_rig rig;
-static bool available;
 
 static void start_rig(void)
 {
-    available = proxy_rig_init(&rig);
+    EXPECT(proxy_rig_init(&rig), "the proxy cannot run here");
 }
 
 static void end_rig(void)
@@ -42,7 +43,6 @@ static void end_rig(void)
 
 static void setup(void)
 {
-    SKIP_UNLESS(available, "needs root, haproxy and nodejs");
     proxy_rig_clear(&rig);
     (void)proxy_rig_certificate(&rig, "a.test,b.test,www.a.test,www.b.test");
 }

@@ -4,6 +4,8 @@
 #include "test/lib/proxy_rig.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+
 static struct proxy_rig rig;
 
 static bool second_task_answers(void)
@@ -25,7 +27,7 @@ TEST(a_closed_port_gets_requests_only_if_no_task_has_it_open)
 {
     static const uint32_t routed = 8000, other = 8001;
 
-    SKIP_UNLESS(proxy_rig_init(&rig), "it needs root and HAProxy");
+    ck_assert(proxy_rig_init(&rig));
     proxy_rig_clear(&rig);
     (void)proxy_rig_certificate(&rig, "a.test");
     struct proxy_backend *second =

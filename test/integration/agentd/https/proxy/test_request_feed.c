@@ -11,6 +11,8 @@
 #include "common/model/proxy_reason.h"
 #include "test/lib/proxy_rig.h"
 
+FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define TASK_ID "ttttttttttttttttttttttttt"
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: a.test\r\n\r\n"
@@ -20,13 +22,12 @@
 #define REQUEST(...) proxy_rig_request(&rig.arena, &(struct proxy_request){ .url = __VA_ARGS__ })
 
 static struct proxy_rig rig;
-static bool available;
 static Skep__ProxyService *web;
 static struct request_reader *reader;
 
 static void start_rig(void)
 {
-    available = proxy_rig_init(&rig);
+    EXPECT(proxy_rig_init(&rig), "the proxy cannot run here");
 }
 
 static void end_rig(void)
@@ -76,7 +77,6 @@ static void skip_to(const char *part)
 
 static void setup(void)
 {
-    SKIP_UNLESS(available, "needs root, haproxy and nodejs");
     proxy_rig_clear(&rig);
     web = proxy_rig_service(&rig, "a.test:8000,a.test/odd:8100,a.test/closed:8200", 1);
     rig.backends[0].task_id = TASK_ID;

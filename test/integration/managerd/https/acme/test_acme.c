@@ -16,6 +16,8 @@
 #include "managerd/https/acme/uacme.h"
 #include "test/lib/unit.h"
 
+FILE_NEEDS("root uacme pebble curl");
+
 #define NEWER_CA "https://127.0.0.1:14001/dir"
 #define SETS_RECORD                                                                                \
     "curl -fs -d '{\"host\": \"_acme-challenge.'$3'.\", \"value\": \"'$5'\"}' "                    \

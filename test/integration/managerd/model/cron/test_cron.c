@@ -53,6 +53,7 @@ static void compare_line(char *line)
 
 TEST(times_agree_with_python)
 {
+    NEEDS("python3");
     /* NOLINTNEXTLINE(cert-env33-c): the command is a constant */
     FILE *python = popen("python3 test/integration/managerd/model/cron/cron_times.py", "r");
     char line[LINE_BYTES];

@@ -10,7 +10,9 @@
 #include "test/lib/unit.h"
 #include "test/sim/cluster_rules.h"
 
-enum { STEPS = FEW_OR_ALL(5000, 10000), NETWORKS = 12, SERVICES = 10, TASKS = 60, NODES = 4 };
+#define STEPS FEW_OR_ALL(5000, 10000)
+
+enum { NETWORKS = 12, SERVICES = 10, TASKS = 60, NODES = 4 };
 
 #define S(x) SKEP__TASK_STATE__TASK_##x
 
