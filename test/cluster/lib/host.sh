@@ -198,7 +198,7 @@ host_exec() {
     read -r pid 2>/dev/null <"$LAB/hosts/$host/init.pid"
     (
         echo 0 >"$CGROUP_FREEZER/$LAB_NAME/$host/init/cgroup.procs" || exit 1
-        unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST CURL_CA_BUNDLE SSL_CERT_FILE
+        unset DOCKER_HOST DOCKER_CONTEXT SKEP_HOST CURL_CA_BUNDLE SSL_CERT_FILE {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
         export PATH=$HOST_PATH
         exec nsenter -t "$pid" -m -u -i -n -p -- "$@"
     )

@@ -11,7 +11,7 @@ shop_url=http://shop.example.com:8080 # Requests name their host with --connect-
 
 # The project is deployed from a copy on m1, whose files a step may change.
 shop_copy() {
-    lab exec m1 cp -r "$SHOP" /run/shop || return
+    lab exec m1 cp -r --no-preserve=mode "$SHOP" /run/shop || return
     [ -n "${LAB_VM:-}" ] || return 0
     # A virtual machine does not inherit this shell's variables.
     printf '%s\n' "${SHOP_IMAGES[@]}" | in_project tee .env >/dev/null && in_project sed -i "$SHOP_RARE_CHECKS" compose.yaml

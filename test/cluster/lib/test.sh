@@ -132,7 +132,7 @@ same() {
     fi
 }
 
-# skip REASON: says that the test, or a part of it, cannot run here. With SKIPS_FAIL=1, as in `make proofs`, that
+# skip REASON: says that the test, or a part of it, cannot run here. With SKIPS_FAIL=1, as in the gate, that
 # is a failure, also in a test that another one runs.
 skip() {
     [ -z "${SKIPS_FAIL:-}" ] || { report 1 "this run may skip nothing, but: $1" && return; }
