@@ -1,20 +1,27 @@
 # Skep's one Makefile. `make help` lists the targets; output goes to build/<variant>/.
 #   SAN=address,undefined | thread   sanitizers (variant asan, tsan)
 #   FAILPOINTS=1                     compiles the named failure points in (variant failpoints)
-#   DEBUG_INFO=-g1                   line numbers only: the same code, built sooner
+#   CC, CFLAGS, CPPFLAGS, LDFLAGS    from the environment or as arguments; the flags follow Skep's own, and so override them
+#   DEBUG_INFO=-g                    variables for a debugger too: the same code, which takes a fifth longer to build
+#   WERROR=1                         a warning is an error, as in .ci/run
+#   PRECOMPILE=                      uses no precompiled header, as ccache prefers
 #   V=1                              shows the commands
 # Adding a file or a folder needs no edit here: every folder, at any depth, is one static library of its *.c files.
 
 VERSION := 0.6.0
 PREFIX ?= /usr/local
 DESTDIR ?=
-CC := gcc
+ifeq ($(origin CC),default)
+  CC := gcc
+endif
 SAN ?=
 SAN_OPTIMIZE ?= -Og
 FAILPOINTS ?=
-DEBUG_INFO ?= -g
+DEBUG_INFO ?= -g1
+WERROR ?=
 V ?=
 Q := $(if $(V),,@)
+MAKEFLAGS += --no-builtin-rules
 
 ifeq ($(SAN),)
   VARIANT := $(if $(FAILPOINTS),failpoints,release)
@@ -35,24 +42,25 @@ PACKAGES := libprotobuf-c jansson libmnl libnftables libcurl libsystemd yaml-0.1
 PKG_CFLAGS := $(shell pkg-config --cflags $(PACKAGES) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
 
-WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla \
+WARNINGS := -Wall -Wextra $(if $(filter-out 0,$(WERROR)),-Werror) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla \
             -Wformat=2 -Wimplicit-fallthrough -Wswitch-enum -Wpointer-arith -Wwrite-strings
-CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DSKEP_VERSION='"$(VERSION)"' -MMD -MP \
-            $(if $(FAILPOINTS),-DFAILPOINTS)
-CFLAGS := -std=gnu11 -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
-LDLIBS := -lnng -lmbedtls -lmbedx509 -lmbedcrypto $(PKG_LIBS) -lpthread -lm
+SKEP_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DSKEP_VERSION='"$(VERSION)"' -MMD -MP $(if $(FAILPOINTS),-DFAILPOINTS)
+SKEP_CFLAGS := -std=gnu11 -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
+SKEP_LDLIBS := -lnng -lmbedtls -lmbedx509 -lmbedcrypto $(PKG_LIBS) -lpthread -lm
 ifeq ($(SAN),)
-  CFLAGS += -O2 -fstack-protector-strong -fPIE -fno-plt
-  CPPFLAGS += -D_FORTIFY_SOURCE=2
-  LDFLAGS += -pie -Wl,-z,relro,-z,now
+  SKEP_CFLAGS += -O2 -fstack-protector-strong -fPIE -fno-plt
+  # Distributions choose their own level, and none works without optimization.
+  SKEP_CPPFLAGS += $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS))$(filter -O0,$(CFLAGS)),,-D_FORTIFY_SOURCE=2)
+  SKEP_LDFLAGS := -pie -Wl,-z,relro,-z,now
 else
-  CFLAGS += $(SAN_OPTIMIZE) -g1 -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
-  LDFLAGS += -fsanitize=$(SAN) -fuse-ld=gold# links in half the time
+  SKEP_CFLAGS += $(SAN_OPTIMIZE) -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
+  SKEP_LDFLAGS := -fuse-ld=gold# links in half the time
 endif
 # UBSan's checks of pointers take two fifths of the compiler's time. ASan sees the accesses that the first two would
 # announce, and the tests' own code needs none of them. The fuzzers' build keeps all.
-build/asan/obj/%.o: CFLAGS += -fno-sanitize=pointer-overflow,object-size
-build/asan/obj/test/%.o: CFLAGS += -fno-sanitize=null,alignment
+build/asan/obj/%.o: SKEP_CFLAGS += -fno-sanitize=pointer-overflow,object-size
+build/asan/obj/test/%.o: SKEP_CFLAGS += -fno-sanitize=null,alignment
+COMPILE = $(CC) $(SKEP_CPPFLAGS) $(SKEP_CFLAGS) $(CPPFLAGS) $(CFLAGS)
 
 PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(B)/gen/%.pb-c.c)
@@ -68,7 +76,7 @@ SIM := $(if $(wildcard test/sim/main.c),$(B)/sim)
 .DELETE_ON_ERROR:
 .SECONDARY:
 
-all: programs $(LIBS)
+all: programs
 
 # What is installed; tests need more packages.
 programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API) $(TAR)
@@ -77,25 +85,38 @@ programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API) $(TAR)
 
 $(B)/gen/%.pb-c.c $(B)/gen/%.pb-c.h: %.proto
 	@mkdir -p $(dir $@)
+	@command -v $(PROTOC) >/dev/null || { echo "$(PROTOC) is missing; this installs or names what the build needs: make deps-build" >&2; exit 1; }
 	$(Q)$(PROTOC) --proto_path=. --c_out=$(B)/gen $<
 
-$(B)/obj/gen/%.o: $(B)/gen/%.c $(GEN_H)
+$(B)/obj/gen/%.o: $(B)/gen/%.c $(GEN_H) $(B)/compile-flags
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -Wno-error -w -c -o $@ $<
+	$(Q)$(COMPILE) -w -c -o $@ $<
 
-$(B)/obj/%.o: %.c | $(GEN_H)
-	@mkdir -p $(dir $@)
-	@$(if $(V),,echo "  CC $<")
-	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+# Most files include these headers, and parsing them once saves an eighth of the time. The build with sanitizers does without,
+# and so finds a missing #include. A precompiled header fits only one level of optimization, so the unit tests have their own.
+PRECOMPILE ?= $(if $(SAN)$(filter-out gcc,$(CC)),,1)
+PRECOMPILED := errno.h inttypes.h stdbool.h stdio.h stdlib.h string.h unistd.h $(patsubst %,proto/%.pb-c.h,control dispatcher objects rpc)
+precompiled_in = $(if $(PRECOMPILE),$(B)/obj/$(1)/precompiled.h.gch)
+$(B)/obj/%/precompiled.h.gch: $(B)/compile-flags | $(GEN_H)
+	@mkdir -p $(dir $@) && printf '#include <%s>\n' $(PRECOMPILED) >$(basename $@)
+	$(Q)$(COMPILE) -x c-header -c -o $@ $(basename $@)
 
-$(B)/lib/proto.a: $(GEN_C:$(B)/%.c=$(B)/obj/%.o)
+define compile_source
+@mkdir -p $(dir $@)$(if $(V),,$(info $()  CC $<))
+$(Q)$(COMPILE) $(patsubst %.gch,-include %,$(filter %.gch,$^)) -c -o $@ $<
+endef
+$(B)/obj/%.o: %.c $(B)/compile-flags $(call precompiled_in,common) | $(GEN_H)
+	$(compile_source)
+
+# Every program links this library, so other flags link them all again.
+$(B)/lib/proto.a: $(GEN_C:$(B)/%.c=$(B)/obj/%.o) $(B)/link-flags
 	@mkdir -p $(dir $@); rm -f $@
-	$(Q)ar rcs $@ $^
+	$(Q)$(AR) rcs $@ $(filter %.o,$^)
 
 define library
 $(call lib_of,$(1)): $(patsubst %.c,$(B)/obj/%.o,$(call sources_of,$(1))) $(B)/sources
 	@mkdir -p $$(dir $$@); rm -f $$@
-	$$(Q)ar rcs $$@ $$(filter %.o,$$^)
+	$$(Q)$$(AR) rcs $$@ $$(filter %.o,$$^)
 endef
 $(foreach f,$(FOLDERS),$(eval $(call library,$(f))))
 
@@ -106,18 +127,23 @@ $(B)/gen/ui_files.c: ctl/ui/embed.sh $(UI_FILES) $(B)/ui-files
 	$(Q)ctl/ui/embed.sh ctl/ui/page $(UI_FILES) >$@
 $(call lib_of,ctl/ui): $(B)/obj/gen/ui_files.o
 
-# What no file's age tells: another version, or a source file that is gone. Rewritten only when they change.
+# What no file's age tells: another version, other flags, or a source file that is gone. Rewritten only when they change.
 $(B)/version: now = $(VERSION)
 $(B)/sources: now = $(foreach f,$(FOLDERS),$(call sources_of,$(f)))
 $(B)/ui-files: now = $(UI_FILES)
 $(B)/unit-files: now = $(UNIT_SHARED)
+$(B)/compile-flags: now = $(strip $(CC) $(DEBUG_INFO) $(CPPFLAGS) $(CFLAGS))
+$(B)/link-flags: now = $(strip $(LDFLAGS) $(LDLIBS))
 $(B)/version $(B)/sources $(B)/ui-files $(B)/unit-files: FORCE
+# `sudo make install` loses the environment, and must install what was built.
+$(B)/compile-flags $(B)/link-flags: $(if $(filter-out install,$(or $(MAKECMDGOALS),all)),FORCE)
+$(addprefix $(B)/,version sources ui-files unit-files compile-flags link-flags):
 	@mkdir -p $(dir $@)
-	@echo '$(now)' | cmp -s - $@ || echo '$(now)' >$@
+	@now='$(subst ','\'',$(now))'; echo "$$now" | cmp -s - $@ || echo "$$now" >$@
 $(patsubst %.c,$(B)/obj/%.o,$(shell grep -rls --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit test/integration)): $(B)/version
 
-LINK = $(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
-       -Wl,--end-group -Wl,--as-needed $(LDLIBS)
+LINK = $(Q)$(CC) $(SKEP_CFLAGS) $(CFLAGS) $(SKEP_LDFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
+       -Wl,--end-group -Wl,--as-needed $(SKEP_LDLIBS) $(LDLIBS)
 
 # Its own folders, common/ and proto/: nothing of another program.
 libs_of_program = $(filter $(B)/lib/$(1)%.a $(B)/lib/common%.a $(B)/lib/proto.a,$(filter-out $(B)/lib/ctl-api% $(B)/lib/ctl-ui.a,$(LIBS)))
@@ -142,11 +168,12 @@ $(TAR): $(B)/obj/agentd/volumes/tar/main.o $(B)/lib/agentd-volumes-tar.a $(B)/li
 
 # Runs in every kind of image, so it brings all of itself; never sanitized: those need the C library's
 # shared objects.
-$(GATE): agentd/tasks/gate/gate.c agentd/tasks/core/gate.h
+$(GATE): agentd/tasks/gate/gate.c agentd/tasks/core/gate.h $(B)/compile-flags $(B)/link-flags
 	@mkdir -p $(dir $@)
 	@$(if $(V),,echo "  LINK $@")
-	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu11 -Os $(WARNINGS) -fstack-protector-strong -fno-pie -no-pie -static -s \
-	    -Wl,--gc-sections -o $@ $<
+	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu11 -Os $(WARNINGS) -fstack-protector-strong \
+	    $(filter-out -fsanitize% --coverage,$(CPPFLAGS) $(CFLAGS) $(LDFLAGS)) -fno-pie -no-pie -static -s -Wl,--gc-sections -o $@ $<
+	@chmod 0755 $@ # Every user of a container runs it, whatever the umask of the build.
 
 # Which source a failing seed belongs to; rewritten only when it changes.
 $(B)/gen/sim_revision.h: FORCE
@@ -163,6 +190,10 @@ $(B)/sim: $(B)/obj/test/sim/main.o $(SIM_LINK) $(LIBS)
 $(B)/bench/%: $(B)/obj/test/bench/%.o $(LIBS)
 	@mkdir -p $(dir $@)
 	$(LINK)
+
+# For editors and clangd, which also need the generated headers.
+compile_commands.json: $(GEN_H) $(B)/gen/sim_revision.h FORCE
+	$(Q)find common $(PROGRAMS) test -name '*.c' | sort | test/compile_commands.pl $(filter-out -MMD -MP,$(COMPILE)) >$@
 
 -include $(shell find $(B)/obj -name '*.d' 2>/dev/null)
 include $(wildcard test/*/module.mk deploy/module.mk)
@@ -194,44 +225,56 @@ analyze: $(GEN_H) $(B)/gen/sim_revision.h
 	@test/analyze.sh
 format:
 	test/platforms/clang_format.sh -i $$(git ls-files '*.c' '*.h')
-check: deps
+check: deps-check
 	@test/check.sh
+.PHONY: coverage
+coverage: deps-check
+	@test/coverage.sh
 check-all: deps
 	@test/check_all.sh
 quick:
 	@test/quick.sh
-# Installs and builds only what the demo runs: the compilers and emulators of the tests take minutes more.
-DEB_DEMO = $(filter docker.io docker-cli docker-buildx busybox-static iproute2 iptables nftables util-linux procps curl jq rsync \
-                   openssl ca-certificates haproxy uacme pebble \
-                   $(if $(LAB_VM),qemu-system-x86 qemu-utils openssh-client systemd kmod e2fsprogs dpkg-dev),$(DEB_TEST))
 demo:
-	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO)
-	@echo "Building Skep"; began=$$(date +%s); \
-	    $(MAKE) $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc)) programs $(B)/wget $(B)/udp_echo $(if $(V),,>/dev/null) && \
-	    echo "   => $(PROGRAMS) are in $(B) ($$(($$(date +%s) - began)) s)"
-	@test/cluster/demo.sh $(if $(KEEP),--keep)
+	@test/cluster/demo.sh --build $(if $(KEEP),--keep)
 
 # ---- installing ----------------------------------------------------------------------------------
 
 DEB_BUILD := gcc libc6-dev make pkg-config git libnng-dev libmbedtls-dev libprotobuf-c-dev \
              protobuf-c-compiler libjansson-dev libmnl-dev libcurl4-openssl-dev libsystemd-dev \
              libyaml-dev uthash-dev libnftables-dev libmicrohttpd-dev libarchive-dev libpcre2-dev libxxhash-dev zlib1g-dev
-DEB_TEST := check libssl-dev libsubunit-dev clang clang-format clang-tidy libclang-rt-dev shellcheck docker.io docker-compose \
-            docker-registry busybox-static iproute2 iputils-ping iptables nftables util-linux \
-            procps libfaketime apache2-utils curl systemd man-db e2fsprogs qemu-system-x86 qemu-utils kmod iperf3 jq \
-            systemd-container openssh-client openssh-server sudo openssl ansible-core python3-apt python3-yaml python3-docker dpkg-dev \
-            chromium chromium-driver python3-selenium fonts-dejavu-core nodejs npm golang-cfssl \
-            flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis rsync acl attr restic tzdata \
-            ca-certificates haproxy uacme pebble wrk python3-grpcio python3-websockets lintian drbd-utils
+DEB_UNIT := check libssl-dev libsubunit-dev tzdata
+DEB_LAB := docker.io busybox-static iproute2 iptables nftables util-linux procps curl
+DEB_HTTPS := openssl ca-certificates haproxy uacme pebble
+DEB_VM := qemu-system-x86 qemu-utils openssh-client systemd kmod e2fsprogs dpkg-dev
+DEB_DEMO = $(DEB_LAB) $(DEB_HTTPS) jq rsync $(if $(LAB_VM),$(DEB_VM))
+DEB_INTEGRATION := $(DEB_HTTPS) iputils-ping e2fsprogs nodejs python3 rsync acl attr restic
+DEB_TEST = $(DEB_UNIT) $(DEB_DEMO) $(DEB_INTEGRATION) $(DEB_VM) clang clang-format clang-tidy libclang-rt-dev shellcheck \
+           docker-compose docker-registry libfaketime apache2-utils man-db iperf3 systemd-container openssh-server sudo \
+           ansible-core python3-apt python3-yaml python3-docker chromium chromium-driver python3-selenium fonts-dejavu-core npm \
+           golang-cfssl flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis \
+           wrk python3-grpcio python3-websockets lintian drbd-utils
+.PHONY: deps-build deps-demo deps-check
 deps:
-	@deploy/deps.sh $(DEB_BUILD) $(DEB_TEST)
+	@deploy/deps.sh $(sort $(DEB_BUILD) $(DEB_TEST))
+deps-build:
+	@deploy/deps.sh $(DEB_BUILD)
+deps-demo:
+	@deploy/deps.sh $(DEB_BUILD) $(DEB_DEMO)
+# Only what the build needs is required, and it may come from elsewhere. A test whose program is missing is skipped.
+deps-check: own-build-folder
+	@! command -v dpkg-query >/dev/null || deploy/deps.sh $(DEB_BUILD) $(DEB_UNIT) || :
+	@test/can_build.sh '$(PROTOC)' '$(PACKAGES) $(UNIT_PACKAGES)' $(CC) $(CPPFLAGS) $(CFLAGS)
+	@! test/cluster/lab probe 2>/dev/null || deploy/deps.sh $(DEB_LAB) $(DEB_INTEGRATION) || :
 
 # On Debian 13 the docker client and the gold linker are packages of their own, and protoc-c warns that protoc has replaced it.
 PROTOC := protoc-c
 ifeq ($(HOST_SYSTEM),debian13)
   PROTOC := protoc
   DEB_BUILD += protobuf-compiler
-  DEB_TEST += docker-cli docker-buildx binutils-gold tzdata-legacy
+  DEB_LAB += docker-cli
+  DEB_DEMO += docker-buildx
+  DEB_UNIT += tzdata-legacy
+  DEB_TEST += binutils-gold
 else ifeq ($(HOST_SYSTEM),debian12)
   DEB_TEST += lexicon python3-dnspython knot # Debian 13 has no lexicon.
 endif
@@ -239,9 +282,12 @@ endif
 help:
 	@echo "make all       build managerd, agentd and ctl into $(B)/"
 	@echo "make demo      install what is needed, build, and run a shop on a real cluster (KEEP=1 leaves it up)"
+	@echo "               FULL=1: the whole tour, with moves, rollbacks, a drain and a floating address"
 	@echo "               LAB_VM=1: on virtual machines, where the database is mirrored and its host loses power"
-	@echo "make check     install what is needed, build, and run the main tests in about ten minutes"
+	@echo "make check     install what is needed, build, and run the main tests; names those that cannot run here"
 	@echo "make check-all the tests that .ci/run leaves out, but for the slow ones (test/README.md)"
+	@echo "               it continues where it stopped on the same commit, as make proofs does; AGAIN=1 runs everything"
+	@echo "make coverage  the share of each folder's lines that the unit tests and simulations run"
 	@echo "make quick     build, tidy, the unit tests of what changed, and some seeds of the simulator"
 	@echo "make unit      unit tests under ASan and UBSan; make unit-plain runs them without, and with all seeds"
 	@echo "make sim       build the simulator: $(B)/sim --seed S | --seeds A..B -j2"
@@ -258,12 +304,13 @@ help:
 	@echo "make analyze   clang-tidy, shellcheck, flake8, mypy, eslint and tsc on what is new since the latest release"
 	@echo "make reference regenerate the lists of commands, keys, options, metrics and events in docs/reference"
 	@echo "make format    clang-format every source"
-	@echo "make install   DESTDIR= PREFIX=/usr/local"
+	@echo "make install   DESTDIR= PREFIX=/usr/local; make uninstall takes the same, and keeps the cluster's data"
+	@echo "make compile_commands.json   for editors and clangd"
 	@echo "make deb       install what building needs, and make the Debian packages skep and skep-client"
 	@echo "               DEBIAN=12|13 ARCH=amd64|arm64: for another system than this one (root or sudo)"
 	@echo "make platforms tests on Debian 13 and arm64, and of mixed clusters (test/platforms/README.md)"
-	@echo "make deps      install Debian packages for building, testing and the demo (root)"
-	@echo "SAN=address,undefined|thread  FAILPOINTS=1  V=1"
+	@echo "make deps      install Debian packages for building, testing and the demo (root); make deps-build: for building only"
+	@echo "CC= CFLAGS= CPPFLAGS= LDFLAGS=  DEBUG_INFO=-g  WERROR=1  SAN=address,undefined|thread  FAILPOINTS=1  V=1"
 
 clean:
-	rm -rf build
+	rm -rf build compile_commands.json

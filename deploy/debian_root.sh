@@ -77,8 +77,8 @@ enter() {
     hash -r
     umount -l /.outside
     cd "$checkout"
-    # The options of a calling make, and this machine's locale and folders, mean nothing inside.
-    unset MAKEFLAGS MFLAGS MAKELEVEL TMPDIR SKEP_BUILD
+    # The options of a calling make, and this machine's compiler, locale and folders, mean nothing inside.
+    unset MAKEFLAGS MFLAGS MAKELEVEL CC TMPDIR SKEP_BUILD
     PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 HOME=/root SKEP_ROOT=$name exec "$@"
 }
 

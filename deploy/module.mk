@@ -19,6 +19,17 @@ install: programs
 	deploy/install_docs.sh $(B) $(DESTDIR)$(SHARE) $(EMULATOR)
 	deploy/install_playbook.sh $(DESTDIR)$(SHARE)/skep
 
+# Needs no build. The pattern of the man pages could match another program's, so their heading must name Skep.
+.PHONY: uninstall
+uninstall:
+	rm -f $(addprefix "$(DESTDIR)$(BINDIR)"/,$(PROGRAMS)) "$(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf" \
+	    $(addprefix "$(DESTDIR)$(UNITDIR)"/,$(UNITS) skep-api-read-only.service skep-api-tls.service) \
+	    $(addprefix "$(DESTDIR)$(SHARE)"/,bash-completion/completions/ctl zsh/site-functions/_ctl fish/vendor_completions.d/ctl.fish)
+	rm -f $(addprefix "$(DESTDIR)$(LIBEXECDIR)"/,$(notdir $(GATE) $(API) $(TAR))) "$(DESTDIR)$(SHARE)/skep/source.tar.gz"
+	rm -rf "$(DESTDIR)$(SHARE)/skep/ansible"
+	rmdir "$(DESTDIR)$(LIBEXECDIR)" "$(DESTDIR)$(SHARE)/skep" 2>/dev/null || :
+	grep -lsZ '^\.TH .* "Skep manual"$$' "$(DESTDIR)$(SHARE)"/man/man1/ctl*.1 "$(DESTDIR)$(SHARE)"/man/man8/*d.8 | xargs -0r rm
+
 # make deb [DEBIAN=12|13] [ARCH=amd64|arm64]: a package for another release or architecture than this machine's is built
 # in a Debian system of its own (debian_root.sh), which sets SKEP_ROOT.
 HOST_SYSTEM := $(shell . /etc/os-release && echo "$$ID$$VERSION_ID")
@@ -41,7 +52,7 @@ endif
 
 .PHONY: deb own-build-folder
 own-build-folder:
-	@for d in build build/packages $(B); do [ ! -e $$d ] || [ -w $$d ] || \
+	@for d in build build/packages build/logs build/logs/check build/times $(B); do [ ! -e $$d ] || [ -w $$d ] || \
 	    { echo "Another user owns the folder $$d; run: sudo chown -R $$(id -un): build" >&2; exit 1; }; done
 
 ifneq ($(filter $(BUILD_ROOT),$(HOST_SYSTEM) $(SKEP_ROOT)),)

@@ -1,16 +1,19 @@
 #!/bin/bash
 # `make check-all`: the tests that .ci/run leaves out, but for the slow ones. All that compiles or fuzzes has ended before
-# the first real manager starts, and the runs of labs follow one another.
+# the first real manager starts, and the runs of labs follow one another. A second run on the same source continues the first.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 . test/parts.sh
 jobs=$(nproc)
+export WERROR=1
+resumable
 
 # Everything in build/release is built here, so that no two parts write to it at the same time.
-part build make -s -j"$jobs" all vm-tests benches sim torture build/release/unit/test_mirrored_volumes || summary
+part_always=1 part build make -s -j"$jobs" all vm-tests benches sim torture build/release/unit/test_mirrored_volumes || summary
 parts_of test/platforms/run.sh build &
-part release test/cluster/prepare.sh
+part_always=1 part release test/cluster/prepare.sh
 part install deploy/test_install.sh
+part makefile test/test_makefile.sh
 # The same inputs every time, so that a change is judged by itself. `make fuzz` looks for new ones.
 part fuzz env FUZZ_RUNS=50000 FUZZ_SLOW_RUNS=5000 test/fuzz/run.sh
 part "more seeds" build/release/sim --seeds 1001..5000 -j"$jobs"
@@ -24,6 +27,7 @@ parts_of test/platforms/run.sh unit
 part torture test/torture/short.sh 1 # the same rounds every time, too
 wait
 
-part cluster test/cluster/run.sh rest
+# The runner itself leaves out each test that has passed.
+part_always=1 part cluster test/cluster/run.sh ${results:+-c "$results"} rest
 parts_of test/platforms/run.sh clusters
 summary

@@ -1,13 +1,22 @@
 #!/bin/bash
-# What .ci/run adds to `make check`: the linters, and one cluster test of each subject. All that compiles or analyzes has
-# ended before the first lab starts.
+# What .ci/run adds to `make check`: the linters, the sanitizers, further seeds, and one cluster test of each subject. All
+# that compiles or analyzes has ended before the first lab starts.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 . test/parts.sh
+jobs=$(nproc)
 
-part "gate build" make -s -j"$(nproc)" all torture || summary
-part analyze make -s analyze &
-part release test/cluster/prepare.sh
+part "gate build" make -s -j"$jobs" all sim mix torture || summary
+part release test/cluster/prepare.sh & # waits for downloads at times
+part tidy test/tidy.sh
+part analyze make -s analyze
+part "asan build" make -s -j"$jobs" unit-programs || summary
+wait
+part "asan unit" make -s unit &
+part "fuzz corpus" make -s fuzz-corpus
+part "more sim" build/release/sim --seeds 101..1000
+part "more mix" build/release/mix --seeds 501..5000 -j"$jobs"
+part "mix mirrors" build/release/mix --mirrors --seeds 1..1000
 wait
 part gate test/cluster/run.sh gate
 summary

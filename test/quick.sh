@@ -1,5 +1,5 @@
 #!/bin/bash
-# `make quick`: builds, and runs tidy on the changed files, the unit tests closest to them, and some seeds of the
+# `make quick`: builds, and runs the linters on the changed files, the unit tests closest to them, and some seeds of the
 # simulator. It is for the time between two edits; `make check` is for a finished change.
 #   BASE=COMMIT   what to compare with (default: where this branch left main; the previous commit if nothing differs)
 set -u
@@ -50,6 +50,7 @@ fi
 
 part build make -s -j"$jobs" programs sim || summary
 [ ${#changed[@]} -eq 0 ] || part tidy test/tidy.sh "${changed[@]}"
+[ ${#changed[@]} -eq 0 ] || part analyze env BASE="$base" test/analyze.sh "${changed[@]}"
 if [ ${#tests[@]} -gt 0 ]; then
     part "unit build" make -s -j"$jobs" SAN=address,undefined "${tests[@]}" && part unit test/run_unit.sh "${tests[@]}"
 fi

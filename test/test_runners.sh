@@ -5,9 +5,9 @@
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 mkdir "$tree/test"
-cp -r "$here" "$here"/../{run_unit,parts}.sh "$tree/test"
+cp -r "$here" "$here"/../{run_unit,parts,results,owner}.sh "$tree/test"
 cd "$tree" || exit 1
-unset CI SKEP_LAB_DIR SKIPS_FAIL
+unset AGAIN CI SKEP_LAB_DIR SKIPS_FAIL
 
 # run COMMAND...: sets `out` and `status`. A test that fails only the first time starts afresh.
 run() {
@@ -33,6 +33,12 @@ TEST(outside) { ck_assert(open_fixtures == 0 && files == 1); }'
 unit_file flaky 'TEST(first) { ck_assert_msg(fopen("tried", "wx") == NULL, "the first try fails"); }
 TEST(second) { ck_assert(1); }'
 unit_file skip 'TEST(moon) { SKIP_UNLESS(0, "it needs a moon"); abort(); }'
+unit_file needs 'TEST(present) { NEEDS("sh /etc"); ck_assert(1); }
+TEST(absent) { NEEDS("sh no-such-program"); abort(); }
+TEST(rights) { NEEDS("root"); ck_assert(1); }'
+unit_file unfit 'FILE_NEEDS("/no/such/file");
+FILE_FIXTURE(abort, NULL);
+TEST(never) { abort(); }'
 unit_file idle 'static void up(void) { ck_assert(1); }
 FIXTURE(up, up);
 TEST(silent) {}
@@ -46,9 +52,9 @@ unit_file hang 'TEST(waits) { pause(); }'
 build_unit_programs() {
     local name libs
     read -ra libs < <(pkg-config --libs check)
-    gcc -c -D_GNU_SOURCE -I"$here/../.." test_*.c "$here"/../{unit/main,lib/expect}.c || return
-    for name in test_*.o; do gcc -o "${name%.o}" "$name" main.o expect.o "${libs[@]}" || return; done
-    gcc -o several test_{exit,good,skip}.o main.o expect.o "${libs[@]}"
+    gcc -c -D_GNU_SOURCE -I"$here/../.." test_*.c "$here"/../{unit/main,lib/expect,lib/machine}.c || return
+    for name in test_*.o; do gcc -o "${name%.o}" "$name" main.o expect.o machine.o "${libs[@]}" || return; done
+    gcc -o several test_{exit,good,skip}.o main.o expect.o machine.o "${libs[@]}"
 }
 check "programs of unit tests build" build_unit_programs
 
@@ -65,6 +71,12 @@ failed: test_exit leaves; run it alone with: ./several test_exit leaves
 echo "test_exit has a reason" >not_here
 run env UNIT_SKIP=not_here test/run_unit.sh ./several
 same "a whole file can be skipped" "0 3 passed, 0 failed, 2 skipped" "$status $(last_lines 1)"
+run test/run_unit.sh ./test_needs ./test_unfit
+same "a test and a file name what they lack" "0 skipped: test_needs absent: it needs no-such-program
+skipped: test_unfit: it needs /no/such/file
+2 passed, 0 failed, 2 skipped" "$status $out"
+says "root without privileges runs the tests that need none" '^1 passed, 0 failed, 2 skipped' \
+    setpriv --bounding-set -sys_admin test/run_unit.sh ./test_needs
 run ./several test_good inside:1
 same "one round of a loop runs alone" "0 1 passed, 0 failed" "$status $out"
 refuses "a misspelt unit test does not pass" "has no test" ./test_good insid
@@ -219,6 +231,42 @@ parts 'part idle echo 0 passed, 0 failed'
 same "a part that has run no test has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
 parts 'parts_of false'
 same "a script of parts that breaks off has failed" "1 0 passed, 1 failed" "$status $(last_lines 1)"
+SKIPS_FAIL=1 parts 'part unit test/run_unit.sh ./test_skip'
+same "where nothing may be skipped, a skipped unit test fails" "1 0 passed, 1 failed" "$status $(last_lines 1)"
+
+# ---- continuing a run -------------------------------------------------------------------------------
+
+commit() { git -c user.name=test -c user.email=test@skep.invalid commit -qam change && git rev-parse --short=8 HEAD; }
+# continued: a run with a part and a cluster test that pass, a part that skips, and a cluster test that fails the first time.
+continued() {
+    : >ran
+    out=$(bash -c '. test/parts.sh; resumable; expected_parts=(one other)
+        part one sh -c "echo one >>ran; ${EDIT:-}"; part skips sh -c "echo skips >>ran; ${UNDO:-:}; bash test_skips.sh"
+        part cluster test/cluster/run.sh -j 1 -c "$results" test_noted.sh test_flaky.sh; summary' 2>&1)
+    status="$? $(xargs <ran)"
+}
+cluster_test noted 'check "it runs" sh -c "echo noted >>ran"'
+git init -q && printf '%s\n' '*' '!*.source' >.gitignore && echo 1 >a.source && git add a.source && first=$(commit)
+rm -f tried
+continued
+same "the first run tries everything" "1 one skips noted" "$status"
+says "it says what has passed on which commit" "^passed on $first \(2\): one test_noted$" echo "$out"
+says "and what has never run" "^never run in this clone \(1\): other$" echo "$out"
+continued
+same "the second leaves out what has passed, and counts it" "0 skips 3 passed, 0 failed, 1 skipped" "$status $(last_lines 1)"
+says "it does not hide the earlier failure" "^passed only at a later attempt on $first .*test_flaky" echo "$out"
+AGAIN=1 continued
+same "AGAIN runs everything" "0 one skips noted" "$status"
+for change in 'echo 2 >a.source' 'echo 1 >b.source' 'echo 2 >b.source' 'export PROOF_PARTS=some' commit 'unset PROOF_PARTS'; do
+    eval "$change" >/dev/null
+    continued
+    same "so does a run after: $change" "0 one skips noted" "$status"
+done
+echo 3 >a.source && EDIT='echo 4 >a.source' continued && echo 3 >a.source && continued
+same "a run during an edit does not count" "0 one skips noted" "$status"
+echo 5 >a.source && EDIT='echo 6 >a.source' UNDO='echo 5 >a.source' continued && continued
+same "nor does the rest of it after the edit is undone" "0 one skips noted" "$status"
+rm -rf .git
 
 # ---- .ci/run and make check-all, with programs that only note their start and their end -------------
 
@@ -235,18 +283,22 @@ echo "end $0 $*" >>calls
 [ "$*" != "${BROKEN:-none}" ]
 END
 chmod +x bin/make
-for file in build/release/{sim,mix} deploy/{test_install,debian_root}.sh test/{tidy,test_runners,torture/short,platforms/bundle}.sh \
+for file in build/release/{sim,mix} deploy/{test_install,debian_root}.sh test/{build,tidy,test_runners,test_makefile,torture/short,platforms/bundle}.sh \
     test/{cluster,fuzz,vm}/run.sh test/cluster/{images/build,prepare}.sh; do cp bin/make "$file"; done
 mkdir -p build/debian13 build/debian12/bundle
 
-run env PATH="$tree/bin:$PATH" BROKEN='-s unit' .ci/run
-same "CI ends with a failure of make check" "1 failed: unit; run it alone with: make -s unit" "$status $(last_lines 2 | head -n 1)"
+run env PATH="$tree/bin:$PATH" BROKEN='-s unit-few' .ci/run
+same "CI ends with a failure of make check" "1 failed: unit; run it alone with: make -s unit-few" "$status $(last_lines 2 | head -n 1)"
 suites() { sed -n 's|^start test/cluster/run.sh ||p' calls | xargs; }
 same "it runs the cluster tests of two suites" "check gate" "$(suites)"
 check "make check-all passes" env PATH="$tree/bin:$PATH" test/check_all.sh
 same "it adds the third" "check gate rest" "$(suites)"
 prints_nothing "no lab runs beside a compiler, the analyzer or a fuzzer" awk '
-    /make -s -j|analyze|fuzz\/run|prepare|test_install|test_runners/ { compilers += $1 == "start" ? 1 : -1 }
+    /make -s -j|test\/build|analyze|fuzz\/run|prepare|test_install|test_runners/ { compilers += $1 == "start" ? 1 : -1 }
     /demo|cluster\/run|short\.sh/ { labs += $1 == "start" ? 1 : -1 }
     compilers && labs' calls
+cp --remove-destination "$here/lab" test/cluster/lab
+unprivileged=(env PATH="$tree/bin:$PATH" setpriv --bounding-set -sys_admin)
+says "without namespaces, make check passes and names the cluster test" '^skipped: cluster: .*forbids namespaces' "${unprivileged[@]}" test/check.sh
+refuses "the gate fails there" 'may skip nothing, but: cluster' "${unprivileged[@]}" .ci/run
 finish

@@ -62,9 +62,14 @@ if perl test/sim/plant.pl check; then # the bugs that the simulator must find ha
 else
     failed=$((failed + 1))
 fi
+if perl test/reference.pl check; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+# fuzz_rpc must decode every message that travels.
+while read -r message; do
+    grep -q "PB($message)" proto/methods.h test/fuzz/fuzz_rpc.c && continue
+    echo "FAILED neither proto/methods.h nor test/fuzz/fuzz_rpc.c has PB($message)" && failed=$((failed + 1))
+done < <(sed -nE 's/^message (\w+(Request|Response|Report|Reply)) .*/\1/p' proto/*.proto | sed -E 's/([a-z])([A-Z])/\1_\2/g; s/.*/\L&/')
 if [ $# -eq 0 ]; then # These depend on the whole tree.
     if out=$(test/cycles.pl); then passed=$((passed + 1)); else head -n -1 <<<"$out" && failed=$((failed + 1)); fi
-    if perl test/reference.pl check; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
     if perl test/links.pl; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
 fi
 if [ -n "$scripts" ]; then

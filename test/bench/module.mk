@@ -1,5 +1,5 @@
 # Thousands of agents in one process (test/bench/agents/agents.h), for a benchmark and a cluster test.
-$(B)/bench/agents: $(patsubst %.c,$(B)/obj/%.o,$(wildcard test/bench/agents/*.c)) $(LIBS)
+$(B)/bench/agents: $(patsubst %.c,$(B)/obj/%.o,$(wildcard test/bench/agents/*.c)) $(filter-out $(B)/lib/test-%.a,$(LIBS))
 	@mkdir -p $(dir $@)
 	$(LINK) -Wl,--wrap=nng_stream_dialer_alloc
 

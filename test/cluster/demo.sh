@@ -1,7 +1,8 @@
 #!/bin/bash
-# The demo (`make demo`): a shop runs on a cluster of three managers and two workers on this machine, and takes orders
-# by HTTPS while it is updated and hosts lose power. Every claim is checked; the exit status is 0 if all of them held. --keep
-# leaves the lab up. DEMO_STEPS names the steps to run, if not all.
+# The demo (`make demo`): a shop runs on a cluster of three hosts on this machine, and takes orders by HTTPS while it is
+# updated and a host loses power. Every claim is checked; the exit status is 0 if all of them held.
+#   --build   first installs the packages and builds Skep      FULL=1       the whole tour, on five hosts
+#   --keep    leaves the lab up                                DEMO_STEPS   only these steps of that tour
 # A mirror needs the kernel's DRBD. With LAB_VM=1 the hosts are three virtual machines, which have it. They are emulated and
 # slow, so they run only the steps that lead to the loss of a mirrored database's host.
 #
@@ -9,28 +10,33 @@
 # happened (`result`), in four lines or so. It starts and ends with a complete shop and all nodes Ready, and customers
 # are ordering through $customer_hosts meanwhile.
 set -u
-STEPS=(cluster images deploy https order move rotation plan update rollback scale bad_update why worker_loss rebalance
-    leader_loss floating drain books)
-managers=3 workers=2 pause_s=0.5 entrance=10.77.0.50
+STEPS=(cluster images deploy https order update bad_update host_loss books)
+managers=3 workers=0 pause_s=0.5 entrance=10.77.0.50 options=''
 if [ -n "${LAB_VM:-}" ]; then
     STEPS=(images cluster deploy https entrance order mirror mirror_loss books)
-    workers=0 pause_s=3 PATIENCE=12
+    pause_s=3 PATIENCE=12 options=' LAB_VM=1'
     export LAB_PATIENT=1
     exec </dev/null # ssh would read the terminal
+elif [ "${FULL:-0}" != 0 ] || [ -n "${DEMO_STEPS:-}" ]; then
+    STEPS=(cluster images deploy https order move rotation plan update rollback scale bad_update why worker_loss rebalance
+        leader_loss floating drain books)
+    workers=2 options=' FULL=1'
 fi
 [ -z "${DEMO_STEPS:-}" ] || read -ra STEPS <<<"$DEMO_STEPS"
 here=$(cd "$(dirname "$0")" && pwd)
-PATH=$here:$PATH
+PATH=$here:$PATH:/usr/sbin:/sbin
 . "$here/lib/ask.sh"
 . "$here/lib/shop.sh"
-keep='' step=0 began=0 name=''
+build='' keep='' version=1 step=0 began=0 name=''
 db_worker=w1 other_worker=w2 # step_deploy chooses the worker to which the database will move
-via=() # the addresses through which customers order, if step_entrance has chosen one
-case ${1:-} in
-'') ;;
---keep) keep=1 ;;
-*) echo "usage: demo.sh [--keep]" >&2 && exit 2 ;;
-esac
+via=(m1 m2) # the hosts or addresses through which customers order
+for option; do
+    case $option in
+    --build) build=1 ;;
+    --keep) keep=1 ;;
+    *) echo "usage: demo.sh [--build] [--keep]" >&2 && exit 2 ;;
+    esac
+done
 [ -t 1 ] && bold=$'\e[1m' dim=$'\e[2m' off=$'\e[0m' || bold='' dim='' off=''
 
 # ---- telling ----------------------------------------------------------------------------------------
@@ -110,6 +116,7 @@ power_cut() {
     lost "$before" "${others[@]}" >"$orders/output"
     [ ! -s "$orders/output" ] || failed "containers on other hosts were restarted"
     echo "   => $(orders_taken "$name") orders meanwhile, $(orders_failed "$name") failed; no other container was restarted"
+    [ -n "$keep$options" ] || return 0 # The short story needs the host no more.
     quietly lab start "$1"
     within 30 all_ready $((managers + workers))
 }
@@ -125,7 +132,7 @@ db_host() { ctl volume ls --filter name=shop_data --format '{{.Node}}'; }
 holder() { ctl info --format '{{range .Swarm.Cluster.FloatingAddresses}}{{.State}} {{.Node}}{{end}}' | sed -n 's/^held //p' | grep .; }
 has_two_copies() { ctl volume ls --filter name=shop_data | grep 'two copies'; }
 through() { lab exec client curl -sSf -m 30 --connect-to "::$1:" "${@:2}"; }
-api_has_version() { through w1 -d '{"item": "honey"}' "$shop_url/orders" | grep "\"version\": \"$1\""; }
+api_has_version() { through m1 -d '{"item": "honey"}' "$shop_url/orders" | grep "\"version\": \"$1\""; }
 
 # ---- the steps --------------------------------------------------------------------------------------
 
@@ -182,7 +189,7 @@ step_order() {
     within 20 is_shipped "$id"
     output
     result "stored, queued and shipped. From now on, customers keep ordering"
-    [ ${#via[@]} -gt 0 ] || via=("$db_worker" "$(followers | head -n 1)")
+    [ $workers -eq 0 ] || via=("$db_worker" "$(followers | head -n 1)")
     customers_start "$name" "${via[@]}"
 }
 
@@ -219,7 +226,8 @@ step_plan() {
 step_update() {
     say "A rolling update: each new task is healthy before an old one stops"
     run ctl service update --env-add SHOP_VERSION=2 shop_api
-    quietly api_has_version 2
+    version=2
+    quietly api_has_version $version
     none_failed "version 2 answers"
 }
 
@@ -230,7 +238,8 @@ step_rollback() {
     output
     revision=$(($(shop_revision) - 2))
     run ctl stack rollback --to $revision shop
-    quietly api_has_version 1
+    version=1
+    quietly api_has_version $version
     within 30 shop_logs_in_as app_1
     none_failed "version 1 answers, with the first login"
 }
@@ -247,8 +256,8 @@ step_bad_update() {
     run ctl service update --detach --env-add SHOP_VERSION=3 --env-add DB_LOGIN_FILE=/typo shop_api
     within 60 rolled_back
     within 30 shop_is_complete
-    quietly api_has_version 1
-    none_failed "Skep has rolled it back"
+    quietly api_has_version $version
+    none_failed "Skep has rolled it back, and version $version still answers"
 }
 
 step_why() {
@@ -267,6 +276,18 @@ step_worker_loss() {
     is_missed() { within 60 node_is "$other_worker" Down && result "$other_worker is Down"; }
     say "A worker loses power"
     power_cut "$other_worker" is_missed
+}
+
+step_host_loss() {
+    local host
+    is_missed() { within 60 node_is "$host" Down && result "$host is Down"; }
+    # Of the hosts without the database, this one has the most tasks.
+    host=$(ctl stack ps shop --filter desired-state=running --format '{{.Node}}' | grep -vx "$(db_host)" | sort | uniq -c |
+        sort -nr | awk 'NR == 1 { print $2 }')
+    customers_stop
+    customers_start "$name" $(engines_but "$host")
+    say "$host loses power. Losing the database's host, $(db_host), would need a mirror"
+    power_cut "$host" is_missed
 }
 
 step_rebalance() {
@@ -329,7 +350,7 @@ step_mirror() {
     run ctl volume ls --filter name=shop_data
     output
     orders_resume
-    result "two hosts have every write; $(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while the database restarted"
+    result "two hosts have every flushed write; $(orders_taken "$name*") orders meanwhile, $(orders_failed "$name*") failed while the database restarted"
 }
 
 step_mirror_loss() {
@@ -364,12 +385,14 @@ step_drain() {
 }
 
 step_books() {
+    local host
+    host=$(engines_but "$(db_host)" | head -n 1)
     say "The books, read with Docker's own client on another host"
     customers_stop
     within 30 shop_has_shipped_all
-    quietly start_api m1
+    quietly start_api "$host"
     show docker exec shop_db.1 psql -U shop -c 'SELECT count(*) AS placed, count(shipped_at) AS shipped FROM orders'
-    quietly lab exec m1 docker -H unix:///run/skep/docker.sock exec shop_db.1 psql -U shop -Ax -F ': ' -t \
+    quietly lab exec "$host" docker -H unix:///run/skep/docker.sock exec shop_db.1 psql -U shop -Ax -F ': ' -t \
         -c 'SELECT count(*) AS placed, count(shipped_at) AS shipped FROM orders'
     output
     orders_lost >"$orders/output"
@@ -385,26 +408,57 @@ finish() {
     customers_stop
     rm -rf "$orders"
     echo
-    if [ -n "$keep" ] && lab ps >/dev/null 2>&1; then
+    if [ -n "$keep" ] && [ $rc -ne 0 ] && lab ps >/dev/null 2>&1; then
+        echo "The lab is kept as the failure left it. Remove it with: $sudo$here/lab down"
+    elif [ -n "$keep" ] && lab ps >/dev/null 2>&1; then
         cat <<TEXT
 The lab is up. Try:
-  alias lab=$here/lab
-  lab ctl stack ps shop      lab exec client curl -s $shop_url/orders
-  lab kill m2                lab ctl service logs --tail 5 shop_worker      lab help
+  alias lab='$sudo$here/lab'
+  lab ctl status
+  lab ctl stack ps shop
+  lab exec client curl -s $shop_url/orders
+  lab kill m3     # cuts its power, until: lab start m3
+  lab help
 and when done: lab down
 TEXT
         page=$(lab ui m1 --write) && echo "Open ${bold}$page${off} in a browser. m1 serves this page; 'lab ui m2' starts another."
     else
         lab down || rc=1
+        [ $rc -ne 0 ] || echo "The cluster is removed. To keep it, and get the address of its web page: ${sudo}make demo$options KEEP=1"
+        [ $rc -ne 0 ] || [ -n "$options" ] || echo "For the whole tour, with moves, rollbacks and a drain: ${sudo}make demo FULL=1"
     fi
     [ $rc -ne 0 ] || echo "${bold}demo: done, all $step steps held ($SECONDS s)${off}"
     exit $rc
 }
 
+can_have_lab() {
+    local obstacle
+    obstacle=$(lab probe 2>&1) || { echo "demo: ${obstacle#lab: }" >&2 && return 1; }
+}
+
+# The images' packages are downloaded while the compiler works. If that fails, step_images tries again and says why.
+prepare() {
+    local images root=${here%/*/*} rc
+    echo "${bold}Building Skep, and the shop's images meanwhile${off}"
+    began=${EPOCHREALTIME/./}
+    MAKEFLAGS='' make -s -C "$root" deps-demo && can_have_lab || return # The probe tries more with the new programs.
+    env --default-signal=INT "$here/images/build.sh" >/dev/null 2>&1 &
+    images=$!
+    "$root/test/build.sh" lab-programs 3>&1
+    rc=$?
+    [ $rc -ne 0 ] || result "managerd, agentd and ctl are in build/release"
+    ! kill -0 $images 2>/dev/null || echo "   waiting for the images' packages"
+    wait $images
+    return $rc
+}
+
+sudo=${SUDO_USER:+sudo }
+can_have_lab || exit 1
 if lab ps >/dev/null 2>&1; then
-    echo "demo: a lab is up; end it first: $here/lab down" >&2
+    echo "demo: a lab is up; end it first: $sudo$here/lab down" >&2
     exit 1
 fi
+[ -z "$build" ] || prepare || exit 1
 orders=$(mktemp -d)
 trap finish EXIT
 trap 'exit 130' INT TERM HUP

@@ -2,7 +2,8 @@
 # Runs cluster tests, each once, with a time limit, and in a new lab. What a failed test said, with the time, and the logs
 # of its hosts stay in build/cluster. build/times/cluster.tsv gets the latest processor time and duration of each test, with
 # its lab's daemons and containers. Closes with the machine's load, the tests that were skipped or failed, and the totals.
-#   test/cluster/run.sh [-h] [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
+#   test/cluster/run.sh [-h] [-c FILE] [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
+#     -c  for check_all.sh: records the results in this file, and leaves out what has passed on this source (test/results.sh)
 #     -j  tests at a time (default: three for two cores; CONTRIBUTING.md has the measurement)
 #     -k  stops at the first test that fails and keeps its lab, unless the test has removed that itself
 #     -l  only lists the tests, with their subjects
@@ -13,6 +14,7 @@
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib/usage.sh"
+. "$here/../results.sh"
 root=${here%/*/*}
 times=$root/build/times/cluster.tsv
 base=${SKEP_LAB_DIR:-/run/skep-test-$$}
@@ -20,8 +22,9 @@ jobs=$(($(nproc) * 3 / 2)) keep='' list='' rounds=1 busy=0
 memory_gb=$(awk '/^MemTotal:/ { print int($2 / 1048576) + 1 }' /proc/meminfo)
 [ "$jobs" -le 6 ] || jobs=6
 [ "$jobs" -le "$memory_gb" ] || jobs=$memory_gb
-while getopts hj:klr:b: option; do
+while getopts hc:j:klr:b: option; do
     case $option in
+    c) results_open "$OPTARG" || { echo "-c needs a writable file, and the top of a clone as the current folder" >&2 && exit 2; } ;;
     j) jobs=$OPTARG ;;
     k) keep=1 && jobs=1 ;;
     l) list=1 ;;
@@ -76,6 +79,7 @@ record() {
     local processor=$((ms / 1000)).$((ms % 1000 / 100))
     echo "  $((SECONDS - start)) s with its lab, $processor s of processor time"
     echo "$1 $2" >>"$queue.totals"
+    results_add "$name" "$1" "$2" "$(grep -c "^skipped: $name:" "$queue.skipped")"
     [ "$2" -eq 0 ] || echo "failed: $name; run it alone with: ${SKIPS_FAIL:+env SKIPS_FAIL=1 }test/cluster/run.sh ${test#"$here"/}" >>"$queue.failed"
     {
         flock 9 && touch "$times"
@@ -92,6 +96,11 @@ run_test() {
     start_ms=$(worker_ms)
     name=$(basename "$test" .sh)
     [ "$rounds" -eq 1 ] || name+=.$round
+    if [ -z "${AGAIN:-}" ] && line=$(results_passed "$name"); then
+        echo "== $name has passed in an earlier run"
+        echo "$line 0" >>"$queue.totals"
+        return
+    fi
     wants=$(header lab "$test")
     # Slow tests run alone, and so they keep Skep's default timeouts too.
     export LAB_PATIENT=''

@@ -2,6 +2,7 @@
 # The reference has the commands and options of the programs as they are built. `make tidy` checks its other pages.
 # lab: own
 # seconds: 10
+# gate: the reference
 . "$(dirname "$0")/lib/test.sh"
 build=$(realpath "${SKEP_BUILD:-$here/../../build/release}")
 check "the generated pages are current" env -C "$here/../.." test/reference.pl check "$build"

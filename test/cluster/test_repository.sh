@@ -2,7 +2,7 @@
 # A project is backed up to a folder. A volume comes back from an earlier backup, and then the whole cluster on one new host.
 # lab: own
 # seconds: 120
-# check: backups
+# gate: backups
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/backups.sh"
 trap 'lab down; rm -rf "$outside"' EXIT

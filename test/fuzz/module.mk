@@ -10,12 +10,12 @@ fuzzers: $(FUZZERS)
 
 $(B)/fuzz/%: $(B)/obj/test/fuzz/%.o $(FUZZ_LIBS)
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) -fsanitize=fuzzer,address,undefined -o $@ $< -Wl,--start-group $(FUZZ_LIBS) -Wl,--end-group $(LDLIBS)
+	$(Q)$(CC) -fsanitize=fuzzer,address,undefined $(LDFLAGS) -o $@ $< -Wl,--start-group $(FUZZ_LIBS) -Wl,--end-group $(SKEP_LDLIBS) $(LDLIBS)
 
 # The corpus alone needs no clang: replay.h makes unit tests of it.
-$(B)/obj/replay/%.o: test/fuzz/fuzz_%.c | $(GEN_H)
+$(B)/obj/replay/%.o: test/fuzz/fuzz_%.c $(B)/compile-flags | $(GEN_H)
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -O0 -include test/fuzz/replay.h -c -o $@ $<
+	$(Q)$(COMPILE) -O0 -include test/fuzz/replay.h -c -o $@ $<
 $(B)/fuzz-corpus: $(FUZZERS:$(B)/fuzz/fuzz_%=$(B)/obj/replay/%.o) $(B)/obj/test/unit/main.o $(LIBS)
 	$(LINK) $(UNIT_LIBS)
 

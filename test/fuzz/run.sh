@@ -39,14 +39,6 @@ if [ "${1-}" = --one ]; then
     fuzz "$2"
     exit
 fi
-# Every message that travels is decoded by fuzz_rpc.
-for message in $(sed -nE 's/^message (\w+(Request|Response|Report|Reply)) .*/\1/p' proto/*.proto); do
-    name=$(sed -E 's/([a-z])([A-Z])/\1_\2/g' <<<"$message" | tr '[:upper:]' '[:lower:]')
-    grep -q "PB($name)" proto/methods.h test/fuzz/fuzz_rpc.c && continue
-    echo "neither proto/methods.h nor test/fuzz/fuzz_rpc.c knows $message"
-    echo "0 passed, 1 failed"
-    exit 1
-done
 make -s -j"$(nproc)" B=$build CC=clang SAN=fuzzer-no-link,address,undefined SAN_OPTIMIZE=$optimize WARNINGS=-w fuzzers || {
     echo "the fuzz targets do not build"
     echo "0 passed, 1 failed"

@@ -23,6 +23,7 @@ build12() {
 export -f build12 # part runs programs, not functions
 
 stage_build() {
+    local part_always=1
     part_in "$on13" "13 packages" sh -c 'make -s deps-platform && test/cluster/images/build.sh' &&
         part "12 build" bash -c "build12 $jobs" &&
         part_in "$on13" "13 build" sh -c "make -s -j$jobs all && make -s deb && make -s -j$jobs unit-plain-programs"
@@ -32,7 +33,7 @@ stage_unit() { part_in "$on13" "13 unit" make -s unit-plain; }
 
 stage_clusters() {
     local containerd="$on13 env LAB_IMAGE_STORE=containerd"
-    # `make check` runs the other steps of the demo, which do not depend on the engine and its image store.
+    # The gate runs the other steps of the demo, which do not depend on the engine and its image store.
     part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy https order move scale worker_loss books" \
         PATIENCE=3 make -s demo
     part_in "$containerd" "13 containerd" test/cluster/run.sh -j 2 test_registry.sh test_registry_failover.sh test_engine_data.sh &

@@ -16,9 +16,9 @@ FAILPOINT_OBJECTS := $(patsubst %.c,$(B)/obj/failpoints/%.o,\
                        $(shell grep -rl --include='*.c' '"common/failpoint.h"' common managerd agentd))
 failpoint_objects_of = $(filter $(B)/obj/failpoints/common/% $(B)/obj/failpoints/$(1)/%,$(FAILPOINT_OBJECTS))
 all: $(B)/failpoints/managerd $(B)/failpoints/agentd
-$(B)/obj/failpoints/%.o: %.c | $(GEN_H)
+$(B)/obj/failpoints/%.o: %.c $(B)/compile-flags | $(GEN_H)
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) $(CPPFLAGS) -DFAILPOINTS $(CFLAGS) -c -o $@ $<
+	$(Q)$(COMPILE) -DFAILPOINTS -c -o $@ $<
 $(B)/failpoints/managerd: $(B)/obj/managerd/main.o $(call failpoint_objects_of,managerd) $(call libs_of_program,managerd)
 	@mkdir -p $(dir $@) && ln -sfn ../ctl ../torture $(dir $@)
 	$(LINK)
@@ -29,4 +29,4 @@ $(B)/failpoints/agentd: $(B)/obj/agentd/main.o $(call failpoint_objects_of,agent
 # Loaded into a manager: needs nothing of ours.
 $(B)/torture/lostwrite.so: test/torture/lostwrite.c test/torture/journal.h
 	@mkdir -p $(dir $@)
-	$(Q)$(CC) $(CPPFLAGS) $(filter-out -fsanitize% -fno-sanitize%,$(CFLAGS)) -MF $@.d -fPIC -shared -o $@ $< -ldl
+	$(Q)$(filter-out -fsanitize% -fno-sanitize%,$(COMPILE)) -MF $@.d -fPIC -shared -o $@ $< -ldl
