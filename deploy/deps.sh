@@ -28,13 +28,18 @@ fi
 # apt fails at once if another apt runs, and parts of `make check-all` install packages at the same time.
 exec 9>/var/lib/apt/skep-deps.lock && flock 9
 echo "installing:$missing"
+# A server whose upgrade was interrupted counts as missing too, but it is the machine's own.
+new_servers=
+for p in $SERVERS; do
+    case "$missing " in *" $p "*) ;; *) continue ;; esac
+    case $(dpkg-query -W -f '${Status}' "$p" 2>/dev/null) in '' | *not-installed | *config-files) new_servers="$new_servers $p" ;; esac
+done
 
 # Debian enables a server's units, which would open its ports at the next boot. The tests start their own instances. Only the
 # lab's virtual machines boot from a system of debian_root.sh, and they need their servers.
 disable_new_servers() {
     [ -z "${SKEP_ROOT:-}" ] || return 0
-    for p in $SERVERS; do
-        case "$missing " in *" $p "*) ;; *) continue ;; esac
+    for p in $new_servers; do
         dpkg-query -L "$p" >/dev/null || continue
         for unit in $(dpkg-query -L "$p" | sed -nE 's,.*/systemd/system/([^/@]+\.(service|socket))$,\1,p'); do
             systemctl disable "$unit" || { rm -f /etc/systemd/system/*.wants/"$unit"; update-rc.d "${unit%.*}" disable; }
@@ -78,7 +83,7 @@ fail() {
 # shellcheck disable=SC2086 # a list of names
 set -- apt-get install -q -y --no-remove --no-install-recommends $missing
 { logged apt-get update -q && logged "$@" --download-only; } || fail
-# A ^C does not reach this job. dpkg would go on anyway, and start the servers once the policy is gone.
-logged setsid -w "$@" &
+# No interruption reaches this job. dpkg would go on anyway, and start the servers once the policy is gone.
+(trap '' TERM HUP && logged setsid -w "$@") &
 installer=$!
 wait $installer || fail
