@@ -135,8 +135,9 @@ $(B)/unit-files: now = $(UNIT_SHARED)
 $(B)/compile-flags: now = $(strip $(CC) $(DEBUG_INFO) $(CPPFLAGS) $(CFLAGS))
 $(B)/link-flags: now = $(strip $(LDFLAGS) $(LDLIBS))
 $(B)/version $(B)/sources $(B)/ui-files $(B)/unit-files: FORCE
-# `sudo make install` loses the environment, and must install what was built.
-$(B)/compile-flags $(B)/link-flags: $(if $(filter-out install,$(or $(MAKECMDGOALS),all)),FORCE)
+# A command without any flags, such as `sudo make install`, keeps what was built with them.
+FLAGS_GIVEN := $(filter command environment,$(foreach v,CC CFLAGS CPPFLAGS LDFLAGS LDLIBS DEBUG_INFO,$(origin $(v))))
+$(B)/compile-flags $(B)/link-flags: $(if $(FLAGS_GIVEN),FORCE)
 $(addprefix $(B)/,version sources ui-files unit-files compile-flags link-flags):
 	@mkdir -p $(dir $@)
 	@now='$(subst ','\'',$(now))'; echo "$$now" | cmp -s - $@ || echo "$$now" >$@
@@ -172,7 +173,7 @@ $(GATE): agentd/tasks/gate/gate.c agentd/tasks/core/gate.h $(B)/compile-flags $(
 	@mkdir -p $(dir $@)
 	@$(if $(V),,echo "  LINK $@")
 	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu11 -Os $(WARNINGS) -fstack-protector-strong \
-	    $(filter-out -fsanitize% --coverage,$(CPPFLAGS) $(CFLAGS) $(LDFLAGS)) -fno-pie -no-pie -static -s -Wl,--gc-sections -o $@ $<
+	    $(filter-out -fsanitize% --coverage -l%,$(CPPFLAGS) $(CFLAGS) $(LDFLAGS)) -fno-pie -no-pie -static -s -Wl,--gc-sections -o $@ $<
 	@chmod 0755 $@ # Every user of a container runs it, whatever the umask of the build.
 
 # Which source a failing seed belongs to; rewritten only when it changes.

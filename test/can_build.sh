@@ -17,9 +17,5 @@ echo 'int main(void) { return 0; }' | "${@:3}" -fno-sanitize=all -static -x c -o
 [ -e /usr/share/zoneinfo/Europe/Berlin ] || missing+=(tzdata)
 [ ${#missing[@]} -gt 0 ] || exit 0
 echo "The build cannot find: ${missing[*]}" >&2
-if command -v dpkg >/dev/null; then
-    echo "Install them as root with 'make deps-check', and run this again." >&2
-else
-    echo "Install them with their headers, and run this again." >&2
-fi
+echo "Install them with their headers, and run this again." >&2
 exit 1

@@ -77,7 +77,7 @@ progress() {
     local count=0 next=10
     while read -r _; do
         count=$((count + 1))
-        [ -n "${UNIT_PROGRESS-}" ] && [ $SECONDS -ge $next ] || continue
+        [[ -n ${UNIT_PROGRESS-} && $SECONDS -ge $next ]] || continue
         echo "   ran $count of $(wc -l <"$work/queue") files of tests ($SECONDS s)" >&7
         next=$((SECONDS + 10))
     done

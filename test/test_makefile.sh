@@ -4,7 +4,7 @@
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 cp -r "$here"/../../{Makefile,agentd,common,ctl,deploy,managerd,proto,test} "$tree" && cd "$tree" || exit 1
-unset MAKEFLAGS CC CFLAGS CPPFLAGS LDFLAGS WERROR
+unset MAKEFLAGS CC CFLAGS CPPFLAGS LDFLAGS LDLIBS DEBUG_INFO WERROR
 object=build/release/obj/common/probe.o gate=build/release/skep-gate
 cat >common/probe.c <<'END'
 #include "common/mem.h"
@@ -31,10 +31,11 @@ check "a distribution's own level of _FORTIFY_SOURCE is no conflict" built_with 
 refuses "a warning stops the gate" unused built_with CFLAGS=-DWARN WERROR=1
 says "it does not stop a user" 'warning: .*unused' built_with CFLAGS=-DWARN
 says_not "the same flags build nothing again" ' CC ' make CFLAGS=-DWARN $object
+says_not "nor does a command without flags" ' CC ' make $object
 touch proto/specs.proto
 says "a change below the precompiled header builds again" ' CC ' make CFLAGS=-DWARN $object
 umask 077
-check "the static program builds with flags for dynamic ones" make -s CFLAGS=-fPIE LDFLAGS='-pie -Wl,--build-id=0x0123abcd' $gate
+check "the static program builds with flags for dynamic ones" make -s CFLAGS=-fPIE LDFLAGS='-pie -lsystemd -Wl,--build-id=0x0123abcd' $gate
 same "every user can run it" 755 "$(stat -c %a $gate)"
 says "it has got LDFLAGS" 0123abcd readelf -n $gate
 refuses "it is still static" 'not a dynamic' ldd $gate

@@ -5,7 +5,7 @@ CLUSTER_TOOLS := $(B)/http_load $(B)/wget $(B)/udp_echo
 $(B)/http_load: test/cluster/http_load.c $(call lib_of,common) | $(GEN_H)
 	@mkdir -p $(dir $@)
 	@$(if $(V),,echo "  CC $<")
-	$(Q)$(filter-out -fsanitize=% -fPIE -pie,$(COMPILE) $(LDFLAGS)) -static -O2 -o $@ $< $(call lib_of,common) -lpthread
+	$(Q)$(filter-out -fsanitize=% -fPIE -pie -l%,$(COMPILE) $(LDFLAGS)) -static -O2 -o $@ $< $(call lib_of,common) -lpthread
 
 $(B)/wget $(B)/udp_echo: $(B)/%: test/cluster/%.c
 	@mkdir -p $(dir $@)
