@@ -22,7 +22,7 @@ TEST(a_repair_logs_the_file_that_it_drops)
 
     SKIP_UNLESS(access("/usr/sbin/debugfs", X_OK) == 0, "it needs e2fsprogs");
     SKIP_UNLESS(unshare(CLONE_NEWNS) == 0 && mount("", "/", "", MS_REC | MS_PRIVATE, NULL) == 0,
-                "it needs root");
+                "it needs root, with the right to create namespaces");
     ck_assert_int_eq(mount("none", "/dev", "tmpfs", 0, NULL), 0);
     CLEANUP_CLOSE int null = creat("/dev/null", 0600);
     int rc = RUN(&w, &w.err, "sh", "-ec",

@@ -36,7 +36,7 @@ TEST_LOOP(only_containers_that_use_the_disk_are_killed, 0, ARRAY_LEN(cases))
     int status;
 
     SKIP_UNLESS(unshare(CLONE_NEWNS) == 0 && mount("", "/", "", MS_REC | MS_PRIVATE, NULL) == 0,
-                "it needs root");
+                "it needs root, with the right to create namespaces");
     ck_assert_ptr_nonnull(mkdtemp(folder));
     ck_assert_int_eq(mount("none", folder, "tmpfs", 0, NULL), 0);
     ck_assert_int_eq(stat(folder, &st), 0);
