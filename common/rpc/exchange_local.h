@@ -22,10 +22,11 @@
  *   Silent  an object whose keys are nodes of these tasks that do not answer this node's probes */
 #define EXCHANGE_SERVICE_PATH "/skep/services/"
 /* At this path, followed by "SERVICE_ID/PORT", an agent tests whether it reaches the service. PORT
- * is one on which the tasks listen, or 0. The answer is JSON: Results     for each destination:
- * Kind ("name", "address" or "port"), Address, Port, how many attempts were Tried and how many
- * Failed, and the first Error. With Tried 0, Error says why. Tests from inside a task have its
- * service in From, and the Network. Incomplete  whether a limit has left out networks or ports */
+ * is one on which the tasks listen, or 0. The answer is JSON:
+ *   Results     for each destination: Kind ("name", "address" or "port"), Address, Port, how many
+ *               attempts were Tried and how many Failed, and the first Error. With Tried 0, Error
+ *               says why. Tests from inside a task have its service in From, and the Network.
+ *   Incomplete  whether a limit has left out networks or ports */
 #define EXCHANGE_REACH_PATH "/skep/reach/"
 /* A POST to this path, followed by "SERVICE_ID/TASK_ID", starts early health checks whose pass
  * counts as a regular one. The answer is empty. */

@@ -27,12 +27,14 @@ enum {
 /* The steps towards a name's certificate. They are not stored, so a new leader begins at IDLE.
  *
  *   IDLE      -> CHECKING    an order is due, and the CA's limits allow it
- *   CHECKING  -> CHECKED     the check has passed, or has failed for so long that the CA is to
- * judge CHECKING  -> IDLE        the check has failed, or the settings have changed CHECKED   ->
- * RESERVING   there is room for an order, and its record is proposed CHECKED   -> IDLE        other
- * orders have used the CA's limit up RESERVING -> RESERVED    the record is stored, so the order
- * counts even if this leader fails RESERVING -> IDLE        the proposal was refused RESERVED  ->
- * ORDERING    the order's job starts ORDERING  -> IDLE        the job has ended
+ *   CHECKING  -> CHECKED     the check has passed, or has failed so long that the CA is to judge
+ *   CHECKING  -> IDLE        the check has failed, or the settings have changed
+ *   CHECKED   -> RESERVING   there is room for an order, and its record is proposed
+ *   CHECKED   -> IDLE        other orders have used the CA's limit up
+ *   RESERVING -> RESERVED    the record is stored, so the order counts even if this leader fails
+ *   RESERVING -> IDLE        the proposal was refused
+ *   RESERVED  -> ORDERING    the order's job starts
+ *   ORDERING  -> IDLE        the job has ended
  *
  * A name without a running job also returns to IDLE when its route goes or the settings change. */
 enum step { IDLE, CHECKING, CHECKED, RESERVING, RESERVED, ORDERING };
