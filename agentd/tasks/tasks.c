@@ -164,10 +164,10 @@ static const char *mirror_wait(const struct tasks *t, const struct task_entry *e
 /* A restart would not help a program whose writes wait, and could harm its data. */
 static void note_mirrors(const struct tasks *t, struct task_entry *en, uint64_t now_ms)
 {
-    bool waited = en->task.mirror_wait != NULL;
+    bool waited = en->mirror_wait != NULL;
 
-    en->task.mirror_wait = mirror_wait(t, en);
-    if ((waited || en->task.mirror_wait != NULL) && en->task.has_run)
+    en->mirror_wait = mirror_wait(t, en);
+    if ((waited || en->mirror_wait != NULL) && en->task.has_run)
         en->spared_until_ms = now_ms + THAWED_SPARE_MS;
 }
 
@@ -191,7 +191,11 @@ static void step(struct tasks *t, struct task_entry *en, struct task_event ev,
         }
         ev.facts = &facts;
     }
-    task_step(task, &ev, ret_fx);
+    const struct task_inputs in = task_table_inputs(t->o.table, en, !link_is_live(t->o.link),
+                                                    task_asks_for_requests(task, ev.now_ms) &&
+                                                        requests_are_open(t->o.networks, en));
+
+    task_step(task, &in, &ev, ret_fx);
     if (is_stopping(task) != was_stopping)
         pauses_set_stopping(t->o.pauses, c->id, !was_stopping);
     task->health.frozen = pauses_is_stuck(t->o.pauses, c->id);
@@ -208,10 +212,7 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     bool was_leaving = task_entry_is_leaving(en);
     char quotable[PLAIN_QUOTABLE_MAX], error[TASK_ERROR_BYTES_MAX];
 
-    task_table_before_step(t->o.table, en, !link_is_live(t->o.link));
     fence_track(t->o.fence, en);
-    if (task_asks_for_requests(&en->task, ev->now_ms))
-        en->task.has_requests = requests_are_open(t->o.networks, en);
     step(t, en, *ev, &fx);
     note_start(t, en);
     fence_track(t->o.fence, en);
@@ -268,8 +269,7 @@ void tasks_follow_mirrors(struct tasks *t)
     const struct task_table *table = t->o.table;
 
     for (size_t i = table->count; i-- > 0;) /* as tasks_feed_all() goes through them */
-        if (i < table->count &&
-            table->entries[i]->task.mirror_wait != mirror_wait(t, table->entries[i]))
+        if (i < table->count && table->entries[i]->mirror_wait != mirror_wait(t, table->entries[i]))
             feed_type(t, table->entries[i], TASK_EV_TIMER);
 }
 
@@ -280,7 +280,7 @@ void tasks_let_go(struct tasks *t, const char *mirror_id)
 
         if (en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
             volume_mirror_is_named(en->assignment, mirror_id))
-            en->task.mirror_lost = true;
+            en->mirror_lost = true;
     }
     tasks_feed_all(t, TASK_EV_TIMER);
 }

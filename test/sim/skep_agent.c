@@ -73,9 +73,11 @@ void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct t
     bool was_leaving = task_entry_is_leaving(en);
 
     ev.now_ms = now_ms(a);
-    task_table_before_step(&a->table, en, !session_has_leader(&a->session, now_ms(a)));
     skep_lease_track(a, en);
-    task_step(&en->task, &ev, &fx);
+    const struct task_inputs in =
+        task_table_inputs(&a->table, en, !session_has_leader(&a->session, now_ms(a)), false);
+
+    task_step(&en->task, &in, &ev, &fx);
     skep_lease_track(a, en);
     if (was_leaving && !task_entry_is_leaving(en))
         arm(a, now_ms(a));

@@ -74,7 +74,7 @@ static void note_container(struct leases *ls, struct lease *l, const struct cont
 
 void leases_track(struct leases *ls, struct task_entry *en, uint64_t now_ms)
 {
-    struct task *t = &en->task;
+    const struct task *t = &en->task;
     struct task_lease_terms terms =
         task_lease_terms(en->assignment != NULL ? en->assignment->spec : NULL);
 
@@ -103,9 +103,9 @@ void leases_track(struct leases *ls, struct task_entry *en, uint64_t now_ms)
         l->stage = LEASE_HELD;
         ls->changed = true;
     }
-    t->lease = is_expired(l, now_ms) ? TASK_LEASE_EXPIRED
-               : l->renewed_ms == 0  ? TASK_LEASE_AWAITED
-                                     : TASK_LEASE_HELD;
+    en->lease = is_expired(l, now_ms) ? TASK_LEASE_EXPIRED
+                : l->renewed_ms == 0  ? TASK_LEASE_AWAITED
+                                      : TASK_LEASE_HELD;
 }
 
 /* ---- renewal ---- */

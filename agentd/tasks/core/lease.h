@@ -34,7 +34,7 @@ struct leases { /* zero-initialise */
 
 void leases_deinit(struct leases *ls);
 
-/* Adds, updates or drops en's lease, and tells en's machine about it. Call it before and after
+/* Adds, updates or drops en's lease, and notes its state in en. Call it before and after
  * every step of the machine. */
 void leases_track(struct leases *ls, struct task_entry *en, uint64_t now_ms);
 

@@ -239,37 +239,37 @@ Skep__Reason task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES
     return t->evicted && task_is_terminal(t->state) ? REASON(EVICTED) : t->reason;
 }
 
-static enum task_op op_stop(const struct task *t)
+static enum task_op op_stop(const struct task *t, const struct task_inputs *in)
 {
-    return t->stop_failed || t->mirror_lost || waits_at_gate(t) ? TASK_OP_KILL : TASK_OP_STOP;
+    return t->stop_failed || in->mirror_lost || waits_at_gate(t) ? TASK_OP_KILL : TASK_OP_STOP;
 }
 
 /* ---- what to do next: one function per stage ---- */
 
-static enum task_op next_when_unassigned(const struct task *t)
+static enum task_op next_when_unassigned(const struct task *t, const struct task_inputs *in)
 {
     if (t->removed)
         return TASK_OP_NONE;
     if (t->container.phase == CONTAINER_UNKNOWN)
         return TASK_OP_INSPECT;
-    return t->container.phase == CONTAINER_RUNNING ? op_stop(t) : TASK_OP_REMOVE;
+    return t->container.phase == CONTAINER_RUNNING ? op_stop(t, in) : TASK_OP_REMOVE;
 }
 
 /* Desired SHUTDOWN, an expired lease, or terminal while the engine has it running (a start that
  * answered too late, or a task that the managers gave up while this node was away). */
-static enum task_op next_when_unwanted(struct task *t)
+static enum task_op next_when_unwanted(struct task *t, const struct task_inputs *in)
 {
     if (t->container.phase == CONTAINER_UNKNOWN)
         return TASK_OP_INSPECT;
     if (t->container.phase == CONTAINER_RUNNING)
-        return op_stop(t);
+        return op_stop(t, in);
     if (task_is_terminal(t->state))
         return TASK_OP_NONE;
     if (t->desired < SKEP__TASK_STATE__TASK_SHUTDOWN) {
         t->evicted = true;
         fail(t, REASON(EVICTED),
-             t->mirror_lost ? "its mirror is no longer active on this host"
-             : t->host_stops
+             in->mirror_lost ? "its mirror is no longer active on this host"
+             : in->host_stops
                  ? "the host was shut down"
                  : "stopped by --stop-after-disconnect: the node had no contact with the managers");
     } else {
@@ -279,13 +279,13 @@ static enum task_op next_when_unwanted(struct task *t)
     return TASK_OP_NONE;
 }
 
-static bool creates_later(const struct task *t)
+static bool creates_later(const struct task *t, const struct task_inputs *in)
 {
-    return t->desired < SKEP__TASK_STATE__TASK_RUNNING ? t->create_late || t->mirror_wait != NULL
-                                                       : t->inherits && t->place_taken;
+    return t->desired < SKEP__TASK_STATE__TASK_RUNNING ? t->create_late || in->mirror_wait != NULL
+                                                       : t->inherits && in->place_taken;
 }
 
-static enum task_op next_before_ready(struct task *t)
+static enum task_op next_before_ready(struct task *t, const struct task_inputs *in)
 {
     if (t->state < SKEP__TASK_STATE__TASK_PREPARING)
         move_to(t, SKEP__TASK_STATE__TASK_PREPARING);
@@ -293,7 +293,7 @@ static enum task_op next_before_ready(struct task *t)
     case CONTAINER_UNKNOWN:
         return TASK_OP_INSPECT;
     case CONTAINER_ABSENT:
-        if (t->pulled && creates_later(t))
+        if (t->pulled && creates_later(t, in))
             break;
         return t->pulled ? TASK_OP_CREATE : TASK_OP_PULL;
     case CONTAINER_CREATED:
@@ -305,14 +305,14 @@ static enum task_op next_before_ready(struct task *t)
     }
     t->error[0] = '\0';
     /* A prune may remove the image while the task waits, unless a container holds it. */
-    t->pulled = t->pulled && (t->inherits || t->mirror_wait != NULL);
+    t->pulled = t->pulled && (t->inherits || in->mirror_wait != NULL);
     move_to(t, SKEP__TASK_STATE__TASK_READY);
     return TASK_OP_NONE;
 }
 
 /* A task that was never started gets its container anew: `docker system prune` removes those of
  * waiting tasks. */
-static enum task_op next_when_absent(struct task *t)
+static enum task_op next_when_absent(struct task *t, const struct task_inputs *in)
 {
     if (t->state > SKEP__TASK_STATE__TASK_READY) {
         t->evicted = true;
@@ -320,21 +320,21 @@ static enum task_op next_when_absent(struct task *t)
         return TASK_OP_NONE;
     }
     t->container.id[0] = '\0';
-    if (creates_later(t))
+    if (creates_later(t, in))
         return TASK_OP_NONE;
     return t->pulled ? TASK_OP_CREATE : TASK_OP_PULL;
 }
 
-static enum task_op next_when_created(struct task *t)
+static enum task_op next_when_created(struct task *t, const struct task_inputs *in)
 {
     if (t->state == SKEP__TASK_STATE__TASK_RUNNING) {
         fail(t, REASON(START_FAILED), "container is not running although it was started");
         return TASK_OP_NONE;
     }
-    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING || t->place_taken ||
-        t->lease == TASK_LEASE_AWAITED)
+    if (t->desired < SKEP__TASK_STATE__TASK_RUNNING || in->place_taken ||
+        in->lease == TASK_LEASE_AWAITED)
         return TASK_OP_NONE;
-    if (t->state == SKEP__TASK_STATE__TASK_READY && t->mirror_wait == NULL)
+    if (t->state == SKEP__TASK_STATE__TASK_READY && in->mirror_wait == NULL)
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
     return TASK_OP_START;
 }
@@ -365,7 +365,7 @@ static void note_health(struct task *t)
     task_health_weigh(&t->health, c, t->state);
 }
 
-static enum task_op next_when_running(struct task *t)
+static enum task_op next_when_running(struct task *t, const struct task_inputs *in)
 {
     if (t->state < SKEP__TASK_STATE__TASK_STARTING)
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
@@ -373,7 +373,7 @@ static enum task_op next_when_running(struct task *t)
         return t->desired >= SKEP__TASK_STATE__TASK_RUNNING ? TASK_OP_ATTACH : TASK_OP_NONE;
     if (t->unhealthy || (t->container.health == HEALTH_UNHEALTHY && stops_if_unhealthy(t))) {
         t->unhealthy = true;
-        return op_stop(t);
+        return op_stop(t, in);
     }
     if (t->state == SKEP__TASK_STATE__TASK_STARTING && t->reason == REASON(RETRYING))
         t->error[0] = '\0'; /* the start has succeeded, but its health check may take long */
@@ -393,17 +393,17 @@ static enum task_op next_when_running(struct task *t)
 }
 
 /* READY to RUNNING: the container exists, or did. */
-static enum task_op next_with_container(struct task *t)
+static enum task_op next_with_container(struct task *t, const struct task_inputs *in)
 {
     switch (t->container.phase) {
     case CONTAINER_UNKNOWN:
         return TASK_OP_INSPECT;
     case CONTAINER_ABSENT:
-        return next_when_absent(t);
+        return next_when_absent(t, in);
     case CONTAINER_CREATED:
-        return next_when_created(t);
+        return next_when_created(t, in);
     case CONTAINER_RUNNING:
-        return next_when_running(t);
+        return next_when_running(t, in);
     case CONTAINER_EXITED:
     case CONTAINER_REMOVING:
     default:
@@ -415,30 +415,30 @@ static enum task_op next_with_container(struct task *t)
 }
 
 /* Holds back what would need the task's mirror. That is no failure, and has no back-off. */
-static enum task_op await_mirror(struct task *t, enum task_op op)
+static enum task_op await_mirror(struct task *t, const struct task_inputs *in, enum task_op op)
 {
-    bool waits = t->mirror_wait != NULL && (op == TASK_OP_CREATE || op == TASK_OP_START);
+    bool waits = in->mirror_wait != NULL && (op == TASK_OP_CREATE || op == TASK_OP_START);
 
     if (waits || (t->awaits_mirror && t->reason == REASON(RETRYING)))
-        set_error(t, REASON(RETRYING), waits ? t->mirror_wait : "");
+        set_error(t, REASON(RETRYING), waits ? in->mirror_wait : "");
     t->awaits_mirror = waits;
     return waits ? TASK_OP_NONE : op;
 }
 
-static enum task_op task_next_op(struct task *t)
+static enum task_op task_next_op(struct task *t, const struct task_inputs *in)
 {
     enum task_op op = TASK_OP_NONE;
 
     if (t->unassigned)
-        return next_when_unassigned(t);
+        return next_when_unassigned(t, in);
     if (task_is_terminal(t->state) || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        t->lease == TASK_LEASE_EXPIRED || t->host_stops || t->mirror_lost)
-        return next_when_unwanted(t);
+        in->lease == TASK_LEASE_EXPIRED || in->host_stops || in->mirror_lost)
+        return next_when_unwanted(t, in);
     if (t->state < SKEP__TASK_STATE__TASK_READY)
-        op = next_before_ready(t);
+        op = next_before_ready(t, in);
     if (op == TASK_OP_NONE && t->state >= SKEP__TASK_STATE__TASK_READY)
-        op = next_with_container(t);
-    return await_mirror(t, op);
+        op = next_with_container(t, in);
+    return await_mirror(t, in, op);
 }
 
 bool task_asks_for_requests(const struct task *t, uint64_t now_ms)
@@ -450,19 +450,20 @@ bool task_asks_for_requests(const struct task *t, uint64_t now_ms)
  * any more, but the latest ones may still be in their handshake, and a server that closes its
  * listening socket resets those. DEVIATION: Swarm waits 2 s, which includes the time for its
  * gossip. A routed task also finishes the proxies' requests, because many servers exit at once. */
-static enum task_op linger(struct task *t, enum task_op op, uint64_t now_ms)
+static enum task_op linger(struct task *t, const struct task_inputs *in, enum task_op op,
+                           uint64_t now_ms)
 {
     bool served =
         t->state == SKEP__TASK_STATE__TASK_RUNNING || (t->request_wait_ms > 0 && is_last_resort(t));
 
     if (op != TASK_OP_STOP || !t->networks || !served || (t->unhealthy && !is_withdrawn(t)) ||
-        t->lease == TASK_LEASE_EXPIRED)
+        in->lease == TASK_LEASE_EXPIRED)
         return op;
     if (t->stop_at_ms == 0) {
         t->stop_at_ms = now_ms + TASK_LINGER_MS;
         t->requests_until_ms = t->stop_at_ms + t->request_wait_ms;
     }
-    if (task_asks_for_requests(t, now_ms) && t->has_requests)
+    if (task_asks_for_requests(t, now_ms) && in->has_requests)
         t->stop_at_ms = MIN(now_ms + TASK_REQUESTS_MS, t->requests_until_ms);
     if (now_ms >= t->stop_at_ms) {
         t->requests_until_ms = 0;
@@ -482,16 +483,16 @@ static struct restart_end end_of(const struct task *t)
 }
 
 /* Returns when the task starts if there is no leader then; 0: it does not. */
-static uint64_t own_start_ms(const struct task *t)
+static uint64_t own_start_ms(const struct task *t, const struct task_inputs *in)
 {
     const struct restart_end end = end_of(t);
 
     /* The managers may have heard that a task with a lease ended, and started its successor. */
     if (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN ||
-        t->lease != TASK_LEASE_NONE || t->host_stops || t->mirror_lost)
+        in->lease != TASK_LEASE_NONE || in->host_stops || in->mirror_lost)
         return 0;
     if (t->desired < SKEP__TASK_STATE__TASK_RUNNING)
-        return t->waits_for_delay && t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms != 0
+        return in->waits_for_delay && t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms != 0
                    ? t->ready_ms + MAX(t->restart.delay_ms, (uint64_t)RESTART_DELAY_MS_MIN)
                    : 0;
     bool ended = t->ended_ms != 0 && (end.failed || t->state == SKEP__TASK_STATE__TASK_COMPLETE);
@@ -505,12 +506,12 @@ static uint64_t own_start_ms(const struct task *t)
 
 /* Does what the leader would have done by now: ends the restart delay of a held-back task, or
  * restarts one that ended. */
-static void start_without_leader(struct task *t, uint64_t now_ms)
+static void start_without_leader(struct task *t, const struct task_inputs *in, uint64_t now_ms)
 {
     const struct restart_end end = end_of(t);
-    uint64_t at_ms = own_start_ms(t);
+    uint64_t at_ms = own_start_ms(t, in);
 
-    if (!t->leaderless || at_ms == 0 || now_ms < at_ms)
+    if (!in->leaderless || at_ms == 0 || now_ms < at_ms)
         return;
     if (t->state == SKEP__TASK_STATE__TASK_READY) {
         t->desired = SKEP__TASK_STATE__TASK_RUNNING;
@@ -529,17 +530,18 @@ static void start_without_leader(struct task *t, uint64_t now_ms)
 }
 
 /* Notes when the task became ready or ended, and asks for a timer if it may start by itself. */
-static void plan_own_start(struct task *t, Skep__TaskState before, uint64_t now_ms)
+static void plan_own_start(struct task *t, const struct task_inputs *in, Skep__TaskState before,
+                           uint64_t now_ms)
 {
     if (t->state == SKEP__TASK_STATE__TASK_READY && t->ready_ms == 0)
         t->ready_ms = now_ms;
     if (task_is_terminal(t->state) && !task_is_terminal(before))
         t->ended_ms = now_ms;
-    uint64_t at_ms = own_start_ms(t);
+    uint64_t at_ms = own_start_ms(t, in);
 
     if (at_ms == 0 || t->op != TASK_OP_NONE || t->retry_at_ms != 0)
         return;
-    t->restart_planned = true;
+    t->wait = TASK_WAIT_OWN_START;
     t->retry_at_ms = at_ms > now_ms ? at_ms : now_ms + TASK_LEADER_MS;
 }
 
@@ -577,7 +579,7 @@ static void take_facts(struct task *t, const struct container_facts *facts)
 static void retry_later(struct task *t, const struct task_event *ev, enum task_op op)
 {
     t->retry_at_ms = ev->now_ms + backoff_ms(t->retries++, TASK_RETRY_MS_MIN, TASK_RETRY_MS_MAX);
-    t->for_networks = ev->for_networks;
+    t->wait = ev->for_networks ? TASK_WAIT_NETWORKS : TASK_WAIT_TIME;
     if (op != TASK_OP_PULL && op != TASK_OP_ATTACH)
         t->container.phase = CONTAINER_UNKNOWN; /* the operation may have taken effect */
     if ((op == TASK_OP_STOP || op == TASK_OP_KILL) && ev->facts != NULL)
@@ -666,10 +668,10 @@ static void on_done(struct task *t, const struct task_event *ev)
     t->stale = false;
 }
 
-static bool superseded(const struct task *t)
+static bool superseded(const struct task *t, const struct task_inputs *in)
 {
     return (t->op == TASK_OP_PULL || (t->op == TASK_OP_ATTACH && !t->attached)) &&
-           (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN || t->host_stops);
+           (t->unassigned || t->desired >= SKEP__TASK_STATE__TASK_SHUTDOWN || in->host_stops);
 }
 
 static void on_event(struct task *t, const struct task_event *ev)
@@ -703,7 +705,7 @@ static void on_event(struct task *t, const struct task_event *ev)
         task_health_pass(&t->health, &t->container, ev->wall_ns);
         break;
     case TASK_EV_NETWORKS:
-        if (t->for_networks)
+        if (t->wait == TASK_WAIT_NETWORKS)
             t->retry_at_ms = 0;
         break;
     case TASK_EV_HINT:
@@ -711,7 +713,7 @@ static void on_event(struct task *t, const struct task_event *ev)
             t->stale = true;
         else if (t->container.phase != CONTAINER_ABSENT)
             t->container.phase = CONTAINER_UNKNOWN;
-        if (t->for_networks || t->restart_planned) /* the container may have ended or gone */
+        if (t->wait != TASK_WAIT_TIME) /* the container may have ended or gone */
             t->retry_at_ms = 0;
         break;
     case TASK_EV_HOST_STOPS:
@@ -753,7 +755,8 @@ static bool follow_process(struct task *t)
            t->state == SKEP__TASK_STATE__TASK_RUNNING;
 }
 
-void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx)
+void task_step(struct task *t, const struct task_inputs *in, const struct task_event *ev,
+               struct task_effects *ret_fx)
 {
     struct task_effects fx = { .op = TASK_OP_NONE };
     Skep__TaskState before = t->state;
@@ -767,17 +770,17 @@ void task_step(struct task *t, const struct task_event *ev, struct task_effects 
 
     on_event(t, ev);
     news |= follow_process(t);
-    if (superseded(t)) {
+    if (superseded(t, in)) {
         fx.cancel = true;
         t->op = TASK_OP_NONE;
     }
     if (t->op == TASK_OP_NONE && ev->now_ms >= t->retry_at_ms) {
         t->retry_at_ms = 0;
-        t->for_networks = t->restart_planned = false;
-        start_without_leader(t, ev->now_ms);
-        t->op = fx.op = linger(t, task_next_op(t), ev->now_ms);
+        t->wait = TASK_WAIT_TIME;
+        start_without_leader(t, in, ev->now_ms);
+        t->op = fx.op = linger(t, in, task_next_op(t, in), ev->now_ms);
     }
-    plan_own_start(t, before, ev->now_ms);
+    plan_own_start(t, in, before, ev->now_ms);
     fx.gone = t->unassigned && t->removed;
     news = news || was_unready != task_is_unready(t) || was_last_resort != is_last_resort(t) ||
            was_withdrawn != is_withdrawn(t);

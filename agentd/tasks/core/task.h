@@ -1,5 +1,5 @@
 /* Runs the state machine of one task (swarmkit agent/exec/controller.go Do, design/task_model.md):
- * one operation at a time, states only move forward, and all input comes with the event.
+ * one operation at a time, states only move forward, and all input is an argument of the step.
  *
  *   ASSIGNED -> ACCEPTED -> PREPARING --pull, create--> READY --desired RUNNING--> STARTING
  *   STARTING --start, attach, healthy, ready--> RUNNING --exit--> COMPLETE | FAILED
@@ -57,6 +57,7 @@ enum task_op {
 const char *task_op_str(enum task_op op);
 
 enum task_result { TASK_RESULT_OK, TASK_RESULT_RETRY, TASK_RESULT_FATAL };
+enum task_wait { TASK_WAIT_TIME, TASK_WAIT_NETWORKS, TASK_WAIT_OWN_START };
 
 /* The state of a task's lease (lease.h). */
 enum task_lease {
@@ -96,6 +97,18 @@ struct task_event {
     struct listening_look look;          /* CHECKED, without a readiness check */
 };
 
+/* The surroundings of a task at one step; task_table_inputs() collects them. */
+struct task_inputs {
+    enum task_lease lease;
+    const char *mirror_wait; /* why its mirror cannot be used now, or NULL */
+    bool mirror_lost;        /* its mirror has left this host, so it is killed */
+    bool place_taken;        /* task_table_place_taken() */
+    bool leaderless;         /* the agent has no session */
+    bool host_stops;         /* as in its table */
+    bool waits_for_delay;    /* as in its assignment */
+    bool has_requests;       /* of a proxy; read only if task_asks_for_requests() */
+};
+
 struct task_effects {
     enum task_op op; /* run this now; NONE: nothing new */
     bool cancel;     /* the operation in flight is superseded: drop it first */
@@ -111,30 +124,21 @@ struct task {
     struct container_facts container;
     enum task_op op;            /* in flight */
     uint64_t retry_at_ms;       /* no operation before; 0 = none. The shell sends TIMER then */
+    enum task_wait wait;        /* what retry_at_ms waits for */
     uint64_t stop_at_ms;        /* no stop signal before; 0 = no stop was due yet */
     uint64_t request_wait_ms;   /* service_request_wait_ns() */
     uint64_t requests_until_ms; /* the stop signal waits for requests until then; 0 = it does not */
-    bool has_requests;          /* set by the owner before a step, if task_asks_for_requests() */
     uint32_t retries;           /* of the present step */
     bool pulled;                /* the image is there */
     bool engine_asked;          /* to create the container */
     bool networks;              /* it has overlay networks; set by the owner after task_init() */
     bool attached;              /* the gate was opened, now or before this agent's start */
-    bool for_networks;          /* retry_at_ms waits for networks */
     bool cut_short;             /* it was not started since the host booted; set as `networks` */
-    bool place_taken;           /* task_table_place_taken(), set by the owner before every step */
-    bool leaderless;            /* the agent has no session; set like place_taken */
-    bool host_stops;            /* as in its table; set like place_taken */
-    bool waits_for_delay;       /* as in its assignment; set like place_taken */
-    const char *mirror_wait;    /* why its mirror cannot be used now, or NULL; a static text, and
-                                 * set like place_taken */
-    bool mirror_lost;     /* its mirror has left this host, so it is killed; set by the owner */
-    bool create_late;     /* the container needs resources that its predecessor may still have */
-    bool awaits_mirror;   /* its error is mirror_wait */
-    bool engine_lost;     /* the engine went away, and the container was not seen running since */
-    bool evicted;         /* it was ended from outside */
-    bool restarting;      /* the container that ended is to be started again */
-    bool restart_planned; /* retry_at_ms waits for a start without a leader */
+    bool create_late;   /* the container needs resources that its predecessor may still have */
+    bool awaits_mirror; /* its error is mirror_wait */
+    bool engine_lost;   /* the engine went away, and the container was not seen running since */
+    bool evicted;       /* it was ended from outside */
+    bool restarting;    /* the container that ended is to be started again */
     struct restart restart;
     struct readiness readiness;
     struct listening listening;
@@ -142,7 +146,6 @@ struct task {
     bool inherits;         /* CREATE takes over its predecessor's container, if it can */
     uint64_t former_start; /* that container's start_stamp before this task; 0 = none */
     int64_t inherited_at_ns;
-    enum task_lease lease;       /* set by leases_track() before every step */
     uint64_t ready_ms, ended_ms; /* when this machine became READY, and terminal; 0 = not yet */
     bool has_run;                /* it has been RUNNING */
     bool unassigned;
@@ -165,7 +168,8 @@ void task_deinit(struct task *t);
  * start_stamp changes. */
 void task_inherit(struct task *t, uint64_t start_stamp, int64_t wall_ns);
 
-void task_step(struct task *t, const struct task_event *ev, struct task_effects *ret_fx);
+void task_step(struct task *t, const struct task_inputs *in, const struct task_event *ev,
+               struct task_effects *ret_fx);
 
 /* Tells whether the next step needs to know if a proxy has a request on the task. */
 bool task_asks_for_requests(const struct task *t, uint64_t now_ms);

@@ -265,12 +265,19 @@ bool task_table_place_taken(const struct task_table *r, const struct task_entry 
     return o != NULL || orphan_at(r, en->assignment);
 }
 
-void task_table_before_step(const struct task_table *r, struct task_entry *en, bool leaderless)
+struct task_inputs task_table_inputs(const struct task_table *r, const struct task_entry *en,
+                                     bool leaderless, bool has_requests)
 {
-    en->task.place_taken = task_table_place_taken(r, en);
-    en->task.leaderless = leaderless;
-    en->task.host_stops = r->host_stops;
-    en->task.waits_for_delay = en->assignment != NULL && en->assignment->waits_for_delay;
+    return (struct task_inputs){
+        .lease = en->lease,
+        .mirror_wait = en->mirror_wait,
+        .mirror_lost = en->mirror_lost,
+        .place_taken = task_table_place_taken(r, en),
+        .leaderless = leaderless,
+        .host_stops = r->host_stops,
+        .waits_for_delay = en->assignment != NULL && en->assignment->waits_for_delay,
+        .has_requests = has_requests,
+    };
 }
 
 /* ---- secrets and configs: few, so plain arrays ---- */
@@ -433,6 +440,8 @@ static void apply_task(struct task_table *r, const Skep__TaskAssignment *a, stru
         return; /* too many, or its container is being removed: the next complete set repeats it */
     entry_assign(r, en, (Skep__TaskAssignment *)message_clone(&a->base));
     en->generation = r->generation;
+    if (added)
+        en->lease = TASK_LEASE_NONE; /* the assignment's terms replace a saved lease's */
     if (!added && r->completing) {
         bool known = status_known(en, a->task->status);
 

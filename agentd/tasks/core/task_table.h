@@ -33,6 +33,9 @@ struct task_entry {
     Skep__TaskAssignment *assignment; /* owned block; NULL: a container without a task */
     char *container_name;             /* name of a container without a task; owned */
     struct task task;
+    enum task_lease lease;   /* as leases_track() has last found it */
+    const char *mirror_wait; /* as in the inputs of the last step; a static text */
+    bool mirror_lost;        /* stays set if the mirror returns */
     struct fault_watch fault_watch;
     int64_t status_at_ns;      /* wall clock of the last change of status */
     uint64_t generation;       /* of the complete set that last named it */
@@ -91,8 +94,9 @@ void task_table_remove(struct task_table *r, struct task_entry *en); /* and free
  * wanted tasks is not known yet. Checks only when the next step of en's machine could be a
  * start. */
 bool task_table_place_taken(const struct task_table *r, const struct task_entry *en);
-/* Tells en's machine what it has to know of its surroundings; call it before every step. */
-void task_table_before_step(const struct task_table *r, struct task_entry *en, bool leaderless);
+/* Returns what the next step of en's machine has to know of its surroundings. */
+struct task_inputs task_table_inputs(const struct task_table *r, const struct task_entry *en,
+                                     bool leaderless, bool has_requests);
 /* Returns whether en's container may still run although its task is no longer wanted. */
 bool task_entry_is_leaving(const struct task_entry *en);
 /* Tells whether `heir` may take over the stopped container of en. */

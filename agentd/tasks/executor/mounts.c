@@ -354,7 +354,7 @@ static void check_overdue(void *ctx, uint64_t now_ms)
     j->check->next = j->ex->hung;
     j->ex->hung = j->check;
     j->check = NULL;
-    if (on_mirror || j->entry->task.mirror_wait != NULL) /* it is frozen, or has much to write */
+    if (on_mirror || j->entry->mirror_wait != NULL) /* it is frozen, or has much to write */
         job_end(j, TASK_RESULT_RETRY, "its mirror does not answer yet");
     else
         job_end(j, TASK_RESULT_FATAL, "a mount's host path does not answer");

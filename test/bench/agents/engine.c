@@ -113,8 +113,9 @@ static void feed(struct agent *a, struct task_entry *en, const struct task_event
 
     for (;;) {
         ev.now_ms = now_ms;
-        en->task.place_taken = task_table_place_taken(&a->table, en);
-        task_step(&en->task, &ev, &fx);
+        const struct task_inputs in = task_table_inputs(&a->table, en, false, false);
+
+        task_step(&en->task, &in, &ev, &fx);
         if (fx.report)
             task_entry_touch(en, clock_wall_ns());
         reports = reports || fx.report;

@@ -23,6 +23,7 @@ static const struct container_facts exited = { .phase = CONTAINER_EXITED,
 static struct arena arena;
 static struct task_table table;
 static struct task_entry *en;
+static struct task_inputs inputs;
 static struct task *t;
 static uint64_t now_ms;
 
@@ -37,7 +38,7 @@ static struct task_effects feed(struct task_event ev)
     struct task_effects fx;
 
     ev.now_ms = now_ms;
-    task_step(t, &ev, &fx);
+    task_step(t, &inputs, &ev, &fx);
     return fx;
 }
 
@@ -90,6 +91,7 @@ static void adopt(Skep__TaskStatus *known, const struct container_facts *facts)
 {
     task_table_deinit(&table);
     assign(known);
+    inputs = (struct task_inputs){ 0 };
     task_init(t, known, CONTAINER_UNKNOWN, "c1");
     task_configure(t, en->assignment);
     (void)feed((struct task_event){ .type = TASK_EV_DESIRED, .desired = STATE(RUNNING) });
@@ -209,7 +211,7 @@ TEST(a_new_process_must_pass_a_check)
     ck_assert(result(NULL));
 
     (void)find(&exited);
-    t->leaderless = true;
+    inputs.leaderless = true;
     now_ms += 60000;
     ck_assert_int_eq(feed((struct task_event){ .type = TASK_EV_TIMER }).op, TASK_OP_START);
     (void)done(&running);

@@ -17,6 +17,7 @@ static const struct container_facts exited1 = { .phase = CONTAINER_EXITED,
 static const struct container_facts absent = { .phase = CONTAINER_ABSENT };
 
 static struct task t;
+static struct task_inputs inputs;
 static Skep__TaskStatus reported; /* the flags of the last report */
 static uint64_t now_ms;
 static const char *former_container = "";
@@ -26,7 +27,7 @@ static enum task_op feed(struct task_event ev)
     struct task_effects fx;
 
     ev.now_ms = now_ms;
-    task_step(&t, &ev, &fx);
+    task_step(&t, &inputs, &ev, &fx);
     if (fx.report)
         task_reported_flags(&t, &reported);
     return fx.op;
@@ -72,6 +73,7 @@ static enum task_op pull(const char *settings, uint64_t restarts)
     assignment.spec = spec_service(&a, "web", "task.restart.delay=5s");
     spec_set_all(&assignment.spec->base, &a, settings);
     now_ms = 1000;
+    inputs = (struct task_inputs){ 0 };
     task_init(&t, NULL, CONTAINER_ABSENT, "");
     task_configure(&t, &assignment);
     ck_assert_int_eq(desire(STATE(READY)), TASK_OP_PULL);
@@ -152,7 +154,7 @@ TEST_LOOP(without_a_leader_the_agent_follows_the_policy, 0, ARRAY_LEN(policies))
     uint32_t count = 0;
 
     run(policies[_i].settings, policies[_i].used_before);
-    t.leaderless = true;
+    inputs.leaderless = true;
     for (; count < 5; count++) {
         ck_assert_int_eq(find(policies[_i].end), TASK_OP_NONE);
         ck_assert_int_eq(after(4999), TASK_OP_NONE);
@@ -173,14 +175,14 @@ TEST_LOOP(a_restart_is_the_leaders_while_there_is_one, 0, 2)
     ck_assert_int_eq(after(9000), TASK_OP_NONE);
     if (_i == 1)
         (void)desire(STATE(SHUTDOWN));
-    t.leaderless = true;
+    inputs.leaderless = true;
     ck_assert_int_eq(after(TASK_LEADER_MS), _i == 1 ? TASK_OP_NONE : TASK_OP_START);
 }
 
 TEST(a_restart_whose_answer_is_lost_is_not_repeated)
 {
     run("task.restart.max_attempts=1", 0);
-    t.leaderless = true;
+    inputs.leaderless = true;
     (void)find(&exited1);
     ck_assert_int_eq(after(5000), TASK_OP_START);
     (void)feed((struct task_event){ .type = TASK_EV_DONE, .result = TASK_RESULT_RETRY });
@@ -192,7 +194,7 @@ TEST(a_restart_whose_answer_is_lost_is_not_repeated)
 TEST(a_restarted_container_gets_its_networks_again)
 {
     run("", 0);
-    t.networks = t.attached = t.leaderless = true;
+    t.networks = t.attached = inputs.leaderless = true;
     (void)find(&exited1);
     ck_assert_int_eq(after(5000), TASK_OP_START);
     ck_assert_int_eq(done(&running), TASK_OP_ATTACH);
@@ -202,8 +204,8 @@ TEST(a_restarted_container_gets_its_networks_again)
 TEST_LOOP(without_a_leader_a_restart_delay_ends, 0, 2)
 {
     prepare("", 1);
-    t.leaderless = true;
-    t.waits_for_delay = _i == 1;
+    inputs.leaderless = true;
+    inputs.waits_for_delay = _i == 1;
     ck_assert_int_eq(after(4999), TASK_OP_NONE);
     ck_assert_int_eq(after(1), _i == 1 ? TASK_OP_START : TASK_OP_NONE);
 }
@@ -275,9 +277,9 @@ TEST(an_inherited_container_starts_once_after_its_predecessor)
     former_container = "c1";
     ck_assert_int_eq(pull(SPEC_OF_PROJECT, 0), TASK_OP_NONE);
     former_container = "";
-    t.place_taken = true;
+    inputs.place_taken = true;
     ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_NONE);
-    t.place_taken = false;
+    inputs.place_taken = false;
     ck_assert_int_eq(after(1), TASK_OP_CREATE);
     facts.start_stamp = 1;
     task_inherit(&t, facts.start_stamp, 1);

@@ -7,6 +7,8 @@
 #include "common/prng.h"
 #include "test/lib/unit.h"
 
+static const struct task_inputs inputs;
+
 /* Short names: the stories below are read, not searched. */
 enum {
     ASSIGNED = SKEP__TASK_STATE__TASK_ASSIGNED,
@@ -518,7 +520,7 @@ static void step(struct task *t, const struct line *l, uint64_t *now_ms, const c
                    ? "failed"
                    : l->want_error;
     memcpy(error_before, t->error, sizeof(error_before));
-    task_step(t, &ev, &fx);
+    task_step(t, &inputs, &ev, &fx);
     ck_assert_msg(fx.op == l->want_op, "%s: line %zu wants %s, not %s", why, n, task_op_str(fx.op),
                   task_op_str(l->want_op));
     ck_assert_msg((int)t->state == l->want_state, "%s: line %zu: state %d, not %d", why, n,
@@ -578,9 +580,9 @@ TEST(a_restarted_host_completes_nothing)
     reported.state = (Skep__TaskState)RUNNING;
     task_init(&t, &reported, CONTAINER_UNKNOWN, "c1");
     t.cut_short = true;
-    task_step(&t, &ev, &fx);
+    task_step(&t, &inputs, &ev, &fx);
     ck_assert_int_eq(fx.op, TASK_OP_INSPECT);
-    task_step(&t, &done, &fx);
+    task_step(&t, &inputs, &done, &fx);
     ck_assert_int_eq(t.state, SKEP__TASK_STATE__TASK_FAILED);
     ck_assert_str_eq(t.error, "the host was restarted");
     task_deinit(&t);
@@ -596,7 +598,7 @@ TEST(task_backs_off)
     struct task t;
 
     task_init(&t, &reported, CONTAINER_ABSENT, "");
-    task_step(&t, &ev, &fx);
+    task_step(&t, &inputs, &ev, &fx);
     for (size_t i = 0; i < ARRAY_LEN(waits_ms); i++) {
         struct task_event fails = { .type = TASK_EV_DONE,
                                     .now_ms = ev.now_ms,
@@ -604,12 +606,12 @@ TEST(task_backs_off)
                                     .error = "engine is not reachable" };
 
         ck_assert_int_eq(fx.op, TASK_OP_PULL);
-        task_step(&t, &fails, &fx);
+        task_step(&t, &inputs, &fails, &fx);
         ck_assert_int_eq(fx.op, TASK_OP_NONE);
         ck_assert_str_eq(t.error, "engine is not reachable");
         ck_assert_uint_eq(t.retry_at_ms, ev.now_ms + waits_ms[i]);
         ev = (struct task_event){ .type = TASK_EV_TIMER, .now_ms = t.retry_at_ms };
-        task_step(&t, &ev, &fx);
+        task_step(&t, &inputs, &ev, &fx);
     }
     task_deinit(&t);
 }
@@ -653,7 +655,7 @@ TEST_LOOP(task_survives_any_order, 0, 8)
             if (ev.type == TASK_EV_OPENED && (t.op != TASK_OP_ATTACH || t.attached))
                 continue;
             opened = opened || ev.type == TASK_EV_OPENED;
-            task_step(&t, &ev, &fx);
+            task_step(&t, &inputs, &ev, &fx);
             ck_assert_int_ge((int)t.state, state);
             ck_assert(fx.op == TASK_OP_NONE || fx.op == t.op);
             ck_assert(fx.op != TASK_OP_START || t.container.phase == CONTAINER_CREATED);
@@ -679,7 +681,7 @@ static Skep__Reason reason_of_failed(enum task_op op, Skep__Reason of_engine)
 
     task_init(&t, NULL, CONTAINER_ABSENT, "");
     t.op = op;
-    task_step(&t, &ev, &fx);
+    task_step(&t, &inputs, &ev, &fx);
     Skep__Reason reason = task_reported_error(&t, error);
 
     task_deinit(&t);
@@ -706,17 +708,17 @@ TEST(the_error_of_a_repeated_start_ends_when_the_container_runs)
 
     reported.state = (Skep__TaskState)READY;
     task_init(&t, &reported, CONTAINER_CREATED, "c1");
-    task_step(&t,
+    task_step(&t, &inputs,
               &(struct task_event){ .type = TASK_EV_DESIRED, .desired = (Skep__TaskState)RUNNING },
               &fx);
     ck_assert_int_eq(fx.op, TASK_OP_START);
-    task_step(&t,
+    task_step(&t, &inputs,
               &(struct task_event){
                   .type = TASK_EV_DONE, .result = TASK_RESULT_RETRY, .error = "no engine" },
               &fx);
     ck_assert_str_eq(t.error, "no engine");
-    task_step(&t, &(struct task_event){ .type = TASK_EV_ENGINE_BACK }, &fx);
-    task_step(&t, &(struct task_event){ .type = TASK_EV_DONE, .facts = &checked }, &fx);
+    task_step(&t, &inputs, &(struct task_event){ .type = TASK_EV_ENGINE_BACK }, &fx);
+    task_step(&t, &inputs, &(struct task_event){ .type = TASK_EV_DONE, .facts = &checked }, &fx);
     ck_assert_int_eq(t.state, STARTING);
     ck_assert_str_eq(t.error, "");
     task_deinit(&t);

@@ -10,6 +10,7 @@
 #define BEGIN (1000 * S)
 
 static struct task t;
+static const struct task_inputs inputs;
 static struct container_facts facts;
 static Skep__TaskCause cause;
 static bool in_update;
@@ -35,7 +36,7 @@ static enum task_op feed(struct task_event ev)
     struct task_effects fx;
 
     ev.now_ms = 1000;
-    task_step(&t, &ev, &fx);
+    task_step(&t, &inputs, &ev, &fx);
     return fx.op;
 }
 

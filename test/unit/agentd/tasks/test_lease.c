@@ -15,6 +15,7 @@ static struct arena arena;
 static struct leases leases;
 static struct task_table table;
 static struct task_entry entry;
+static struct task_inputs inputs;
 static Skep__TaskAssignment assignment;
 static Skep__Task stored;
 static uint64_t now_ms;
@@ -25,7 +26,8 @@ static enum task_op step(struct task_event ev)
 
     ev.now_ms = now_ms;
     leases_track(&leases, &entry, now_ms);
-    task_step(&entry.task, &ev, &fx);
+    inputs = task_table_inputs(&table, &entry, inputs.leaderless, false);
+    task_step(&entry.task, &inputs, &ev, &fx);
     leases_track(&leases, &entry, now_ms);
     return fx.op;
 }
@@ -60,6 +62,7 @@ static void adopt(const Skep__TaskStatus *status)
     const struct task_event wanted = { .type = TASK_EV_DESIRED,
                                        .desired = SKEP__TASK_STATE__TASK_RUNNING };
 
+    inputs = (struct task_inputs){ 0 };
     task_init(&entry.task, status, CONTAINER_UNKNOWN, "c1");
     task_configure(&entry.task, &assignment);
     ck_assert_int_eq(step(wanted), TASK_OP_INSPECT);
@@ -156,7 +159,7 @@ TEST(a_task_that_never_started_waits_for_a_new_lease)
 TEST(the_agent_does_not_restart_the_task_itself)
 {
     start();
-    entry.task.leaderless = true;
+    inputs.leaderless = true;
     ck_assert_int_eq(step((struct task_event){ .type = TASK_EV_HINT }), TASK_OP_INSPECT);
     ck_assert_int_eq(done(CONTAINER_EXITED), TASK_OP_NONE);
     ck_assert_int_eq(tick(20000), TASK_OP_NONE);

@@ -14,6 +14,7 @@ static const struct container_facts rerun = { .phase = CONTAINER_RUNNING, .id = 
 
 static struct arena arena;
 static struct task_entry en;
+static const struct task_inputs inputs;
 static uint64_t now_ms = 1000;
 
 static void teardown(void)
@@ -26,7 +27,7 @@ static struct task_effects feed(struct task_event ev)
     struct task_effects fx;
 
     ev.now_ms = now_ms;
-    task_step(&en.task, &ev, &fx);
+    task_step(&en.task, &inputs, &ev, &fx);
     return fx;
 }
 

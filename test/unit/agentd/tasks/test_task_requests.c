@@ -11,11 +11,12 @@ static const struct container_facts unhealthy = {
 static const struct task_event shut_down = { .type = TASK_EV_DESIRED,
                                              .desired = SKEP__TASK_STATE__TASK_SHUTDOWN };
 static struct task t;
+static struct task_inputs inputs;
 static struct task_effects fx;
 
 static void step(struct task_event ev)
 {
-    task_step(&t, &ev, &fx);
+    task_step(&t, &inputs, &ev, &fx);
 }
 
 static void inspect(const struct container_facts *facts)
@@ -30,6 +31,7 @@ static void setup(void)
     Skep__TaskStatus reported = SKEP__TASK_STATUS__INIT;
 
     reported.state = SKEP__TASK_STATE__TASK_RUNNING;
+    inputs = (struct task_inputs){ 0 };
     task_init(&t, &reported, CONTAINER_UNKNOWN, "c1");
     t.networks = true;
     t.request_wait_ms = GRACE_MS;
@@ -50,7 +52,7 @@ static uint64_t signal_ms(uint64_t requests_end_ms)
         ck_assert_uint_gt(t.retry_at_ms, now_ms);
         now_ms = t.retry_at_ms;
         if (task_asks_for_requests(&t, now_ms))
-            t.has_requests = now_ms < requests_end_ms;
+            inputs.has_requests = now_ms < requests_end_ms;
         step((struct task_event){ .type = TASK_EV_TIMER, .now_ms = now_ms });
     }
     ck_assert_int_eq(fx.op, TASK_OP_STOP);
@@ -72,7 +74,7 @@ TEST_LOOP(the_signal_follows_the_last_request_whatever_stops_the_task, 0, 3)
                                          { .type = TASK_EV_UNASSIGNED },
                                          { .type = TASK_EV_HOST_STOPS } };
 
-    t.host_stops = causes[_i].type == TASK_EV_HOST_STOPS;
+    inputs.host_stops = causes[_i].type == TASK_EV_HOST_STOPS;
     step(causes[_i]);
     ck_assert_uint_eq(signal_ms(3900), 4000);
 }
@@ -104,6 +106,6 @@ TEST(a_starting_task_that_gets_requests_finishes_them)
 TEST(an_expired_lease_waits_for_no_request)
 {
     step(shut_down);
-    t.lease = TASK_LEASE_EXPIRED;
+    inputs.lease = TASK_LEASE_EXPIRED;
     ck_assert_uint_eq(signal_ms(NEVER), TASK_LINGER_MS);
 }
