@@ -33,6 +33,11 @@ bool mirror_side_is_current(const Skep__MirrorSide *side)
     return side != NULL && side->state == MIRROR_STATE(CURRENT);
 }
 
+bool mirror_side_can_serve(const Skep__MirrorSide *side, const Skep__Node *node)
+{
+    return mirror_side_is_current(side) && side->whole && node_is_ready(node);
+}
+
 bool mirror_holds_tasks(const Skep__Mirror *m)
 {
     return m->next_node_id[0] != '\0';

@@ -22,6 +22,8 @@ const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m);
 
 /* Tells whether the side, which may be NULL, has every acknowledged write. */
 bool mirror_side_is_current(const Skep__MirrorSide *side);
+/* Tells whether the side is current, and its node can use that copy now. Both may be NULL. */
+bool mirror_side_can_serve(const Skep__MirrorSide *side, const Skep__Node *node);
 /* Tells whether a change of sides keeps the mirror's tasks from running. */
 bool mirror_holds_tasks(const Skep__Mirror *m);
 

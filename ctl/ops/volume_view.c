@@ -68,23 +68,33 @@ bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *
     return false;
 }
 
+struct data_facts volume_view_facts(const struct volume_view *view, const Skep__Volume *v,
+                                    const Skep__Mirror *m)
+{
+    struct data_facts d = { .volume = v, .mirror = m };
+
+    if (v != NULL) {
+        d.mirror = mirror_view_get(&view->mirrors, v->mirror_id);
+        d.holder = objects_node(&view->nodes, v->holder->node_id);
+        if (volume_standby(v) != NULL)
+            d.standby_host = objects_node(&view->nodes, volume_standby(v)->host->node_id);
+        for (size_t i = 0; i < v->n_claims; i++)
+            d.claimed |= volume_view_has_claimant(view, v, v->claims[i]->service);
+        d.mounted = volume_view_is_mounted(view, v);
+        d.wants_mirror = mirror_view_any_wants(&view->services, v);
+    }
+    if (d.mirror != NULL)
+        d.active = objects_node(&view->nodes, d.mirror->active_node_id);
+    if (d.mirror != NULL && mirror_standby_side(d.mirror) != NULL)
+        d.second = objects_node(&view->nodes, mirror_standby_side(d.mirror)->node_id);
+    return d;
+}
+
 const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v)
 {
-    const Skep__Node *node = objects_node(&view->nodes, v->holder->node_id);
+    const struct data_facts d = volume_view_facts(view, v, NULL);
 
-    if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
-        return v->operation->type == SKEP__VOLUME_OPERATION__TYPE__MOVE ? "moving" : "failing over";
-    if (node == NULL)
-        return "node removed";
-    if (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN)
-        return "node down";
-    if (v->missing && strcmp(v->seen_on, node->id) == 0)
-        return v->released ? "removing" : "missing";
-    for (size_t i = 0; i < v->n_claims; i++) {
-        if (volume_view_has_claimant(view, v, v->claims[i]->service))
-            return "claimed";
-    }
-    return v->released ? "released" : "unused";
+    return data_state_str(data_state_of(&d));
 }
 
 const char *volume_view_mirror(struct arena *a, const struct volume_view *view,

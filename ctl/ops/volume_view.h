@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "common/model/data.h"
 #include "ctl/client/objects.h"
 
 struct volume_view {
@@ -19,6 +20,9 @@ bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume
                               const char *name);
 /* Tells whether a service that claims v still mounts it. */
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v);
+/* Gathers the facts for the verdict on a volume, or on the mirror m if v is NULL. */
+struct data_facts volume_view_facts(const struct volume_view *view, const Skep__Volume *v,
+                                    const Skep__Mirror *m);
 /* Returns a word or two, such as "in use" or "node down". */
 const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v);
 /* Says whether v's mirror would survive a loss. Returns "" if no mirror has it, and none should. */

@@ -511,11 +511,6 @@ Skep__VolumeHost volume_host_of(const Skep__Node *node)
     return host;
 }
 
-bool volume_is_missing(const Skep__Volume *v)
-{
-    return v->missing && strcmp(v->seen_on, v->holder->node_id) == 0;
-}
-
 bool volume_is_in_doubt(const Skep__Volume *v, const Skep__Node *holder)
 {
     const char *now = volume_host_of(holder).host_id;

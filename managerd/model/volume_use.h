@@ -8,6 +8,7 @@
 #define SKEP_MANAGERD_MODEL_VOLUME_USE_H
 
 #include "common/arena.h"
+#include "common/model/data.h"
 #include "common/prng.h"
 #include "managerd/store/store.h"
 #include "managerd/store/volume_index.h"
@@ -84,8 +85,6 @@ int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **
 /* Describes a node as a holder. The strings are the node's. */
 Skep__VolumeHost volume_host_of(const Skep__Node *node);
 
-/* Tells whether the holder has listed the volume once, and lists it no longer. */
-bool volume_is_missing(const Skep__Volume *v);
 /* Tells whether the holder has another engine than the one that listed the volume, as after the
  * loss of a disk, and has not listed its volumes since. */
 bool volume_is_in_doubt(const Skep__Volume *v, const Skep__Node *holder);

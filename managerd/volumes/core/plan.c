@@ -14,11 +14,6 @@
 
 enum { REASONS_MAX = 2 }; /* nodes that an error names when none fits */
 
-const Skep__VolumeOperation *volume_moving(const Skep__Volume *v)
-{
-    return v->operation != NULL && v->operation->type != VOLUME_TYPE(REFRESH) ? v->operation : NULL;
-}
-
 /* With op, only a copy on the disk that it goes to counts. */
 static const Skep__VolumeCopy *find_role(const Skep__Volume *v, Skep__VolumeCopy__Role role,
                                          const Skep__VolumeOperation *op)
@@ -32,11 +27,6 @@ static const Skep__VolumeCopy *find_role(const Skep__Volume *v, Skep__VolumeCopy
             return c;
     }
     return NULL;
-}
-
-const Skep__VolumeCopy *volume_standby(const Skep__Volume *v)
-{
-    return find_role(v, VOLUME_ROLE(STANDBY), NULL);
 }
 
 bool volume_may_stay_behind(const struct store *s, const Skep__Volume *v)

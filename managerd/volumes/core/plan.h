@@ -61,10 +61,6 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
 
 /* Tells whether tasks that also mount other volumes may leave without v. */
 bool volume_may_stay_behind(const struct store *s, const Skep__Volume *v);
-/* Returns the move or failover that is under way, or NULL. */
-const Skep__VolumeOperation *volume_moving(const Skep__Volume *v);
-/* Returns the complete standby copy, or NULL. */
-const Skep__VolumeCopy *volume_standby(const Skep__Volume *v);
 
 /* Returns the name of the node that v goes to in order to leave a sibling's data (siblings.c), from
  * when that node could take it until its services have joined their siblings there; or NULL. */

@@ -1,0 +1,167 @@
+#include "common/model/data.h"
+
+#include <string.h>
+
+#include "common/model/bind_rules.h"
+#include "common/model/compose_rules.h"
+#include "common/model/mirror.h"
+#include "common/model/node.h"
+#include "common/text_list.h"
+#include "proto/plan.pb-c.h"
+
+const Skep__VolumeOperation *volume_moving(const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+
+    return op != NULL && op->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH ? op : NULL;
+}
+
+bool volume_is_missing(const Skep__Volume *v)
+{
+    return v->missing && strcmp(v->seen_on, v->holder->node_id) == 0;
+}
+
+bool volume_copy_exists(const Skep__VolumeCopy *copy)
+{
+    return copy->host != NULL && !copy->removing && !copy->absent;
+}
+
+const Skep__VolumeCopy *volume_standby(const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__STANDBY &&
+            volume_copy_exists(v->copies[i]))
+            return v->copies[i];
+    }
+    return NULL;
+}
+
+enum data_state data_state_of(const struct data_facts *d)
+{
+    const Skep__VolumeOperation *op = volume_moving(d->volume);
+
+    if (op != NULL)
+        return op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE ? DATA_MOVING : DATA_FAILING_OVER;
+    if (node_is_down(d->holder))
+        return d->holder == NULL ? DATA_NODE_REMOVED : DATA_NODE_DOWN;
+    if (volume_is_missing(d->volume))
+        return d->volume->released ? DATA_REMOVING : DATA_MISSING;
+    return d->claimed ? DATA_CLAIMED : d->volume->released ? DATA_RELEASED : DATA_UNUSED;
+}
+
+const char *data_state_str(enum data_state state)
+{
+    static const char *const words[] = { "moving",    "failing over", "node removed",
+                                         "node down", "removing",     "missing",
+                                         "claimed",   "released",     "unused" };
+
+    return words[state];
+}
+
+enum data_protection data_protection_of(const struct data_facts *d)
+{
+    if (d->mirror == NULL && d->wants_mirror)
+        return PROTECTION_MIRROR_COMING;
+    if (d->mirror == NULL)
+        return node_is_down(d->standby_host) ? PROTECTION_NONE : PROTECTION_STANDBY;
+    if (d->mounted && !d->wants_mirror)
+        return PROTECTION_MIRROR_LEAVING;
+    return mirror_safety_of(d->mirror, d->active, d->second) == MIRROR_SAFE
+               ? PROTECTION_MIRROR
+               : PROTECTION_MIRROR_UNSAFE;
+}
+
+/* ---- if hosts are lost ---- */
+
+static bool is_lost(const struct data_loss *loss, const char *node_id)
+{
+    return text_list_has(loss->node_ids, loss->node_count, node_id);
+}
+
+const Skep__MirrorSide *data_remaining_side(const struct data_facts *d,
+                                            const struct data_loss *loss)
+{
+    const Skep__MirrorSide *first = mirror_active_side(d->mirror);
+    const Skep__MirrorSide *second = mirror_standby_side(d->mirror);
+
+    if (mirror_side_can_serve(first, d->active) && !is_lost(loss, first->node_id))
+        return first;
+    return mirror_side_can_serve(second, d->second) && !is_lost(loss, second->node_id) ? second
+                                                                                       : NULL;
+}
+
+bool data_loses_copy(const struct data_facts *d, const struct data_loss *loss)
+{
+    for (size_t i = 0; d->mirror != NULL && i < d->mirror->n_sides; i++) {
+        if (is_lost(loss, d->mirror->sides[i]->node_id))
+            return !d->mirror->removing;
+    }
+    return (d->volume != NULL && is_lost(loss, d->volume->holder->node_id)) ||
+           (d->standby_host != NULL && is_lost(loss, d->standby_host->id));
+}
+
+bool data_loses_last_copy(const struct data_facts *d, const struct data_loss *loss)
+{
+    const Skep__Volume *v = d->volume;
+
+    if (v == NULL)
+        return d->mirror->formatted && data_loses_copy(d, loss) &&
+               (d->mirror->in_doubt ||
+                !mirror_side_can_serve(mirror_active_side(d->mirror), d->active));
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (volume_copy_exists(v->copies[i]) && is_lost(loss, v->copies[i]->host->node_id))
+            return volume_is_missing(v) || node_is_down(d->holder);
+    }
+    return false;
+}
+
+static enum data_fate planned_fate(const struct data_facts *d, const Skep__PlanLoss *planned)
+{
+    for (size_t i = 0; planned != NULL && i < planned->n_volumes; i++) {
+        const Skep__LostVolume *row = planned->volumes[i];
+
+        if (strcmp(row->name, d->volume->spec->annotations->name) != 0 ||
+            strcmp(row->hostname, d->volume->holder->hostname) != 0)
+            continue;
+        if (row->fate == SKEP__LOST_VOLUME__FATE__FAILS_OVER)
+            return d->mirror != NULL ? IF_LOST_FOLLOWS : IF_LOST_LOSES_WRITES;
+        if (row->fate == SKEP__LOST_VOLUME__FATE__STARTS_EMPTY)
+            return IF_LOST_STARTS_EMPTY;
+        return row->fate == SKEP__LOST_VOLUME__FATE__UNUSED ? IF_LOST_UNUSED : IF_LOST_WAITS;
+    }
+    return d->mounted ? IF_LOST_WAITS : IF_LOST_UNUSED;
+}
+
+enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *loss)
+{
+    if (d->volume != NULL && is_lost(loss, d->volume->holder->node_id))
+        return planned_fate(d, loss->planned);
+    if (d->mirror == NULL || !data_loses_copy(d, loss))
+        return IF_LOST_STAYS;
+    const Skep__MirrorSide *left = data_remaining_side(d, loss);
+
+    if (left == NULL || d->mirror->in_doubt)
+        return IF_LOST_WAITS;
+    return left == mirror_active_side(d->mirror) ? IF_LOST_STAYS : IF_LOST_FOLLOWS;
+}
+
+enum data_fate data_fate_of_folders(struct arena *a, const Skep__ServiceSpec *spec, bool runs_there,
+                                    const struct data_loss *loss, const char **ret_paths)
+{
+    const Skep__ContainerSpec *c = spec->task != NULL ? spec->task->container : NULL;
+    const char *tie = compose_label(spec, BINDS_LABEL_NODE);
+
+    *ret_paths = "";
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        const char *path = bind_data_path(a, spec, c->mounts[i]);
+
+        if (path != NULL && !c->mounts[i]->read_only)
+            *ret_paths = **ret_paths != '\0' ? arena_printf(a, "%s, %s", *ret_paths, path) : path;
+    }
+    if (tie != NULL)
+        return is_lost(loss, tie) ? IF_LOST_WAITS : IF_LOST_STAYS;
+    /* Each host has its own folders for a global service. */
+    return runs_there && **ret_paths != '\0' && spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL
+               ? IF_LOST_STARTS_EMPTY
+               : IF_LOST_STAYS;
+}
