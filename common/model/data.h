@@ -4,6 +4,8 @@
 #ifndef SKEP_COMMON_MODEL_DATA_H
 #define SKEP_COMMON_MODEL_DATA_H
 
+#include <stdbool.h>
+
 #include "common/arena.h"
 #include "proto/objects.pb-c.h"
 
