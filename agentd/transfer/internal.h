@@ -45,7 +45,6 @@ struct transfer_stream {
     bool incoming;
     int user_fd, local_fd; /* the two ends of a socket pair */
     int abort_fd;          /* an eventfd */
-    _Atomic uint64_t received;
 
     /* Only the stream's thread uses these. */
     struct tls_context *tls;

@@ -137,7 +137,6 @@ static void decrypt(struct pump *p)
         p->heard_at_ms = p->now_ms;
         p->moved = true;
     }
-    s->received += p->down_size;
 }
 
 static bool has_local_data(const struct pump *p)

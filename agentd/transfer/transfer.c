@@ -129,11 +129,6 @@ int transfer_error(struct transfer_stream *s, struct err *e)
     return rc;
 }
 
-uint64_t transfer_received(const struct transfer_stream *s)
-{
-    return s->received;
-}
-
 void transfer_abort(struct transfer_stream *s)
 {
     lock(s->t);

@@ -65,8 +65,6 @@ struct transfer_stream *transfer_open(struct transfer *t, const Skep__TransferGr
 int transfer_fd(const struct transfer_stream *s);
 /* Returns 0, or why the stream broke. The reason is set before the socket shows the end. */
 int transfer_error(struct transfer_stream *s, struct err *e) MUST_CHECK;
-/* Returns the number of bytes that have arrived from the peer. */
-uint64_t transfer_received(const struct transfer_stream *s);
 /* Breaks the stream, so that both ends see an error. It still has to be closed. */
 void transfer_abort(struct transfer_stream *s);
 /* Closes the socket and gives up s. What was written is still delivered. NULL is allowed. */

@@ -34,14 +34,14 @@ static void check_endpoints(const struct tables *t, const char *network_id)
 
 static void check_services(const struct tables *t, const char *network_id)
 {
-    const Skep__NetworkService *const *list;
+    const Skep__NetworkService *const *list, *const *named;
     size_t count = tables_network_services(t, network_id, &list);
     struct ip ip;
 
     for (size_t i = 0; i < count; i++) {
         ASSERT(tables_service(t, list[i]->id) == list[i]);
         if (list[i]->name[0] != '\0') /* else it was removed and ends */
-            ASSERT(tables_find_service(t, network_id, list[i]->name) != NULL);
+            ASSERT(tables_named_services(t, network_id, list[i]->name, &named) > 0);
         if (tables_vip(list[i], network_id, &ip))
             ASSERT(tables_find_vip(t, network_id, &ip) != NULL);
     }

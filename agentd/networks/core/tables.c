@@ -479,37 +479,17 @@ size_t tables_named_endpoints(const struct tables *t, const char *network_id, co
     return endpoints_of(group_find_name(t, network_id, name), ret);
 }
 
-const Skep__NetworkService *tables_find_service(const struct tables *t, const char *network_id,
-                                                const char *name)
-{
-    const Skep__NetworkService *const *list;
-
-    return tables_named_services(t, network_id, name, &list) == 0 ? NULL : list[0];
-}
-
-/* The one in use; when none is, the first. */
-static const Skep__NetworkEndpoint *best_endpoint(const struct group *g)
+const Skep__NetworkEndpoint *tables_find_address(const struct tables *t, const char *network_id,
+                                                 const struct ip *address)
 {
     const Skep__NetworkEndpoint *const *list;
-    size_t count = endpoints_of(g, &list);
+    size_t count = endpoints_of(group_find_address(t, network_id, address), &list);
 
     for (size_t i = 0; i < count; i++) {
         if (list[i]->state == SKEP__NETWORK_ENDPOINT__STATE__UP)
             return list[i];
     }
     return count == 0 ? NULL : list[0];
-}
-
-const Skep__NetworkEndpoint *tables_find_endpoint(const struct tables *t, const char *network_id,
-                                                  const char *name)
-{
-    return best_endpoint(group_find_name(t, network_id, name));
-}
-
-const Skep__NetworkEndpoint *tables_find_address(const struct tables *t, const char *network_id,
-                                                 const struct ip *address)
-{
-    return best_endpoint(group_find_address(t, network_id, address));
 }
 
 const Skep__NetworkService *tables_find_vip(const struct tables *t, const char *network_id,

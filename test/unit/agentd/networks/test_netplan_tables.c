@@ -84,10 +84,12 @@ static const char *service_names(const char *service)
 
 static const char *name_of(const char *network, const char *name)
 {
-    const Skep__NetworkService *s = tables_find_service(t, id(network), name);
-    const Skep__NetworkEndpoint *ep = tables_find_endpoint(t, id(network), name);
+    const Skep__NetworkService *const *s;
+    const Skep__NetworkEndpoint *const *ep;
 
-    return s != NULL ? s->name : ep != NULL ? ep->name : "";
+    if (tables_named_services(t, id(network), name, &s) > 0)
+        return s[0]->name;
+    return tables_named_endpoints(t, id(network), name, &ep) > 0 ? ep[0]->name : "";
 }
 
 static const char *owner_of(const char *network, const char *address)
@@ -201,14 +203,14 @@ TEST(an_empty_first_set_is_a_change)
 
 TEST(records_replace_each_other)
 {
-    const Skep__NetworkEndpoint *ep;
+    const Skep__NetworkEndpoint *const *ep;
 
     ck_assert(apply(basic));
     ck_assert(!apply(basic));
     ck_assert(apply("endpoint t1 web.1.t1 s1 m1 DRAINING n1=10.0.1.5/24,one hostname=Box"));
     ck_assert_str_eq(network_names("n1"), "web.1.t1 web.2.t2");
-    ep = tables_find_endpoint(t, id("n1"), "box");
-    ck_assert_int_eq(ep->state, SKEP__NETWORK_ENDPOINT__STATE__DRAINING);
+    ck_assert_uint_eq(tables_named_endpoints(t, id("n1"), "box", &ep), 1);
+    ck_assert_int_eq(ep[0]->state, SKEP__NETWORK_ENDPOINT__STATE__DRAINING);
     ck_assert(apply("endpoint t1 moved s2 m1 UP n2=10.0.2.9/24,two hostname=Crate\n"
                     "service s2 sql dnsrr n1=,db"));
     ck_assert_str_eq(network_names("n1"), "web.2.t2");
@@ -477,8 +479,10 @@ static void check_large(size_t count)
         ck_assert_int_lt(strcmp(list[i - 1]->task_id, list[i]->task_id), 0);
     ck_assert_uint_eq(tables_service_endpoints(t, id("s1"), &list), count);
     ck_assert_uint_eq(tables_named_endpoints(t, id("n1"), "shared", &list), count);
-    ck_assert_str_eq(list[count - 1]->task_id,
-                     tables_find_endpoint(t, id("n1"), list[count - 1]->name)->task_id);
+    const Skep__NetworkEndpoint *last = list[count - 1];
+
+    ck_assert_uint_eq(tables_named_endpoints(t, id("n1"), last->name, &list), 1);
+    ck_assert_str_eq(last->task_id, list[0]->task_id);
 }
 
 TEST(large_sets_stay_in_order)

@@ -135,7 +135,6 @@ static void send_and_compare(struct transfer_stream *from, struct transfer_strea
     }
     ck_assert_uint_eq(wrong, 0);
     ck_assert_uint_eq(received, total);
-    ck_assert_uint_eq(transfer_received(to), total);
     ck_assert_int_eq(transfer_error(to, &e), 0);
 }
 
@@ -259,7 +258,8 @@ TEST_LOOP(a_peer_that_dies_or_stalls_breaks_the_stream, 0, 2)
             turn();
     }
     start_target(&pki, TARGET, &grant);
-    while (transfer_received(opened) == 0 && transfer_error(opened, NULL) == 0)
+    while (recv(transfer_fd(opened), &(char){ 0 }, 1, MSG_PEEK | MSG_DONTWAIT) <= 0 &&
+           transfer_error(opened, NULL) == 0)
         turn();
     ck_assert_int_eq(kill(pid, _i == 0 ? SIGKILL : SIGSTOP), 0);
     expect_break(opened, _i == 0 ? "was lost" : "has not answered for 5s");
