@@ -216,8 +216,6 @@ const struct tables *net_tables(const struct net *n)
 
 void net_apply(struct net *n, const Skep__NetworksResponse *resp)
 {
-    uint64_t began = clock_now_ns();
-
     const char *why = "";
     uint64_t refused = tables_refused(n->tables, &why);
 
@@ -227,8 +225,6 @@ void net_apply(struct net *n, const Skep__NetworksResponse *resp)
                  tables_refused(n->tables, &why) - refused, why);
     n->epoch++;
     networks_sync(n, false);
-    n->stats.applies++;
-    n->stats.last_apply_us = (uint32_t)((clock_now_ns() - began) / 1000);
 }
 
 void net_expect_complete(struct net *n)

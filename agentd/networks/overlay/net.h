@@ -145,11 +145,7 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
 size_t net_warnings(struct net *n, struct arena *a, const Skep__NetworkDifference **ret,
                     size_t max);
 
-struct net_stats {
-    uint64_t applies, repairs, failures, dns_queries;
-    uint32_t networks, endpoints;
-    uint32_t last_apply_us;
-};
-void net_stats(const struct net *n, struct net_stats *ret);
+/* Returns how many differences from the plan have been repaired. */
+uint64_t net_repair_count(const struct net *n);
 
 #endif

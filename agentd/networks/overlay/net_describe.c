@@ -246,18 +246,7 @@ const char *net_firewall(const struct net *n)
     return n->firewall;
 }
 
-void net_stats(const struct net *n, struct net_stats *ret)
+uint64_t net_repair_count(const struct net *n)
 {
-    struct dns_stats dns;
-
-    *ret = n->stats;
-    dns_stats(n->dns, &dns);
-    ret->dns_queries = dns.queries;
-    ret->networks = (uint32_t)n->network_count;
-    ret->endpoints = 0;
-    for (size_t i = 0; i < n->network_count; i++) {
-        const Skep__NetworkEndpoint *const *all;
-
-        ret->endpoints += (uint32_t)tables_network_endpoints(n->tables, n->networks[i]->id, &all);
-    }
+    return n->repair_count;
 }

@@ -147,7 +147,7 @@ struct net {
     bool change_pending;
     struct arena check_arena;
     struct differences check;
-    struct net_stats stats;
+    uint64_t repair_count;
 };
 
 /* ---- net_networks.c ---- */

@@ -268,12 +268,9 @@ static void network_sync(struct network *w)
     }
     if (rc == 0 && !was_ready)
         log_info("net.ready", "network=%s name=%s vni=%u", w->id, p->name, p->vni);
-    if (rc < 0) {
-        n->stats.failures++;
-        if (strcmp(w->error, e.message) != 0)
-            log_warn("net.failed", "network=%s name=%s error=\"%s\" retry=yes", w->id, p->name,
-                     err_message(&e, rc));
-    }
+    if (rc < 0 && strcmp(w->error, e.message) != 0)
+        log_warn("net.failed", "network=%s name=%s error=\"%s\" retry=yes", w->id, p->name,
+                 err_message(&e, rc));
     (void)snprintf(w->error, sizeof(w->error), "%s", rc < 0 ? err_message(&e, rc) : "");
     n->change_pending = true;
 }
@@ -358,7 +355,6 @@ static void sync_host(struct net *n)
     if (n->balancer != NULL)
         (void)snprintf(n->host_error, sizeof(n->host_error), "%s",
                        rc < 0 ? err_message(&e, rc) : "");
-    n->stats.failures += rc < 0;
 }
 
 /* ---- names, before the managers have spoken ---- */

@@ -258,7 +258,7 @@ static void check_one(struct net *n, struct attachment *a, bool lost)
         log_warn("net.attach_check", "task=%s error=\"%s\" retry=yes", a->task_id,
                  err_message(&e, rc));
     if (rc == 0 && (changed || lost)) {
-        n->stats.repairs++;
+        n->repair_count++;
         log_warn("net.repair", "task=%s object=interface", a->task_id);
     }
 }

@@ -82,7 +82,7 @@ enum { REPAIRS_LOGGED = 8 };
 
 static void log_repairs(struct net *n, const struct differences *d, const char *network)
 {
-    n->stats.repairs += d->count;
+    n->repair_count += d->count;
     for (size_t i = 0; i < MIN(d->count, (size_t)REPAIRS_LOGGED); i++)
         log_warn("net.repair", "network=%s what=%s object=\"%s\" problem=\"%s\"", network,
                  d->items[i]->what, d->items[i]->object, d->items[i]->problem);

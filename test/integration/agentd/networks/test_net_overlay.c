@@ -113,10 +113,7 @@ static int in_router(unsigned host, const char *network, const char *command)
 
 static uint64_t repairs(unsigned host)
 {
-    struct net_stats s;
-
-    net_stats(h.hosts[host - 1].net, &s);
-    return s.repairs;
+    return net_repair_count(h.hosts[host - 1].net);
 }
 
 static const char *differences(unsigned host)

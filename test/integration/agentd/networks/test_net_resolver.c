@@ -106,10 +106,7 @@ TEST(names_are_answered_at_dockers_address)
 
 static uint64_t repairs(void)
 {
-    struct net_stats stats;
-
-    net_stats(h.hosts[0].net, &stats);
-    return stats.repairs;
+    return net_repair_count(h.hosts[0].net);
 }
 
 static bool is_repaired(void *ctx)
