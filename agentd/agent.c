@@ -1,13 +1,19 @@
-/* Starts and stops the agent. parts.c connects its parts. */
+/* Starts and stops the agent. parts.c lists its parts. */
 #include "agentd/agent.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "agentd/engine/docker/engine.h"
+#include "agentd/entrance/entrance.h"
+#include "agentd/https/routes.h"
+#include "agentd/mirrors/mirrors.h"
 #include "agentd/parts.h"
 #include "agentd/session/core/plain.h"
+#include "agentd/session/link/link.h"
 #include "agentd/tasks/files/files.h"
+#include "agentd/tasks/tasks.h"
 #include "common/folder.h"
 #include "common/lock.h"
 #include "common/log.h"
@@ -39,7 +45,8 @@ struct agent *agent_new(struct loop *l, const struct agent_options *o, struct er
     ag->loop = l;
     ag->o = *o;
     ag->lock_fd = -1;
-    if (open_resources(ag, e) < 0 || !parts_create(ag, e)) {
+    ag->parts = agent_parts;
+    if (open_resources(ag, e) < 0 || parts_create(ag, e) < 0) {
         agent_free(ag);
         return NULL;
     }

@@ -5,7 +5,7 @@
 #ifndef SKEP_AGENTD_AGENT_H
 #define SKEP_AGENTD_AGENT_H
 
-#include "agentd/options.h"
+#include "agentd/part/options.h"
 #include "common/err.h"
 #include "common/loop.h"
 

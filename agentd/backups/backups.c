@@ -6,6 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agentd/volumes/step_reports.h"
 #include "common/job.h"
 #include "common/message.h"
 #include "common/needs.h"
@@ -348,8 +349,11 @@ void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t co
         loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
 }
 
-void backups_let_go(struct backups *b, const char *mirror_id)
+/* Lets the running jobs on a mirror fail in a way that may be repeated. */
+static void backups_let_go(struct agent *ag, const char *mirror_id)
 {
+    struct backups *b = ag->backups;
+
     for (struct entry *en = b->entries; en != NULL; en = en->next) {
         if (en->job.thread == NULL || strcmp(en->job.spec->mirror_id, mirror_id) != 0)
             continue;
@@ -375,8 +379,11 @@ Skep__BackupReport *backups_report(const struct backups *b, struct arena *a)
     return report;
 }
 
-void backups_check_host(struct backups *b, const char *repository)
+/* Checks, when that is due, whether this host could use a repository. "" stands for none. */
+static void backups_check_host(struct agent *ag, const Skep__HeartbeatResponse *resp)
 {
+    const char *repository = resp->backup_repository;
+    struct backups *b = ag->backups;
     struct need_list list = { 0 };
 
     if (repository[0] != '\0')
@@ -384,12 +391,13 @@ void backups_check_host(struct backups *b, const char *repository)
     needs_check(&b->needs, b->o.loop, &list, loop_now_ms(b->o.loop));
 }
 
-Skep__HostLacks *backups_lacks(struct backups *b, struct arena *a)
+/* Reports what that has found, once there is a result. */
+static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
 {
     Skep__HostLacks *lacks = MESSAGE_NEW(a, host_lacks);
 
-    lacks->text = needs_lacks(&b->needs, loop_now_ms(b->o.loop), a);
-    return lacks->text != NULL ? lacks : NULL;
+    lacks->text = needs_lacks(&ag->backups->needs, loop_now_ms(ag->backups->o.loop), a);
+    health->lacks = lacks->text != NULL ? lacks : NULL;
 }
 
 struct backups *backups_new(const struct backups_options *o)
@@ -420,3 +428,80 @@ void backups_free(struct backups *b)
     loop_timer_cancel(b->o.loop, &b->timer);
     free(b);
 }
+
+/* ---- the part ---- */
+
+static void on_backup_status(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    step_reports_due(ag->backup_reports);
+}
+
+static const ProtobufCMessage *report_backups(const void *backups, char *session_id,
+                                              struct arena *a)
+{
+    Skep__BackupReport *report = backups_report(backups, a);
+
+    report->session_id = session_id;
+    return report->n_statuses > 0 ? &report->base : NULL;
+}
+
+static void init(struct agent *ag)
+{
+    const struct backups_options o = {
+        .loop = ag->loop,
+        .volumes = ag->volumes,
+        .pauses = ag->pauses,
+        .mirrors = ag->mirrors,
+        .sharing = ag->sharing,
+        .engine_state = ag->engine_state,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .engine_calls = ag->o.engine_calls,
+        .allow_engine_access = ag->o.allow_engine_access,
+        .on_status = on_backup_status,
+        .ctx = ag,
+    };
+
+    ag->backups = backups_new(&o);
+    ag->backup_reports = step_reports_new(ag->loop, ag->link, SKEP__METHOD__METHOD_BACKUP_REPORT,
+                                          report_backups, ag->backups);
+}
+
+static void deinit(struct agent *ag)
+{
+    backups_free(ag->backups);
+    step_reports_free(ag->backup_reports);
+}
+
+static void drop_jobs(struct agent *ag)
+{
+    backups_set_jobs(ag->backups, NULL, 0);
+}
+
+static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *resp)
+{
+    backups_set_jobs(ag->backups, resp->backup_jobs, resp->n_backup_jobs);
+    if (resp->complete) /* a new session */
+        step_reports_due(ag->backup_reports);
+}
+
+static void wake(struct agent *ag)
+{
+    backups_wake(ag->backups);
+}
+
+const struct agent_part agent_backups_part = {
+    .init = init,
+    .deinit = deinit,
+    .on_leave = drop_jobs,
+    .on_removed = drop_jobs,
+    .on_assignments = on_assignments,
+    .fill_heartbeat = fill_heartbeat,
+    .on_heartbeat = backups_check_host,
+    .on_engine_ready = wake,
+    .on_mirrors_changed = wake,
+    .let_go = backups_let_go,
+};

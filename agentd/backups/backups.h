@@ -38,14 +38,7 @@ void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t co
 /* Starts the jobs that wait for the engine or a mirror. Must follow when files_known of the
  * engine's state is set, and when a mirror becomes usable. */
 void backups_wake(struct backups *b);
-/* Lets the running jobs on a mirror fail in a way that may be repeated. */
-void backups_let_go(struct backups *b, const char *mirror_id);
 /* Returns the statuses of all listed jobs, without a session. */
 Skep__BackupReport *backups_report(const struct backups *b, struct arena *a);
-
-/* Checks, when that is due, whether this host could use a repository. "" stands for none. */
-void backups_check_host(struct backups *b, const char *repository);
-/* Returns what that has found, or NULL before the first result. */
-Skep__HostLacks *backups_lacks(struct backups *b, struct arena *a);
 
 #endif

@@ -17,7 +17,8 @@ enum {
 };
 
 struct watch {
-    struct watch_options o;
+    struct agent *ag;
+    uint32_t ping_ms;
     struct engine_state state;
     struct events *events;
     struct loop_timer ping_timer, list_timer, info_timer;
@@ -35,7 +36,7 @@ static void list_fired(void *ctx, uint64_t now_ms);
 
 static void timer_in(struct watch *w, struct loop_timer *t, uint64_t in_ms, loop_timer_fn *fn)
 {
-    loop_timer_set(w->o.loop, t, loop_now_ms(w->o.loop) + in_ms, fn, w);
+    loop_timer_set(w->ag->loop, t, loop_now_ms(w->ag->loop) + in_ms, fn, w);
 }
 
 /* ---- info ---- */
@@ -59,7 +60,7 @@ static void info_done(void *ctx, const struct engine_response *r)
     w->info_call = NULL;
     timer_in(w, &w->info_timer, WATCH_DESCRIBE_MS, info_fired);
     if (r->rc == -ERR_TIMEOUT) {
-        description_set_fault(w->o.description, FAULT_INFO, "engine unresponsive");
+        description_set_fault(w->ag->description, FAULT_INFO, "engine unresponsive");
         return;
     }
     if (r->rc < 0)
@@ -70,22 +71,22 @@ static void info_done(void *ctx, const struct engine_response *r)
 
         plain_format(text, sizeof(text), "engine does not describe itself: %s",
                      r->status != 200 ? r->err.message : e.message);
-        description_set_fault(w->o.description, FAULT_INFO, text);
+        description_set_fault(w->ag->description, FAULT_INFO, text);
         arena_deinit(&a);
         return;
     }
-    description_set_fault(w->o.description, FAULT_INFO, "");
+    description_set_fault(w->ag->description, FAULT_INFO, "");
     w->state.live_restore = has_live_restore(r);
     engine_paths_find(&w->state.engine_paths, r->body, r->size);
-    w->o.on_info(w->o.ctx, r->body, r->size);
+    PARTS_EACH(w->ag, on_engine_info, r->body, r->size);
     if (w->plugins != NULL)
         info_add_plugins(w->plugins, strlen(w->plugins), &a, d);
-    d->host_access = host_policy_describe(w->o.policy, r->body, r->size, "", &a);
-    description_set_engine(w->o.description, &a, d);
+    d->host_access = host_policy_describe(&w->ag->o.policy, r->body, r->size, "", &a);
+    description_set_engine(w->ag->description, &a, d);
     if (w->state.files_known)
         return;
     w->state.files_known = true;
-    w->o.on_ready(w->o.ctx); /* creates wait for state.files */
+    PARTS_EACH(w->ag, on_engine_ready); /* creates wait for state.files */
 }
 
 static void plugins_done(void *ctx, const struct engine_response *r)
@@ -96,7 +97,7 @@ static void plugins_done(void *ctx, const struct engine_response *r)
         free(w->plugins);
         w->plugins = xstrndup(r->body, r->size);
     }
-    w->info_call = info_get(w->o.engine, (struct docker_reply){ info_done, w }, NULL);
+    w->info_call = info_get(w->ag->engine, (struct docker_reply){ info_done, w }, NULL);
 }
 
 static void info_fired(void *ctx, uint64_t now_ms)
@@ -106,10 +107,10 @@ static void info_fired(void *ctx, uint64_t now_ms)
     (void)now_ms;
     timer_in(w, &w->info_timer, WATCH_DESCRIBE_MS, info_fired);
     if (w->up)
-        w->o.on_refresh(w->o.ctx);
+        PARTS_EACH(w->ag, on_engine_refresh);
     if (w->up && w->info_call == NULL)
         w->info_call =
-            info_get_plugins(w->o.engine, (struct docker_reply){ plugins_done, w }, NULL);
+            info_get_plugins(w->ag->engine, (struct docker_reply){ plugins_done, w }, NULL);
 }
 
 /* ---- the list ---- */
@@ -132,20 +133,20 @@ static void listed(void *ctx, const struct engine_response *r)
     if (w->list_again)
         watch_list(w);
     if (r->rc == -ERR_TIMEOUT)
-        description_set_fault(w->o.description, FAULT_LIST, "engine unresponsive");
+        description_set_fault(w->ag->description, FAULT_LIST, "engine unresponsive");
     else if (r->rc < 0 && r->rc != -ERR_UNAVAILABLE) /* of that the ping says more */
-        description_set_fault(w->o.description, FAULT_LIST,
+        description_set_fault(w->ag->description, FAULT_LIST,
                               "engine's list of containers is not usable");
     if (r->rc < 0)
         return;
     if (r->status != 200 || container_parse_list(r, &list, &count, &e) < 0) {
         log_warn("engine.list", "error=\"%s\"", r->status != 200 ? r->err.message : e.message);
-        description_set_fault(w->o.description, FAULT_LIST,
+        description_set_fault(w->ag->description, FAULT_LIST,
                               "engine's list of containers is not usable");
         return;
     }
-    description_set_fault(w->o.description, FAULT_LIST, "");
-    description_set_fault(w->o.description, FAULT_OPERATION,
+    description_set_fault(w->ag->description, FAULT_LIST, "");
+    description_set_fault(w->ag->description, FAULT_OPERATION,
                           ""); /* or a fault would keep away what could clear it */
     if (count > 1)
         qsort(list, count, sizeof(*list), compare_found);
@@ -155,16 +156,16 @@ static void listed(void *ctx, const struct engine_response *r)
     if (!w->state.listed)
         log_info("engine.listed", "containers=%zu", count);
     w->state.listed = true;
-    w->o.on_listed(w->o.ctx);
+    PARTS_EACH(w->ag, on_listed);
 }
 
 void watch_list(struct watch *w)
 {
-    if (w->o.ids->node.s[0] == '\0' || !w->up)
+    if (w->ag->ids->node.s[0] == '\0' || !w->up)
         return;
     w->list_again = w->list_call != NULL; /* that one may have been answered already */
     if (w->list_call == NULL)
-        w->list_call = container_list(w->o.engine, w->o.ids->cluster.s,
+        w->list_call = container_list(w->ag->engine, w->ag->ids->cluster.s,
                                       (struct docker_reply){ listed, w }, NULL);
     timer_in(w, &w->list_timer, WATCH_LIST_MS, list_fired);
 }
@@ -184,7 +185,7 @@ static void events_up(void *ctx)
 
     w->events_up = true;
     w->engine_lost = false;
-    w->o.on_stream(w->o.ctx, was_lost);
+    PARTS_EACH(w->ag, on_engine_stream, was_lost);
 }
 
 static void events_down(void *ctx, const struct err *why)
@@ -198,29 +199,29 @@ static void events_down(void *ctx, const struct err *why)
     if (w->state.live_restore || why->code == ERR_RATE || why->code == ERR_TOO_BIG)
         return; /* the containers stay, or the agent ended the stream itself */
     w->engine_lost = true;
-    w->o.on_lost(w->o.ctx);
+    PARTS_EACH(w->ag, on_engine_lost);
 }
 
 static void events_hint(void *ctx, const char *container_id, const char *task_id)
 {
     struct watch *w = ctx;
 
-    w->o.on_container(w->o.ctx, container_id, task_id);
+    PARTS_EACH(w->ag, on_container, container_id, task_id);
 }
 
 static void events_begin(struct watch *w)
 {
     struct events_options o = {
-        .engine = w->o.engine,
-        .loop = w->o.loop,
-        .cluster_id = w->o.ids->cluster.s,
+        .engine = w->ag->engine,
+        .loop = w->ag->loop,
+        .cluster_id = w->ag->ids->cluster.s,
         .up = events_up,
         .down = events_down,
         .hint = events_hint,
         .ctx = w,
     };
 
-    if (w->events == NULL && w->o.ids->node.s[0] != '\0')
+    if (w->events == NULL && w->ag->ids->node.s[0] != '\0')
         w->events = events_new(&o);
 }
 
@@ -228,7 +229,7 @@ static void events_begin(struct watch *w)
 
 static void went_up(struct watch *w)
 {
-    unsigned version = engine_version(w->o.engine);
+    unsigned version = engine_version(w->ag->engine);
 
     log_info("engine.up", "api=%u.%u", version / 100, version % 100);
     w->up = true;
@@ -238,8 +239,8 @@ static void went_up(struct watch *w)
     else
         events_kick(w->events);
     watch_list(w);
-    info_fired(w, loop_now_ms(w->o.loop));
-    w->o.on_ready(w->o.ctx);
+    info_fired(w, loop_now_ms(w->ag->loop));
+    PARTS_EACH(w->ag, on_engine_ready);
 }
 
 /* Tells the managers when the engine has been gone for WATCH_GONE_MS: they run its tasks elsewhere,
@@ -247,11 +248,12 @@ static void went_up(struct watch *w)
  * containers. */
 static void note_listening(struct watch *w, bool listening)
 {
-    uint64_t now = loop_now_ms(w->o.loop);
+    uint64_t now = loop_now_ms(w->ag->loop);
 
     if (listening || w->gone_ms == 0)
         w->gone_ms = listening ? 0 : now;
-    description_set_engine_down(w->o.description, !listening && now - w->gone_ms >= WATCH_GONE_MS);
+    description_set_engine_down(w->ag->description,
+                                !listening && now - w->gone_ms >= WATCH_GONE_MS);
 }
 
 static void ping_done(void *ctx, const struct engine_response *r)
@@ -262,10 +264,10 @@ static void ping_done(void *ctx, const struct engine_response *r)
 
     w->ping_busy = false;
     note_listening(w, r->rc != -ERR_UNAVAILABLE);
-    timer_in(w, &w->ping_timer, ok ? w->o.ping_ms : MIN(w->o.ping_ms, (uint32_t)WATCH_PING_MS_DOWN),
+    timer_in(w, &w->ping_timer, ok ? w->ping_ms : MIN(w->ping_ms, (uint32_t)WATCH_PING_MS_DOWN),
              ping_fired);
     if (ok) {
-        description_set_fault(w->o.description, FAULT_PING, "");
+        description_set_fault(w->ag->description, FAULT_PING, "");
         if (!w->up)
             went_up(w);
         return;
@@ -277,7 +279,7 @@ static void ping_done(void *ctx, const struct engine_response *r)
         plain_format(text, sizeof(text), "engine unavailable");
     else
         plain_format(text, sizeof(text), "%s", r->err.message);
-    description_set_fault(w->o.description, FAULT_PING, text);
+    description_set_fault(w->ag->description, FAULT_PING, text);
 }
 
 static void ping_fired(void *ctx, uint64_t now_ms)
@@ -288,27 +290,22 @@ static void ping_fired(void *ctx, uint64_t now_ms)
     (void)now_ms;
     if (w->ping_busy)
         return;
-    w->ping_busy = engine_ping(w->o.engine, w->o.ping_ms, ping_done, w, &e) == 0;
+    w->ping_busy = engine_ping(w->ag->engine, w->ping_ms, ping_done, w, &e) == 0;
     if (!w->ping_busy)
         timer_in(w, &w->ping_timer, WATCH_PING_MS_DOWN, ping_fired);
 }
 
 /* ---- life ---- */
 
-struct watch *watch_new(const struct watch_options *o)
+static void init(struct agent *ag)
 {
     struct watch *w = xcalloc(1, sizeof(*w));
 
-    w->o = *o;
-    if (w->o.ping_ms == 0)
-        w->o.ping_ms = WATCH_PING_MS;
-    ping_fired(w, loop_now_ms(o->loop));
-    return w;
-}
-
-const struct engine_state *watch_state(const struct watch *w)
-{
-    return &w->state;
+    w->ag = ag;
+    ag->watch = w;
+    ag->engine_state = &w->state;
+    w->ping_ms = ag->o.ping_ms != 0 ? ag->o.ping_ms : WATCH_PING_MS;
+    ping_fired(w, loop_now_ms(ag->loop));
 }
 
 static void forget_found(struct watch *w)
@@ -319,8 +316,11 @@ static void forget_found(struct watch *w)
     w->state.listed = false;
 }
 
-void watch_restart(struct watch *w)
+/* Forgets the list and starts again: with the identity, the set of our containers has changed. */
+static void watch_restart(struct agent *ag)
 {
+    struct watch *w = ag->watch;
+
     events_free(w->events);
     w->events = NULL;
     engine_call_cancel(w->list_call);
@@ -333,18 +333,25 @@ void watch_restart(struct watch *w)
     }
 }
 
-void watch_free(struct watch *w)
+static void watch_free(struct agent *ag)
 {
-    if (w == NULL)
-        return;
+    struct watch *w = ag->watch;
+
     events_free(w->events);
     engine_call_cancel(w->list_call);
     engine_call_cancel(w->info_call);
     free(w->plugins);
     engine_paths_deinit(&w->state.engine_paths);
-    loop_timer_cancel(w->o.loop, &w->ping_timer);
-    loop_timer_cancel(w->o.loop, &w->list_timer);
-    loop_timer_cancel(w->o.loop, &w->info_timer);
+    loop_timer_cancel(ag->loop, &w->ping_timer);
+    loop_timer_cancel(ag->loop, &w->list_timer);
+    loop_timer_cancel(ag->loop, &w->info_timer);
     forget_found(w);
     free(w);
 }
+
+const struct agent_part agent_watch_part = {
+    .init = init,
+    .deinit = watch_free,
+    .on_join = watch_restart,
+    .on_left = watch_restart,
+};

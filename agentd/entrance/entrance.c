@@ -7,6 +7,7 @@
 #include "agentd/entrance/addresses.h"
 #include "agentd/entrance/handover.h"
 #include "agentd/entrance/probe.h"
+#include "agentd/part/part.h"
 #include "common/log.h"
 #include "common/message.h"
 #include "common/model/subnet_edge.h"
@@ -345,10 +346,11 @@ void entrance_confirm(struct entrance *en)
         announce(en, &en->slots[i]);
 }
 
-void entrance_doubt(struct entrance *en)
+/* Stops announcing until the next assignments, because another host may hold them by now. */
+static void entrance_doubt(struct agent *ag)
 {
-    for (size_t i = 0; en != NULL && i < ARRAY_LEN(en->slots); i++)
-        en->slots[i].confirmed = false;
+    for (size_t i = 0; i < ARRAY_LEN(ag->entrance->slots); i++)
+        ag->entrance->slots[i].confirmed = false;
 }
 
 bool entrance_delays_shutdown(const struct entrance *en, uint64_t began_ms)
@@ -398,3 +400,42 @@ void entrance_free(struct entrance *en)
     nl_close(&en->nl);
     free(en);
 }
+
+/* ---- the part ---- */
+
+static void init(struct agent *ag)
+{
+    ag->entrance = entrance_new(ag->loop, ag->description);
+}
+
+static void deinit(struct agent *ag)
+{
+    entrance_free(ag->entrance);
+}
+
+static void release_all(struct agent *ag)
+{
+    entrance_assign(ag->entrance, NULL, 0);
+}
+
+static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *resp)
+{
+    entrance_assign(ag->entrance, resp->floating, resp->n_floating);
+}
+
+static void on_heartbeat(struct agent *ag, const Skep__HeartbeatResponse *resp)
+{
+    (void)resp;
+    entrance_confirm(ag->entrance);
+}
+
+const struct agent_part agent_entrance_part = {
+    .init = init,
+    .deinit = deinit,
+    .on_leave = release_all,
+    .on_outside = release_all,
+    .on_removed = release_all,
+    .on_assignments = on_assignments,
+    .on_heartbeat = on_heartbeat,
+    .on_disconnect = entrance_doubt,
+};

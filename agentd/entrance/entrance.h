@@ -18,9 +18,6 @@ void entrance_assign(struct entrance *en, Skep__FloatingAssignment *const *assig
                      size_t count);
 /* Announces the held addresses again, because the leader has just answered a heartbeat. */
 void entrance_confirm(struct entrance *en);
-/* Stops announcing until the next assignments, because another host may hold them by now. NULL
- * is allowed. */
-void entrance_doubt(struct entrance *en);
 /* Tells whether a shutdown that began at this time should wait for an address to move away. */
 bool entrance_delays_shutdown(const struct entrance *en, uint64_t began_ms);
 

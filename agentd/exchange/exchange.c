@@ -52,7 +52,7 @@ static void on_call_done(void *ctx)
 
     DL_DELETE(i->link->calls, i);
     i->link->x->call_count--;
-    i->link->busy_ms = loop_now_ms(i->link->x->o.loop);
+    i->link->busy_ms = loop_now_ms(i->link->x->ag->loop);
     free(i);
 }
 
@@ -89,7 +89,7 @@ static void on_keepalive(void *ctx, int rc, const Skep__Response *response, cons
 {
     struct exchange_link *l = ctx;
     ProtobufCMessage *m = NULL;
-    uint64_t now_ms = loop_now_ms(l->x->o.loop);
+    uint64_t now_ms = loop_now_ms(l->x->ag->loop);
 
     if (rc == -ERR_CANCELED)
         return; /* l is being freed */
@@ -138,54 +138,64 @@ static void open_link(struct exchange *x, const char *address)
     }
     if (count >= EXCHANGE_LINKS_MAX || strlen(address) >= REMOTES_ADDRESS_BYTES_MAX)
         return;
-    struct rpc_client *client = membership_connect(x->o.membership, address, NULL);
+    struct rpc_client *client = membership_connect(x->ag->membership, address, NULL);
     if (client == NULL)
         return; /* the leader will name this manager again */
     l = xcalloc(1, sizeof(*l));
     l->x = x;
     l->client = client;
-    l->busy_ms = loop_now_ms(x->o.loop);
+    l->busy_ms = loop_now_ms(x->ag->loop);
     plain_format(l->address, sizeof(l->address), "%s", address);
     DL_APPEND(x->links, l);
     send_keepalive(l);
 }
 
-void exchange_apply(struct exchange *x, const Skep__LogSubscriptionsResponse *resp)
+void exchange_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
 {
     for (size_t i = 0; i < resp->n_exchange_managers; i++)
-        open_link(x, resp->exchange_managers[i]);
+        open_link(ag->exchange, resp->exchange_managers[i]);
 }
 
-void exchange_drop(struct exchange *x)
+void exchange_drop(struct agent *ag)
 {
     struct exchange_link *l, *next;
 
-    DL_FOREACH_SAFE(x->links, l, next)
+    DL_FOREACH_SAFE(ag->exchange->links, l, next)
     {
         close_link(l);
     }
 }
 
-struct exchange *exchange_new(const struct exchange_options *o, struct err *e)
+/* Listens on <run_dir>/agentd.sock. */
+static int start(struct agent *ag, struct err *e)
 {
     struct exchange *x = xcalloc(1, sizeof(*x));
 
-    x->o = *o;
-    if (exchange_listener_open(x, e) < 0) {
-        exchange_destroy(x);
-        return NULL;
-    }
-    return x;
+    x->ag = ag;
+    ag->exchange = x;
+    x->net = networks_net(ag->networks);
+    x->image_policy = host_policy_images(&ag->o.policy);
+    return exchange_listener_open(x, e);
 }
 
-void exchange_destroy(struct exchange *x)
+/* Ends all calls before the session stops, because some of them wait for the leader. */
+static void exchange_destroy(struct agent *ag)
 {
-    if (x == NULL)
-        return;
+    struct exchange *x = ag->exchange;
+
     exchange_listener_close(x);
-    exchange_drop(x);
+    exchange_drop(ag);
     exchange_backups_reap(x);
     engine_call_cancel(x->version_call);
     execs_deinit(&x->execs);
     free(x);
 }
+
+const struct agent_part agent_exchange_part = {
+    .start = start,
+    .stop = exchange_destroy,
+    .on_leave = exchange_drop,
+    .on_subscriptions = exchange_apply,
+    .on_engine_refresh = exchange_refresh_versions,
+    .let_go = exchange_let_go,
+};

@@ -55,7 +55,7 @@ struct exchange_backup {
 static void close_fd(struct exchange_backup *b, int *fd)
 {
     if (*fd >= 0)
-        loop_unwatch_fd(b->o.x->o.loop, *fd);
+        loop_unwatch_fd(b->o.x->ag->loop, *fd);
     mem_cleanup_close(fd);
     *fd = -1;
 }
@@ -76,7 +76,7 @@ static void destroy(struct exchange_backup *b)
                                              .mirror_id = b->mirror.s };
 
     if (b->copy_id[0] != '\0')
-        (void)volumes_start(b->o.x->o.volumes, &removal);
+        (void)volumes_start(b->o.x->ag->volumes, &removal);
     DL_DELETE(b->o.x->backups, b);
     buf_deinit(&b->report);
     buf_deinit(&b->input);
@@ -92,7 +92,7 @@ static void end_call(struct exchange_backup *b, int rc, const char *why)
         log_warn("volume.archive", "volume=%.100s direction=%s error=\"%s\"", b->volume,
                  b->restore ? "restore" : "backup",
                  plain_quotable((char[PLAIN_QUOTABLE_MAX]){ 0 }, why));
-    loop_timer_cancel(b->o.x->o.loop, &b->first_timer);
+    loop_timer_cancel(b->o.x->ag->loop, &b->first_timer);
     exchange_end_close(TAKE_PTR(b->end), rc, why);
     if (b->job != NULL)
         volumes_cancel(TAKE_PTR(b->job));
@@ -128,12 +128,12 @@ void exchange_backups_reap(struct exchange *x)
     }
 }
 
-void exchange_let_go(struct exchange *x, const char *mirror_id)
+void exchange_let_go(struct agent *ag, const char *mirror_id)
 {
     struct exchange_backup *b, *next;
     struct err e = { 0 };
 
-    DL_FOREACH_SAFE(x->backups, b, next)
+    DL_FOREACH_SAFE(ag->exchange->backups, b, next)
     {
         if (b->end != NULL && strcmp(b->mirror.s, mirror_id) == 0)
             finish(b,
@@ -162,8 +162,8 @@ static void watch_data(struct exchange_backup *b)
     struct err e = { 0 };
 
     if (!wanted)
-        loop_unwatch_fd(b->o.x->o.loop, b->data_fd);
-    else if (loop_watch_fd(b->o.x->o.loop, b->data_fd, b->restore ? EPOLLOUT : EPOLLIN, on_data,
+        loop_unwatch_fd(b->o.x->ag->loop, b->data_fd);
+    else if (loop_watch_fd(b->o.x->ag->loop, b->data_fd, b->restore ? EPOLLOUT : EPOLLIN, on_data,
                            b) < 0)
         finish(b, err_set(&e, ERR_IO, "cannot wait for skep-tar"), &e);
 }
@@ -288,7 +288,7 @@ static void on_exit_of_tar(struct exchange_backup *b)
                                            .done = on_activated,
                                            .ctx = b };
 
-        b->job = volumes_start(b->o.x->o.volumes, &q);
+        b->job = volumes_start(b->o.x->ag->volumes, &q);
     } else if (b->data_fd < 0) {
         complete(b);
     }
@@ -334,7 +334,7 @@ static int spawn_tar(struct exchange_backup *b, const struct volumes_result *cop
     if (program == NULL)
         return -e->code;
     if (open_channel(&b->data_fd, &data, e) < 0 || open_channel(&b->report_fd, &report, e) < 0 ||
-        loop_watch_fd(b->o.x->o.loop, b->report_fd, EPOLLIN, on_report, b) < 0)
+        loop_watch_fd(b->o.x->ag->loop, b->report_fd, EPOLLIN, on_report, b) < 0)
         return -ERR_IO;
     struct spawn s = { .argv = args, .streams = { SPAWN_NULL, SPAWN_NULL, report } };
 
@@ -370,7 +370,7 @@ static int check_allowed(const struct exchange_backup *b, struct err *e)
 {
     enum engine_calls needed =
         b->restore || b->digest || b->host_path[0] != '\0' ? ENGINE_CALLS_ALL : ENGINE_CALLS_EXEC;
-    enum engine_calls allowed = b->o.x->o.engine_calls;
+    enum engine_calls allowed = b->o.x->ag->o.engine_calls;
     const struct exchange_backup *other;
     int count;
 
@@ -408,7 +408,7 @@ struct exchange_backup *exchange_backup_start(const struct exchange_call_options
 {
     const Skep__ExchangeArchive *archive = o->offer->request->archive;
     struct exchange_backup *b = xcalloc(1, sizeof(*b));
-    const struct exchange_end_options eo = { .loop = o->x->o.loop,
+    const struct exchange_end_options eo = { .loop = o->x->ag->loop,
                                              .client = o->client,
                                              .id = o->offer->exchange_id,
                                              .agent = true,
@@ -428,11 +428,11 @@ struct exchange_backup *exchange_backup_start(const struct exchange_call_options
     DL_APPEND(o->x->backups, b);
     b->end = exchange_end_new(&eo);
     if (check_allowed(b, &b->refusal) < 0) {
-        loop_timer_set(o->x->o.loop, &b->first_timer, 0, on_refusal, b);
+        loop_timer_set(o->x->ag->loop, &b->first_timer, 0, on_refusal, b);
         return b;
     }
     if (!b->restore && b->host_path[0] != '\0') {
-        loop_timer_set(o->x->o.loop, &b->first_timer, 0, on_look, b);
+        loop_timer_set(o->x->ag->loop, &b->first_timer, 0, on_look, b);
         return b;
     }
     prng_init(&prng, random_u64());
@@ -454,6 +454,6 @@ struct exchange_backup *exchange_backup_start(const struct exchange_call_options
                                        .done = on_copy,
                                        .ctx = b };
 
-    b->job = volumes_start(o->x->o.volumes, &q);
+    b->job = volumes_start(o->x->ag->volumes, &q);
     return b;
 }

@@ -60,7 +60,7 @@ static void close_engine(struct exchange_call *c)
 {
     if (c->fd < 0)
         return;
-    loop_unwatch_fd(c->o.x->o.loop, c->fd);
+    loop_unwatch_fd(c->o.x->ag->loop, c->fd);
     (void)close(c->fd);
     c->fd = -1;
 }
@@ -69,7 +69,7 @@ void exchange_call_free(struct exchange_call *c)
 {
     if (c == NULL)
         return;
-    loop_timer_cancel(c->o.x->o.loop, &c->start_timer);
+    loop_timer_cancel(c->o.x->ag->loop, &c->start_timer);
     close_engine(c);
     attached_create_free(c->create);
     attached_start_free(c->start);
@@ -108,7 +108,7 @@ static void watch(struct exchange_call *c)
 
     if (events == c->events)
         return;
-    if (loop_watch_fd(c->o.x->o.loop, c->fd, events, on_socket, c) == 0)
+    if (loop_watch_fd(c->o.x->ag->loop, c->fd, events, on_socket, c) == 0)
         c->events = events;
 }
 
@@ -258,8 +258,8 @@ static bool receive(struct exchange_call *c)
     exchange_filter_finish(c->filter);
     exchange_end_pause(c->end, true);
     if (c->stores) {
-        sharing_note_write(c->o.x->o.sharing);
-        c->sync = sharing_sync(c->o.x->o.sharing, on_synced, c);
+        sharing_note_write(c->o.x->ag->sharing);
+        c->sync = sharing_sync(c->o.x->ag->sharing, on_synced, c);
     }
     if (c->held)
         attached_start_wait(c->start);
@@ -277,19 +277,19 @@ static void watch_again(void *ctx, uint64_t now_ms)
 /* An exec cannot start in a frozen container, so its caller gets its id only after the pause. */
 static bool waits_for_pause(struct exchange_call *c)
 {
-    const struct exchange_options *o = &c->o.x->o;
+    const struct agent *ag = c->o.x->ag;
 
     if (c->exec_in == NULL)
         return false;
-    if (pauses_admit_exec(o->pauses, c->exec_in)) {
+    if (pauses_admit_exec(ag->pauses, c->exec_in)) {
         free(TAKE_PTR(c->exec_in));
-        loop_timer_cancel(o->loop, &c->start_timer);
+        loop_timer_cancel(ag->loop, &c->start_timer);
         return false;
     }
-    loop_unwatch_fd(o->loop, c->fd);
+    loop_unwatch_fd(ag->loop, c->fd);
     c->events = 0;
-    loop_timer_set(o->loop, &c->start_timer, loop_now_ms(o->loop) + EXCHANGE_PAUSED_MS, watch_again,
-                   c);
+    loop_timer_set(ag->loop, &c->start_timer, loop_now_ms(ag->loop) + EXCHANGE_PAUSED_MS,
+                   watch_again, c);
     return true;
 }
 
@@ -328,7 +328,7 @@ static const struct exchange_end_ops end_ops = { .on_read = on_read,
 
 static int connect_engine(struct exchange_call *c, struct err *e)
 {
-    const char *path = c->o.x->o.engine_socket;
+    const char *path = c->o.x->ag->o.engine_socket;
 
     c->fd = fd_connect_unix(path, SOCK_NONBLOCK);
     if (c->fd < 0)
@@ -392,7 +392,7 @@ static bool judge_body(struct exchange_call *c)
     bool judged = c->execs || (c->only_attached && c->network == NULL);
     bool container = !c->execs && !c->plain && c->network == NULL;
 
-    if (container && engine_images_check_create(&c->o.x->o.image_policy, buf_str(&c->body),
+    if (container && engine_images_check_create(&c->o.x->image_policy, buf_str(&c->body),
                                                 c->body.size, &c->refused) < 0)
         return false;
     int rc = judged ? engine_body_rebuild(kind, &c->body, &c->refused) : 0;
@@ -421,8 +421,8 @@ static void collect_body(struct exchange_call *c, const Skep__ExchangeReadRespon
     } else if (r->end) {
         const struct attached_reply to = { on_planned, c };
 
-        c->create = c->network == NULL ? attached_create_start(c->o.x->o.attached, &c->body, &to)
-                                       : attached_connect_start(c->o.x->o.attached, c->network,
+        c->create = c->network == NULL ? attached_create_start(c->o.x->ag->attached, &c->body, &to)
+                                       : attached_connect_start(c->o.x->ag->attached, c->network,
                                                                 c->leaves, &c->body, &to);
         if (c->only_attached)
             attached_create_limit(c->create, &c->refused);
@@ -526,7 +526,7 @@ static void refused_fired(void *ctx, uint64_t now_ms)
 
 static void refuse_later(struct exchange_call *c)
 {
-    loop_timer_set(c->o.x->o.loop, &c->start_timer, 0, refused_fired, c);
+    loop_timer_set(c->o.x->ag->loop, &c->start_timer, 0, refused_fired, c);
 }
 
 /* Checks the call against the host's policy. From ENGINE_CALLS_CONTAINERS on, operators may create
@@ -534,7 +534,7 @@ static void refuse_later(struct exchange_call *c)
  * container, so its refusal is deferred. */
 static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
-    enum engine_calls allowed = c->o.x->o.engine_calls;
+    enum engine_calls allowed = c->o.x->ag->o.engine_calls;
     size_t size;
     const char *removed = engine_calls_removed(r->method, r->path, &size);
     int rc = engine_calls_check(allowed, r->method, r->path, &c->refused);
@@ -544,7 +544,7 @@ static int check_policy(struct exchange_call *c, const Skep__ExchangeRequest *r)
     if (rc != -ERR_PERMISSION || allowed < ENGINE_CALLS_CONTAINERS)
         return rc;
     c->only_attached = c->creating && !c->plain;
-    return c->only_attached || (removed != NULL && attached_is(c->o.x->o.attached, removed, size))
+    return c->only_attached || (removed != NULL && attached_is(c->o.x->ag->attached, removed, size))
                ? 0
                : rc;
 }
@@ -559,7 +559,8 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
     c->plain = strcmp(r->method, "POST") == 0 && strcmp(r->path, "/networks/create") == 0;
     c->exec_in = exec_in != NULL ? xstrndup(exec_in, exec_size) : NULL;
     c->stack = r->n_stacks > 0 ? xstrdup(r->stacks[0]) : NULL;
-    c->execs = (c->o.x->o.engine_calls < ENGINE_CALLS_ALL || c->stack != NULL) && exec_in != NULL;
+    c->execs =
+        (c->o.x->ag->o.engine_calls < ENGINE_CALLS_ALL || c->stack != NULL) && exec_in != NULL;
     c->creating = r->has_body && (c->execs || c->plain || network != NULL ||
                                   engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
@@ -568,17 +569,17 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
 /* Checks the call and writes the head of the request for the engine. */
 static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
-    CLEANUP_FREE char *allowed = engine_calls_path(c->o.x->o.engine_calls, r->path);
+    CLEANUP_FREE char *allowed = engine_calls_path(c->o.x->ag->o.engine_calls, r->path);
     CLEANUP_FREE char *path = NULL;
     int rc = check_policy(c, r);
 
     if (rc == 0)
         rc = execs_check(&c->o.x->execs, r, &c->refused);
     if (rc == 0)
-        rc = engine_images_check_call(&c->o.x->o.image_policy, r->method, r->path, &c->refused);
+        rc = engine_images_check_call(&c->o.x->image_policy, r->method, r->path, &c->refused);
     /* judge_body() never sees this create, but the engine could take a raw stream for its body. */
     if (rc == 0 && !r->has_body && engine_calls_creates(r->method, r->path))
-        rc = engine_images_check_create(&c->o.x->o.image_policy, "", 0, &c->refused);
+        rc = engine_images_check_create(&c->o.x->image_policy, "", 0, &c->refused);
     if (rc == 0 && c->o.full)
         rc = err_set(&c->refused, ERR_UNAVAILABLE,
                      "%d calls to its engine are open already, its limit; try again later",
@@ -667,14 +668,14 @@ static bool removes_mirrored(struct exchange_call *c, const Skep__ExchangeReques
     size_t size = 0;
     const char *name = engine_calls_removed_volume(r->method, r->path, &size);
 
-    if (name == NULL || r->has_body || !place_may_have_stubs(c->o.x->o.mirrors))
+    if (name == NULL || r->has_body || !place_may_have_stubs(c->o.x->ag->mirrors))
         return false;
     CLEANUP_FREE char *volume = xstrndup(name, size);
     const struct volumes_request q = {
         .action = VOLUMES_REMOVE_MIRRORED, .volume = volume, .done = on_removed, .ctx = c
     };
 
-    c->removal = volumes_start(c->o.x->o.volumes, &q);
+    c->removal = volumes_start(c->o.x->ag->volumes, &q);
     exchange_end_pause(c->end, false); /* a read shows the manager that the call is taken up */
     return true;
 }
@@ -682,7 +683,7 @@ static bool removes_mirrored(struct exchange_call *c, const Skep__ExchangeReques
 /* Starts the calls that the agent answers itself. Returns false for all others. */
 static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest *r)
 {
-    const struct exchange_options *o = &c->o.x->o;
+    const struct agent *ag = c->o.x->ag;
     size_t prefix = strlen(EXCHANGE_SERVICE_PATH);
     bool service = strncmp(r->path, EXCHANGE_SERVICE_PATH, prefix) == 0;
     bool check = strcmp(r->method, "POST") == 0 &&
@@ -706,7 +707,7 @@ static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest 
         if (rc < 0)
             refuse_later(c);
         else
-            loop_timer_set(o->loop, &c->start_timer, 0, answer_body, c);
+            loop_timer_set(ag->loop, &c->start_timer, 0, answer_body, c);
         return true;
     }
     if (strcmp(r->method, "POST") != 0 ||
@@ -715,9 +716,9 @@ static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest 
     const char *image = r->path + strlen(IMAGE_FETCH_PATH);
 
     if (image[0] == '\0') /* asks only whether the host's policy allows the call */
-        loop_timer_set(o->loop, &c->start_timer, 0, answer_probe, c);
-    else if (image_name_is_cluster(image) && sharing_covers(o->sharing, image))
-        c->fetch = sharing_fetch(o->sharing, image, on_fetched, c);
+        loop_timer_set(ag->loop, &c->start_timer, 0, answer_probe, c);
+    else if (image_name_is_cluster(image) && sharing_covers(ag->sharing, image))
+        c->fetch = sharing_fetch(ag->sharing, image, on_fetched, c);
     if (c->fetch != NULL) /* a read shows the manager that the call is taken up */
         exchange_end_pause(c->end, false);
     return image[0] == '\0' || c->fetch != NULL;
@@ -727,7 +728,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
 {
     const Skep__ExchangeRequest *r = o->offer->request;
     struct exchange_call *c = xcalloc(1, sizeof(*c));
-    struct exchange_end_options eo = { .loop = o->x->o.loop,
+    struct exchange_end_options eo = { .loop = o->x->ag->loop,
                                        .client = o->client,
                                        .socket = o->socket,
                                        .id = o->offer->exchange_id,
@@ -755,7 +756,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
         return c;
     c->stores = engine_calls_stores(r->method, r->path);
     if (rc == 0 && c->stores) /* the engine would build on damaged layers */
-        c->sync = sharing_await_check(o->x->o.sharing, on_checked, c);
+        c->sync = sharing_await_check(o->x->ag->sharing, on_checked, c);
     if (c->sync != NULL)
         return c;
     started = engine_calls_started(r->method, r->path, &size);
@@ -768,7 +769,7 @@ struct exchange_call *exchange_call_start(const struct exchange_call_options *o)
     if (started != NULL) {
         CLEANUP_FREE char *ref = xstrndup(started, size);
 
-        c->start = attached_start_new(o->x->o.attached, ref, &start_ops, c);
+        c->start = attached_start_new(o->x->ag->attached, ref, &start_ops, c);
         return c;
     }
     if (c->creating) {

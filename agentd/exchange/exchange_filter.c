@@ -37,7 +37,7 @@ struct exchange_filter *exchange_filter_new(struct exchange *x, const char *meth
     struct exchange_filter *s;
     bool stats = engine_calls_stats(method, path);
 
-    if (!stats && !(describes_containers(method, path) && attached_any_changed(x->o.attached)))
+    if (!stats && !(describes_containers(method, path) && attached_any_changed(x->ag->attached)))
         return NULL;
     s = xcalloc(1, sizeof(*s));
     s->x = x;
@@ -58,13 +58,13 @@ void exchange_filter_free(struct exchange_filter *s)
 /* Returns the pid of a task's or an attached container; 0 when agentd does not manage it. */
 static int32_t process_of(const struct exchange *x, const char *container_id)
 {
-    for (size_t i = 0; i < x->o.table->count; i++) {
-        const struct container_facts *f = &x->o.table->entries[i]->task.container;
+    for (size_t i = 0; i < x->ag->table.count; i++) {
+        const struct container_facts *f = &x->ag->table.entries[i]->task.container;
 
         if (strcmp(f->id, container_id) == 0)
             return f->pid;
     }
-    return attached_process(x->o.attached, container_id);
+    return attached_process(x->ag->attached, container_id);
 }
 
 static void pass_on(struct exchange_filter *s)
@@ -97,7 +97,7 @@ static char *members_to_add(struct exchange_filter *s)
 
     if (sscanf(text + (text[0] == '['), "{\"Id\":\"%64[0-9a-f]", id) != 1)
         return NULL;
-    return attached_changes(s->x->o.attached, id);
+    return attached_changes(s->x->ag->attached, id);
 }
 
 static void feed_descriptions(struct exchange_filter *s, const char *data, size_t size)

@@ -30,9 +30,9 @@ static void call_free(struct local_call *d)
 {
     DL_DELETE(d->x->local_calls, d);
     d->x->call_count--;
-    loop_timer_cancel(d->x->o.loop, &d->timer);
+    loop_timer_cancel(d->x->ag->loop, &d->timer);
     if (d->fd > 0) {
-        loop_unwatch_fd(d->x->o.loop, d->fd);
+        loop_unwatch_fd(d->x->ag->loop, d->fd);
         (void)close(d->fd);
     }
     buf_deinit(&d->in);
@@ -65,8 +65,8 @@ static void begin(struct local_call *d, Skep__ExchangeRequest *request)
                                        .ctx = d };
 
     offer.request = request;
-    loop_timer_cancel(d->x->o.loop, &d->timer);
-    loop_unwatch_fd(d->x->o.loop, d->fd);
+    loop_timer_cancel(d->x->ag->loop, &d->timer);
+    loop_unwatch_fd(d->x->ag->loop, d->fd);
     d->fd = 0;
     d->call = exchange_call_start(&o);
 }
@@ -128,8 +128,8 @@ static void on_connection(void *ctx, int fd, uint32_t events)
     buf_init(&d->in, EXCHANGE_FRAME_HEAD_BYTES + EXCHANGE_FRAME_BYTES_MAX);
     DL_APPEND(x->local_calls, d);
     x->call_count++;
-    loop_timer_set(x->o.loop, &d->timer, loop_now_ms(x->o.loop) + REQUEST_MS_MAX, on_late, d);
-    if (loop_watch_fd(x->o.loop, own, EPOLLIN, on_readable, d) < 0)
+    loop_timer_set(x->ag->loop, &d->timer, loop_now_ms(x->ag->loop) + REQUEST_MS_MAX, on_late, d);
+    if (loop_watch_fd(x->ag->loop, own, EPOLLIN, on_readable, d) < 0)
         call_free(d);
 }
 
@@ -137,7 +137,7 @@ int exchange_listener_open(struct exchange *x, struct err *e)
 {
     struct sockaddr_un address = { .sun_family = AF_UNIX };
 
-    x->listener_path = xasprintf("%s/agentd.sock", x->o.run_dir);
+    x->listener_path = xasprintf("%s/agentd.sock", x->ag->o.run_dir);
     if (strlen(x->listener_path) >= sizeof(address.sun_path))
         return err_set(e, ERR_INVALID, "%s: too long for a socket", x->listener_path);
     memcpy(address.sun_path, x->listener_path, strlen(x->listener_path) + 1);
@@ -146,7 +146,7 @@ int exchange_listener_open(struct exchange *x, struct err *e)
         bind(x->listener_fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
         chmod(x->listener_path, 0600) < 0 || listen(x->listener_fd, BACKLOG) < 0)
         return err_errno(e, errno, "listen at %s", x->listener_path);
-    return loop_watch_fd(x->o.loop, x->listener_fd, EPOLLIN, on_connection, x);
+    return loop_watch_fd(x->ag->loop, x->listener_fd, EPOLLIN, on_connection, x);
 }
 
 void exchange_listener_close(struct exchange *x)
@@ -158,7 +158,7 @@ void exchange_listener_close(struct exchange *x)
         call_free(d);
     }
     if (x->listener_fd > 0) {
-        loop_unwatch_fd(x->o.loop, x->listener_fd);
+        loop_unwatch_fd(x->ag->loop, x->listener_fd);
         (void)close(x->listener_fd);
         (void)unlink(x->listener_path);
     }

@@ -49,12 +49,12 @@ static void add_network(struct listing *l, const struct tables *t, const Skep__N
 
 int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e)
 {
-    const struct tables *t = x->o.net != NULL ? net_tables(x->o.net) : NULL;
+    const struct tables *t = x->net != NULL ? net_tables(x->net) : NULL;
     struct listing l = { .m = SKEP__NETWORKS_RESPONSE__INIT };
 
     for (const Skep__NetworkHead *h = t != NULL ? tables_network_after(t, "") : NULL; h != NULL;
          h = tables_network_after(t, h->id))
-        add_network(&l, t, h, membership_ids(x->o.membership)->node.s);
+        add_network(&l, t, h, membership_ids(x->ag->membership)->node.s);
     uint8_t *at = buf_reserve(to, protobuf_c_message_get_packed_size(&l.m.base) + 1);
 
     if (at != NULL)

@@ -20,8 +20,9 @@ static void on_version(void *ctx, const struct engine_response *r)
     json_decref(o);
 }
 
-void exchange_refresh_versions(struct exchange *x)
+void exchange_refresh_versions(struct agent *ag)
 {
+    struct exchange *x = ag->exchange;
     const struct engine_request q = { .method = "GET",
                                       .path = "/version",
                                       .deadline_ms = VERSION_MS_MAX,
@@ -30,12 +31,12 @@ void exchange_refresh_versions(struct exchange *x)
     struct err e = { 0 };
 
     if (x->version_call == NULL)
-        x->version_call = engine_call_start(x->o.engine, &q, &e);
+        x->version_call = engine_call_start(x->ag->engine, &q, &e);
 }
 
 static struct api_range range_of(const struct exchange *x)
 {
-    return (struct api_range){ x->api_min, engine_version(x->o.engine) % 100 };
+    return (struct api_range){ x->api_min, engine_version(x->ag->engine) % 100 };
 }
 
 int exchange_range_path(const struct exchange *x, const Skep__ExchangeRequest *r, const char *path,

@@ -110,8 +110,8 @@ int exchange_service(const struct exchange *x, const char *ids, struct buf *to, 
     if (!id_valid(service_id))
         return err_set(e, ERR_INVALID, "the path names no service");
     json_t *answer = json_pack("{so}", "Tasks",
-                               tasks_of(x->o.table, service_id, slash != NULL ? slash + 1 : ""));
-    const struct tables *t = x->o.net != NULL ? net_tables(x->o.net) : NULL;
+                               tasks_of(&x->ag->table, service_id, slash != NULL ? slash + 1 : ""));
+    const struct tables *t = x->net != NULL ? net_tables(x->net) : NULL;
 
     if (t != NULL)
         add_tables(answer, t, service_id);
@@ -154,12 +154,12 @@ struct reach *exchange_reach_start(struct exchange *x, const char *rest,
         return NULL;
     }
     const struct reach_options o = {
-        .loop = x->o.loop,
-        .table = x->o.table,
-        .tables = x->o.net != NULL ? net_tables(x->o.net) : NULL,
+        .loop = x->ag->loop,
+        .table = &x->ag->table,
+        .tables = x->net != NULL ? net_tables(x->net) : NULL,
         .service_id = service_id,
         .port = (uint16_t)port,
-        .ports_closed = x->o.net != NULL && has_closed_ports(x->o.net, service_id),
+        .ports_closed = x->net != NULL && has_closed_ports(x->net, service_id),
         .done = done,
         .ctx = ctx,
     };
@@ -180,11 +180,11 @@ int exchange_check(const struct exchange *x, const char *ids, struct err *e)
 {
     size_t size = strcspn(ids, "/");
     CLEANUP_FREE char *service_id = xstrndup(ids, size);
-    struct task_entry *en = task_table_find(x->o.table, ids + size + (ids[size] == '/'));
+    struct task_entry *en = task_table_find(&x->ag->table, ids + size + (ids[size] == '/'));
 
     if (en == NULL || en->assignment == NULL ||
         strcmp(en->assignment->task->service_id, service_id) != 0)
         return err_set(e, ERR_NOT_FOUND, "this node has no task %.80s", ids);
-    ready_hurry(x->o.ready, en);
+    ready_hurry(x->ag->ready, en);
     return 0;
 }

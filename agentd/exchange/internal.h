@@ -19,7 +19,9 @@ enum {
 };
 
 struct exchange {
-    struct exchange_options o;
+    struct agent *ag;
+    struct net *net; /* NULL: this host has no overlay networks */
+    struct image_policy image_policy;
     struct exchange_link *links; /* connections to managers that carry calls */
     uint32_t call_count, reach_count;
     int listener_fd; /* listening socket for local programs; 0: closed */

@@ -6,6 +6,7 @@
 #include "agentd/https/proxy/proxy.h"
 #include "agentd/https/reporter.h"
 #include "agentd/networks/core/plan.h"
+#include "agentd/networks/networks.h"
 #include "common/backoff.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -16,7 +17,7 @@ enum { FETCH_CALL_MS = 30 * 1000, BACKOFF_MS_FIRST = 100, BACKOFF_MS_MAX = 5000 
 #define SOURCES ((struct proxy_sources){ PLAN_PROXY_SOURCE, PLAN_TUNNEL_SOURCE })
 
 struct routes {
-    struct routes_options o;
+    struct agent *ag;
     struct inbox *inbox;
     struct proxy *proxy;
     struct reporter reporter;
@@ -41,8 +42,8 @@ static bool is_applied(const struct routes *r)
 /* A host without overlay networks runs no proxy, and must not keep the others from having one. */
 static void describe(const struct routes *r)
 {
-    if (networks_net(r->o.networks) != NULL)
-        description_set_no_proxy(r->o.description, proxy_blocker(r->proxy));
+    if (networks_net(r->ag->networks) != NULL)
+        description_set_no_proxy(r->ag->description, proxy_blocker(r->proxy));
 }
 
 static void on_proxy_changed(void *ctx)
@@ -53,16 +54,16 @@ static void on_proxy_changed(void *ctx)
     const ProtobufCMessage *health = (const ProtobufCMessage *)proxy;
 
     describe(r);
-    description_set_proxy_fails(r->o.description, proxy != NULL && proxy->error[0] != '\0');
+    description_set_proxy_fails(r->ag->description, proxy != NULL && proxy->error[0] != '\0');
     if (r->confirmation_waits && is_applied(r)) {
         r->confirmation_waits = false;
-        link_confirm_networks(r->o.link);
+        link_confirm_networks(r->ag->link);
     }
     if (message_equal(health, r->health))
         return;
     free(r->health);
     r->health = health != NULL ? message_clone(health) : NULL;
-    link_describe(r->o.link); /* sends a heartbeat now, because a deployment may wait for it */
+    link_describe(r->ag->link); /* sends a heartbeat now, because a deployment may wait for it */
 }
 
 static void on_request(void *ctx, const struct proxy_request *request)
@@ -70,11 +71,6 @@ static void on_request(void *ctx, const struct proxy_request *request)
     struct routes *r = ctx;
 
     reporter_count(&r->reporter, request);
-}
-
-Skep__ProxyHealth *routes_health(const struct routes *r, struct arena *a)
-{
-    return proxy_health(r->proxy, a);
 }
 
 /* ---- fetching ---- */
@@ -93,7 +89,7 @@ static void plan_fetch(struct routes *r)
     uint32_t pause_ms =
         r->attempts == 0 ? 0 : backoff_ms(r->attempts - 1, BACKOFF_MS_FIRST, BACKOFF_MS_MAX);
 
-    loop_timer_set(r->o.loop, &r->fetch_timer, loop_now_ms(r->o.loop) + pause_ms, fetch, r);
+    loop_timer_set(r->ag->loop, &r->fetch_timer, loop_now_ms(r->ag->loop) + pause_ms, fetch, r);
     r->attempts++;
 }
 
@@ -118,7 +114,7 @@ static void on_fetched(void *ctx, int rc, const Skep__Response *response, const 
         take_routes(r, (const Skep__RoutesResponse *)m);
     else if (rc != -ERR_CANCELED)
         log_warn("session.call", "call=routes manager=%s error=\"%s\" next=retry",
-                 link_address(r->o.link), err_message(&why, rc));
+                 link_address(r->ag->link), err_message(&why, rc));
     message_free(m);
     plan_fetch(r);
 }
@@ -136,33 +132,38 @@ static void fetch(void *ctx, uint64_t now_ms)
     (void)now_ms;
     if (!is_outdated(r))
         return;
-    m.session_id = link_session_id(r->o.link);
+    m.session_id = link_session_id(r->ag->link);
     m.n_certificates = proxy_certificates(r->proxy, &a, &m.certificates);
-    r->fetching = link_call(r->o.link, &request, on_fetched, r, NULL) == 0;
+    r->fetching = link_call(r->ag->link, &request, on_fetched, r, NULL) == 0;
     plan_fetch(r);
 }
 
 /* ---- events ---- */
 
-void routes_follow_tables(struct routes *r)
+/* Gives the proxy the tasks of the tables, if those have changed. */
+static void routes_follow_tables(struct agent *ag)
 {
+    struct routes *r = ag->routes;
     CLEANUP_ARENA struct arena a = { 0 };
     struct proxy_backend *backends;
 
     if (r->announced == 0)
         return;
-    const struct tables *t = net_tables(networks_net(r->o.networks));
+    const struct tables *t = net_tables(networks_net(ag->networks));
 
     if (!tables_complete(t) || tables_version(t) == r->tables_version)
         return;
-    size_t count = backends_from_tables(t, r->o.ids->node.s, &a, &backends);
+    size_t count = backends_from_tables(t, ag->ids->node.s, &a, &backends);
 
     r->tables_version = tables_version(t);
     proxy_set_backends(r->proxy, &SOURCES, backends, count);
 }
 
-void routes_clear(struct routes *r)
+/* Stops the proxy and removes its keys, because the host is in no cluster. */
+static void routes_clear(struct agent *ag)
 {
+    struct routes *r = ag->routes;
+
     if (r->cleared)
         return;
     r->cleared = true;
@@ -180,60 +181,63 @@ void routes_announce_shutdown(struct routes *r)
 bool routes_shut_down(struct routes *r)
 {
     r->shut_down = true;
-    routes_clear(r);
+    routes_clear(r->ag);
     return proxy_has_stopped(r->proxy);
 }
 
-bool routes_apply(struct routes *r, const Skep__NetworksResponse *resp)
+/* Follows an answer to NETWORKS, which the tables have already. */
+static void routes_apply(struct agent *ag, const Skep__NetworksResponse *resp, bool *applying)
 {
+    struct routes *r = ag->routes;
+
     if (resp->routes_digest == 0 || r->shut_down) {
-        routes_clear(r);
+        routes_clear(ag);
     } else if (resp->routes_digest != r->announced) {
         r->announced = resp->routes_digest;
         r->cleared = false;
         r->attempts = 0;
         plan_fetch(r);
     }
-    routes_follow_tables(r);
+    routes_follow_tables(ag);
     /* Without complete tables, the proxy itself waits for the next answer. */
     r->confirmation_waits = r->tables_version != 0 && !is_applied(r);
-    return !r->confirmation_waits;
+    *applying |= r->confirmation_waits;
 }
 
 /* ---- life ---- */
 
-struct routes *routes_new(const struct routes_options *o, struct err *e)
+static int start(struct agent *ag, struct err *e)
 {
     struct routes *r = xcalloc(1, sizeof(*r));
 
-    r->o = *o;
-    r->reporter = (struct reporter){ .loop = o->loop, .link = o->link };
-    r->inbox = inbox_new(o->loop, 1, e);
-    const struct proxy_options options = { .loop = o->loop,
+    r->ag = ag;
+    ag->routes = r;
+    r->reporter = (struct reporter){ .loop = ag->loop, .link = ag->link };
+    r->inbox = inbox_new(ag->loop, 1, e);
+    const struct proxy_options options = { .loop = ag->loop,
                                            .inbox = r->inbox,
-                                           .run_dir = o->run_dir,
-                                           .requests = o->requests,
+                                           .run_dir = ag->o.run_dir,
+                                           .requests = ag->requests,
                                            .changed = on_proxy_changed,
                                            .finished = on_request,
                                            .ctx = r };
 
     if (r->inbox != NULL)
         r->proxy = proxy_new(&options, e);
-    if (r->proxy == NULL) {
-        routes_free(r);
-        return NULL;
-    }
-    if (networks_net(o->networks) == NULL)
-        routes_clear(r);
+    if (r->proxy == NULL)
+        return -ERR_IO;
+    if (networks_net(ag->networks) == NULL)
+        routes_clear(r->ag);
     describe(r);
-    return r;
+    return 0;
 }
 
-void routes_free(struct routes *r)
+/* Leaves the proxy running. */
+static void routes_free(struct agent *ag)
 {
-    if (r == NULL)
-        return;
-    loop_timer_cancel(r->o.loop, &r->fetch_timer);
+    struct routes *r = ag->routes;
+
+    loop_timer_cancel(ag->loop, &r->fetch_timer);
     proxy_free(r->proxy);
     reporter_deinit(&r->reporter);
     if (r->inbox != NULL)
@@ -241,3 +245,19 @@ void routes_free(struct routes *r)
     free(r->health);
     free(r);
 }
+
+static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
+{
+    health->proxy = proxy_health(ag->routes->proxy, a);
+}
+
+const struct agent_part agent_routes_part = {
+    .start = start,
+    .deinit = routes_free,
+    .on_leave = routes_clear,
+    .on_outside = routes_clear,
+    .on_removed = routes_clear,
+    .fill_heartbeat = fill_heartbeat,
+    .after_networks = routes_apply,
+    .on_networks_changed = routes_follow_tables,
+};

@@ -167,7 +167,7 @@ void mirrors_wake(struct mirrors *m)
     loop_timer_set(m->o.loop, &m->timer, 0, tick, m);
 }
 
-/* ---- for parts.c ---- */
+/* ---- for the agent ---- */
 
 void mirrors_set_engine_folder(struct mirrors *m, const char *path)
 {

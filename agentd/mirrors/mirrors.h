@@ -54,7 +54,7 @@ size_t mirrors_list_active(struct mirrors *m, struct id *ret);
  * mounted may not count as usable yet. Any thread. */
 bool mirrors_are_known(struct mirrors *m);
 
-/* ---- for parts.c ---- */
+/* ---- for the agent ---- */
 
 /* Names the engine's data folder, which also holds the disks. Only the first call counts. */
 void mirrors_set_engine_folder(struct mirrors *m, const char *path);

@@ -5,10 +5,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/mirrors/mirrors.h"
 #include "agentd/networks/engine_bridges.h"
 #include "agentd/networks/linux/netns.h"
 #include "agentd/tasks/core/networks.h"
 #include "agentd/session/core/plain.h"
+#include "agentd/transfer/transfer.h"
 #include "common/arena.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -17,7 +19,7 @@
 enum { CHECK_REPORT_MS_MAX = 10 * 1000, CHECK_DIFFERENCES_MAX = 256, CHECK_WARNINGS_MAX = 64 };
 
 struct networks {
-    struct networks_options o;
+    struct agent *ag;
     struct net *net;                 /* NULL: no overlays on this host … */
     char why[ERR_MESSAGE_BYTES_MAX]; /* … for this reason */
     char *gate_program;
@@ -35,7 +37,7 @@ static void describe(struct networks *n)
     Skep__NodeNetwork now = SKEP__NODE_NETWORK__INIT;
     char text[FAULT_BYTES_MAX];
 
-    if (n->o.no_overlays)
+    if (n->ag->o.no_overlays)
         return; /* as the operator wants it: nothing to tell, nothing wrong */
     if (n->net != NULL)
         net_describe(n->net, &now);
@@ -45,7 +47,7 @@ static void describe(struct networks *n)
         Skep__NodeNetwork *before = n->description;
 
         n->description = (Skep__NodeNetwork *)message_clone(&now.base);
-        description_set_network(n->o.description, n->description);
+        description_set_network(n->ag->description, n->description);
         free(before);
         log_info("node.network", "address=%s mtu=%u balancer=%s encryption=%s error=\"%s\"",
                  now.data_path_address, now.mtu, now.balancer, now.encryption, now.error);
@@ -54,7 +56,7 @@ static void describe(struct networks *n)
         plain_format(text, sizeof(text), "networks: %s", now.error);
     else /* at most a firewall problem: tasks still run and reach each other */
         plain_format(text, sizeof(text), "%s", n->net != NULL ? net_firewall(n->net) : "");
-    description_set_fault(n->o.description, FAULT_NETWORK, text);
+    description_set_fault(n->ag->description, FAULT_NETWORK, text);
 }
 
 /* ---- changes ---- */
@@ -73,7 +75,7 @@ static void changed_fired(void *ctx, uint64_t now_ms)
     describe(n);
     if (n->bridges != NULL)
         engine_bridges_follow(n->bridges);
-    n->o.on_change(n->o.ctx);
+    PARTS_EACH(n->ag, on_networks_changed);
 }
 
 /* Defers the work to a timer: agentd/networks/overlay calls this from inside its own functions. */
@@ -81,7 +83,7 @@ static void on_change(void *ctx)
 {
     struct networks *n = ctx;
 
-    loop_timer_set(n->o.loop, &n->changed_timer, loop_now_ms(n->o.loop), changed_fired, n);
+    loop_timer_set(n->ag->loop, &n->changed_timer, loop_now_ms(n->ag->loop), changed_fired, n);
 }
 
 /* ---- what the managers say ---- */
@@ -112,51 +114,59 @@ static void report_check(void *ctx)
     struct err e = { 0 };
     size_t count = net_check(n->net, differences, CHECK_DIFFERENCES_MAX);
 
-    m.session_id = link_session_id(n->o.link);
+    m.session_id = link_session_id(n->ag->link);
     m.check = number;
     m.n_differences = MIN(count, (size_t)CHECK_DIFFERENCES_MAX);
     m.differences = (Skep__NetworkDifference **)differences;
     m.n_warnings = net_warnings(n->net, &arena, warnings, ARRAY_LEN(warnings));
     m.warnings = (Skep__NetworkDifference **)warnings;
     log_info("network.check", "number=%llu differences=%zu", (unsigned long long)number, count);
-    if (link_call(n->o.link, &r, check_reported, n, &e) < 0)
+    if (link_call(n->ag->link, &r, check_reported, n, &e) < 0)
         log_debug("network.check", "error=\"%s\"", e.message);
     free(differences);
 }
 
-void networks_apply(struct networks *n, const Skep__NetworksResponse *resp)
+/* Applies an answer to NETWORKS: its networks are in the kernel when this returns, as far as they
+ * can be. */
+static void networks_apply(struct agent *ag, const Skep__NetworksResponse *resp)
 {
+    struct networks *n = ag->networks;
+
     log_debug("networks", "complete=%d records=%zu removed=%zu check=%llu", resp->complete,
               resp->n_records, resp->n_removed, (unsigned long long)resp->check);
     net_apply(n->net, resp);
     if (resp->check == 0 || resp->check == n->checked)
         return;
     n->checked = resp->check;
-    const struct identity *id = link_identity(n->o.link);
+    const struct identity *id = link_identity(ag->link);
+    uint16_t port = ag->o.transfer_port != 0 ? ag->o.transfer_port : TRANSFER_PORT_DEFAULT;
 
-    net_test_ports(n->net,
-                   &(struct net_listeners){ n->o.transfer_port, id->managers, id->manager_count,
-                                            n->o.mirror_port(n->o.ctx, false),
-                                            n->o.mirror_port(n->o.ctx, true) });
+    net_test_ports(n->net, &(struct net_listeners){ port, id->managers, id->manager_count,
+                                                    mirrors_port_to_check(ag->mirrors, false),
+                                                    mirrors_port_to_check(ag->mirrors, true) });
     net_test_paths(n->net, report_check);
 }
 
-void networks_revoke(struct networks *n)
+/* Applies an empty set: the node was removed from the cluster. */
+static void networks_revoke(struct agent *ag)
 {
     Skep__NetworksResponse none = SKEP__NETWORKS_RESPONSE__INIT;
 
     none.complete = true;
-    if (n->net != NULL)
-        net_apply(n->net, &none);
+    if (ag->networks->net != NULL)
+        net_apply(ag->networks->net, &none);
 }
 
-uint64_t networks_expect_complete(struct networks *n)
+/* Prepares for a complete set, and names the digest of the present one. */
+static void networks_expect_complete(struct agent *ag, Skep__NetworksRequest *request)
 {
+    struct networks *n = ag->networks;
+
     n->checked = 0;
     if (n->net == NULL)
-        return 0;
+        return;
     net_expect_complete(n->net);
-    return net_digest(n->net);
+    request->digest = net_digest(n->net);
 }
 
 /* ---- the identity ---- */
@@ -165,15 +175,18 @@ uint64_t networks_expect_complete(struct networks *n)
  * `join` said on this host. */
 static struct ip data_path(const struct networks *n, const struct identity *id)
 {
-    struct ip address = n->o.data_path;
+    struct ip address = n->ag->o.data_path;
 
     if (address.family == 0 && ip_parse(id->data_path, &address, NULL) < 0)
         address.family = 0;
     return address;
 }
 
-void networks_join(struct networks *n, const struct identity *id)
+/* Starts managing the networks of a new identity; networks_leave() removes them all. */
+static void networks_join(struct agent *ag)
 {
+    const struct identity *id = link_identity(ag->link);
+    struct networks *n = ag->networks;
     const struct ip address = data_path(n, id);
 
     n->adopted = false;
@@ -184,10 +197,10 @@ void networks_join(struct networks *n, const struct identity *id)
     describe(n);
 }
 
-void networks_leave(struct networks *n)
+static void networks_leave(struct agent *ag)
 {
-    if (n->net != NULL)
-        net_clear(n->net);
+    if (ag->networks->net != NULL)
+        net_clear(ag->networks->net);
 }
 
 bool networks_adopt(struct networks *n, bool (*has)(void *ctx, const char *task_id), void *ctx)
@@ -323,43 +336,46 @@ int networks_of_task(struct networks *n, const struct task_entry *en,
 
 /* Finds the program skep-gate: at the configured path, else beside this program, else where it is
  * installed. */
-static char *find_gate(const struct networks_options *o)
+static char *find_gate(const struct agent_options *o)
 {
     return o->gate != NULL && o->gate[0] != '\0' ? realpath(o->gate, NULL)
                                                  : spawn_find("skep-gate", NULL);
 }
 
-struct networks *networks_new(const struct networks_options *options)
+static void init(struct agent *ag)
 {
     struct networks *n = xcalloc(1, sizeof(*n));
     struct net_options o = {
-        .run_dir = options->run_dir,
-        .data_path = options->data_path,
-        .balancer = options->balancer,
+        .run_dir = ag->o.run_dir,
+        .data_path = ag->o.data_path,
+        .balancer = ag->o.balancer,
         .on_change = on_change,
         .ctx = n,
     };
     struct err e = { 0 };
 
-    n->o = *options;
-    if (n->o.no_overlays)
+    n->ag = ag;
+    ag->networks = n;
+    if (ag->o.no_overlays)
         (void)err_set(&e, ERR_UNSUPPORTED, "switched off by --no-overlays");
-    else if ((n->gate_program = find_gate(&n->o)) == NULL || access(n->gate_program, X_OK) < 0)
+    else if ((n->gate_program = find_gate(&ag->o)) == NULL || access(n->gate_program, X_OK) < 0)
         (void)err_set(&e, ERR_NOT_FOUND, "the program skep-gate is missing (see agentd --gate)");
     else
-        n->net = net_new(n->o.loop, &o, &e);
+        n->net = net_new(ag->loop, &o, &e);
     if (n->net != NULL)
-        n->bridges = engine_bridges_new(n->o.loop, n->o.engine, n->net);
+        n->bridges = engine_bridges_new(ag->loop, ag->engine, n->net);
     plain_format(n->why, sizeof(n->why), "%s", e.message);
     describe(n);
-    return n;
+    if (n->net != NULL)
+        link_enable_networks(ag->link);
 }
 
-void networks_destroy(struct networks *n)
+/* Leaves the kernel as it is. */
+static void networks_destroy(struct agent *ag)
 {
-    if (n == NULL)
-        return;
-    loop_timer_cancel(n->o.loop, &n->changed_timer);
+    struct networks *n = ag->networks;
+
+    loop_timer_cancel(ag->loop, &n->changed_timer);
     engine_bridges_free(n->bridges);
     net_free(n->net);
     free(n->gate_program);
@@ -381,3 +397,20 @@ const char *networks_gate_program(const struct networks *n)
 {
     return n->gate_program;
 }
+
+static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
+{
+    if (ag->networks->net != NULL)
+        net_list_silent_paths(ag->networks->net, a, health);
+}
+
+const struct agent_part agent_networks_part = {
+    .init = init,
+    .deinit = networks_destroy,
+    .on_join = networks_join,
+    .on_drained = networks_leave,
+    .on_removed = networks_revoke,
+    .fill_heartbeat = fill_heartbeat,
+    .on_networks_reset = networks_expect_complete,
+    .on_networks = networks_apply,
+};

@@ -5,54 +5,23 @@
 #ifndef SKEP_AGENTD_NETWORKS_NETWORKS_H
 #define SKEP_AGENTD_NETWORKS_NETWORKS_H
 
+#include "agentd/part/part.h"
 #include "agentd/session/description.h"
 #include "agentd/engine/docker/engine.h"
 #include "agentd/session/link/link.h"
 #include "agentd/networks/overlay/net.h"
 #include "agentd/tasks/core/task_table.h"
 
-struct networks_options { /* pointers are borrowed */
-    struct loop *loop;
-    struct engine *engine;
-    struct link *link; /* for the results of network checks */
-    struct description *description;
-    const char *run_dir;
-    const char *gate;    /* path of skep-gate; NULL or "": search for it */
-    struct ip data_path; /* family 0: not configured */
-    enum net_balancer balancer;
-    bool no_overlays;
-    uint16_t transfer_port;                             /* for network checks */
-    uint16_t (*mirror_port)(void *ctx, bool encrypted); /* likewise; 0 = none */
-    /* Whatever waits for networks may try again. Runs from a timer. */
-    void (*on_change)(void *ctx);
-    void *ctx;
-};
-
-struct networks;
-struct networks *networks_new(const struct networks_options *o);
-/* Leaves the kernel as it is. NULL is allowed. */
-void networks_destroy(struct networks *n);
-
 /* Returns NULL if this host has no overlay networks; networks_error() then says why. */
 struct net *networks_net(const struct networks *n);
 const char *networks_error(const struct networks *n);
 const char *networks_gate_program(const struct networks *n);
 
-/* Applies an answer to NETWORKS: its networks are in the kernel when this returns, as far as they
- * can be. */
-void networks_apply(struct networks *n, const Skep__NetworksResponse *resp);
-/* Applies an empty set: the node was removed from the cluster. */
-void networks_revoke(struct networks *n);
-/* Prepares for a complete set, and returns the digest of the present one. */
-uint64_t networks_expect_complete(struct networks *n);
-/* Starts managing the networks of a new identity; networks_leave() removes them all. */
-void networks_join(struct networks *n, const struct identity *id);
-void networks_leave(struct networks *n);
 /* Removes the networks of tasks without a container, once these are known. Only the first call
- * after networks_join() counts, and returns true. */
+ * after a join counts, and returns true. */
 bool networks_adopt(struct networks *n, bool (*has)(void *ctx, const char *task_id), void *ctx);
 /* Connects the container of process pid to the networks of its task. -ERR_UNAVAILABLE: the networks
- * have not arrived yet; on_change runs when that may have changed. */
+ * have not arrived yet; on_networks_changed runs when that may have changed. */
 int networks_attach(struct networks *n, struct task_entry *en, int32_t pid,
                     struct err *e) MUST_CHECK;
 /* Sets those of the sysctls that belong to single interfaces, in the namespace of process pid. */

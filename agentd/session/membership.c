@@ -61,7 +61,7 @@ static void join(struct membership *m, struct identity *id)
     keep_identity(m, id);
     log_info("identity", "node=%s cluster=%s managers=%zu", id->tls.node.s, id->tls.cluster.s,
              id->manager_count);
-    m->o.on_join(m->o.ctx, id);
+    m->o.on_join(m->o.ctx);
 }
 
 static void leave(struct membership *m)

@@ -24,7 +24,7 @@ struct membership_options { /* pointers are borrowed */
     size_t join_count;
     const char *token;
     Skep__NodeAvailability availability;
-    void (*on_join)(void *ctx, const struct identity *id);
+    void (*on_join)(void *ctx);
     void (*on_renewed)(void *ctx);
     /* The owner must close all connections from membership_connect() before this returns. */
     void (*on_leave)(void *ctx);

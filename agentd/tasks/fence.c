@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "agentd/engine/docker/container.h"
+#include "agentd/session/link/link.h"
 #include "agentd/tasks/core/lease.h"
 #include "common/log.h"
 #include "common/message.h"
@@ -21,7 +22,8 @@ struct fence_call {
 };
 
 struct fence {
-    struct fence_options o;
+    struct agent *ag;
+    void (*on_change)(struct agent *ag);
     struct leases leases;
     struct loop_timer timer;
     struct fence_call *calls; /* stops and kills that the engine has yet to answer */
@@ -37,13 +39,13 @@ static void settle(struct fence *f)
     struct err e = { 0 };
 
     if (at_ms == 0)
-        loop_timer_cancel(f->o.loop, &f->timer);
+        loop_timer_cancel(f->ag->loop, &f->timer);
     else
-        loop_timer_set(f->o.loop, &f->timer, at_ms, on_timer, f);
+        loop_timer_set(f->ag->loop, &f->timer, at_ms, on_timer, f);
     if (!f->leases.changed)
         return;
     CLEANUP_FREE char *text = leases_save(&f->leases);
-    bool failed = buf_replace_file(f->o.run_dir, LEASES_FILE, text, &e) < 0;
+    bool failed = buf_replace_file(f->ag->o.run_dir, LEASES_FILE, text, &e) < 0;
 
     if (failed && !f->save_failed)
         log_warn("lease.save", "error=\"%s\"", e.message);
@@ -53,7 +55,7 @@ static void settle(struct fence *f)
 
 void fence_track(struct fence *f, struct task_entry *en)
 {
-    leases_track(&f->leases, en, loop_now_ms(f->o.loop));
+    leases_track(&f->leases, en, loop_now_ms(f->ag->loop));
     settle(f);
 }
 
@@ -69,12 +71,12 @@ static void on_answer(void *ctx, int rc, const Skep__Response *response, const s
         rpc_decode(&response->body, &skep__task_leases_response__descriptor, &m, NULL) < 0)
         m = NULL;
     bool first =
-        leases_answered(&f->leases, (const Skep__TaskLeasesResponse *)m, loop_now_ms(f->o.loop));
+        leases_answered(&f->leases, (const Skep__TaskLeasesResponse *)m, loop_now_ms(f->ag->loop));
 
     message_free(m);
     settle(f);
     if (first)
-        f->o.on_change(f->o.ctx);
+        f->on_change(f->ag);
 }
 
 static void ask(struct fence *f, uint64_t now_ms)
@@ -84,7 +86,7 @@ static void ask(struct fence *f, uint64_t now_ms)
                                    .body = &m.base,
                                    .deadline_ms = LEASE_CALL_MS };
 
-    if (link_call(f->o.link, &r, on_answer, f, NULL) < 0)
+    if (link_call(f->ag->link, &r, on_answer, f, NULL) < 0)
         (void)leases_answered(&f->leases, NULL, now_ms);
 }
 
@@ -106,8 +108,8 @@ static void tell_engine(struct fence *f, const struct lease *l)
 
     c->f = f;
     c->call = l->stage == LEASE_KILLED
-                  ? container_kill(f->o.engine, l->container_id, to, NULL)
-                  : container_stop(f->o.engine, l->container_id, CONTAINER_GRACE_OWN, to, NULL);
+                  ? container_kill(f->ag->engine, l->container_id, to, NULL)
+                  : container_stop(f->ag->engine, l->container_id, CONTAINER_GRACE_OWN, to, NULL);
     if (c->call != NULL)
         DL_APPEND(f->calls, c);
     else
@@ -142,7 +144,7 @@ static void enforce(struct fence *f, const struct lease *l)
     if (killed)
         kill_process(l);
     /* A task's machine stops its own container, but a restarted agent has no tasks yet. */
-    if (killed || task_table_find(f->o.table, l->task_id) == NULL)
+    if (killed || task_table_find(&f->ag->table, l->task_id) == NULL)
         tell_engine(f, l);
 }
 
@@ -151,9 +153,9 @@ static void on_timer(void *ctx, uint64_t now_ms)
     struct fence *f = ctx;
     struct lease due;
 
-    while (leases_next_due(&f->leases, f->o.table, now_ms, &due)) {
+    while (leases_next_due(&f->leases, &f->ag->table, now_ms, &due)) {
         enforce(f, &due);
-        f->o.on_change(f->o.ctx);
+        f->on_change(f->ag);
     }
     if (leases_ask(&f->leases, now_ms))
         ask(f, now_ms);
@@ -162,15 +164,16 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
 /* ---- life ---- */
 
-struct fence *fence_new(const struct fence_options *o)
+struct fence *fence_new(struct agent *ag, void (*on_change)(struct agent *ag))
 {
     struct fence *f = xcalloc(1, sizeof(*f));
-    CLEANUP_FREE char *path = xasprintf("%s/%s", o->run_dir, LEASES_FILE);
+    CLEANUP_FREE char *path = xasprintf("%s/%s", ag->o.run_dir, LEASES_FILE);
     CLEANUP_BUF struct buf text = BUF_INIT(FILE_BYTES_MAX);
 
-    f->o = *o;
+    f->ag = ag;
+    f->on_change = on_change;
     if (buf_read_file(&text, path, NULL) == 0)
-        leases_load(&f->leases, buf_str(&text), text.size, loop_now_ms(o->loop));
+        leases_load(&f->leases, buf_str(&text), text.size, loop_now_ms(ag->loop));
     settle(f);
     return f;
 }
@@ -186,7 +189,7 @@ void fence_free(struct fence *f)
         engine_call_cancel(c->call);
         free(c);
     }
-    loop_timer_cancel(f->o.loop, &f->timer);
+    loop_timer_cancel(f->ag->loop, &f->timer);
     leases_deinit(&f->leases);
     free(f);
 }

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "agentd/engine/docker/logs.h"
+#include "agentd/https/core/request_log.h"
 #include "agentd/session/core/plain.h"
+#include "agentd/session/link/link.h"
 #include "common/backoff.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -27,7 +29,7 @@ enum {
 };
 
 struct relay {
-    struct relay_options o;
+    struct agent *ag;
     struct subscription *subscriptions;
     uint32_t subscription_count, stream_count;
     bool told_full; /* logged that a limit was hit */
@@ -176,7 +178,7 @@ static void reopen_later(struct stream *st)
 {
     uint32_t pause_ms = backoff_ms(st->retries++, RELAY_RETRY_MS, RELAY_RETRY_MS_MAX);
 
-    loop_timer_set(st->rl->o.loop, &st->reopen, loop_now_ms(st->rl->o.loop) + pause_ms,
+    loop_timer_set(st->rl->ag->loop, &st->reopen, loop_now_ms(st->rl->ag->loop) + pause_ms,
                    reopen_fired, st);
 }
 
@@ -190,7 +192,7 @@ static void stream_end(struct stream *st)
 static void on_end(void *ctx, int rc, const struct err *why)
 {
     struct stream *st = ctx;
-    const struct task_entry *en = task_table_find(st->rl->o.table, st->task_id);
+    const struct task_entry *en = task_table_find(&st->rl->ag->table, st->task_id);
     bool again = st->sub->m->follow && en != NULL && !task_is_terminal(en->task.state) &&
                  rc != -ERR_INTERNAL && rc != -ERR_NOT_FOUND;
 
@@ -215,7 +217,7 @@ static void on_end(void *ctx, int rc, const struct err *why)
  * changes (follow), or has nothing to tell. */
 static void stream_open(struct stream *st)
 {
-    const struct task_entry *en = task_table_find(st->rl->o.table, st->task_id);
+    const struct task_entry *en = task_table_find(&st->rl->ag->table, st->task_id);
     const Skep__LogSubscription *m = st->sub->m;
     struct log_options o = { .follow = m->follow,
                              .no_stdout = m->no_stdout,
@@ -242,14 +244,14 @@ static void stream_open(struct stream *st)
     o.tty = en->assignment != NULL && en->assignment->spec != NULL &&
             en->assignment->spec->task != NULL && en->assignment->spec->task->container != NULL &&
             en->assignment->spec->task->container->tty;
-    task_table_log_span(st->rl->o.table, en, &o.since_ns, &o.until_ns);
+    task_table_log_span(&st->rl->ag->table, en, &o.since_ns, &o.until_ns);
     o.since_ns = MAX(o.since_ns, m->since);
     o.follow = o.follow && o.until_ns == 0;
     if (st->last_ns != 0) { /* after a break: only what came since */
         o.tail = -1;
         o.since_ns = st->last_ns + 1;
     }
-    st->log = log_stream_start(st->rl->o.engine, &o, on_line, on_end, st);
+    st->log = log_stream_start(st->rl->ag->engine, &o, on_line, on_end, st);
     if (st->log == NULL) {
         reopen_later(st);
         return;
@@ -261,7 +263,7 @@ static void stream_open(struct stream *st)
 
 static void stream_free(struct stream *st)
 {
-    loop_timer_cancel(st->rl->o.loop, &st->reopen);
+    loop_timer_cancel(st->rl->ag->loop, &st->reopen);
     if (st->log != NULL) {
         log_stream_free(st->log);
         st->rl->stream_count--;
@@ -371,7 +373,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
     (void)now_ms;
     if (s->finished || s->sending != SIZE_MAX)
         return;
-    m.session_id = link_session_id(s->rl->o.link);
+    m.session_id = link_session_id(s->rl->ag->link);
     m.subscription_id = s->m->id;
     lines_add_requests(s, &a);
     s->sending = batch_make(s, &a, &m);
@@ -383,7 +385,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
         subscription_pause(s, false);
         if (s->requests != NULL)
             subscription_plan(s, RELAY_REQUESTS_MS);
-    } else if (link_call(s->rl->o.link, &r, published, s, NULL) < 0) {
+    } else if (link_call(s->rl->ag->link, &r, published, s, NULL) < 0) {
         s->sending = SIZE_MAX;
         subscription_plan(s, backoff_ms(s->retries++, RELAY_RETRY_MS, RELAY_RETRY_MS_MAX));
     }
@@ -392,7 +394,8 @@ static void flush_fired(void *ctx, uint64_t now_ms)
 
 static void subscription_plan(struct subscription *s, uint64_t in_ms)
 {
-    loop_timer_set(s->rl->o.loop, &s->flush, loop_now_ms(s->rl->o.loop) + in_ms, flush_fired, s);
+    loop_timer_set(s->rl->ag->loop, &s->flush, loop_now_ms(s->rl->ag->loop) + in_ms, flush_fired,
+                   s);
 }
 
 /* ---- subscriptions ---- */
@@ -445,7 +448,7 @@ static void subscription_extend(struct subscription *s)
 
 static void subscription_free(struct subscription *s)
 {
-    loop_timer_cancel(s->rl->o.loop, &s->flush);
+    loop_timer_cancel(s->rl->ag->loop, &s->flush);
     subscription_finish(s);
     s->rl->subscription_count--;
     free(s->m);
@@ -497,7 +500,7 @@ static void subscription_add(struct relay *rl, const Skep__LogSubscription *m)
         s->last = &s->first;
         s->sending = SIZE_MAX;
         if (m->requests != NULL)
-            s->requests = request_reader_new(rl->o.requests, m, clock_wall_ns());
+            s->requests = request_reader_new(rl->ag->requests, m, clock_wall_ns());
         s->next = rl->subscriptions;
         rl->subscriptions = s;
         rl->subscription_count++;
@@ -527,11 +530,12 @@ static void relay_sweep(struct relay *rl, const Skep__LogSubscriptionsResponse *
     }
 }
 
-void relay_apply(struct relay *rl, const Skep__LogSubscriptionsResponse *resp)
+/* Makes the subscriptions those that the managers list. */
+static void relay_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
 {
-    relay_sweep(rl, resp);
+    relay_sweep(ag->relay, resp);
     for (size_t i = 0; i < resp->n_subscriptions; i++)
-        subscription_add(rl, resp->subscriptions[i]);
+        subscription_add(ag->relay, resp->subscriptions[i]);
 }
 
 void relay_task_changed(struct relay *rl, const struct task_entry *en)
@@ -544,23 +548,31 @@ void relay_task_changed(struct relay *rl, const struct task_entry *en)
     }
 }
 
-void relay_drop(struct relay *rl)
+/* Ends all log streams: the session is over and no manager reads them. */
+static void relay_drop(struct agent *ag)
 {
-    relay_sweep(rl, NULL);
+    relay_sweep(ag->relay, NULL);
 }
 
-struct relay *relay_new(const struct relay_options *o)
+static void init(struct agent *ag)
 {
     struct relay *rl = xcalloc(1, sizeof(*rl));
 
-    rl->o = *o;
-    return rl;
+    rl->ag = ag;
+    ag->relay = rl;
+    ag->requests = request_log_new(REQUEST_LOG_BYTES_MAX);
 }
 
-void relay_free(struct relay *rl)
+static void deinit(struct agent *ag)
 {
-    if (rl == NULL)
-        return;
-    relay_drop(rl);
-    free(rl);
+    relay_drop(ag);
+    free(ag->relay);
+    request_log_free(ag->requests);
 }
+
+const struct agent_part agent_relay_part = {
+    .init = init,
+    .deinit = deinit,
+    .on_subscriptions = relay_apply,
+    .on_disconnect = relay_drop,
+};

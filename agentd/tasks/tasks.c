@@ -5,9 +5,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/networks/attached/attached.h"
+#include "agentd/tasks/executor/executor.h"
+#include "agentd/tasks/faults.h"
+#include "agentd/tasks/fence.h"
 #include "agentd/tasks/files/files.h"
 #include "agentd/tasks/core/networks.h"
 #include "agentd/tasks/core/volume.h"
+#include "agentd/tasks/ready/ready.h"
+#include "agentd/tasks/relay.h"
 #include "agentd/tasks/requests.h"
 #include "agentd/session/core/plain.h"
 #include "common/clock.h"
@@ -19,13 +25,15 @@ enum {
 };
 
 struct tasks {
-    struct tasks_options o;
+    struct agent *ag;
     struct loop_timer retry_timer, excused_timer;
     uint64_t retry_at_ms;
     bool draining;
     char *started_dir; /* has an empty file for each task that was started during this boot */
     bool knows_starts; /* false if an agent without that folder was the first of this boot */
 };
+
+static void tasks_reconcile(struct tasks *t);
 
 /* ---- starts during this boot ---- */
 
@@ -97,21 +105,21 @@ static void retry_plan(struct tasks *t, const struct task_entry *en)
         (t->retry_at_ms != 0 && t->retry_at_ms <= at_ms))
         return;
     t->retry_at_ms = at_ms;
-    loop_timer_set(t->o.loop, &t->retry_timer, at_ms, retry_fired, t);
+    loop_timer_set(t->ag->loop, &t->retry_timer, at_ms, retry_fired, t);
 }
 
 static void retry_soon(struct tasks *t)
 {
-    t->retry_at_ms = loop_now_ms(t->o.loop);
-    loop_timer_set(t->o.loop, &t->retry_timer, t->retry_at_ms, retry_fired, t);
+    t->retry_at_ms = loop_now_ms(t->ag->loop);
+    loop_timer_set(t->ag->loop, &t->retry_timer, t->retry_at_ms, retry_fired, t);
 }
 
 static void check_drained(struct tasks *t)
 {
-    if (!t->draining || t->o.table->count > 0 || !t->o.engine_state->listed)
+    if (!t->draining || t->ag->table.count > 0 || !t->ag->engine_state->listed)
         return;
     t->draining = false;
-    t->o.on_drained(t->o.ctx);
+    PARTS_EACH_BACKWARDS(t->ag, on_drained);
 }
 
 static void entry_gone(struct tasks *t, struct task_entry *en)
@@ -120,9 +128,9 @@ static void entry_gone(struct tasks *t, struct task_entry *en)
 
     log_info("task.gone", "task=%s container=%.12s", en->id, en->task.container.id);
     forget_start(t, en);
-    task_table_remove(t->o.table, en);
+    task_table_remove(&t->ag->table, en);
     if (sweep)
-        executor_sweep_networks(t->o.executor);
+        executor_sweep_networks(t->ag->executor);
     check_drained(t);
 }
 
@@ -130,7 +138,7 @@ static void entry_gone(struct tasks *t, struct task_entry *en)
 static void look_at_excused(void *ctx, uint64_t now_ms)
 {
     struct tasks *t = ctx;
-    const struct task_table *table = t->o.table;
+    const struct task_table *table = &t->ag->table;
     const struct task_event hint = { .type = TASK_EV_HINT, .now_ms = now_ms };
 
     for (size_t i = table->count; i-- > 0;) { /* as tasks_feed_all() goes through them */
@@ -151,10 +159,10 @@ static const char *mirror_wait(const struct tasks *t, const struct task_entry *e
     for (size_t i = 0; en->assignment != NULL && i < en->assignment->n_volumes; i++) {
         const char *id = en->assignment->volumes[i]->mirror_id;
 
-        if (id[0] != '\0' && !mirrors_is_usable(t->o.mirrors, id))
+        if (id[0] != '\0' && !mirrors_is_usable(t->ag->mirrors, id))
             return "waiting for its mirror to be mounted on this host; 'ctl status' shows the "
                    "mirror's state";
-        if (id[0] != '\0' && mirrors_is_frozen(t->o.mirrors, id))
+        if (id[0] != '\0' && mirrors_is_frozen(t->ag->mirrors, id))
             return "waiting for its mirror, which has lost its other host and takes no writes "
                    "until the leader has decided";
     }
@@ -183,7 +191,7 @@ static void step(struct tasks *t, struct task_entry *en, struct task_event ev,
     note_mirrors(t, en, ev.now_ms);
     if (ev.facts != NULL) {
         facts = *ev.facts;
-        pauses_excuse(t->o.pauses, &facts);
+        pauses_excuse(t->ag->pauses, &facts);
         if (facts.health == HEALTH_UNHEALTHY && ev.now_ms < en->spared_until_ms) {
             facts.excused = true;
             facts.health = HEALTH_STARTING;
@@ -191,17 +199,17 @@ static void step(struct tasks *t, struct task_entry *en, struct task_event ev,
         }
         ev.facts = &facts;
     }
-    const struct task_inputs in = task_table_inputs(t->o.table, en, !link_is_live(t->o.link),
+    const struct task_inputs in = task_table_inputs(&t->ag->table, en, !link_is_live(t->ag->link),
                                                     task_asks_for_requests(task, ev.now_ms) &&
-                                                        requests_are_open(t->o.networks, en));
+                                                        requests_are_open(t->ag->networks, en));
 
     task_step(task, &in, &ev, ret_fx);
     if (is_stopping(task) != was_stopping)
-        pauses_set_stopping(t->o.pauses, c->id, !was_stopping);
-    task->health.frozen = pauses_is_stuck(t->o.pauses, c->id);
+        pauses_set_stopping(t->ag->pauses, c->id, !was_stopping);
+    task->health.frozen = pauses_is_stuck(t->ag->pauses, c->id);
     ret_fx->report |= task->health.frozen != was_frozen && !task->unassigned;
     if (c->excused && c->phase == CONTAINER_RUNNING && !loop_timer_armed(&t->excused_timer))
-        loop_timer_set(t->o.loop, &t->excused_timer, ev.now_ms + EXCUSED_LOOK_MS, look_at_excused,
+        loop_timer_set(t->ag->loop, &t->excused_timer, ev.now_ms + EXCUSED_LOOK_MS, look_at_excused,
                        t);
 }
 
@@ -212,11 +220,11 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     bool was_leaving = task_entry_is_leaving(en);
     char quotable[PLAIN_QUOTABLE_MAX], error[TASK_ERROR_BYTES_MAX];
 
-    fence_track(t->o.fence, en);
+    fence_track(t->ag->fence, en);
     step(t, en, *ev, &fx);
     note_start(t, en);
-    fence_track(t->o.fence, en);
-    ready_track(t->o.ready, en);
+    fence_track(t->ag->fence, en);
+    ready_track(t->ag->ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
         retry_soon(t); /* the task's successor may start now */
     /* A container at its gate has written nothing, and a report with its pid would say that it
@@ -228,25 +236,26 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
         log_info("task.state", "task=%s from=%s to=%s container=%.12s error=\"%s\"", en->id,
                  state_str(before), state_str(en->task.state), en->task.container.id,
                  plain_quotable(quotable, error));
-        t->o.on_status(t->o.ctx, en);
+        link_report(t->ag->link);
+        relay_task_changed(t->ag->relay, en);
     }
     if (en->task.networks && task_is_terminal(en->task.state) && !task_is_terminal(before))
-        networks_detach(t->o.networks, en);
+        networks_detach(t->ag->networks, en);
     if (ev->type == TASK_EV_DONE && ev->facts != NULL)
-        networks_hold(t->o.networks, en);
+        networks_hold(t->ag->networks, en);
     if (fx.cancel)
-        executor_cancel(t->o.executor, en);
+        executor_cancel(t->ag->executor, en);
     retry_plan(t, en);
     if (fx.gone)
         entry_gone(t, en);
     else if (fx.op != TASK_OP_NONE)
-        executor_start(t->o.executor, en,
+        executor_start(t->ag->executor, en,
                        fx.op); /* last: it may end at once, and the entry with it */
 }
 
 static void feed_type(struct tasks *t, struct task_entry *en, enum task_event_type type)
 {
-    struct task_event ev = { .type = type, .now_ms = loop_now_ms(t->o.loop) };
+    struct task_event ev = { .type = type, .now_ms = loop_now_ms(t->ag->loop) };
 
     tasks_feed(t, en, &ev);
 }
@@ -255,41 +264,44 @@ void tasks_feed_all(struct tasks *t, enum task_event_type type)
 {
     /* Iterates backwards, since removing an entry moves only those already seen. One event can
      * remove several entries, hence the second check of the count. */
-    for (size_t i = t->o.table->count; i-- > 0;) {
-        if (i >= t->o.table->count)
+    for (size_t i = t->ag->table.count; i-- > 0;) {
+        if (i >= t->ag->table.count)
             continue;
-        feed_type(t, t->o.table->entries[i], type);
+        feed_type(t, t->ag->table.entries[i], type);
     }
 }
 
 /* ---- mirrors ---- */
 
-void tasks_follow_mirrors(struct tasks *t)
+/* Lets tasks go on whose mirror has become usable. */
+static void tasks_follow_mirrors(struct agent *ag)
 {
-    const struct task_table *table = t->o.table;
+    struct tasks *t = ag->tasks;
+    const struct task_table *table = &ag->table;
 
     for (size_t i = table->count; i-- > 0;) /* as tasks_feed_all() goes through them */
         if (i < table->count && table->entries[i]->mirror_wait != mirror_wait(t, table->entries[i]))
             feed_type(t, table->entries[i], TASK_EV_TIMER);
 }
 
-void tasks_let_go(struct tasks *t, const char *mirror_id)
+/* Kills the tasks that have started on a mirror, which then end as evicted. */
+static void tasks_let_go(struct agent *ag, const char *mirror_id)
 {
-    for (size_t i = 0; i < t->o.table->count; i++) {
-        struct task_entry *en = t->o.table->entries[i];
+    for (size_t i = 0; i < ag->table.count; i++) {
+        struct task_entry *en = ag->table.entries[i];
 
         if (en->task.state >= SKEP__TASK_STATE__TASK_STARTING &&
             volume_mirror_is_named(en->assignment, mirror_id))
             en->mirror_lost = true;
     }
-    tasks_feed_all(t, TASK_EV_TIMER);
+    tasks_feed_all(ag->tasks, TASK_EV_TIMER);
 }
 
 /* ---- assignments ---- */
 
 static const struct container_entry *found_container(const struct tasks *t, const char *task_id)
 {
-    const struct engine_state *state = t->o.engine_state;
+    const struct engine_state *state = t->ag->engine_state;
 
     for (size_t i = 0; i < state->found_count; i++)
         if (strcmp(state->found[i].task_id, task_id) == 0)
@@ -305,8 +317,9 @@ static void task_added(struct tasks *t, struct task_entry *en)
      * id. */
     bool reported =
         known != NULL && known->container != NULL && known->container->container_id[0] != '\0';
-    enum container_phase phase =
-        c != NULL || reported || !t->o.engine_state->listed ? CONTAINER_UNKNOWN : CONTAINER_ABSENT;
+    enum container_phase phase = c != NULL || reported || !t->ag->engine_state->listed
+                                     ? CONTAINER_UNKNOWN
+                                     : CONTAINER_ABSENT;
 
     task_init(&en->task, en->assignment->task->status, phase, c == NULL ? "" : c->id);
     task_configure(&en->task, en->assignment);
@@ -320,20 +333,20 @@ static void task_added(struct tasks *t, struct task_entry *en)
 static void tell_desired(struct tasks *t, struct task_entry *en)
 {
     struct task_event ev = { .type = TASK_EV_DESIRED,
-                             .now_ms = loop_now_ms(t->o.loop),
+                             .now_ms = loop_now_ms(t->ag->loop),
                              .desired = en->assignment->task->desired_state };
 
     tasks_feed(t, en, &ev);
 }
 
-void tasks_apply(struct tasks *t, const Skep__AssignmentsResponse *resp)
+static void tasks_apply(struct tasks *t, const Skep__AssignmentsResponse *resp)
 {
     struct arena a = { 0 };
     struct task_table_change *changes;
     size_t count;
-    bool was_complete = t->o.table->complete, was_completing = t->o.table->completing;
+    bool was_complete = t->ag->table.complete, was_completing = t->ag->table.completing;
 
-    task_table_apply(t->o.table, resp, &a, &changes, &count);
+    task_table_apply(&t->ag->table, resp, &a, &changes, &count);
     log_debug("assignments", "complete=%d tasks=%zu removed=%zu changes=%zu", resp->complete,
               resp->n_tasks, resp->n_removed_tasks, count);
     for (size_t i = 0; i < count; i++)
@@ -348,20 +361,23 @@ void tasks_apply(struct tasks *t, const Skep__AssignmentsResponse *resp)
             tell_desired(t, changes[i].entry);
     }
     arena_deinit(&a);
-    if (was_completing && !t->o.table->completing)
+    if (was_completing && !t->ag->table.completing)
         retry_soon(t); /* starts were held back until the set was complete */
-    if (!was_complete && t->o.table->complete)
+    if (!was_complete && t->ag->table.complete)
         tasks_reconcile(t);
 }
 
-void tasks_join(struct tasks *t)
+/* Starts over for a new identity: nothing is removed before its complete set of assignments. */
+static void tasks_join(struct agent *ag)
 {
-    t->o.table->complete = false;
+    ag->table.complete = false;
 }
 
-void tasks_revoke(struct tasks *t, const char *task_id)
+/* Stops and removes a task that the managers do not know. */
+static void tasks_revoke(struct agent *ag, const char *task_id)
 {
-    struct task_entry *en = task_table_find(t->o.table, task_id);
+    struct tasks *t = ag->tasks;
+    struct task_entry *en = task_table_find(&ag->table, task_id);
 
     if (en == NULL || en->task.unassigned)
         return;
@@ -369,25 +385,32 @@ void tasks_revoke(struct tasks *t, const char *task_id)
     feed_type(t, en, TASK_EV_UNASSIGNED);
 }
 
-void tasks_revoke_all(struct tasks *t)
+/* Applies an empty set of assignments: the node was removed from the cluster. */
+static void tasks_revoke_all(struct agent *ag)
 {
     Skep__AssignmentsResponse none = SKEP__ASSIGNMENTS_RESPONSE__INIT;
 
     none.complete = true;
-    tasks_apply(t, &none);
+    tasks_apply(ag->tasks, &none);
 }
 
-void tasks_drain(struct tasks *t)
+/* Stops and removes all tasks, and lets tasks_reconcile() remove every other container of this
+ * node. */
+static void tasks_drain(struct agent *ag)
 {
-    t->draining = true;
-    tasks_feed_all(t, TASK_EV_UNASSIGNED);
+    ag->tasks->draining = true;
+    tasks_feed_all(ag->tasks, TASK_EV_UNASSIGNED);
+    watch_list(ag->watch); /* its answer finds containers that had no task here */
+    tasks_reconcile(ag->tasks);
 }
 
 /* ---- hints ---- */
 
-void tasks_hint(struct tasks *t, const char *container_id, const char *task_id)
+/* Has a task inspect its container after an event of the engine. */
+static void tasks_hint(struct agent *ag, const char *container_id, const char *task_id)
 {
-    struct task_entry *en = task_table_find(t->o.table, task_id);
+    struct tasks *t = ag->tasks;
+    struct task_entry *en = task_table_find(&ag->table, task_id);
 
     if (en == NULL)
         return; /* not ours yet or any more: the next list tells */
@@ -421,20 +444,23 @@ static bool differs(const struct container_facts *known, const struct container_
            (seen->health != HEALTH_NONE && known->health != seen->health);
 }
 
-void tasks_hint_differences(struct tasks *t)
+/* Has all tasks inspect their container whose state differs from the engine's new list. */
+static void tasks_hint_differences(struct tasks *t)
 {
-    for (size_t i = t->o.table->count; i-- > 0;) {
-        struct task_entry *en = t->o.table->entries[i];
+    for (size_t i = t->ag->table.count; i-- > 0;) {
+        struct task_entry *en = t->ag->table.entries[i];
 
         if (en->task.op == TASK_OP_NONE &&
-            differs(&en->task.container, search_list(t->o.engine_state, en->id)))
+            differs(&en->task.container, search_list(t->ag->engine_state, en->id)))
             feed_type(t, en, TASK_EV_HINT);
     }
 }
 
-void tasks_hint_unheld(struct tasks *t)
+/* Has all tasks inspect their container whose interfaces agentd/networks/overlay does not manage
+ * yet. */
+static void tasks_hint_unheld(struct tasks *t)
 {
-    const struct task_table *table = t->o.table;
+    const struct task_table *table = &t->ag->table;
 
     for (size_t i = table->count; i-- > 0;) /* as tasks_feed_all() goes through them */
         if (i < table->count && networks_wants_holding(table->entries[i]))
@@ -446,7 +472,7 @@ void tasks_hint_unheld(struct tasks *t)
 /* Stops and removes a container of this node that belongs to no task. */
 static void adopt_orphan(struct tasks *t, const struct container_entry *found)
 {
-    struct task_entry *en = task_table_add_orphan(t->o.table, found->task_id, found->name);
+    struct task_entry *en = task_table_add_orphan(&t->ag->table, found->task_id, found->name);
 
     if (en == NULL)
         return; /* TASK_TABLE_TASKS_MAX: a later list finds it again */
@@ -459,15 +485,17 @@ static bool keep_files(void *ctx, const char *task_id)
 {
     const struct tasks *t = ctx;
 
-    return task_table_find(t->o.table, task_id) != NULL || found_container(t, task_id) != NULL ||
-           attached_has(t->o.attached, task_id);
+    return task_table_find(&t->ag->table, task_id) != NULL || found_container(t, task_id) != NULL ||
+           attached_has(t->ag->attached, task_id);
 }
 
-void tasks_reconcile(struct tasks *t)
+/* Removes containers, files and networks without a task, once both the engine's list and the
+ * assignments are complete. */
+static void tasks_reconcile(struct tasks *t)
 {
-    const struct engine_state *state = t->o.engine_state;
+    const struct engine_state *state = t->ag->engine_state;
 
-    if (!state->listed || !(t->o.table->complete || t->draining))
+    if (!state->listed || !(t->ag->table.complete || t->draining))
         return;
     for (size_t i = 0; i < state->found_count; i++) {
         const struct container_entry *c = &state->found[i];
@@ -476,35 +504,177 @@ void tasks_reconcile(struct tasks *t)
             continue; /* not a task's: runs in an attachable network (attached/) */
         if (c->task_id[0] == '\0')
             log_warn("task.orphan", "container=%.12s error=\"no task id\" next=leave_alone", c->id);
-        else if (task_table_find(t->o.table, c->task_id) == NULL)
+        else if (task_table_find(&t->ag->table, c->task_id) == NULL)
             adopt_orphan(t, c);
     }
-    files_sweep(t->o.files_dir, keep_files, t);
-    if (networks_adopt(t->o.networks, keep_files, t))
-        executor_sweep_networks(t->o.executor);
+    files_sweep(t->ag->files_dir, keep_files, t);
+    if (networks_adopt(t->ag->networks, keep_files, t))
+        executor_sweep_networks(t->ag->executor);
     check_drained(t);
 }
 
 /* ---- life ---- */
 
-struct tasks *tasks_new(const struct tasks_options *o)
+static void on_volumes_changed(void *ctx)
+{
+    struct agent *ag = ctx;
+
+    PARTS_EACH(ag, on_volumes_changed);
+}
+
+static void on_task_event(void *ctx, struct task_entry *en, const struct task_event *ev)
+{
+    struct agent *ag = ctx;
+
+    tasks_feed(ag->tasks, en, ev);
+}
+
+static struct executor *new_executor(struct agent *ag)
+{
+    const struct executor_options o = {
+        .on_lost_volume = on_volumes_changed,
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .engine_state = ag->engine_state,
+        .ids = ag->ids,
+        .table = &ag->table,
+        .description = ag->description,
+        .networks = ag->networks,
+        .images = ag->images,
+        .sharing = ag->sharing,
+        .mirrors = ag->mirrors,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .engine_socket = ag->o.engine_socket,
+        .files_dir = ag->files_dir,
+        .pull_only_missing = ag->o.pull == AGENT_PULL_MISSING,
+        .image_policy = host_policy_images(&ag->o.policy),
+        .allow_engine_access = ag->o.allow_engine_access,
+        .task_api = ag->o.task_api != AGENT_API_NONE,
+        .task_api_writes = ag->o.task_api == AGENT_API_ALL,
+        .on_event = on_task_event,
+        .ctx = ag,
+    };
+
+    return executor_new(&o);
+}
+
+static struct ready *new_ready(struct agent *ag)
+{
+    const struct ready_options o = {
+        .loop = ag->loop,
+        .engine = ag->engine,
+        .pauses = ag->pauses,
+        .table = &ag->table,
+        .on_event = on_task_event,
+        .ctx = ag,
+    };
+
+    return ready_new(&o);
+}
+
+static void on_leases(struct agent *ag)
+{
+    tasks_feed_all(ag->tasks, TASK_EV_TIMER);
+}
+
+static void init(struct agent *ag)
 {
     struct tasks *t = xcalloc(1, sizeof(*t));
 
-    t->o = *o;
-    t->started_dir = xasprintf("%s/started", o->run_dir);
-    if (link_host_booted(o->link)) /* no agent starts a task before its first session */
+    t->ag = ag;
+    ag->tasks = t;
+    ag->executor = new_executor(ag);
+    ag->fence = fence_new(ag, on_leases);
+    ag->ready = new_ready(ag);
+    t->started_dir = xasprintf("%s/started", ag->o.run_dir);
+    if (link_host_booted(ag->link)) /* no agent starts a task before its first session */
         (void)mkdir(t->started_dir, 0700);
-    t->knows_starts = link_host_booted(o->link) || access(t->started_dir, F_OK) == 0;
-    return t;
+    t->knows_starts = link_host_booted(ag->link) || access(t->started_dir, F_OK) == 0;
 }
 
-void tasks_destroy(struct tasks *t)
+/* Leaves the table and the containers as they are. */
+static void tasks_destroy(struct agent *ag)
 {
-    if (t == NULL)
-        return;
-    loop_timer_cancel(t->o.loop, &t->retry_timer);
-    loop_timer_cancel(t->o.loop, &t->excused_timer);
+    struct tasks *t = ag->tasks;
+
+    loop_timer_cancel(ag->loop, &t->retry_timer);
+    loop_timer_cancel(ag->loop, &t->excused_timer);
     free(t->started_dir);
     free(t);
+    ready_free(ag->ready);
+    fence_free(ag->fence);
+    executor_free(ag->executor);
 }
+
+/* ---- the part ---- */
+
+static void on_drained(struct agent *ag)
+{
+    executor_sweep_networks(ag->executor);
+}
+
+static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *resp)
+{
+    bool was_complete = ag->table.complete;
+
+    tasks_apply(ag->tasks, resp);
+    if (!was_complete && ag->table.complete)
+        link_describe(ag->link); /* sends a heartbeat now, because `ctl status` waits for it */
+}
+
+static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
+{
+    faults_report(&ag->table, ag->pauses, loop_now_ms(ag->loop), a, health);
+}
+
+static void on_networks_changed(struct agent *ag)
+{
+    tasks_feed_all(ag->tasks, TASK_EV_NETWORKS);
+    tasks_hint_unheld(ag->tasks);
+}
+
+static void on_engine_ready(struct agent *ag)
+{
+    tasks_feed_all(ag->tasks, TASK_EV_ENGINE_BACK);
+}
+
+static void on_engine_lost(struct agent *ag)
+{
+    tasks_feed_all(ag->tasks, TASK_EV_ENGINE_LOST);
+}
+
+/* Marks the tasks again: an engine that shuts down may still have shown them running. */
+static void on_engine_stream(struct agent *ag, bool was_lost)
+{
+    if (was_lost) {
+        tasks_feed_all(ag->tasks, TASK_EV_ENGINE_LOST);
+        tasks_feed_all(ag->tasks, TASK_EV_HINT);
+    }
+}
+
+static void on_listed(struct agent *ag)
+{
+    tasks_hint_differences(ag->tasks);
+    tasks_reconcile(ag->tasks);
+}
+
+const struct agent_part agent_tasks_part = {
+    .init = init,
+    .deinit = tasks_destroy,
+    .on_join = tasks_join,
+    .drain = tasks_drain,
+    .on_drained = on_drained,
+    .on_removed = tasks_revoke_all,
+    .on_assignments = on_assignments,
+    .on_unknown_task = tasks_revoke,
+    .fill_heartbeat = fill_heartbeat,
+    .on_networks_changed = on_networks_changed,
+    .on_engine_ready = on_engine_ready,
+    .on_engine_lost = on_engine_lost,
+    .on_engine_stream = on_engine_stream,
+    .on_container = tasks_hint,
+    .on_listed = on_listed,
+    .on_mirrors_changed = tasks_follow_mirrors,
+    .let_go = tasks_let_go,
+};

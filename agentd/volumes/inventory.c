@@ -2,7 +2,10 @@
 
 #include <stdlib.h>
 
+#include "agentd/engine/docker/engine.h"
 #include "agentd/engine/docker/volume_list.h"
+#include "agentd/session/link/link.h"
+#include "agentd/volumes/copy/volumes.h"
 #include "agentd/volumes/first_file.h"
 #include "agentd/volumes/sizes.h"
 #include "common/backoff.h"
@@ -29,7 +32,7 @@ struct survey_slot {
 };
 
 struct inventory {
-    struct inventory_options o;
+    struct agent *ag;
     bool started;
     bool busy, changed; /* a list is on its way; and it may be outdated already */
     bool missing;
@@ -61,7 +64,7 @@ static void measure_now(void *ctx, uint64_t now_ms);
 
 static void list_in(struct inventory *in, uint64_t ms)
 {
-    loop_timer_set(in->o.loop, &in->list_timer, loop_now_ms(in->o.loop) + ms, list_now, in);
+    loop_timer_set(in->ag->loop, &in->list_timer, loop_now_ms(in->ag->loop) + ms, list_now, in);
 }
 
 static void note_change(struct inventory *in)
@@ -77,10 +80,10 @@ static void note_change(struct inventory *in)
 
 static void measure_later(struct inventory *in)
 {
-    uint64_t at = MAX(loop_now_ms(in->o.loop) + in->measure_ms, in->rested_ms);
+    uint64_t at = MAX(loop_now_ms(in->ag->loop) + in->measure_ms, in->rested_ms);
 
     if (in->measure == NULL && !loop_timer_armed(&in->measure_timer))
-        loop_timer_set(in->o.loop, &in->measure_timer, at, measure_now, in);
+        loop_timer_set(in->ag->loop, &in->measure_timer, at, measure_now, in);
 }
 
 static void on_measured(void *ctx)
@@ -91,7 +94,7 @@ static void on_measured(void *ctx)
 
     volume_sizes_take(in->measure, &sizes, &took_ms);
     volume_sizes_free(TAKE_PTR(in->measure));
-    in->rested_ms = loop_now_ms(in->o.loop) + MEASURE_REST * took_ms;
+    in->rested_ms = loop_now_ms(in->ag->loop) + MEASURE_REST * took_ms;
     in->measure_ms = MIN(2 * in->measure_ms, (uint32_t)PERIOD_MS);
     measure_later(in);
     if (!volume_list_equal(&sizes, &in->sizes))
@@ -115,10 +118,10 @@ static void measure_if_due(struct inventory *in, struct volume_list *list)
     if (in->measure != NULL || list->count == 0)
         return;
     if (in->measure_due)
-        in->measure = volume_sizes_start(in->o.loop, list, on_measured, in);
+        in->measure = volume_sizes_start(in->ag->loop, list, on_measured, in);
     in->measure_due = false;
     if (in->measure != NULL)
-        loop_timer_cancel(in->o.loop, &in->measure_timer);
+        loop_timer_cancel(in->ag->loop, &in->measure_timer);
     else
         measure_later(in);
 }
@@ -139,7 +142,7 @@ static int on_events(void *ctx, const char *data, size_t size)
 
     (void)data, (void)size; /* every event is a reason to list */
     if (in->measure == NULL && in->measure_ms > MEASURE_MS_MIN)
-        loop_timer_cancel(in->o.loop, &in->measure_timer);
+        loop_timer_cancel(in->ag->loop, &in->measure_timer);
     in->measure_ms = MEASURE_MS_MIN;
     note_change(in);
     return 0;
@@ -171,7 +174,7 @@ static void follow_events(struct inventory *in)
     };
 
     if (in->events == NULL)
-        in->events = engine_call_start(in->o.engine, &q, NULL);
+        in->events = engine_call_start(in->ag->engine, &q, NULL);
 }
 
 /* ---- listing and sending ---- */
@@ -276,7 +279,7 @@ static int send_list(struct inventory *in, const struct volumes_survey *s)
         else
             req.volumes[req.n_volumes++] = v;
     }
-    return link_call(in->o.link, &r, on_sent, in, NULL);
+    return link_call(in->ag->link, &r, on_sent, in, NULL);
 }
 
 static void list_first_files(void *ctx, uint64_t now_ms)
@@ -291,10 +294,10 @@ static void list_first_files(void *ctx, uint64_t now_ms)
 static void on_first_file(void *ctx)
 {
     struct inventory *in = ctx;
-    uint64_t due_ms = MAX(loop_now_ms(in->o.loop), in->first_file_ms + FIRST_FILE_MS);
+    uint64_t due_ms = MAX(loop_now_ms(in->ag->loop), in->first_file_ms + FIRST_FILE_MS);
 
     if (!loop_timer_armed(&in->first_file_timer))
-        loop_timer_set(in->o.loop, &in->first_file_timer, due_ms, list_first_files, in);
+        loop_timer_set(in->ag->loop, &in->first_file_timer, due_ms, list_first_files, in);
 }
 
 static void watch_empty(struct inventory *in, const struct volumes_survey *s)
@@ -312,7 +315,7 @@ static void drop_surveys(struct inventory *in)
 {
     while (in->survey_count > 0)
         volumes_cancel(in->surveys[--in->survey_count].job);
-    loop_timer_cancel(in->o.loop, &in->mirror_timer);
+    loop_timer_cancel(in->ag->loop, &in->mirror_timer);
     volumes_survey_deinit(&in->found);
 }
 
@@ -363,7 +366,7 @@ static void start_survey(struct inventory *in, const char *mirror_id, struct vol
                                        .done = on_surveyed,
                                        .ctx = slot };
 
-    *slot = (struct survey_slot){ in, volumes_start(in->o.volumes, &q) };
+    *slot = (struct survey_slot){ in, volumes_start(in->ag->volumes, &q) };
 }
 
 static void on_listed(void *ctx, const struct engine_response *r)
@@ -377,7 +380,7 @@ static void on_listed(void *ctx, const struct engine_response *r)
         return;
     }
     struct id mirrors[MIRRORS_MAX];
-    size_t count = mirrors_list_usable(in->o.mirrors, mirrors);
+    size_t count = mirrors_list_usable(in->ag->mirrors, mirrors);
 
     /* Each place has a job of its own, because a mirror may freeze at any moment. */
     in->found.has_all_copies = true;
@@ -385,7 +388,7 @@ static void on_listed(void *ctx, const struct engine_response *r)
     for (size_t i = 0; i < count; i++)
         start_survey(in, mirrors[i].s, NULL);
     if (count > 0)
-        loop_timer_set(in->o.loop, &in->mirror_timer, loop_now_ms(in->o.loop) + MIRROR_MS,
+        loop_timer_set(in->ag->loop, &in->mirror_timer, loop_now_ms(in->ag->loop) + MIRROR_MS,
                        send_if_surveyed, in);
 }
 
@@ -407,32 +410,35 @@ static void list_now(void *ctx, uint64_t now_ms)
     in->changed = false;
     in->listed_after = in->version;
     in->breaks_listed = in->breaks;
-    in->list = engine_call_start(in->o.engine, &q, NULL);
+    in->list = engine_call_start(in->ag->engine, &q, NULL);
     if (in->list == NULL)
         finish(in, true);
 }
 
 /* ---- life ---- */
 
-struct inventory *inventory_new(const struct inventory_options *o)
+static void init(struct agent *ag)
 {
     struct inventory *in = xcalloc(1, sizeof(*in));
 
-    in->o = *o;
-    in->first_file = (struct first_file){ .loop = o->loop, .changed = on_first_file, .ctx = in };
-    return in;
+    in->ag = ag;
+    ag->inventory = in;
+    in->first_file = (struct first_file){ .loop = ag->loop, .changed = on_first_file, .ctx = in };
 }
 
-void inventory_due(struct inventory *in)
+/* Sends the list soon. */
+static void inventory_due(struct agent *ag)
 {
-    if (in->started)
-        note_change(in);
+    if (ag->inventory->started)
+        note_change(ag->inventory);
 }
 
-void inventory_let_go(struct inventory *in)
+/* Ends the measurement of sizes, which may hold a mirror, and sends the list soon. */
+static void inventory_let_go(struct agent *ag, const char *mirror_id)
 {
-    volume_sizes_free(TAKE_PTR(in->measure));
-    inventory_due(in);
+    (void)mirror_id;
+    volume_sizes_free(TAKE_PTR(ag->inventory->measure));
+    inventory_due(ag);
 }
 
 void inventory_start(struct inventory *in, bool new_session)
@@ -448,25 +454,39 @@ void inventory_start(struct inventory *in, bool new_session)
     note_change(in);
 }
 
-void inventory_stop(struct inventory *in)
+void inventory_stop(struct agent *ag)
 {
+    struct inventory *in = ag->inventory;
+
     in->started = false;
     in->busy = in->busy && in->list == NULL && in->survey_count == 0;
     drop_surveys(in);
     engine_call_cancel(TAKE_PTR(in->events));
     engine_call_cancel(TAKE_PTR(in->list));
     volume_sizes_free(TAKE_PTR(in->measure));
-    loop_timer_cancel(in->o.loop, &in->list_timer);
-    loop_timer_cancel(in->o.loop, &in->measure_timer);
-    loop_timer_cancel(in->o.loop, &in->first_file_timer);
+    loop_timer_cancel(ag->loop, &in->list_timer);
+    loop_timer_cancel(ag->loop, &in->measure_timer);
+    loop_timer_cancel(ag->loop, &in->first_file_timer);
     first_file_stop(&in->first_file);
     volume_list_deinit(&in->sizes);
 }
 
-void inventory_free(struct inventory *in)
+static void inventory_free(struct agent *ag)
 {
-    if (in == NULL)
-        return;
-    inventory_stop(in);
-    free(in);
+    inventory_stop(ag);
+    free(ag->inventory);
 }
+
+static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *resp)
+{
+    inventory_start(ag->inventory, resp->complete);
+}
+
+const struct agent_part agent_inventory_part = {
+    .init = init,
+    .deinit = inventory_free,
+    .on_leave = inventory_stop,
+    .on_assignments = on_assignments,
+    .on_volumes_changed = inventory_due,
+    .let_go = inventory_let_go,
+};

@@ -1,7 +1,6 @@
 #include "agentd/volumes/step_reports.h"
 
 #include "common/backoff.h"
-#include "proto/volume_moves.pb-c.h"
 
 enum { REPORT_CALL_MS = 10 * 1000, REPORT_RETRY_MS = 500, REPORT_RETRY_MS_MAX = 8000 };
 
@@ -89,17 +88,4 @@ void step_reports_free(struct step_reports *r)
         return;
     loop_timer_cancel(r->loop, &r->timer);
     free(r);
-}
-
-const ProtobufCMessage *step_reports_of_volumes(const void *volumes, char *session_id,
-                                                struct arena *a)
-{
-    Skep__VolumeStepReport *report = MESSAGE_NEW(a, volume_step_report);
-
-    report->session_id = session_id;
-    report->statuses = arena_array(a, VOLUMES_STEPS_MAX, sizeof(Skep__VolumeStepStatus *));
-    for (size_t i = 0; i < VOLUMES_STEPS_MAX && volumes_status(volumes, i) != NULL; i++)
-        report->statuses[report->n_statuses++] =
-            (Skep__VolumeStepStatus *)volumes_status(volumes, i);
-    return report->n_statuses > 0 ? &report->base : NULL;
 }

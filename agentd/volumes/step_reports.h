@@ -4,18 +4,16 @@
 #define SKEP_AGENTD_VOLUMES_STEP_REPORTS_H
 
 #include "agentd/session/link/link.h"
-#include "agentd/volumes/copy/volumes.h"
 
 /* Returns a report, or NULL if there are no steps. */
 typedef const ProtobufCMessage *step_reports_fn(const void *source, char *session_id,
                                                 struct arena *a);
-step_reports_fn step_reports_of_volumes;
 
 struct step_reports;
 /* All arguments are borrowed. */
 struct step_reports *step_reports_new(struct loop *loop, struct link *link, Skep__Method method,
                                       step_reports_fn *build, const void *source);
-/* Call it after link_close(), which ends the report in flight. NULL is allowed. */
+/* The session must have stopped, which ends the report in flight. NULL is allowed. */
 void step_reports_free(struct step_reports *r);
 /* Notes that a status has changed, or that the leader may not know the statuses. */
 void step_reports_due(struct step_reports *r);

@@ -195,12 +195,12 @@ static void round_free(struct round *r)
 
 static void start_later(struct sharing *s, uint64_t pause_ms)
 {
-    loop_timer_set(s->o.loop, &s->sync_timer, loop_now_ms(s->o.loop) + pause_ms, on_timer, s);
+    loop_timer_set(s->ag->loop, &s->sync_timer, loop_now_ms(s->ag->loop) + pause_ms, on_timer, s);
 }
 
 static char *mark_path(const struct sharing *s)
 {
-    return xasprintf("%s/" CHECKED_MARK, s->o.run_dir);
+    return xasprintf("%s/" CHECKED_MARK, s->ag->o.run_dir);
 }
 
 const char *sharing_damage(const struct sharing *s)
@@ -232,7 +232,7 @@ static void set_damage(struct sharing *s, json_t *damage)
         log_error("image.damaged", "next=kept remedy=\"%s\"", text);
     json_decref(s->damage);
     s->damage = damage;
-    description_set_fault(s->o.description, FAULT_IMAGES, text);
+    description_set_fault(s->ag->description, FAULT_IMAGES, text);
 }
 
 static void on_round(void *ctx)
@@ -266,7 +266,7 @@ static void on_timer(void *ctx, uint64_t now_ms)
 {
     struct sharing *s = ctx;
     size_t count = 0;
-    char *const *folders = images_folders(s->o.images, &count);
+    char *const *folders = images_folders(s->ag->images, &count);
 
     (void)now_ms;
     if (s->round != NULL || count == 0)
@@ -282,7 +282,7 @@ static void on_timer(void *ctx, uint64_t now_ms)
     r->folders = arena_array(&r->arena, count + 1, sizeof(*r->folders));
     for (size_t i = 0; i <= count; i++)
         r->folders[i] = i < count ? arena_strdup(&r->arena, folders[i]) : NULL;
-    r->job = job_launch(s->o.loop, run, on_round, r, NULL);
+    r->job = job_launch(s->ag->loop, run, on_round, r, NULL);
     if (r->job == NULL) {
         round_free(r);
         start_later(s, RETRY_MS);
@@ -295,7 +295,7 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
 struct sharing_sync *sharing_sync(struct sharing *s, sharing_done_fn *done, void *ctx)
 {
-    if (s == NULL || (!s->unchecked && images_engine_folder(s->o.images)[0] == '\0'))
+    if (s == NULL || (!s->unchecked && images_engine_folder(s->ag->images)[0] == '\0'))
         return NULL;
     struct sharing_sync *w = xcalloc(1, sizeof(*w));
 
@@ -320,7 +320,7 @@ void sharing_sync_cancel(struct sharing_sync *w)
 void sharing_note_write(struct sharing *s)
 {
     if (s != NULL) /* the classic store's writes show in the record */
-        s->must_sync |= images_in_containerd(s->o.images);
+        s->must_sync |= images_in_containerd(s->ag->images);
 }
 
 void sharing_note_engine(struct sharing *s)
@@ -331,10 +331,10 @@ void sharing_note_engine(struct sharing *s)
 
 void syncs_init(struct sharing *s)
 {
-    CLEANUP_FREE char *record = xasprintf("%s/" RECORD, s->o.state_dir), *mark = mark_path(s);
+    CLEANUP_FREE char *record = xasprintf("%s/" RECORD, s->ag->o.state_dir), *mark = mark_path(s);
 
     s->unchecked = access(record, F_OK) == 0 && access(mark, F_OK) < 0;
-    set_damage(s, read_damage(s->o.state_dir));
+    set_damage(s, read_damage(s->ag->o.state_dir));
 }
 
 void syncs_stop(struct sharing *s)
@@ -345,7 +345,7 @@ void syncs_stop(struct sharing *s)
 
 void syncs_free(struct sharing *s)
 {
-    loop_timer_cancel(s->o.loop, &s->sync_timer);
+    loop_timer_cancel(s->ag->loop, &s->sync_timer);
     json_decref(s->damage);
     json_decref(s->fetched);
     if (s->round == NULL)

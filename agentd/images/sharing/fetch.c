@@ -71,7 +71,7 @@ static void forget_failed(struct fetch *f)
 static void fetch_free(struct fetch *f)
 {
     DL_DELETE(f->s->fetches, f);
-    loop_timer_cancel(f->s->o.loop, &f->timer);
+    loop_timer_cancel(f->s->ag->loop, &f->timer);
     engine_call_cancel(f->call);
     sharing_sync_cancel(f->sync);
     forget_failed(f);
@@ -101,14 +101,14 @@ static void on_end(void *ctx, uint64_t now_ms)
 static void end_later(struct fetch *f, int rc)
 {
     f->rc = rc;
-    loop_timer_set(f->s->o.loop, &f->timer, 0, on_end, f);
+    loop_timer_set(f->s->ag->loop, &f->timer, 0, on_end, f);
 }
 
 static void ask(void *ctx, uint64_t now_ms);
 
 static void ask_later(struct fetch *f, uint64_t pause_ms)
 {
-    loop_timer_set(f->s->o.loop, &f->timer, loop_now_ms(f->s->o.loop) + pause_ms, ask, f);
+    loop_timer_set(f->s->ag->loop, &f->timer, loop_now_ms(f->s->ag->loop) + pause_ms, ask, f);
 }
 
 /* ---- receiving ---- */
@@ -146,7 +146,7 @@ static void on_rechecked(void *ctx, const struct engine_response *r)
 
 static void look_in_engine(struct fetch *f, engine_done_fn *done)
 {
-    f->call = image_inspect(f->s->o.engine, f->tag, (struct docker_reply){ done, f }, &f->why);
+    f->call = image_inspect(f->s->ag->engine, f->tag, (struct docker_reply){ done, f }, &f->why);
     if (f->call == NULL)
         end_later(f, -ERR_UNAVAILABLE);
 }
@@ -181,7 +181,7 @@ static void note_success(struct fetch *f)
 
     log_info("image.fetched", "image=%s from=%s layers=%zu/%zu bytes=%" PRIu64, f->reference,
              f->source_name, r->layers_fetched, r->layer_count, r->bytes);
-    images_note_pull(f->s->o.images,
+    images_note_pull(f->s->ag->images,
                      &(struct images_pull){ .reference = f->tag, .downloaded = true });
     sharing_note_write(f->s);
     f->receptions++;
@@ -200,7 +200,7 @@ static void note_failure(struct fetch *f)
     log_warn("image.not_fetched", "image=%s from=%s error=\"%s\"", f->reference, f->source_name,
              plain_quotable(quotable, f->why.message));
     if (given_up) /* a firewall must not delay every pull */
-        f->s->unreachable_until_ms = loop_now_ms(f->s->o.loop) + UNREACHABLE_MS;
+        f->s->unreachable_until_ms = loop_now_ms(f->s->ag->loop) + UNREACHABLE_MS;
     if (f->rc != -ERR_NO_SPACE)
         (void)err_wrap(&f->why, f->rc, "cannot get it from node %.40s", f->source_name);
     if (f->reason.code == 0 || f->rc == -ERR_CORRUPT || f->rc == -ERR_NO_SPACE)
@@ -240,7 +240,7 @@ static void run(void *arg, struct job *job)
 static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *answer)
 {
     struct sharing *s = f->s;
-    struct transfer_stream *stream = transfer_open(s->o.transfer, answer->grant, &f->why);
+    struct transfer_stream *stream = transfer_open(s->ag->transfer, answer->grant, &f->why);
 
     if (stream == NULL) {
         FAILPOINT_LEAVE("image.fetch");
@@ -257,12 +257,12 @@ static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *an
     r->stream = stream;
     r->known = &s->known;
     r->reference = f->reference;
-    r->engine_folder = xstrdup(images_engine_folder(s->o.images));
-    r->containerd = images_in_containerd(s->o.images);
+    r->engine_folder = xstrdup(images_engine_folder(s->ag->images));
+    r->containerd = images_in_containerd(s->ag->images);
     r->for_pull = f->for_pull;
     r->greeting_ms = f->of_cluster ? -1 : REGISTRY_GREETING_MS;
     f->reception = r;
-    f->job = job_launch(s->o.loop, run, on_received, f, &f->why);
+    f->job = job_launch(s->ag->loop, run, on_received, f, &f->why);
     if (f->job == NULL) {
         reception_free(f);
         end_later(f, -ERR_UNAVAILABLE);
@@ -273,7 +273,7 @@ static void start_receiving(struct fetch *f, const Skep__ImageSourceResponse *an
 
 static void take_answer(struct fetch *f, const Skep__ImageSourceResponse *answer)
 {
-    uint64_t waited_ms = loop_now_ms(f->s->o.loop) - f->began_ms;
+    uint64_t waited_ms = loop_now_ms(f->s->ag->loop) - f->began_ms;
 
     if (answer->grant != NULL && FAILPOINT_ENTER("image.fetch")) {
         start_receiving(f, answer);
@@ -295,7 +295,7 @@ static void take_answer(struct fetch *f, const Skep__ImageSourceResponse *answer
 static bool await_leader(struct fetch *f, int rc)
 {
     uint32_t pause_ms =
-        f->of_cluster ? outage_pause_ms(&f->outage, rc, loop_now_ms(f->s->o.loop)) : 0;
+        f->of_cluster ? outage_pause_ms(&f->outage, rc, loop_now_ms(f->s->ag->loop)) : 0;
 
     if (pause_ms > 0)
         ask_later(f, pause_ms);
@@ -339,7 +339,7 @@ static void ask(void *ctx, uint64_t now_ms)
         return;
     }
     struct err e = { 0 }; /* f->why keeps a source's failure while the leader is awaited */
-    int rc = f->s->o.call(f->s->o.ctx, &r, on_answer, f, &e);
+    int rc = link_call(f->s->ag->link, &r, on_answer, f, &e);
 
     if (rc < 0 && !await_leader(f, rc))
         end_later(f, err_set(&f->why, ERR_UNAVAILABLE, "%s", err_message(&e, rc)));
@@ -388,7 +388,7 @@ static struct fetch *fetch_new(struct sharing *s, const char *reference)
     f->s = s;
     f->reference = xstrdup(reference);
     f->of_cluster = image_name_is_cluster(reference);
-    f->began_ms = loop_now_ms(s->o.loop);
+    f->began_ms = loop_now_ms(s->ag->loop);
     image_name_local(reference, f->tag);
     DL_APPEND(s->fetches, f);
     if (image_ref_parse(reference, &checked, &f->why) < 0) {

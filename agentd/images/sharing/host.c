@@ -13,9 +13,9 @@ enum {
 
 void host_init(struct host *h, const struct sharing *s)
 {
-    h->engine_socket = s->o.engine_socket;
-    h->state_dir = s->o.state_dir;
-    h->api_version = MAX(engine_version(s->o.engine), (unsigned)ENGINE_VERSION_MIN);
+    h->engine_socket = s->ag->o.engine_socket;
+    h->state_dir = s->ag->o.state_dir;
+    h->api_version = MAX(engine_version(s->ag->engine), (unsigned)ENGINE_VERSION_MIN);
     h->stop = false;
     h->canceled = NULL;
 }

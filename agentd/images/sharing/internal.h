@@ -9,6 +9,7 @@
 
 #include "agentd/engine/docker/json.h"
 #include "agentd/images/sharing/sharing.h"
+#include "agentd/session/link/link.h"
 #include "common/buf.h"
 #include "common/engine_client.h"
 #include "common/image/export.h"
@@ -37,7 +38,7 @@ struct known_layers {
 };
 
 struct sharing {
-    struct sharing_options o;
+    struct agent *ag;
 
     /* fetch.c */
     struct fetch *fetches;

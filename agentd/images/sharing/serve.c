@@ -259,7 +259,7 @@ static void start_introduction(struct service *v)
     n->first_layer = v->first_layer;
     host_init(&n->host, v->s);
     v->s->introduction = n;
-    n->job = job_launch(v->s->o.loop, introduce, on_introduced, n, NULL);
+    n->job = job_launch(v->s->ag->loop, introduce, on_introduced, n, NULL);
     if (n->job == NULL)
         introduction_free(n);
 }
@@ -297,7 +297,7 @@ static void service_free(struct service *v)
     DL_DELETE(v->s->services, v);
     v->s->service_count--;
     v->shared->users--;
-    v->shared->used_ms = loop_now_ms(v->s->o.loop);
+    v->shared->used_ms = loop_now_ms(v->s->ag->loop);
     transfer_close(v->stream);
     transfer_withdraw(v->offer);
     json_decref(v->image);
@@ -330,7 +330,7 @@ static void on_stream(void *ctx, struct transfer_stream *stream)
     }
     v->stream = stream;
     host_init(&v->host, v->s);
-    v->job = job_launch(v->s->o.loop, run, on_served, v, NULL);
+    v->job = job_launch(v->s->ag->loop, run, on_served, v, NULL);
     if (v->job == NULL)
         transfer_close(TAKE_PTR(v->stream));
 }
@@ -352,12 +352,12 @@ static void on_tick(void *ctx, uint64_t now_ms)
             export_free(s, x);
     }
     if (s->exports != NULL)
-        loop_timer_set(s->o.loop, &s->serve_timer, now_ms + TICK_MS, on_tick, s);
+        loop_timer_set(s->ag->loop, &s->serve_timer, now_ms + TICK_MS, on_tick, s);
 }
 
 static int add_service(struct sharing *s, const Skep__ImageGrant *g, struct err *e)
 {
-    uint64_t now_ms = loop_now_ms(s->o.loop);
+    uint64_t now_ms = loop_now_ms(s->ag->loop);
 
     if (s->service_count == 4 * (size_t)SHARING_THREADS_MAX)
         return err_set(e, ERR_BUSY, "%zu transfers are under way", s->service_count);
@@ -368,27 +368,28 @@ static int add_service(struct sharing *s, const Skep__ImageGrant *g, struct err 
     v->target = xstrdup(g->grant->target_node_id);
     v->refused = !sharing_covers(s, g->image);
     v->outlines = g->takes_outline && image_name_is_cluster(g->image);
-    v->containerd = images_in_containerd(s->o.images);
+    v->containerd = images_in_containerd(s->ag->images);
     v->until_ms = now_ms + CONNECT_MS;
     v->shared = export_use(s, g->image);
     DL_APPEND(s->services, v);
     s->service_count++;
-    loop_timer_set(s->o.loop, &s->serve_timer, now_ms + TICK_MS, on_tick, s);
-    v->offer = transfer_offer(s->o.transfer, g->grant, on_stream, v, e);
+    loop_timer_set(s->ag->loop, &s->serve_timer, now_ms + TICK_MS, on_tick, s);
+    v->offer = transfer_offer(s->ag->transfer, g->grant, on_stream, v, e);
     if (v->offer != NULL)
         return 0;
     service_free(v);
     return -ERR_UNAVAILABLE;
 }
 
-void sharing_apply(struct sharing *s, const Skep__LogSubscriptionsResponse *resp)
+void sharing_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp)
 {
     for (size_t i = 0; i < resp->n_image_grants; i++) {
         const Skep__ImageGrant *g = resp->image_grants[i];
         char quotable[PLAIN_QUOTABLE_MAX];
         struct err e = { 0 };
 
-        if (g->grant != NULL && image_name_hex(g->image) != NULL && add_service(s, g, &e) < 0)
+        if (g->grant != NULL && image_name_hex(g->image) != NULL &&
+            add_service(ag->sharing, g, &e) < 0)
             log_info("image.not_served", "image=%s node=%s error=\"%s\"", g->image,
                      g->grant->target_node_id, plain_quotable(quotable, e.message));
     }
@@ -417,5 +418,5 @@ void services_free(struct sharing *s)
     }
     while (s->exports != NULL)
         export_free(s, s->exports);
-    loop_timer_cancel(s->o.loop, &s->serve_timer);
+    loop_timer_cancel(s->ag->loop, &s->serve_timer);
 }

@@ -15,17 +15,16 @@ struct removal {
     bool confirmed;
 };
 
-struct sharing *sharing_new(const struct sharing_options *o, struct err *e)
+static void init(struct agent *ag)
 {
     struct sharing *s = xcalloc(1, sizeof(*s));
 
-    s->o = *o;
+    s->ag = ag;
+    ag->sharing = s;
     s->pushes.has_tags = true;
     (void)pthread_mutex_init(&s->pushes.lock, NULL);
     (void)pthread_mutex_init(&s->known.lock, NULL);
     syncs_init(s);
-    (void)e; /* nothing here can fail */
-    return s;
 }
 
 static void removal_free(struct removal *r)
@@ -36,12 +35,12 @@ static void removal_free(struct removal *r)
     free(r);
 }
 
-void sharing_free(struct sharing *s)
+/* Ends the transfers and waits for their threads. */
+static void sharing_free(struct agent *ag)
 {
+    struct sharing *s = ag->sharing;
     struct removal *r, *next;
 
-    if (s == NULL)
-        return;
     syncs_stop(s);
     fetches_free(s);
     services_free(s);
@@ -59,7 +58,7 @@ void sharing_free(struct sharing *s)
 bool sharing_covers(const struct sharing *s, const char *reference)
 {
     return s != NULL && image_name_hex(reference) != NULL &&
-           (!s->o.cluster_only || image_name_is_cluster(reference));
+           (!s->ag->o.share_cluster_images_only || image_name_is_cluster(reference));
 }
 
 static void on_reported(void *ctx, int rc, const Skep__Response *response, const struct err *e)
@@ -81,7 +80,7 @@ void sharing_report(struct sharing *s, const char *reference, Skep__ImageSourceR
 
     req.image = image;
     req.state = state;
-    (void)s->o.call(s->o.ctx, &r, on_reported, NULL, NULL);
+    (void)!link_call(s->ag->link, &r, on_reported, NULL, NULL);
 }
 
 static void on_removed(void *ctx, const struct engine_response *answer)
@@ -91,9 +90,9 @@ static void on_removed(void *ctx, const struct engine_response *answer)
     (void)answer; /* the engine keeps a copy that a container uses; `ctl image prune` finds it */
     r->call = NULL;
     if (r->confirmed)
-        images_note_pull(r->s->o.images, &(struct images_pull){ .reference = r->reference,
-                                                                .by_digest = true,
-                                                                .downloaded = true });
+        images_note_pull(r->s->ag->images, &(struct images_pull){ .reference = r->reference,
+                                                                  .by_digest = true,
+                                                                  .downloaded = true });
     removal_free(r);
 }
 
@@ -112,7 +111,7 @@ void sharing_drop_copy(struct sharing *s, const char *reference, bool confirmed)
 
     *r = (struct removal){ .s = s, .reference = xstrdup(reference), .confirmed = confirmed };
     DL_APPEND(s->removals, r);
-    r->call = engine_call_start(s->o.engine, &q, NULL);
+    r->call = engine_call_start(s->ag->engine, &q, NULL);
     if (r->call == NULL)
         removal_free(r);
 }
@@ -121,3 +120,16 @@ void sharing_note_outage(struct sharing *s)
 {
     s->unreachable_until_ms = 0;
 }
+
+static void on_engine_info(struct agent *ag, const char *info, size_t size)
+{
+    (void)info, (void)size;
+    sharing_note_engine(ag->sharing);
+}
+
+const struct agent_part agent_sharing_part = {
+    .init = init,
+    .deinit = sharing_free,
+    .on_subscriptions = sharing_apply,
+    .on_engine_info = on_engine_info,
+};

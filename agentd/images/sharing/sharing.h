@@ -15,31 +15,13 @@
 #include <stdatomic.h>
 
 #include "agentd/images/space/images.h"
+#include "agentd/part/part.h"
 #include "agentd/session/description.h"
 #include "agentd/transfer/transfer.h"
 #include "proto/dispatcher.pb-c.h"
 
-struct sharing_options { /* pointers are borrowed */
-    struct loop *loop;
-    struct engine *engine;
-    struct images *images;
-    struct transfer *transfer;
-    struct description *description;
-    const char *state_dir, *run_dir, *engine_socket;
-    bool cluster_only; /* registries' images are neither taken nor given */
-    /* Calls the leader. The owner ends such calls before sharing_free(). */
-    int (*call)(void *ctx, const struct rpc_request *r, rpc_done_fn *done, void *done_ctx,
-                struct err *e);
-    void *ctx;
-};
-
-struct sharing;
-struct sharing *sharing_new(const struct sharing_options *o, struct err *e);
-/* Ends the transfers and waits for their threads. NULL is allowed. */
-void sharing_free(struct sharing *s);
-
 /* Serves the images that the leader has granted to other nodes. */
-void sharing_apply(struct sharing *s, const Skep__LogSubscriptionsResponse *resp);
+void sharing_apply(struct agent *ag, const Skep__LogSubscriptionsResponse *resp);
 
 /* Returns whether sharing_fetch() takes this image. s may be NULL. */
 bool sharing_covers(const struct sharing *s, const char *reference);

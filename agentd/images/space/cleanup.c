@@ -24,7 +24,7 @@ static void finish(struct images *im, uint64_t pause_ms)
     im->listed_count = 0;
     im->call = NULL;
     im->cleaning = false;
-    im->clean_at_ms = loop_now_ms(im->o.loop) + pause_ms;
+    im->clean_at_ms = loop_now_ms(im->ag->loop) + pause_ms;
 }
 
 static void on_removed(void *ctx, const struct engine_response *r)
@@ -37,7 +37,7 @@ static void on_removed(void *ctx, const struct engine_response *r)
     else
         log_debug("image.not_removed", "id=%s error=\"%s\"", im->removing, r->err.message);
     if (r->status != 200 && own != NULL)
-        own->refused_ms = loop_now_ms(im->o.loop);
+        own->refused_ms = loop_now_ms(im->ag->loop);
     finish(im, 0);
 }
 
@@ -52,7 +52,7 @@ static void remove_image(struct images *im, const struct engine_image *image)
                                       .ctx = im };
 
     im->removing = xstrdup(image->id);
-    im->call = engine_call_start(im->o.engine, &q, NULL);
+    im->call = engine_call_start(im->ag->engine, &q, NULL);
     if (im->call == NULL)
         finish(im, PAUSE_MS);
 }
@@ -72,7 +72,7 @@ static void on_needed(void *ctx, int rc, const Skep__Response *response, const s
     } else if (answer->n_needed == im->listed_count && !im->task_came) {
         for (size_t i = 0; i < im->listed_count; i++)
             im->listed[i].needed = answer->needed[i];
-        chosen = owned_choose(&im->owned, im->listed, im->listed_count, loop_now_ms(im->o.loop));
+        chosen = owned_choose(&im->owned, im->listed, im->listed_count, loop_now_ms(im->ag->loop));
     }
     message_free(m);
     if (chosen != NULL)
@@ -94,7 +94,7 @@ static int ask_leader(struct images *im)
         req.images[req.n_images++] =
             arena_printf(&a, "%s %s", im->listed[i].id, im->listed[i].names);
     im->task_came = false;
-    return im->o.call(im->o.ctx, &r, on_needed, im, NULL);
+    return link_call(im->ag->link, &r, on_needed, im, NULL);
 }
 
 static void take_list(struct images *im, const json_t *list)
@@ -141,7 +141,7 @@ void cleanup_start(struct images *im, uint64_t now_ms)
     if (im->cleaning || now_ms < im->clean_at_ms || im->owned.count == 0)
         return;
     im->began_ms = now_ms;
-    im->call = engine_call_start(im->o.engine, &q, NULL);
+    im->call = engine_call_start(im->ag->engine, &q, NULL);
     im->cleaning = im->call != NULL;
 }
 

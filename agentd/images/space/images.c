@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agentd/engine/watch.h"
 #include "agentd/session/core/plain.h"
 #include "common/log.h"
 #include "common/utf8.h"
@@ -22,9 +23,12 @@ static void add_folder(struct images *im, const char *parent, const char *below,
         im->folders[im->folder_count++] = xasprintf("%s%s%s", parent, below, name);
 }
 
-void images_set_engine(struct images *im, const char *info, size_t size, char *const *paths,
-                       size_t path_count)
+/* Learns the folders to watch from the engine's answer to /info. Among its paths is containerd's
+ * data folder, which that answer does not name. */
+static void images_set_engine(struct agent *ag, const char *info, size_t size)
 {
+    struct images *im = ag->images;
+    const struct engine_paths *engine = &ag->engine_state->engine_paths;
     /* Each may be a mount of its own. Not `volumes`: tasks without volumes do not need room there.
      */
     static const char *const below[] = { "", "/containers", "/image", "/tmp" };
@@ -39,9 +43,9 @@ void images_set_engine(struct images *im, const char *info, size_t size, char *c
     for (size_t i = 0; i < ARRAY_LEN(below); i++)
         add_folder(im, root, below[i], "");
     add_folder(im, root, "/", driver);
-    for (size_t i = 0; containerd && i < path_count; i++) {
-        add_folder(im, paths[i], "/io.containerd.content.v1.content", "");
-        add_folder(im, paths[i], "/io.containerd.snapshotter.v1.", driver);
+    for (size_t i = 0; containerd && i < engine->count; i++) {
+        add_folder(im, engine->paths[i], "/io.containerd.content.v1.content", "");
+        add_folder(im, engine->paths[i], "/io.containerd.snapshotter.v1.", driver);
     }
     json_decref(o);
 }
@@ -68,7 +72,7 @@ static void take_result(struct images *im, enum disk_state state, const char *fo
 
     if (state == DISK_LOW && im->state == DISK_OK)
         log_warn("disk.low", "folder=%s next=%s", folder,
-                 im->o.keep ? "none" : "remove_unused_images");
+                 im->ag->o.keep_images ? "none" : "remove_unused_images");
     im->state = state;
     if (state > DISK_LOW)
         plain_format(why, sizeof(why), "disk full: too %s left in %s",
@@ -78,14 +82,14 @@ static void take_result(struct images *im, enum disk_state state, const char *fo
         return;
     im->measured = true;
     memcpy(im->why, why, sizeof(why));
-    im->o.disk_changed(im->o.ctx, im->why);
+    description_set_disk(im->ag->description, im->why);
 }
 
 static void on_tick(void *ctx, uint64_t now_ms);
 
 static void on_measured(struct images *im)
 {
-    loop_timer_set(im->o.loop, &im->timer, 0, on_tick, im);
+    loop_timer_set(im->ag->loop, &im->timer, 0, on_tick, im);
 }
 
 static void on_tick(void *ctx, uint64_t now_ms)
@@ -100,16 +104,11 @@ static void on_tick(void *ctx, uint64_t now_ms)
                measurement_result(im->measurement, &state, &folder, &im->disk)) {
         take_result(im, state, folder);
         measurement_free(TAKE_PTR(im->measurement));
-        if (state != DISK_OK && !im->o.keep)
+        if (state != DISK_OK && !im->ag->o.keep_images)
             cleanup_start(im, now_ms);
     }
     tracking_tick(im, now_ms);
-    loop_timer_set(im->o.loop, &im->timer, now_ms + TICK_MS, on_tick, im);
-}
-
-Skep__HostDisk *images_disk(struct images *im)
-{
-    return im->disk.size_bytes > 0 ? &im->disk : NULL;
+    loop_timer_set(im->ag->loop, &im->timer, now_ms + TICK_MS, on_tick, im);
 }
 
 void images_note_task(struct images *im)
@@ -117,27 +116,48 @@ void images_note_task(struct images *im)
     im->task_came = true;
     /* If the disk has just filled up, the leader should know before it replaces this task. */
     if (im->measurement == NULL)
-        loop_timer_set(im->o.loop, &im->timer, loop_now_ms(im->o.loop), on_tick, im);
+        loop_timer_set(im->ag->loop, &im->timer, loop_now_ms(im->ag->loop), on_tick, im);
 }
 
-struct images *images_new(const struct images_options *o)
+static void init(struct agent *ag)
 {
     struct images *im = xcalloc(1, sizeof(*im));
 
-    im->o = *o;
+    im->ag = ag;
+    ag->images = im;
     tracking_start(im);
-    loop_timer_set(o->loop, &im->timer, loop_now_ms(o->loop) + FIRST_TICK_MS, on_tick, im);
-    return im;
+    loop_timer_set(ag->loop, &im->timer, loop_now_ms(ag->loop) + FIRST_TICK_MS, on_tick, im);
 }
 
-void images_free(struct images *im)
+static void images_free(struct agent *ag)
 {
-    if (im == NULL)
-        return;
-    loop_timer_cancel(im->o.loop, &im->timer);
+    struct images *im = ag->images;
+
+    loop_timer_cancel(ag->loop, &im->timer);
     cleanup_stop(im);
     tracking_stop(im);
     measurement_free(im->measurement);
     forget_folders(im);
     free(im);
 }
+
+/* Saves the list before any part is freed, because executor_free() may exit the process. */
+static void stop(struct agent *ag)
+{
+    tracking_flush(ag->images);
+}
+
+/* Reports the fullest of the watched file systems, once one is measured. */
+static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
+{
+    (void)a;
+    health->disk = ag->images->disk.size_bytes > 0 ? &ag->images->disk : NULL;
+}
+
+const struct agent_part agent_images_part = {
+    .init = init,
+    .stop = stop,
+    .deinit = images_free,
+    .fill_heartbeat = fill_heartbeat,
+    .on_engine_info = images_set_engine,
+};

@@ -5,12 +5,13 @@
 #include "agentd/engine/docker/json.h"
 #include "agentd/images/space/images.h"
 #include "agentd/images/core/policy.h"
+#include "agentd/session/link/link.h"
 #include "common/buf.h"
 
 enum { IMAGES_CALL_MS = 60 * 1000, IMAGES_FOLDERS_MAX = 48 };
 
 struct images {
-    struct images_options o;
+    struct agent *ag;
     struct loop_timer timer;
 
     /* images.c */
@@ -52,6 +53,7 @@ void measurement_free(struct measurement *p);
 /* tracking.c */
 void tracking_start(struct images *im);
 void tracking_tick(struct images *im, uint64_t now_ms);
+void tracking_flush(struct images *im);
 void tracking_stop(struct images *im);
 /* Returns the tags and digests of an image that the engine described, in new memory. */
 char *tracking_names(const json_t *image);

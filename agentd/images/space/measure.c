@@ -83,7 +83,7 @@ struct measurement *measurement_start(struct images *im, void (*on_end)(struct i
     p->worst = "";
     for (; p->count < im->folder_count; p->count++)
         p->folders[p->count] = xstrdup(im->folders[p->count]);
-    p->job = job_launch(im->o.loop, measure, on_ended, p, NULL);
+    p->job = job_launch(im->ag->loop, measure, on_ended, p, NULL);
     if (p->job != NULL)
         return p;
     destroy(p);

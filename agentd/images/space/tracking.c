@@ -44,7 +44,7 @@ char *tracking_names(const json_t *image)
 
 void tracking_start(struct images *im)
 {
-    CLEANUP_FREE char *path = xasprintf("%s/" FILE_NAME, im->o.state_dir);
+    CLEANUP_FREE char *path = xasprintf("%s/" FILE_NAME, im->ag->o.state_dir);
     CLEANUP_BUF struct buf text = BUF_INIT(FILE_BYTES_MAX);
     char *rest = NULL;
 
@@ -76,7 +76,7 @@ static void save(struct images *im)
     for (size_t i = 0; i < im->owned.count && rc == 0; i++)
         rc = buf_printf(&text, "%s %s\n", im->owned.images[i].id, im->owned.images[i].names);
     if (rc == 0)
-        rc = buf_replace_file(im->o.state_dir, FILE_NAME, buf_str(&text), &e);
+        rc = buf_replace_file(im->ag->o.state_dir, FILE_NAME, buf_str(&text), &e);
     if (rc < 0 && !im->save_failed)
         log_warn("images.save", "error=\"%s\" next=retry", err_message(&e, rc));
     im->owned.changed = im->save_failed = rc < 0;
@@ -98,7 +98,7 @@ static int on_events(void *ctx, const char *data, size_t size)
         const char *subject = docker_json_str(docker_json_get(o, "Actor"), "ID");
 
         log_debug("image.event", "action=%s image=%s", action, subject);
-        owned_note_event(&im->owned, action, subject, loop_now_ms(im->o.loop));
+        owned_note_event(&im->owned, action, subject, loop_now_ms(im->ag->loop));
         json_decref(o);
         buf_clear(&im->event);
         size -= (size_t)(end - data) + 1;
@@ -126,7 +126,7 @@ static void follow_events(struct images *im)
                                       .ctx = im };
 
     if (im->events == NULL && im->owned.count > 0)
-        im->events = engine_call_start(im->o.engine, &q, NULL);
+        im->events = engine_call_start(im->ag->engine, &q, NULL);
 }
 
 /* ---- what the agent pulls ---- */
@@ -157,9 +157,9 @@ void images_note_pull(struct images *im, const struct images_pull *pull)
     l->pull = (struct owned_pull){ .by_digest = pull->by_digest,
                                    .was_present = pull->was_present,
                                    .downloaded = pull->downloaded,
-                                   .ended_ms = loop_now_ms(im->o.loop) };
-    l->call = image_inspect(im->o.engine, pull->reference, (struct docker_reply){ on_inspected, l },
-                            NULL);
+                                   .ended_ms = loop_now_ms(im->ag->loop) };
+    l->call = image_inspect(im->ag->engine, pull->reference,
+                            (struct docker_reply){ on_inspected, l }, NULL);
     if (l->call == NULL)
         free(l); /* the image is then never removed */
     else
@@ -174,6 +174,12 @@ void tracking_tick(struct images *im, uint64_t now_ms)
     save(im);
 }
 
+void tracking_flush(struct images *im)
+{
+    owned_judge_events(&im->owned, UINT64_MAX); /* the file does not keep events */
+    save(im);
+}
+
 void tracking_stop(struct images *im)
 {
     while (im->lookups != NULL) {
@@ -184,8 +190,6 @@ void tracking_stop(struct images *im)
         free(l);
     }
     engine_call_cancel(im->events);
-    owned_judge_events(&im->owned, UINT64_MAX); /* the file does not keep events */
-    save(im);
     owned_deinit(&im->owned);
     buf_deinit(&im->event);
 }

@@ -59,7 +59,7 @@ struct attached_container *attached_find(const struct attached *a, const char *c
 
 static void forget_process(struct attached_container *c)
 {
-    loop_timer_cancel(c->a->o.loop, &c->timer);
+    loop_timer_cancel(c->a->ag->loop, &c->timer);
     free(c->place.hosts_path);
     c->place = (struct container_place){ .hosts_path = NULL };
     c->pid = 0;
@@ -69,8 +69,8 @@ static void forget_process(struct attached_container *c)
 
 static void stopped(struct attached_container *c)
 {
-    if (c->pid != 0 && networks_net(c->a->o.networks) != NULL)
-        net_detach(networks_net(c->a->o.networks), c->id);
+    if (c->pid != 0 && networks_net(c->a->ag->networks) != NULL)
+        net_detach(networks_net(c->a->ag->networks), c->id);
     forget_process(c);
     free(c->given);
     c->given = NULL;
@@ -142,7 +142,7 @@ bool attached_has(const struct attached *a, const char *task_id)
     }
     DL_FOREACH(a->fresh, f)
     {
-        if (strcmp(f->id, task_id) == 0 && f->until_ms > loop_now_ms(a->o.loop))
+        if (strcmp(f->id, task_id) == 0 && f->until_ms > loop_now_ms(a->ag->loop))
             return true;
     }
     return false;
@@ -198,7 +198,7 @@ void attached_expect(struct attached *a, const char *task_id)
     struct attached_fresh *f = xcalloc(1, sizeof(*f));
 
     plain_format(f->id, sizeof(f->id), "%s", task_id);
-    f->until_ms = loop_now_ms(a->o.loop) + FRESH_MS_MAX;
+    f->until_ms = loop_now_ms(a->ag->loop) + FRESH_MS_MAX;
     DL_APPEND(a->fresh, f);
 }
 
@@ -214,7 +214,8 @@ static void retry(struct attached_container *c)
 {
     uint32_t wait_ms = backoff_ms(c->retries++, WAIT_MS_FIRST, WAIT_MS_MAX);
 
-    loop_timer_set(c->a->o.loop, &c->timer, loop_now_ms(c->a->o.loop) + wait_ms, retry_fired, c);
+    loop_timer_set(c->a->ag->loop, &c->timer, loop_now_ms(c->a->ag->loop) + wait_ms, retry_fired,
+                   c);
 }
 
 /* Tells the program that waits at the gate to exit with the reason why. */
@@ -258,7 +259,7 @@ static int check_ports(const struct attached_container *c, struct err *e)
     }
     ports.ports = c->to.ports;
     ports.n_ports = count_ports(c);
-    return net_ports_free(networks_net(c->a->o.networks), &ports, e);
+    return net_ports_free(networks_net(c->a->ag->networks), &ports, e);
 }
 
 static int join_networks(struct attached_container *c, struct err *e)
@@ -269,16 +270,16 @@ static int join_networks(struct attached_container *c, struct err *e)
                           .nameservers = c->to.nameservers,
                           .nameserver_count = c->to.nameserver_count };
 
-    if (networks_net(c->a->o.networks) == NULL)
+    if (networks_net(c->a->ag->networks) == NULL)
         return err_set(e, ERR_UNSUPPORTED, "this node has no overlay networks: %s",
-                       networks_error(c->a->o.networks));
+                       networks_error(c->a->ag->networks));
     if (c->leaves)
-        net_detach(networks_net(c->a->o.networks), c->id);
+        net_detach(networks_net(c->a->ag->networks), c->id);
     c->leaves = false;
     t.engine_networks = c->local_exit;
     t.engine_resolver = t.asks_engine = net_has_engine_resolver(c->pid);
     t.overrides_default = !c->local_exit && attached_count_locals(c->inspected) > 0;
-    int rc = net_attach(networks_net(c->a->o.networks), &t, c->pid, e);
+    int rc = net_attach(networks_net(c->a->ag->networks), &t, c->pid, e);
 
     return rc < 0 ? rc : attached_names_set(c, &t, e);
 }
@@ -286,10 +287,10 @@ static int join_networks(struct attached_container *c, struct err *e)
 void attached_detach(struct attached_container *c)
 {
     c->done = false;
-    if (c->pid == 0 || networks_net(c->a->o.networks) == NULL)
+    if (c->pid == 0 || networks_net(c->a->ag->networks) == NULL)
         return;
     attached_names_restore(c);
-    net_detach(networks_net(c->a->o.networks), c->id);
+    net_detach(networks_net(c->a->ag->networks), c->id);
 }
 
 static int open_gate(struct attached_container *c, int gate_fd, struct err *e)
@@ -325,7 +326,7 @@ static void step(struct attached_container *c)
             refuse(c, fd, c->given->error);
         return;
     }
-    int rc = waits && networks_net(c->a->o.networks) != NULL ? check_ports(c, &e) : 0;
+    int rc = waits && networks_net(c->a->ag->networks) != NULL ? check_ports(c, &e) : 0;
     if (rc == 0 && joins)
         rc = join_networks(c, &e);
     if (rc == 0 && waits)
@@ -347,7 +348,7 @@ static void step(struct attached_container *c)
 
 static bool has_its_ports(const struct attached_container *c)
 {
-    const struct net *net = networks_net(c->a->o.networks);
+    const struct net *net = networks_net(c->a->ag->networks);
     const Skep__NetworkEndpoint *endpoint =
         net != NULL ? tables_endpoint(net_tables(net), c->id) : NULL;
 
@@ -371,11 +372,11 @@ bool attached_settled(const struct attached *a, const char *container_id, struct
     return true;
 }
 
-void attached_networks_changed(struct attached *a)
+static void attached_networks_changed(struct agent *ag)
 {
     struct attached_container *c;
 
-    DL_FOREACH(a->containers, c)
+    DL_FOREACH(ag->attached->containers, c)
     {
         step(c);
     }
@@ -408,7 +409,7 @@ static void list_locals(struct attached_container *c)
 
     c->local_exit = attached_count_locals(c->inspected) > 0;
     if (c->local_exit && !c->engine_ports)
-        c->call = docker_send(c->a->o.engine, &q, (const char *[]){ "/networks", "", "" },
+        c->call = docker_send(c->a->ag->engine, &q, (const char *[]){ "/networks", "", "" },
                               (struct docker_reply){ locals_listed, c }, NULL);
 }
 
@@ -475,7 +476,7 @@ static void inspect_if_stale(struct attached_container *c)
 
     if (!(c->running || c->adopted) || !c->stale || c->call != NULL)
         return;
-    c->call = container_inspect(c->a->o.engine, c->container_id, to, NULL);
+    c->call = container_inspect(c->a->ag->engine, c->container_id, to, NULL);
     c->stale = c->call == NULL;
 }
 
@@ -485,8 +486,10 @@ void attached_inspect(struct attached_container *c)
     inspect_if_stale(c);
 }
 
-void attached_listed(struct attached *a)
+/* Compares the attached containers with the engine's new list. */
+static void attached_listed(struct agent *ag)
 {
+    struct attached *a = ag->attached;
     struct attached_container *c, *next;
     bool changed = false;
 
@@ -496,8 +499,8 @@ void attached_listed(struct attached *a)
         if (c->adopted)
             inspect_if_stale(c);
     }
-    for (size_t i = 0; i < a->engine_state->found_count; i++) {
-        const struct container_entry *from = &a->engine_state->found[i];
+    for (size_t i = 0; i < ag->engine_state->found_count; i++) {
+        const struct container_entry *from = &ag->engine_state->found[i];
         bool running = from->phase == CONTAINER_RUNNING;
 
         if (from->attached[0] == '\0')
@@ -524,7 +527,7 @@ void attached_listed(struct attached *a)
         attached_forget(c);
     }
     attached_follow(a);
-    fresh_drop_old(a, loop_now_ms(a->o.loop));
+    fresh_drop_old(a, loop_now_ms(ag->loop));
     files_sweep(a->dir, keep, a);
     if (changed || a->owing)
         attached_tell(a);
@@ -538,7 +541,7 @@ void attached_hint(struct attached *a, const char *container_id)
     {
         c->stale = c->stale || container_id == NULL || strcmp(c->container_id, container_id) == 0;
     }
-    watch_list(a->o.watch);
+    watch_list(a->ag->watch);
 }
 
 /* ---- what the managers say ---- */
@@ -553,7 +556,7 @@ static void tell_later(struct attached *a)
 {
     uint32_t wait_ms = backoff_ms(a->retries++, WAIT_MS_FIRST, WAIT_MS_MAX);
 
-    loop_timer_set(a->o.loop, &a->timer, loop_now_ms(a->o.loop) + wait_ms, tell_fired, a);
+    loop_timer_set(a->ag->loop, &a->timer, loop_now_ms(a->ag->loop) + wait_ms, tell_fired, a);
 }
 
 /* Tells whether a status answers a request from before the last connect or disconnect. */
@@ -644,9 +647,9 @@ void attached_tell(struct attached *a)
     size_t count = 0;
 
     a->again = a->telling;
-    if (a->telling || !a->engine_state->listed)
+    if (a->telling || !a->ag->engine_state->listed)
         return;
-    loop_timer_cancel(a->o.loop, &a->timer);
+    loop_timer_cancel(a->ag->loop, &a->timer);
     DL_COUNT(a->containers, c, count);
     m.containers = arena_array(&arena, count + 1, sizeof(*m.containers));
     DL_FOREACH(a->containers, c)
@@ -656,22 +659,28 @@ void attached_tell(struct attached *a)
         if (c->running && !c->foreign && c->to.network_count > 0)
             m.containers[m.n_containers++] = describe(c, &arena);
     }
-    m.session_id = link_session_id(a->o.link);
+    m.session_id = link_session_id(a->ag->link);
     a->owing = true;
-    a->epoch = link_epoch(a->o.link);
-    a->telling = link_call(a->o.link, &r, told, a, NULL) == 0;
+    a->epoch = link_epoch(a->ag->link);
+    a->telling = link_call(a->ag->link, &r, told, a, NULL) == 0;
     if (!a->telling)
         a->epoch = 0; /* no session: the next one sends the list */
 }
 
-void attached_session(struct attached *a)
+/* Tells the managers of the attached containers when a session opens. */
+static void attached_session(struct agent *ag, const Skep__NetworksResponse *resp)
 {
-    if (a->owing && a->epoch != link_epoch(a->o.link))
+    struct attached *a = ag->attached;
+
+    (void)resp;
+    if (a->owing && a->epoch != link_epoch(ag->link))
         attached_tell(a);
 }
 
-void attached_turn_away(struct attached *a)
+/* Ends the containers that wait at their gates for networks: without an identity none will come. */
+static void attached_turn_away(struct agent *ag)
 {
+    struct attached *a = ag->attached;
     static const char why[] = "this host is in no swarm, so the container has no networks there";
     CLEANUP_DIR DIR *d = opendir(a->dir);
 
@@ -701,29 +710,27 @@ static bool has_any(const char *dir)
     return any;
 }
 
-struct attached *attached_new(const struct attached_options *o, struct err *e)
+static int start(struct agent *ag, struct err *e)
 {
     struct attached *a = xcalloc(1, sizeof(*a));
 
-    a->o = *o;
-    a->engine_state = watch_state(o->watch);
+    a->ag = ag;
+    ag->attached = a;
     prng_init(&a->prng, random_u64());
-    a->dir = xasprintf("%s/attached", o->state_dir);
-    if (mkdir(a->dir, 0700) < 0 && errno != EEXIST) {
-        (void)err_errno(e, errno, "mkdir %s", a->dir);
-        attached_free(a);
-        return NULL;
-    }
+    a->dir = xasprintf("%s/attached", ag->o.state_dir);
+    if (mkdir(a->dir, 0700) < 0 && errno != EEXIST)
+        return err_errno(e, errno, "mkdir %s", a->dir);
     a->owing = has_any(a->dir);
     attached_load_adopted(a);
-    return a;
+    return 0;
 }
 
-void attached_drop(struct attached *a)
+/* Takes the networks away when the identity has gone; the containers stay. */
+static void attached_drop(struct agent *ag)
 {
     struct attached_container *c, *next;
 
-    DL_FOREACH_SAFE(a->containers, c, next)
+    DL_FOREACH_SAFE(ag->attached->containers, c, next)
     {
         attached_detach(c);
         if (c->adopted)
@@ -731,13 +738,12 @@ void attached_drop(struct attached *a)
         else
             attached_forget(c);
     }
-    a->owing = false;
+    ag->attached->owing = false;
 }
 
-void attached_free(struct attached *a)
+static void attached_free(struct agent *ag)
 {
-    if (a == NULL)
-        return;
+    struct attached *a = ag->attached;
     struct attached_container *c, *next;
 
     DL_FOREACH_SAFE(a->containers, c, next)
@@ -746,7 +752,31 @@ void attached_free(struct attached *a)
     }
     events_free(a->events);
     fresh_drop_old(a, UINT64_MAX);
-    loop_timer_cancel(a->o.loop, &a->timer);
+    loop_timer_cancel(ag->loop, &a->timer);
     free(a->dir);
     free(a);
 }
+
+static void on_engine_stream(struct agent *ag, bool was_lost)
+{
+    (void)was_lost;
+    attached_hint(ag->attached, NULL);
+}
+
+static void on_container(struct agent *ag, const char *container_id, const char *task_id)
+{
+    if (task_id[0] == '\0')
+        attached_hint(ag->attached, container_id);
+}
+
+const struct agent_part agent_attached_part = {
+    .start = start,
+    .deinit = attached_free,
+    .on_drained = attached_drop,
+    .on_outside = attached_turn_away,
+    .on_networks = attached_session,
+    .on_networks_changed = attached_networks_changed,
+    .on_engine_stream = on_engine_stream,
+    .on_container = on_container,
+    .on_listed = attached_listed,
+};

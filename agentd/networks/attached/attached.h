@@ -3,6 +3,7 @@
 #ifndef SKEP_AGENTD_NETWORKS_ATTACHED_ATTACHED_H
 #define SKEP_AGENTD_NETWORKS_ATTACHED_ATTACHED_H
 
+#include "agentd/part/part.h"
 #include "agentd/session/link/link.h"
 #include "agentd/networks/networks.h"
 #include "agentd/session/node_ids.h"
@@ -10,34 +11,9 @@
 #include "agentd/networks/core/attached.h"
 #include "common/buf.h"
 
-struct attached_options { /* pointers are borrowed */
-    struct loop *loop;
-    struct engine *engine;
-    struct watch *watch;
-    struct link *link;
-    struct networks *networks;
-    const struct node_ids *ids;
-    const char *state_dir;
-};
-
-struct attached;
-/* Returns NULL with e set if the directory for the gates cannot be made. */
-struct attached *attached_new(const struct attached_options *o, struct err *e);
-/* Free all creates and starts, and call link_close(), first. NULL is allowed. */
-void attached_free(struct attached *a);
-
-/* Takes the networks away when the identity has gone; the containers stay. */
-void attached_drop(struct attached *a);
-/* Ends the containers that wait at their gates for networks: without an identity none will come. */
-void attached_turn_away(struct attached *a);
-/* Compares the attached containers with the engine's new list. */
-void attached_listed(struct attached *a);
 /* Inspects a container without a task again after an engine event; container_id NULL: all such
  * containers. */
 void attached_hint(struct attached *a, const char *container_id);
-void attached_networks_changed(struct attached *a);
-/* Tells the managers of the attached containers when a session opens. */
-void attached_session(struct attached *a);
 /* Returns whether a container in attachable networks has this task id, or is about to be created
  * with it. */
 bool attached_has(const struct attached *a, const char *task_id);

@@ -36,8 +36,8 @@ static void on_event(void *ctx, const char *container_id, const char *task_id)
 
 void attached_follow(struct attached *a)
 {
-    const struct events_options o = { .engine = a->o.engine,
-                                      .loop = a->o.loop,
+    const struct events_options o = { .engine = a->ag->engine,
+                                      .loop = a->ag->loop,
                                       .up = on_up,
                                       .down = on_down,
                                       .hint = on_event,

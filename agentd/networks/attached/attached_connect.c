@@ -43,7 +43,7 @@ static void poll_container(void *ctx, uint64_t now_ms)
     if (attached_settled(c->a, x->id, &x->failure) || now_ms >= x->until_ms)
         x->next(c);
     else
-        loop_timer_set(c->a->o.loop, &c->timer, now_ms + ATTACHED_POLL_MS, poll_container, c);
+        loop_timer_set(c->a->ag->loop, &c->timer, now_ms + ATTACHED_POLL_MS, poll_container, c);
 }
 
 /* Applies a change to the container, and calls next when it has taken effect. */
@@ -56,8 +56,8 @@ static void settle(struct attached_create *c, step_fn *next)
         attached_inspect(container);
     }
     c->connect->next = next;
-    c->connect->until_ms = loop_now_ms(c->a->o.loop) + SETTLE_MS_MAX;
-    loop_timer_set(c->a->o.loop, &c->timer, 0, poll_container, c);
+    c->connect->until_ms = loop_now_ms(c->a->ag->loop) + SETTLE_MS_MAX;
+    loop_timer_set(c->a->ag->loop, &c->timer, 0, poll_container, c);
 }
 
 /* ---- networks of the cluster ---- */
@@ -155,7 +155,7 @@ static void ask_engine(struct attached_create *c, const char *network, const cha
                                 .once = true };
     struct err e = { 0 };
 
-    c->call = docker_send(c->a->o.engine, &q, (const char *[]){ "/networks/", network, action },
+    c->call = docker_send(c->a->ag->engine, &q, (const char *[]){ "/networks/", network, action },
                           (struct docker_reply){ done, c }, &e);
     if (c->call == NULL)
         attached_request_fail(c, -e.code, &e);
@@ -304,8 +304,8 @@ static void container_inspected(void *ctx, const struct engine_response *r)
         container_entries_free(found, 1);
     }
     struct attached_container *container = container_of(c);
-    bool may_adopt = container_id_valid(x->id) && c->refusal.code == 0 && c->a->o.ids->member &&
-                     networks_net(c->a->o.networks) != NULL;
+    bool may_adopt = container_id_valid(x->id) && c->refusal.code == 0 && c->a->ag->ids->member &&
+                     networks_net(c->a->ag->networks) != NULL;
 
     if (x->leaves && container != NULL)
         leave_network(c, container);
@@ -327,7 +327,7 @@ struct attached_create *attached_connect_start(struct attached *a, const char *n
     c->connect->leaves = leave;
     c->names[c->name_count++] = c->connect->network;
     c->on_sorted = join_network;
-    c->call = container_inspect(a->o.engine, docker_json_str(c->body, "Container"),
+    c->call = container_inspect(a->ag->engine, docker_json_str(c->body, "Container"),
                                 (struct docker_reply){ container_inspected, c }, &e);
     if (c->call == NULL)
         attached_request_fail(c, -e.code, &e);

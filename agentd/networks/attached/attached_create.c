@@ -18,7 +18,7 @@ enum { ASK_MS_MAX = 10 * 1000 };
 
 static void destroy(struct attached_create *c)
 {
-    loop_timer_cancel(c->a->o.loop, &c->timer);
+    loop_timer_cancel(c->a->ag->loop, &c->timer);
     engine_call_cancel(c->call);
     attached_connect_free(c);
     json_decref(c->body);
@@ -57,7 +57,7 @@ static void end_fired(void *ctx, uint64_t now_ms)
 
 void attached_request_end(struct attached_create *c)
 {
-    loop_timer_set(c->a->o.loop, &c->timer, 0, end_fired, c);
+    loop_timer_set(c->a->ag->loop, &c->timer, 0, end_fired, c);
 }
 
 void attached_request_fail(struct attached_create *c, int rc, const struct err *e)
@@ -76,16 +76,16 @@ static int make_body(struct attached_create *c, const struct image_config *image
     CLEANUP_FREE char *gate_dir = xasprintf("%s/%s/" CONTAINER_GATE_DIR, c->a->dir, id.s);
     const char *options[NET_DNS_OPTIONS_MAX];
     const struct container_overlay overlay = {
-        .gate_program = networks_gate_program(c->a->o.networks),
+        .gate_program = networks_gate_program(c->a->ag->networks),
         .entrypoint = image->entrypoint,
         .entrypoint_count = image->entrypoint_count,
         .cmd = image->cmd,
         .cmd_count = image->cmd_count,
         .dns_options = options,
-        .dns_option_count = net_dns_options(networks_net(c->a->o.networks), options),
+        .dns_option_count = net_dns_options(networks_net(c->a->ag->networks), options),
     };
-    const struct attached_node n = { .cluster_id = c->a->o.ids->cluster.s,
-                                     .node_id = c->a->o.ids->node.s,
+    const struct attached_node n = { .cluster_id = c->a->ag->ids->cluster.s,
+                                     .node_id = c->a->ag->ids->node.s,
                                      .task_id = id.s,
                                      .gate_dir = gate_dir,
                                      .exposed = image->exposed,
@@ -148,7 +148,8 @@ static void inspect_image(struct attached_create *c)
         return;
     }
     image_ref_full(image, &ref, full, sizeof(full));
-    c->call = image_inspect(c->a->o.engine, full, (struct docker_reply){ image_inspected, c }, &e);
+    c->call =
+        image_inspect(c->a->ag->engine, full, (struct docker_reply){ image_inspected, c }, &e);
     if (c->call == NULL)
         attached_request_fail(c, -e.code, &e);
 }
@@ -166,11 +167,11 @@ static void ask_fired(void *ctx, uint64_t now_ms)
 /* Plans to ask again if rc may come from a change of leader. Returns false if rc stands. */
 static bool ask_later(struct attached_create *c, int rc)
 {
-    uint64_t now_ms = loop_now_ms(c->a->o.loop);
+    uint64_t now_ms = loop_now_ms(c->a->ag->loop);
     uint32_t pause_ms = outage_pause_ms(&c->outage, rc, now_ms);
 
     if (pause_ms > 0)
-        loop_timer_set(c->a->o.loop, &c->timer, now_ms + pause_ms, ask_fired, c);
+        loop_timer_set(c->a->ag->loop, &c->timer, now_ms + pause_ms, ask_fired, c);
     return pause_ms > 0;
 }
 
@@ -215,7 +216,7 @@ static void ask_managers(struct attached_create *c)
     m.networks = (char **)c->others;
     m.n_networks = c->other_count;
     c->asking = true;
-    int rc = link_call(c->a->o.link, &r, answered, c, &e);
+    int rc = link_call(c->a->ag->link, &r, answered, c, &e);
     if (rc == 0)
         return;
     c->asking = false;
@@ -263,7 +264,7 @@ void attached_request_sort(struct attached_create *c)
             c->on_sorted(c);
         return;
     }
-    c->call = engine_network_inspect(c->a->o.engine, c->names[c->inspected++],
+    c->call = engine_network_inspect(c->a->ag->engine, c->names[c->inspected++],
                                      (struct docker_reply){ network_inspected, c }, &e);
     if (c->call == NULL)
         attached_request_fail(c, -e.code, &e);
@@ -296,7 +297,7 @@ struct attached_create *attached_create_start(struct attached *a, const struct b
 
     c->on_sorted = inspect_image;
     c->name_count = attached_networks(c->body, c->names);
-    if (c->name_count == 0 || networks_net(a->o.networks) == NULL || !a->o.ids->member)
+    if (c->name_count == 0 || networks_net(a->ag->networks) == NULL || !a->ag->ids->member)
         attached_request_end(c);
     else
         attached_request_sort(c);

@@ -66,7 +66,7 @@ int attached_names_set(const struct attached_container *c, const struct net_task
 {
     const struct ip resolver = { .family = IP_V4, .bytes = { 127, 0, 0, 11 } };
     struct ip gateways[NET_NAMESERVERS_MAX];
-    size_t count = net_nameservers(networks_net(c->a->o.networks), t, gateways);
+    size_t count = net_nameservers(networks_net(c->a->ag->networks), t, gateways);
     bool ipv4 = count > 0 && gateways[0].family == IP_V4;
 
     if (t->engine_resolver && net_redirect_resolver(c->pid, ipv4 ? gateways : NULL, e) < 0)

@@ -31,9 +31,9 @@ void attached_start_free(struct attached_start *s)
     if (s == NULL)
         return;
     engine_call_cancel(s->call);
-    loop_timer_cancel(s->a->o.loop, &s->timer);
+    loop_timer_cancel(s->a->ag->loop, &s->timer);
     if (s->result_fd >= 0) {
-        loop_unwatch_fd(s->a->o.loop, s->result_fd);
+        loop_unwatch_fd(s->a->ag->loop, s->result_fd);
         (void)close(s->result_fd);
     }
     free(s);
@@ -62,7 +62,7 @@ static void poll_adopted(void *ctx, uint64_t now_ms)
     struct err why = { 0 };
 
     if (!attached_settled(s->a, s->container_id, &why) && now_ms < s->until_ms) {
-        loop_timer_set(s->a->o.loop, &s->timer, now_ms + ATTACHED_POLL_MS, poll_adopted, s);
+        loop_timer_set(s->a->ag->loop, &s->timer, now_ms + ATTACHED_POLL_MS, poll_adopted, s);
         return;
     }
     if (why.code != 0)
@@ -116,15 +116,15 @@ void attached_start_wait(struct attached_start *s)
 
     if (c != NULL && c->adopted) {
         attached_inspect(c);
-        s->until_ms = loop_now_ms(s->a->o.loop) + START_MS_MAX;
-        loop_timer_set(s->a->o.loop, &s->timer, 0, poll_adopted, s);
+        s->until_ms = loop_now_ms(s->a->ag->loop) + START_MS_MAX;
+        loop_timer_set(s->a->ag->loop, &s->timer, 0, poll_adopted, s);
         return;
     }
     bool watched = s->result_fd >= 0 &&
-                   loop_watch_fd(s->a->o.loop, s->result_fd, EPOLLIN, result_ready, s) == 0;
+                   loop_watch_fd(s->a->ag->loop, s->result_fd, EPOLLIN, result_ready, s) == 0;
 
-    loop_timer_set(s->a->o.loop, &s->timer, watched ? loop_now_ms(s->a->o.loop) + START_MS_MAX : 0,
-                   waited, s);
+    loop_timer_set(s->a->ag->loop, &s->timer,
+                   watched ? loop_now_ms(s->a->ag->loop) + START_MS_MAX : 0, waited, s);
 }
 
 struct attached_start *attached_start_new(struct attached *a, const char *ref,
@@ -136,8 +136,8 @@ struct attached_start *attached_start_new(struct attached *a, const char *ref,
     s->ops = ops;
     s->ctx = ctx;
     s->result_fd = -1;
-    s->call = container_inspect(a->o.engine, ref, (struct docker_reply){ inspected, s }, NULL);
+    s->call = container_inspect(a->ag->engine, ref, (struct docker_reply){ inspected, s }, NULL);
     if (s->call == NULL)
-        loop_timer_set(a->o.loop, &s->timer, 0, ready_fired, s);
+        loop_timer_set(a->ag->loop, &s->timer, 0, ready_fired, s);
     return s;
 }

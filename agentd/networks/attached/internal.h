@@ -38,8 +38,7 @@ struct attached_container {
 };
 
 struct attached {
-    struct attached_options o;
-    const struct engine_state *engine_state;
+    struct agent *ag;
     struct prng prng;
     char *dir; /* holds their gates; on disk, since the engine may start some before the agent */
     struct attached_container *containers;

@@ -6,7 +6,7 @@
 
 static void save_managers(struct link *l, Skep__ManagerAddress **managers, size_t count)
 {
-    if (membership_save_managers(l->o.membership, managers, count))
+    if (membership_save_managers(l->ag->membership, managers, count))
         link_set_managers(l);
 }
 
@@ -28,7 +28,7 @@ static void take_open(struct link *l, const Skep__SessionResponse *m, struct ses
         return;
     }
     link_boot_told(l);
-    membership_save_generation(l->o.membership, ev->generation);
+    membership_save_generation(l->ag->membership, ev->generation);
     log_info("session.open", "manager=%s session=%s heartbeat_ms=%u", address, m->session_id,
              m->heartbeat_ms);
     save_managers(l, m->managers, m->n_managers);
@@ -36,7 +36,7 @@ static void take_open(struct link *l, const Skep__SessionResponse *m, struct ses
 
 static void take_beat(struct link *l, const Skep__HeartbeatResponse *m, struct session_event *ev)
 {
-    l->o.on_repository(l->o.ctx, m->backup_repository);
+    PARTS_EACH(l->ag, on_heartbeat, m);
     ev->heartbeat_ms = m->heartbeat_ms;
     ev->return_ms = m->return_ms;
     if (m->renew_certificate && l->renew_at_ms != UINT64_MAX)
@@ -47,10 +47,10 @@ static void take_beat(struct link *l, const Skep__HeartbeatResponse *m, struct s
 
 static void take_report(struct link *l, const Skep__TaskStatusResponse *m, struct session_event *ev)
 {
-    task_table_report_done(l->o.table, true);
+    task_table_report_done(&l->ag->table, true);
     for (size_t i = 0; i < m->n_unknown_tasks; i++)
-        l->o.on_unknown_task(l->o.ctx, m->unknown_tasks[i]);
-    ev->more = task_table_has_reports(l->o.table);
+        PARTS_EACH(l->ag, on_unknown_task, m->unknown_tasks[i]);
+    ev->more = task_table_has_reports(&l->ag->table);
 }
 
 void answers_take(struct link *l, const ProtobufCMessage *m, struct session_event *ev)
@@ -66,18 +66,19 @@ void answers_take(struct link *l, const ProtobufCMessage *m, struct session_even
         ev->token = ((const Skep__AssignmentsResponse *)m)->token;
         ev->beat = ((const Skep__AssignmentsResponse *)m)->beat;
         ev->gather_ms = ((const Skep__AssignmentsResponse *)m)->gather_ms;
-        l->o.on_assignments(l->o.ctx, (const Skep__AssignmentsResponse *)m);
+        PARTS_EACH(l->ag, on_assignments, (const Skep__AssignmentsResponse *)m);
         break;
     case SESSION_CALL_REPORT:
         take_report(l, (const Skep__TaskStatusResponse *)m, ev);
         break;
     case SESSION_CALL_LOGS:
         ev->token = ((const Skep__LogSubscriptionsResponse *)m)->token;
-        l->o.on_subscriptions(l->o.ctx, (const Skep__LogSubscriptionsResponse *)m);
+        PARTS_EACH(l->ag, on_subscriptions, (const Skep__LogSubscriptionsResponse *)m);
         break;
     case SESSION_CALL_NETWORKS:
         ev->token = ((const Skep__NetworksResponse *)m)->token;
-        ev->applying = !l->o.on_networks(l->o.ctx, (const Skep__NetworksResponse *)m);
+        PARTS_EACH(l->ag, on_networks, (const Skep__NetworksResponse *)m);
+        PARTS_EACH(l->ag, after_networks, (const Skep__NetworksResponse *)m, &ev->applying);
         break;
     case SESSION_CALL_COUNT:
     default:

@@ -2,6 +2,7 @@
 #ifndef SKEP_AGENTD_SESSION_LINK_INTERNAL_H
 #define SKEP_AGENTD_SESSION_LINK_INTERNAL_H
 
+#include "agentd/session/host_usage.h"
 #include "agentd/session/link/link.h"
 #include "agentd/session/core/session.h"
 #include "common/identity/local_manager.h"
@@ -13,8 +14,8 @@ struct connection {
     uint64_t described_seq;    /* description_seq that this manager has; 0 = none */
 };
 struct link {
-    struct link_options o;
-    const struct node_ids *ids;
+    struct agent *ag;
+    struct host_usage usage;
     struct session session;
     struct prng prng;
     struct loop_timer timer;
@@ -24,7 +25,7 @@ struct link {
     struct local_manager own_manager;
     char boot_id[40];
     uint64_t fingerprint;
-    bool started; /* between link_start() and link_stop() */
+    bool started; /* the host has an identity */
     bool booted;  /* see link_host_booted() */
     bool renewing;
     uint64_t renew_at_ms; /* 0 = not planned; UINT64_MAX: done, the new one is being loaded */

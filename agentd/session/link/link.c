@@ -66,7 +66,7 @@ static bool says_removed(const struct link *l, int rc, const Skep__Response *res
     if (response == NULL || (rc != -ERR_PERMISSION && rc != -ERR_UNAUTHENTICATED))
         return false;
     return response->reason == REASON(NODE_REMOVED) ||
-           legacy_says_removed(response->message, l->ids->node.s);
+           legacy_says_removed(response->message, l->ag->ids->node.s);
 }
 
 static void tell_failure(struct link *l, const struct link_call *call,
@@ -79,11 +79,11 @@ static void tell_failure(struct link *l, const struct link_call *call,
     int rc = ev->rc;
 
     if (kind == SESSION_CALL_REPORT) {
-        task_table_report_done(l->o.table, false);
+        task_table_report_done(&l->ag->table, false);
         link_step_type(l, SESSION_EV_REPORTS);
     }
     /* The leader refuses the ends of tasks until it has a description of the engine. */
-    bool too_early = description_get(l->o.description)->engine == NULL || !link_is_described(l);
+    bool too_early = description_get(l->ag->description)->engine == NULL || !link_is_described(l);
     bool expected = kind == SESSION_CALL_LOGS || rc == -ERR_CANCELED || ev->removed || s->removed ||
                     (kind == SESSION_CALL_NETWORKS && rc == -ERR_UNSUPPORTED) ||
                     (kind == SESSION_CALL_REPORT && rc == -ERR_BUSY && too_early) ||
@@ -108,7 +108,7 @@ static void call_done(void *ctx, int rc, const Skep__Response *response, const s
     struct link_call call = *(struct link_call *)ctx;
     struct link *l = call.l;
     struct session_event ev = { .type = SESSION_EV_DONE,
-                                .now_ms = loop_now_ms(l->o.loop),
+                                .now_ms = loop_now_ms(l->ag->loop),
                                 .call = call.kind,
                                 .try = call.try,
                                 .session_id = "" };
@@ -180,10 +180,11 @@ static int send_beat_like(struct link_call like)
     Skep__CertificateRoots roots = SKEP__CERTIFICATE_ROOTS__INIT;
     Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
     CLEANUP_ARENA struct arena a = { 0 };
-    const struct identity *id = membership_identity(l->o.membership);
+    const struct identity *id = membership_identity(l->ag->membership);
 
     m.session_id = l->session.id;
-    l->o.on_heartbeat(l->o.ctx, &a, &health);
+    PARTS_EACH(l->ag, fill_heartbeat, &a, &health);
+    health.usage = host_usage_get(&l->usage, "/proc", loop_now_ms(l->ag->loop));
     m.health = &health;
     if (id != NULL) {
         m.certificate_role = (uint32_t)id->tls.role;
@@ -192,8 +193,8 @@ static int send_beat_like(struct link_call like)
         m.certificate_roots = &roots;
     }
     if (!like.probe && !link_is_described(l)) {
-        m.description = (Skep__NodeDescription *)description_get(l->o.description);
-        like.described_seq = description_seq(l->o.description);
+        m.description = (Skep__NodeDescription *)description_get(l->ag->description);
+        like.described_seq = description_seq(l->ag->description);
     }
     return call_like(&like, SKEP__METHOD__METHOD_HEARTBEAT, &m.base);
 }
@@ -212,8 +213,8 @@ static int send_open(struct link *l, size_t try)
 
     if (like.probe)
         return send_beat_like(like);
-    like.described_seq = description_seq(l->o.description);
-    m.description = (Skep__NodeDescription *)description_get(l->o.description);
+    like.described_seq = description_seq(l->ag->description);
+    m.description = (Skep__NodeDescription *)description_get(l->ag->description);
     m.boot_id = l->boot_id;
     m.fingerprint = l->fingerprint;
     m.booted = l->booted;
@@ -230,7 +231,7 @@ static int send_assignments(struct link *l)
     m.wait_ms = SESSION_WAIT_MS;
     m.knows_as_before = true;
     if (m.since == 0)
-        task_table_expect_complete(l->o.table);
+        task_table_expect_complete(&l->ag->table);
     return call_start(l, SESSION_CALL_ASSIGNMENTS, SKEP__METHOD__METHOD_ASSIGNMENTS, &m.base);
 }
 
@@ -242,13 +243,13 @@ static int send_report(struct link *l)
 
     m.session_id = l->session.id;
     /* A report must not overtake the description, by which the leader places the replacements. */
-    if (link_is_described(l) && task_table_report(l->o.table, &a, &m) > 0)
+    if (link_is_described(l) && task_table_report(&l->ag->table, &a, &m) > 0)
         rc = call_start(l, SESSION_CALL_REPORT, SKEP__METHOD__METHOD_TASK_STATUS, &m.base);
     else
         rc = -ERR_CANCELED; /* nothing to say: ends without a call */
     arena_deinit(&a);
     if (rc < 0)
-        task_table_report_done(l->o.table, false);
+        task_table_report_done(&l->ag->table, false);
     return rc;
 }
 
@@ -270,7 +271,7 @@ static int send_networks(struct link *l)
     m.since = l->session.networks_token;
     m.wait_ms = SESSION_WAIT_MS;
     if (m.since == 0)
-        m.digest = l->o.on_networks_reset(l->o.ctx);
+        PARTS_EACH(l->ag, on_networks_reset, &m);
     return call_start(l, SESSION_CALL_NETWORKS, SKEP__METHOD__METHOD_NETWORKS, &m.base);
 }
 
@@ -297,11 +298,11 @@ static void connection_close(struct connection *c)
         rpc_client_free(client);
 }
 
-/* Ends the session: fails the report in flight, tells the owner and closes the connection. */
+/* Ends the session: fails the report in flight, tells the parts and closes the connection. */
 static void disconnect(struct link *l)
 {
-    task_table_report_done(l->o.table, false);
-    l->o.on_disconnect(l->o.ctx);
+    task_table_report_done(&l->ag->table, false);
+    PARTS_EACH(l->ag, on_disconnect);
     connection_close(&l->connection);
 }
 
@@ -311,7 +312,7 @@ static void connect_to(struct link *l, struct connection *c, const char *address
 
     connection_close(c);
     c->epoch = ++l->epoch;
-    c->client = membership_connect(l->o.membership, address, &e);
+    c->client = membership_connect(l->ag->membership, address, &e);
     if (c->client == NULL)
         log_warn("session.connect", "manager=%s error=\"%s\" next=retry", address, e.message);
     else
@@ -329,7 +330,7 @@ static void link_timer_fired(void *ctx, uint64_t now_ms)
 static void call_failed_at_once(struct link *l, enum session_call kind, size_t try, int rc)
 {
     struct session_event ev = { .type = SESSION_EV_DONE,
-                                .now_ms = loop_now_ms(l->o.loop),
+                                .now_ms = loop_now_ms(l->ag->loop),
                                 .call = kind,
                                 .try = try,
                                 .rc = rc == -ERR_CANCELED ? 0 : rc,
@@ -389,33 +390,33 @@ static void link_step(struct link *l, const struct session_event *event)
     for (size_t i = 0; i < SESSION_TRIES_MAX; i++)
         act_on_try(l, i, fx.tries[i]);
     if (fx.timer_at_ms == 0)
-        loop_timer_cancel(l->o.loop, &l->timer);
+        loop_timer_cancel(l->ag->loop, &l->timer);
     else
-        loop_timer_set(l->o.loop, &l->timer, fx.timer_at_ms, link_timer_fired, l);
+        loop_timer_set(l->ag->loop, &l->timer, fx.timer_at_ms, link_timer_fired, l);
     start_calls(l, &fx);
     if (!fx.removed)
         return;
     log_warn("node.removed",
              "node=%s error=\"this node was removed from the cluster\" next=stop_tasks "
              "remedy=\"run 'ctl swarm leave --force' here, then join again\"",
-             l->ids->node.s);
-    l->o.on_removed(l->o.ctx);
+             l->ag->ids->node.s);
+    PARTS_EACH_BACKWARDS(l->ag, on_removed);
 }
 
 static void link_step_type(struct link *l, enum session_event_type type)
 {
-    struct session_event ev = { .type = type, .now_ms = loop_now_ms(l->o.loop) };
+    struct session_event ev = { .type = type, .now_ms = loop_now_ms(l->ag->loop) };
 
     link_step(l, &ev);
 }
 
 void link_set_managers(struct link *l)
 {
-    const struct identity *id = membership_identity(l->o.membership);
+    const struct identity *id = membership_identity(l->ag->membership);
     struct enrol_remote given[JOIN_MANAGERS_MAX];
     const char *others[1 + JOIN_MANAGERS_MAX + IDENTITY_MANAGERS_MAX];
     struct session_event ev = { .type = SESSION_EV_MANAGERS,
-                                .now_ms = loop_now_ms(l->o.loop),
+                                .now_ms = loop_now_ms(l->ag->loop),
                                 .addresses = (const char *const *)id->managers,
                                 .address_count = id->manager_count,
                                 .former = others,
@@ -424,8 +425,8 @@ void link_set_managers(struct link *l)
     /* Managers that have moved are not where the cluster named them last, but may be found here. */
     if (l->own_manager.advertised[0] != '\0')
         others[ev.former_count++] = l->own_manager.advertised;
-    for (size_t i = 0; i < MIN(l->o.join_count, (size_t)JOIN_MANAGERS_MAX); i++) {
-        if (enrol_parse_remote(l->o.join[i], &given[i], NULL) == 0)
+    for (size_t i = 0; i < MIN(l->ag->o.join_count, (size_t)JOIN_MANAGERS_MAX); i++) {
+        if (enrol_parse_remote(l->ag->o.join[i], &given[i], NULL) == 0)
             others[ev.former_count++] = given[i].address;
     }
     for (size_t i = 0; i < id->former_count; i++)
@@ -439,12 +440,12 @@ void link_set_managers(struct link *l)
 
 static void follow_own_manager(struct link *l)
 {
-    const struct local_manager own = local_manager_read(l->o.run_dir);
+    const struct local_manager own = local_manager_read(l->ag->o.run_dir);
 
     if (strcmp(own.advertised, l->own_manager.advertised) == 0)
         return;
     l->own_manager = own;
-    if (l->ids->member)
+    if (l->ag->ids->member)
         link_set_managers(l);
 }
 
@@ -464,12 +465,6 @@ int link_call(struct link *l, const struct rpc_request *r, rpc_done_fn *done, vo
     return rpc_call_start(l->connection.client, r, done, ctx, e);
 }
 
-void link_tick(struct link *l, uint64_t now_ms)
-{
-    follow_own_manager(l);
-    renewal_check(l, now_ms);
-}
-
 void link_report(struct link *l)
 {
     link_step_type(l, SESSION_EV_REPORTS);
@@ -485,22 +480,16 @@ void link_confirm_networks(struct link *l)
     link_step_type(l, SESSION_EV_APPLIED);
 }
 
-void link_certificate_changed(struct link *l)
-{
-    renewal_plan(l);
-    link_describe(l); /* a rotation of the root waits to hear of it */
-}
-
 /* ---- state ---- */
 
 bool link_is_live(const struct link *l)
 {
-    return session_has_leader(&l->session, loop_now_ms(l->o.loop));
+    return session_has_leader(&l->session, loop_now_ms(l->ag->loop));
 }
 
 bool link_is_described(const struct link *l)
 {
-    return l->connection.described_seq == description_seq(l->o.description);
+    return l->connection.described_seq == description_seq(l->ag->description);
 }
 
 bool link_is_removed(const struct link *l)
@@ -520,7 +509,7 @@ const char *link_address(const struct link *l)
 
 const struct identity *link_identity(const struct link *l)
 {
-    return membership_identity(l->o.membership);
+    return membership_identity(l->ag->membership);
 }
 
 uint64_t link_epoch(const struct link *l)
@@ -537,7 +526,7 @@ char *link_session_id(struct link *l)
 
 static char *untold_path(const struct link *l)
 {
-    return xasprintf("%s/agent-boot-untold", l->o.run_dir);
+    return xasprintf("%s/agent-boot-untold", l->ag->o.run_dir);
 }
 
 void link_boot_told(struct link *l)
@@ -552,7 +541,7 @@ void link_boot_told(struct link *l)
  * disk: it is kept below the run directory, which a reboot empties. */
 static void load_boot_id(struct link *l)
 {
-    CLEANUP_FREE char *path = xasprintf("%s/agent-boot-id", l->o.run_dir);
+    CLEANUP_FREE char *path = xasprintf("%s/agent-boot-id", l->ag->o.run_dir);
     CLEANUP_FREE char *untold = untold_path(l);
     CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     ssize_t n = fd < 0 ? 0 : read(fd, l->boot_id, sizeof(l->boot_id) - 1);
@@ -586,16 +575,80 @@ static uint64_t read_fingerprint(void)
     return hash;
 }
 
-struct link *link_new(const struct link_options *o)
+static void on_join(void *ctx)
+{
+    struct link *l = ctx;
+
+    PARTS_EACH(l->ag, on_join); /* first, so that the session begins with their description */
+    l->started = true;
+    renewal_plan(l);
+    link_set_managers(l);
+}
+
+static void on_renewed(void *ctx)
+{
+    renewal_plan(ctx);
+    link_describe(ctx); /* a rotation of the root waits to hear of it */
+}
+
+static void on_leave(void *ctx)
+{
+    struct link *l = ctx;
+
+    l->started = false;
+    link_step_type(l, SESSION_EV_STOP);
+    PARTS_EACH_BACKWARDS(l->ag, on_leave);
+    PARTS_EACH_BACKWARDS(l->ag, drain);
+}
+
+static void finish_leave(struct agent *ag)
+{
+    membership_finish_leave(ag->membership);
+    PARTS_EACH_BACKWARDS(ag, on_left);
+}
+
+static void on_poll(void *ctx, uint64_t now_ms, bool outside)
+{
+    struct link *l = ctx;
+
+    if (outside)
+        PARTS_EACH_BACKWARDS(l->ag, on_outside);
+    follow_own_manager(l);
+    renewal_check(l, now_ms);
+}
+
+static void on_description(void *ctx)
+{
+    link_describe(ctx);
+}
+
+static void init(struct agent *ag)
 {
     struct link *l = xcalloc(1, sizeof(*l));
+    const struct membership_options o = {
+        .loop = ag->loop,
+        .rpc = ag->rpc,
+        .state_dir = ag->o.state_dir,
+        .run_dir = ag->o.run_dir,
+        .join = ag->o.join,
+        .join_count = ag->o.join_count,
+        .token = ag->o.token,
+        .availability = ag->o.availability,
+        .on_join = on_join,
+        .on_renewed = on_renewed,
+        .on_leave = on_leave,
+        .on_poll = on_poll,
+        .ctx = l,
+    };
 
-    l->o = *o;
-    l->ids = membership_ids(o->membership);
+    l->ag = ag;
+    ag->membership = membership_new(&o);
+    ag->ids = membership_ids(ag->membership);
+    ag->description = description_new(on_description, l);
+    ag->link = l;
     prng_init(&l->prng, random_u64());
     load_boot_id(l);
     l->fingerprint = read_fingerprint();
-    return l;
 }
 
 void link_enable_networks(struct link *l)
@@ -603,30 +656,28 @@ void link_enable_networks(struct link *l)
     l->session.networks = true;
 }
 
-void link_start(struct link *l)
+/* Closes all connections for good. The calls of other parts end here, so these parts must still
+ * exist. */
+static void link_close(struct agent *ag)
 {
-    l->started = true;
-    renewal_plan(l);
-    link_set_managers(l);
-}
+    struct link *l = ag->link;
 
-void link_stop(struct link *l)
-{
-    l->started = false;
-    link_step_type(l, SESSION_EV_STOP);
-}
-
-void link_close(struct link *l)
-{
-    if (l == NULL)
-        return;
-    loop_timer_cancel(l->o.loop, &l->timer);
+    loop_timer_cancel(ag->loop, &l->timer);
     disconnect(l);
     for (size_t i = 0; i < SESSION_TRIES_MAX; i++)
         connection_close(&l->tries[i]);
 }
 
-void link_free(struct link *l)
+static void deinit(struct agent *ag)
 {
-    free(l);
+    free(ag->link);
+    description_free(ag->description);
+    membership_free(ag->membership);
 }
+
+const struct agent_part agent_session_part = {
+    .init = init,
+    .stop = link_close,
+    .deinit = deinit,
+    .on_drained = finish_leave,
+};

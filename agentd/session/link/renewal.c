@@ -13,32 +13,32 @@ static void renewed(void *ctx, int rc, const struct err *e)
 
     l->renewing = false;
     if (rc == 0) {
-        log_info("certificate.renewed", "node=%s", l->ids->node.s);
+        log_info("certificate.renewed", "node=%s", l->ag->ids->node.s);
         l->renew_at_ms = UINT64_MAX; /* until membership.c has loaded it */
         return;
     }
     if (rc == -ERR_CONFLICT) { /* managerd was faster; membership.c plans anew from what is there */
-        membership_reload(l->o.membership);
+        membership_reload(l->ag->membership);
         return;
     }
     log_warn("certificate.renew", "error=\"%s\" next=retry", err_message(e, rc));
     l->renew_at_ms =
-        loop_now_ms(l->o.loop) + RENEW_RETRY_MS / 2 + prng_below(&l->prng, RENEW_RETRY_MS);
+        loop_now_ms(l->ag->loop) + RENEW_RETRY_MS / 2 + prng_below(&l->prng, RENEW_RETRY_MS);
 }
 
 void renewal_plan(struct link *l)
 {
-    const struct identity *id = membership_identity(l->o.membership);
+    const struct identity *id = membership_identity(l->ag->membership);
     int64_t life_ms = MAX((int64_t)0, id->tls.not_after_ns - id->not_before_ns) / 1000000;
     int64_t past_ms = (clock_wall_ns() - id->not_before_ns) / 1000000;
     int64_t at_ms = life_ms / 2 + (int64_t)prng_below(&l->prng, (uint64_t)(life_ms * 3 / 10) + 1);
 
-    l->renew_at_ms = loop_now_ms(l->o.loop) + (uint64_t)MAX((int64_t)0, at_ms - past_ms) + 1;
+    l->renew_at_ms = loop_now_ms(l->ag->loop) + (uint64_t)MAX((int64_t)0, at_ms - past_ms) + 1;
 }
 
 void renewal_check(struct link *l, uint64_t now_ms)
 {
-    const struct identity *id = membership_identity(l->o.membership);
+    const struct identity *id = membership_identity(l->ag->membership);
     struct err e = { 0 };
     int rc;
 
@@ -49,10 +49,10 @@ void renewal_check(struct link *l, uint64_t now_ms)
     if (l->renewing || l->renew_at_ms == 0 || now_ms < l->renew_at_ms ||
         l->connection.client == NULL || l->session.phase != SESSION_LIVE || id == NULL)
         return;
-    if (identity_stamp(l->o.state_dir) == 0)
+    if (identity_stamp(l->ag->o.state_dir) == 0)
         return; /* the host has left the swarm; membership.c will notice */
     l->renewing = true;
-    rc = renew_start(l->connection.client, l->o.state_dir, id, renewed, l, &e);
+    rc = renew_start(l->connection.client, l->ag->o.state_dir, id, renewed, l, &e);
     if (rc < 0)
         renewed(l, rc, &e);
 }

@@ -30,7 +30,6 @@ struct executor_options { /* pointers are borrowed */
     const char *files_dir;             /* from files_open() */
     bool pull_only_missing;            /* an image that is present is not pulled again */
     void (*on_lost_volume)(void *ctx); /* a volume does not have the data that a task expects */
-    void *lost_volume_ctx;
     bool allow_engine_access; /* tasks may mount the engine's socket and the agent's directories */
     bool task_api;            /* tasks that mount the engine's socket get the cluster's API */
     bool task_api_writes;     /* that API is not read-only */

@@ -333,7 +333,7 @@ static void check_done(void *ctx, void *job)
         j->check = NULL;
         j->evicts = c->lacks_volume;
         if (c->lacks_volume)
-            ex->o.on_lost_volume(ex->o.lost_volume_ctx);
+            ex->o.on_lost_volume(ex->o.ctx);
         if (c->may_pass || (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES))
             job_end(j, TASK_RESULT_RETRY, c->error);
         else if (c->error[0] != '\0')
@@ -496,7 +496,7 @@ static void volume_inspected(void *ctx, const struct engine_response *r)
     if (r->status == 200)
         json_decref(v.json);
     if (rc < 0) {
-        j->ex->o.on_lost_volume(j->ex->o.lost_volume_ctx); /* a survey removes a former stub */
+        j->ex->o.on_lost_volume(j->ex->o.ctx); /* a survey removes a former stub */
         job_end(j, TASK_RESULT_RETRY, e.message);
         return;
     }

@@ -10,7 +10,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agentd/parts.h"
+#include "agentd/engine/watch.h"
+#include "agentd/part/part.h"
+#include "agentd/session/link/link.h"
+#include "agentd/volumes/copy/volumes.h"
+#include "agentd/volumes/inventory.h"
 #include "common/fd.h"
 #include "common/message.h"
 #include "common/rpc/exchange_end.h"
@@ -141,7 +145,7 @@ static const char *listed(const char *name)
 
     for (int i = 0; i < 2; i++) { /* the first may have been under way */
         turns(10);
-        inventory_stop(agent->inventory); /* it backs off, because the manager refuses the call */
+        inventory_stop(agent); /* it backs off, because the manager refuses the call */
         free(TAKE_PTR(inventory));
         inventory_start(agent->inventory, true);
         UNTIL(inventory != NULL);
@@ -213,7 +217,7 @@ static void setup(void)
 
     ck_assert_int_eq(setenv("M", path, 1), 0);
     sh("mount -t tmpfs none disk");
-    UNTIL(agent->table.complete && watch_state(agent->watch)->files_known);
+    UNTIL(agent->table.complete && agent->engine_state->files_known);
 }
 
 static void teardown(void)

@@ -74,7 +74,7 @@ static void run_call(struct exchange *x, struct rpc_client *manager, bool restor
     (void)exchange_backup_start(&(struct exchange_call_options){
         .x = x, .client = manager, .offer = &offer, .done = on_done, .ctx = &done });
     while (!done)
-        ck_assert_int_eq(loop_run_once(x->o.loop, 10, &e), 0);
+        ck_assert_int_eq(loop_run_once(x->ag->loop, 10, &e), 0);
     manager->read_done(manager->read_ctx, err_set(&e, ERR_CANCELED, "closed"), NULL, &e);
 }
 
@@ -89,9 +89,10 @@ TEST_LOOP(the_hosts_setting_limits_backup_and_restore, 0, ARRAY_LEN(calls))
     const struct volumes_options o = {
         .loop = loop, .pauses = pauses_new(dir), .engine_socket = socket, .state_dir = dir
     };
-    struct exchange x = {
-        .o = { .loop = loop, .volumes = volumes_new(&o, &e), .engine_calls = calls[_i].setting }
-    };
+    struct agent ag = { .loop = loop,
+                        .volumes = volumes_new(&o, &e),
+                        .o.engine_calls = calls[_i].setting };
+    struct exchange x = { .ag = &ag };
     struct rpc_client manager = { 0 };
 
     log_set_level(LOG_ERROR);
@@ -101,7 +102,7 @@ TEST_LOOP(the_hosts_setting_limits_backup_and_restore, 0, ARRAY_LEN(calls))
     if (calls[_i].refusal != NULL)
         ck_assert_msg(strstr(manager.reason, calls[_i].refusal) != NULL, "%s", manager.reason);
     fake_engine_free(engine);
-    volumes_free(x.o.volumes);
+    volumes_free(ag.volumes);
     pauses_free(o.pauses);
     loop_free(loop);
     tmpdir_remove(dir);

@@ -74,6 +74,12 @@ int rpc_call_start(struct rpc_client *c, const struct rpc_request *r, rpc_done_f
     return 0;
 }
 
+struct net *networks_net(const struct networks *n)
+{
+    (void)n;
+    return NULL;
+}
+
 /* ids: of exchanges that wait there. */
 static void offer(struct rpc_client *c, const char *const *ids, size_t count)
 {
@@ -143,6 +149,7 @@ static void finish(struct exchange_call *c)
 #define ID1 "exchange00000000000000001"
 #define ID2 "exchange00000000000000002"
 
+static struct agent agent;
 static struct exchange *exchange;
 
 static void setup(void)
@@ -152,20 +159,22 @@ static void setup(void)
     refuse = 0;
     started = ended = refused = 0;
     exchange = xcalloc(1, sizeof(*exchange));
-    exchange->o.loop = loop_new(&e);
-    ck_assert_ptr_nonnull(exchange->o.loop);
-    exchange->o.membership = membership_new(
-        &(struct membership_options){ .loop = exchange->o.loop, .run_dir = "/nonexistent" });
+    agent.exchange = exchange;
+    exchange->ag = &agent;
+    agent.loop = loop_new(&e);
+    ck_assert_ptr_nonnull(agent.loop);
+    agent.membership = membership_new(
+        &(struct membership_options){ .loop = agent.loop, .run_dir = "/nonexistent" });
 }
 
 static void teardown(void)
 {
-    exchange_drop(exchange);
+    exchange_drop(&agent);
     ck_assert_ptr_null(clients);
     ck_assert_uint_eq(started, ended);
     ck_assert_uint_eq(exchange->call_count, 0);
-    membership_free(exchange->o.membership);
-    loop_free(exchange->o.loop);
+    membership_free(agent.membership);
+    loop_free(agent.loop);
     free(exchange);
 }
 
@@ -176,7 +185,7 @@ static void invite(const char *address)
 
     m.exchange_managers = addresses;
     m.n_exchange_managers = 1;
-    exchange_apply(exchange, &m);
+    exchange_apply(&agent, &m);
 }
 
 static size_t link_count(void)

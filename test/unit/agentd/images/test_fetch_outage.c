@@ -1,7 +1,8 @@
 /* Fetching an image from other nodes while the agent has no session with a manager. */
 #include <string.h>
 
-#include "agentd/parts.h"
+#include "agentd/images/sharing/sharing.h"
+#include "agentd/session/link/link.h"
 #include "common/model/image_name.h"
 #include "test/lib/agent_rig.h"
 

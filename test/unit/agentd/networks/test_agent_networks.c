@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/parts.h"
+#include "agentd/networks/attached/attached.h"
 #include "agentd/tasks/core/gate.h"
 #include "common/buf.h"
 #include "common/identity/identity.h"

@@ -1,7 +1,7 @@
 /* agentd/tasks/executor: which operations wait for which. The loop stands still, so none ends. */
 #include "agentd/tasks/executor/internal.h"
 
-#include "agentd/state.h"
+#include "agentd/part/part.h"
 #include "test/lib/agent_rig.h"
 
 FILE_FIXTURE(rig_start, rig_teardown);

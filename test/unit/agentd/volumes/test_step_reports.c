@@ -1,6 +1,7 @@
 /* Tests when reports of steps are sent again. The test replaces the link and the loop's timer. */
 #include "agentd/volumes/step_reports.h"
 
+#include "proto/volume_moves.pb-c.h"
 #include "test/lib/unit.h"
 
 static struct step_reports *reports;
@@ -54,12 +55,13 @@ uint64_t link_epoch(const struct link *l)
     return epoch;
 }
 
-const Skep__VolumeStepStatus *volumes_status(const struct volumes *v, size_t index)
+static const ProtobufCMessage *build_report(const void *source, char *session_id, struct arena *a)
 {
-    static const Skep__VolumeStepStatus status = SKEP__VOLUME_STEP_STATUS__INIT;
+    Skep__VolumeStepReport *report = MESSAGE_NEW(a, volume_step_report);
 
-    (void)v;
-    return index == 0 ? &status : NULL;
+    (void)source;
+    report->session_id = session_id;
+    return &report->base;
 }
 
 /* Answers the planned report with rc, changes a status, and returns the pause before the next. */
@@ -73,7 +75,7 @@ static uint64_t pause_after(int rc)
 
 TEST(refused_reports_back_off_until_a_success_or_another_leader)
 {
-    reports = step_reports_new(NULL, NULL, 0, step_reports_of_volumes, NULL);
+    reports = step_reports_new(NULL, NULL, 0, build_report, NULL);
     step_reports_due(reports);
     ck_assert_uint_eq(pause_after(-ERR_BUSY), 500);
     ck_assert_uint_eq(pause_after(-ERR_TIMEOUT), 1000);
@@ -87,7 +89,7 @@ TEST(refused_reports_back_off_until_a_success_or_another_leader)
 
 TEST(an_older_leader_is_not_asked_again)
 {
-    reports = step_reports_new(NULL, NULL, 0, step_reports_of_volumes, NULL);
+    reports = step_reports_new(NULL, NULL, 0, build_report, NULL);
     step_reports_due(reports);
     TAKE_PTR(planned)(reports, 0);
     pending(reports, -ERR_UNSUPPORTED, NULL, NULL);

@@ -1,6 +1,6 @@
 /* Holds the agent's settings, which main.c reads from the command line. */
-#ifndef SKEP_AGENTD_OPTIONS_H
-#define SKEP_AGENTD_OPTIONS_H
+#ifndef SKEP_AGENTD_PART_OPTIONS_H
+#define SKEP_AGENTD_PART_OPTIONS_H
 
 #include <stdbool.h>
 #include <stddef.h>
