@@ -12,7 +12,6 @@
 #include "agentd/session/core/plain.h"
 #include "common/backoff.h"
 #include "common/log.h"
-#include "common/model/mirror_link.h"
 #include "common/message.h"
 
 enum {
@@ -278,10 +277,10 @@ static const char *error_of(struct disk *d, const struct side_facts *f, struct a
         return "it has no room for more files; delete some, or give the mirror a larger size";
     if (!side_peer_is_silent(f))
         return "";
-    return arena_printf(a, MIRROR_NO_LINK "%.64s; if that node is up, open %u/%s between the two%s",
-                        f->stored->peer->hostname, f->stored->port,
-                        f->stored->encrypted ? "udp" : "tcp",
-                        f->stored->encrypted ? ", and admit the devices skm*" : "");
+    return arena_printf(
+        a, "it has no link to %.64s; if that node is up, open %u/%s between the two%s",
+        f->stored->peer->hostname, f->stored->port, f->stored->encrypted ? "udp" : "tcp",
+        f->stored->encrypted ? ", and admit the devices skm*" : "");
 }
 
 static void measure(const struct disk *d, Skep__MirrorStatus *status)

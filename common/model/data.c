@@ -94,7 +94,7 @@ bool data_loses_copy(const struct data_facts *d, const struct data_loss *loss)
 {
     for (size_t i = 0; d->mirror != NULL && i < d->mirror->n_sides; i++) {
         if (is_lost(loss, d->mirror->sides[i]->node_id))
-            return !d->mirror->removing;
+            return !MIRROR_IS(d->mirror, REMOVING);
     }
     return (d->volume != NULL && is_lost(loss, d->volume->holder->node_id)) ||
            (d->standby_host != NULL && is_lost(loss, d->standby_host->id));
@@ -106,7 +106,7 @@ bool data_loses_last_copy(const struct data_facts *d, const struct data_loss *lo
 
     if (v == NULL)
         return d->mirror->formatted && data_loses_copy(d, loss) &&
-               (d->mirror->in_doubt ||
+               (MIRROR_IS(d->mirror, IN_DOUBT) ||
                 !mirror_side_can_serve(mirror_active_side(d->mirror), d->active));
     for (size_t i = 0; i < v->n_copies; i++) {
         if (volume_copy_exists(v->copies[i]) && is_lost(loss, v->copies[i]->host->node_id))
@@ -140,7 +140,7 @@ enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *
         return IF_LOST_STAYS;
     const Skep__MirrorSide *left = data_remaining_side(d, loss);
 
-    if (left == NULL || d->mirror->in_doubt)
+    if (left == NULL || MIRROR_IS(d->mirror, IN_DOUBT))
         return IF_LOST_WAITS;
     return left == mirror_active_side(d->mirror) ? IF_LOST_STAYS : IF_LOST_FOLLOWS;
 }

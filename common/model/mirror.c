@@ -2,8 +2,25 @@
 
 #include <string.h>
 
-#include "common/model/mirror_link.h"
 #include "common/model/node.h"
+
+enum mirror_phase mirror_phase_of(const Skep__Mirror *m)
+{
+    return m->removing                     ? MIRROR_PHASE_REMOVING
+           : m->in_doubt                   ? MIRROR_PHASE_IN_DOUBT
+           : mirror_active_side(m) == NULL ? MIRROR_PHASE_UNPLACED
+           : !m->formatted                 ? MIRROR_PHASE_FORMATTING
+           : m->releasing                  ? MIRROR_PHASE_RELEASING
+           : mirror_holds_tasks(m)         ? MIRROR_PHASE_STOPPING
+                                           : MIRROR_PHASE_SERVING;
+}
+
+const char *mirror_name_of_spec(const Skep__ServiceSpec *spec)
+{
+    if (spec == NULL || spec->mirror == NULL)
+        return NULL;
+    return spec->mirror->name[0] != '\0' ? spec->mirror->name : spec->annotations->name;
+}
 
 const Skep__MirrorSide *mirror_side_on(const Skep__Mirror *m, const char *node_id)
 {
@@ -87,40 +104,33 @@ const char *mirror_safety_str(enum mirror_safety safety)
 
 static const char *cause_at(struct arena *a, const Skep__MirrorSide *side, const Skep__Node *node)
 {
-    const char *trouble = side != NULL ? trouble_of(side, node) : NULL;
+    if (side == NULL)
+        return NULL;
+    const char *trouble = trouble_of(side, node), *error = node_is_ready(node) ? side->error : "";
+    const Skep__NodeDescription *d = node_is_ready(node) ? node->description : NULL;
 
-    if (side != NULL && side->error[0] != '\0' && node_is_ready(node))
-        return arena_printf(a, "node %s reports: %s", side->hostname, side->error);
+    /* What the host lacks, such as the module, is why its side fails. */
+    if (d != NULL && d->mirrors != NULL && d->mirrors->lack[0] != '\0' &&
+        (error[0] != '\0' || !mirror_side_is_current(side)))
+        error = d->mirrors->lack;
+    if (error[0] != '\0')
+        return arena_printf(a, "node %s reports: %s", side->hostname, error);
     return trouble != NULL ? arena_printf(a, "node %s %s", side->hostname, trouble) : NULL;
-}
-
-/* The other node's absence explains a missing link, but no other error. */
-static const char *cause_at_both(struct arena *a, const Skep__Mirror *m, const Skep__Node *active,
-                                 const Skep__Node *standby)
-{
-    const Skep__MirrorSide *first = mirror_active_side(m);
-    const char *own = cause_at(a, first, active);
-    const char *other = cause_at(a, mirror_standby_side(m), standby);
-
-    if (own == NULL || other == NULL)
-        return own != NULL ? own : other;
-    if (node_is_ready(standby) || !node_is_ready(active))
-        return own;
-    return strncmp(first->error, MIRROR_NO_LINK, strlen(MIRROR_NO_LINK)) == 0
-               ? other
-               : arena_printf(a, "%s, and %s", other, own);
 }
 
 const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Skep__Node *active,
                                 const Skep__Node *standby)
 {
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
-    const char *cause = cause_at_both(a, m, active, standby);
+    const char *own = cause_at(a, first, active), *other = cause_at(a, second, standby);
 
     if (m->in_doubt)
         return "the managers were restored, and not all of its hosts have reported since";
-    if (cause != NULL)
-        return cause;
+    /* The other side comes first, because its fault often explains the active side's error. */
+    if (own != NULL && other != NULL && node_is_ready(active))
+        return arena_printf(a, "%s, and %s", other, own);
+    if (own != NULL || other != NULL)
+        return own != NULL ? own : other;
     if (first == NULL || second == NULL)
         return m->error[0] != '\0' ? m->error : "it has no second host yet";
     if (!m->formatted)

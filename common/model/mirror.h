@@ -1,4 +1,4 @@
-/* Says what a Mirror's sides mean, for managerd and ctl. Pure. */
+/* Says what a Mirror's fields mean, for managerd and ctl. Pure. */
 #ifndef SKEP_COMMON_MODEL_MIRROR_H
 #define SKEP_COMMON_MODEL_MIRROR_H
 
@@ -14,6 +14,24 @@
 
 /* Each mirror has one TCP port of this range on both of its hosts. */
 enum { MIRROR_PORT_FIRST = 7800, MIRROR_PORT_COUNT = 100 };
+
+/* A mirror is in the first phase that applies; managerd/mirrors/core/rule.c has the transitions.
+ * The first two suspend one of the others, and the disk may be in use meanwhile. */
+enum mirror_phase {
+    MIRROR_PHASE_REMOVING,   /* its disks are being given up */
+    MIRROR_PHASE_IN_DOUBT,   /* its hosts may know a later epoch than the restored managers */
+    MIRROR_PHASE_UNPLACED,   /* it has no host */
+    MIRROR_PHASE_FORMATTING, /* the active side creates the file system */
+    MIRROR_PHASE_RELEASING,  /* the tasks have stopped, and the active side lets go */
+    MIRROR_PHASE_STOPPING,   /* the tasks stop for a planned change of sides */
+    MIRROR_PHASE_SERVING,
+};
+/* Accepts whatever is stored. */
+enum mirror_phase mirror_phase_of(const Skep__Mirror *m);
+#define MIRROR_IS(m, PHASE) (mirror_phase_of(m) == MIRROR_PHASE_##PHASE)
+
+/* Returns the name of the mirror that the service, which may be NULL, asks for; or NULL. */
+const char *mirror_name_of_spec(const Skep__ServiceSpec *spec);
 
 /* These return NULL if there is no such side. */
 const Skep__MirrorSide *mirror_side_on(const Skep__Mirror *m, const char *node_id);

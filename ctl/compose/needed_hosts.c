@@ -330,7 +330,7 @@ void needed_hosts_tell(struct ctl *c, const char *project, const struct objects 
     bool mirrored = false;
 
     for (size_t i = 0; i < services.count; i++)
-        mirrored |= mirror_view_name(services.items[i]->service->spec) != NULL;
+        mirrored |= mirror_name_of_spec(services.items[i]->service->spec) != NULL;
     if (mirrored && mirror_view_list(ctl_context(c), &q.mirrors, &e) < 0)
         return;
     const char *text = needed_hosts_describe(&q);

@@ -22,7 +22,7 @@ void mirror_notes_of_nodes(struct context *c, FILE *out)
 
         for (size_t k = 0; k < m->n_sides; k++)
             lacks_node |= objects_node(&nodes, m->sides[k]->node_id) == NULL;
-        if (lacks_node && !m->removing)
+        if (lacks_node && !MIRROR_IS(m, REMOVING))
             (void)fprintf(out, "Warning: %s; see 'ctl status'\n",
                           mirror_view_sentence(c->arena, m, &nodes));
     }

@@ -36,25 +36,18 @@ const Skep__Mirror *mirror_view_get(const struct objects *mirrors, const char *i
 
 const Skep__Mirror *mirror_view_asked(const struct objects *mirrors, const Skep__ServiceSpec *spec)
 {
-    const char *name = mirror_view_name(spec);
+    const char *name = mirror_name_of_spec(spec);
 
     for (size_t i = 0; name != NULL && i < mirrors->count; i++) {
         const Skep__Mirror *m = mirrors->items[i]->mirror;
 
-        if (!m->removing && strcmp(m->spec->annotations->name, name) == 0)
+        if (!MIRROR_IS(m, REMOVING) && strcmp(m->spec->annotations->name, name) == 0)
             return m;
     }
     return NULL;
 }
 
 /* ---- what services ask for ---- */
-
-const char *mirror_view_name(const Skep__ServiceSpec *spec)
-{
-    if (spec == NULL || spec->mirror == NULL)
-        return NULL;
-    return spec->mirror->name[0] != '\0' ? spec->mirror->name : spec->annotations->name;
-}
 
 bool mirror_view_is_local(const Skep__Mount *m)
 {

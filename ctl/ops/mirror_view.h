@@ -14,8 +14,6 @@ int mirror_view_list(struct context *c, struct objects *ret, struct err *e) MUST
 const Skep__Mirror *mirror_view_get(const struct objects *mirrors, const char *id);
 const Skep__Mirror *mirror_view_asked(const struct objects *mirrors, const Skep__ServiceSpec *spec);
 
-/* Returns the name of the mirror that the service asks for, or NULL. */
-const char *mirror_view_name(const Skep__ServiceSpec *spec);
 /* Tells whether a mount is of a volume on the host's own disk, which a mirror could hold. */
 bool mirror_view_is_local(const Skep__Mount *m);
 /* Tells whether a service that claims v asks for a mirror for it. */

@@ -353,7 +353,7 @@ static void pretty_mirror(FILE *out, const Skep__ServiceSpec *spec)
 
     if (spec->mirror != NULL)
         (void)fprintf(
-            out, "Mirror:\t\t%s, %s\n", mirror_view_name(spec),
+            out, "Mirror:\t\t%s, %s\n", mirror_name_of_spec(spec),
             text_format_bytes(size, (int64_t)MIN(spec->mirror->size_bytes, (uint64_t)INT64_MAX)));
 }
 

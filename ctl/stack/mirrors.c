@@ -247,9 +247,9 @@ static void announce(const struct deployment *d, const Skep__ServiceSpec *spec,
                      struct strings *resized)
 {
     struct ctl *c = d->plan.stack.ctl;
-    const char *name = spec->annotations->name, *mirror = mirror_view_name(spec);
+    const char *name = spec->annotations->name, *mirror = mirror_name_of_spec(spec);
     const Skep__Service *there = deployment_find(d, name);
-    const char *former = there != NULL ? mirror_view_name(there->spec) : NULL;
+    const char *former = there != NULL ? mirror_name_of_spec(there->spec) : NULL;
     const char *how = there != NULL ? "; its data moves there, which restarts it" : "";
 
     if (mirror != NULL && former != NULL && strcmp(mirror, former) == 0) {

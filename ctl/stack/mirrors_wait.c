@@ -68,7 +68,7 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
     }
     for (size_t i = 0; i < f->services.count; i++) {
         const Skep__ServiceSpec *spec = f->services.items[i]->service->spec;
-        const char *name = mirror_view_name(spec);
+        const char *name = mirror_name_of_spec(spec);
 
         if (name == NULL || strings_has(&seen, name))
             continue;
@@ -113,7 +113,7 @@ static int read_facts(const struct deployment *d, struct context *c, struct stac
         rc = object_get(c, SKEP__KIND__KIND_SERVICE, d->made[i]->id, &o, e);
         if (rc == 0)
             LIST_ADD(c->arena, f->services.count, f->services.items, o);
-        if (rc == 0 && mirror_view_name(d->made[i]->spec) != NULL && d->made[i]->meta != NULL)
+        if (rc == 0 && mirror_name_of_spec(d->made[i]->spec) != NULL && d->made[i]->meta != NULL)
             f->since_ns = MIN(f->since_ns, d->made[i]->meta->updated_at);
     }
     if (rc == 0)
@@ -206,8 +206,8 @@ int stack_mirrors_wait(const struct deployment *d, enum stack_mirrors_goal goal,
 
     for (size_t i = 0; i < d->made_count; i++) {
         const Skep__Service *there = deployment_find(d, service_name(d->made[i]));
-        bool had = there != NULL && mirror_view_name(there->spec) != NULL;
-        bool has = mirror_view_name(d->made[i]->spec) != NULL;
+        bool had = there != NULL && mirror_name_of_spec(there->spec) != NULL;
+        bool has = mirror_name_of_spec(d->made[i]->spec) != NULL;
 
         concerned |= had || has;
         w.is_new |= !had && has;

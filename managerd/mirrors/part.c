@@ -6,6 +6,7 @@
 #include "common/model/mirror.h"
 #include "managerd/mirrors/core/keeper.h"
 #include "managerd/model/exposition.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/part.h"
 
 MIRRORS_METHODS(METHOD_DECLARE)
@@ -68,10 +69,12 @@ static void on_event(struct calls *calls, const struct store_event *ev)
         log_info("mirror.sides", "mirror=%s epoch=%" PRIu64 " active=%s standby=%s state=%s",
                  object_name(&m->base), m->epoch, m->releasing ? "none" : active->hostname,
                  standby != NULL ? standby->hostname : "none",
-                 standby != NULL ? states[standby->state] : "none");
+                 standby != NULL
+                     ? states[(unsigned)standby->state < ARRAY_LEN(states) ? standby->state : 0]
+                     : "none");
 }
 
-static double is_safe(const struct store *s, const Skep__Mirror *m)
+static bool is_safe(const struct store *s, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *standby = mirror_standby_side(m);
 
@@ -80,25 +83,15 @@ static double is_safe(const struct store *s, const Skep__Mirror *m)
            MIRROR_SAFE;
 }
 
-static double free_bytes(const struct store *s, const Skep__Mirror *m)
-{
-    (void)s;
-    return (double)m->free_bytes;
-}
+enum figure { SAFE, SIZE, FREE };
 
-static double size_bytes(const struct store *s, const Skep__Mirror *m)
+static void put_each(struct exposition *x, const struct store *s, enum figure figure)
 {
-    (void)s;
-    return (double)m->size_bytes;
-}
+    EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
+        const uint64_t values[] = { is_safe(s, m), m->size_bytes, m->free_bytes };
 
-static void put_each(struct exposition *x, const struct store *s,
-                     double (*value)(const struct store *s, const Skep__Mirror *m))
-{
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(s, o)) {
-        if (!((const Skep__Mirror *)o)->removing)
-            exposition_sample(x, value(s, (const Skep__Mirror *)o), "mirror", object_name(o), NULL);
+        if (!MIRROR_IS(m, REMOVING))
+            exposition_sample(x, (double)values[figure], "mirror", object_name(&m->base), NULL);
     }
 }
 
@@ -110,11 +103,11 @@ static void put_metrics(struct calls *calls, struct exposition *x)
 
     exposition_family(x, "skep_mirror_safe",
                       "1 if a mirror's data would survive the loss of either host right now.");
-    put_each(x, s, is_safe);
+    put_each(x, s, SAFE);
     exposition_family(x, "skep_mirror_size_bytes", "Size of a mirror's disk.");
-    put_each(x, s, size_bytes);
+    put_each(x, s, SIZE);
     exposition_family(x, "skep_mirror_free_bytes", "Space left on a mirror, in steps of 1 %.");
-    put_each(x, s, free_bytes);
+    put_each(x, s, FREE);
 }
 
 /* ---- the part ---- */

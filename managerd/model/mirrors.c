@@ -7,21 +7,15 @@
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
-#include "common/model/mirror.h"
 #include "common/message.h"
+
+enum { RETIRED_ID_CHARS = 12 };
 
 /* ---- what specs ask for ---- */
 
-const char *mirrors_name_of_spec(const Skep__ServiceSpec *spec)
-{
-    if (spec->mirror == NULL)
-        return NULL;
-    return spec->mirror->name[0] != '\0' ? spec->mirror->name : spec->annotations->name;
-}
-
 const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mount *m)
 {
-    return m->volume_unmirrored || !volume_mount_may_bind(m) ? NULL : mirrors_name_of_spec(spec);
+    return m->volume_unmirrored || !volume_mount_may_bind(m) ? NULL : mirror_name_of_spec(spec);
 }
 
 const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec)
@@ -44,8 +38,14 @@ Skep__Mirror *mirrors_draft(struct arena *a, const char *name, uint64_t size_byt
 
 char *mirrors_retired_name(struct arena *a, const Skep__Mirror *m)
 {
-    return arena_printf(a, "%.40s.%.*s", m->spec->annotations->name, MIRRORS_RETIRED_ID_CHARS,
-                        m->id);
+    return arena_printf(a, "%.40s.%.*s", m->spec->annotations->name, RETIRED_ID_CHARS, m->id);
+}
+
+const char *mirrors_retired_suffix(const Skep__Mirror *m)
+{
+    const char *dot = strrchr(m->spec->annotations->name, '.');
+
+    return dot != NULL && strncmp(dot + 1, m->id, RETIRED_ID_CHARS) == 0 ? dot : NULL;
 }
 
 /* Such a service replicates itself, and must not be drawn to the mirror by a VOLUME of its image.
@@ -83,7 +83,7 @@ const Skep__Mirror *mirrors_named(const struct store *s, const char *name)
         name != NULL ? (const Skep__Mirror *)store_find_name(s, SKEP__KIND__KIND_MIRROR, name)
                      : NULL;
 
-    return m != NULL && !m->removing ? m : NULL;
+    return m != NULL && !MIRROR_IS(m, REMOVING) ? m : NULL;
 }
 
 const Skep__Volume *mirrors_volume_named(const struct store *s, const char *name)
@@ -112,8 +112,7 @@ const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m)
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m)
 {
     for (size_t i = 0; i < m->n_sides; i++) {
-        if (m->sides[i]->state == SKEP__MIRROR_SIDE__STATE__CURRENT &&
-            store_node(s, m->sides[i]->node_id) != NULL)
+        if (mirror_side_is_current(m->sides[i]) && store_node(s, m->sides[i]->node_id) != NULL)
             return false;
     }
     return m->formatted;
@@ -182,17 +181,12 @@ static bool lies_on(const Skep__Mirror *m, const Skep__Volume *v)
 struct mirrors_volumes mirrors_volumes_of(struct arena *a, const struct store *s,
                                           const Skep__Mirror *m, bool coming)
 {
-    struct mirrors_volumes all = {
-        arena_array(a, store_count(s, SKEP__KIND__KIND_VOLUME) + 1, sizeof(const Skep__Volume *)), 0
-    };
+    struct mirrors_volumes all = { 0 };
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         if (lies_on(m, v) ||
             (coming && v->n_claims > 0 && is_named(m, mirrors_name_of_volume(s, v))))
-            all.items[all.count++] = v;
+            LIST_ADD(a, all.count, all.items, v);
     }
     return all;
 }
@@ -219,10 +213,9 @@ struct mirrors_services mirrors_services_of(struct arena *a, const struct store 
                                                 sizeof(const Skep__Service *)),
                                     0 };
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        if (needs_mirror(s, (const Skep__Service *)o, m))
-            all.items[all.count++] = (const Skep__Service *)o;
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        if (needs_mirror(s, service, m))
+            all.items[all.count++] = service;
     }
     return all;
 }

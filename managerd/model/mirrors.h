@@ -7,21 +7,20 @@
 
 #include "common/arena.h"
 #include "common/model/mirror.h"
-#include "managerd/store/store.h"
+#include "managerd/store/each.h"
 
 /* ---- what specs ask for ---- */
 
-/* Return the name of the mirror that a service asks for, or that one of its mounts does; or NULL.
- */
-const char *mirrors_name_of_spec(const Skep__ServiceSpec *spec);
+/* Returns the name of the mirror that a service's mount asks for, or NULL. */
 const char *mirrors_name_of_mount(const Skep__ServiceSpec *spec, const Skep__Mount *m);
 /* Returns the stack that would own the service's mirror; "" = none. */
 const char *mirrors_stack_of_spec(const Skep__ServiceSpec *spec);
 /* Returns a mirror without an id or sides. */
 Skep__Mirror *mirrors_draft(struct arena *a, const char *name, uint64_t size_bytes);
 /* Returns the name under which a mirror waits for its removal. Its own id ends it. */
-enum { MIRRORS_RETIRED_ID_CHARS = 12 };
 char *mirrors_retired_name(struct arena *a, const Skep__Mirror *m);
+/* Returns that ending, or NULL if the mirror still has its name. */
+const char *mirrors_retired_suffix(const Skep__Mirror *m);
 /* Tells whether the service's new anonymous volumes belong on its mirror. */
 bool mirrors_take_anonymous(const Skep__ServiceSpec *spec);
 

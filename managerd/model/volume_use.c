@@ -195,7 +195,7 @@ static const char *mirror_of(const Skep__Service *service, const Skep__Mount *m)
         if (strcmp(c->mounts[i]->source, m->source) == 0 && c->mounts[i]->volume_unmirrored)
             return NULL;
     }
-    return mirrors_name_of_spec(service->spec);
+    return mirror_name_of_spec(service->spec);
 }
 
 /* A `compose run` takes existing data where it lies. Otherwise a file whose mirror differs from
@@ -224,7 +224,7 @@ static const char *mirror_of_anonymous(const Skep__ServiceSpec *spec, const char
         if (strcmp(c->mounts[i]->target, target) == 0 && c->mounts[i]->volume_unmirrored)
             return NULL;
     }
-    return mirrors_name_of_spec(spec);
+    return mirror_name_of_spec(spec);
 }
 
 static struct volume_uses uses_of(struct arena *a, const struct store *s,

@@ -63,10 +63,7 @@ size_t keeper_assignments(const struct store *s, const char *node_id, struct are
     Skep__MirrorAssignment **list = NULL;
     size_t count = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Mirror *m = (const Skep__Mirror *)o;
-
+    EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
         if (doubt_applies(s, m))
             continue;
         if (mirror_side_on(m, node_id) != NULL)

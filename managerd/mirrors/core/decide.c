@@ -90,7 +90,7 @@ static void check_wish(struct look *l, const struct mirror_facts *f)
     const Skep__MirrorSide *side = mirror_side_on(m, m->wished_node_id);
     struct err e = { 0 };
 
-    if (m->wished_node_id[0] == '\0' || m->releasing)
+    if (m->wished_node_id[0] == '\0' || MIRROR_IS(m, RELEASING))
         return;
     if (is_cancelled(l))
         l->failure = "an operator cancelled it";
@@ -140,7 +140,7 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     if (urgent && !f->wants_replace && !wished)
         l->drain_error = arena_printf(l->arena, "its mirror cannot change sides: %s",
                                       why.message[0] != '\0' ? why.message : e.message);
-    if (!fits || f->wants_replace || !m->formatted)
+    if (!fits || f->wants_replace)
         return;
     if (f->active.presence == HOST_LEAVING)
         f->wants_change = true;
@@ -163,7 +163,7 @@ static bool lacks_image(const struct look *l, const char *node_id)
 static void await_images(const struct look *l, struct mirror_facts *f)
 {
     const Skep__MirrorSide *standby = mirror_standby_side(l->m);
-    bool pulls = f->wants_change && !mirror_holds_tasks(l->m) && f->active.presence == HOST_READY &&
+    bool pulls = f->wants_change && MIRROR_IS(l->m, SERVING) && f->active.presence == HOST_READY &&
                  mirror_side_is_current(standby) && lacks_image(l, standby->node_id) &&
                  volumes_are_in_use(l);
 
@@ -179,13 +179,14 @@ static const char *failure_of(const struct look *l, const struct mirror_facts *f
 {
     const Skep__MirrorSide *active = mirror_active_side(l->m), *standby = mirror_standby_side(l->m);
 
-    if (f->standby.presence != HOST_READY)
+    if (standby != NULL && f->standby.presence != HOST_READY)
         return arena_printf(l->arena, "node %s was lost", standby->hostname);
     if (f->release_late)
         return arena_printf(l->arena, "node %s has not let go of the disk%s%s", active->hostname,
                             active->error[0] != '\0' ? ": " : "", active->error);
-    return f->wants_change || l->m->releasing ? "the two copies were no longer in step"
-                                              : "it is no longer needed, or no longer possible";
+    return f->wants_change || MIRROR_IS(l->m, RELEASING)
+               ? "the two copies were no longer in step"
+               : "it is no longer needed, or no longer possible";
 }
 
 void decide_step(struct look *l)
@@ -196,9 +197,10 @@ void decide_step(struct look *l)
                               .standby = host_of(l, standby, active) };
     const Skep__MirrorStatus *a = mirror_status_now(m, &f.active);
 
-    f.stalled = has_lasted(l, a != NULL && !m->releasing && !a->primary && !a->connected,
+    f.stalled = has_lasted(l, a != NULL && !MIRROR_IS(m, RELEASING) && !a->primary && !a->connected,
                            &l->memo->stalled_ms, together_ms(l));
-    f.release_late = has_lasted(l, m->releasing, &l->memo->releasing_ms, KEEPER_RELEASE_MS);
+    f.release_late =
+        has_lasted(l, MIRROR_IS(m, RELEASING), &l->memo->releasing_ms, KEEPER_RELEASE_MS);
     if (mirror_holds_tasks(m)) {
         f.tasks_run = volumes_are_in_use(l);
         l->k->watches_tasks |= f.tasks_run;

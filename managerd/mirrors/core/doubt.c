@@ -19,15 +19,11 @@ bool doubt_applies(const struct store *s, const Skep__Mirror *m)
     return m->in_doubt || (m->epoch > 0 && m->generation != store_cluster(s)->generation);
 }
 
-static bool host_is_ahead(const struct look *l)
+static bool is_ahead(const struct look *l, const Skep__MirrorSide *side)
 {
-    for (size_t i = 0; i < l->m->n_sides; i++) {
-        const Skep__MirrorStatus *status = look_status(l, l->m->sides[i]);
+    const Skep__MirrorStatus *status = look_status(l, side);
 
-        if (status != NULL && status->epoch > l->m->epoch)
-            return true;
-    }
-    return false;
+    return status != NULL && status->epoch > l->m->epoch;
 }
 
 static bool is_plausible(const Skep__MirrorSide *side)
@@ -106,11 +102,9 @@ static void adopt(struct look *l, const Skep__MirrorAssignment *as)
 
 static bool has_confirmed(const struct look *l, const Skep__MirrorSide *side)
 {
-    const Skep__MirrorStatus *status = look_status(l, side);
-
-    if (status == NULL)
+    if (look_status(l, side) == NULL)
         return !l->m->formatted && !side->created && look_report(l, side->node_id) != NULL;
-    return status->epoch <= l->m->epoch;
+    return !is_ahead(l, side);
 }
 
 /* A STALE side cannot have become active without the active one having stored a later epoch. */
@@ -141,10 +135,9 @@ static bool is_gone(const struct look *l)
         if (look_report(l, l->m->sides[i]->node_id) == NULL)
             return false;
     }
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__NodeDescription *d = ((const Skep__Node *)o)->description;
-        const Skep__MirrorReport *report = look_report(l, object_id(o));
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        const Skep__NodeDescription *d = node->description;
+        const Skep__MirrorReport *report = look_report(l, node->id);
 
         if (report == NULL && d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0')
             return false;
@@ -160,12 +153,14 @@ bool doubt_settle(struct look *l)
 {
     Skep__Mirror *m = l->m;
 
-    if (!doubt_applies(l->env->store, m) && !host_is_ahead(l)) {
+    if (!doubt_applies(l->env->store, m) && !is_ahead(l, mirror_active_side(m)) &&
+        !is_ahead(l, mirror_standby_side(m))) {
         m->generation = store_cluster(l->env->store)->generation;
         return false;
     }
     const Skep__MirrorAssignment *latest = latest_stored(l);
 
+    m->in_doubt = true;
     if (latest != NULL)
         adopt(l, latest);
     /* An operator may go on without a host that has said that it has no copy. */

@@ -71,6 +71,16 @@ static inline const Skep__Node *node_of(const struct store *s, const Skep__Mirro
     return side != NULL ? store_node(s, side->node_id) : NULL;
 }
 
+static inline Skep__VolumeHost *host_of_side(struct arena *a, const Skep__MirrorSide *side)
+{
+    Skep__VolumeHost *host = MESSAGE_NEW(a, volume_host);
+
+    host->node_id = side->node_id;
+    host->hostname = side->hostname;
+    host->host_id = side->host_id;
+    return host;
+}
+
 /* ---- look.c ---- */
 
 struct look look_begin(const struct core_env *env, struct arena *a, const Skep__Mirror *m);

@@ -71,7 +71,7 @@ static void advance(struct look *l)
 {
     Skep__Mirror *m = l->m;
 
-    if (m->removing && m->n_sides > 0) {
+    if (MIRROR_IS(m, REMOVING) && m->n_sides > 0) {
         /* A new volume may have been on its way into the store when the removal was decided. */
         m->removing = l->volumes.count == 0 || !m->formatted || mirrors_is_lost(l->env->store, m);
         if (m->removing)
@@ -79,9 +79,9 @@ static void advance(struct look *l)
         return;
     }
     sides_forget_deleted(l);
-    if (m->removing)
+    if (MIRROR_IS(m, REMOVING))
         return;
-    if (mirror_active_side(m) != NULL)
+    if (!MIRROR_IS(m, UNPLACED))
         decide_step(l);
     if (m->epoch == l->stored->epoch && !mirror_holds_tasks(m))
         sides_complete(l);
@@ -103,7 +103,7 @@ static bool look_at(struct keeper *k, const struct core_env *env, const Skep__Mi
     look_take_figures(&l);
     mirrors_set_label(&a, l.m, MIRRORS_SHADOWS,
                       m->formatted && !l.m->in_doubt && doubt_has_namesake(&l));
-    if (l.m->removing && l.m->n_sides == 0 && l.m->n_former_sides == 0)
+    if (MIRROR_IS(l.m, REMOVING) && l.m->n_sides == 0 && l.m->n_former_sides == 0)
         store_tx_remove(tx, SKEP__KIND__KIND_MIRROR, m->id, m->meta->version);
     else
         volumes_commit(&l, tx);
@@ -115,20 +115,19 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
 {
     struct keeper *k = core;
     const struct store *s = env->store;
-    const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR);
     bool changed = false;
 
     if (!k->due && env->now_ms < k->wake_ms)
         return k->wake_ms;
     k->due = k->watches_tasks = false;
     k->wake_ms = CORE_NEVER;
-    if (o != NULL || doubt_is_restored(s))
+    if (store_count(s, SKEP__KIND__KIND_MIRROR) > 0 || doubt_is_restored(s))
         forget_ended_sessions(k, s);
     changed = doubt_adopt_unknown(k, env, tx);
-    for (; o != NULL; o = store_next(s, o)) {
+    EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
         if (k->tell_all)
-            tell_hosts(k, (const Skep__Mirror *)o);
-        changed = changed || look_at(k, env, (const Skep__Mirror *)o, tx);
+            tell_hosts(k, m);
+        changed = changed || look_at(k, env, m, tx);
     }
     k->tell_all = false;
     return changed ? env->now_ms : k->wake_ms;

@@ -64,12 +64,7 @@ const Skep__MirrorStatus *look_status(const struct look *l, const Skep__MirrorSi
 
 bool look_host_is_back(const struct look *l, const Skep__MirrorSide *side, const Skep__Node *node)
 {
-    Skep__VolumeHost host = SKEP__VOLUME_HOST__INIT;
-
-    host.node_id = side->node_id;
-    host.hostname = side->hostname;
-    host.host_id = side->host_id;
-    return volume_host_is_back(l->env->store, &host, node, true);
+    return volume_host_is_back(l->env->store, host_of_side(l->arena, side), node, true);
 }
 
 /* Finds the disk on the node that its host has become by joining again. */
@@ -120,8 +115,12 @@ static bool differs(uint64_t stored, uint64_t now, uint64_t step)
     return (stored == 0) != (now == 0) || MAX(stored, now) - MIN(stored, now) >= step;
 }
 
-static char *error_of(const struct look *l, const Skep__MirrorStatus *status)
+static char *error_of(const struct look *l, const Skep__MirrorSide *side)
 {
+    const Skep__MirrorStatus *status = look_status(l, side);
+
+    if (status == NULL)
+        return side->error;
     if (!text_printable(status->error))
         return (char *)"an error that cannot be shown";
     return arena_printf(l->arena, "%.*s", (int)text_prefix(status->error, ERROR_CHARS),
@@ -140,11 +139,8 @@ void look_take_figures(struct look *l)
         a != NULL && differs(m->unsynced_bytes, a->unsynced_bytes, m->size_bytes / SYNC_STEPS + 1);
     bool errors = false;
 
-    for (size_t i = 0; i < m->n_sides; i++) {
-        const Skep__MirrorStatus *status = look_status(l, m->sides[i]);
-
-        errors |= status != NULL && !same(m->sides[i]->error, error_of(l, status));
-    }
+    for (size_t i = 0; i < m->n_sides; i++)
+        errors |= !same(m->sides[i]->error, error_of(l, m->sides[i]));
     if (!(use || sync || errors) ||
         (message_equal(&m->base, &l->stored->base) && !look_reached(l, l->memo->figures_ms)))
         return;
@@ -155,8 +151,6 @@ void look_take_figures(struct look *l)
     }
     if (sync)
         m->unsynced_bytes = a->unsynced_bytes;
-    for (size_t i = 0; i < m->n_sides; i++) {
-        if (look_status(l, m->sides[i]) != NULL)
-            m->sides[i]->error = error_of(l, look_status(l, m->sides[i]));
-    }
+    for (size_t i = 0; i < m->n_sides; i++)
+        m->sides[i]->error = error_of(l, m->sides[i]);
 }

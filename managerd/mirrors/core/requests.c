@@ -2,22 +2,14 @@
 
 #include <stdio.h>
 
-#include "common/assert.h"
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/restores.h"
 
-static int find_mirror(const struct store *s, const Skep__Volume *v, const Skep__Mirror **ret,
-                       struct err *e)
+static int refuse_unready(const Skep__Volume *v, struct err *e)
 {
-    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
-
-    if (m == NULL || mirror_active_side(m) == NULL || !m->formatted)
-        return err_set(e, ERR_PRECONDITION,
-                       "the mirror of volume %s is not ready; 'ctl status' says why",
-                       volume_name(v));
-    *ret = m;
-    return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "the mirror of volume %s is not ready; 'ctl status' says why", volume_name(v));
 }
 
 static bool is_usable(const struct store *s, const Skep__MirrorSide *side)
@@ -48,19 +40,19 @@ int mirror_request_move(const struct control_env *env, const Skep__Volume *v,
                         const Skep__Node *node, struct store_tx *tx, struct err *e)
 {
     const struct store *s = env->core->store;
-    const Skep__Mirror *m = NULL;
-    int rc = find_mirror(s, v, &m, e);
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+    const Skep__MirrorSide *active = m != NULL && m->formatted ? mirror_active_side(m) : NULL;
 
-    if (rc < 0 || m == NULL)
-        return rc;
-    const Skep__MirrorSide *active = mirror_active_side(m);
+    if (active == NULL)
+        return refuse_unready(v, e);
     struct look l = look_begin(env->core, env->arena, m);
 
     if (doubt_applies(s, m) || !is_usable(s, active))
         return err_set(e, ERR_PRECONDITION, "volume %s cannot move now: %s", volume_name(v),
                        mirror_safety_cause(env->arena, m, node_of(s, active),
                                            node_of(s, mirror_standby_side(m))));
-    rc = check_idle(&l, e);
+    int rc = check_idle(&l, e);
+
     if (rc == 0)
         rc = sides_check(&l, node, e);
     if (rc < 0)
@@ -102,9 +94,7 @@ Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
     v->id = v->mirror_id = m->id;
     v->spec = MESSAGE_NEW(a, volume_spec);
     v->spec->annotations = m->spec->annotations;
-    v->holder = MESSAGE_NEW(a, volume_host);
-    v->holder->node_id = active->node_id;
-    v->holder->hostname = active->hostname;
+    v->holder = host_of_side(a, active);
     return v;
 }
 
@@ -137,14 +127,12 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                             struct store_tx *tx, struct err *e)
 {
     const struct store *s = env->core->store;
-    const Skep__Mirror *m = NULL;
-    int rc = find_mirror(s, v, &m, e);
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+    const Skep__MirrorSide *active = m != NULL && m->formatted ? mirror_active_side(m) : NULL;
 
-    if (rc < 0 || m == NULL)
-        return rc;
-    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
-
-    ASSERT(active != NULL); /* find_mirror() has checked it */
+    if (active == NULL)
+        return refuse_unready(v, e);
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
     bool doubt = doubt_applies(s, m), stays = is_usable(s, active);
     const Skep__MirrorSide *chosen = stays ? active : standby, *other = stays ? standby : active;
 

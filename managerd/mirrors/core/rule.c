@@ -1,5 +1,7 @@
 #include "managerd/mirrors/core/rule.h"
 
+#include "common/assert.h"
+
 enum { LINK_KEY_BYTES = 32 };
 
 /* ---- what the hosts have said ---- */
@@ -37,7 +39,7 @@ static bool active_is_lost(const Skep__Mirror *m, const struct mirror_facts *f)
 
     if (f->active.presence == HOST_AWAY || mirror_disk_is_lost(mirror_active_side(m), a))
         return true;
-    return m->formatted && f->stalled && a != NULL && !is_whole(a) &&
+    return !MIRROR_IS(m, FORMATTING) && f->stalled && a != NULL && !is_whole(a) &&
            (a->disk == MIRROR_DISK(PARTIAL) || a->error[0] != '\0');
 }
 
@@ -48,7 +50,7 @@ static bool active_has_left(const Skep__Mirror *m, const struct mirror_facts *f)
 
     if (f->active.presence != HOST_LEAVING || a == NULL || a->primary)
         return false;
-    return !(m->releasing && a->epoch == m->epoch && a->in_sync);
+    return !(MIRROR_IS(m, RELEASING) && a->epoch == m->epoch && a->in_sync);
 }
 
 /* ---- the rule ---- */
@@ -60,13 +62,15 @@ static enum mirror_step continue_change(const Skep__Mirror *m, const struct mirr
 
     if (f->standby.presence != HOST_READY || (b != NULL && !is_whole(b)))
         return STEP_GIVE_UP;
-    /* Once it has let go, a host that shuts down is replaced by a failover. */
-    if (m->releasing && f->active.presence == HOST_LEAVING && a != NULL && !a->in_sync)
-        return STEP_NONE;
-    if ((a != NULL && !a->in_sync) || (m->releasing ? f->release_late : !f->wants_change))
+    bool apart = a != NULL && !a->in_sync;
+
+    if (MIRROR_IS(m, STOPPING) && (apart || !f->wants_change))
         return STEP_GIVE_UP;
-    if (!m->releasing)
+    if (MIRROR_IS(m, STOPPING))
         return f->tasks_run ? STEP_NONE : STEP_RELEASE;
+    /* Once it has let go, a host that shuts down is replaced by a failover. */
+    if (apart || f->release_late)
+        return apart && f->active.presence == HOST_LEAVING ? STEP_NONE : STEP_GIVE_UP;
     return a != NULL && !a->primary && standby_can_take_over(m, f) ? STEP_CHANGE : STEP_NONE;
 }
 
@@ -103,33 +107,71 @@ static enum mirror_step tend_standby(const Skep__Mirror *m, const struct mirror_
         return STEP_GO_ALONE;
     if (standby->state == MIRROR_STATE(JOINING))
         return a->in_sync ? STEP_JOINED : STEP_NONE;
-    return f->wants_change && a->in_sync && standby_can_take_over(m, f) ? STEP_STOP_TASKS
-                                                                        : STEP_NONE;
+    return MIRROR_IS(m, SERVING) && f->wants_change && a->in_sync && standby_can_take_over(m, f)
+               ? STEP_STOP_TASKS
+               : STEP_NONE;
 }
 
 enum mirror_step mirror_rule(const Skep__Mirror *m, const struct mirror_facts *f)
 {
     const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
 
-    if (!m->formatted && active_is_lost(m, f))
+    if (MIRROR_IS(m, FORMATTING) && active_is_lost(m, f))
         return STEP_START_ANEW;
-    if (!m->formatted && a != NULL && a->mounted)
-        return STEP_FORMATTED;
-    if (m->formatted && (active_is_lost(m, f) || active_has_left(m, f)) &&
-        standby_can_take_over(m, f) && !f->standby.just_back)
+    if (MIRROR_IS(m, FORMATTING))
+        return a != NULL && a->mounted ? STEP_FORMATTED : tend_standby(m, f);
+    if ((active_is_lost(m, f) || active_has_left(m, f)) && standby_can_take_over(m, f) &&
+        !f->standby.just_back)
         return STEP_FAIL_OVER;
-    return mirror_holds_tasks(m) ? continue_change(m, f) : tend_standby(m, f);
+    return MIRROR_IS(m, SERVING) ? tend_standby(m, f) : continue_change(m, f);
 }
 
 /* ---- the steps ---- */
+
+#define IN(NAME) (1u << MIRROR_PHASE_##NAME)
+#define STEADY (IN(FORMATTING) | IN(SERVING))
+#define CHANGING (IN(STOPPING) | IN(RELEASING))
+#define SUSPENDED (IN(REMOVING) | IN(IN_DOUBT))
+
+/* Without `to`, and in a suspended mirror, the phase stays. */
+static const struct {
+    unsigned from, to;
+} transitions[] = {
+    [STEP_NONE] = { .from = STEADY | CHANGING },
+    [STEP_FORMATTED] = { IN(FORMATTING), IN(SERVING) },
+    [STEP_START_ANEW] = { IN(FORMATTING) | SUSPENDED, IN(UNPLACED) },
+    [STEP_GO_ALONE] = { .from = STEADY },
+    [STEP_JOIN] = { .from = STEADY },
+    [STEP_JOINED] = { .from = STEADY },
+    [STEP_DROP_STANDBY] = { .from = STEADY },
+    [STEP_FAIL_OVER] = { IN(SERVING) | CHANGING | SUSPENDED, IN(SERVING) },
+    [STEP_STOP_TASKS] = { IN(SERVING), IN(STOPPING) },
+    [STEP_RELEASE] = { IN(STOPPING), IN(RELEASING) },
+    [STEP_CHANGE] = { IN(RELEASING), IN(SERVING) },
+    [STEP_GIVE_UP] = { CHANGING, IN(SERVING) },
+};
+
+/* Every step keeps these invariants. A record from a state file need not have them. */
+static bool is_sound(const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
+
+    if (m->n_sides == 0)
+        return !m->formatted && !mirror_holds_tasks(m) && !m->releasing;
+    if (!mirror_side_is_current(mirror_active_side(m)) || m->n_sides != (standby != NULL ? 2 : 1) ||
+        mirror_side_on(m, "") != NULL)
+        return false;
+    if (!mirror_holds_tasks(m))
+        return !m->releasing;
+    return m->formatted && mirror_side_is_current(standby) &&
+           mirror_side_on(m, m->next_node_id) == standby;
+}
 
 static void set_state(const struct core_env *env, const Skep__MirrorSide *of_draft,
                       Skep__MirrorSide__State state)
 {
     Skep__MirrorSide *side = (Skep__MirrorSide *)of_draft;
 
-    if (side == NULL)
-        return;
     side->state = state;
     side->since = env->wall_ns;
 }
@@ -160,10 +202,15 @@ void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror 
                       enum mirror_step step)
 {
     const Skep__MirrorSide *standby = mirror_standby_side(draft);
+    const unsigned from = 1u << mirror_phase_of(draft);
+    const unsigned to =
+        (from & SUSPENDED) != 0 || transitions[step].to == 0 ? from : transitions[step].to;
+    const bool was_sound = is_sound(draft);
 
+    ASSERT((transitions[step].from & from) != 0);
     /* The hosts' assignments stay as they are while only the tasks are concerned. */
-    draft->epoch +=
-        step != STEP_NONE && step != STEP_STOP_TASKS && (step != STEP_GIVE_UP || draft->releasing);
+    draft->epoch += step != STEP_NONE && step != STEP_STOP_TASKS &&
+                    (step != STEP_GIVE_UP || from == IN(RELEASING));
     switch (step) {
     case STEP_NONE:
         break;
@@ -211,6 +258,7 @@ void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror 
         end_change(draft);
         break;
     }
+    ASSERT(!was_sound || (is_sound(draft) && 1u << mirror_phase_of(draft) == to));
 }
 
 Skep__MirrorSide *mirror_add_side(const struct core_env *env, struct arena *a, Skep__Mirror *draft,

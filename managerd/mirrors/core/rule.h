@@ -46,9 +46,11 @@ enum mirror_step {
 const Skep__MirrorStatus *mirror_status_now(const Skep__Mirror *m, const struct mirror_host *host);
 bool mirror_disk_is_lost(const Skep__MirrorSide *side, const Skep__MirrorStatus *status);
 
-/* m has an active side, and is not in doubt. */
+/* Returns a step that the phase of m allows. m is neither suspended nor unplaced. */
 enum mirror_step mirror_rule(const Skep__Mirror *m, const struct mirror_facts *f);
-/* These three change a deep copy of a mirror, which lives in the arena. */
+/* These three change a deep copy of a mirror, which lives in the arena. A step asserts its
+ * transition. Callers choose it by the phase, so that no record, report or request can fail that.
+ */
 void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
                       enum mirror_step step);
 void mirror_renew_key(const struct core_env *env, struct arena *a, Skep__Mirror *draft);

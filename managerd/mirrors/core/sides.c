@@ -56,10 +56,7 @@ static uint64_t merit_of(const struct look *l, struct mirrors_volumes coming,
         if (same(coming.items[i]->holder->node_id, node->id))
             mib += 1 + MIN(coming.items[i]->size_bytes >> MIB_BITS, (uint64_t)UINT32_MAX);
     }
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Mirror *other = (const Skep__Mirror *)o;
-
+    EACH_OBJECT (Skep__Mirror, other, s, SKEP__KIND__KIND_MIRROR) {
         load += mirror_side_on(other, node->id) != NULL;
         load += same(other->active_node_id, node->id);
     }
@@ -75,9 +72,7 @@ const Skep__Node *sides_choose(const struct look *l, struct err *e)
     struct err why = { 0 };
     uint64_t best_merit = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         struct err refusal = { 0 };
 
         if (mirror_side_on(l->m, node->id) != NULL ||
@@ -87,7 +82,7 @@ const Skep__Node *sides_choose(const struct look *l, struct err *e)
             continue;
         if (has_former_disk(l->m, node->id))
             (void)err_set(&refusal, ERR_PRECONDITION, "node %s has yet to delete its former copy",
-                          object_name(o));
+                          object_name(&node->base));
         if (refusal.message[0] != '\0' || sides_check(l, node, &refusal) < 0) {
             why = why.message[0] == '\0' ? refusal : why;
         } else if (merit_of(l, coming, node) > best_merit) {
@@ -114,17 +109,15 @@ static void take(bool *taken, uint32_t port)
 /* Every protocol counts, because the link's encryption may use the number too. */
 static void find_foreign_ports(const struct store *s, bool *taken)
 {
-    const ProtobufCMessage *o;
-
-    for (o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL; o = store_next(s, o)) {
-        const Skep__EndpointSpec *endpoint = ((const Skep__Service *)o)->spec->endpoint;
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        const Skep__EndpointSpec *endpoint = service->spec->endpoint;
 
         for (size_t i = 0; endpoint != NULL && i < endpoint->n_ports; i++)
             take(taken, endpoint->ports[i]->published_port);
     }
-    for (o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL; o = store_next(s, o)) {
+    EACH_OBJECT (Skep__Network, network, s, SKEP__KIND__KIND_NETWORK) {
         for (uint32_t i = 0; i < ENCRYPTION_BLOCK_PORTS; i++)
-            take(taken, ((const Skep__Network *)o)->encryption_port + i);
+            take(taken, network->encryption_port + i);
     }
     for (uint32_t i = 0, first = network_ports_first(s); i < ENCRYPTION_RANGE_PORTS; i++)
         take(taken, first + i);
@@ -152,10 +145,9 @@ static bool choose_port(struct look *l)
     uint32_t own = l->m->port - MIRROR_PORT_FIRST;
 
     find_foreign_ports(s, taken);
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(s, o)) {
-        if (o != &l->stored->base)
-            take(taken, ((const Skep__Mirror *)o)->port);
+    EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
+        if (m != l->stored)
+            take(taken, m->port);
     }
     if (own < MIRROR_PORT_COUNT && !taken[own])
         return true;
@@ -229,7 +221,7 @@ void sides_complete(struct look *l)
 static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
 {
     if (node_of(l->env->store, side) == NULL)
-        return l->m->removing; /* otherwise its host may join again */
+        return MIRROR_IS(l->m, REMOVING); /* otherwise its host may join again */
     const Skep__MirrorStatus *status = look_status(l, side);
 
     /* A host that has never reported the disk may yet get the assignment that creates it. */

@@ -21,15 +21,11 @@ static Skep__VolumeHost *host_of(const struct look *l, const char *node_id)
 {
     const Skep__Node *node = store_node(l->env->store, node_id);
     const Skep__MirrorSide *side = mirror_side_on(l->m, node_id);
-    Skep__VolumeHost *host = MESSAGE_NEW(l->arena, volume_host);
+    Skep__VolumeHost *host =
+        side != NULL ? host_of_side(l->arena, side) : MESSAGE_NEW(l->arena, volume_host);
 
-    if (node != NULL) {
+    if (node != NULL)
         *host = volume_host_of(node);
-    } else if (side != NULL) {
-        host->node_id = side->node_id;
-        host->hostname = side->hostname;
-        host->host_id = side->host_id;
-    }
     return host;
 }
 
@@ -141,14 +137,11 @@ static void follow(const struct look *l, const Skep__Volume *v, struct store_tx 
 
 void volumes_commit(const struct look *l, struct store_tx *tx)
 {
-    const struct store *s = l->env->store;
-
     if (!message_equal(&l->m->base, &l->stored->base))
         store_tx_update(tx, &l->m->base, l->stored->meta->version, 0);
     /* What does not fit follows in the next run; its tasks only start later. */
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
-         o != NULL && !store_tx_full(tx); o = store_next(s, o)) {
-        if (has_part_on((const Skep__Volume *)o, l->m))
-            follow(l, (const Skep__Volume *)o, tx);
+    EACH_OBJECT (Skep__Volume, v, l->env->store, SKEP__KIND__KIND_VOLUME) {
+        if (!store_tx_full(tx) && has_part_on(v, l->m))
+            follow(l, v, tx);
     }
 }

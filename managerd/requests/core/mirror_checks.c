@@ -28,7 +28,7 @@ static struct check check_of(const struct control_env *env, const Skep__Service 
                              const Skep__Service *service)
 {
     const struct store *s = env->core->store;
-    const char *name = mirrors_name_of_spec(service->spec);
+    const char *name = mirror_name_of_spec(service->spec);
 
     return (struct check){ .store = s,
                            .arena = env->arena,
@@ -195,7 +195,7 @@ static int check_others(const struct check *c, struct err *e)
         if (strcasecmp(object_name(o), c->service->spec->annotations->name) == 0 ||
             (c->name == NULL && other->spec->mirror == NULL))
             continue;
-        if (same_mirror(c->name, mirrors_name_of_spec(other->spec)) &&
+        if (same_mirror(c->name, mirror_name_of_spec(other->spec)) &&
             strcmp(stack, mirrors_stack_of_spec(other->spec)) != 0)
             return refuse_name(c, e);
         rc = check_sharer(c, other, e);
@@ -210,11 +210,10 @@ static const Skep__Mirror *planned_mirror(const struct check *c)
 {
     Skep__Mirror *m = mirrors_draft(c->arena, c->name, c->service->spec->mirror->size_bytes);
 
-    for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(c->store, o)) {
-        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+    EACH_OBJECT (Skep__Service, service, c->store, SKEP__KIND__KIND_SERVICE) {
+        const Skep__ServiceSpec *spec = service->spec;
 
-        if (same_mirror(c->name, mirrors_name_of_spec(spec)))
+        if (same_mirror(c->name, mirror_name_of_spec(spec)))
             m->spec->size_bytes = MAX(m->spec->size_bytes, spec->mirror->size_bytes);
     }
     if (c->mirror != NULL) {
@@ -249,10 +248,9 @@ static int check_size(const struct check *c, const Skep__Mirror *m, struct err *
     char has[TEXT_SHORT_MAX], needs[TEXT_SHORT_MAX];
     uint64_t added = 0, bytes = 0;
 
-    for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(c->store, o)) {
-        if (is_added(c, (const Skep__Volume *)o))
-            added += MIN(((const Skep__Volume *)o)->size_bytes, MIRRORS_BYTES_MAX);
+    EACH_OBJECT (Skep__Volume, v, c->store, SKEP__KIND__KIND_VOLUME) {
+        if (is_added(c, v))
+            added += MIN(v->size_bytes, MIRRORS_BYTES_MAX);
     }
     for (size_t i = 0; i < others.count; i++)
         bytes += MIN(others.items[i]->size_bytes, MIRRORS_BYTES_MAX);

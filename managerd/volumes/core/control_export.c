@@ -226,13 +226,13 @@ static int check_mirror(const struct store *s, const Skep__Volume *v, struct err
 {
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
-    if (m != NULL && !m->in_doubt && m->used_bytes > 0 && m->free_bytes == 0)
+    if (m != NULL && !MIRROR_IS(m, IN_DOUBT) && m->used_bytes > 0 && m->free_bytes == 0)
         return err_set(e, ERR_PRECONDITION,
                        "mirror %.64s is full, and the archive needs room beside the present data; "
                        "raise the mirror's size, or delete data",
                        object_name(&m->base));
     /* During a doubt the host has no assignment, so it would put the archive onto its own disk. */
-    if (m == NULL || !m->in_doubt)
+    if (m == NULL || !MIRROR_IS(m, IN_DOUBT))
         return 0;
     return err_set(e, ERR_PRECONDITION,
                    "volume %.60s lies on a mirror; try again when its hosts have reported to the "

@@ -55,7 +55,7 @@ bool inventory_covers(const struct store *s, const struct inventory *in, const c
 
     if (m == NULL)
         return mirror_id[0] == '\0';
-    return !m->removing && strcmp(m->active_node_id, in->node_id) == 0 &&
+    return !MIRROR_IS(m, REMOVING) && strcmp(m->active_node_id, in->node_id) == 0 &&
            text_list_has(in->request->mounted_mirrors, in->request->n_mounted_mirrors, mirror_id);
 }
 
@@ -513,19 +513,17 @@ static void note_mirrors(struct recorder *r)
     const Skep__VolumeInventoryRequest *req = r->in->request;
     bool has_news = r->in->again || store_tx_action_count(r->tx) > 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Mirror *m = (const Skep__Mirror *)o;
+    EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
         bool is_empty = proves_empty(r, m);
 
         if (!(is_empty || mirrors_has_label(m, MIRRORS_UNLISTED)) ||
             !text_list_has(req->mounted_mirrors, req->n_mounted_mirrors, m->id))
             continue;
-        if (has_news || m->in_doubt || !inventory_covers(s, r->in, m->id)) {
+        if (has_news || MIRROR_IS(m, IN_DOUBT) || !inventory_covers(s, r->in, m->id)) {
             r->in->again = true;
             continue;
         }
-        Skep__Mirror *draft = (Skep__Mirror *)message_clone_arena(r->arena, o);
+        Skep__Mirror *draft = (Skep__Mirror *)message_clone_arena(r->arena, &m->base);
 
         mirrors_set_label(r->arena, draft, MIRRORS_UNLISTED, false);
         if (is_empty)

@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "common/message.h"
-#include "common/model/mirror.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/store/levels.h"
@@ -37,10 +36,9 @@ static struct wishes gather_wishes(struct run *r)
         arena_array(&r->arena, store_count(s, SKEP__KIND__KIND_SERVICE) + 1, sizeof(struct wish)), 0
     };
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
-        const char *name = mirrors_name_of_spec(spec);
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        const Skep__ServiceSpec *spec = service->spec;
+        const char *name = mirror_name_of_spec(spec);
 
         if (name == NULL)
             continue;
@@ -79,10 +77,7 @@ static bool may_lie_on(const Skep__Volume *v, const Skep__Mirror *m)
 /* The copies include those that moves are filling. */
 static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_claimed)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         if (names(v->mirror_id, m) && (v->n_claims > 0 || !only_claimed))
             return true;
         if (!only_claimed && may_lie_on(v, m))
@@ -111,13 +106,11 @@ static bool awaits_list(const struct store *s, const Skep__Mirror *m)
 static void keep(struct run *r, const Skep__Mirror *old, const struct wish *w)
 {
     const struct store *s = r->env->store;
-    const char *name = old->spec->annotations->name, *dot = strrchr(name, '.');
-    bool retired = dot != NULL && strncmp(dot + 1, old->id, MIRRORS_RETIRED_ID_CHARS) == 0;
     bool needless = w == NULL ? !has_data(s, old, false) && !mirrors_may_hide_data(s, old)
                               : mirrors_is_lost(s, old) && !has_data(s, old, true);
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&r->arena, &old->base);
 
-    if (needless && (!retired || w != NULL)) {
+    if (needless && (mirrors_retired_suffix(old) == NULL || w != NULL)) {
         m->spec->annotations->name = mirrors_retired_name(&r->arena, old);
         mirrors_set_label(&r->arena, m, INVENTORY_AWAITED, true);
     } else if (needless && !awaits_list(s, old)) {
@@ -150,7 +143,7 @@ void mirror_objects_run(struct run *r)
         const struct wish *w = find_wish(&all, object_name(o));
 
         /* Restored managers may not know yet what lies on it. */
-        if (!m->removing && (w != NULL || !m->in_doubt))
+        if (!MIRROR_IS(m, REMOVING) && (w != NULL || !MIRROR_IS(m, IN_DOUBT)))
             keep(r, m, w);
     }
     for (size_t i = 0; i < all.count && run_may_change(r, NULL, 0); i++) {

@@ -226,7 +226,7 @@ static bool is_asked_for(const struct life *l, const Skep__Mirror *mirror)
     for (const struct member *m = l->members; m < l->members + SOLO; m++) {
         const Skep__Service *s = life_service(l, m);
 
-        if (s != NULL && mirrors_named(l->world.store, mirrors_name_of_spec(s->spec)) == mirror)
+        if (s != NULL && mirrors_named(l->world.store, mirror_name_of_spec(s->spec)) == mirror)
             return true;
     }
     return false;

@@ -5,11 +5,9 @@
 #include "managerd/backups/core/import/recovery.h"
 #include "managerd/backups/core/items.h"
 #include "managerd/backups/core/restore_data.h"
+#include "managerd/store/each.h"
 
 #define KIND(NAME) SKEP__KIND__KIND_##NAME
-#define EACH_OBJECT(Type, o, s, kind)                                                              \
-    for (const Type *(o) = (const Type *)store_first((s), (kind)); (o) != NULL;                    \
-         (o) = (const Type *)store_next((s), (const ProtobufCMessage *)(o)))
 
 struct import_host {
     const char *id, *name;    /* in the former cluster */

@@ -25,7 +25,7 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
 {
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
 
-    if (m->in_doubt)
+    if (MIRROR_IS(m, IN_DOUBT))
         return arena_printf(s->arena,
                             "Start them, and let those that the managers do not know join again. "
                             "If one is gone, 'ctl volume failover %s' says what is left",
@@ -135,13 +135,13 @@ void find_in_mirror(struct scan *s, const void *object)
 {
     const Skep__Mirror *m = object;
 
-    if (m->removing)
+    if (MIRROR_IS(m, REMOVING))
         return;
-    const char *dot = strrchr(s->name, '.');
+    const char *suffix = mirrors_retired_suffix(m);
 
     /* Its users do not know the name under which it waits for its removal. */
-    if (dot != NULL && strncmp(dot + 1, m->id, MIRRORS_RETIRED_ID_CHARS) == 0)
-        s->name = arena_printf(s->arena, "%.*s", (int)(dot - s->name), s->name);
+    if (suffix != NULL)
+        s->name = arena_printf(s->arena, "%.*s", (int)(suffix - object_name(object)), s->name);
     find_in_copies(s, m);
     find_in_size(s, m);
     if (mirrors_has_label(m, MIRRORS_SHADOWS))

@@ -243,7 +243,7 @@ static const Skep__Mirror *mirror_for_anonymous(const struct store *s, const Ske
 
     if (service == NULL || !mirrors_take_anonymous(service->spec) || !may_have_data(service))
         return NULL;
-    const Skep__Mirror *m = mirrors_named(s, mirrors_name_of_spec(service->spec));
+    const Skep__Mirror *m = mirrors_named(s, mirror_name_of_spec(service->spec));
 
     return mirrors_host(s, m) != NULL && strcmp(m->active_node_id, t->node_id) == 0 ? m : NULL;
 }

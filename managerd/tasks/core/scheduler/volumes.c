@@ -513,7 +513,7 @@ static void prefer_mirror(struct planner *p)
     if (!mirrors_take_anonymous(service->spec) || project_of(service) == NULL ||
         !project_lacks_home(s, service))
         return;
-    const char *name = mirrors_name_of_spec(service->spec);
+    const char *name = mirror_name_of_spec(service->spec);
     const Skep__Mirror *m = mirrors_named(s, name);
 
     if (m == NULL || (!m->formatted && m->error[0] == '\0'))

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/message.h"
-#include "common/model/mirror_link.h"
 #include "ctl/ops/mirror_notes.h"
 #include "ctl/ops/mirror_view.h"
 #include "test/lib/ctl_fake.h"
@@ -71,17 +70,32 @@ TEST(a_mirror_that_has_lost_a_node_is_named)
     ck_assert_str_eq(notes(NULL), "");
 }
 
-TEST(an_absent_node_explains_only_a_missing_link)
+TEST(an_absent_node_comes_first_and_hides_no_error)
 {
     Skep__Node *second = add("node.id=w2 node.status.state=NODE_DOWN")->node;
 
-    mirror->sides[0]->error = (char *)MIRROR_NO_LINK "w2";
-    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, second), "node w2 is down");
+    mirror->sides[0]->error = (char *)"it has no link to w2";
+    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, second),
+                     "node w2 is down, and node w1 reports: it has no link to w2");
     ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, first),
                      "node w1 reports: it has no link to w2");
     mirror->sides[0]->error = (char *)"damaged";
     ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, NULL),
                      "node w2 was removed, and node w1 reports: damaged");
+}
+
+TEST(a_fault_of_the_second_host_comes_before_the_missing_link)
+{
+    Skep__Node *bare =
+        add("node.status.state=NODE_READY node.description.mirrors.lack=modprobe")->node;
+
+    mirror->sides[0]->error = (char *)"no link";
+    mirror->sides[1]->state = MIRROR_STATE(STALE);
+    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, bare),
+                     "node w2 reports: modprobe, and node w1 reports: no link");
+    mirror->sides[1]->error = (char *)"its disk has failed";
+    ck_assert_str_eq(mirror_safety_cause(&manager.arena, mirror, first, first),
+                     "node w2 reports: its disk has failed, and node w1 reports: no link");
 }
 
 TEST(the_volumes_that_keep_a_mirror_are_named)

@@ -105,7 +105,7 @@ static const char *wish(void)
 {
     const Skep__ServiceSpec *spec = d.plan.services.items[0];
 
-    return spec->mirror != NULL ? arena_printf(&c.arena, "%s:%u", mirror_view_name(spec),
+    return spec->mirror != NULL ? arena_printf(&c.arena, "%s:%u", mirror_name_of_spec(spec),
                                                (unsigned)(spec->mirror->size_bytes >> 30))
                                 : "";
 }
