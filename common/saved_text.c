@@ -78,13 +78,15 @@ int saved_text_clean(struct arena *a, const void *data, size_t size, char **ret,
     return 0;
 }
 
+const char saved_text_tab_hint[] = "; replace the tab with spaces";
+
 const char *saved_text_hint(const char *text, size_t size)
 {
     if (memmem(text, size, "\xc2\xa0", 2) != NULL)
         return "; replace the no-break space (U+00A0) with a plain space";
     if (memmem(text, size, "```", 3) != NULL)
         return "; remove the Markdown fence (```)";
-    return memchr(text, '\t', size) != NULL ? "; replace the tab with spaces" : "";
+    return memchr(text, '\t', size) != NULL ? saved_text_tab_hint : "";
 }
 
 const char *saved_text_line_hint(const char *text, size_t size, size_t line)

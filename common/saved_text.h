@@ -19,6 +19,7 @@ int saved_text_clean(struct arena *a, const void *data, size_t size, char **ret,
 /* Returns an addition to an error message, such as "; remove the Markdown fence", if the text has a
  * no-break space, a Markdown fence or a tab; else "". */
 const char *saved_text_hint(const char *text, size_t size);
+extern const char saved_text_tab_hint[]; /* what it returns for a tab */
 /* Works like saved_text_hint() on one line of text, counted from 1. */
 const char *saved_text_line_hint(const char *text, size_t size, size_t line);
 

@@ -1,6 +1,6 @@
 /* Derives reason codes from the messages of releases up to 0.3.0, which send and store no codes,
- * and of clusters below feature level 5, which omit them. No other file searches Skep's own
- * messages; test/tidy.pl checks that. Pure. */
+ * and of clusters below feature level 5, which omit them. Three messages have no code in any
+ * release: see mounts_were_refused(), culprit_of_update() and log_warning_is_loss(). Pure. */
 #ifndef SKEP_COMMON_MODEL_LEGACY_TEXT_H
 #define SKEP_COMMON_MODEL_LEGACY_TEXT_H
 

@@ -215,6 +215,12 @@ static bool advance(struct log_reader *r, const Skep__LogMessage *m)
     return true;
 }
 
+/* Warnings have no codes. One about a task says that it has no node yet, and so no lines either. */
+bool log_warning_is_loss(const char *warning)
+{
+    return strncmp(warning, "task ", strlen("task ")) != 0;
+}
+
 static void note_missing(struct log_reader *r, Skep__LogsReadResponse *answer)
 {
     r->received += answer->n_messages;
@@ -225,9 +231,8 @@ static void note_missing(struct log_reader *r, Skep__LogsReadResponse *answer)
     if (answer->dropped > 0 && r->missing.code == 0)
         (void)err_set(&r->missing, ERR_UNAVAILABLE,
                       "incomplete log stream: %" PRIu64 " lines were lost", answer->dropped);
-    /* A warning about a task says that it has no node yet, and so no lines either. */
     for (size_t i = 0; i < answer->n_warnings && r->missing.code == 0; i++) {
-        if (strncmp(answer->warnings[i], "task ", strlen("task ")) != 0)
+        if (log_warning_is_loss(answer->warnings[i]))
             (void)err_set(&r->missing, ERR_UNAVAILABLE, "incomplete log stream: %.200s",
                           answer->warnings[i]);
     }

@@ -28,5 +28,7 @@ void log_reader_pause(struct log_reader *r);
 void log_reader_resume(struct log_reader *r);
 /* Returns -ERR_UNAVAILABLE with the first reason if lines are missing so far. */
 int log_reader_check(const struct log_reader *r, struct err *e) MUST_CHECK;
+/* Tells whether a warning of an answer means that lines are missing. */
+bool log_warning_is_loss(const char *warning);
 
 #endif

@@ -18,6 +18,11 @@ int why_service(struct context *c, const char *ref, bool connect, json_t **ret,
 int why_task(struct context *c, const char *ref, bool connect, json_t **ret,
              struct err *e) MUST_CHECK;
 
+/* The first check with the highest status gives the verdict. */
+enum why_status { WHY_NOTE, WHY_OK, WHY_WAITING, WHY_FAILED, WHY_STOPPED };
+/* Tells whether an answer, or one of its checks, has this status. */
+bool why_has_status(const json_t *answer, enum why_status status);
+
 /* What one agent said of the service. */
 struct why_report {
     const Skep__Node *node;

@@ -9,9 +9,6 @@
 
 enum { WHY_DETAILS_MAX = 4 }; /* causes that one check lists */
 
-/* The first check with the highest status gives the verdict. */
-enum why_status { WHY_NOTE, WHY_OK, WHY_WAITING, WHY_FAILED, WHY_STOPPED };
-
 /* The steps that a task takes, in order. */
 enum why_step {
     STEP_DEPENDENCIES,

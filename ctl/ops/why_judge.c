@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/json_member.h"
 #include "common/model/compose_rules.h"
+#include "common/model/dns_status.h"
 #include "common/model/route.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
@@ -295,14 +297,15 @@ static void add_service(struct why_answer *w, const struct verdict *v)
 
 static void add_dns(struct why_answer *w, const Skep__RouteStatus *r)
 {
-    bool kept = strcmp(r->dns, "kept") == 0;
+    enum dns_status dns = dns_status_of_word(r->dns);
+    bool kept = dns == DNS_STATUS_KEPT;
     const char *text =
         arena_printf(w->a, "%s%s%s", r->name, kept ? " points at " : ": ", r->dns_detail);
     enum why_status status = kept ? WHY_OK : WHY_NOTE;
 
-    if (strcmp(r->dns, "pending") == 0)
+    if (dns == DNS_STATUS_PENDING)
         status = WHY_WAITING;
-    else if (strcmp(r->dns, "failed") == 0 || strcmp(r->dns, "foreign") == 0)
+    else if (dns == DNS_STATUS_FAILED || dns == DNS_STATUS_FOREIGN)
         status = WHY_FAILED;
     (void)why_add(w, "DNS", status, text);
 }
@@ -538,4 +541,9 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         "Running", (json_int_t)slots.serving_count, "Checks", w.checks, "Placement",
         placement_json(a, f->placement), "LastChange", change_json(&w), "LastFailure",
         failure_json(&w, slots.verdict.last_failure), "NotChecked", w.unchecked);
+}
+
+bool why_has_status(const json_t *answer, enum why_status status)
+{
+    return strcmp(json_member_text(answer, "Status"), status_words[status]) == 0;
 }

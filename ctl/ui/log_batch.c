@@ -2,6 +2,7 @@
 
 #include "common/text.h"
 #include "common/utf8.h"
+#include "ctl/client/log_reader.h"
 #include "ctl/ops/redact.h"
 
 enum { WARNING_CHARS = 300, COLOR_BYTES_MAX = 64 };
@@ -51,9 +52,11 @@ json_t *log_batch_json(const Skep__LogsReadResponse *answer)
                              "task", m->task_id, "stderr", m->is_stderr, "text",
                              log_line_text(&arena, m->data.data, m->data.len)));
     }
-    for (size_t i = 0; i < answer->n_warnings && i < LOG_BATCH_WARNINGS_MAX; i++)
-        (void)json_array_append_new(
-            warnings, json_string(redact_printable(&arena, answer->warnings[i], WARNING_CHARS)));
+    for (size_t i = 0; i < answer->n_warnings && i < LOG_BATCH_WARNINGS_MAX; i++) {
+        if (log_warning_is_loss(answer->warnings[i]))
+            (void)json_array_append_new(warnings, json_string(redact_printable(
+                                                      &arena, answer->warnings[i], WARNING_CHARS)));
+    }
     return json_pack("{sosIso}", "lines", lines, "skipped", (json_int_t)skipped, "warnings",
                      warnings);
 }

@@ -360,25 +360,25 @@ static struct dns_verdict judge_state(const struct dns_facts *f, const Skep__Dns
     const char *addresses = NULL;
 
     if (n->state == DNS_NAME_STATE(FAILED) && n->detail[0] != '\0')
-        return (struct dns_verdict){ "failed", n->detail, VERDICT_FAULT };
+        return (struct dns_verdict){ DNS_STATUS_FAILED, n->detail, VERDICT_FAULT };
     if (n->state == DNS_NAME_STATE(FOREIGN) && !n->take_over)
-        return (struct dns_verdict){ "foreign", foreign_advice(f, n), VERDICT_FAULT };
+        return (struct dns_verdict){ DNS_STATUS_FOREIGN, foreign_advice(f, n), VERDICT_FAULT };
     if (f->wanted == NULL)
-        return (struct dns_verdict){ "failed",
+        return (struct dns_verdict){ DNS_STATUS_FAILED,
                                      "no healthy host has a public address; name one with 'ctl "
                                      "node update --label-add " PUBLIC_ADDRESS_LABEL
                                      "=ADDRESS NODE'",
                                      VERDICT_FAULT };
     if (n->take_over || is_behind(f, n))
         return (struct dns_verdict){
-            "pending",
+            DNS_STATUS_PENDING,
             arena_printf(f->arena, "the leader is about to point it at %s%s", f->wanted,
                          n->take_over ? ", unless it has records of other machines" : ""),
             VERDICT_FAULT
         };
     for (size_t i = 0; i < n->n_published; i++)
         addresses = append(f->arena, addresses, n->published[i]);
-    return (struct dns_verdict){ "kept", addresses, VERDICT_FINE };
+    return (struct dns_verdict){ DNS_STATUS_KEPT, addresses, VERDICT_FINE };
 }
 
 static struct dns_verdict judge_records(const struct dns_facts *f, const Skep__DnsName *n)
@@ -404,14 +404,14 @@ struct dns_verdict dns_name_judge(const struct dns_facts *f, const char *name)
     const struct store *s = f->store;
 
     if (dns_settings_of(s) == NULL)
-        return (struct dns_verdict){ "", "", VERDICT_FINE };
+        return (struct dns_verdict){ DNS_STATUS_NONE, "", VERDICT_FINE };
     if (dns_settings_zone(dns_settings_of(s), name) == NULL)
-        return (struct dns_verdict){ "outside",
+        return (struct dns_verdict){ DNS_STATUS_OUTSIDE,
                                      "the name is in none of the zones of 'ctl dns configure', so "
                                      "its records do not follow the hosts",
                                      VERDICT_ELSEWHERE };
     if (dns_settings_paused(s))
-        return (struct dns_verdict){ "paused", "this restored cluster changes no records",
+        return (struct dns_verdict){ DNS_STATUS_PAUSED, "this restored cluster changes no records",
                                      VERDICT_FINE };
     const Skep__DnsName *n = dns_name_find(s, name);
     const Skep__DnsName *target = n != NULL ? dns_name_resolve(s, n) : &unseen;

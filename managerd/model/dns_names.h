@@ -5,6 +5,7 @@
 
 #include "common/arena.h"
 #include "common/ip.h"
+#include "common/model/dns_status.h"
 #include "managerd/store/store.h"
 
 #define DNS_NAME_STATE(name) SKEP__DNS_NAME__STATE__##name
@@ -71,7 +72,7 @@ struct dns_facts {
 struct dns_facts dns_facts_of(struct arena *a, const struct store *s);
 
 struct dns_verdict {
-    const char *word; /* "" if the cluster has no provider */
+    enum dns_status status;
     const char *detail;
     enum {
         VERDICT_FINE,

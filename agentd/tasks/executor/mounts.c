@@ -568,6 +568,7 @@ void job_check_mounts(struct job *j, void (*then)(struct job *j))
 
 /* ---- what the engine has mounted ---- */
 
+/* The refusal has no reason code, and a restarted agent has only the error that it reported. */
 bool mounts_were_refused(const struct task *t)
 {
     return strncmp(t->error, REFUSED, strlen(REFUSED)) == 0;

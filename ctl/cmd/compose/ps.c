@@ -39,6 +39,12 @@ struct row {
     const char *name, *node;
 };
 
+static bool is_restarting(const Skep__Task *t)
+{
+    return t->status->state < SKEP__TASK_STATE__TASK_STARTING &&
+           t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED;
+}
+
 /* Returns the state that a container would have. */
 static const char *state_of(const Skep__Task *t)
 {
@@ -46,7 +52,7 @@ static const char *state_of(const Skep__Task *t)
         return "exited";
     if (t->status->state >= SKEP__TASK_STATE__TASK_STARTING)
         return "running";
-    return t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED ? "restarting" : "created";
+    return is_restarting(t) ? "restarting" : "created";
 }
 
 static const char *health_of(const Skep__ServiceSpec *spec, const Skep__Task *t)
@@ -99,7 +105,7 @@ static const char *status_of(struct ctl *c, const Skep__Task *t, const char *hea
         return arena_printf(&c->arena, "%s: %.*s%s", state, (int)size, why,
                             why[size] != '\0' ? "…" : "");
     }
-    return strcmp(state_of(t), "restarting") == 0 ? "Restarting" : state;
+    return is_restarting(t) ? "Restarting" : state;
 }
 
 static const char *ports_of(struct arena *a, const struct row *r)

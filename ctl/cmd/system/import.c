@@ -67,7 +67,7 @@ static int refuse_syntax(const char *text, size_t start, const json_error_t *why
         line += text[i] == '\n' || (text[i] == '\r' && text[i + 1] != '\n');
     const char *hint = saved_text_line_hint(text, strlen(text), line);
 
-    if (hint[0] == '\0' || strstr(hint, "tab") != NULL) /* JSON may be indented with tabs */
+    if (hint[0] == '\0' || hint == saved_text_tab_hint) /* JSON may be indented with tabs */
         hint = "; this reads what docker inspect prints";
     return err_set(e, ERR_INVALID, "line %zu: %.120s%s", line, why->text, hint);
 }

@@ -25,11 +25,11 @@ static void print_answer(FILE *out, const json_t *answer)
     (void)fprintf(out, "%s\n", json_member_text(answer, "Verdict"));
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *check = json_array_get(checks, i);
-        const char *status = json_member_text(check, "Status");
+        const char *status =
+            why_has_status(check, WHY_NOTE) ? "-" : json_member_text(check, "Status");
 
         (void)fprintf(out, "%s  %-13s %-8s %s\n", i == 0 ? "\n" : "",
-                      json_member_text(check, "Name"), strcmp(status, "note") == 0 ? "-" : status,
-                      json_member_text(check, "Text"));
+                      json_member_text(check, "Name"), status, json_member_text(check, "Text"));
         print_list(out, "      ", check, "Details");
     }
     if (json_member_text(answer, "LastChange")[0] != '\0')
@@ -55,10 +55,9 @@ static int run(struct ctl *c,
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    const char *word = json_member_text(answer, "Status");
-    int status = strcmp(word, "ok") == 0        ? 0
-                 : strcmp(word, "waiting") == 0 ? EXIT_WAITING
-                                                : EXIT_NOT_WORKING;
+    int status = why_has_status(answer, WHY_OK)        ? 0
+                 : why_has_status(answer, WHY_WAITING) ? EXIT_WAITING
+                                                       : EXIT_NOT_WORKING;
 
     if (flags_given(c->flags, "format")) {
         rc = output_object(c, answer);

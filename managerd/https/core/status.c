@@ -200,7 +200,7 @@ static Skep__RouteStatus *judge_route(struct listing *l, const struct routed_nam
         r->redirect = (char *)route->route.redirect;
     r->service_id = route->service->id;
     r->service_name = (char *)object_name(&route->service->base);
-    r->dns = (char *)dns.word;
+    r->dns = (char *)dns_status_word(dns.status);
     r->dns_detail = (char *)dns.detail;
     r->secret = (char *)name->secret_name;
     if (r->secret[0] != '\0')

@@ -76,7 +76,7 @@ export function logsPanel(services, source) {
   /** @param {{lines: Received[], skipped: number, warnings: string[]}} batch */
   function onLines(batch) {
     skipped += batch.skipped;
-    for (const text of batch.warnings) if (warnings.size < 3 && !text.startsWith('task ')) warnings.add(text);
+    for (const text of batch.warnings) if (warnings.size < 3) warnings.add(text);
     // Each host sends its lines in order, but the hosts are not in step.
     lines = lines.concat(batch.lines.map(describe)).sort((a, b) => a.time - b.time).slice(-LINES_MAX);
     timer ||= window.setTimeout(update, DRAW_INTERVAL_MS);

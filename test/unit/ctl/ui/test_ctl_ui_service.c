@@ -65,6 +65,20 @@ TEST(a_batch_keeps_the_last_lines_and_counts_the_rest)
     json_decref(batch);
 }
 
+TEST(a_batch_warns_only_of_missing_lines)
+{
+    Skep__LogsReadResponse answer = SKEP__LOGS_READ_RESPONSE__INIT;
+    char unplaced[] = "task t1 has not been scheduled", lost[] = "node n1 is not available";
+
+    answer.warnings = (char *[]){ unplaced, lost };
+    answer.n_warnings = 2;
+    json_t *batch = log_batch_json(&answer), *list = json_object_get(batch, "warnings");
+
+    ck_assert_uint_eq(json_array_size(list), 1);
+    ck_assert_str_eq(json_string_value(json_array_get(list, 0)), lost);
+    json_decref(batch);
+}
+
 static struct usage_store store;
 static struct usage_place place;
 

@@ -223,7 +223,8 @@ static void expect(unsigned seconds, const char *name, const char *addresses, co
 {
     pass_s(seconds);
     ck_assert_str_eq(records(name), addresses);
-    ck_assert_str_eq(judge(name).word, word);
+    ck_assert_str_eq(dns_status_word(judge(name).status), word);
+    ck_assert_int_eq(dns_status_of_word(word), judge(name).status);
 }
 
 static void setup(void)
@@ -341,7 +342,7 @@ TEST(the_verdict_does_not_wait_for_the_provider)
 {
     expect(1, WEB, ALL, "kept");
     node("n1", "spec.availability=AVAILABILITY_DRAIN");
-    ck_assert_str_eq(judge(WEB).word, "pending");
+    ck_assert_str_eq(dns_status_word(judge(WEB).status), "pending");
     ck_assert_int_eq(judge(WEB).kind, VERDICT_FAULT);
     node("n1", DOWN);
     ck_assert_int_eq(judge(WEB).kind, VERDICT_DEAD);
@@ -350,7 +351,7 @@ TEST(the_verdict_does_not_wait_for_the_provider)
     expect(1, WEB, ALL, "failed");
     ck_assert_int_eq(judge(WEB).kind, VERDICT_DEAD);
     node("n3", READY);
-    ck_assert_str_eq(judge(WEB).word, "pending");
+    ck_assert_str_eq(dns_status_word(judge(WEB).status), "pending");
     expect(1, WEB, H3, "kept");
 }
 
