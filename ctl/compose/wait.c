@@ -9,6 +9,7 @@
 #include "ctl/compose/stop_timeout.h"
 #include "ctl/compose/ties.h"
 #include "ctl/compose/volumes.h"
+#include "ctl/model/edit.h"
 #include "ctl/ops/promote.h"
 #include "ctl/ops/task.h"
 #include "ctl/show/hurry.h"
@@ -22,7 +23,6 @@ enum {
     LOOK_MS = 250,
     SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
-    MONITOR_MS = 5000,    /* the managers' default */
     LAST_LINES = 20,
     REASON_BYTES = 400,
 };
@@ -371,7 +371,7 @@ static bool is_settled(const struct waiter *w, struct watched *x, uint64_t now_m
     if (x->running_ms == 0)
         x->running_ms = now_ms;
     const Skep__UpdateConfig *u = x->now->spec->update;
-    uint64_t monitor_ms = u != NULL ? (uint64_t)(u->monitor / TEXT_NS_PER_MS) : MONITOR_MS;
+    uint64_t monitor_ms = (uint64_t)((u != NULL ? u->monitor : SPEC_MONITOR_NS) / TEXT_NS_PER_MS);
 
     if (x->edited && w->o->verify && !overdue && now_ms - x->running_ms < monitor_ms)
         return false;

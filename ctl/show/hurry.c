@@ -7,11 +7,11 @@
 #include "common/rpc/exchange_local.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
+#include "ctl/model/edit.h"
 #include "ctl/ops/task.h"
 
 enum {
     INTERVAL_MS = 30 * 1000, /* the engine's default */
-    MONITOR_MS = 5000,       /* the managers' default */
     RESULT_MS = 1500,        /* for a check to run and to be reported */
     START_MS = 3000,         /* for a dependent to start */
     CALL_MS = 3000,
@@ -36,7 +36,7 @@ static bool asks_for_caution(const Skep__UpdateConfig *u)
 {
     return u != NULL && (u->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST ||
                          u->failure_action == SKEP__UPDATE_FAILURE_ACTION__FAILURE_ROLLBACK ||
-                         u->monitor > MONITOR_MS * TEXT_NS_PER_MS || u->canary > 0);
+                         u->monitor > SPEC_MONITOR_NS || u->canary > 0);
 }
 
 /* Where a crash before the regular check would save the old version, a timeout is the lesser harm.
@@ -80,7 +80,8 @@ static void estimate(const struct hurry *h, struct stage *all, struct stage *x)
         return;
     x->visited = true;
     if (h->verifies || (h->monitors && x->now.verdict.update != UPDATE_NONE))
-        x->after_ms = spec->update != NULL ? spec->update->monitor / TEXT_NS_PER_MS : MONITOR_MS;
+        x->after_ms =
+            (spec->update != NULL ? spec->update->monitor : SPEC_MONITOR_NS) / TEXT_NS_PER_MS;
     for (struct stage *d = all; d < all + h->tracker.service_ids.count; d++) {
         const Skep__Dependency *on = dependency_on(d->now.service, x->now.service);
 

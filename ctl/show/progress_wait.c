@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "ctl/model/edit.h"
 #include "ctl/ops/promote.h"
 #include "ctl/show/hurry.h"
 #include "ctl/show/last_lines.h"
@@ -21,7 +22,6 @@ enum {
     IDLE_MS = 2 * 1000, /* this long nothing may be on its way, as when an update has just begun */
     GO_ON = -1,         /* in place of an exit status */
 };
-#define MONITOR_DEFAULT_NS (5 * TEXT_NS_PER_S)
 
 struct wait {
     struct ctl *c;
@@ -103,7 +103,7 @@ static int paused_status(struct wait *w)
 static uint64_t monitor_ms(const struct wait *w)
 {
     const Skep__UpdateConfig *u = w->now.service->spec->update;
-    int64_t ns = u != NULL && u->monitor > 0 ? u->monitor : MONITOR_DEFAULT_NS;
+    int64_t ns = u != NULL && u->monitor > 0 ? u->monitor : SPEC_MONITOR_NS;
 
     return (uint64_t)(ns / TEXT_NS_PER_MS);
 }
