@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/text_match.h"
 
 #define NVIDIA_GPU "/dev/nvidia" /* followed by its number */
 #define AMD_GPUS "/dev/kfd"
@@ -18,11 +19,6 @@ struct word_use {
 static bool is_host(const char *mode)
 {
     return strcmp(mode, "host") == 0;
-}
-
-static bool begins(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* Lists every permission that is a single word, and whether c needs it. */
@@ -80,9 +76,9 @@ int host_access_check_permission(const char *text, struct err *e)
     if (strlen(text) > HOST_ACCESS_ENTRY_BYTES_MAX)
         return err_set(e, ERR_INVALID, "a permission has at most %d bytes",
                        HOST_ACCESS_ENTRY_BYTES_MAX);
-    if (begins(text, HOST_ACCESS_RUNTIME) && value[1] != '\0')
+    if (text_begins(text, HOST_ACCESS_RUNTIME) && value[1] != '\0')
         return 0;
-    if (begins(text, HOST_ACCESS_DEVICE) && value[1] != '\0') {
+    if (text_begins(text, HOST_ACCESS_DEVICE) && value[1] != '\0') {
         if (host_access_is_cdi(value + 1) ||
             (host_access_covers("/dev", value + 1) && strstr(value, "/..") == NULL))
             return 0;
@@ -107,8 +103,9 @@ static bool allows(const Skep__HostAccess *host, const char *prefix, const char 
         /* A privileged container has every device and can enter every namespace. */
         if (strcmp(entry, "privileged") == 0 && strcmp(prefix, HOST_ACCESS_RUNTIME) != 0)
             return true;
-        if (begins(entry, prefix) && (device ? host_access_covers(entry + strlen(prefix), value)
-                                             : strcmp(entry + strlen(prefix), value) == 0))
+        if (text_begins(entry, prefix) &&
+            (device ? host_access_covers(entry + strlen(prefix), value)
+                    : strcmp(entry + strlen(prefix), value) == 0))
             return true;
     }
     return false;
@@ -182,8 +179,8 @@ static int64_t count_nvidia_gpus(const Skep__HostAccess *host)
     for (size_t i = 0; host != NULL && i < host->n_devices; i++) {
         const char *known = host->devices[i];
 
-        if (begins(known, NVIDIA_GPU) && strspn(known + strlen(NVIDIA_GPU), "0123456789") > 0 &&
-            strchr(known, '*') == NULL)
+        if (text_begins(known, NVIDIA_GPU) &&
+            strspn(known + strlen(NVIDIA_GPU), "0123456789") > 0 && strchr(known, '*') == NULL)
             count++;
     }
     return count;

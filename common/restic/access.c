@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "common/text_match.h"
 
 #define WORD "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
@@ -23,11 +24,6 @@ static const char secret_variables[] =
 static bool matches(const char *pattern, const char *text)
 {
     return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
-}
-
-static bool consists_of(const char *text, const char *characters)
-{
-    return text[0] != '\0' && text[strspn(text, characters)] == '\0';
 }
 
 /* Tells whether text is NAME:PATH, with a name that rclone's file can have. rclone would take a
@@ -68,7 +64,7 @@ const char *restic_ssh_target(struct arena *a, const char *repository)
         user = strsep(&server, "@");
     char *colon = strrchr(server, ':');
 
-    if (colon != NULL && consists_of(colon + 1, "0123456789")) {
+    if (colon != NULL && text_consists_of(colon + 1, "0123456789")) {
         *colon = '\0';
         port = colon + 1;
     }
@@ -76,7 +72,8 @@ const char *restic_ssh_target(struct arena *a, const char *repository)
         server[strlen(server) - 1] = '\0';
         server++;
     }
-    if (!consists_of(user, WORD ".-") || !consists_of(server, WORD ".-:") || server[0] == '-')
+    if (!text_consists_of(user, WORD ".-") || !text_consists_of(server, WORD ".-:") ||
+        server[0] == '-')
         return NULL;
     return arena_printf(a, "-l %s -p %s %s", user, port, server);
 }
@@ -116,7 +113,7 @@ static int check_variables(const Skep__BackupAccess *access, struct err *e)
         if (i == VARIABLES_MAX || size > VALUES_BYTES_MAX)
             return err_set(e, ERR_INVALID, "the env file may have at most %d variables and %d KiB",
                            VARIABLES_MAX, VALUES_BYTES_MAX >> 10);
-        if (strlen(name) >= TEXT_SHORT_MAX || !consists_of(name, WORD))
+        if (strlen(name) >= TEXT_SHORT_MAX || !text_consists_of(name, WORD))
             return err_set(e, ERR_INVALID, "variable %zu of the env file has no valid name", i + 1);
         if (!matches(plain_variables, name) && !matches(secret_variables, name))
             return err_set(

@@ -6,13 +6,9 @@
 #include <unistd.h>
 
 #include "common/folder.h"
+#include "common/model/node.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/volumes.h"
-
-static bool is_down(const Skep__Node *n)
-{
-    return n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN;
-}
 
 /* Finds a node by id, or else by host name. Another host may have the name of a node that is down,
  * so the id counts while its node exists. */
@@ -25,7 +21,7 @@ static const Skep__Node *find_node(const struct placer *pl, const char *id, cons
 
         if (strcmp(n->id, id) == 0)
             return n;
-        if (strcmp(node_name(n), hostname) == 0 && (found == NULL || is_down(found)))
+        if (strcmp(node_name(n), hostname) == 0 && (found == NULL || node_is_down(found)))
             found = n;
     }
     return found;
@@ -53,7 +49,7 @@ static const Skep__Node *find_host(const struct placer *pl, size_t service, cons
 
     for (size_t i = 0; recorded == NULL && i < nodes->count; i++) {
         const Skep__Node *n = nodes->items[i]->node;
-        bool fits = strcmp(node_name(n), hostname) == 0 && !is_down(n);
+        bool fits = strcmp(node_name(n), hostname) == 0 && !node_is_down(n);
 
         for (size_t k = 0; fits && k < pl->paths.count; k++) {
             const struct bind_path *b = pl->paths.items[k];
@@ -409,7 +405,7 @@ void bind_home_tell_namesake(const struct placer *pl, const char *name, const st
 {
     const Skep__Node *namesake = find_node(pl, "", node_name(home->node));
 
-    if (is_down(home->node) && !is_down(namesake))
+    if (node_is_down(home->node) && !node_is_down(namesake))
         (void)fprintf(
             pl->c->err,
             "%s waits for the node %s, which is down. If the other %s has its folders, run "

@@ -35,11 +35,6 @@ static int add(struct compose *c, struct value *to, const struct member *m,
 
 /* ---- paths ---- */
 
-const char *text_after(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
-
 bool path_is_within(const char *path, const char *dir)
 {
     const char *rest = text_after(path, dir);

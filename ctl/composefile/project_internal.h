@@ -4,6 +4,7 @@
 #ifndef SKEP_CTL_COMPOSEFILE_PROJECT_INTERNAL_H
 #define SKEP_CTL_COMPOSEFILE_PROJECT_INTERNAL_H
 
+#include "common/text_match.h"
 #include "ctl/composefile/options.h"
 #include "ctl/composefile/project.h"
 
@@ -65,8 +66,6 @@ schema_complete_fn complete_port, complete_volume, complete_device, complete_pat
     complete_mapping, complete_external, complete_external_volume;
 /* Makes a path absolute as c->dir and `config --no-path-resolution` say. */
 const char *project_path(const struct compose *c, const char *path);
-/* Returns the rest of text if it begins with prefix; else NULL. */
-const char *text_after(const char *text, const char *prefix);
 /* Tells whether path is dir or lies below it. */
 bool path_is_within(const char *path, const char *dir);
 /* Tells whether a path begins with a drive letter or names a share. */

@@ -3,6 +3,7 @@
 #include <regex.h>
 #include <string.h>
 
+#include "common/model/task.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -239,11 +240,6 @@ static json_t *task_entry_json(struct context *c, const struct verbose *v, const
     return o;
 }
 
-static bool occupies(const Skep__Task *t)
-{
-    return t->status == NULL || t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
-}
-
 /* Groups the network's tasks: {"service id": [task, …]}. */
 static json_t *tasks_by_service(struct context *c, const struct verbose *v)
 {
@@ -253,7 +249,7 @@ static json_t *tasks_by_service(struct context *c, const struct verbose *v)
         const Skep__Task *t = v->tasks.items[i]->task;
         const Skep__Service *s = objects_service(&v->services, t->service_id);
 
-        if (s == NULL || !occupies(t) || attachment_of(t, v->network->id) == NULL)
+        if (s == NULL || task_has_ended(t) || attachment_of(t, v->network->id) == NULL)
             continue;
         if (json_object_get(groups, s->id) == NULL)
             (void)json_object_set_new(groups, s->id, json_array());
@@ -291,7 +287,7 @@ static json_t *peers_json(const struct verbose *v)
     for (size_t i = 0; i < v->tasks.count; i++) {
         const Skep__Task *t = v->tasks.items[i]->task;
 
-        if (occupies(t) && attachment_of(t, v->network->id) != NULL)
+        if (!task_has_ended(t) && attachment_of(t, v->network->id) != NULL)
             (void)json_object_set_new(used, t->node_id, json_true());
     }
     for (size_t i = 0; i < v->nodes.count; i++) {

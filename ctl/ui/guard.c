@@ -3,6 +3,8 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "ctl/parse/parse.h"
+
 enum { HOST_BYTES = 256, LOOPBACK_NET = 127 };
 
 bool ui_is_loopback(const char *host)
@@ -15,13 +17,6 @@ bool ui_is_loopback(const char *host)
     if (inet_pton(AF_INET6, host, &v6) == 1)
         return memcmp(&v6, &in6addr_loopback, sizeof(v6)) == 0;
     return strcasecmp(host, "localhost") == 0;
-}
-
-static bool is_address(const char *host)
-{
-    struct in6_addr any;
-
-    return inet_pton(AF_INET, host, &any) == 1 || inet_pton(AF_INET6, host, &any) == 1;
 }
 
 /* Takes the name out of a Host header. The port may be any, because a tunnel changes it. */
@@ -53,7 +48,7 @@ static bool knows_host(const struct ui_guard *g, const char *header)
         if (strcasecmp(name, g->names.items[i]) == 0)
             return true;
     }
-    return ui_is_loopback(name) || (g->tls && is_address(name));
+    return ui_is_loopback(name) || (g->tls && parse_is_ip(name));
 }
 
 int ui_guard_origin(const struct ui_guard *g, const struct ui_headers *h, struct err *e)

@@ -16,6 +16,7 @@
 #include "agentd/https/core/writer.h"
 #include "common/hash.h"
 #include "common/text_list.h"
+#include "common/text_match.h"
 
 struct line {
     const char *key, *owner, *backend; /* as it was written at first */
@@ -80,11 +81,6 @@ const char *proxy_routes_map(struct arena *a, const struct proxy_table *t)
 }
 
 /* ---- reading ---- */
-
-static const char *rest_after(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0 ? text + strlen(start) : NULL;
-}
 
 static int compare_lines(const void *left, const void *right)
 {
@@ -167,11 +163,11 @@ static bool admits_more(const struct map *m, const struct proxy_table *t,
     if (s->refused || !proxy_is_guarded(s))
         return s->refused;
     for (size_t i = 0; i < m->rule_count; i++) {
-        const char *rule = rest_after(m->rules[i], s->id);
+        const char *rule = text_after(m->rules[i], s->id);
 
         if (rule == NULL)
             continue;
-        const char *user = rest_after(rule, " user "), *subnet = rest_after(rule, " allow ");
+        const char *user = text_after(rule, " user "), *subnet = text_after(rule, " allow ");
 
         if (user != NULL && s->needs_password && !has_user(s, user))
             return true;
@@ -216,7 +212,7 @@ static void close_taker(const struct map *m, const struct route *guarded)
 static bool was_open(const struct map *m, const struct line *l)
 {
     for (size_t i = 0; i < m->rule_count; i++) {
-        if (rest_after(m->rules[i], l->owner) != NULL)
+        if (text_after(m->rules[i], l->owner) != NULL)
             return false;
     }
     return strcmp(l->backend, PROXY_CLOSED_BACKEND) != 0;
@@ -337,7 +333,7 @@ const char *proxy_read_map(struct arena *a, const char *answer)
         char *entry = strsep(&rest, "\n");
         const char *address = strsep(&entry, " ");
 
-        if (entry != NULL && rest_after(address, "0x") != NULL)
+        if (entry != NULL && text_after(address, "0x") != NULL)
             PUT(&map, "%s\n", entry);
     }
     return arena_strdup(a, buf_str(&map));

@@ -3,6 +3,7 @@
 
 #include "common/model/image_name.h"
 #include "common/model/registry_name.h"
+#include "common/text_match.h"
 #include "managerd/access/core/scope.h"
 #include "managerd/access/core/specs.h"
 #include "managerd/model/image_use.h"
@@ -28,11 +29,6 @@ static char *repository_of(struct arena *a, const char *image)
                         (int)strcspn(path, ":@"), path);
 }
 
-static bool begins_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* A grant covers its repository and those below it. */
 bool access_has_repository(const Skep__Grants *grants, const char *image)
 {
@@ -44,7 +40,7 @@ bool access_has_repository(const Skep__Grants *grants, const char *image)
         const char *folder = repository_of(&a, arena_printf(&a, "%s/", grant));
 
         if (strcmp(repository, repository_of(&a, grant)) == 0 ||
-            (folder[strlen(folder) - 1] == '/' && begins_with(repository, folder)))
+            (folder[strlen(folder) - 1] == '/' && text_begins(repository, folder)))
             return true;
     }
     return false;
@@ -91,7 +87,7 @@ static struct image_history find_history(const struct scope *c, const char *imag
 /* An engine also finds an image by a prefix of its id, and by the tag that an agent gave it. */
 static bool is_local_name(const char *image)
 {
-    return begins_with(image, IMAGE_NAME_PREFIX) || begins_with(image, "sha256:") ||
+    return text_begins(image, IMAGE_NAME_PREFIX) || text_begins(image, "sha256:") ||
            image[strspn(image, "0123456789abcdef")] == '\0';
 }
 
@@ -147,7 +143,7 @@ int scope_check_image(const struct scope *c, const Skep__ServiceSpec *spec, stru
     const char *repository = repository_of(c->arena, image);
     int rc = history.own ? 0 : check_owner(c, image, history.renamed, e);
 
-    if (rc < 0 || image_name_is_cluster(image) || begins_with(repository, OFFICIAL_IMAGES "/") ||
+    if (rc < 0 || image_name_is_cluster(image) || text_begins(repository, OFFICIAL_IMAGES "/") ||
         access_has_repository(c->grants, image))
         return rc;
     if (!inherits_login(c, spec->task->container) &&

@@ -6,6 +6,7 @@
 
 #include "common/message.h"
 #include "common/text.h"
+#include "common/text_match.h"
 
 #define CLOCK_SLACK_NS (3600 * TEXT_NS_PER_S)
 
@@ -62,11 +63,6 @@ static struct stored_list copy_sorted(struct arena *a, struct stored_list list)
     return copy;
 }
 
-static bool begins_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 const struct stored_snapshot *catalog_uploaded(const struct catalog *c,
                                                const Skep__BackupSnapshot *upload)
 {
@@ -82,7 +78,7 @@ const struct stored_snapshot *catalog_uploaded(const struct catalog *c,
     }
     for (; s < end && upload->id[0] != '\0' && compare_upload(s->snapshot, upload) == 0; s++) {
         if (s->manifest == NULL &&
-            (begins_with(s->snapshot->id, upload->id) || begins_with(s->original_id, upload->id)))
+            (text_begins(s->snapshot->id, upload->id) || text_begins(s->original_id, upload->id)))
             return s;
     }
     return NULL;
@@ -289,7 +285,7 @@ int catalog_resolve(const struct catalog *c, const char *prefix, const struct ca
     const struct catalog_backup *found = NULL;
 
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
-        if (b->m.n_snapshots == 0 || !begins_with(b->m.run_id, prefix))
+        if (b->m.n_snapshots == 0 || !text_begins(b->m.run_id, prefix))
             continue;
         if (found != NULL)
             return err_set(e, ERR_INVALID, "several backups begin with %.25s; give more of the ID",
@@ -320,7 +316,7 @@ int catalog_choose(const struct catalog *c, const char *prefix, int64_t at_ns, s
     for (size_t i = 0; i < c->snapshot_count; i++) {
         const Skep__BackupSnapshot *s = c->snapshots[i];
 
-        if (!begins_with(s->run_id, prefix) || (at_ns != 0 && s->taken_at > at_ns))
+        if (!text_begins(s->run_id, prefix) || (at_ns != 0 && s->taken_at > at_ns))
             continue;
         if (best == c->snapshot_count || (at_ns != 0 && s->taken_at > c->snapshots[best]->taken_at))
             best = i;

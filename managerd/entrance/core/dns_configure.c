@@ -5,17 +5,13 @@
 
 #include "common/message.h"
 #include "common/text_list.h"
+#include "common/text_match.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/routes.h"
 #include "managerd/requests/core/https.h"
 
 enum { PROVIDER_CHARS_MAX = 32, ZONES_MAX = 16, SETTINGS_BYTES_MAX = 32 << 10 };
-
-static bool consists_of(const char *text, const char *chars)
-{
-    return text[0] != '\0' && text[strspn(text, chars)] == '\0';
-}
 
 /* Other programs have these names for what lexicon calls ddns. */
 static bool is_name_server(const char *provider)
@@ -38,7 +34,7 @@ static int check_variables(struct arena *a, const Skep__DnsSettings *d, struct e
 
         if (strcmp(key, DNS_TTL_VARIABLE) != 0 &&
             (strncmp(key, prefix, strlen(prefix)) != 0 ||
-             !consists_of(key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")))
+             !text_consists_of(key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")))
             return err_set(e, ERR_INVALID,
                            "the env file may only set " DNS_TTL_VARIABLE
                            " and variables that begin "
@@ -93,7 +89,7 @@ static int take_settings(struct arena *a, const Skep__DnsSettings *given, Skep__
             e, ERR_INVALID,
             "the cluster has no DNS provider yet; give --provider, --env-file and --zone");
     if (strlen(d->provider) > PROVIDER_CHARS_MAX ||
-        !consists_of(d->provider, "abcdefghijklmnopqrstuvwxyz0123456789_"))
+        !text_consists_of(d->provider, "abcdefghijklmnopqrstuvwxyz0123456789_"))
         return err_set(e, ERR_INVALID,
                        "--provider takes a name that 'lexicon --help' lists, such as cloudflare");
     if (is_name_server(d->provider))

@@ -4,23 +4,19 @@
 #include <string.h>
 
 #include "common/model/grants.h"
+#include "common/text_match.h"
 #include "managerd/model/validation/validate.h"
 
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-static bool consists_of(const char *text, const char *chars)
-{
-    return text[0] != '\0' && text[strspn(text, chars)] == '\0';
-}
-
 static bool is_stack(const char *text)
 {
-    return consists_of(text, NAME_CHARS);
+    return text_consists_of(text, NAME_CHARS);
 }
 
 static bool is_domain(const char *text)
 {
-    return consists_of(strncmp(text, "*.", 2) == 0 ? text + 2 : text, NAME_CHARS);
+    return text_consists_of(strncmp(text, "*.", 2) == 0 ? text + 2 : text, NAME_CHARS);
 }
 
 static bool is_ports(const char *text)
@@ -29,7 +25,7 @@ static bool is_ports(const char *text)
     unsigned long first = strtoul(text, &rest, 10);
     unsigned long last = rest[0] == '-' ? strtoul(rest + 1, &rest, 10) : first;
 
-    if (!consists_of(text, NAME_CHARS "/") || first == 0 || first > last || last > UINT16_MAX)
+    if (!text_consists_of(text, NAME_CHARS "/") || first == 0 || first > last || last > UINT16_MAX)
         return false;
     return rest[0] == '\0' || strcmp(rest, "/tcp") == 0 || strcmp(rest, "/udp") == 0 ||
            strcmp(rest, "/sctp") == 0;
@@ -46,7 +42,7 @@ static bool is_path(const char *text)
 
 static bool is_repository(const char *text)
 {
-    return consists_of(text, NAME_CHARS ":/");
+    return text_consists_of(text, NAME_CHARS ":/");
 }
 
 int control_validate_grants(const Skep__Grants *g, struct err *e)

@@ -9,6 +9,7 @@
 #include "common/model/reason.h"
 #include "common/model/task.h"
 #include "common/text.h"
+#include "common/text_match.h"
 #include "managerd/access/core/reads.h"
 #include "managerd/model/control.h"
 #include "managerd/model/spec.h"
@@ -286,11 +287,6 @@ static bool has_label(const Skep__Event *event, const char *label)
     return value != NULL && (label[size] == '\0' || strcmp(value, label + size + 1) == 0);
 }
 
-static bool begins(const char *text, const char *with)
-{
-    return strncmp(text, with, strlen(with)) == 0;
-}
-
 /* Tells whether a filter's key names a type of object, in the cluster or on an engine. */
 static bool names_actor(const char *key)
 {
@@ -316,8 +312,8 @@ static bool one_matches(const Skep__Event *event, const Skep__KeyValue *filter)
     if (strcmp(filter->key, "label") == 0)
         return has_label(event, filter->value);
     if (names_actor(filter->key))
-        return begins(event->actor_id, filter->value) ||
-               (name != NULL && begins(name, filter->value));
+        return text_begins(event->actor_id, filter->value) ||
+               (name != NULL && text_begins(name, filter->value));
     return true;
 }
 

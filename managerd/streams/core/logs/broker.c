@@ -5,6 +5,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/node.h"
 #include "common/model/share.h"
 #include "common/utf8.h"
 #include "managerd/streams/core/logs/line.h"
@@ -214,11 +215,6 @@ static bool node_is_done(struct subscription *s, const char *node_id)
     return false;
 }
 
-static bool is_available(const Skep__Node *n)
-{
-    return n != NULL && n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY;
-}
-
 static void expect_task(struct subscription *s, const struct core_env *env, const Skep__Task *t)
 {
     const Skep__Node *n = store_node(env->store, t->node_id);
@@ -227,7 +223,7 @@ static void expect_task(struct subscription *s, const struct core_env *env, cons
         if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !s->request->follow &&
             s->warning_count < WARNINGS_MAX / 2) /* leaves room for missing nodes */
             warn(s, "task", t->id, "has not been scheduled");
-    } else if (is_available(n)) {
+    } else if (node_is_ready(n)) {
         await(s, t->node_id);
     } else if (n != NULL || (s->request->n_task_ids == 1 && s->request->n_service_ids == 0)) {
         /* No retry brings back the logs of a removed node, so they are missed only by a reader who
@@ -242,7 +238,7 @@ static void expect_proxies(struct subscription *s, const struct core_env *env)
     for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(env->store, o)) {
         const Skep__Node *n = (const Skep__Node *)o;
-        const char *obstacle = is_available(n) ? log_requests_blocker(n) : "is not available";
+        const char *obstacle = node_is_ready(n) ? log_requests_blocker(n) : "is not available";
 
         if (obstacle == NULL)
             await(s, n->id);
@@ -689,11 +685,11 @@ static void on_node(struct log_broker *b, const Skep__Node *before, const Skep__
 {
     struct subscription *s, *next;
 
-    if (before == NULL || is_available(after))
+    if (before == NULL || node_is_ready(after))
         return;
     HASH_ITER(hh, b->subscriptions, s, next)
     {
-        bool followed = s->request->requests != NULL && s->request->follow && is_available(before);
+        bool followed = s->request->requests != NULL && s->request->follow && node_is_ready(before);
 
         if (node_is_done(s, before->id) || followed)
             warn(s, "node", before->id, "is not available");

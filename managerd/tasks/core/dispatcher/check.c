@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "common/text.h"
 #include "managerd/model/spec.h"
+#include "managerd/model/validation/checks.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
 enum {
@@ -207,15 +208,6 @@ int dispatcher_check(struct dispatcher *d, const struct dispatcher_call *call,
 
 /* ---- reports ---- */
 
-static int check_text(const char *at, const char *text, size_t bytes_max, struct err *e)
-{
-    if (strlen(text) > bytes_max)
-        return err_set(e, ERR_INVALID, "%s: longer than %zu bytes", at, bytes_max);
-    if (!text_printable(text))
-        return err_set(e, ERR_INVALID, "%s: contains a control character", at);
-    return 0;
-}
-
 static int check_findings(Skep__NetworkDifference *const *all, size_t count, struct err *e)
 {
     int rc = 0;
@@ -225,11 +217,11 @@ static int check_findings(Skep__NetworkDifference *const *all, size_t count, str
 
         if (x->network_id[0] != '\0' && !id_valid(x->network_id))
             return err_set(e, ERR_INVALID, "differences[%zu].network_id: not an id", i);
-        rc = check_text("differences.what", x->what, CHECK_WHAT_BYTES_MAX, e);
+        rc = validate_line("differences.what", x->what, CHECK_WHAT_BYTES_MAX, e);
         if (rc == 0)
-            rc = check_text("differences.object", x->object, CHECK_TEXT_BYTES_MAX, e);
+            rc = validate_line("differences.object", x->object, CHECK_TEXT_BYTES_MAX, e);
         if (rc == 0)
-            rc = check_text("differences.problem", x->problem, CHECK_TEXT_BYTES_MAX, e);
+            rc = validate_line("differences.problem", x->problem, CHECK_TEXT_BYTES_MAX, e);
     }
     return rc;
 }
@@ -237,7 +229,7 @@ static int check_findings(Skep__NetworkDifference *const *all, size_t count, str
 /* Validates an agent's report, which will be printed on an operator's terminal. */
 static int check_report(const Skep__NetworkCheckReport *req, struct err *e)
 {
-    int rc = check_text("error", req->error, CHECK_TEXT_BYTES_MAX, e);
+    int rc = validate_line("error", req->error, CHECK_TEXT_BYTES_MAX, e);
 
     if (rc == 0)
         rc = check_findings(req->differences, req->n_differences, e);

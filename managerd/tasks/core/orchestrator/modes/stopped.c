@@ -1,11 +1,7 @@
 /* Reconciles services that are not active. A stopped service keeps its spec and its ended tasks, so
  * that their logs can be read and a start finds the same slots. */
+#include "common/model/task.h"
 #include "managerd/tasks/core/orchestrator/modes/modes.h"
-
-static bool completed(const Skep__Task *t)
-{
-    return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
-}
 
 /* Creates the only task, held back. It is not replaced: the client that waits for it gives up. */
 static void prepare(struct pass *p)
@@ -34,7 +30,7 @@ void stopped_pass(struct pass *p)
          t != NULL && pass_room(p); t = store_iter_next(&it)) {
         if (t->desired_state == SKEP__TASK_STATE__TASK_REMOVE)
             reaper_discard(p, t);
-        else if (!completed(t))
+        else if (!task_completed(t))
             pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
     }
 }

@@ -6,6 +6,7 @@
  * it is what tells that the slot is done. */
 #include "common/model/compose_rules.h"
 
+#include "common/model/task.h"
 #include "managerd/model/spec.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
@@ -68,11 +69,6 @@ static bool node_gone(const struct pass *p, const Skep__Task *t)
     return t->node_id[0] != '\0' && store_node(p->env->store, t->node_id) == NULL;
 }
 
-static bool completed(const Skep__Task *t)
-{
-    return t->status->state == SKEP__TASK_STATE__TASK_COMPLETE;
-}
-
 static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
 {
     bool newest = true, job = service_is_job(p->service->spec);
@@ -91,7 +87,7 @@ static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
         }
         bool tells = newest && s->wanted_count == 0;
         newest = false;
-        if (task_is_wanted(t) || !task_over(t) || (job && completed(t)))
+        if (task_is_wanted(t) || !task_over(t) || (job && task_completed(t)))
             continue;
         /* Evictions must not push the restarts that a window counts out of the history. */
         bool counted =
