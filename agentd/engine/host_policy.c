@@ -41,10 +41,8 @@ struct list_of_names {
 
 static void add(struct list_of_names *l, struct arena *a, const char *text)
 {
-    for (size_t i = 0; i < l->count; i++) {
-        if (strcmp(l->items[i], text) == 0)
-            return;
-    }
+    if (text_list_has(l->items, l->count, text))
+        return;
     if (l->count == HOST_ACCESS_ENTRIES_MAX || strlen(text) > HOST_ACCESS_ENTRY_BYTES_MAX)
         l->overflowed = true;
     else

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/text_match.h"
 
 const char *bind_path_below(const char *path, const char *dir)
 {
@@ -41,11 +42,7 @@ bool bind_path_is_system(const char *path)
         if (bind_path_below(path, trees[i]) != NULL)
             return true;
     }
-    for (size_t i = 0; i < ARRAY_LEN(exact); i++) {
-        if (strcmp(path, exact[i]) == 0)
-            return true;
-    }
-    return false;
+    return TEXT_IS_IN(path, exact);
 }
 
 /* These paths may tie a service to a host, but a restore must not put them on another. */

@@ -3,6 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/text_match.h"
+
 enum { NAME_CHARS_MAX = 100 };
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -16,11 +18,7 @@ static bool is_reserved(const char *name)
         "transfer-encoding",   "upgrade",
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(name, names[i]) == 0)
-            return true;
-    }
-    return false;
+    return TEXT_IS_IN(name, names);
 }
 
 static char *trimmed(struct arena *a, const char *text, size_t length)

@@ -13,6 +13,7 @@
 #include "common/fd.h"
 #include "common/restic/access.h"
 #include "common/restic/snapshots.h"
+#include "common/text_match.h"
 
 /* restic gets these variables as its descriptors 3 to 6. */
 static const char *const files[] = { "SSH_PRIVATE_KEY", "SSH_KNOWN_HOSTS", "CA_CERTIFICATE",
@@ -87,15 +88,6 @@ static void prepare(const void *ctx)
         l->command->prepare(l->command->ctx);
 }
 
-static bool is_file(const char *variable)
-{
-    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        if (strcmp(files[i], variable) == 0)
-            return true;
-    }
-    return false;
-}
-
 static const char *const *make_environment(struct arena *a, const Skep__BackupAccess *access)
 {
     const char **own = arena_array(a, access->n_env + 1, sizeof(*own));
@@ -103,7 +95,7 @@ static const char *const *make_environment(struct arena *a, const Skep__BackupAc
 
     /* Go takes the first of two values, and an env file means the last. */
     for (size_t i = access->n_env; i-- > 0;) {
-        if (!is_file(access->env[i]->key))
+        if (!TEXT_IS_IN(access->env[i]->key, files))
             own[count++] = arena_printf(a, "%s=%s", access->env[i]->key, access->env[i]->value);
     }
     return restic_join_args(

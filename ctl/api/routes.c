@@ -4,6 +4,7 @@
 
 #include "common/model/engine_route.h"
 #include "common/model/ps_args.h"
+#include "common/text_match.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/api/engine/host_engine.h"
 #include "ctl/api/cache/response_cache.h"
@@ -147,8 +148,7 @@ static const struct route *find(struct api_request *r)
 
     if (!of_engine)
         found = find_in(r, routes, ARRAY_LEN(routes));
-    for (size_t i = 0; i < ARRAY_LEN(engine_parts); i++)
-        of_engine |= strcmp(first, engine_parts[i]) == 0;
+    of_engine |= TEXT_IS_IN(first, engine_parts);
     if (found == NULL && of_engine)
         found = find_in(r, engine_routes, ARRAY_LEN(engine_routes));
     return found != NULL || !of_engine ? found : &engine_other;

@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/text.h"
+#include "common/text_match.h"
 #include "ctl/cli/roles.h"
 #include "ctl/cli/target.h"
 #include "ctl/client/client.h"
@@ -523,11 +524,7 @@ static char *environment(const char *name)
     static const char *const names[] = { "SKEP_HOST", "SKEP_IDENTITY", "SKEP_TIMEOUT",
                                          "SKEP_LOG_LEVEL" };
 
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(names[i], name) == 0)
-            return getenv(name);
-    }
-    return NULL;
+    return TEXT_IS_IN(name, names) ? getenv(name) : NULL;
 }
 
 /* Lets SKEP_CREDENTIAL supply --identity and --host. An empty value is an error: a CI job whose

@@ -41,15 +41,12 @@ static bool has_used_host(const Skep__ServiceSpec *was)
 
 static bool share_volume(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
-    const Skep__ContainerSpec *x = a->task->container, *y = b->task->container;
+    const Skep__ContainerSpec *x = a->task->container;
 
     for (size_t i = 0; i < x->n_mounts; i++) {
-        for (size_t k = 0; k < y->n_mounts; k++) {
-            if (x->mounts[i]->type == SKEP__MOUNT__TYPE__VOLUME &&
-                x->mounts[i]->source[0] != '\0' &&
-                strcmp(x->mounts[i]->source, y->mounts[k]->source) == 0)
-                return true;
-        }
+        if (x->mounts[i]->type == SKEP__MOUNT__TYPE__VOLUME && x->mounts[i]->source[0] != '\0' &&
+            compose_mounts_volume(b, x->mounts[i]->source))
+            return true;
     }
     return false;
 }

@@ -5,6 +5,7 @@
 #include "common/model/tmpfs.h"
 #include "common/model/affinity.h"
 #include "common/text.h"
+#include "common/text_match.h"
 #include "ctl/parse/parse.h"
 #include "ctl/spec/spec.h"
 #include "ctl/composefile/extension.h"
@@ -144,9 +145,8 @@ static const char *tmpfs_field(struct service *s, const char *option)
         return ",readonly";
     if (strcmp(option, "exec") == 0)
         return ",tmpfs-opt=exec";
-    for (size_t i = 0; i < ARRAY_LEN(defaults); i++)
-        if (strcmp(defaults[i], option) == 0)
-            return "";
+    if (TEXT_IS_IN(option, defaults))
+        return "";
     (void)fprintf(s->stack->ctl->err, "%s: option %.40s has no effect\n", key_path(s, "tmpfs"),
                   option);
     return "";

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_match.h"
+
 /* ---- trees ---- */
 
 struct value *value_new(struct arena *a, enum value_kind kind)
@@ -28,11 +30,7 @@ bool value_is_null_word(const char *text)
 {
     static const char *const words[] = { "", "~", "null", "Null", "NULL" };
 
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (strcmp(words[i], text) == 0)
-            return true;
-    }
-    return false;
+    return TEXT_IS_IN(text, words);
 }
 
 const struct value *value_plain(struct arena *a, const char *text)

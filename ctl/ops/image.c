@@ -3,14 +3,13 @@
 #include <string.h>
 
 #include "common/image/digest.h"
+#include "common/json_member.h"
 #include "common/random.h"
 #include "common/text.h"
 
 static char *member(struct arena *a, const json_t *o, const char *key)
 {
-    const char *text = json_string_value(json_object_get(o, key));
-
-    return arena_strdup(a, text != NULL ? text : "");
+    return arena_strdup(a, json_member_text(o, key));
 }
 
 static struct cluster_image describe(struct context *c, const Skep__Image *record, const char *node)

@@ -5,6 +5,7 @@
 
 #include "common/model/image_policy.h"
 #include "common/mem.h"
+#include "common/text_match.h"
 
 /* As for docker, every value enables it unless it is empty or one of Go's spellings of false. */
 static bool is_enabled(void)
@@ -12,11 +13,7 @@ static bool is_enabled(void)
     static const char *const off[] = { "", "0", "f", "F", "false", "False", "FALSE" };
     const char *value = getenv("DOCKER_CONTENT_TRUST");
 
-    for (size_t i = 0; value != NULL && i < ARRAY_LEN(off); i++) {
-        if (strcmp(value, off[i]) == 0)
-            return false;
-    }
-    return value != NULL;
+    return value != NULL && !TEXT_IS_IN(value, off);
 }
 
 int content_trust_check(const char *image, struct err *e)

@@ -5,6 +5,7 @@
 
 #include "common/arena.h"
 #include "common/model/compose_rules.h"
+#include "managerd/access/core/access.h"
 #include "managerd/model/spec.h"
 
 enum { LABEL_BYTES = 64 };
@@ -35,16 +36,6 @@ struct service_row {
     uint64_t desired, running;
 };
 
-static const char *stack_of(const Skep__Service *service)
-{
-    const Skep__Annotations *a = service->spec->annotations;
-
-    for (size_t i = 0; i < a->n_labels; i++)
-        if (strcmp(a->labels[i]->key, STACK_LABEL) == 0)
-            return a->labels[i]->value;
-    return "";
-}
-
 static const char *update_of(const Skep__Service *service)
 {
     const Skep__UpdateStatus *u = service->update_status;
@@ -68,7 +59,7 @@ static void describe_service(const struct store *s, const Skep__Service *service
     CLEANUP_ARENA struct arena arena = { 0 };
 
     *row = (struct service_row){ .name = object_name(&service->base), .counted = true };
-    copy_label(stack_of(service), row->stack);
+    copy_label(access_stack_label(service->spec->annotations), row->stack);
     row->job = service_is_job(service->spec);
     if (service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         return;

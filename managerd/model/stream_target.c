@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/compose_rules.h"
 #include "common/model/reason.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
@@ -104,13 +105,9 @@ static int find_attached(const struct store *s, const char *ref, const Skep__Tas
 
 static bool has_container_name(const Skep__Service *service, const char *name)
 {
-    const Skep__Annotations *n = service->spec->annotations;
+    const char *own = compose_label(service->spec, LABEL_CONTAINER_NAME);
 
-    for (size_t i = 0; i < n->n_labels; i++) {
-        if (strcmp(n->labels[i]->key, LABEL_CONTAINER_NAME) == 0)
-            return strcmp(n->labels[i]->value, name) == 0;
-    }
-    return false;
+    return own != NULL && strcmp(own, name) == 0;
 }
 
 static int find_by_container_name(const struct store *s, const char *ref, const Skep__Task **ret,

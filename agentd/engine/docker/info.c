@@ -163,10 +163,8 @@ static void add_name(struct arena *a, Skep__Resources *r, const char *kind, cons
 
     if (n == NULL || n->n_names == INFO_NAMES_MAX)
         return;
-    for (size_t i = 0; i < n->n_names; i++) {
-        if (strcmp(n->names[i], name) == 0)
-            return;
-    }
+    if (text_list_has(n->names, n->n_names, name))
+        return;
     if (n->names == NULL)
         n->names = arena_array(a, INFO_NAMES_MAX, sizeof(n->names[0]));
     n->names[n->n_names++] = arena_strdup(a, name);

@@ -6,6 +6,7 @@
 #include "agentd/tasks/core/gate.h"
 #include "agentd/tasks/core/networks.h"
 #include "common/json_member.h"
+#include "common/text_match.h"
 
 enum { PORT_OPEN_FIRST = 32768, PORT_OPEN_COUNT = 28232 }; /* Docker's ephemeral port range */
 
@@ -15,10 +16,7 @@ static bool is_engines_own(const char *mode)
 {
     static const char *const own[] = { "", "default", "bridge", "host", "none", "nat" };
 
-    for (size_t i = 0; i < ARRAY_LEN(own); i++)
-        if (strcmp(mode, own[i]) == 0)
-            return true;
-    return strncmp(mode, "container:", strlen("container:")) == 0;
+    return TEXT_IS_IN(mode, own) || strncmp(mode, "container:", strlen("container:")) == 0;
 }
 
 static json_t *endpoints_of(const json_t *body)

@@ -8,6 +8,7 @@
 #include "agentd/networks/overlay/names.h"
 #include "common/json_member.h"
 #include "common/model/engine_text.h"
+#include "common/text_match.h"
 
 #define OUR_TABLES "skep"
 #define ENGINE_BRIDGE "docker0"
@@ -124,7 +125,7 @@ static enum verdict walk_rule(struct walk *w, const json_t *rule)
     const json_t *part;
     json_t *value;
     const char *name;
-    bool meant = false, known;
+    bool meant = false;
     enum verdict v;
     size_t i;
 
@@ -132,10 +133,7 @@ static enum verdict walk_rule(struct walk *w, const json_t *rule)
     {
         json_object_foreach((json_t *)part, name, value)
         {
-            known = false;
-            for (size_t k = 0; k < ARRAY_LEN(neutral); k++)
-                known |= strcmp(name, neutral[k]) == 0;
-            if (known)
+            if (TEXT_IS_IN(name, neutral))
                 continue;
             if (strcmp(name, "match") == 0) {
                 if (!matches(value, w->packet))

@@ -4,6 +4,7 @@
 
 #include "common/message.h"
 #include "common/rpc/exchange_local.h"
+#include "common/text_match.h"
 #include "ctl/api/engine/engine.h"
 #include "ctl/json/json.h"
 #include "proto/dispatcher.pb-c.h"
@@ -116,11 +117,8 @@ static bool passes(const Skep__Network *n, const char *filter)
                                           "dangling=false", "dangling=0" };
     const char *value = strchr(filter, '=') + 1;
 
-    for (size_t i = 0; i < ARRAY_LEN(always); i++) {
-        if (strcmp(filter, always[i]) == 0)
-            return true;
-    }
-    return (strncmp(filter, "name=", 5) == 0 &&
+    return TEXT_IS_IN(filter, always) ||
+           (strncmp(filter, "name=", 5) == 0 &&
             strstr(n->spec->annotations->name, value) != NULL) ||
            (strncmp(filter, "id=", 3) == 0 && strstr(n->id, value) != NULL);
 }

@@ -3,14 +3,13 @@
 #include <string.h>
 
 #include "common/base64.h"
+#include "common/model/compose_rules.h"
 #include "ctl/api/swarm/change.h"
 #include "ctl/ops/file_object.h"
 #include "ctl/json/json.h"
 #include "ctl/api/swarm/handlers.h"
 #include "ctl/model/kinds.h"
 #include "ctl/parse/parse.h"
-
-#define STACK_LABEL "com.docker.stack.namespace"
 
 Skep__Kind api_file_kind(const struct api_request *r)
 {

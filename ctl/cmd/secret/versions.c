@@ -6,6 +6,7 @@
 #include "common/model/legacy_text.h"
 #include "common/model/service.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret/secret.h"
 #include "ctl/ops/file_object.h"
@@ -46,11 +47,8 @@ static bool failed_before(const struct rotation *r, const Skep__FileVersionUser 
 {
     const Skep__FileRollout *rollout = r->target->version->rollout;
 
-    for (size_t i = 0; rollout != NULL && i < rollout->n_failing_ids; i++) {
-        if (strcmp(rollout->failing_ids[i], user->service_id) == 0)
-            return true;
-    }
-    return false;
+    return rollout != NULL &&
+           text_list_has(rollout->failing_ids, rollout->n_failing_ids, user->service_id);
 }
 
 /* Waits for the services that follow the target version, until one fails. Returns the exit

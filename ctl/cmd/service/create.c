@@ -5,6 +5,7 @@
 
 #include "common/model/level.h"
 #include "common/text.h"
+#include "common/text_match.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/spec/image.h"
 #include "ctl/client/objects.h"
@@ -144,11 +145,8 @@ static bool other_flags(struct ctl *c, const char *change)
     bool other = false;
 
     for (const struct flag *f = c->cmd->flags; f->name != NULL; f++) {
-        bool ok = !flags_given(c->flags, f->name) || strcmp(f->name, change) == 0;
-
-        for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
-            ok |= strcmp(harmless[i], f->name) == 0;
-        other |= !ok;
+        other |= flags_given(c->flags, f->name) && strcmp(f->name, change) != 0 &&
+                 !TEXT_IS_IN(f->name, harmless);
     }
     return other;
 }

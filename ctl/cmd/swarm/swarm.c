@@ -11,6 +11,7 @@
 #include "common/buf.h"
 #include "common/saved_file.h"
 #include "common/text.h"
+#include "common/text_match.h"
 #include "ctl/client/objects.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/rules_wait.h"
@@ -699,10 +700,8 @@ __attribute__((constructor)) static void list_update_flags(void)
     };
 
     for (size_t i = 0; update_flags[i].name != NULL; i++) {
-        bool is_dockers = false;
+        bool is_dockers = TEXT_IS_IN(update_flags[i].name, dockers);
 
-        for (size_t k = 0; k < ARRAY_LEN(dockers); k++)
-            is_dockers |= strcmp(dockers[k], update_flags[i].name) == 0;
         swarm_update_flags[i] = cluster_update_flags[i] = update_flags[i];
         swarm_update_flags[i].hidden = !is_dockers;
         cluster_update_flags[i].hidden = is_dockers;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/text_list.h"
 
 const Skep__User *access_user_find(const struct store *s, const char *name)
 {
@@ -69,11 +70,7 @@ bool access_has_stack(const struct access *who, const char *stack)
 {
     if (!access_is_deployer(who))
         return true;
-    for (size_t i = 0; stack[0] != '\0' && i < who->grants->n_stacks; i++) {
-        if (strcmp(who->grants->stacks[i], stack) == 0)
-            return true;
-    }
-    return false;
+    return stack[0] != '\0' && text_list_has(who->grants->stacks, who->grants->n_stacks, stack);
 }
 
 const char *access_stack_label(const Skep__Annotations *annotations)

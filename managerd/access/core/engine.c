@@ -9,6 +9,7 @@
 #include "common/model/ps_args.h"
 #include "common/model/task_name.h"
 #include "common/text_list.h"
+#include "common/text_match.h"
 #include "managerd/access/core/access.h"
 #include "managerd/access/core/images.h"
 #include "managerd/access/core/scope.h"
@@ -123,10 +124,8 @@ static bool is_build_option(const struct call *c, const char *key, const char *v
                                              "labels",    "nocache",    "platform",   "pull",
                                              "q",         "shmsize",    "target" };
 
-    for (size_t i = 0; i < ARRAY_LEN(any_value); i++) {
-        if (strcmp(key, any_value[i]) == 0)
-            return true;
-    }
+    if (TEXT_IS_IN(key, any_value))
+        return true;
     if (strcmp(key, "t") == 0)
         return is_build_tag(c, value);
     if (strcmp(key, "networkmode") == 0)

@@ -6,6 +6,7 @@
 #include "common/model/level.h"
 #include "common/model/route_options.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "common/tls/site.h"
 #include "managerd/https/core/quota.h"
 #include "managerd/model/dns_names.h"
@@ -156,11 +157,9 @@ static const char *old_agent_error(const struct listing *l, const Skep__Service 
 static const char *own_error(const struct listing *l, const Skep__ProxyHealth *proxy,
                              const char *service_id)
 {
-    for (size_t i = 0; i < proxy->n_unguarded; i++) {
-        if (strcmp(proxy->unguarded[i], service_id) == 0)
-            return arena_printf(l->arena, "has closed routes whose new rules it cannot load: %s",
-                                proxy->error);
-    }
+    if (text_list_has(proxy->unguarded, proxy->n_unguarded, service_id))
+        return arena_printf(l->arena, "has closed routes whose new rules it cannot load: %s",
+                            proxy->error);
     for (size_t i = 0; i < proxy->n_refused; i++) {
         if (strcmp(proxy->refused[i]->service_id, service_id) == 0)
             return arena_printf(l->arena, "reports: %s", proxy->refused[i]->error);

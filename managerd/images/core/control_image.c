@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/image_name.h"
+#include "common/text_list.h"
 #include "managerd/model/control.h"
 #include "managerd/model/image_use.h"
 #include "managerd/model/validation/image_ref.h"
@@ -95,10 +96,8 @@ int control_image_put(const struct control_env *env, const ProtobufCMessage *req
 static bool is_asked_for(const struct store *s, const Skep__ImagePruneRequest *req,
                          const Skep__Image *m)
 {
-    for (size_t i = 0; i < MIN(req->n_names, (size_t)IMAGES_MAX); i++) {
-        if (strcmp(req->names[i], m->name) == 0)
-            return true;
-    }
+    if (text_list_has(req->names, MIN(req->n_names, (size_t)IMAGES_MAX), m->name))
+        return true;
     return req->n_names == 0 && (req->all || m != image_current(s, m->name));
 }
 

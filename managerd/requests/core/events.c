@@ -292,11 +292,7 @@ static bool names_actor(const char *key)
 {
     static const char *const on_engines[] = { "container", "image", "volume", "plugin", "daemon" };
 
-    for (size_t i = 0; i < ARRAY_LEN(on_engines); i++) {
-        if (strcmp(key, on_engines[i]) == 0)
-            return true;
-    }
-    return kind_has(kind_find(key), KIND_EVENTS);
+    return TEXT_IS_IN(key, on_engines) || kind_has(kind_find(key), KIND_EVENTS);
 }
 
 static bool one_matches(const Skep__Event *event, const Skep__KeyValue *filter)

@@ -1,6 +1,7 @@
 /* Finds the restores and recoveries that are under way, or have left their work undone. */
 #include <string.h>
 
+#include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/restores.h"
 
@@ -13,10 +14,8 @@ static bool is_restore(const Skep__BackupRun *run)
 static bool names_service(const Skep__BackupRun *run, const char *service_id)
 {
     for (size_t i = 0; i < run->n_steps; i++) {
-        for (size_t k = 0; k < run->steps[i]->n_service_ids; k++) {
-            if (strcmp(run->steps[i]->service_ids[k], service_id) == 0)
-                return true;
-        }
+        if (text_list_has(run->steps[i]->service_ids, run->steps[i]->n_service_ids, service_id))
+            return true;
     }
     return false;
 }

@@ -7,6 +7,7 @@
 #include "common/message.h"
 #include "common/model/node.h"
 #include "common/model/share.h"
+#include "common/text_list.h"
 #include "common/utf8.h"
 #include "managerd/streams/core/logs/line.h"
 
@@ -558,10 +559,8 @@ int log_broker_invite(struct log_broker *b, const char *node_id, const char *add
     HASH_FIND_STR(b->listeners, node_id, l);
     if (l == NULL)
         return err_set(e, ERR_NOT_FOUND, "its agent has no session with the leader");
-    for (size_t i = 0; i < l->invite_count; i++) {
-        if (strcmp(l->invites[i], address) == 0)
-            return 0;
-    }
+    if (text_list_has(l->invites, l->invite_count, address))
+        return 0;
     if (l->invite_count == LOGS_INVITES_MAX || strlen(address) >= LOGS_ADDRESS_BYTES_MAX)
         return err_set(e, ERR_BUSY, "its agent has too many invitations already");
     l->invites[l->invite_count++] = xstrdup(address);

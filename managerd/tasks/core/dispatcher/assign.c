@@ -108,18 +108,6 @@ void assign_forget(struct session *s)
     s->files_stale = false;
 }
 
-void assign_append(struct assignments *an, void ***array, size_t *count, void *item)
-{
-    if ((*count & (*count - 1)) == 0) { /* full, at 0 and at powers of two */
-        void **grown = arena_array(an->arena, MAX(2 * *count, (size_t)1), sizeof(void *));
-
-        if (*count > 0)
-            memcpy(grown, *array, *count * sizeof(void *));
-        *array = grown;
-    }
-    (*array)[(*count)++] = item;
-}
-
 /* A service without a log driver of its own gets the cluster's default, at the latest moment: now.
  */
 static Skep__ServiceSpec *with_log_driver(const struct assignments *an,
@@ -304,15 +292,15 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
     }
     an->login_before = login;
     an->before = revision;
-    assign_append(an, (void ***)&an->out->tasks, &an->out->n_tasks, as);
+    LIST_ADD(an->arena, an->out->n_tasks, an->out->tasks, as);
     an->bytes += skep__task_assignment__get_packed_size(as);
     return true;
 }
 
 static void answer_removed(struct assignments *an, const char *id)
 {
-    assign_append(an, (void ***)&an->out->removed_tasks, &an->out->n_removed_tasks,
-                  arena_strdup(an->arena, id));
+    LIST_ADD(an->arena, an->out->n_removed_tasks, an->out->removed_tasks,
+             arena_strdup(an->arena, id));
     an->bytes += ID_CHARS + 2;
 }
 

@@ -37,7 +37,7 @@ static void answer_secret(struct session *s, struct assignments *an, const char 
 
     if (secret == NULL || known_has(s->secrets, id))
         return;
-    assign_append(an, (void ***)&an->out->secrets, &an->out->n_secrets, (void *)secret);
+    LIST_ADD(an->arena, an->out->n_secrets, an->out->secrets, (void *)secret);
     an->bytes += protobuf_c_message_get_packed_size(secret);
     known_add(&s->secrets, id);
 }
@@ -48,7 +48,7 @@ static void answer_config(struct session *s, struct assignments *an, const char 
 
     if (config == NULL || known_has(s->configs, id))
         return;
-    assign_append(an, (void ***)&an->out->configs, &an->out->n_configs, (void *)config);
+    LIST_ADD(an->arena, an->out->n_configs, an->out->configs, (void *)config);
     an->bytes += protobuf_c_message_get_packed_size(config);
     known_add(&s->configs, id);
 }
@@ -97,7 +97,7 @@ static void take_back(struct assignments *an, struct known_id **had, struct know
     {
         if (known_has(needed, k->id))
             continue;
-        assign_append(an, (void ***)array, count, arena_strdup(an->arena, k->id));
+        LIST_ADD(an->arena, *count, *array, arena_strdup(an->arena, k->id));
         (void)known_remove(had, k->id); /* is there */
     }
 }

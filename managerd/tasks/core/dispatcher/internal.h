@@ -261,8 +261,6 @@ struct assignments {
     const Skep__Revision *before; /* revision of the last task added */
     const char *login_before;     /* the cluster's registry login that it got */
 };
-/* Adds to one of out's repeated fields. */
-void assign_append(struct assignments *an, void ***array, size_t *count, void *item);
 
 /* files.c */
 /* A task changed: it may have been the last that needed a secret or config. */

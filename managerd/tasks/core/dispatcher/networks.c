@@ -210,20 +210,9 @@ struct answer {
     struct index *index;
     struct arena *arena;
     uint64_t stamp;
-    size_t bytes, record_max, removed_max;
+    size_t bytes;
     Skep__NetworksResponse *out;
 };
-
-static void *room(const struct answer *an, void *array, size_t count, size_t *max)
-{
-    if (count < *max)
-        return array;
-    *max = *max == 0 ? 16 : *max * 2;
-    void *grown = arena_array(an->arena, *max, sizeof(void *));
-    if (count > 0)
-        memcpy(grown, array, count * sizeof(void *));
-    return grown;
-}
 
 static void add_removed(struct answer *an, struct record *r)
 {
@@ -232,8 +221,7 @@ static void add_removed(struct answer *an, struct record *r)
 
     ref->kind = r->kind;
     ref->id = arena_strdup(an->arena, r->id);
-    out->removed = room(an, out->removed, out->n_removed, &an->removed_max);
-    out->removed[out->n_removed++] = ref;
+    LIST_ADD(an->arena, out->n_removed, out->removed, ref);
     an->bytes += ID_CHARS + 8;
 }
 
@@ -252,8 +240,7 @@ static void add_record(struct answer *an, struct record *r)
         return;
     }
     Skep__NetworkRecord *record = record_build(an->index, r, an->stamp, an->arena);
-    out->records = room(an, out->records, out->n_records, &an->record_max);
-    out->records[out->n_records++] = record;
+    LIST_ADD(an->arena, out->n_records, out->records, record);
     an->bytes += skep__network_record__get_packed_size(record) + 8;
 }
 

@@ -416,11 +416,5 @@ void groups_clear(struct scheduler *s)
 
 bool service_is_in_stack(const Skep__Service *service)
 {
-    const Skep__Annotations *named = service->spec->annotations;
-
-    for (size_t i = 0; i < named->n_labels; i++) {
-        if (strcmp(named->labels[i]->key, "com.docker.stack.namespace") == 0)
-            return true;
-    }
-    return false;
+    return compose_label(service->spec, STACK_LABEL) != NULL;
 }

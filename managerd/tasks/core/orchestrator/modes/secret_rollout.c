@@ -7,6 +7,7 @@
 
 #include "common/message.h"
 #include "common/model/reason.h"
+#include "common/text_list.h"
 #include "managerd/model/route_claims.h"
 #include "managerd/model/secret_rollout.h"
 #include "managerd/store/secret_versions.h"
@@ -54,11 +55,7 @@ static bool blocks_rollout(const struct watch *w, const Skep__Service *job)
 
 static bool failed_before(const struct watch *w, const Skep__Service *s)
 {
-    for (size_t i = 0; i < w->rollout.n_failing_ids; i++) {
-        if (strcmp(w->rollout.failing_ids[i], s->id) == 0)
-            return true;
-    }
-    return false;
+    return text_list_has(w->rollout.failing_ids, w->rollout.n_failing_ids, s->id);
 }
 
 /* An operator who rolls back canaries has judged the version, as a failed update would have. */
