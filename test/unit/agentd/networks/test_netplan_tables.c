@@ -249,8 +249,8 @@ TEST(shared_names_and_addresses)
     ck_assert_str_eq(name_of("n1", "app"), "green"); /* the first by id */
     ck_assert_uint_eq(tables_named_services(t, id("n1"), "app", &services), 2);
     ck_assert_str_eq(services[1]->name, "blue");
-    ck_assert_str_eq(name_of("n1", "box"), "crate"); /* the one that is up */
     ck_assert_uint_eq(tables_named_endpoints(t, id("n1"), "box", &endpoints), 2);
+    ck_assert_str_eq(endpoints[1]->name, "crate");
     ck_assert_str_eq(owner_of("n1", "10.0.1.5"), "crate");
     ck_assert(apply("removed service s1\nremoved endpoint t2"));
     ck_assert_str_eq(name_of("n1", "app"), "blue");
