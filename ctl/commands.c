@@ -81,7 +81,7 @@ static const struct cmd_group groups[] = {
     { "task", "Manage Swarm tasks" },
     { "token", "Manage limited join tokens" },
     { "user", "Manage users and their credentials" },
-    { "volume", "Manage the local volumes of all nodes" },
+    { "volume", "Manage the volumes of all nodes, their standby copies and mirrors" },
 };
 
 static const struct flag global_flags[] = {

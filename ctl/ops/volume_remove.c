@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "ctl/client/engine.h"
+#include "ctl/ops/lost_writes.h"
 
 enum {
     REMOVE_MS = 10 * 60 * 1000,
@@ -33,6 +34,8 @@ static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)
     };
     const struct timespec pause = { .tv_nsec = IN_USE_PAUSE_MS * 1000000L };
     bool was_used = v->n_claims > 0 || v->stack[0] != '\0';
+
+    lost_writes_of_volume(c, v, "Its removal deletes all its writes for good");
     int rc = engine_json(c->client, &r, NULL, e);
 
     for (int i = 0; i < IN_USE_TRIES && was_used && rc < 0 && e->reason == REASON(IN_USE); i++) {

@@ -11,7 +11,7 @@
 #include "ctl/ops/promote.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/service.h"
-#include "ctl/ops/volume_failover.h"
+#include "ctl/ops/lost_writes.h"
 #include "ctl/ops/volume_view.h"
 
 enum { ATTEMPTS_MAX = 5, MESSAGE_WIDTH = 600 };

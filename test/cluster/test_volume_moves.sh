@@ -50,7 +50,7 @@ lab docker "$second" run --rm -v ledger:/data busybox touch /data/other
 refuses "a node with other data of that name" "another volume named ledger|other data" ctl volume move "ledger@$first" "$second"
 check "that data is still there" lab docker "$second" run --rm -v ledger:/data busybox test -e /data/other
 eventually 30 "the managers know it" is_listed "$second"
-check "remove it" ctl volume rm "ledger@$second"
+says "its removal states the loss" "deletes all its writes for good" ctl volume rm "ledger@$second"
 eventually 30 "the task runs on the source" only_on ledger "$first" 1
 
 check "an image that only the source has" new_image "$first" private:1

@@ -11,6 +11,7 @@
 #include "ctl/cmd/node/drain.h"
 #include "ctl/cmd/node/return.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/lost_writes.h"
 #include "ctl/ops/mirror_notes.h"
 #include "ctl/ops/node.h"
 #include "ctl/ops/task.h"
@@ -385,6 +386,7 @@ static int node_demote(struct ctl *c)
 
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
+    lost_writes_of_node(ctl_context(c), ref, flags_bool(c->flags, "force"));
     int rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
 
     /* `node demote` returns before Raft has removed the member. */
@@ -468,7 +470,7 @@ const struct cmd command_node_demote = {
 const struct cmd command_node_rm = {
     .name = "node rm", .alias = "node remove", .run = node_rm,
     ARGS(1, CMD_ARGS_ANY, "NODE [NODE...]"), .complete = "node",
-    .summary = "Remove one or more nodes from the swarm",
+    .summary = "Remove one or more nodes from the swarm, and give up the writes to volumes and mirrors that only they have",
     OPTIONS(BOOL("force", 'f', "Force remove a node from the swarm")),
 };
 /* clang-format on */

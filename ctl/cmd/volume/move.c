@@ -5,7 +5,7 @@
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/arrival.h"
-#include "ctl/ops/volume_failover.h"
+#include "ctl/ops/lost_writes.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"
 #include "proto/volume_moves.pb-c.h"
@@ -38,13 +38,16 @@ static bool is_failover(const Skep__VolumeOperation *op)
     return op->type == SKEP__VOLUME_OPERATION__TYPE__FAILOVER;
 }
 
-static const char *phase_text(const Skep__VolumeOperation *op)
+static const char *phase_text(const Skep__Volume *v)
 {
+    const Skep__VolumeOperation *op = v->operation;
+
     if (op->phase == PHASE(COPYING))
         return "copying";
     if (op->phase == PHASE(STOPPING))
-        return is_failover(op) ? "waiting until the lost node has stopped its tasks"
-                               : "stopping tasks";
+        return is_failover(op) && !op->forced && !v->missing
+                   ? "waiting until the lost node has stopped its tasks"
+                   : "stopping tasks";
     return op->phase == PHASE(SYNCING) ? "copying and verifying the last changes" : "switching";
 }
 
@@ -65,7 +68,7 @@ static void show(struct follower *f, const Skep__VolumeProgressResponse *p)
         (void)snprintf(l.text, sizeof(l.text), "copying, %u%% of %s", l.step * 100 / BAR_STEPS,
                        text_format_bytes(total, (int64_t)p->bytes_total));
     } else {
-        (void)snprintf(l.text, sizeof(l.text), "%s", phase_text(op));
+        (void)snprintf(l.text, sizeof(l.text), "%s", phase_text(p->volume));
     }
     screen_set(&f->screen, &l);
     if (p->retry_error[0] != '\0')
@@ -155,21 +158,6 @@ static int follow(struct follower *f, struct err *e)
     return rc < 0 ? rc : watch_run(ctl_context(f->c), &tasks, e);
 }
 
-static void announce(struct ctl *c, const Skep__VolumeMoveResponse *started)
-{
-    const Skep__VolumeOperation *op = started->volume->operation;
-    char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
-
-    for (size_t i = 0; i < started->n_together; i++)
-        (void)fprintf(c->err, "Volume %s moves too, because the same tasks use it.\n",
-                      started->together[i]);
-    if (is_failover(op))
-        (void)fprintf(c->err,
-                      "The standby copy on %s was taken %s (%.19sZ). Later writes are not in it.\n",
-                      host_of(op->target), text_format_ago(age, c->now_ns - op->taken_at),
-                      text_format_time(time, op->taken_at));
-}
-
 static int conclude(const struct follower *f, bool cancelled)
 {
     const Skep__VolumeOperation *op = f->operation;
@@ -205,21 +193,22 @@ static int conclude_at_once(const struct follower *f, const Skep__VolumeMoveResp
     return 0;
 }
 
-static int run(struct ctl *c, const ProtobufCMessage *answer, bool cancel)
+static int run(struct ctl *c, const Skep__VolumeMoveResponse *answer, bool cancel)
 {
     struct follower f = { .c = c,
                           .error = "",
                           .screen = screen_of(c, flags_bool(c->flags, "quiet")) };
     struct err e = { 0 };
 
-    f.volume = ((const Skep__VolumeMoveResponse *)answer)->volume;
+    f.volume = answer->volume;
     if (f.volume == NULL)
         return ctl_fail(c, "the manager's answer has no volume");
     f.operation = f.volume->operation;
     if (f.operation == NULL || f.operation->type == SKEP__VOLUME_OPERATION__TYPE__REFRESH)
-        return conclude_at_once(&f, (const Skep__VolumeMoveResponse *)answer);
-    if (!cancel)
-        announce(c, (const Skep__VolumeMoveResponse *)answer);
+        return conclude_at_once(&f, answer);
+    for (size_t i = 0; !cancel && i < answer->n_together; i++)
+        (void)fprintf(c->err, "Volume %s moves too, because the same tasks use it.\n",
+                      answer->together[i]);
     if (flags_bool(c->flags, "detach"))
         return 0;
     int rc = follow(&f, &e);
@@ -250,20 +239,21 @@ static int volume_move(struct ctl *c)
         return CMD_EXIT_FAILED;
     int rc = context_send(ctl_context(c), METHOD(VOLUME_MOVE), &body.base, &answer, &e);
 
-    return rc < 0 ? ctl_error(c, rc, &e) : run(c, answer, body.cancel);
+    return rc < 0 ? ctl_error(c, rc, &e) : run(c, (Skep__VolumeMoveResponse *)answer, body.cancel);
 }
 
 static int volume_failover(struct ctl *c)
 {
+    const char *ref = flags_arg(c->flags, 0), *from = flags_string(c->flags, "from");
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = volume_send_failover(ctl_context(c), flags_arg(c->flags, 0),
-                                  flags_string(c->flags, "from"), &answer, &e);
+    lost_writes_of_failover(ctl_context(c), ref, from);
+    int rc = volume_send_failover(ctl_context(c), ref, from, &answer, &e);
 
-    return rc < 0 ? ctl_error(c, rc, &e) : run(c, answer, false);
+    return rc < 0 ? ctl_error(c, rc, &e) : run(c, (Skep__VolumeMoveResponse *)answer, false);
 }
 
 /* clang-format off */
@@ -272,11 +262,13 @@ static int volume_failover(struct ctl *c)
 
 const struct cmd command_volume_failover = {
     .name = "volume failover", .run = volume_failover, ARGS(1, 1, "VOLUME"), .complete = "volume",
-    .summary = "Start a lost volume's tasks on its standby copy",
-    .details = "The volume's node must be down. Writes after the time of the copy are lost to the tasks. When that "
-               "node is back, it keeps its data aside until `ctl volume prune`.",
+    .summary = "Go on with a standby copy or a mirror's other side, and lose the writes that it lacks",
+    .details = "The command first says how old the copy is. Without --from, the volume's node must be down or have lost it. "
+               "After a failover to a standby copy, that node keeps its data aside until `ctl volume prune`. A mirror keeps "
+               "nothing aside: with a stale side, all its volumes lose the later writes for good. Switch its other host off first.",
     OPTIONS(FLAG_MOVE_DETACH,
-            STR("from", 0, "copy", NULL, "Use the copy with this ID, or on this node, even if the volume's node is up", "@node"),
+            STR("from", 0, "copy", NULL, "Use the copy with this ID, or on this node, even if the volume's node is up. With a "
+                "mirror's stale side, all its volumes lose the later writes for good", "@node"),
             FLAG_MOVE_QUIET),
 };
 

@@ -9,6 +9,7 @@
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/lost_writes.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/volume_remove.h"
 #include "ctl/ops/volume_view.h"
@@ -161,6 +162,22 @@ static int apply_filters(struct ctl *c, const Skep__Volume *v, bool *ret_passes,
     return 0;
 }
 
+/* Lists the volumes that the filters choose. */
+static int list_chosen(struct ctl *c, struct objects *ret, struct err *e)
+{
+    struct objects all = { 0 };
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &all, e);
+    bool passes;
+
+    *ret = (struct objects){ 0 };
+    for (size_t i = 0; rc == 0 && i < all.count; i++) {
+        if (volume_is_whole(all.items[i]) &&
+            apply_filters(c, all.items[i]->volume, &passes, e) == 0 && passes)
+            LIST_ADD(&c->arena, ret->count, ret->items, all.items[i]);
+    }
+    return rc;
+}
+
 static int compare_volumes(const void *a, const void *b)
 {
     const Skep__Volume *x = *(const Skep__Volume *const *)a, *y = *(const Skep__Volume *const *)b;
@@ -200,16 +217,14 @@ int volume_ls_of(struct ctl *c, const struct objects *services)
     if (rc == 0)
         rc = fetch_view(c, &view, &e);
     if (rc == 0)
-        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &list, &e);
+        rc = list_chosen(c, &list, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     const Skep__Volume **volumes = arena_array(&c->arena, list.count + 1, sizeof(Skep__Volume *));
     json_t *rows = json_array();
 
     for (size_t i = 0; i < list.count; i++) {
-        if (volume_is_whole(list.items[i]) &&
-            apply_filters(c, list.items[i]->volume, &passes, &e) == 0 && passes &&
-            (services == NULL || is_claimed_by(list.items[i]->volume, services)))
+        if (services == NULL || is_claimed_by(list.items[i]->volume, services))
             volumes[count++] = list.items[i]->volume;
     }
     qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
@@ -261,6 +276,7 @@ static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
         rc = fetch_volume(c, ref, &v, e);
     if (rc < 0)
         return rc;
+    lost_writes_of_volume(ctl_context(c), v, "New tasks may start without any of its writes");
     body.ref = v->id;
     rc = context_send(ctl_context(c), METHOD(VOLUME_RELEASE), &body.base, NULL, e);
     if (rc == 0)
@@ -349,6 +365,18 @@ static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
     return rc;
 }
 
+static void tell_of_pruning(struct ctl *c, const Skep__Volume *v)
+{
+    const char *loss = arena_printf(
+        &c->arena, "If it is pruned, the writes to %s that only it has are lost for good",
+        v->spec->annotations->name);
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (is_left_behind(v->copies[i]))
+            lost_writes_of_copy(ctl_context(c), v->copies[i], loss);
+    }
+}
+
 static int volume_prune(struct ctl *c)
 {
     bool anonymous = flags_bool(c->flags, "anonymous");
@@ -360,6 +388,11 @@ static int volume_prune(struct ctl *c)
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
+    /* A failure to read counts only if the user goes on. */
+    if (ctl_client(c) != NULL && (rc = check_level(c, &e)) == 0)
+        rc = list_chosen(c, &list, &e);
+    for (size_t i = 0; i < list.count; i++)
+        tell_of_pruning(c, list.items[i]->volume);
     if (!flags_bool(c->flags, "force") &&
         !user_confirms(
             c, arena_printf(&c->arena,
@@ -367,17 +400,9 @@ static int volume_prune(struct ctl *c)
                             "volumes have left behind%s.\nAre you sure you want to continue?",
                             anonymous ? ", and all anonymous volumes that no service uses" : "")))
         return 0;
-    if (ctl_client(c) == NULL)
-        return CMD_EXIT_FAILED;
-    rc = check_level(c, &e);
-    if (rc == 0)
-        rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &list, &e);
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
+    if (c->client == NULL || rc < 0)
+        return rc < 0 ? ctl_error(c, rc, &e) : CMD_EXIT_FAILED;
     for (size_t i = 0; i < list.count; i++) {
-        if (!volume_is_whole(list.items[i]) ||
-            apply_filters(c, list.items[i]->volume, &passes, &e) < 0 || !passes)
-            continue;
         rc = prune_copies(c, list.items[i]->volume, &deleted, &e);
         if (rc == 0 && anonymous && list.items[i]->volume->anonymous)
             rc = prune_anonymous(c, list.items[i]->volume, &e);
@@ -407,8 +432,8 @@ const struct cmd command_volume_inspect = {
 
 const struct cmd command_volume_prune = {
     .name = "volume prune", .run = volume_prune,
-    .summary = "Remove the old data that moves and failovers have left behind",
-    .details = "Volumes and standby copies stay. A node that is down deletes its data when it is back.",
+    .summary = "Delete the data that moves, failovers and restores have set aside, and its writes, for good",
+    .details = "Volumes, standby copies and the sides of mirrors stay. A node that is down deletes its data when it is back.",
     OPTIONS(BOOL("anonymous", 0, "Also delete the anonymous volumes that Compose projects no longer use"),
             LIST("filter", 0, "filter", "Choose volumes by name, node or service (e.g. \"name=data\")", NULL),
             BOOL("force", 'f', "Do not prompt for confirmation")),
@@ -424,7 +449,7 @@ const struct cmd command_volume_release = {
 const struct cmd command_volume_rm = {
     .name = "volume rm", .alias = "volume remove", .run = volume_rm,
     ARGS(1, CMD_ARGS_ANY, "VOLUME [VOLUME...]"), .complete = "volume",
-    .summary = "Remove one or more volumes with their data",
+    .summary = "Remove one or more volumes with their data for good, also from standby copies and mirrors",
     .details = "A volume that a service or a container uses cannot be removed. If the service was scaled down, so "
                "that no replica is left for the volume, --force removes it.",
     OPTIONS(BOOL("force", 'f', "Remove the volume of a service that was scaled down; forget one whose node cannot be "

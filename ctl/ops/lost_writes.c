@@ -1,0 +1,158 @@
+#include "ctl/ops/lost_writes.h"
+
+#include <string.h>
+
+#include "common/model/level.h"
+#include "common/model/node.h"
+#include "common/text.h"
+#include "ctl/ops/mirror_view.h"
+#include "ctl/ops/redact.h"
+#include "ctl/ops/service.h"
+#include "ctl/ops/volume_view.h"
+#include "proto/volume_moves.pb-c.h"
+
+#define ROLE(NAME) SKEP__VOLUME_COPY__ROLE__##NAME
+
+enum { TEXT_WIDTH = 1000 };
+
+/* Prints a fact with its time, unless that is 0, and the loss that follows from it. */
+static void tell(struct context *c, const char *fact, int64_t at, const char *loss)
+{
+    char age[TEXT_SHORT_MAX], time[TEXT_TIME_MAX];
+
+    if (at > 0)
+        fact = arena_printf(c->arena, "%s %s (%.19sZ)", fact, text_format_ago(age, c->now_ns - at),
+                            text_format_time(time, at));
+    (void)fprintf(c->warnings, "%s. %s.\n", redact_printable(c->arena, fact, TEXT_WIDTH),
+                  redact_printable(c->arena, loss, TEXT_WIDTH));
+}
+
+void lost_writes_of_volume(struct context *c, const Skep__Volume *v, const char *loss)
+{
+    const char *backup = v->backed_up_at > 0 ? "was last backed up" : "has no known backup";
+
+    tell(c,
+         arena_printf(c->arena, "Volume %s on %s %s", v->spec->annotations->name,
+                      v->holder->hostname, backup),
+         v->backed_up_at, loss);
+}
+
+/* The time of a superseded copy may only tell when it was found, or when its host fell silent. */
+void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const char *loss)
+{
+    const char *role = copy->role == ROLE(STANDBY) ? "standby" : "former";
+    const char *event = copy->role == ROLE(SUPERSEDED) ? "last seen in use, or found," : "taken";
+
+    tell(c, arena_printf(c->arena, "The %s copy on %s was %s", role, copy->host->hostname, event),
+         copy->taken_at, loss);
+}
+
+/* A side's time is that of the leader's decision, and it may have caught up in part since. */
+static void tell_of_side(struct context *c, const Skep__Mirror *m, const Skep__MirrorSide *side)
+{
+    const bool current = mirror_side_is_current(side);
+    const char *fact = arena_printf(
+        c->arena, "The copy of mirror %s on %s may lack the writes since %s",
+        m->spec->annotations->name, side->hostname, current ? "the managers' backup" : "roughly");
+
+    if (!current || MIRROR_IS(m, IN_DOUBT))
+        tell(c, fact, current ? 0 : side->since,
+             "A failover to it loses them for good, in all volumes of the mirror");
+}
+
+/* The leader chooses among the copies, so all that it could take are named. */
+static void tell_of_copies(struct context *c, const Skep__Volume *v, const char *from)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *copy = v->copies[i];
+
+        if (!volume_copy_exists(copy) || copy->role == ROLE(INCOMING))
+            continue;
+        if (from[0] == '\0'
+                ? copy->role != ROLE(SUPERSEDED)
+                : strcmp(copy->host->hostname, from) == 0 || strstr(copy->id, from) == copy->id)
+            lost_writes_of_copy(c, copy, "Later writes are not in it");
+    }
+}
+
+void lost_writes_of_failover(struct context *c, const char *ref, const char *from)
+{
+    struct objects mirrors = { 0 };
+    Skep__Object *o = NULL;
+    Skep__Node *holder = NULL;
+    struct err e = { 0 };
+
+    if (mirror_view_list(c, &mirrors, &e) < 0)
+        return;
+    const Skep__Volume *v =
+        object_get(c, SKEP__KIND__KIND_VOLUME, ref, &o, &e) == 0 && volume_is_whole(o) ? o->volume
+                                                                                       : NULL;
+    const Skep__Mirror *m = v != NULL ? mirror_view_get(&mirrors, v->mirror_id) : NULL;
+
+    /* Restored managers take a mirror's name, even if a volume has it too. */
+    for (size_t i = 0; i < mirrors.count; i++) {
+        const Skep__Mirror *named = mirrors.items[i]->mirror;
+
+        if (strcasecmp(named->spec->annotations->name, ref) == 0 &&
+            (v == NULL || MIRROR_IS(named, IN_DOUBT)))
+            m = named;
+    }
+    for (size_t i = 0; m != NULL && i < m->n_sides; i++) {
+        const Skep__MirrorSide *side = m->sides[i];
+
+        if ((strcmp(side->hostname, from) == 0 || strcmp(side->node_id, from) == 0) &&
+            (side != mirror_active_side(m) || MIRROR_IS(m, IN_DOUBT))) {
+            tell_of_side(c, m, side);
+            return;
+        }
+    }
+    /* Without `from`, the leader takes no side that lacks writes, but a copy if the mirror is lost.
+     */
+    if (v != NULL && (m == NULL || from[0] != '\0' || volume_is_missing(v) ||
+                      node_get(c, v->holder->node_id, &holder, &e) < 0))
+        tell_of_copies(c, v, from);
+}
+
+void lost_writes_of_node(struct context *c, const char *ref, bool force)
+{
+    struct volume_view view = { 0 };
+    struct objects volumes = { 0 };
+    Skep__Node *node = NULL;
+    struct err e = { 0 };
+
+    if (node_get(c, ref, &node, &e) < 0 || !(force || node_is_down(node)) ||
+        object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &volumes, &e) < 0 ||
+        object_list(c, SKEP__KIND__KIND_NODE, NULL, &view.nodes, &e) < 0 ||
+        mirror_view_list(c, &view.mirrors, &e) < 0)
+        return;
+    const struct data_loss loss = { .node_ids = &node->id, .node_count = 1 };
+
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (!volume_is_whole(volumes.items[i]) || volumes.items[i]->volume->n_claims == 0)
+            continue;
+        const struct data_facts d = volume_view_facts(&view, volumes.items[i]->volume, NULL);
+        const struct data_facts disk =
+            d.mirror != NULL ? volume_view_facts(&view, NULL, d.mirror) : d;
+        const enum data_fate fate = data_fate_of(&disk, &loss);
+
+        if (fate == IF_LOST_FOLLOWS || (fate == IF_LOST_STAYS && !data_loses_last_copy(&d, &loss)))
+            continue;
+        lost_writes_of_volume(
+            c, d.volume, "Writes that only the removed host has are lost, unless it joins again");
+        if (d.mirror == NULL)
+            tell_of_copies(c, d.volume, "");
+        else if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
+            tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
+    }
+}
+
+int volume_send_failover(struct context *c, const char *ref, const char *from,
+                         ProtobufCMessage **ret, struct err *e)
+{
+    Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    int rc = from[0] != '\0' ? cluster_need_level(c, LEVEL_5, "--from", e) : 0;
+
+    body.ref = arena_strdup(c->arena, ref);
+    body.from = arena_strdup(c->arena, from);
+    return rc < 0 ? rc : context_send(c, METHOD(VOLUME_FAILOVER), &body.base, ret, e);
+}

@@ -1,0 +1,97 @@
+/* Checks that commands say which writes they give up. The manager refuses most of these requests,
+ * so a statement that came after its request would be missing. */
+#include <string.h>
+
+#include "common/message.h"
+#include "test/lib/ctl_fake.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define AT "1767366125000000000"
+#define AGO " 2 minutes ago (2026-01-02T15:02:05Z). "
+#define COPY(kind)                                                                                 \
+    "volume.copies[0].id=c0ffee volume.copies[0].host.hostname=w2 "                                \
+    "volume.copies[0].host.node_id=w2 "                                                            \
+    "volume.copies[0].taken_at=" AT " volume.copies[0].role=" kind
+#define SIDE(n, name)                                                                              \
+    " mirror.sides[" #n "].node_id=" name " mirror.sides[" #n "].hostname=" name                   \
+    " mirror.sides[" #n "].state=CURRENT mirror.sides[" #n "].whole=true"
+#define MIRRORED "volume.mirror_id=m " COPY("MOVED_AWAY")
+#define STALE "mirror.sides[1].state=STALE mirror.sides[1].since=" AT
+#define FOR_GOOD "since roughly" AGO "A failover to it loses them for good, in all volumes"
+
+static const struct {
+    const char *volume, *mirror, *args[6];
+    const char *said; /* NULL: no write is lost */
+} cases[] = {
+    { COPY("STANDBY"), "", { "volume", "failover", "data" }, "standby copy on w2 was taken" AGO },
+    { COPY("SUPERSEDED"), "", { "volume", "failover", "data", "--from=c0ff" }, "or found," AGO },
+    { MIRRORED, STALE, { "volume", "failover", "-qd", "data", "--from=w2" }, FOR_GOOD },
+    { MIRRORED, "", { "volume", "failover", "data", "--from=w2" }, NULL },
+    { MIRRORED, "", { "volume", "failover", "data" }, NULL },
+    { "", "mirror.in_doubt=true", { "volume", "failover", "db", "--from=w1" }, "managers' backup" },
+    { COPY("SUPERSEDED"),
+      "",
+      { "volume", "prune", "-f" },
+      AGO "If it is pruned, the writes to data" },
+    { COPY("STANDBY"), "", { "volume", "prune", "-f" }, NULL },
+    { "volume.backed_up_at=" AT, "", { "volume", "release", "data" }, "last backed up" AGO },
+    { "", "", { "node", "rm", "-f", "w1" }, "Volume data on w1 has no known backup" },
+    { "", "", { "node", "rm", "w1" }, NULL },
+    { COPY("STANDBY"), "", { "node", "rm", "-f", "w1" }, "was taken" AGO },
+    { COPY("STANDBY"), "", { "node", "rm", "-f", "w2" }, NULL },
+    { MIRRORED, STALE, { "node", "rm", "-f", "w1" }, FOR_GOOD },
+    { MIRRORED, "", { "node", "rm", "-f", "w1" }, NULL },
+};
+
+static void add(struct fake *k, const char *common, const char *own)
+{
+    Skep__Object *o = MESSAGE_NEW(&k->arena, object);
+
+    spec_set_all(&o->base, &k->arena, common);
+    spec_set_all(&o->base, &k->arena, own);
+    k->objects[k->object_count++] = o;
+}
+
+TEST(a_command_says_first_which_writes_it_gives_up)
+{
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct fake k = { 0 };
+
+        fake_fill(&k);
+        add(&k, "cluster.feature_level=6", "cluster.spec.annotations.name=c");
+        add(&k, "node.status.state=NODE_READY", "node.id=w1 node.spec.annotations.name=w1");
+        add(&k, "node.status.state=NODE_READY", "node.id=w2 node.spec.annotations.name=w2");
+        add(&k,
+            "volume.id=data volume.spec.annotations.name=data volume.holder.node_id=w1 "
+            "volume.holder.hostname=w1 volume.claims[0].service=web",
+            cases[i].volume);
+        add(&k,
+            "mirror.id=m mirror.spec.annotations.name=db mirror.formatted=true "
+            "mirror.active_node_id=w1" SIDE(0, "w1") SIDE(1, "w2"),
+            cases[i].mirror);
+        struct result r = fake_run(&k, cases[i].args);
+
+        ck_assert_msg(cases[i].said != NULL ? strstr(r.err, cases[i].said) != NULL
+                                            : strcasestr(r.err, "writes") == NULL,
+                      "case %zu: %s", i, r.err);
+        ck_assert_ptr_null(strcasestr(r.out, "writes"));
+        result_free(&r);
+        fake_deinit(&k);
+    }
+}
+
+TEST(the_help_names_the_loss_on_a_mirror)
+{
+    const char *const commands[][4] = { { "volume", "--help" },
+                                        { "volume", "failover", "--help" },
+                                        { "node", "rm", "--help" } };
+
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        struct result r = fake_run(NULL, commands[i]);
+
+        ck_assert_msg(strstr(r.out, "mirror") != NULL && strstr(r.out, "the writes") != NULL, "%s",
+                      r.out);
+        result_free(&r);
+    }
+}
