@@ -6,15 +6,13 @@
 #include "common/model/node.h"
 #include "common/text_list.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 #define ADVICE "wait for that, or run 'ctl backup run --cancel'"
 
 const Skep__BackupRun *restore_under_way(const struct store *s)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__BackupRun *run = (const Skep__BackupRun *)o;
-
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         if (run->ended_at == 0 && (run->type == SKEP__BACKUP_RUN__TYPE__RESTORE ||
                                    run->type == SKEP__BACKUP_RUN__TYPE__RECOVERY))
             return run;
@@ -71,10 +69,7 @@ static const Skep__BackupRun *last_with_start(const struct store *s, const char 
 {
     const Skep__BackupRun *last = NULL;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__BackupRun *run = (const Skep__BackupRun *)o;
-
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         if ((last == NULL || run->meta->version >= last->meta->version) &&
             has_start(run, service_id, only_failed))
             last = run;
@@ -195,10 +190,7 @@ bool restore_service_mounts(const struct store *s, const Skep__Service *service,
 
 static bool is_lost_host(const struct store *s, const char *hostname)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (!node_is_down(node) && strcmp(volume_host_of(node).hostname, hostname) == 0)
             return false;
     }

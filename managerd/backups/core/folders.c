@@ -7,6 +7,7 @@
 #include "common/model/node.h"
 #include "managerd/backups/core/finder.h"
 #include "managerd/model/constraint.h"
+#include "managerd/store/each.h"
 
 struct folder_use {
     struct item_use by;
@@ -23,13 +24,10 @@ const char *backup_tied_node_id(const struct store *s, const Skep__ServiceSpec *
 
     if (label != NULL && label[0] != '\0')
         return strlen(label) <= ID_CHARS ? label : NULL;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (!node_constraints_match(spec->task->placement, node))
             continue;
-        if (found != NULL && (strcmp(object_name(o), object_name(&found->base)) != 0 ||
+        if (found != NULL && (strcmp(object_name(&node->base), object_name(&found->base)) != 0 ||
                               (!node_is_down(node) && !node_is_down(found))))
             return NULL;
         if (found == NULL || !node_is_down(node))
@@ -70,10 +68,7 @@ static struct folder_use *find_folder_uses(const struct finder *f)
 {
     struct folder_use *first = NULL, **last = &first;
 
-    for (const ProtobufCMessage *o = store_first(f->store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(f->store, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, service, f->store, SKEP__KIND__KIND_SERVICE) {
         if (service->spec->task->container != NULL &&
             compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) == NULL)
             last = add_uses(f, service, last);

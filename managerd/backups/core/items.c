@@ -14,6 +14,7 @@
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 enum { ITEMS_BYTES_MAX = 200 << 10 }; /* of their names and their services' ids */
 
@@ -233,10 +234,7 @@ static const char *image_node(const struct finder *f, const Skep__Image *image)
     const char *found = "";
     bool is_kept = false;
 
-    for (const ProtobufCMessage *o = store_first(f->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(f->store, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, f->store, SKEP__KIND__KIND_NODE) {
         is_kept |= !node_is_down(node) && image_is_kept_by(f->store, image, node);
         if (!node_is_ready(node) || backup_node_state(node) != BACKUP_NODE_USABLE)
             continue;

@@ -8,6 +8,7 @@
 #include "managerd/backups/core/internal.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 /* The manifest has to fit on restic's command line. */
 enum { REVISIONS_BYTES_MAX = 200 << 10, STACKS_MAX = 1000 };
@@ -104,9 +105,7 @@ static void add_services(struct arena *a, const struct store *s, const Skep__Bac
 {
     size_t bytes = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         const char *stack = compose_label(service->spec, STACK_LABEL);
 
         if (stack != NULL && volume_name_valid(stack) && m->n_stacks < STACKS_MAX &&

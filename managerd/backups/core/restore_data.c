@@ -12,6 +12,7 @@
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 void restore_list_add(struct arena *a, char ***list, size_t *count, const char *text)
 {
@@ -60,10 +61,7 @@ const Skep__BackupSnapshot *restore_unsaved(const struct store *s, const struct 
     const Skep__BackupSnapshot *found = NULL;
     uint64_t version = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__BackupRun *run = (const Skep__BackupRun *)o;
-
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         if (run->meta->version < version ||
             (it->record != NULL && it->record->succeeded_at >= run->started_at))
             continue;

@@ -7,6 +7,7 @@
 #include "managerd/backups/core/words.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 enum { GAPS_MAX = 100 };
 
@@ -119,9 +120,7 @@ void planner_find_gaps(struct planner *p)
     const struct store *s = p->env->store;
     const struct backup_gaps present = backup_gaps_find(p->arena, s, &p->all);
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         const struct backup_item *it =
             is_asked_for(p, service) ? backup_items_dump(&p->all, service) : NULL;
         const Skep__BackupSnapshot *dump =
@@ -211,10 +210,7 @@ static void review_users(struct planner *p, const struct restore_part *part)
 
     if (stack[0] == '\0')
         stack = v != NULL && v->stack[0] != '\0' ? v->stack : item->stack;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         if (restore_reaches_other(s, part, stack, service))
             warn(p, arena_printf(p->arena, "This also replaces %s for %s.", item->name,
                                  title_of_service(service->spec).s));

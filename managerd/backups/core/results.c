@@ -4,6 +4,7 @@
 #include "common/assert.h"
 #include "common/backoff.h"
 #include "managerd/backups/core/internal.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
 enum {
@@ -16,13 +17,10 @@ enum {
 /* Notes that a restic of this node may have left a lock. Any manager may have been the node "". */
 static void suspect_lock(struct backup_pass *p, const char *node_id)
 {
-    for (const ProtobufCMessage *o = store_first(p->env->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(p->env->store, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, p->env->store, SKEP__KIND__KIND_NODE) {
         if (node_id[0] != '\0' ? strcmp(node->id, node_id) == 0 : node->manager != NULL)
             restore_list_add(p->arena, &p->run->interrupted_hosts, &p->run->n_interrupted_hosts,
-                             object_name(o));
+                             object_name(&node->base));
     }
 }
 

@@ -11,6 +11,7 @@
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_advice.h"
 #include "managerd/model/volume_moves.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
 
@@ -151,9 +152,7 @@ static const Skep__Node *next_target(const struct plan *p, const char *after_id)
 {
     const struct store *s = p->env->store;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         struct err why = { 0 };
 
         if (strcmp(node->id, after_id) > 0 &&

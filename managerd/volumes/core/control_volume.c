@@ -10,6 +10,7 @@
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 enum { INFO_SERVICES_MAX = 10 };
 
@@ -166,10 +167,7 @@ int control_volume_remove(const struct control_env *env, const ProtobufCMessage 
 void control_volume_info(const struct store *s, struct arena *a, Skep__InfoResponse *info)
 {
     info->fresh_services = arena_array(a, INFO_SERVICES_MAX, sizeof(char *));
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         if (volume_fresh_by_age(s, service) && info->fresh_service_count++ < INFO_SERVICES_MAX)
             info->fresh_services[info->n_fresh_services++] = service->spec->annotations->name;
     }

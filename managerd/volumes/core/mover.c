@@ -19,10 +19,7 @@ static void list_volumes(struct run *r)
 
     r->volumes = arena_array(&r->arena, room, sizeof(const Skep__Volume *));
     r->busy = arena_array(&r->arena, room, sizeof(const Skep__Volume *));
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         /* Most records are of volumes that nobody uses. */
         if (v->n_claims == 0 && v->n_copies == 0 && v->operation == NULL &&
             v->drain_error[0] == '\0' && v->mirror_error[0] == '\0')
@@ -239,10 +236,7 @@ void mover_progress(const struct mover *m, const struct store *s, const Skep__Vo
                              steps_await_image(m->steps, target_id, NULL);
         return;
     }
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *other = (const Skep__Volume *)o;
-
+    EACH_OBJECT (Skep__Volume, other, s, SKEP__KIND__KIND_VOLUME) {
         if (other->operation == NULL || strcmp(other->operation->id, v->operation->id) != 0)
             continue;
         const struct step_result *result = operation_result(m, other);

@@ -518,9 +518,7 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
     uint64_t best_cost = 0;
     size_t refused = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         struct err why = { 0 };
 
         if (strcmp(node->id, p->volumes[0]->holder->node_id) == 0)
