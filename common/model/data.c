@@ -73,7 +73,7 @@ enum data_protection data_protection_of(const struct data_facts *d)
 
 /* ---- if hosts are lost ---- */
 
-static bool is_lost(const struct data_loss *loss, const char *node_id)
+bool data_is_lost(const struct data_loss *loss, const char *node_id)
 {
     return text_list_has(loss->node_ids, loss->node_count, node_id);
 }
@@ -84,20 +84,20 @@ const Skep__MirrorSide *data_remaining_side(const struct data_facts *d,
     const Skep__MirrorSide *first = mirror_active_side(d->mirror);
     const Skep__MirrorSide *second = mirror_standby_side(d->mirror);
 
-    if (mirror_side_can_serve(first, d->active) && !is_lost(loss, first->node_id))
+    if (mirror_side_can_serve(first, d->active) && !data_is_lost(loss, first->node_id))
         return first;
-    return mirror_side_can_serve(second, d->second) && !is_lost(loss, second->node_id) ? second
-                                                                                       : NULL;
+    return mirror_side_can_serve(second, d->second) && !data_is_lost(loss, second->node_id) ? second
+                                                                                            : NULL;
 }
 
 bool data_loses_copy(const struct data_facts *d, const struct data_loss *loss)
 {
     for (size_t i = 0; d->mirror != NULL && i < d->mirror->n_sides; i++) {
-        if (is_lost(loss, d->mirror->sides[i]->node_id))
+        if (data_is_lost(loss, d->mirror->sides[i]->node_id))
             return !MIRROR_IS(d->mirror, REMOVING);
     }
-    return (d->volume != NULL && is_lost(loss, d->volume->holder->node_id)) ||
-           (d->standby_host != NULL && is_lost(loss, d->standby_host->id));
+    return (d->volume != NULL && data_is_lost(loss, d->volume->holder->node_id)) ||
+           (d->standby_host != NULL && data_is_lost(loss, d->standby_host->id));
 }
 
 bool data_loses_last_copy(const struct data_facts *d, const struct data_loss *loss)
@@ -109,19 +109,25 @@ bool data_loses_last_copy(const struct data_facts *d, const struct data_loss *lo
                (MIRROR_IS(d->mirror, IN_DOUBT) ||
                 !mirror_side_can_serve(mirror_active_side(d->mirror), d->active));
     for (size_t i = 0; i < v->n_copies; i++) {
-        if (volume_copy_exists(v->copies[i]) && is_lost(loss, v->copies[i]->host->node_id))
+        if (volume_copy_exists(v->copies[i]) && data_is_lost(loss, v->copies[i]->host->node_id))
             return volume_is_missing(v) || node_is_down(d->holder);
     }
     return false;
 }
 
-static enum data_fate planned_fate(const struct data_facts *d, const Skep__PlanLoss *planned)
+bool data_row_is_of(const struct data_loss *loss, size_t row, const Skep__Volume *v)
 {
-    for (size_t i = 0; planned != NULL && i < planned->n_volumes; i++) {
-        const Skep__LostVolume *row = planned->volumes[i];
+    return strcmp(loss->planned->volumes[row]->name, v->spec->annotations->name) == 0 &&
+           strcmp(loss->planned->volumes[row]->hostname, v->holder->hostname) == 0 &&
+           data_is_lost(loss, v->holder->node_id);
+}
 
-        if (strcmp(row->name, d->volume->spec->annotations->name) != 0 ||
-            strcmp(row->hostname, d->volume->holder->hostname) != 0)
+static enum data_fate planned_fate(const struct data_facts *d, const struct data_loss *loss)
+{
+    for (size_t i = 0; loss->planned != NULL && i < loss->planned->n_volumes; i++) {
+        const Skep__LostVolume *row = loss->planned->volumes[i];
+
+        if (!data_row_is_of(loss, i, d->volume))
             continue;
         if (row->fate == SKEP__LOST_VOLUME__FATE__FAILS_OVER)
             return d->mirror != NULL ? IF_LOST_FOLLOWS : IF_LOST_LOSES_WRITES;
@@ -134,8 +140,8 @@ static enum data_fate planned_fate(const struct data_facts *d, const Skep__PlanL
 
 enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *loss)
 {
-    if (d->volume != NULL && is_lost(loss, d->volume->holder->node_id))
-        return planned_fate(d, loss->planned);
+    if (d->volume != NULL && data_is_lost(loss, d->volume->holder->node_id))
+        return planned_fate(d, loss);
     if (d->mirror == NULL || !data_loses_copy(d, loss))
         return IF_LOST_STAYS;
     const Skep__MirrorSide *left = data_remaining_side(d, loss);
@@ -159,7 +165,7 @@ enum data_fate data_fate_of_folders(struct arena *a, const Skep__ServiceSpec *sp
             *ret_paths = **ret_paths != '\0' ? arena_printf(a, "%s, %s", *ret_paths, path) : path;
     }
     if (tie != NULL)
-        return is_lost(loss, tie) ? IF_LOST_WAITS : IF_LOST_STAYS;
+        return data_is_lost(loss, tie) ? IF_LOST_WAITS : IF_LOST_STAYS;
     /* Each host has its own folders for a global service. */
     return runs_there && **ret_paths != '\0' && spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL
                ? IF_LOST_STARTS_EMPTY

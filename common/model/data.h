@@ -62,6 +62,9 @@ struct data_loss {
     size_t node_count;
     const struct Skep__PlanLoss *planned; /* NULL: nothing is known to move */
 };
+bool data_is_lost(const struct data_loss *loss, const char *node_id);
+/* Tells whether this one of the plan's volumes is v. */
+bool data_row_is_of(const struct data_loss *loss, size_t row, const Skep__Volume *v);
 
 enum data_fate {
     IF_LOST_STAYS,        /* it remains in use where it is */

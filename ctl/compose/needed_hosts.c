@@ -1,11 +1,14 @@
 #include "ctl/compose/needed_hosts.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/ip.h"
 #include "common/model/image_name.h"
+#include "common/model/node.h"
 #include "common/model/siblings.h"
 #include "common/model/task.h"
+#include "ctl/client/role.h"
+#include "ctl/compose/survival.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/what_if.h"
 #include "ctl/show/terminal.h"
@@ -13,49 +16,59 @@
 
 enum {
     ASKING_MS = 5000, /* after which no further host is planned */
-    NAMES_MAX = 5,
     MAJORITY_MIN = 3, /* the smallest group that can lose a member and keep a majority */
 };
+
+#define ADD_MIRROR "\"x-skep: {mirror: 10G}\" at the top of the Compose file"
 
 /* A service, and what the loss of one node means for it. */
 struct part {
     const Skep__Service *service;
     size_t tasks, on_node;
-    bool ends; /* none of its tasks would run */
+    bool ends;         /* none of its tasks would run */
+    const char *waits; /* why a new task would not start, or NULL */
 };
 
 struct judge {
     const struct needed_hosts *q;
+    struct survival found;
     struct part *parts;
     size_t count;
-    struct strings spared;   /* services that may end, because their siblings go on */
-    struct strings pulled;   /* services that move only if a registry supplies their image */
-    struct strings unpulled; /* those that may ask no registry for it */
+    const Skep__Node *node;
+    struct data_loss
+        loss; /* of that node; the plan is another's if it has nothing of the project */
+    bool leaderless;
+    bool partial; /* a service has no node yet, or the leader is too old to tell of the data */
 };
 
+#define SAY(j, ...)                                                                                \
+    survival_add(&(j)->found, node_name((j)->node), (struct consequence){ __VA_ARGS__ })
+
 /* Returns whether any of the tasks is on the node. */
-static bool find_parts(struct judge *j, const char *node_id)
+static bool find_parts(struct judge *j)
 {
     const struct needed_hosts *q = j->q;
     bool any = false;
 
     j->count = 0;
-    for (size_t i = 0; i < q->services->count; i++) {
-        struct part part = { .service = q->services->items[i]->service };
+    for (size_t i = 0; i < q->view.services.count; i++) {
+        struct part part = { .service = q->view.services.items[i]->service };
+        bool live = false;
 
-        if (!compose_keeps_replicas(part.service->spec))
-            continue;
-        for (size_t k = 0; k < q->tasks->count; k++) {
-            const Skep__Task *t = q->tasks->items[k]->task;
+        for (size_t k = 0; k < q->tasks.count; k++) {
+            const Skep__Task *t = q->tasks.items[k]->task;
 
-            if (!task_is_live(t) || !task_is_assigned(t) ||
-                strcmp(t->service_id, part.service->id) != 0)
+            if (!task_is_live(t) || strcmp(t->service_id, part.service->id) != 0 ||
+                !compose_keeps_replicas(part.service->spec))
                 continue;
-            part.tasks++;
-            part.on_node += strcmp(t->node_id, node_id) == 0;
+            live = true;
+            part.tasks += task_is_assigned(t);
+            part.on_node += task_is_assigned(t) && strcmp(t->node_id, j->node->id) == 0;
         }
         any |= part.on_node > 0;
-        j->parts[j->count++] = part;
+        j->partial |= live && part.tasks == 0;
+        if (!compose_is_one_off(part.service))
+            j->parts[j->count++] = part;
     }
     return any;
 }
@@ -65,58 +78,37 @@ static bool is_wholly_on_node(const struct part *part)
     return part->tasks > 0 && part->on_node == part->tasks;
 }
 
-/* Only a leader lets a mirror go on with one host. */
-static bool is_mirrored_on(const struct judge *j, const struct part *part, const Skep__Node *node)
+/* Only a leader replaces a task, renews its lease, or lets a mirror go on with one host. */
+static bool needs_leader(const struct judge *j, const struct part *part)
 {
-    const Skep__Mirror *m = mirror_view_asked(&j->q->mirrors, part->service->spec);
+    const Skep__ServiceSpec *spec = part->service->spec;
+    const Skep__Mirror *m = mirror_view_asked(&j->q->view.mirrors, spec);
 
-    return part->tasks > 0 && m != NULL && mirror_side_on(m, node->id) != NULL;
+    return part->tasks > 0 && (is_wholly_on_node(part) || spec->task->stop_after_disconnect > 0 ||
+                               (m != NULL && mirror_side_on(m, j->node->id) != NULL));
 }
 
-static bool any_depends_on(const struct judge *j, const Skep__Node *node)
+static int take_plan(struct judge *j)
 {
-    for (size_t i = 0; i < j->count; i++) {
-        if (is_wholly_on_node(&j->parts[i]) || is_mirrored_on(j, &j->parts[i], node))
-            return true;
-    }
-    return false;
-}
-
-static void take_plan(const struct judge *j, const Skep__PlanResponse *plan)
-{
-    for (struct part *part = j->parts; part < j->parts + j->count; part++) {
-        for (size_t k = 0; is_wholly_on_node(part) && k < plan->n_services; k++) {
-            const Skep__PlanService *s = plan->services[k];
-
-            if (strcmp(s->id, part->service->id) == 0)
-                part->ends = s->waiting == s->created + s->replaced && s->waiting + s->stopped > 0;
-        }
-    }
-}
-
-/* Finds the services that would end with the node. Without a majority of managers, no task is
- * replaced, whatever the leader would plan. */
-static int judge_loss(const struct judge *j, const Skep__Node *node)
-{
-    Skep__PlanRequest loss = SKEP__PLAN_REQUEST__INIT;
     const Skep__PlanResponse *plan = NULL;
-    char *lost = node->id;
-
-    loss.lost_nodes = &lost;
-    loss.n_lost_nodes = 1;
-    const struct what_if_managers m = what_if_count_managers(j->q->nodes, &loss);
-
-    if (m.total > 0 && m.remaining < m.needed) {
-        for (size_t i = 0; i < j->count; i++)
-            j->parts[i].ends =
-                is_wholly_on_node(&j->parts[i]) || is_mirrored_on(j, &j->parts[i], node);
-        return 0;
-    }
-    int rc = j->q->plan(j->q->ctx, node->id, &plan);
+    int rc = j->q->plan(j->q->ctx, j->node->id, &plan);
 
     if (rc < 0 || plan->incomplete[0] != '\0')
         return rc < 0 ? rc : -ERR_TIMEOUT;
-    take_plan(j, plan);
+    j->loss.planned = plan->loss;
+    j->partial |= plan->loss == NULL;
+    for (struct part *part = j->parts; part < j->parts + j->count; part++) {
+        for (size_t k = 0; part->on_node > 0 && k < plan->n_services; k++) {
+            const Skep__PlanService *s = plan->services[k];
+
+            if (strcmp(s->id, part->service->id) != 0)
+                continue;
+            part->ends = is_wholly_on_node(part) && s->waiting == s->created + s->replaced &&
+                         s->waiting + s->stopped > 0;
+            for (size_t t = 0; t < s->n_tasks; t++)
+                part->waits = s->tasks[t]->waits[0] != '\0' ? s->tasks[t]->waits : part->waits;
+        }
+    }
     return 0;
 }
 
@@ -163,7 +155,7 @@ static bool keeps_majority(struct members m)
     return 2 * m.lost < m.count;
 }
 
-static bool is_missed(struct judge *j, const struct part *part)
+static bool is_missed(const struct judge *j, const struct part *part)
 {
     const Skep__ServiceSpec *spec = part->service->spec;
     const struct members role = members_of(j, part, KINSHIP_ROLE);
@@ -175,10 +167,7 @@ static bool is_missed(struct judge *j, const struct part *part)
     /* Without data or numbers, one image mostly does different jobs, such as server and worker. */
     if (!stores_data(part->service) && !siblings_is_numbered(spec))
         return true;
-    if (!keeps_majority(role.count >= MAJORITY_MIN ? role : members_of(j, part, KINSHIP_IMAGE)))
-        return true;
-    strings_add(j->q->arena, &j->spared, compose_name(spec));
-    return false;
+    return !keeps_majority(role.count >= MAJORITY_MIN ? role : members_of(j, part, KINSHIP_IMAGE));
 }
 
 /* ---- images ---- */
@@ -198,94 +187,267 @@ static bool needs_registry(const struct judge *j, const struct part *part)
     return true;
 }
 
-/* ---- words ---- */
+/* ---- data ---- */
 
-static int by_text(const void *a, const void *b)
+static const char *down_because(const struct judge *j, bool down)
 {
-    return strcmp(*(char *const *)a, *(char *const *)b);
+    return arena_printf(j->q->arena, "%s%s is %s until it returns, because ",
+                        down ? "" : "some data of ", j->q->project, down ? "down" : "out of reach");
 }
 
-static const char *listed(struct arena *a, struct strings names)
+static const char *remedy_for(const struct judge *j, const Skep__ServiceSpec *spec)
 {
-    size_t more = names.count - MIN(names.count, (size_t)NAMES_MAX);
-
-    qsort(names.items, names.count, sizeof(char *), by_text);
-    names.count -= more;
-    const char *text = strings_join(a, &names, ", ");
-
-    return more > 0 ? arena_printf(a, "%s and %zu more", text, more) : text;
+    for (size_t i = 0; i < j->count; i++) {
+        if (j->parts[i].service->spec->mirror != NULL)
+            return "Put it on the mirror: see any \"Not mirrored\" above, and \"mirror: false\" in "
+                   "the file";
+    }
+    return spec->task->placement != NULL && spec->task->placement->n_constraints > 0
+               ? "Add " ADD_MIRROR ", and let no constraint or path bind the service to one host"
+               : "Add " ADD_MIRROR;
 }
 
-static const char *sentence(const struct judge *j, struct strings needed)
+/* Returns whether the volume is why the service would wait. */
+static bool judge_volume(struct judge *j, const struct part *part, const Skep__Volume *v)
 {
+    static const char *const causes[] = {
+        [PROTECTION_NONE] = " has its only copy there",
+        [PROTECTION_STANDBY] =
+            " has only an older copy elsewhere, which 'ctl volume failover' would use",
+        [PROTECTION_MIRROR_COMING] = " is not on its mirror yet",
+        [PROTECTION_MIRROR_LEAVING] = " is leaving its mirror, and will have its only copy there",
+        [PROTECTION_MIRROR_UNSAFE] = " has a mirror whose other host cannot take over now",
+        [PROTECTION_MIRROR] = " cannot run on the other host of its mirror",
+    };
+    const struct data_facts d = volume_view_facts(&j->q->view, v, NULL);
+    const char *name = compose_name(part->service->spec);
+    const char *remedy = d.wants_mirror ? "See 'ctl status' and 'ctl node what-if NODE'"
+                                        : remedy_for(j, part->service->spec);
+    enum data_protection protection = data_protection_of(&d);
+    enum data_fate fate = data_fate_of(&d, &j->loss);
+    /* The volume will have left its mirror by then, or would first be copied to a third host. */
+    bool unsafe = fate == IF_LOST_FOLLOWS && protection != PROTECTION_MIRROR;
+
+    if (fate == IF_LOST_LOSES_WRITES)
+        SAY(j, HARM_REAL, "", name,
+            " goes on from its standby copy, and loses the writes since that was taken", remedy);
+    if (fate == IF_LOST_STARTS_EMPTY)
+        SAY(j, HARM_REAL, "", name, " starts elsewhere with an empty volume",
+            "Unless that is a cache, keep the data in a named volume on a mirror, without the "
+            "policy \"fresh\"");
+    if (fate == IF_LOST_WAITS || unsafe)
+        SAY(j, HARM_REAL, down_because(j, part->ends || unsafe), name, causes[protection], remedy);
+    return fate == IF_LOST_WAITS;
+}
+
+/* Returns whether its data is why the service would wait. */
+static bool judge_data(struct judge *j, const struct part *part)
+{
+    static const char store[] =
+        "Keep that data in a named volume or in the project's folder, with " ADD_MIRROR;
+    const Skep__ServiceSpec *spec = part->service->spec;
+    const char *name = compose_name(spec), *paths = "";
     struct arena *a = j->q->arena;
-    const char *text = "can lose any one host";
+    enum data_fate fate = data_fate_of_folders(a, spec, part->on_node > 0, &j->loss, &paths);
+    bool waits =
+        paths[0] != '\0' && fate != IF_LOST_STAYS && (fate == IF_LOST_WAITS || part->waits != NULL);
 
-    if (needed.count > 0) {
-        qsort(needed.items, needed.count, sizeof(char *), by_text);
-        text = arena_printf(a, "cannot lose %s", strings_join(a, &needed, " or "));
-    }
-    const char *joint = needed.count > 0 ? "; it can lose another host" : ",";
+    if (waits)
+        SAY(j, HARM_REAL, down_because(j, part->ends), name,
+            arena_printf(a, " has %s only there", paths), store);
+    else if (fate == IF_LOST_STARTS_EMPTY)
+        SAY(j, HARM_REAL, "", name,
+            arena_printf(a, " starts elsewhere without what that host has in %s", paths), store);
+    else if (fate == IF_LOST_WAITS && part->ends)
+        SAY(j, HARM_REAL, "", name, " is down until it returns, because it is bound to that host",
+            "Let it use no path and no network of the host");
+    /* The volumes of a global service belong to their hosts. */
+    for (size_t i = 0; spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
+                       j->loss.planned != NULL && i < j->q->volumes.count;
+         i++) {
+        const Skep__Object *o = j->q->volumes.items[i];
 
-    if (j->spared.count > 0) {
-        text = arena_printf(a, "%s%s if services of the same image can stand in for %s", text,
-                            joint, listed(a, j->spared));
-        joint = ", and";
+        if (volume_is_whole(o) && volume_is_mounted_by(o->volume, part->service))
+            waits |= judge_volume(j, part, o->volume);
     }
-    if (j->unpulled.count > 0 && (needed.count == 0 || j->spared.count > 0)) {
-        text = arena_printf(a, "%s%s if the other hosts already have the image%s of %s", text,
-                            joint, j->unpulled.count == 1 ? "" : "s", listed(a, j->unpulled));
-        joint = ", and";
-    }
-    if (j->pulled.count > 0 && (needed.count == 0 || j->spared.count > 0))
-        text = arena_printf(a, "%s%s if a registry still supplies the image%s of %s", text, joint,
-                            j->pulled.count == 1 ? "" : "s", listed(a, j->pulled));
-    return arena_printf(a, "Project %s %s.", j->q->project, text);
+    return waits || fate == IF_LOST_WAITS;
 }
 
-const char *needed_hosts_describe(const struct needed_hosts *q)
+/* ---- visitors ---- */
+
+struct entrances {
+    bool routes, ports;  /* that every host serves */
+    const char *address; /* to which one of those ports is limited, or NULL */
+    bool own;            /* the service has a port that only some hosts serve */
+};
+
+static struct entrances entrances_of(const Skep__ServiceSpec *spec)
 {
-    struct judge j = { .q = q,
-                       .parts =
-                           arena_array(q->arena, q->services->count + 1, sizeof(struct part)) };
-    struct strings needed = { 0 };
-    bool runs = false;
+    struct entrances e = { .routes = spec->https != NULL &&
+                                     spec->https->n_routes + spec->https->n_redirects > 0 };
 
-    for (size_t i = 0; i < q->nodes->count; i++) {
-        const Skep__Node *node = q->nodes->items[i]->node;
-        struct strings missed = { 0 };
-        size_t spared = j.spared.count;
+    for (size_t i = 0; spec->endpoint != NULL && i < spec->endpoint->n_ports; i++) {
+        const Skep__PortConfig *p = spec->endpoint->ports[i];
+        struct ip ip;
+        bool limited = ip_parse(p->host_ip, &ip, NULL) == 0 && !ip_is_any(&ip);
 
-        runs |= find_parts(&j, node->id);
-        if (!any_depends_on(&j, node))
+        if (limited && ip_is_loopback(&ip))
             continue;
-        int rc = judge_loss(&j, node);
-
-        if (rc == -ERR_CANCELED)
-            return NULL;
-        if (rc < 0)
-            return arena_printf(q->arena,
-                                "It is not known which hosts project %s cannot lose; an admin can "
-                                "ask 'ctl node what-if NODE'.",
-                                q->project);
-        for (size_t k = 0; k < j.count; k++) {
-            if (is_missed(&j, &j.parts[k]))
-                strings_add(q->arena, &missed, compose_name(j.parts[k].service->spec));
-        }
-        for (size_t k = 0; missed.count == 0 && k < j.count; k++) {
-            const Skep__ServiceSpec *spec = j.parts[k].service->spec;
-
-            if (needs_registry(&j, &j.parts[k]))
-                strings_add(q->arena, spec->never_pulls ? &j.unpulled : &j.pulled,
-                            compose_name(spec));
-        }
-        if (missed.count == 0)
-            continue;
-        j.spared.count = spared;
-        strings_add(q->arena, &needed,
-                    arena_printf(q->arena, "%s (%s)", node_name(node), listed(q->arena, missed)));
+        e.address = limited ? p->host_ip : e.address;
+        if (p->publish_mode == SKEP__PUBLISH_MODE__PUBLISH_HOST &&
+            spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL)
+            e.own = true;
+        else
+            e.ports = true;
     }
-    return runs ? sentence(&j, needed) : NULL;
+    return e;
+}
+
+static void judge_entrance(struct judge *j, const struct part *part)
+{
+    const struct entrances e = entrances_of(part->service->spec);
+    const Skep__PlanLoss *loss = j->loss.planned;
+    bool floats = false;
+
+    if (e.own && part->on_node > 0 && !part->ends)
+        SAY(j, HARM_REAL, "visitors fail, because ", compose_name(part->service->spec),
+            " publishes a port on that host itself", "Remove \"mode: host\" from the port");
+    if (loss == NULL || (!e.routes && !e.ports) || node_is_down(j->node))
+        return;
+    for (size_t i = 0; i < loss->n_entrances; i++) {
+        const Skep__LostEntrance *n = loss->entrances[i];
+
+        /* A floating IPv6 address serves no published ports. */
+        floats |= n->fate >= SKEP__LOST_ENTRANCE__FATE__MOVES &&
+                  (!e.ports || strchr(n->address, ':') == NULL) &&
+                  (e.address == NULL || strcmp(e.address, n->address) == 0);
+        if (n->fate == SKEP__LOST_ENTRANCE__FATE__STRANDED &&
+            (n->hostname[0] == '\0' || strcmp(n->hostname, node_name(j->node)) == 0))
+            SAY(j, HARM_REAL, "visitors fail, because no other host can take the floating address",
+                "", "", "See 'ctl status' and 'ctl node ls'");
+        if (n->by_hook && strcmp(n->hostname, node_name(j->node)) == 0)
+            SAY(j, HARM_NONE, "visitors fail until the hook has moved the floating address", "", "",
+                "");
+    }
+    if (!floats && e.address != NULL)
+        SAY(j, HARM_REAL, "visitors may fail, because ", compose_name(part->service->spec),
+            " publishes a port on one host's address", "Remove the address from the port");
+    else if (!floats && loss->dns_follows && e.routes)
+        SAY(j, HARM_NONE, "some visitors may fail until the DNS records' TTL has passed", "", "",
+            "");
+    else if (!floats)
+        SAY(j, HARM_REAL, "visitors who use its address fail", "", "",
+            "Unless a load balancer is in front, run 'ctl cluster update --floating-address "
+            "ADDRESS', and send them there");
+}
+
+/* ---- one host ---- */
+
+/* A plan takes time, and in a large cluster most hosts have nothing of the project. */
+static bool has_data_or_entrance(const struct judge *j)
+{
+    const Skep__PlanLoss *last = j->loss.planned;
+    bool has = last == NULL || last->dns_follows;
+
+    for (size_t i = 0; !has && i < last->n_entrances; i++)
+        has = strcmp(last->entrances[i]->hostname, node_name(j->node)) == 0;
+    for (size_t i = 0; !has && i < j->q->volumes.count; i++) {
+        const Skep__Object *o = j->q->volumes.items[i];
+
+        has = volume_is_whole(o) && strcmp(o->volume->holder->node_id, j->node->id) == 0 &&
+              volume_view_is_mounted(&j->q->view, o->volume);
+    }
+    return has;
+}
+
+static void judge_service(struct judge *j, const struct part *part, bool missed)
+{
+    static const char room[] = "Change that, or add a host that can";
+    const Skep__ServiceSpec *spec = part->service->spec;
+    const char *name = compose_name(spec);
+    const char *why =
+        arena_printf(j->q->arena, " until it returns, because no other host can run it%s%s",
+                     part->waits != NULL ? ": " : "", part->waits != NULL ? part->waits : "");
+
+    if (judge_data(j, part))
+        return;
+    if (missed && !part->ends)
+        SAY(j, HARM_REAL, "too few members remain for a majority, because ", name, " runs there",
+            "Give each member a host of its own");
+    else if (missed && j->leaderless && part->waits == NULL)
+        SAY(j, HARM_REAL, "", name, " is down until it returns, for lack of managers", "");
+    else if (missed)
+        SAY(j, HARM_REAL, "", name, arena_printf(j->q->arena, " is down%s", why), room);
+    else if (part->waits != NULL)
+        SAY(j, HARM_WEAKER, "", name, arena_printf(j->q->arena, " lacks a replica%s", why), room);
+}
+
+static void judge_host(struct judge *j)
+{
+    const struct what_if_managers m = what_if_count_managers(&j->q->view.nodes, &j->loss);
+    struct survival *s = &j->found;
+    struct strings missed = { 0 };
+    size_t spared = s->spared.count;
+    bool only_members = true;
+
+    j->leaderless = m.total > 0 && m.remaining < m.needed;
+    for (struct part *p = j->parts; p < j->parts + j->count; p++) {
+        p->ends |= j->leaderless && needs_leader(j, p);
+        only_members &= p->ends || p->on_node == 0;
+        if (is_missed(j, p))
+            strings_add(s->arena, &missed, compose_name(p->service->spec));
+        if (p->ends && !is_missed(j, p))
+            strings_add(s->arena, &s->spared, compose_name(p->service->spec));
+        else
+            judge_service(j, p, is_missed(j, p));
+    }
+    for (const struct part *p = j->parts; p < j->parts + j->count; p++) {
+        const struct entrances e = entrances_of(p->service->spec);
+
+        only_members &= !e.routes && !e.ports;
+        judge_entrance(j, p);
+        if (missed.count == 0 && needs_registry(j, p))
+            strings_add(s->arena, p->service->spec->never_pulls ? &s->unpulled : &s->pulled,
+                        compose_name(p->service->spec));
+    }
+    /* Members stand in for each other without the managers. */
+    if (j->leaderless)
+        SAY(j, only_members && s->spared.count > spared ? HARM_WEAKER : HARM_REAL,
+            "the managers lose their majority, so nothing is replaced or fails over until it "
+            "returns",
+            "", "",
+            m.total >= MAJORITY_MIN ? "Start the managers that 'ctl node ls' shows as unreachable"
+                                    : "Make three hosts managers, with 'ctl node promote NODE'");
+    if (missed.count > 0) {
+        s->spared.count = spared;
+        survival_add_needed(s, node_name(j->node), missed);
+    }
+}
+
+struct strings needed_hosts_describe(const struct needed_hosts *q)
+{
+    struct judge j = {
+        .q = q,
+        .found = { .arena = q->arena, .project = q->project, .alone = q->view.nodes.count == 1 },
+        .parts = arena_array(q->arena, q->view.services.count + 1, sizeof(struct part))
+    };
+    bool runs = false;
+    int rc = 0;
+
+    for (size_t i = 0; i < q->view.nodes.count; i++) {
+        j.node = q->view.nodes.items[i]->node;
+        j.loss = (struct data_loss){ &j.node->id, 1, j.loss.planned };
+        bool has_tasks = find_parts(&j);
+
+        runs |= has_tasks;
+        if (rc == 0 && !j.found.alone && (has_tasks || has_data_or_entrance(&j)))
+            rc = take_plan(&j);
+        if (rc == 0)
+            judge_host(&j);
+    }
+    j.found.unknown = rc < 0 || (j.partial && j.found.worst != HARM_REAL);
+    return runs && rc != -ERR_CANCELED ? survival_lines(&j.found, q->at_terminal)
+                                       : (struct strings){ 0 };
 }
 
 /* ---- asking ---- */
@@ -305,7 +467,7 @@ static int ask_leader(void *ctx, const char *node_id, const Skep__PlanResponse *
 
     body.lost_nodes = &lost;
     body.n_lost_nodes = 1;
-    body.omits_loss = true;
+    body.omits_loss = role_is_deployer(asker->c->client);
     body.fills_volumes = true; /* a service that has just started may be about to write */
     if (client_now_ms(asker->c->client) >= asker->until_ms)
         return -ERR_TIMEOUT;
@@ -316,26 +478,23 @@ static int ask_leader(void *ctx, const char *node_id, const Skep__PlanResponse *
     return rc;
 }
 
-void needed_hosts_tell(struct ctl *c, const char *project, const struct objects *nodes)
+void needed_hosts_tell(struct ctl *c, const char *project)
 {
-    struct objects services = { 0 }, tasks = { 0 };
     struct asker asker = { c, client_now_ms(c->client) + ASKING_MS };
-    struct needed_hosts q = { &c->arena, project,    nodes,  &services,
-                              &tasks,    ask_leader, &asker, { 0 } };
+    struct needed_hosts q = { .arena = &c->arena,
+                              .project = project,
+                              .plan = ask_leader,
+                              .ctx = &asker,
+                              .at_terminal = c->err_terminal != NULL };
     struct err e = { 0 };
 
-    if (stack_list(c, SKEP__KIND__KIND_SERVICE, project, &services, &e) < 0 ||
-        compose_tasks(ctl_context(c), &services, &tasks, &e) < 0)
+    if (stack_list(c, SKEP__KIND__KIND_SERVICE, project, &q.view.services, &e) < 0 ||
+        compose_tasks(ctl_context(c), &q.view.services, &q.tasks, &e) < 0 ||
+        volume_view_read(ctl_context(c), &q.view, &q.volumes, &e) < 0)
         return;
-    bool mirrored = false;
-
-    for (size_t i = 0; i < services.count; i++)
-        mirrored |= mirror_name_of_spec(services.items[i]->service->spec) != NULL;
-    if (mirrored && mirror_view_list(ctl_context(c), &q.mirrors, &e) < 0)
-        return;
-    const char *text = needed_hosts_describe(&q);
+    const struct strings lines = needed_hosts_describe(&q);
 
     (void)fflush(c->out);
-    if (text != NULL)
-        (void)fprintf(c->err, "%s\n", terminal_line(&c->arena, text));
+    for (size_t i = 0; i < lines.count; i++)
+        (void)fprintf(c->err, "%s\n", terminal_line(&c->arena, lines.items[i]));
 }

@@ -1,9 +1,10 @@
-/* Says which hosts a project cannot lose. The leader plans the loss of each host, as for `node
- * what-if`; this file judges what would be left of the project's services and of their siblings. */
+/* Says what the loss of each host would do to a project. The leader plans each loss, as for `node
+ * what-if`; this file judges what would be left of the services, their data and their entrance. */
 #ifndef SKEP_CTL_COMPOSE_NEEDED_HOSTS_H
 #define SKEP_CTL_COMPOSE_NEEDED_HOSTS_H
 
 #include "ctl/compose/deployed.h"
+#include "ctl/ops/volume_view.h"
 #include "proto/plan.pb-c.h"
 
 /* Plans the loss of one node. */
@@ -12,15 +13,16 @@ typedef int needed_hosts_plan_fn(void *ctx, const char *node_id, const Skep__Pla
 struct needed_hosts {
     struct arena *arena;
     const char *project;
-    const struct objects *nodes, *services, *tasks;
+    struct volume_view view; /* with the project's services */
+    struct objects tasks, volumes;
     needed_hosts_plan_fn *plan;
     void *ctx;
-    struct objects mirrors;
+    bool at_terminal;
 };
 
-/* Returns the sentence, or NULL if nothing of the project runs, or after Ctrl-C. */
-const char *needed_hosts_describe(const struct needed_hosts *q);
-/* Asks the managers, and prints the sentence on standard error. It never fails the command. */
-void needed_hosts_tell(struct ctl *c, const char *project, const struct objects *nodes);
+/* Returns the lines; none if nothing of the project runs, or after Ctrl-C. */
+struct strings needed_hosts_describe(const struct needed_hosts *q);
+/* Asks the managers, and prints the lines on standard error. It never fails the command. */
+void needed_hosts_tell(struct ctl *c, const char *project);
 
 #endif

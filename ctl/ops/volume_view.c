@@ -8,6 +8,16 @@
 #include "ctl/model/members.h"
 #include "ctl/ops/mirror_view.h"
 
+int volume_view_read(struct context *c, struct volume_view *view, struct objects *ret_volumes,
+                     struct err *e)
+{
+    int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &view->nodes, e);
+
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, ret_volumes, e);
+    return rc < 0 ? rc : mirror_view_list(c, &view->mirrors, e);
+}
+
 bool volume_is_whole(const Skep__Object *o)
 {
     return o->object_case == SKEP__OBJECT__OBJECT_VOLUME && !o->volume->remote &&
@@ -52,18 +62,22 @@ bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume
     return false;
 }
 
-bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v)
+bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s)
 {
     const char *name = v->spec->annotations->name;
 
-    for (size_t i = 0; i < view->services.count; i++) {
-        const Skep__Service *s = view->services.items[i]->service;
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (strcmp(service_name(s), v->claims[i]->service) == 0)
+            return volume_is_of_replica(s, name) || (!v->anonymous && may_mount(s, name));
+    }
+    return false;
+}
 
-        for (size_t k = 0; k < v->n_claims; k++) {
-            if (strcmp(service_name(s), v->claims[k]->service) == 0 &&
-                (volume_is_of_replica(s, name) || (!v->anonymous && may_mount(s, name))))
-                return true;
-        }
+bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < view->services.count; i++) {
+        if (volume_is_mounted_by(v, view->services.items[i]->service))
+            return true;
     }
     return false;
 }

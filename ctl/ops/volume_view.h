@@ -11,6 +11,9 @@ struct volume_view {
     struct objects nodes, services, mirrors;
 };
 
+/* Lists the volumes, and all of the view but its services, of which callers need different ones. */
+int volume_view_read(struct context *c, struct volume_view *view, struct objects *ret_volumes,
+                     struct err *e) MUST_CHECK;
 /* Tells whether o is a local volume with a name and a holder; the functions below need both. */
 bool volume_is_whole(const Skep__Object *o);
 /* Tells whether a replica of s has the anonymous volume of this name. s may be NULL. */
@@ -18,7 +21,8 @@ bool volume_is_of_replica(const Skep__Service *s, const char *name);
 /* Tells whether the service of this name exists, and has not left v by `up -V` or `down`. */
 bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume *v,
                               const char *name);
-/* Tells whether a service that claims v still mounts it. */
+/* Tell whether this service, or any, claims v and still mounts it. */
+bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s);
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v);
 /* Gathers the facts for the verdict on a volume, or on the mirror m if v is NULL. */
 struct data_facts volume_view_facts(const struct volume_view *view, const Skep__Volume *v,

@@ -2,14 +2,19 @@
 
 #include <string.h>
 
+#include "common/model/mirror.h"
+#include "common/model/node.h"
 #include "common/text.h"
-#include "common/text_list.h"
 #include "ctl/ops/lost_files.h"
 #include "ctl/ops/plan_report.h"
 #include "ctl/ops/redact.h"
-#include "ctl/ops/what_if_mirrors.h"
 
 enum { TEXT_WIDTH = 400 };
+
+static const char *const fates[] = {
+    [IF_LOST_STAYS] = "stay", [IF_LOST_FOLLOWS] = "failover",      [IF_LOST_UNUSED] = "unused",
+    [IF_LOST_WAITS] = "wait", [IF_LOST_LOSES_WRITES] = "failover", [IF_LOST_STARTS_EMPTY] = "fresh",
+};
 
 static json_t *text_json(struct arena *a, const char *text)
 {
@@ -25,25 +30,19 @@ static json_t *names_json(struct arena *a, char *const *names, size_t count)
     return list;
 }
 
-static bool is_lost(const Skep__PlanRequest *request, const char *node_id)
-{
-    return text_list_has(request->lost_nodes, request->n_lost_nodes, node_id);
-}
-
 static json_t *nodes_json(struct arena *a, const struct objects *nodes,
-                          const Skep__PlanRequest *request)
+                          const struct data_loss *loss)
 {
     json_t *list = json_array();
 
-    for (size_t i = 0; i < request->n_lost_nodes; i++) {
-        const char *id = request->lost_nodes[i];
+    for (size_t i = 0; i < loss->node_count; i++) {
+        const char *id = loss->node_ids[i];
         const Skep__Node *n = objects_node(nodes, id);
         const char *name = n != NULL && node_name(n)[0] != '\0' ? node_name(n) : id;
-        bool down =
-            n != NULL && n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_DOWN;
 
         (void)json_array_append_new(list, json_pack("{sososb}", "ID", text_json(a, id), "Hostname",
-                                                    text_json(a, name), "AlreadyDown", down));
+                                                    text_json(a, name), "AlreadyDown",
+                                                    n != NULL && node_is_down(n)));
     }
     return list;
 }
@@ -51,7 +50,7 @@ static json_t *nodes_json(struct arena *a, const struct objects *nodes,
 /* Managers that are unreachable already count as members, but not as remaining. The leader reports
  * no reachability for a manager that is still joining, and has no vote. */
 struct what_if_managers what_if_count_managers(const struct objects *nodes,
-                                               const Skep__PlanRequest *request)
+                                               const struct data_loss *loss)
 {
     struct what_if_managers m = { 0 };
 
@@ -61,7 +60,7 @@ struct what_if_managers what_if_count_managers(const struct objects *nodes,
         if (n == NULL || n->manager == NULL ||
             n->manager->reachability == SKEP__REACHABILITY__REACHABILITY_UNKNOWN)
             continue;
-        bool lost = is_lost(request, n->id);
+        bool lost = data_is_lost(loss, n->id);
 
         m.total++;
         m.remaining +=
@@ -72,9 +71,9 @@ struct what_if_managers what_if_count_managers(const struct objects *nodes,
     return m;
 }
 
-static json_t *managers_json(const struct objects *nodes, const Skep__PlanRequest *request)
+static json_t *managers_json(const struct objects *nodes, const struct data_loss *loss)
 {
-    const struct what_if_managers m = what_if_count_managers(nodes, request);
+    const struct what_if_managers m = what_if_count_managers(nodes, loss);
 
     return json_pack("{sisisisbsb}", "Total", m.total, "Remaining", m.remaining, "Needed", m.needed,
                      "KeepMajority", m.remaining >= m.needed, "LeaderLost", m.leader_lost);
@@ -89,12 +88,9 @@ static json_t *moment_json(int64_t at_ns, int64_t now_ns)
                      (json_int_t)(age_ns / 1000000000));
 }
 
-static json_t *volume_json(struct arena *a, const Skep__LostVolume *v, int64_t now_ns)
+static json_t *volume_json(struct arena *a, const Skep__LostVolume *v, enum data_fate fate,
+                           int64_t now_ns)
 {
-    const char *fate = v->fate == SKEP__LOST_VOLUME__FATE__WAITS          ? "wait"
-                       : v->fate == SKEP__LOST_VOLUME__FATE__FAILS_OVER   ? "failover"
-                       : v->fate == SKEP__LOST_VOLUME__FATE__STARTS_EMPTY ? "fresh"
-                                                                          : "unused";
     json_t *standby = json_null();
 
     if (v->standby_hostname[0] != '\0') {
@@ -104,9 +100,75 @@ static json_t *volume_json(struct arena *a, const Skep__LostVolume *v, int64_t n
     }
     return json_pack("{sososIsosssoso}", "Name", text_json(a, v->name), "Node",
                      text_json(a, v->hostname), "Size", (json_int_t)v->size_bytes, "Services",
-                     names_json(a, v->services, v->n_services), "Outcome", fate, "Standby", standby,
-                     "Backup",
+                     names_json(a, v->services, v->n_services), "Outcome", fates[fate], "Standby",
+                     standby, "Backup",
                      v->backed_up_at != 0 ? moment_json(v->backed_up_at, now_ns) : json_null());
+}
+
+/* Volumes that follow their mirror stay within reach, so they are neither listed nor counted. */
+static void add_volumes(struct arena *a, const struct what_if *w, json_t *report)
+{
+    const Skep__PlanLoss *planned = w->loss.planned;
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < planned->n_volumes; i++) {
+        for (size_t k = 0; k < w->volumes.count; k++) {
+            const Skep__Object *o = w->volumes.items[k];
+
+            if (!volume_is_whole(o) || !data_row_is_of(&w->loss, i, o->volume))
+                continue;
+            const struct data_facts d = volume_view_facts(&w->view, o->volume, NULL);
+            enum data_fate fate = data_fate_of(&d, &w->loss);
+            json_auto_t *row = volume_json(a, planned->volumes[i], fate, planned->now);
+
+            if (d.mirror != NULL)
+                (void)json_object_set_new(row, "Mirror",
+                                          text_json(a, d.mirror->spec->annotations->name));
+            if (fate != IF_LOST_FOLLOWS)
+                (void)json_array_append(list, row);
+            break;
+        }
+    }
+    (void)json_object_set_new(report, "VolumeCount",
+                              json_integer((json_int_t)(planned->volume_count - planned->n_volumes +
+                                                        json_array_size(list))));
+    (void)json_object_set_new(report, "Volumes", list);
+}
+
+/* A mirror goes on only if its volumes do. */
+static json_t *mirror_json(struct arena *a, const struct what_if *w, const struct data_facts *d)
+{
+    const Skep__MirrorSide *left = data_remaining_side(d, &w->loss);
+    enum data_fate fate = data_fate_of(d, &w->loss);
+
+    for (size_t i = 0; fate == IF_LOST_FOLLOWS && i < w->volumes.count; i++) {
+        const Skep__Object *o = w->volumes.items[i];
+
+        if (!volume_is_whole(o) || strcmp(o->volume->mirror_id, d->mirror->id) != 0 ||
+            volume_is_missing(o->volume))
+            continue;
+        const struct data_facts own = volume_view_facts(&w->view, o->volume, NULL);
+
+        fate = data_fate_of(&own, &w->loss) == fate ? fate : IF_LOST_WAITS;
+    }
+    return json_pack("{sossso}", "Name", text_json(a, d->mirror->spec->annotations->name),
+                     "Outcome", fates[fate], "Node",
+                     text_json(a, left != NULL ? left->hostname : ""));
+}
+
+enum data_fate what_if_folders(struct arena *a, const struct what_if *w, const Skep__Service *s,
+                               const char **ret_paths)
+{
+    bool runs_there = false;
+
+    for (size_t i = 0; i < w->tasks.count; i++) {
+        const Skep__Task *t = w->tasks.items[i]->task;
+
+        runs_there |=
+            strcmp(t->service_id, s->id) == 0 && t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING;
+    }
+    return s->spec != NULL ? data_fate_of_folders(a, s->spec, runs_there, &w->loss, ret_paths)
+                           : IF_LOST_STAYS;
 }
 
 static json_t *image_json(struct arena *a, const Skep__LostImage *m)
@@ -180,65 +242,106 @@ int what_if_warn_of_images(struct context *c, const Skep__PlanResponse *plan, js
     return rc;
 }
 
-json_t *what_if_report(struct arena *a, const struct objects *nodes,
-                       const Skep__PlanRequest *request, const Skep__PlanResponse *plan)
+json_t *what_if_report(struct arena *a, const struct what_if *w)
 {
-    const Skep__PlanLoss *loss = plan->loss;
-    json_t *services = json_array(), *volumes = json_array(), *images = json_array();
+    const Skep__PlanLoss *loss = w->loss.planned;
+    const struct objects *nodes = &w->view.nodes;
+    json_t *services = json_array(), *images = json_array(), *folders = json_array();
+    json_auto_t *mirrors = json_array();
 
-    for (size_t i = 0; i < plan->n_services; i++)
-        (void)json_array_append_new(services, plan_report_service(a, plan->services[i]));
-    for (size_t i = 0; i < loss->n_volumes; i++)
-        (void)json_array_append_new(volumes, volume_json(a, loss->volumes[i], loss->now));
+    for (size_t i = 0; i < w->plan->n_services; i++)
+        (void)json_array_append_new(services, plan_report_service(a, w->plan->services[i]));
     for (size_t i = 0; i < loss->n_images; i++)
         (void)json_array_append_new(images, image_json(a, loss->images[i]));
-    return json_pack("{sosososIsosIsososo}", "Nodes", nodes_json(a, nodes, request), "Managers",
-                     managers_json(nodes, request), "Services", services, "VolumeCount",
-                     (json_int_t)loss->volume_count, "Volumes", volumes, "ImageCount",
-                     (json_int_t)loss->image_count, "Images", images, "Incomplete",
-                     text_json(a, plan->incomplete), "Entrances", entrances_json(a, nodes, loss));
+    for (size_t i = 0; i < w->view.mirrors.count; i++) {
+        const struct data_facts d =
+            volume_view_facts(&w->view, NULL, w->view.mirrors.items[i]->mirror);
+
+        if (data_loses_copy(&d, &w->loss))
+            (void)json_array_append_new(mirrors, mirror_json(a, w, &d));
+    }
+    for (size_t i = 0; i < w->view.services.count; i++) {
+        const Skep__Service *s = w->view.services.items[i]->service;
+        const char *paths = "";
+
+        if (what_if_folders(a, w, s, &paths) != IF_LOST_STAYS && paths[0] != '\0')
+            (void)json_array_append_new(folders, json_pack("{soso}", "Service",
+                                                           text_json(a, service_name(s)), "Paths",
+                                                           text_json(a, paths)));
+    }
+    json_t *report =
+        json_pack("{sosososnsnsIsosososo}", "Nodes", nodes_json(a, nodes, &w->loss), "Managers",
+                  managers_json(nodes, &w->loss), "Services", services, "VolumeCount", "Volumes",
+                  "ImageCount", (json_int_t)loss->image_count, "Images", images, "Incomplete",
+                  text_json(a, w->plan->incomplete), "Entrances", entrances_json(a, nodes, loss),
+                  "Folders", folders);
+
+    add_volumes(a, w, report);
+    if (json_array_size(mirrors) > 0)
+        (void)json_object_set(report, "Mirrors", mirrors);
+    return report;
+}
+
+int what_if_read(struct context *c, struct what_if *w, struct err *e)
+{
+    Skep__ObjectFilter there = SKEP__OBJECT_FILTER__INIT;
+
+    there.node_ids = (char **)w->loss.node_ids;
+    there.n_node_ids = w->loss.node_count;
+    int rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &w->view.services, e);
+
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_TASK, &there, &w->tasks, e);
+    return rc < 0 ? rc : volume_view_read(c, &w->view, &w->volumes, e);
+}
+
+int what_if_plan(struct context *c, struct what_if *w, struct err *e)
+{
+    Skep__PlanRequest body = SKEP__PLAN_REQUEST__INIT;
+    ProtobufCMessage *m = NULL;
+
+    body.lost_nodes = (char **)w->loss.node_ids;
+    body.n_lost_nodes = w->loss.node_count;
+    int rc = context_send(c, METHOD(PLAN), &body.base, &m, e);
+
+    w->plan = (const Skep__PlanResponse *)m;
+    w->loss.planned = rc == 0 ? w->plan->loss : NULL;
+    if (rc == -ERR_UNSUPPORTED || (rc == 0 && w->loss.planned == NULL))
+        return err_set(e, ERR_UNSUPPORTED,
+                       "the managers are too old for `node what-if`; upgrade all of them to 0.3.0 "
+                       "or later");
+    return rc;
 }
 
 int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t **ret,
                 struct err *e)
 {
-    Skep__PlanRequest body = SKEP__PLAN_REQUEST__INIT;
-    struct objects nodes = { 0 };
-    ProtobufCMessage *m = NULL;
+    struct strings ids = { 0 };
+    json_auto_t *warnings = json_array();
     json_t *containers = NULL;
 
-    body.lost_nodes = arena_array(c->arena, count + 1, sizeof(char *));
     for (size_t i = 0; i < count; i++) {
         Skep__Node *node = NULL;
         int rc = node_get(c, refs[i], &node, e);
 
         if (rc < 0)
             return rc;
-        if (!is_lost(&body, node->id))
-            body.lost_nodes[body.n_lost_nodes++] = node->id;
+        if (!strings_has(&ids, node->id))
+            strings_add(c->arena, &ids, node->id);
     }
-    int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &nodes, e);
+    struct what_if w = { .loss = { ids.items, ids.count, NULL } };
+    int rc = what_if_plan(c, &w, e);
 
     if (rc == 0)
-        rc = context_send(c, METHOD(PLAN), &body.base, &m, e);
-    if (rc == -ERR_UNSUPPORTED || (rc == 0 && ((const Skep__PlanResponse *)m)->loss == NULL))
-        return err_set(e, ERR_UNSUPPORTED,
-                       "the managers are too old for `node what-if`; upgrade all of them to 0.3.0 "
-                       "or later");
+        rc = what_if_read(c, &w, e);
     if (rc == 0)
-        rc = lost_files_ask(c, &nodes, (const Skep__PlanResponse *)m, &containers, e);
+        rc = what_if_warn_of_images(c, w.plan, warnings, e);
+    if (rc == 0)
+        rc = lost_files_ask(c, &w.view.nodes, w.plan, &containers, e);
     if (rc < 0)
         return rc;
-    *ret = what_if_report(c->arena, &nodes, &body, (const Skep__PlanResponse *)m);
+    *ret = what_if_report(c->arena, &w);
     (void)json_object_set_new(*ret, "Containers", containers);
-    (void)json_object_set_new(*ret, "ImageWarnings", json_array());
-    rc = what_if_warn_of_images(c, (const Skep__PlanResponse *)m,
-                                json_object_get(*ret, "ImageWarnings"), e);
-    if (rc == 0)
-        rc = what_if_ask_mirrors(c, &nodes, &body, *ret, e);
-    if (rc < 0) {
-        json_decref(TAKE_PTR(*ret));
-        return rc;
-    }
+    (void)json_object_set(*ret, "ImageWarnings", warnings);
     return 0;
 }

@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "ctl/client/objects.h"
+#include "ctl/ops/volume_view.h"
 #include "proto/plan.pb-c.h"
 
 struct what_if_managers {
@@ -14,18 +14,31 @@ struct what_if_managers {
     bool leader_lost;
 };
 
-/* Counts the managers after the loss of the request's nodes. Pure. */
+/* Counts the managers after the loss. Pure. */
 struct what_if_managers what_if_count_managers(const struct objects *nodes,
-                                               const Skep__PlanRequest *request);
+                                               const struct data_loss *loss);
 /* Appends a warning for each service whose new tasks may ask no registry for their image. */
 int what_if_warn_of_images(struct context *c, const Skep__PlanResponse *plan, json_t *warnings,
                            struct err *e) MUST_CHECK;
 /* The caller owns *ret. */
 int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t **ret,
                 struct err *e) MUST_CHECK;
-/* Describes the answer to a request; `nodes` are those of the cluster. The plan must have a loss.
- * The caller owns the result. Pure. */
-json_t *what_if_report(struct arena *a, const struct objects *nodes,
-                       const Skep__PlanRequest *request, const Skep__PlanResponse *plan);
+
+/* The cluster, and the nodes that it loses. */
+struct what_if {
+    struct data_loss loss;
+    struct volume_view view;
+    struct objects volumes, tasks; /* the tasks are those of the lost nodes */
+    const Skep__PlanResponse *plan;
+};
+/* Reads the cluster. The caller has set the loss's nodes. */
+int what_if_read(struct context *c, struct what_if *w, struct err *e) MUST_CHECK;
+/* Has the leader plan the loss. */
+int what_if_plan(struct context *c, struct what_if *w, struct err *e) MUST_CHECK;
+/* Calls data_fate_of_folders(). Pure. */
+enum data_fate what_if_folders(struct arena *a, const struct what_if *w, const Skep__Service *s,
+                               const char **ret_paths);
+/* Describes a planned loss. The caller owns the result. Pure. */
+json_t *what_if_report(struct arena *a, const struct what_if *w);
 
 #endif

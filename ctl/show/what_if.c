@@ -211,6 +211,12 @@ static void print_image(struct printer *p, const json_t *image)
                   used_by(p, image));
 }
 
+static void print_folder(struct printer *p, const json_t *folder)
+{
+    (void)fprintf(p->out, "  %s, written by %s\n", json_member_text(folder, "Paths"),
+                  json_member_text(folder, "Service"));
+}
+
 static void print_data(struct printer *p, const json_t *list, long long count, const char *noun,
                        void (*print)(struct printer *p, const json_t *item))
 {
@@ -324,6 +330,7 @@ static void print_entrances(struct printer *p, const json_t *report)
 void what_if_print(FILE *out, const json_t *report)
 {
     const json_t *nodes = json_object_get(report, "Nodes");
+    const json_t *folders = json_object_get(report, "Folders");
     const json_t *doubts = json_object_get(report, "ImageWarnings");
     long long volumes = number_at(report, "VolumeCount"), images = number_at(report, "ImageCount");
     struct printer p = { .out = out };
@@ -347,6 +354,7 @@ void what_if_print(FILE *out, const json_t *report)
     print_containers(&p, json_object_get(report, "Containers"));
     print_mirrors(&p, report);
     print_data(&p, json_object_get(report, "Volumes"), volumes, "volume", print_volume);
+    print_data(&p, folders, (long long)json_array_size(folders), "folder", print_folder);
     print_data(&p, json_object_get(report, "Images"), images, "image", print_image);
     for (size_t i = 0; i < json_array_size(doubts); i++, images++)
         (void)fprintf(out, "%sWarning: %s.\n", i == 0 ? "\n" : "",

@@ -22,6 +22,10 @@ struct data_situation {
     enum data_protection protection;
     const char *standby_column, *mirror_column; /* of `volume ls`; NULL: empty */
     const char *problems;                       /* codes of mirrors and volumes; NULL: none */
+    enum data_fate fate; /* of the volume, or else of the folder, if n1 is lost */
+    /* These are parts of what the commands say; NULL: they say nothing. */
+    const char *up, *what_if; /* what-if is asked about n1 */
+    const char *removal;      /* `cluster remove` of each node, after that node's name */
 };
 
 extern const struct data_situation data_situations[];

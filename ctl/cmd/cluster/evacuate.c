@@ -19,26 +19,13 @@
 
 enum { LOOK_MS = 500, COPY_START_MS = 20 * 1000, NEED_MS = 60 * 1000 };
 
-static int read_view(struct context *c, const char *node_id, struct removal_view *ret,
-                     struct err *e)
+static int read_view(struct context *c, const char *node_id, struct what_if *ret, struct err *e)
 {
-    Skep__ObjectFilter here = SKEP__OBJECT_FILTER__INIT;
-    struct removal_view v = { .node_id = node_id };
+    struct strings ids = { 0 };
 
-    LIST_ADD(c->arena, here.n_node_ids, here.node_ids, arena_strdup(c->arena, node_id));
-    int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &v.cluster.nodes, e);
-
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &v.cluster.services, e);
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &v.volumes, e);
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_TASK, &here, &v.tasks, e);
-    if (rc == 0)
-        rc = mirror_view_list(c, &v.cluster.mirrors, e);
-    if (rc == 0)
-        *ret = v;
-    return rc;
+    strings_add(c->arena, &ids, node_id);
+    *ret = (struct what_if){ .loss = { ids.items, 1, NULL } };
+    return what_if_read(c, ret, e);
 }
 
 static void print_lines(FILE *out, const struct strings *lines)
@@ -58,7 +45,7 @@ static int ask_to_go_on(struct ctl *c, const char *question, struct err *e)
 }
 
 /* Returns whether there was a reason to warn. */
-static bool warn_of_lone_copies(struct ctl *c, const struct removal_view *v)
+static bool warn_of_lone_copies(struct ctl *c, const struct what_if *v)
 {
     const struct strings lone = removal_lone_copies(&c->arena, v);
 
@@ -120,7 +107,7 @@ static int foresee_drain(struct ctl *c, const char *node_id, struct strings *obs
 
 static int find_obstacles(struct ctl *c, const char *node_id, struct strings *ret, struct err *e)
 {
-    struct removal_view v;
+    struct what_if v;
     int rc = read_view(ctl_context(c), node_id, &v, e);
 
     if (rc < 0)
@@ -130,6 +117,8 @@ static int find_obstacles(struct ctl *c, const char *node_id, struct strings *re
         *ret = removal_last_copies(&c->arena, &v);
     if (ret->count == 0)
         rc = foresee_drain(c, node_id, ret, e);
+    if (rc == 0 && ret->count == 0)
+        rc = what_if_plan(ctl_context(c), &v, e);
     if (rc == 0 && ret->count == 0 && warn_of_lone_copies(c, &v))
         rc = ask_to_go_on(c, "This data stays on a single host until you add another. Go on?", e);
     return rc;
@@ -161,17 +150,20 @@ void evacuate_tell_backups(struct ctl *c, const struct roster_node *n,
 int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data)
 {
     json_auto_t *report = NULL;
-    struct removal_view v;
+    struct what_if v;
     struct err e = { 0 };
     int rc = what_if_ask(ctl_context(c), (const char *[]){ n->id.s }, 1, &report, &e);
 
     if (rc == 0)
         rc = read_view(ctl_context(c), n->id.s, &v, &e);
+    if (rc == 0)
+        rc = what_if_plan(ctl_context(c), &v, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     const struct strings folders = removal_folders(&c->arena, &v),
                          copies = removal_last_copies(&c->arena, &v);
 
+    (void)json_object_del(report, "Folders"); /* they follow, with advice */
     what_if_print(c->out, report);
     if (folders.count + copies.count > 0)
         (void)fprintf(c->out, "\nThis data would be out of reach:\n");
@@ -199,11 +191,6 @@ struct mover {
     struct id target;     /* of the last move, because a project's volumes belong together */
 };
 
-static bool is_moving(const Skep__Volume *v)
-{
-    return v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
-}
-
 static int move_to(struct mover *m, struct context *c, const Skep__Volume *v, const char *target,
                    struct err *e)
 {
@@ -220,17 +207,17 @@ static int move_to(struct mover *m, struct context *c, const Skep__Volume *v, co
     return rc;
 }
 
-static int begin_move(struct mover *m, struct context *c, const struct removal_view *view,
+static int begin_move(struct mover *m, struct context *c, const struct what_if *seen,
                       const Skep__Volume *v, struct err *e)
 {
-    const Skep__Mirror *mirror = mirror_view_get(&view->cluster.mirrors, v->mirror_id);
+    const Skep__Mirror *mirror = mirror_view_get(&seen->view.mirrors, v->mirror_id);
     const Skep__MirrorSide *other = mirror != NULL ? mirror_standby_side(mirror) : NULL;
     const char *first = other != NULL ? other->node_id : m->target.s;
     int rc = first[0] != '\0' ? move_to(m, c, v, first, e)
                               : err_set(e, ERR_PRECONDITION, "no other node is ready and active");
 
-    for (size_t i = 0; rc < 0 && !client_is_outage(rc) && i < view->cluster.nodes.count; i++) {
-        const Skep__Node *n = view->cluster.nodes.items[i]->node;
+    for (size_t i = 0; rc < 0 && !client_is_outage(rc) && i < seen->view.nodes.count; i++) {
+        const Skep__Node *n = seen->view.nodes.items[i]->node;
 
         if (node_is_ready(n) && !node_is_drained(n))
             rc = move_to(m, c, v, n->id, e);
@@ -242,25 +229,25 @@ static int begin_move(struct mover *m, struct context *c, const struct removal_v
 static int look_at_volumes(struct watch *w, struct context *scratch, struct err *e)
 {
     struct mover *m = w->ctx;
-    struct removal_view view;
-    int rc = read_view(scratch, m->node->id.s, &view, e);
+    struct what_if seen;
+    int rc = read_view(scratch, m->node->id.s, &seen, e);
 
-    for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
-        const Skep__Volume *v = view.volumes.items[i]->volume;
+    for (size_t i = 0; rc == 0 && i < seen.volumes.count; i++) {
+        const Skep__Volume *v = seen.volumes.items[i]->volume;
 
-        if (!removal_is_left_over(&view, view.volumes.items[i]))
+        if (!removal_is_left_over(&seen, seen.volumes.items[i]))
             continue;
         const char *name = v->spec->annotations->name;
 
-        if (is_moving(v) && v->operation->target != NULL)
+        if (volume_moving(v) != NULL && v->operation->target != NULL)
             screen_say(&m->screen, name, "moving to %s", v->operation->target->hostname);
         else if (!strings_has(&m->begun, v->id))
-            rc = begin_move(m, scratch, &view, v, e);
+            rc = begin_move(m, scratch, &seen, v, e);
         else if (v->last_move != NULL && v->last_move->error[0] != '\0')
             rc = err_set(e, ERR_PRECONDITION, "%s", v->last_move->error);
         else if (v->mirror_id[0] == '\0' ||
-                 mirror_view_get(&view.cluster.mirrors, v->mirror_id) == NULL ||
-                 mirror_view_get(&view.cluster.mirrors, v->mirror_id)->wished_node_id[0] == '\0')
+                 mirror_view_get(&seen.view.mirrors, v->mirror_id) == NULL ||
+                 mirror_view_get(&seen.view.mirrors, v->mirror_id)->wished_node_id[0] == '\0')
             rc = err_set(e, ERR_PRECONDITION, "its move has ended without a result");
         return rc < 0 ? err_wrap(e, rc, "move or remove the volume %.40s first", name) : 0;
     }
@@ -271,13 +258,13 @@ static int look_at_volumes(struct watch *w, struct context *scratch, struct err 
 static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct err *e)
 {
     struct strings names = { 0 };
-    struct removal_view view;
-    int rc = read_view(ctl_context(c), n->id.s, &view, e);
+    struct what_if seen;
+    int rc = read_view(ctl_context(c), n->id.s, &seen, e);
 
-    for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
-        const Skep__Volume *v = view.volumes.items[i]->volume;
+    for (size_t i = 0; rc == 0 && i < seen.volumes.count; i++) {
+        const Skep__Volume *v = seen.volumes.items[i]->volume;
 
-        if (volume_is_whole(view.volumes.items[i]) && !v->missing &&
+        if (volume_is_whole(seen.volumes.items[i]) && !volume_is_missing(v) &&
             strcmp(v->holder->node_id, n->id.s) == 0)
             strings_add(&c->arena, &names, v->spec->annotations->name);
     }
@@ -293,14 +280,14 @@ static int look_at_needs(struct watch *w, struct context *scratch, struct err *e
 {
     const struct roster_node *n = w->ctx;
     Skep__Cluster *cluster = NULL;
-    struct removal_view view;
-    int rc = read_view(scratch, n->id.s, &view, e);
+    struct what_if seen;
+    int rc = read_view(scratch, n->id.s, &seen, e);
 
     if (rc == 0)
         rc = cluster_get(scratch, &cluster, e);
     if (rc < 0)
         return rc;
-    const char *need = removal_need(scratch->arena, &view, cluster);
+    const char *need = removal_need(scratch->arena, &seen, cluster);
 
     w->done = need == NULL || w->overdue;
     if (need != NULL && w->overdue)
@@ -381,31 +368,20 @@ struct copier {
     uint64_t busy_ms; /* when a copy was last under way */
 };
 
-static bool lacks_standby(const Skep__Volume *v, const char *node_id)
-{
-    for (size_t i = 0; i < v->n_copies && v->n_claims > 0; i++) {
-        const Skep__VolumeCopy *copy = v->copies[i];
-
-        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !copy->removing &&
-            copy->host != NULL && strcmp(copy->host->node_id, node_id) == 0)
-            return true;
-    }
-    return false;
-}
-
 static int look_at_copies(struct watch *w, struct context *scratch, struct err *e)
 {
     struct copier *k = w->ctx;
     struct strings lacking = { 0 };
-    struct removal_view view;
+    struct what_if seen;
     uint64_t now_ms = client_now_ms(scratch->client);
-    int rc = read_view(scratch, k->node->id.s, &view, e);
+    int rc = read_view(scratch, k->node->id.s, &seen, e);
 
-    for (size_t i = 0; rc == 0 && i < view.volumes.count; i++) {
-        const Skep__Volume *v = view.volumes.items[i]->volume;
+    for (size_t i = 0; rc == 0 && i < seen.volumes.count; i++) {
+        const Skep__Volume *v = seen.volumes.items[i]->volume;
 
-        if (!volume_is_whole(view.volumes.items[i]) || !lacks_standby(v, view.node_id) ||
-            !volume_view_is_mounted(&view.cluster, v))
+        if (!volume_is_whole(seen.volumes.items[i]) || volume_standby(v) == NULL ||
+            !data_is_lost(&seen.loss, volume_standby(v)->host->node_id) ||
+            !volume_view_is_mounted(&seen.view, v))
             continue;
         screen_say(&k->screen, v->spec->annotations->name, "making another standby copy");
         k->busy_ms = v->operation != NULL && v->standby_error[0] == '\0' ? now_ms : k->busy_ms;
@@ -413,16 +389,16 @@ static int look_at_copies(struct watch *w, struct context *scratch, struct err *
                     arena_printf(scratch->arena, "volume %s has no standby copy",
                                  v->spec->annotations->name));
     }
-    for (size_t i = 0; rc == 0 && i < view.cluster.mirrors.count; i++) {
-        const Skep__Mirror *m = view.cluster.mirrors.items[i]->mirror;
-        const struct mirror_state s = mirror_view_state(scratch->arena, m, &view.cluster.nodes);
+    for (size_t i = 0; rc == 0 && i < seen.view.mirrors.count; i++) {
+        const Skep__Mirror *m = seen.view.mirrors.items[i]->mirror;
+        const struct mirror_state s = mirror_view_state(scratch->arena, m, &seen.view.nodes);
 
         if (m->removing || s.safety == MIRROR_SAFE)
             continue;
         screen_say(&k->screen, m->spec->annotations->name, "%s", s.brief);
         k->busy_ms = s.safety == MIRROR_SYNCING ? now_ms : k->busy_ms;
         strings_add(scratch->arena, &lacking,
-                    mirror_view_sentence(scratch->arena, m, &view.cluster.nodes));
+                    mirror_view_sentence(scratch->arena, m, &seen.view.nodes));
     }
     w->done = rc == 0 && (lacking.count == 0 || now_ms - k->busy_ms > COPY_START_MS);
     for (size_t i = 0; w->done && i < lacking.count; i++)

@@ -2,10 +2,9 @@
 
 #include <string.h>
 
-#include "common/model/compose_rules.h"
 #include "common/model/node.h"
+#include "common/text_list.h"
 #include "ctl/ops/floating.h"
-#include "ctl/ops/mirror_view.h"
 
 /* ---- the managers ---- */
 
@@ -93,188 +92,138 @@ int removal_plan_roles(const struct roster *r, const struct roster_node *leaving
 
 /* ---- data ---- */
 
-/* Every host has its own sockets and devices. */
-static bool may_hold_data(const Skep__Mount *m)
-{
-    static const char *const system[] = { "/dev", "/proc", "/run", "/sys", "/var/run" };
-
-    for (size_t i = 0; i < ARRAY_LEN(system); i++) {
-        size_t size = strlen(system[i]);
-
-        if (strncmp(m->source, system[i], size) == 0 &&
-            (m->source[size] == '/' || m->source[size] == '\0'))
-            return false;
-    }
-    return m->type == SKEP__MOUNT__TYPE__BIND && !m->read_only;
-}
-
-static bool runs_there(const struct removal_view *v, const Skep__Service *s)
-{
-    for (size_t i = 0; i < v->tasks.count; i++) {
-        const Skep__Task *t = v->tasks.items[i]->task;
-
-        if (strcmp(t->service_id, s->id) == 0 && t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING)
-            return true;
-    }
-    return false;
-}
-
-static const char *folder_of(struct arena *a, const struct removal_view *v, const Skep__Service *s)
-{
-    const Skep__Annotations *labels = s->spec->annotations;
-    const Skep__ContainerSpec *c = s->spec->task != NULL ? s->spec->task->container : NULL;
-    const char *tie =
-        labels != NULL ? kv_get(labels->n_labels, labels->labels, BINDS_LABEL_NODE) : NULL;
-    struct strings paths = { 0 };
-
-    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
-        if (may_hold_data(c->mounts[i]))
-            strings_add(a, &paths, c->mounts[i]->source);
-    }
-    if (tie != NULL && strcmp(tie, v->node_id) == 0)
-        return arena_printf(a,
-                            "%s is bound to this host%s%s. To move it, run 'ctl compose down "
-                            "SERVICE', copy its folders, and run 'ctl compose up --node NODE'.",
-                            service_name(s), paths.count > 0 ? " by " : "",
-                            strings_join(a, &paths, ", "));
-    if (paths.count == 0 || s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-        !runs_there(v, s))
-        return NULL;
-    return arena_printf(a,
-                        "%s writes to %s on this host. Copy that to the other hosts if it is "
-                        "needed, and run 'ctl node update --availability drain --wait %s'.",
-                        service_name(s), strings_join(a, &paths, ", "), v->node_id);
-}
-
-struct strings removal_folders(struct arena *a, const struct removal_view *v)
+struct strings removal_folders(struct arena *a, const struct what_if *v)
 {
     struct strings found = { 0 };
 
-    for (size_t i = 0; i < v->cluster.services.count; i++) {
-        const Skep__Service *s = v->cluster.services.items[i]->service;
-        const char *text = s->spec != NULL ? folder_of(a, v, s) : NULL;
+    for (size_t i = 0; i < v->view.services.count; i++) {
+        const Skep__Service *s = v->view.services.items[i]->service;
+        const char *paths = "";
+        enum data_fate fate = what_if_folders(a, v, s, &paths);
 
-        if (text != NULL)
-            strings_add(a, &found, text);
+        if (fate == IF_LOST_WAITS)
+            strings_add(
+                a, &found,
+                arena_printf(a,
+                             "%s is bound to this host%s%s. To move it, run 'ctl compose down "
+                             "SERVICE', copy its folders, and run 'ctl compose up --node NODE'.",
+                             service_name(s), paths[0] != '\0' ? " by " : "", paths));
+        else if (fate == IF_LOST_STARTS_EMPTY)
+            strings_add(
+                a, &found,
+                arena_printf(a,
+                             "%s writes to %s on this host. Copy that to the other hosts if it is "
+                             "needed, and run 'ctl node update --availability drain --wait %s'.",
+                             service_name(s), paths, v->loss.node_ids[0]));
     }
     return found;
 }
 
-static bool has_copy(const Skep__Volume *volume, const char *node_id)
+/* Counts through the mirrors, and then the volumes. Returns false after the last one. */
+static bool next_data(const struct what_if *v, size_t *at, struct data_facts *ret)
 {
-    for (size_t i = 0; i < volume->n_copies; i++) {
-        const Skep__VolumeCopy *c = volume->copies[i];
+    const struct objects *mirrors = &v->view.mirrors;
 
-        if (c->host != NULL && strcmp(c->host->node_id, node_id) == 0 && !c->removing && !c->absent)
+    if (*at < mirrors->count) {
+        *ret = volume_view_facts(&v->view, NULL, mirrors->items[(*at)++]->mirror);
+        return true;
+    }
+    while (*at - mirrors->count < v->volumes.count) {
+        const Skep__Object *o = v->volumes.items[(*at)++ - mirrors->count];
+
+        if (volume_is_whole(o)) {
+            *ret = volume_view_facts(&v->view, o->volume, NULL);
             return true;
+        }
     }
     return false;
 }
 
-struct strings removal_last_copies(struct arena *a, const struct removal_view *v)
+struct strings removal_last_copies(struct arena *a, const struct what_if *v)
 {
-    const struct objects *nodes = &v->cluster.nodes;
     struct strings found = { 0 };
+    struct data_facts d;
 
-    for (size_t i = 0; i < v->volumes.count; i++) {
-        const Skep__Volume *volume = v->volumes.items[i]->volume;
-
-        if (volume_is_whole(v->volumes.items[i]) && has_copy(volume, v->node_id) &&
-            (volume->missing || node_is_down(objects_node(nodes, volume->holder->node_id))))
+    for (size_t at = 0; next_data(v, &at, &d);) {
+        if (!data_loses_last_copy(&d, &v->loss))
+            continue;
+        if (d.volume != NULL)
             strings_add(a, &found,
                         arena_printf(a,
                                      "The volume %s is lost on %s, and this host has a copy. See "
                                      "'ctl volume failover' and 'ctl volume rm'.",
-                                     volume->spec->annotations->name, volume->holder->hostname));
-    }
-    for (size_t i = 0; i < v->cluster.mirrors.count; i++) {
-        const Skep__Mirror *m = v->cluster.mirrors.items[i]->mirror;
-        const Skep__MirrorSide *active = mirror_active_side(m);
-
-        if (!m->removing && m->formatted && mirror_side_on(m, v->node_id) != NULL &&
-            (m->in_doubt || active == NULL || !active->whole ||
-             !node_is_ready(objects_node(nodes, active->node_id))))
+                                     d.volume->spec->annotations->name,
+                                     d.volume->holder->hostname));
+        else
             strings_add(a, &found,
                         arena_printf(a,
                                      "The mirror %s is unavailable, and this host has a copy. See "
                                      "'ctl status'.",
-                                     m->spec->annotations->name));
+                                     d.mirror->spec->annotations->name));
     }
     return found;
 }
 
-/* Tells whether the node is one of a pair, and no third one can take its place. */
-static bool is_irreplaceable(const struct removal_view *v, const char *first, const char *second)
+/* Returns why no third node can take a copy, or NULL. Leaders up to 0.5.0 name no lone data. */
+static const char *lack_of_third(const struct what_if *v, const struct data_facts *d)
 {
-    for (size_t i = 0; i < v->cluster.nodes.count; i++) {
-        const Skep__Node *n = v->cluster.nodes.items[i]->node;
+    const Skep__PlanLoss *planned = v->loss.planned;
+    const char *id = d->volume != NULL ? d->volume->id : d->mirror->id;
 
-        if (strcmp(n->id, first) != 0 && strcmp(n->id, second) != 0 && node_is_ready(n) &&
-            n->spec != NULL &&
-            n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
-            return false;
+    for (size_t i = 0; i < v->view.nodes.count; i++) {
+        const Skep__Node *n = v->view.nodes.items[i]->node;
+
+        if (node_is_ready(n) && n->spec != NULL &&
+            n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE &&
+            !data_loses_copy(d, &(struct data_loss){ &n->id, 1, NULL }))
+            return planned != NULL && text_list_has(planned->lone_ids, planned->n_lone_ids, id)
+                       ? "no other node has the software and the room for it, and may run its "
+                         "services"
+                       : NULL;
     }
-    return strcmp(v->node_id, first) == 0 || strcmp(v->node_id, second) == 0;
+    return "too few other nodes are ready and active";
 }
 
-static bool loses_standby(const struct removal_view *v, const Skep__Volume *volume)
+struct strings removal_lone_copies(struct arena *a, const struct what_if *v)
 {
-    for (size_t i = 0; i < volume->n_copies; i++) {
-        const Skep__VolumeCopy *c = volume->copies[i];
-
-        if (c->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !c->removing && c->host != NULL &&
-            is_irreplaceable(v, volume->holder->node_id, c->host->node_id))
-            return volume_view_is_mounted(&v->cluster, volume);
-    }
-    return false;
-}
-
-struct strings removal_lone_copies(struct arena *a, const struct removal_view *v)
-{
-    static const char why[] = "because too few other nodes are ready and active.";
     struct strings found = { 0 };
+    struct data_facts d;
 
-    for (size_t i = 0; i < v->cluster.mirrors.count; i++) {
-        const Skep__Mirror *m = v->cluster.mirrors.items[i]->mirror;
+    for (size_t at = 0; next_data(v, &at, &d);) {
+        const char *why = data_loses_copy(&d, &v->loss) ? lack_of_third(v, &d) : NULL;
 
-        if (!m->removing && m->n_sides == 2 &&
-            is_irreplaceable(v, m->sides[0]->node_id, m->sides[1]->node_id))
+        if (why != NULL && d.volume == NULL && d.mirror->n_sides == 2)
             strings_add(a, &found,
-                        arena_printf(a, "the mirror %s will have no second copy, %s",
-                                     m->spec->annotations->name, why));
-    }
-    for (size_t i = 0; i < v->volumes.count; i++) {
-        const Skep__Volume *volume = v->volumes.items[i]->volume;
-
-        if (volume_is_whole(v->volumes.items[i]) && loses_standby(v, volume))
+                        arena_printf(a, "the mirror %s will have no second copy, because %s.",
+                                     d.mirror->spec->annotations->name, why));
+        else if (why != NULL && d.volume != NULL && d.mounted && d.standby_host != NULL)
             strings_add(a, &found,
-                        arena_printf(a, "the volume %s will have no standby copy, %s",
-                                     volume->spec->annotations->name, why));
+                        arena_printf(a, "the volume %s will have no standby copy, because %s.",
+                                     d.volume->spec->annotations->name, why));
     }
     return found;
 }
 
-static bool is_of_global_service(const struct removal_view *v, const Skep__Volume *volume)
+static bool is_of_global_service(const struct what_if *v, const Skep__Volume *volume)
 {
-    for (size_t i = 0; i < v->cluster.services.count; i++) {
-        const Skep__Service *s = v->cluster.services.items[i]->service;
-        const struct volume_view own = { .services = { .items = &v->cluster.services.items[i],
-                                                       .count = 1 } };
+    for (size_t i = 0; i < v->view.services.count; i++) {
+        const Skep__Service *s = v->view.services.items[i]->service;
 
         if (s->spec != NULL &&
             (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
              s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB) &&
-            volume_view_is_mounted(&own, volume))
+            volume_is_mounted_by(volume, s))
             return true;
     }
     return false;
 }
 
-bool removal_is_left_over(const struct removal_view *v, const Skep__Object *o)
+bool removal_is_left_over(const struct what_if *v, const Skep__Object *o)
 {
     const Skep__Volume *volume = o->volume;
 
-    if (!volume_is_whole(o) || strcmp(volume->holder->node_id, v->node_id) != 0 || volume->missing)
+    if (!volume_is_whole(o) || !data_is_lost(&v->loss, volume->holder->node_id) ||
+        volume_is_missing(volume))
         return false;
     if (volume->mirror_id[0] != '\0')
         return true;
@@ -289,8 +238,7 @@ bool removal_is_left_over(const struct removal_view *v, const Skep__Object *o)
     return volume->n_claims > 0 && !volume->anonymous && !is_of_global_service(v, volume);
 }
 
-const char *removal_need(struct arena *a, const struct removal_view *v,
-                         const Skep__Cluster *cluster)
+const char *removal_need(struct arena *a, const struct what_if *v, const Skep__Cluster *cluster)
 {
     const struct strings copies = removal_last_copies(a, v);
 
@@ -304,12 +252,12 @@ const char *removal_need(struct arena *a, const struct removal_view *v,
     for (size_t i = 0; i < cluster->n_floating; i++) {
         const Skep__FloatingAddress *f = cluster->floating[i];
 
-        if (strcmp(f->node_id, v->node_id) == 0 ||
-            (strcmp(f->former_node_id, v->node_id) == 0 && !f->arrived))
+        if (strcmp(f->node_id, v->loss.node_ids[0]) == 0 ||
+            (strcmp(f->former_node_id, v->loss.node_ids[0]) == 0 && !f->arrived))
             return arena_printf(a, "The floating address %s. See 'ctl status'.",
                                 floating_text(a, f));
     }
-    return node_is_drained(objects_node(&v->cluster.nodes, v->node_id))
+    return node_is_drained(objects_node(&v->view.nodes, v->loss.node_ids[0]))
                ? NULL
                : "Its drain was called off.";
 }

@@ -160,7 +160,7 @@ static int follow_start(void *ctx, bool started, struct err *e)
     if (rc == 0 && started && f->tells_hosts) {
         f->tells_hosts = false;
         rc = stack_mirrors_wait(&f->u->deployment, STACK_MIRRORS_NOTHING, 0, e);
-        needed_hosts_tell(f->u->project.ctl, f->u->project.name, &f->u->nodes);
+        needed_hosts_tell(f->u->project.ctl, f->u->project.name);
     }
     return rc;
 }
@@ -261,7 +261,7 @@ static int run_up(struct ctl *c, struct up *u)
     if (rc == 0 && !is_attached(c))
         rc = images_replicate(&u->images, &e);
     if (rc == 0 && status == 0 && !is_attached(c) && !u->no_start && !u->deployment.scales)
-        needed_hosts_tell(c, u->project.name, &u->nodes);
+        needed_hosts_tell(c, u->project.name);
     if (rc == 0 && !is_attached(c))
         rules_status = await_rules(&u->deployment);
     bool undoes = u->taking.phase != TAKE_OVER_NONE;

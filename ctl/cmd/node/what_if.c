@@ -32,7 +32,7 @@ const struct cmd command_node_what_if = {
     .name = "node what-if", .run = node_what_if, ARGS(1, CMD_ARGS_ANY, "NODE [NODE...]"), .complete = "node",
     .summary = "Show what would happen if nodes were lost",
     .details = "Shows whether the managers would keep their majority, which tasks would move or wait, and which "
-               "volumes, images and files of projects' containers would be out of reach if these nodes failed together. Changes nothing.",
+               "volumes, folders, images and files of projects' containers would be out of reach if these nodes failed together. Changes nothing.",
     OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json")),
 };
 /* clang-format on */

@@ -160,10 +160,9 @@ static void check_data(const struct dry_run *run, struct sandbox *b, struct aren
 
 /* The sandbox also plays what other stacks have under way. No change of a deployer moves volumes.
  */
-static void hide_other_stacks(const struct store *s, const Skep__Grants *grants,
+static void hide_other_stacks(const struct store *s, const struct access *who,
                               Skep__PlanResponse *answer)
 {
-    const struct access who = { .role = ACCESS_DEPLOYER, .name = "", .grants = grants };
     size_t kept = 0;
 
     for (size_t i = 0; i < answer->n_services; i++) {
@@ -173,11 +172,13 @@ static void hide_other_stacks(const struct store *s, const Skep__Grants *grants,
         if (service == NULL)
             service = planned->before;
         if (service != NULL && service->spec != NULL &&
-            access_has_stack(&who, access_stack_label(service->spec->annotations)))
+            access_has_stack(who, access_stack_label(service->spec->annotations)))
             answer->services[kept++] = planned;
     }
     answer->n_services = kept;
     answer->n_volume_moves = 0;
+    if (answer->loss != NULL)
+        answer->loss->n_images = answer->loss->image_count = 0;
 }
 
 int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret, struct err *e)
@@ -187,7 +188,11 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
                        "a deployer may not plan the loss of nodes; ask an admin");
     struct sandbox *b = sandbox_new(&run->sandbox);
     struct outcome *o = outcome_new(b);
-    struct loss loss = { .sandbox = b, .arena = a, .fills_volumes = run->fills_volumes };
+    const struct access deployer = { .role = ACCESS_DEPLOYER, .name = "", .grants = run->grants };
+    struct loss loss = { .sandbox = b,
+                         .who = run->grants != NULL ? &deployer : NULL,
+                         .arena = a,
+                         .fills_volumes = run->fills_volumes };
     int rc = 0;
 
     skep__plan_response__init(ret);
@@ -205,10 +210,8 @@ int dry_run(const struct dry_run *run, struct arena *a, Skep__PlanResponse *ret,
         outcome_play(o, &run->sandbox, a, ret);
     if (rc == 0 && run->lost_count > 0)
         loss_describe(&loss, ret);
-    if (run->omits_loss)
-        ret->loss = NULL;
     if (rc == 0 && run->grants != NULL)
-        hide_other_stacks(sandbox_store(b), run->grants, ret);
+        hide_other_stacks(sandbox_store(b), &deployer, ret);
     outcome_free(o);
     sandbox_free(b);
     return rc < 0 ? rc : fit_answer(ret, e);

@@ -4,9 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/node.h"
 #include "common/model/task_lease.h"
 #include "common/text_list.h"
 #include "managerd/model/image_use.h"
+#include "managerd/model/mirror_hosts.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/plans/core/lost_entrances.h"
@@ -18,13 +21,6 @@ enum { FENCE_BEATS = 6 }; /* the longest wait of managerd/tasks/core/orchestrato
 static bool is_named(const struct loss *l, const char *node_id)
 {
     return bsearch(&node_id, l->node_ids, l->node_count, sizeof(char *), text_list_compare) != NULL;
-}
-
-static bool is_gone(const struct store *s, const char *node_id)
-{
-    const Skep__Node *node = store_node(s, node_id);
-
-    return node == NULL || slots_node_down(node);
 }
 
 /* The orchestrator replaces a task with data or a lease only after a pause in which the store does
@@ -114,7 +110,7 @@ static void note_claims(struct loss *l, const Skep__Volume *v, Skep__LostVolume 
         const char *name = v->claims[i]->service;
         const Skep__Service *service =
             (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, name);
-        bool skip = service == NULL ||
+        bool skip = service == NULL || !access_sees(l->who, s, &service->base) ||
                     (volume_claimant(s, v, v->claims[i]) == NULL && !volume_is_dormant(s, v));
 
         for (size_t k = 0; !skip && k < ret->n_services; k++)
@@ -145,7 +141,7 @@ static Skep__LostVolume *lost_volume(struct loss *l, const Skep__Volume *v)
     if (copy != NULL) {
         ret->standby_hostname = arena_strdup(l->arena, copy->host->hostname);
         ret->standby_taken_at = copy->taken_at;
-        ret->standby_lost = is_gone(s, copy->host->node_id);
+        ret->standby_lost = node_is_down(store_node(s, copy->host->node_id));
     }
     note_claims(l, v, ret);
     return ret;
@@ -169,7 +165,8 @@ static void find_volumes(struct loss *l)
          o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
 
-        if (!v->remote && !volume_is_missing(v) && is_named(l, v->holder->node_id))
+        if (!v->remote && !volume_is_missing(v) && is_named(l, v->holder->node_id) &&
+            access_sees(l->who, s, o))
             all[count++] = v;
     }
     qsort(all, count, sizeof(Skep__Volume *), volume_order);
@@ -183,6 +180,49 @@ static void find_volumes(struct loss *l)
     }
 }
 
+/* ---- second copies ---- */
+
+/* Asks the rules that would choose the node for a new copy of v, or of its mirror. */
+static bool has_third_node(const struct loss *l, const Skep__Volume *v, const Skep__Mirror *m)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct core_env env = sandbox_env(l->sandbox);
+    struct plan p = plan_gather(&env, &a, v);
+    const struct mirror_need need = { m, "", m != NULL ? m->size_bytes : 0, p.services,
+                                      p.service_count };
+    struct err e = { 0 };
+
+    p.for_standby = true;
+    for (const ProtobufCMessage *o = store_first(env.store, SKEP__KIND__KIND_NODE); o != NULL;
+         o = store_next(env.store, o)) {
+        const Skep__Node *n = (const Skep__Node *)o;
+
+        if (m != NULL
+                ? mirror_side_on(m, n->id) == NULL && mirror_host_check(&env, &need, n, &e) == 0
+                : strcmp(n->id, v->holder->node_id) != 0 &&
+                      strcmp(n->id, volume_standby(v)->host->node_id) != 0 &&
+                      plan_check_target(&p, n, &e) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void find_lone(struct loss *l)
+{
+    const struct store *s = sandbox_store(l->sandbox);
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Volume *v = (const Skep__Volume *)o;
+        const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+
+        if ((m != NULL || volume_standby(v) != NULL) && access_sees(l->who, s, o) &&
+            !has_third_node(l, v, m))
+            LIST_ADD(l->arena, l->found->n_lone_ids, l->found->lone_ids,
+                     arena_strdup(l->arena, m != NULL ? m->id : v->id));
+    }
+}
+
 /* ---- images ---- */
 
 struct holders {
@@ -192,7 +232,7 @@ struct holders {
 static void add_holder(const struct loss *l, const char *node_id, struct holders *h)
 {
     h->lost |= is_named(l, node_id);
-    h->remaining |= !is_gone(sandbox_store(l->sandbox), node_id);
+    h->remaining |= !node_is_down(store_node(sandbox_store(l->sandbox), node_id));
 }
 
 static bool names_image(const Skep__ServiceSpec *spec, const Skep__Image *image)
@@ -309,6 +349,7 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
     skep__plan_loss__init(l->found);
     l->found->now = sandbox_env(l->sandbox).wall_ns;
     find_volumes(l);
+    find_lone(l);
     find_images(l);
     lost_entrances_find(l);
     return l->fills_volumes ? fill_volumes(l, e) : 0;

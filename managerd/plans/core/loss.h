@@ -4,6 +4,7 @@
 #define SKEP_MANAGERD_PLANS_CORE_LOSS_H
 
 #include "common/arena.h"
+#include "managerd/access/core/access.h"
 #include "managerd/plans/core/sandbox.h"
 #include "proto/plan.pb-c.h"
 
@@ -11,8 +12,9 @@ enum { LOSS_LISTED_MAX = 2000 }; /* volumes, and images, in one answer */
 
 struct loss {
     struct sandbox *sandbox;
-    struct arena *arena; /* of the answer */
-    bool fills_volumes;  /* as in PlanRequest */
+    struct arena *arena;      /* of the answer */
+    const struct access *who; /* NULL: an admin */
+    bool fills_volumes;       /* as in PlanRequest */
     /* Set by loss_begin(): */
     const char **node_ids; /* sorted */
     size_t node_count;

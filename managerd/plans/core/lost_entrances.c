@@ -47,8 +47,8 @@ static void add_hosts(struct loss *l)
             add(l, node->status != NULL ? node->status->address : "", object_name(&node->base));
 
         /* The records do not change if they name floating addresses, or do not name this host. */
-        if (floating_settings(s)->n_addresses == 0 && dns_node_addresses(node, ips) > 0 &&
-            dns_names_follow(s, node)) {
+        l->found->dns_follows = floating_settings(s)->n_addresses == 0 && dns_names_follow(s, node);
+        if (l->found->dns_follows && dns_node_addresses(node, ips) > 0) {
             entrance->fate = FATE(DNS_FOLLOWS);
             entrance->ttl_seconds = dns_settings_ttl_s(dns_settings_of(s));
         }

@@ -3,6 +3,7 @@
 #include "ctl/compose/needed_hosts.h"
 #include "managerd/plans/core/dry_run.h"
 #include "test/lib/disks_rig.h"
+#include "test/lib/store_objects.h"
 
 /* The task may move, because the constraint is soft. */
 #define ON                                                                                         \
@@ -11,12 +12,17 @@
 
 static struct arena arena;
 static struct objects mirrors;
+static const char *shown;
+static const char *entrances; /* assignments to each plan's loss */
+static bool old_leader;
 static unsigned managers; /* one bit for each node */
 
 static void teardown_all(void)
 {
     teardown();
     managers = 0;
+    entrances = NULL;
+    old_leader = false;
     mirrors = (struct objects){ 0 };
     arena_deinit(&arena);
 }
@@ -52,48 +58,61 @@ static int plan_as_deployer(void *ctx, const char *node_id, const Skep__PlanResp
     int rc = dry_run(&run, &arena, answer, &w->e);
 
     store_snapshot_free(snapshot);
-    ck_assert(rc < 0 || answer->loss == NULL);
+    for (size_t i = 0; rc == 0 && i < answer->loss->n_volumes; i++)
+        ck_assert_str_ne(answer->loss->volumes[i]->name, "other");
+    if (entrances != NULL)
+        spec_set_all(&answer->loss->base, &arena, entrances);
+    if (old_leader)
+        answer->loss = NULL;
     for (size_t i = 0; rc == 0 && i < answer->n_services; i++)
         ck_assert_str_ne(answer->services[i]->name, "foreign");
     *ret = answer;
     return rc;
 }
 
-static struct objects list(Skep__Kind kind)
-{
-    struct objects all = { 0 };
+#define list(kind) store_objects(&arena, w->store, kind)
 
-    for (const ProtobufCMessage *o = store_first(w->store, kind); o != NULL;
-         o = store_next(w->store, o)) {
-        Skep__Object *wrapped = ARENA_NEW(&arena, Skep__Object);
-
-        object_wrap(o, kind, wrapped);
-        LIST_ADD(&arena, all.count, all.items, wrapped);
-    }
-    return all;
-}
-
+/* Returns the last line of piped output, and keeps what a terminal gets in `shown`. */
 static const char *describe(bool omits_loss)
 {
     run_ms(20 * 1000);
     const struct objects hosts = list(SKEP__KIND__KIND_NODE), tasks = list(SKEP__KIND__KIND_TASK);
-    const struct objects services = list(SKEP__KIND__KIND_SERVICE);
+    const struct objects all = list(SKEP__KIND__KIND_SERVICE);
+    struct objects services = { 0 };
 
+    for (size_t i = 0; i < all.count; i++) {
+        if (compose_rules_apply(all.items[i]->service->spec))
+            LIST_ADD(&arena, services.count, services.items, all.items[i]);
+    }
     for (size_t i = 0; i < hosts.count; i++) {
         Skep__Object *o = hosts.items[i];
 
-        o->node = (Skep__Node *)message_clone_arena(&arena, &o->node->base);
         if ((managers >> i & 1) != 0)
             spec_set_all(&o->node->base, &arena, "manager.reachability=REACHABILITY_REACHABLE");
     }
     for (size_t i = 0; mirrors.count > 0 && i < services.count; i++) {
         Skep__Object *o = services.items[i];
 
-        o->service = (Skep__Service *)message_clone_arena(&arena, &o->service->base);
         spec_set_all(&o->service->base, &arena, "spec.mirror.name=app");
     }
-    return needed_hosts_describe(&(struct needed_hosts){ &arena, "app", &hosts, &services, &tasks,
-                                                         plan_as_deployer, &omits_loss, mirrors });
+    struct needed_hosts q = { &arena,
+                              "app",
+                              { hosts, services, mirrors },
+                              tasks,
+                              list(SKEP__KIND__KIND_VOLUME),
+                              plan_as_deployer,
+                              &omits_loss,
+                              true };
+    struct strings lines = needed_hosts_describe(&q);
+
+    shown = strings_join(&arena, &lines, "\n");
+    q.at_terminal = false;
+    lines = needed_hosts_describe(&q);
+    const char *last = lines.count > 0 ? lines.items[lines.count - 1] : NULL;
+
+    if (strstr(shown, "survives") != NULL)
+        ck_assert(last != NULL && strstr(last, "can lose any one host") != NULL);
+    return last;
 }
 
 FIXTURE(setup, teardown_all);
@@ -104,13 +123,15 @@ TEST(only_hosts_whose_services_would_wait_are_named)
     ck_assert_ptr_null(describe(true));
     add("web", "web", ON "n2");
     add("copied", "copied", DATA "copied volume_standby=5s" FAILOVER ON "n3");
-    ck_assert_str_eq(describe(true), "Project app can lose any one host, if a registry still "
-                                     "supplies the images of copied, web.");
+    ck_assert_str_eq(describe(true), "Project app cannot lose n3 without harm.");
+    contains(shown, "If n3 fails, copied goes on from its standby copy, and loses the writes");
     add("db", "db", DATA "rows" ON "n0");
     add("dump", "db", ON "n1");
     add("shell", "db", ON "n2");
     add("queue", "queue", DATA "messages" ON "n1");
     ck_assert_str_eq(describe(true), "Project app cannot lose n0 (db) or n1 (queue).");
+    contains(shown,
+             "If n0 fails, app is down until it returns, because db has its only copy there. Add ");
     contains(describe(false), "It is not known which hosts project app cannot lose");
 }
 
@@ -193,4 +214,65 @@ TEST(members_that_do_not_run_count_for_the_majority)
     ck_assert_int_eq(world_service_run(w, "etcd3", true), 0);
     ck_assert_str_eq(describe(true),
                      "Project app cannot lose n0 (etcd0) or n1 (etcd1) or n2 (etcd2).");
+}
+
+#define TWO "replicated.replicas=2"
+#define PORT TWO " endpoint.ports[0].target_port=80 endpoint.ports[0].published_port=80"
+#define FLOATS "entrances[0].hostname=n0 entrances[0].address=192.0.2.9 entrances[0].fate="
+#define SURVIVES "Project app survives the loss of any host."
+
+static const struct {
+    const char *spec, *entrances;
+    unsigned managers;
+    const char *shown, *last;
+} stateless[] = {
+    { TWO, NULL, 7, SURVIVES, "can lose any one host." },
+    { TWO, NULL, 8, "If n3 fails, the managers lose their majority", "cannot lose n3 without" },
+    { TWO, NULL, 3, "If n0 or n1 fails, the managers lose", "cannot lose n0 or n1 without" },
+    { TWO " task.stop_after_disconnect=60s", NULL, 8, "web is down", "cannot lose n3 (web)." },
+    { PORT, NULL, 7, "or n3 fails, visitors who use its address fail", "without harm" },
+    { PORT, FLOATS "MOVES", 7, SURVIVES, "can lose" },
+    { PORT, FLOATS "MOVES entrances[0].address=fd00::9", 7, "use its address", "without harm" },
+    { PORT, FLOATS "STRANDED", 7, "If n0 fails, visitors fail, because no other",
+      "lose n0 without" },
+    { PORT, "dns_follows=true", 7, "use its address", "without harm" },
+    { PORT " endpoint.ports[0].host_ip=127.0.0.1", NULL, 7, SURVIVES, "can lose" },
+    { PORT " endpoint.ports[0].host_ip=10.0.0.1", FLOATS "MOVES", 7, "one host's address",
+      "without harm" },
+    { PORT " endpoint.ports[0].publish_mode=PUBLISH_HOST", FLOATS "MOVES", 7, "mode: host",
+      "without harm" },
+    { "replicated.replicas=4 task.placement.max_replicas=1", NULL, 7, "web lacks a replica",
+      "can lose" },
+};
+
+TEST_LOOP(survival_needs_a_majority_an_entrance_and_room, 0, ARRAY_LEN(stateless))
+{
+    world_use_allocator(w);
+    add("web", "web", stateless[_i].spec);
+    managers = stateless[_i].managers;
+    entrances = stateless[_i].entrances;
+    contains(describe(true), stateless[_i].last);
+    contains(shown, stateless[_i].shown);
+    ck_assert((strstr(shown, "survives") != NULL) == (strcmp(stateless[_i].shown, SURVIVES) == 0));
+}
+
+TEST_LOOP(nothing_is_promised_that_could_not_be_judged, 0, 2)
+{
+    add("web", "web", TWO);
+    old_leader = _i == 0;
+    if (!old_leader)
+        add("db", "db",
+            "task.placement.constraints[0].key=node.hostname "
+            "task.placement.constraints[0].value=none");
+    contains(describe(true), "It is not known");
+}
+
+TEST(the_data_of_a_stopped_service_counts)
+{
+    add("web", "web", TWO);
+    add("db", "db", DATA "rows" ON "n3");
+    run_ms(20 * 1000);
+    ck_assert_int_eq(world_service_run(w, "db", true), 0);
+    contains(describe(true), "cannot lose n3 without harm");
+    contains(shown, "some data of app is out of reach until it returns, because db has its only");
 }

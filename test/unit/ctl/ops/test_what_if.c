@@ -4,6 +4,7 @@
 #include "ctl/ops/what_if.h"
 #include "ctl/show/what_if.h"
 #include "test/lib/disks_rig.h"
+#include "test/lib/store_objects.h"
 #include "test/sim/cluster_plan.h"
 
 #define STANDBY " volume_standby=600s"
@@ -52,21 +53,23 @@ static const char *what_if(const char *roles, const char *first, const char *sec
 {
     struct world_plan plan = { .lost_nodes = { (char *)first, (char *)second },
                                .lost_count = second != NULL ? 2 : 1 };
-    Skep__PlanRequest request = SKEP__PLAN_REQUEST__INIT;
     CLEANUP_FREE char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
 
     ck_assert_ptr_nonnull(out);
     ck_assert_msg(world_plan_run(w, &plan, 1, &w->e) == 0, "%s", w->e.message);
-    request.lost_nodes = plan.lost_nodes;
-    request.n_lost_nodes = plan.lost_count;
     list_nodes(roles);
     if (entrance != NULL) {
         plan.answer.loss->entrances = &entrance;
         plan.answer.loss->n_entrances = 1;
     }
-    json_t *report = what_if_report(&arena, &listed, &request, &plan.answer);
+    const struct what_if asked = { .loss = { plan.lost_nodes, plan.lost_count, plan.answer.loss },
+                                   .view.nodes = listed,
+                                   .volumes =
+                                       store_objects(&arena, w->store, SKEP__KIND__KIND_VOLUME),
+                                   .plan = &plan.answer };
+    json_t *report = what_if_report(&arena, &asked);
 
     what_if_print(out, report);
     ck_assert_int_eq(fclose(out), 0);

@@ -8,6 +8,8 @@
 
 enum { NODES_MAX = 8 };
 
+#define LOSS_OF(id) ((struct data_loss){ (char *[]){ (char *)(id) }, 1, NULL })
+
 static struct arena arena;
 static struct roster r;
 static struct roster_node nodes[NODES_MAX];
@@ -267,7 +269,7 @@ static Skep__Annotations *named(const char *name)
     return a;
 }
 
-static Skep__Object *add_volume(struct removal_view *v, const char *name, const char *node)
+static Skep__Object *add_volume(struct what_if *v, const char *name, const char *node)
 {
     Skep__Object *o = add_object(&v->volumes, SKEP__OBJECT__OBJECT_VOLUME);
 
@@ -282,7 +284,7 @@ static Skep__Object *add_volume(struct removal_view *v, const char *name, const 
 
 TEST(only_the_data_of_former_services_is_moved_by_hand)
 {
-    struct removal_view v = { .node_id = "here" };
+    struct what_if v = { .loss = LOSS_OF("here") };
     Skep__Object *former = add_volume(&v, "former", "here");
     Skep__Object *foreign = add_volume(&v, "foreign", "here");
     Skep__Object *everywhere = add_volume(&v, "logs", "here");
@@ -296,11 +298,11 @@ TEST(only_the_data_of_former_services_is_moved_by_hand)
 
 TEST(a_volume_that_the_drain_has_left_moves_unless_its_service_is_global)
 {
-    struct removal_view v = { .node_id = "here" };
+    struct what_if v = { .loss = LOSS_OF("here") };
     Skep__Object *o = add_volume(&v, "data", "here");
     Skep__Service *s = MESSAGE_NEW(&arena, service);
 
-    add_object(&v.cluster.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
+    add_object(&v.view.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
     s->spec = MESSAGE_NEW(&arena, service_spec);
     s->spec->annotations = named("db");
     s->update_status = MESSAGE_NEW(&arena, update_status);
@@ -313,12 +315,12 @@ TEST(a_volume_that_the_drain_has_left_moves_unless_its_service_is_global)
 
 TEST(a_drained_node_is_needed_for_an_address_or_a_mirror_that_has_come_back)
 {
-    struct removal_view v = { .node_id = "here" };
+    struct what_if v = { .loss = LOSS_OF("here") };
     Skep__Cluster *cluster = MESSAGE_NEW(&arena, cluster);
     Skep__FloatingAddress *f = MESSAGE_NEW(&arena, floating_address);
     Skep__Node *n = MESSAGE_NEW(&arena, node);
 
-    add_object(&v.cluster.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
+    add_object(&v.view.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
     n->id = f->node_id = (char *)"here";
     n->spec = MESSAGE_NEW(&arena, node_spec);
     ck_assert_ptr_nonnull(removal_need(&arena, &v, cluster));
@@ -347,7 +349,7 @@ TEST(a_repository_is_on_the_host_that_its_address_names)
 
 TEST(the_last_copies_keep_a_node)
 {
-    struct removal_view v = { .node_id = "here" };
+    struct what_if v = { .loss = LOSS_OF("here") };
     Skep__Volume *volume = add_volume(&v, "data", "gone")->volume;
     Skep__VolumeCopy *copy = MESSAGE_NEW(&arena, volume_copy);
     Skep__Mirror *m = MESSAGE_NEW(&arena, mirror);
@@ -356,7 +358,7 @@ TEST(the_last_copies_keep_a_node)
     copy->host = MESSAGE_NEW(&arena, volume_host);
     copy->host->node_id = (char *)"here";
     LIST_ADD(&arena, volume->n_copies, volume->copies, copy);
-    add_object(&v.cluster.mirrors, SKEP__OBJECT__OBJECT_MIRROR)->mirror = m;
+    add_object(&v.view.mirrors, SKEP__OBJECT__OBJECT_MIRROR)->mirror = m;
     m->spec = MESSAGE_NEW(&arena, mirror_spec);
     m->spec->annotations = named("shop");
     m->formatted = true;
@@ -365,11 +367,11 @@ TEST(the_last_copies_keep_a_node)
     ck_assert_uint_eq(removal_last_copies(&arena, &v).count, 2);
 }
 
-static Skep__Node *add_ready_node(struct removal_view *v, const char *id)
+static Skep__Node *add_ready_node(struct what_if *v, const char *id)
 {
     Skep__Node *n = MESSAGE_NEW(&arena, node);
 
-    add_object(&v->cluster.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
+    add_object(&v->view.nodes, SKEP__OBJECT__OBJECT_NODE)->node = n;
     n->id = arena_strdup(&arena, id);
     n->spec = MESSAGE_NEW(&arena, node_spec);
     n->spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
@@ -379,14 +381,14 @@ static Skep__Node *add_ready_node(struct removal_view *v, const char *id)
 }
 
 /* Adds a mirror, and a service's volume with a standby copy, each on the nodes a and b. */
-static void add_pairs(struct removal_view *v)
+static void add_pairs(struct what_if *v)
 {
     Skep__Volume *volume = add_volume(v, "data", "a")->volume;
     Skep__VolumeCopy *copy = MESSAGE_NEW(&arena, volume_copy);
     Skep__Service *s = MESSAGE_NEW(&arena, service);
     Skep__Mirror *m = MESSAGE_NEW(&arena, mirror);
 
-    add_object(&v->cluster.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
+    add_object(&v->view.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
     s->spec = MESSAGE_NEW(&arena, service_spec);
     s->spec->annotations = named("db");
     s->update_status = MESSAGE_NEW(&arena, update_status);
@@ -396,7 +398,7 @@ static void add_pairs(struct removal_view *v)
     copy->host = MESSAGE_NEW(&arena, volume_host);
     copy->host->node_id = (char *)"b";
     LIST_ADD(&arena, volume->n_copies, volume->copies, copy);
-    add_object(&v->cluster.mirrors, SKEP__OBJECT__OBJECT_MIRROR)->mirror = m;
+    add_object(&v->view.mirrors, SKEP__OBJECT__OBJECT_MIRROR)->mirror = m;
     m->spec = MESSAGE_NEW(&arena, mirror_spec);
     m->spec->annotations = named("shop");
     for (size_t i = 0; i < 2; i++) {
@@ -407,7 +409,7 @@ static void add_pairs(struct removal_view *v)
 
 TEST_LOOP(a_second_copy_needs_a_third_node_that_is_ready_and_active, 0, 2)
 {
-    struct removal_view v = { .node_id = _i == 0 ? "a" : "b" };
+    struct what_if v = { .loss = LOSS_OF(_i == 0 ? "a" : "b") };
 
     add_pairs(&v);
     const struct strings lone = removal_lone_copies(&arena, &v);
@@ -424,27 +426,27 @@ TEST_LOOP(a_second_copy_needs_a_third_node_that_is_ready_and_active, 0, 2)
 
 TEST(only_the_copies_of_the_leaving_node_that_are_in_use_count)
 {
-    struct removal_view v = { .node_id = "other" };
+    struct what_if v = { .loss = LOSS_OF("other") };
 
     add_pairs(&v);
     ck_assert_uint_eq(removal_lone_copies(&arena, &v).count, 0);
-    v.node_id = "b";
-    v.cluster.services.count = 0;
-    v.cluster.mirrors.items[0]->mirror->removing = true;
+    v.loss = LOSS_OF("b");
+    v.view.services.count = 0;
+    v.view.mirrors.items[0]->mirror->removing = true;
     ck_assert_uint_eq(removal_lone_copies(&arena, &v).count, 0);
 }
 
 TEST(a_bound_service_keeps_its_node_even_without_tasks)
 {
-    struct removal_view v = { .node_id = "here" };
+    struct what_if v = { .loss = LOSS_OF("here") };
     Skep__Service *s = MESSAGE_NEW(&arena, service);
     Skep__Annotations *a = named("wiki");
 
-    add_object(&v.cluster.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
+    add_object(&v.view.services, SKEP__OBJECT__OBJECT_SERVICE)->service = s;
     s->spec = MESSAGE_NEW(&arena, service_spec);
     s->spec->annotations = a;
     kv_set(&arena, &a->n_labels, &a->labels, BINDS_LABEL_NODE, "there");
     ck_assert_uint_eq(removal_folders(&arena, &v).count, 0);
-    v.node_id = "there";
+    v.loss = LOSS_OF("there");
     ck_assert_uint_eq(removal_folders(&arena, &v).count, 1);
 }
