@@ -9,6 +9,28 @@
 #include "common/text_list.h"
 #include "proto/plan.pb-c.h"
 
+bool volume_mount_is_local(const Skep__Mount *m)
+{
+    const Skep__Driver *d = m->volume_driver;
+
+    if (d != NULL && d->name[0] != '\0' && strcmp(d->name, "local") != 0)
+        return false;
+    for (size_t i = 0; d != NULL && i < d->n_options; i++) {
+        if (strcmp(d->options[i]->key, "type") == 0 || strcmp(d->options[i]->key, "device") == 0)
+            return false;
+    }
+    return m->type == SKEP__MOUNT__TYPE__VOLUME;
+}
+
+bool volume_is_claimed_by(const Skep__Volume *v, const char *service)
+{
+    for (size_t i = 0; i < v->n_claims; i++) {
+        if (strcmp(v->claims[i]->service, service) == 0)
+            return true;
+    }
+    return false;
+}
+
 const Skep__VolumeOperation *volume_moving(const Skep__Volume *v)
 {
     const Skep__VolumeOperation *op = v->operation;
@@ -16,9 +38,14 @@ const Skep__VolumeOperation *volume_moving(const Skep__Volume *v)
     return op != NULL && op->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH ? op : NULL;
 }
 
+bool volume_is_change_of_sides(const Skep__VolumeOperation *op)
+{
+    return op != NULL && op->target_mirror_id[0] != '\0' && op->copy_id[0] == '\0';
+}
+
 bool volume_is_missing(const Skep__Volume *v)
 {
-    return v->missing && strcmp(v->seen_on, v->holder->node_id) == 0;
+    return v->missing && v->holder != NULL && strcmp(v->seen_on, v->holder->node_id) == 0;
 }
 
 bool volume_copy_exists(const Skep__VolumeCopy *copy)
@@ -58,12 +85,17 @@ const char *data_state_str(enum data_state state)
     return words[state];
 }
 
+bool data_has_standby(const struct data_facts *d)
+{
+    return !node_is_down(d->standby_host);
+}
+
 enum data_protection data_protection_of(const struct data_facts *d)
 {
-    if (d->mirror == NULL && d->wants_mirror)
+    if (d->wants_mirror && d->volume->mirror_id[0] == '\0')
         return PROTECTION_MIRROR_COMING;
     if (d->mirror == NULL)
-        return node_is_down(d->standby_host) ? PROTECTION_NONE : PROTECTION_STANDBY;
+        return data_has_standby(d) ? PROTECTION_STANDBY : PROTECTION_NONE;
     if (d->mounted && !d->wants_mirror)
         return PROTECTION_MIRROR_LEAVING;
     return mirror_safety_of(d->mirror, d->active, d->second) == MIRROR_SAFE

@@ -9,8 +9,14 @@
 #include "common/arena.h"
 #include "proto/objects.pb-c.h"
 
+/* Tells whether a mount is of a volume on the host's own disk, named or not. */
+bool volume_mount_is_local(const Skep__Mount *m);
+bool volume_is_claimed_by(const Skep__Volume *v, const char *service);
 /* Returns the move or failover that is under way, or NULL. */
 const Skep__VolumeOperation *volume_moving(const Skep__Volume *v);
+/* Tells whether op, which may be NULL, only shows that its volume's mirror changes sides. The
+ * keeper of mirrors carries that out, and nothing is copied. */
+bool volume_is_change_of_sides(const Skep__VolumeOperation *op);
 /* Tells whether the holder has listed the volume once, and lists it no longer. */
 bool volume_is_missing(const Skep__Volume *v);
 /* Tells whether the copy's host has it, and keeps it. */
@@ -53,6 +59,8 @@ enum data_protection {
     PROTECTION_MIRROR,         /* either host may be lost */
 };
 enum data_protection data_protection_of(const struct data_facts *d);
+/* Tells whether a host that is up has a standby copy, as it also may until a mirror has come. */
+bool data_has_standby(const struct data_facts *d);
 
 /* ---- if hosts are lost ---- */
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/data.h"
 #include "common/model/node.h"
 #include "common/model/service.h"
 #include "ctl/compose/volumes.h"
@@ -106,7 +107,7 @@ static const Skep__Node *node_of_data(const struct tier *t, const Skep__ServiceS
         for (size_t k = 0; k < volumes->count; k++) {
             const Skep__Volume *v = volumes->items[k]->volume;
 
-            if (!v->released && !v->missing &&
+            if (!v->released && !volume_is_missing(v) &&
                 strcmp(v->spec->annotations->name, spec->task->container->mounts[i]->source) == 0)
                 found = count++ == 0 ? v : NULL;
         }

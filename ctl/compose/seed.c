@@ -8,6 +8,7 @@
 #include "common/content_digest.h"
 #include "common/folder.h"
 #include "common/model/compose_rules.h"
+#include "common/model/data.h"
 #include "common/model/folder_volume.h"
 #include "common/model/level.h"
 #include "common/spawn.h"
@@ -162,8 +163,7 @@ static void judge_edit(const struct seeding *s, struct stored *it, const struct 
         it->unsent = "a container or a restore has changed it";
     else if (s->one_off || s->no_recreate || s->deployment->scales)
         it->unsent = "this command restarts no service";
-    else if (it->there->operation != NULL &&
-             it->there->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    else if (volume_moving(it->there) != NULL)
         edit_put_off(it, "its volume is being moved");
     it->edited = it->unsent == NULL;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/data.h"
 #include "common/model/level.h"
 #include "ctl/client/engine.h"
 #include "ctl/client/role.h"
@@ -109,7 +110,7 @@ static int place_external(const struct project *p, const struct binds_cluster *c
         if (strcmp(v->spec->annotations->name, name) != 0)
             continue;
         seen = true;
-        local |= !v->remote && (!v->missing || v->n_claims > 0);
+        local |= !v->remote && (!volume_is_missing(v) || v->n_claims > 0);
         if (v->remote)
             strings_add(&c->arena, &holders, v->holder->node_id);
     }

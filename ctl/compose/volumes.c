@@ -117,13 +117,8 @@ static struct strings own_volumes(struct ctl *c, const struct deployed *d)
 static bool is_own(const struct deployed *d, const struct strings *names, const Skep__Volume *v)
 {
     const char *name = v->spec->annotations->name;
-    bool claimed = false;
+    bool claimed = volume_is_claimed_by_any(v, &d->selected);
 
-    for (size_t i = 0; i < v->n_claims; i++) {
-        for (size_t k = 0; k < d->selected.count; k++)
-            claimed |=
-                strcmp(v->claims[i]->service, service_name(d->selected.items[k]->service)) == 0;
-    }
     for (size_t i = 0; claimed && i < names->count; i++) {
         const char *template = strstr(names->items[i], "{{");
 
@@ -140,15 +135,6 @@ static bool is_in_use(const Skep__Service *s, const Skep__ReplicaVolume *v)
     return v->generation == s->spec->task->volume_generation &&
            (s->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
             v->slot <= s->spec->replicated->replicas);
-}
-
-static bool is_claimed_by(const Skep__Volume *v, const char *service)
-{
-    for (size_t i = 0; i < v->n_claims; i++) {
-        if (strcmp(v->claims[i]->service, service) == 0)
-            return true;
-    }
-    return false;
 }
 
 static bool is_name_in(const char *name, const char *project)
@@ -196,7 +182,8 @@ static const Skep__Service *other_user(const struct deployed *d, const struct ob
         /* A service that was created and never started has no claim yet. */
         if (stack != NULL && strcmp(stack, d->name) != 0 &&
             compose_mounts_volume(s->spec, v->spec->annotations->name) &&
-            (is_claimed_by(v, service_name(s)) || s->run_state != SKEP__RUN_STATE__RUN_ACTIVE))
+            (volume_is_claimed_by(v, service_name(s)) ||
+             s->run_state != SKEP__RUN_STATE__RUN_ACTIVE))
             return s;
     }
     return NULL;
@@ -252,8 +239,7 @@ static bool is_borrowed(const struct deployed *d, const Skep__Volume *v)
 {
     bool mounted = d->project != NULL && is_mounted(d, v->spec->annotations->name);
 
-    for (size_t i = 0; i < d->selected.count; i++)
-        mounted |= is_claimed_by(v, service_name(d->selected.items[i]->service));
+    mounted |= volume_is_claimed_by_any(v, &d->selected);
     return mounted && v->stack[0] != '\0' && strcmp(v->stack, d->name) != 0;
 }
 

@@ -176,7 +176,7 @@ static int add_volume(struct survey *s, const Skep__Volume *listed, struct err *
     if (strcmp(v->holder->node_id, s->status.node->id) != 0) /* the next look follows its tasks */
         add(s, DRAIN_VOLUME, name,
             arena_printf(s->c->arena, "switching to %s", v->holder->hostname));
-    else if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    else if (volume_moving(v) != NULL)
         add(s, DRAIN_VOLUME, name, move_text(s->c->arena, p));
     else if (!p->follows_drain)
         return 0;
@@ -194,7 +194,7 @@ static bool is_left_over(const struct survey *s, const Skep__Volume *v)
 {
     const struct volume_view view = { .services = s->services };
 
-    return v->n_claims > 0 && !v->anonymous && !v->missing && v->operation == NULL &&
+    return v->n_claims > 0 && !v->anonymous && !volume_is_missing(v) && v->operation == NULL &&
            !volume_view_is_mounted(&view, v);
 }
 

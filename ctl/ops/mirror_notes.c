@@ -43,7 +43,7 @@ void mirror_notes_of_stack(struct context *c, const char *stack, FILE *out)
         const Skep__Mirror *m = mirror_view_get(&mirrors, v->mirror_id);
 
         /* A removed volume keeps its record until its copies are gone. */
-        if (m == NULL || strcmp(m->stack, stack) != 0 || (v->released && v->missing))
+        if (m == NULL || strcmp(m->stack, stack) != 0 || (v->released && volume_is_missing(v)))
             continue;
         (void)fprintf(out, "Keeping mirror %s on its hosts, until 'ctl volume rm %s'\n",
                       redact_printable(c->arena, m->spec->annotations->name, TEXT_WIDTH),

@@ -47,71 +47,21 @@ const Skep__Mirror *mirror_view_asked(const struct objects *mirrors, const Skep_
     return NULL;
 }
 
-/* ---- what services ask for ---- */
-
-bool mirror_view_is_local(const Skep__Mount *m)
+struct data_facts mirror_view_facts(const Skep__Mirror *m, const struct objects *nodes)
 {
-    const Skep__Driver *d = m->volume_driver;
+    const Skep__MirrorSide *second = m != NULL ? mirror_standby_side(m) : NULL;
 
-    return m->type == SKEP__MOUNT__TYPE__VOLUME &&
-           (d == NULL || ((d->name[0] == '\0' || strcmp(d->name, "local") == 0) &&
-                          kv_get(d->n_options, d->options, "type") == NULL &&
-                          kv_get(d->n_options, d->options, "device") == NULL));
+    return (struct data_facts){ .mirror = m,
+                                .active = m != NULL ? objects_node(nodes, m->active_node_id) : NULL,
+                                .second =
+                                    second != NULL ? objects_node(nodes, second->node_id) : NULL };
 }
 
-/* Only the managers expand templates, so a template stands for all names that begin like it. */
-static bool is_mount_of(const Skep__Service *s, const Skep__Mount *m, const char *name)
+struct mirror_state mirror_view_state_of(struct arena *a, const struct data_facts *d)
 {
-    const char *template = strstr(m->source, "{{");
-
-    if (template != NULL)
-        return strncmp(m->source, name, (size_t)(template - m->source)) == 0;
-    for (size_t i = 0; m->source[0] == '\0' && i < s->n_volumes; i++) {
-        if (strcmp(s->volumes[i]->name, name) == 0 && strcmp(s->volumes[i]->target, m->target) == 0)
-            return true;
-    }
-    return strcmp(m->source, name) == 0;
-}
-
-bool mirror_view_wants(const Skep__Service *s, const Skep__Volume *v)
-{
-    const char *name = v->spec->annotations->name;
-    bool claimed = false, mounted = false;
-
-    for (size_t i = 0; s->spec->mirror != NULL && i < v->n_claims; i++)
-        claimed |= strcmp(v->claims[i]->service, service_name(s)) == 0;
-    if (!claimed)
-        return false;
-    const Skep__ContainerSpec *k = s->spec->task->container;
-
-    for (size_t i = 0; i < s->n_volumes; i++)
-        mounted |= strcmp(s->volumes[i]->name, name) == 0;
-    for (size_t i = 0; i < k->n_mounts; i++) {
-        if (!is_mount_of(s, k->mounts[i], name))
-            continue;
-        if (k->mounts[i]->volume_unmirrored)
-            return false;
-        mounted |= mirror_view_is_local(k->mounts[i]);
-    }
-    return mounted;
-}
-
-bool mirror_view_any_wants(const struct objects *services, const Skep__Volume *v)
-{
-    for (size_t i = 0; i < services->count; i++) {
-        if (mirror_view_wants(services->items[i]->service, v))
-            return true;
-    }
-    return false;
-}
-
-/* ---- states ---- */
-
-struct mirror_state mirror_view_state_on(struct arena *a, const Skep__Mirror *m,
-                                         const Skep__Node *active, const Skep__Node *standby)
-{
+    const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
-    struct mirror_state s = { .safety = mirror_safety_of(m, active, standby) };
+    struct mirror_state s = { .safety = mirror_safety_of(m, d->active, d->second) };
     char left[TEXT_SHORT_MAX];
 
     s.brief = mirror_safety_str(s.safety);
@@ -121,21 +71,19 @@ struct mirror_state mirror_view_state_on(struct arena *a, const Skep__Mirror *m,
         s.brief = arena_printf(
             a, "%s (%s left)", s.brief,
             text_format_bytes(left, (int64_t)MIN(m->unsynced_bytes, (uint64_t)INT64_MAX)));
+    if (data_protection_of(d) == PROTECTION_MIRROR_LEAVING)
+        s.brief = arena_printf(a, "%s, leaving", s.brief);
     s.brief = redact_printable(a, s.brief, TEXT_WIDTH);
-    s.cause = redact_printable(a, mirror_safety_cause(a, m, active, standby), TEXT_WIDTH);
+    s.cause = redact_printable(a, mirror_safety_cause(a, m, d->active, d->second), TEXT_WIDTH);
     return s;
-}
-
-static const Skep__Node *node_of(const struct objects *nodes, const Skep__MirrorSide *side)
-{
-    return side != NULL ? objects_node(nodes, side->node_id) : NULL;
 }
 
 struct mirror_state mirror_view_state(struct arena *a, const Skep__Mirror *m,
                                       const struct objects *nodes)
 {
-    return mirror_view_state_on(a, m, node_of(nodes, mirror_active_side(m)),
-                                node_of(nodes, mirror_standby_side(m)));
+    const struct data_facts d = mirror_view_facts(m, nodes);
+
+    return mirror_view_state_of(a, &d);
 }
 
 const char *mirror_view_sentence(struct arena *a, const Skep__Mirror *m,
@@ -172,14 +120,15 @@ static void set_bytes(json_t *o, const char *key, uint64_t bytes)
     (void)json_object_set_new(o, key, json_integer((json_int_t)MIN(bytes, (uint64_t)INT64_MAX)));
 }
 
-json_t *mirror_view_json(const Skep__Mirror *m, const struct objects *nodes)
+json_t *mirror_view_json(const struct data_facts *d)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const struct mirror_state s = mirror_view_state(&a, m, nodes);
+    const Skep__Mirror *m = d->mirror;
+    const struct mirror_state s = mirror_view_state_of(&a, d);
     json_t *o = json_object_head(m->id, m->meta), *sides = json_array();
 
     json_set_string(o, "Name", m->spec->annotations->name);
-    (void)json_object_set_new(o, "Safe", json_boolean(s.safety == MIRROR_SAFE));
+    (void)json_object_set_new(o, "Safe", json_boolean(data_protection_of(d) == PROTECTION_MIRROR));
     json_set_string(o, "State", mirror_safety_str(s.safety));
     json_set_string(o, "Cause", s.cause);
     set_bytes(o, "Size", m->size_bytes);

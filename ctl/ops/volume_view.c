@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/model/compose_rules.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
@@ -50,6 +51,11 @@ static bool may_mount(const Skep__Service *s, const char *name)
            u->state != SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED;
 }
 
+static bool has_left(const Skep__Service *s, const Skep__Volume *v)
+{
+    return v->anonymous && !volume_is_of_replica(s, v->spec->annotations->name);
+}
+
 bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume *v,
                               const char *name)
 {
@@ -57,7 +63,7 @@ bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume
         const Skep__Service *s = view->services.items[i]->service;
 
         if (strcmp(service_name(s), name) == 0)
-            return !v->anonymous || volume_is_of_replica(s, v->spec->annotations->name);
+            return !has_left(s, v);
     }
     return false;
 }
@@ -82,45 +88,72 @@ bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *
     return false;
 }
 
+bool volume_is_claimed_by_any(const Skep__Volume *v, const struct objects *services)
+{
+    for (size_t i = 0; i < services->count; i++) {
+        if (volume_is_claimed_by(v, service_name(services->items[i]->service)))
+            return true;
+    }
+    return false;
+}
+
+/* Only the managers expand templates, so a template stands for all names that begin like it. */
+static bool is_mount_of(const Skep__Service *s, const Skep__Mount *m, const char *name)
+{
+    const char *template = strstr(m->source, "{{");
+
+    if (template != NULL)
+        return strncmp(m->source, name, (size_t)(template - m->source)) == 0;
+    for (size_t i = 0; m->source[0] == '\0' && i < s->n_volumes; i++) {
+        if (strcmp(s->volumes[i]->name, name) == 0 && strcmp(s->volumes[i]->target, m->target) == 0)
+            return true;
+    }
+    return strcmp(m->source, name) == 0;
+}
+
+/* Neither a `compose run` nor a task of an earlier spec takes a volume off its mirror. */
+static bool wants_mirror(const Skep__Service *s, const Skep__Volume *v)
+{
+    const char *name = v->spec->annotations->name;
+    bool is_there = v->mirror_id[0] != '\0';
+
+    if (s->spec->mirror == NULL)
+        return is_there && compose_label(s->spec, COMPOSE_LABEL_ONE_OFF) != NULL;
+    const Skep__ContainerSpec *k = s->spec->task->container;
+    bool wanted = is_there || volume_is_of_replica(s, name);
+
+    for (size_t i = 0; i < k->n_mounts; i++) {
+        if (!is_mount_of(s, k->mounts[i], name))
+            continue;
+        if (k->mounts[i]->volume_unmirrored)
+            return false;
+        wanted |= volume_mount_is_local(k->mounts[i]);
+    }
+    return wanted;
+}
+
 struct data_facts volume_view_facts(const struct volume_view *view, const Skep__Volume *v,
                                     const Skep__Mirror *m)
 {
-    struct data_facts d = { .volume = v, .mirror = m };
+    if (v == NULL)
+        return mirror_view_facts(m, &view->nodes);
+    struct data_facts d =
+        mirror_view_facts(mirror_view_get(&view->mirrors, v->mirror_id), &view->nodes);
 
-    if (v != NULL) {
-        d.mirror = mirror_view_get(&view->mirrors, v->mirror_id);
-        d.holder = objects_node(&view->nodes, v->holder->node_id);
-        if (volume_standby(v) != NULL)
-            d.standby_host = objects_node(&view->nodes, volume_standby(v)->host->node_id);
-        for (size_t i = 0; i < v->n_claims; i++)
-            d.claimed |= volume_view_has_claimant(view, v, v->claims[i]->service);
-        d.mounted = volume_view_is_mounted(view, v);
-        d.wants_mirror = mirror_view_any_wants(&view->services, v);
+    d.volume = v;
+    d.holder = objects_node(&view->nodes, v->holder->node_id);
+    if (volume_standby(v) != NULL)
+        d.standby_host = objects_node(&view->nodes, volume_standby(v)->host->node_id);
+    for (size_t i = 0; i < view->services.count; i++) {
+        const Skep__Service *s = view->services.items[i]->service;
+
+        if (!volume_is_claimed_by(v, service_name(s)) || has_left(s, v))
+            continue;
+        d.claimed = true;
+        d.mounted |= volume_is_mounted_by(v, s);
+        d.wants_mirror |= volume_is_mounted_by(v, s) && wants_mirror(s, v);
     }
-    if (d.mirror != NULL)
-        d.active = objects_node(&view->nodes, d.mirror->active_node_id);
-    if (d.mirror != NULL && mirror_standby_side(d.mirror) != NULL)
-        d.second = objects_node(&view->nodes, mirror_standby_side(d.mirror)->node_id);
     return d;
-}
-
-const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v)
-{
-    const struct data_facts d = volume_view_facts(view, v, NULL);
-
-    return data_state_str(data_state_of(&d));
-}
-
-const char *volume_view_mirror(struct arena *a, const struct volume_view *view,
-                               const Skep__Volume *v)
-{
-    const Skep__Mirror *m = mirror_view_get(&view->mirrors, v->mirror_id);
-
-    if (m != NULL)
-        return mirror_view_state(a, m, &view->nodes).brief;
-    if (v->mirror_id[0] != '\0')
-        return "unknown";
-    return mirror_view_any_wants(&view->services, v) ? "not yet" : "";
 }
 
 /* The members below are left out when they are 0 or empty. */
@@ -187,12 +220,13 @@ static void set_operation(json_t *to, const char *key, const Skep__VolumeOperati
 
 json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
 {
+    const struct data_facts d = volume_view_facts(view, v, NULL);
     json_t *o = json_object_head(v->id, v->meta), *claims = json_array(), *copies = json_array();
 
     json_set_string(o, "Name", v->spec->annotations->name);
     json_set_string(o, "Node", v->holder->hostname);
     json_set_string(o, "NodeID", v->holder->node_id);
-    json_set_string(o, "Status", volume_view_status(view, v));
+    json_set_string(o, "Status", data_state_str(data_state_of(&d)));
     set_size(o, v->size_bytes);
     for (size_t i = 0; i < v->n_claims; i++)
         (void)json_array_append_new(claims, json_pack("{sssI}", "Service", v->claims[i]->service,
@@ -211,9 +245,7 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
     json_set_string(o, "StandbyError", v->standby_error);
     json_set_string(o, "DrainError", v->drain_error);
     json_set_string(o, "MirrorError", v->mirror_error);
-    const Skep__Mirror *m = mirror_view_get(&view->mirrors, v->mirror_id);
-
-    if (m != NULL)
-        (void)json_object_set_new(o, "Mirror", mirror_view_json(m, &view->nodes));
+    if (d.mirror != NULL)
+        (void)json_object_set_new(o, "Mirror", mirror_view_json(&d));
     return o;
 }

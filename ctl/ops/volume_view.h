@@ -18,6 +18,7 @@ int volume_view_read(struct context *c, struct volume_view *view, struct objects
 bool volume_is_whole(const Skep__Object *o);
 /* Tells whether a replica of s has the anonymous volume of this name. s may be NULL. */
 bool volume_is_of_replica(const Skep__Service *s, const char *name);
+bool volume_is_claimed_by_any(const Skep__Volume *v, const struct objects *services);
 /* Tells whether the service of this name exists, and has not left v by `up -V` or `down`. */
 bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume *v,
                               const char *name);
@@ -27,11 +28,6 @@ bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *
 /* Gathers the facts for the verdict on a volume, or on the mirror m if v is NULL. */
 struct data_facts volume_view_facts(const struct volume_view *view, const Skep__Volume *v,
                                     const Skep__Mirror *m);
-/* Returns a word or two, such as "in use" or "node down". */
-const char *volume_view_status(const struct volume_view *view, const Skep__Volume *v);
-/* Says whether v's mirror would survive a loss. Returns "" if no mirror has it, and none should. */
-const char *volume_view_mirror(struct arena *a, const struct volume_view *view,
-                               const Skep__Volume *v);
 /* Returns what `volume inspect` shows; the caller owns it. */
 json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v);
 

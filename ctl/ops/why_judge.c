@@ -397,21 +397,25 @@ static void add_mirror(struct why_answer *w)
 {
     const struct why_facts *f = w->f;
     const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
+    Skep__Object service = { .service = (Skep__Service *)f->service }, *only = &service;
+    const struct volume_view view = { f->nodes, { .count = 1, .items = &only }, f->mirrors };
     const char *text = NULL;
-    bool is_safe = false, has_data = false;
+    bool is_safe = true;
 
     for (size_t i = 0; i < f->volumes.count; i++) {
-        const Skep__Volume *v = f->volumes.items[i]->volume;
-
-        if (!volume_is_whole(f->volumes.items[i]) || !mirror_view_wants(f->service, v))
+        if (!volume_is_whole(f->volumes.items[i]))
             continue;
-        has_data = true;
-        if (v->mirror_id[0] == '\0')
-            text = arena_printf(w->a, "volume %s is not mirrored yet", v->spec->annotations->name);
-    }
-    if (text == NULL && m != NULL && has_data) {
-        text = mirror_view_sentence(w->a, m, &f->nodes);
-        is_safe = mirror_view_state(w->a, m, &f->nodes).safety == MIRROR_SAFE;
+        const struct data_facts d = volume_view_facts(&view, f->volumes.items[i]->volume, NULL);
+        enum data_protection protection = data_protection_of(&d);
+
+        if (protection == PROTECTION_MIRROR_COMING || protection == PROTECTION_MIRROR_LEAVING)
+            text = arena_printf(w->a, "volume %s %s", d.volume->spec->annotations->name,
+                                d.wants_mirror ? "is not mirrored yet" : "is leaving its mirror");
+        else if (!d.wants_mirror || d.mirror == NULL)
+            continue;
+        else if (is_safe)
+            text = mirror_view_sentence(w->a, d.mirror, &f->nodes);
+        is_safe &= protection == PROTECTION_MIRROR;
     }
     if (text == NULL)
         return;

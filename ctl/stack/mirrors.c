@@ -39,7 +39,7 @@ static void tell_of_mount(struct ctl *c, const Skep__ServiceSpec *spec, const Sk
 /* Outside projects, an anonymous volume ends with its task. */
 static bool is_lasting(const Skep__ServiceSpec *spec, const Skep__Mount *m)
 {
-    return mirror_view_is_local(m) && (m->source[0] != '\0' || compose_keeps_replicas(spec));
+    return volume_mount_is_local(m) && (m->source[0] != '\0' || compose_keeps_replicas(spec));
 }
 
 static bool has_several_replicas(const Skep__ServiceSpec *spec)
@@ -110,7 +110,7 @@ static void tell_of_mounts(struct ctl *c, const Skep__ServiceSpec *spec)
 
         if (m->type == SKEP__MOUNT__TYPE__BIND && !bind_path_is_system(m->source))
             why = "is a path of its host";
-        else if (m->type == SKEP__MOUNT__TYPE__VOLUME && !mirror_view_is_local(m))
+        else if (m->type == SKEP__MOUNT__TYPE__VOLUME && !volume_mount_is_local(m))
             why = "has a driver or a device of its own";
         else if (m->type == SKEP__MOUNT__TYPE__VOLUME && !is_lasting(spec, m))
             why = "is an anonymous volume, which ends with its task";
@@ -147,7 +147,7 @@ static bool share_data(const Skep__ContainerSpec *a, const Skep__ContainerSpec *
             const Skep__Mount *x = a->mounts[i], *y = b->mounts[k];
             bool is_data = x->type == SKEP__MOUNT__TYPE__BIND
                                ? !bind_path_is_system(x->source) && !(x->read_only && y->read_only)
-                               : mirror_view_is_local(x) && !x->volume_unmirrored;
+                               : volume_mount_is_local(x) && !x->volume_unmirrored;
 
             if (is_data && x->source[0] != '\0' && strcmp(x->source, y->source) == 0)
                 return true;

@@ -3,6 +3,7 @@
 #ifndef SKEP_CTL_STACK_MIRRORS_H
 #define SKEP_CTL_STACK_MIRRORS_H
 
+#include "ctl/ops/volume_view.h"
 #include "ctl/stack/deployment.h"
 
 /* ---- mirrors.c ---- */
@@ -38,7 +39,8 @@ struct stack_mirrors_state {
     const char *error; /* why a volume cannot move, or has failed to since since_ns; or NULL */
 };
 struct stack_mirrors_facts {
-    struct objects services, volumes, mirrors, nodes;
+    struct volume_view view; /* with the services of the deployment */
+    struct objects volumes;
     int64_t since_ns;
 };
 /* Pure. */

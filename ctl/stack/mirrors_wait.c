@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "ctl/ops/mirror_view.h"
-#include "ctl/ops/volume_view.h"
 #include "ctl/show/terminal.h"
 #include "ctl/stack/mirrors.h"
 #include "ctl/watch/watch.h"
@@ -14,13 +13,6 @@ enum {
 };
 
 /* ---- judging ---- */
-
-static bool is_claimed(const struct objects *services, const Skep__Volume *v)
-{
-    const struct volume_view view = { .services = *services };
-
-    return volume_view_is_mounted(&view, v);
-}
 
 static const char *error_of(const struct stack_mirrors_facts *f, const Skep__Volume *v)
 {
@@ -37,18 +29,19 @@ static void judge_volume(struct arena *a, const struct stack_mirrors_facts *f,
                          const Skep__Volume *v, struct stack_mirrors_state *s)
 {
     const char *name = terminal_line(a, v->spec->annotations->name);
-    const Skep__VolumeOperation *op = v->operation;
-    bool moving = op != NULL && op->type == SKEP__VOLUME_OPERATION__TYPE__MOVE &&
-                  strcmp(op->target_mirror_id, v->mirror_id) != 0;
+    const struct data_facts d = volume_view_facts(&f->view, v, NULL);
+    bool lacking = data_protection_of(&d) == PROTECTION_MIRROR_COMING;
+    bool moving = data_state_of(&d) == DATA_MOVING &&
+                  strcmp(v->operation->target_mirror_id, v->mirror_id) != 0;
 
-    if (v->mirror_id[0] != '\0' ? !moving || !is_claimed(&f->services, v)
-                                : !mirror_view_any_wants(&f->services, v))
+    if (!lacking && data_protection_of(&d) != PROTECTION_MIRROR_LEAVING &&
+        !(moving && d.mounted && d.mirror != NULL))
         return;
     const char *text = "is not mirrored until it has moved; 'ctl volume ls' shows when";
 
     s->moving |= moving;
-    s->lacking |= v->mirror_id[0] == '\0';
-    if (v->mirror_id[0] != '\0') {
+    s->lacking |= lacking;
+    if (!lacking) {
         text = "is leaving its mirror";
     } else if (!moving && error_of(f, v)[0] != '\0') {
         s->error = terminal_line(a, error_of(f, v));
@@ -66,16 +59,16 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
         if (volume_is_whole(f->volumes.items[i]))
             judge_volume(a, f, f->volumes.items[i]->volume, &s);
     }
-    for (size_t i = 0; i < f->services.count; i++) {
-        const Skep__ServiceSpec *spec = f->services.items[i]->service->spec;
+    for (size_t i = 0; i < f->view.services.count; i++) {
+        const Skep__ServiceSpec *spec = f->view.services.items[i]->service->spec;
         const char *name = mirror_name_of_spec(spec);
 
         if (name == NULL || strings_has(&seen, name))
             continue;
         strings_add(a, &seen, name);
-        const Skep__Mirror *m = mirror_view_asked(&f->mirrors, spec);
+        const Skep__Mirror *m = mirror_view_asked(&f->view.mirrors, spec);
         enum mirror_safety safety =
-            m != NULL ? mirror_view_state(a, m, &f->nodes).safety : MIRROR_CREATING;
+            m != NULL ? mirror_view_state(a, m, &f->view.nodes).safety : MIRROR_CREATING;
 
         s.creating |= safety == MIRROR_CREATING;
         s.syncing |= safety == MIRROR_SYNCING;
@@ -84,7 +77,7 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
             strings_add(a, &s.lines,
                         arena_printf(a, "mirror %s does not exist yet", terminal_line(a, name)));
         else if (safety != MIRROR_SAFE || !s.lacking)
-            strings_add(a, &s.lines, mirror_view_sentence(a, m, &f->nodes));
+            strings_add(a, &s.lines, mirror_view_sentence(a, m, &f->view.nodes));
     }
     return s;
 }
@@ -112,15 +105,11 @@ static int read_facts(const struct deployment *d, struct context *c, struct stac
 
         rc = object_get(c, SKEP__KIND__KIND_SERVICE, d->made[i]->id, &o, e);
         if (rc == 0)
-            LIST_ADD(c->arena, f->services.count, f->services.items, o);
+            LIST_ADD(c->arena, f->view.services.count, f->view.services.items, o);
         if (rc == 0 && mirror_name_of_spec(d->made[i]->spec) != NULL && d->made[i]->meta != NULL)
             f->since_ns = MIN(f->since_ns, d->made[i]->meta->updated_at);
     }
-    if (rc == 0)
-        rc = mirror_view_list(c, &f->mirrors, e);
-    if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &f->volumes, e);
-    return rc < 0 ? rc : object_list(c, SKEP__KIND__KIND_NODE, NULL, &f->nodes, e);
+    return rc < 0 ? rc : volume_view_read(c, &f->view, &f->volumes, e);
 }
 
 static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, bool moving,
@@ -128,8 +117,9 @@ static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, b
 {
     uint64_t now_ms = client_now_ms(w->d->plan.stack.ctl->client), version = 1;
 
-    for (size_t i = 0; i < f->services.count; i++) {
-        const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->services.items[i]->service->spec);
+    for (size_t i = 0; i < f->view.services.count; i++) {
+        const Skep__Mirror *m =
+            mirror_view_asked(&f->view.mirrors, f->view.services.items[i]->service->spec);
 
         version += m != NULL && m->meta != NULL ? m->meta->version : 0;
     }

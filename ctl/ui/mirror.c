@@ -6,7 +6,7 @@
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/message.h"
-#include "ctl/ops/mirror_view.h"
+#include "common/model/node.h"
 #include "ctl/ui/rows.h"
 #include "ctl/ops/volume_view.h"
 
@@ -35,6 +35,8 @@ struct ui_mirror {
     struct map entries[UI_MIRROR_KINDS];
     bool changed;
     int64_t judged_ns;
+    struct volume_view view; /* valid during a publication */
+    bool view_changed;
 };
 
 /* ---- objects ---- */
@@ -149,15 +151,16 @@ void ui_mirror_free(struct ui_mirror *m)
     free(m);
 }
 
-static bool is_down(const struct entry *node)
+static const Skep__Node *find_node(const void *mirror, const char *id)
 {
-    return node != NULL && node->object->node->status != NULL &&
-           node->object->node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+    const struct entry *v = find(mirror, UI_NODES, id);
+
+    return v != NULL ? v->object->node : NULL;
 }
 
 bool ui_mirror_node_is_down(const struct ui_mirror *m, const char *id)
 {
-    return is_down(find(m, UI_NODES, id));
+    return node_has_state(find_node(m, id), SKEP__NODE_STATE__NODE_DOWN);
 }
 
 /* ---- what rows say of other objects ---- */
@@ -246,13 +249,6 @@ static void add_up_tasks(const struct ui_mirror *m)
 
 /* ---- rows ---- */
 
-static const Skep__Node *find_node(const void *mirror, const char *id)
-{
-    const struct entry *v = find(mirror, UI_NODES, id);
-
-    return v != NULL ? v->object->node : NULL;
-}
-
 static const Skep__ServiceSpec *find_spec(const void *mirror, const Skep__Task *t)
 {
     const struct entry *v = find_revision(mirror, t);
@@ -280,35 +276,25 @@ static json_t *service_row(const struct ui_mirror *m, const struct entry *servic
     return ui_service_row(in.service, &verdict);
 }
 
-static const Skep__Node *node_of_side(const struct ui_mirror *m, const Skep__MirrorSide *side)
+static struct objects list_for_view(struct ui_mirror *m, size_t kind, struct arena *a)
 {
-    return side != NULL ? find_node(m, side->node_id) : NULL;
+    struct objects list = { .items = arena_array(a, m->entries[kind].count + 1,
+                                                 sizeof(Skep__Object *)) };
+    const struct entry *v;
+
+    for (size_t at = 0; (v = map_each(&m->entries[kind], &at)) != NULL;) {
+        m->view_changed |= v->changed;
+        if (v->object != NULL)
+            list.items[list.count++] = v->object;
+    }
+    return list;
 }
 
 static json_t *volume_row(const struct ui_mirror *m, const Skep__Volume *v)
 {
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    const struct entry *found = find(m, DISKS, v->mirror_id);
-    json_t *row = ui_volume_row(v);
+    const struct data_facts d = volume_view_facts(&m->view, v, NULL);
 
-    if (found == NULL)
-        return row;
-    const Skep__Mirror *disk = found->object->mirror;
-    const struct mirror_state s =
-        mirror_view_state_on(&scratch, disk, node_of_side(m, mirror_active_side(disk)),
-                             node_of_side(m, mirror_standby_side(disk)));
-
-    (void)json_object_set_new(
-        row, "mirror",
-        json_pack("{sssbss}", "id", disk->id, "safe", s.safety == MIRROR_SAFE, "state", s.brief));
-    return row;
-}
-
-/* Tells whether a row depends on objects of other kinds, whose changes do not mark it. */
-static bool is_derived(size_t kind, const struct entry *v)
-{
-    return kind == UI_SERVICES ||
-           (kind == UI_VOLUMES && v->object != NULL && v->object->volume->mirror_id[0] != '\0');
+    return ui_volume_row(&d);
 }
 
 static json_t *row_of(const struct ui_mirror *m, size_t kind, const struct entry *v)
@@ -330,11 +316,13 @@ static void publish_kind(struct ui_mirror *m, size_t kind, struct ui_feed *f)
     struct map *entries = &m->entries[kind];
     CLEANUP_FREE struct entry **removed = xcalloc(entries->count + 1, sizeof(*removed));
     size_t removed_count = 0;
+    /* These rows depend on objects of other kinds, whose changes do not mark them. */
+    bool is_derived = kind == UI_SERVICES || (kind == UI_VOLUMES && m->view_changed);
     struct entry *v;
 
     for (size_t at = 0; (v = map_each(entries, &at)) != NULL;) {
-        if (kind < UI_KINDS && (v->changed || is_derived(kind, v) ||
-                                memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
+        if (kind < UI_KINDS &&
+            (v->changed || is_derived || memcmp(&v->totals, &v->shown, sizeof(v->totals)) != 0))
             ui_feed_put(f, (enum ui_kind)kind, v->id, row_of(m, kind, v));
         v->changed = false;
         v->next_task = NULL;
@@ -353,8 +341,14 @@ void ui_mirror_publish(struct ui_mirror *m, struct ui_feed *f, uint64_t version,
 {
     if (!m->changed && imaxabs(now_ns - m->judged_ns) < JUDGE_AGAIN_NS)
         return;
+    CLEANUP_ARENA struct arena scratch = { 0 };
+
     m->judged_ns = now_ns;
-    m->changed = false;
+    m->changed = m->view_changed = false;
+    m->view.nodes = list_for_view(m, UI_NODES, &scratch);
+    m->view.services = list_for_view(m, UI_SERVICES, &scratch);
+    m->view.mirrors = list_for_view(m, DISKS, &scratch);
+    objects_index(&scratch, &m->view.nodes);
     compare_revisions(m);
     add_up_tasks(m);
     ui_feed_begin(f);

@@ -7,6 +7,7 @@
 #include "ctl/ui/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/model/words.h"
+#include "ctl/ops/mirror_view.h"
 
 static void set(json_t *row, const char *key, json_t *value)
 {
@@ -330,9 +331,8 @@ static const char *host_name(const Skep__VolumeHost *host)
 static void set_move(json_t *row, const Skep__Volume *v)
 {
     static const char *const phases[] = { "copying", "stopping", "syncing", "activating" };
-    const Skep__VolumeOperation *o = v->operation;
-    bool moves = o != NULL && o->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH &&
-                 (size_t)o->phase < ARRAY_LEN(phases);
+    const Skep__VolumeOperation *o = volume_moving(v);
+    bool moves = o != NULL && (size_t)o->phase < ARRAY_LEN(phases);
 
     set_text(row, "move",
              !moves                                          ? ""
@@ -351,31 +351,34 @@ static bool claimed_before(const Skep__Volume *v, size_t claim)
     return false;
 }
 
-json_t *ui_volume_row(const Skep__Volume *v)
+json_t *ui_volume_row(const struct data_facts *d)
 {
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    const Skep__Volume *v = d->volume;
     json_t *row = named_row(v->id, v->spec->annotations);
     json_t *services = set_list(row, "services");
-    const Skep__VolumeCopy *standby = NULL;
+    const Skep__VolumeCopy *standby = volume_standby(v);
 
     for (size_t i = 0; i < v->n_claims; i++) {
         if (!claimed_before(v, i))
             add_text(services, v->claims[i]->service);
     }
-    for (size_t i = 0; i < v->n_copies; i++) {
-        if (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__STANDBY && !v->copies[i]->removing &&
-            !v->copies[i]->absent)
-            standby = v->copies[i];
-    }
+    set_text(row, "state", data_state_str(data_state_of(d)));
+    set_bool(row, "standbyReachable", data_has_standby(d));
     set_text(row, "holder", v->holder->node_id);
     set_text(row, "holderName", host_name(v->holder));
     set_number(row, "size", (int64_t)v->size_bytes);
     set_time(row, "backedUpAt", v->backed_up_at);
-    set_bool(row, "missing",
-             v->missing && !v->released && strcmp(v->seen_on, v->holder->node_id) == 0);
+    set_bool(row, "missing", volume_is_missing(v) && !v->released);
     set_text(row, "standby", standby != NULL ? host_name(standby->host) : "");
     set_text(row, "standbyId", standby != NULL ? standby->id : "");
     set_time(row, "standbyAt", standby != NULL ? standby->taken_at : 0);
     set_text(row, "standbyError", v->standby_error);
     set_move(row, v);
+    if (d->mirror != NULL)
+        set(row, "mirror",
+            json_pack("{sssbss}", "id", d->mirror->id, "safe",
+                      data_protection_of(d) == PROTECTION_MIRROR, "state",
+                      mirror_view_state_of(&scratch, d).brief));
     return row;
 }

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "common/model/data.h"
 #include "common/model/verdict.h"
 
 /* What a row shows of other objects. */
@@ -19,6 +20,6 @@ json_t *ui_node_row(const Skep__Node *n, const struct ui_totals *t);
 json_t *ui_service_row(const Skep__Service *s, const struct verdict *v);
 json_t *ui_task_row(const Skep__Task *t, bool outdated);
 json_t *ui_network_row(const Skep__Network *n);
-json_t *ui_volume_row(const Skep__Volume *v);
+json_t *ui_volume_row(const struct data_facts *d);
 
 #endif

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "common/log.h"
-#include "common/model/mirror.h"
 #include "managerd/mirrors/core/keeper.h"
 #include "managerd/model/exposition.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/store/each.h"
 #include "managerd/tasks/part.h"
 
@@ -74,21 +74,14 @@ static void on_event(struct calls *calls, const struct store_event *ev)
                      : "none");
 }
 
-static bool is_safe(const struct store *s, const Skep__Mirror *m)
-{
-    const Skep__MirrorSide *standby = mirror_standby_side(m);
-
-    return mirror_safety_of(m, store_node(s, m->active_node_id),
-                            standby != NULL ? store_node(s, standby->node_id) : NULL) ==
-           MIRROR_SAFE;
-}
-
 enum figure { SAFE, SIZE, FREE };
 
 static void put_each(struct exposition *x, const struct store *s, enum figure figure)
 {
     EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
-        const uint64_t values[] = { is_safe(s, m), m->size_bytes, m->free_bytes };
+        const struct data_facts d = mirrors_facts(s, m);
+        const uint64_t values[] = { data_protection_of(&d) == PROTECTION_MIRROR, m->size_bytes,
+                                    m->free_bytes };
 
         if (!MIRROR_IS(m, REMOVING))
             exposition_sample(x, (double)values[figure], "mirror", object_name(&m->base), NULL);

@@ -109,6 +109,15 @@ const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m)
     return store_node(s, m->active_node_id);
 }
 
+struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *second = mirror_standby_side(m);
+
+    return (struct data_facts){ .mirror = m,
+                                .active = store_node(s, m->active_node_id),
+                                .second = second != NULL ? store_node(s, second->node_id) : NULL };
+}
+
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m)
 {
     for (size_t i = 0; i < m->n_sides; i++) {

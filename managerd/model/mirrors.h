@@ -5,7 +5,7 @@
 #ifndef SKEP_MANAGERD_MODEL_MIRRORS_H
 #define SKEP_MANAGERD_MODEL_MIRRORS_H
 
-#include "common/arena.h"
+#include "common/model/data.h"
 #include "common/model/mirror.h"
 #include "managerd/store/each.h"
 
@@ -36,6 +36,8 @@ const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v)
 /* Returns the active side's node, unless the mirror, which may be NULL, has no file system yet or
  * is changing sides. The node need not be ready. */
 const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
+/* Gathers the facts for the verdict on a mirror. */
+struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m);
 /* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
 /* Returns the stale side of a lost mirror if a node still has a whole copy there, or NULL. */

@@ -56,11 +56,6 @@ struct home {
     const char *node_id; /* NULL: none yet */
 };
 
-static bool is_moving(const Skep__Volume *v)
-{
-    return v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
-}
-
 /* Judges the anonymous volumes of a single replica that are not recorded yet. */
 static enum data unrecorded_data(const struct store *s, const Skep__Service *service)
 {
@@ -102,7 +97,7 @@ static struct home home_of(const struct store *s, const Skep__Service *service)
         bool kept = use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 
         home.data = kept ? DATA_KEPT : home.data;
-        if (v != NULL && is_moving(v))
+        if (v != NULL && volume_moving(v) != NULL)
             home.node_id = v->operation->target->node_id;
         else if (v != NULL && kept && home.node_id == NULL)
             home.node_id = v->holder->node_id;
@@ -289,7 +284,7 @@ static int64_t volumes_moved_at(const struct store *s, const Skep__Service *serv
     for (size_t i = 0; i < uses.count; i++) {
         const Skep__Volume *v = volume_of_slot(s, service, uses.items[i].name, slot);
 
-        if (v != NULL && is_moving(v))
+        if (v != NULL && volume_moving(v) != NULL)
             return INT64_MAX;
         if (v != NULL && v->last_move != NULL)
             at_ns = MAX(at_ns, v->last_move->ended_at);

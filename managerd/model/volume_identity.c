@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/node.h"
 #include "common/text.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
@@ -178,7 +179,7 @@ char *volume_backup_source(const Skep__Volume *v)
 
 bool volume_copy_is_complete(const Skep__VolumeCopy *c)
 {
-    return c->role != ROLE(INCOMING) && !c->removing && !c->absent;
+    return c->role != ROLE(INCOMING) && volume_copy_exists(c);
 }
 
 static bool is_of_volume(const Skep__Volume *v, const Skep__VolumeCopy *c)
@@ -256,13 +257,9 @@ bool volume_is_gone(const struct store *s, const Skep__Volume *v)
 
 bool volume_spares_copy(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c)
 {
-    const Skep__Node *holder = store_node(s, v->holder->node_id);
-    bool down = holder != NULL && holder->status != NULL &&
-                holder->status->state == SKEP__NODE_STATE__NODE_DOWN;
-
     return c->removing && !c->in_engine &&
            (c->role == ROLE(STANDBY) || c->role == ROLE(INCOMING)) && v->n_claims > 0 &&
-           (down || volume_is_gone(s, v));
+           (node_is_down(store_node(s, v->holder->node_id)) || volume_is_missing(v));
 }
 
 bool volume_is_awaited(const struct store *s, const Skep__Volume *v)

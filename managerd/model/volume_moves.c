@@ -59,7 +59,7 @@ bool volume_moves_for(const struct store *s, const Skep__Task *t)
              v = volume_next_named(s, v)) {
             const Skep__VolumeOperation *done = v->last_move;
 
-            if (v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+            if (volume_moving(v) != NULL)
                 return true;
             /* The scheduler has yet to act on a move that has just ended. */
             if (done != NULL && done->error[0] == '\0' && done->ended_at > t->meta->updated_at)
@@ -67,11 +67,6 @@ bool volume_moves_for(const struct store *s, const Skep__Task *t)
         }
     }
     return false;
-}
-
-bool volume_is_change_of_sides(const Skep__VolumeOperation *op)
-{
-    return op != NULL && op->target_mirror_id[0] != '\0' && op->copy_id[0] == '\0';
 }
 
 bool volume_outruns_fence(const struct store *s, const Skep__Task *t)

@@ -11,9 +11,6 @@ bool volume_follows_drain(const struct store *s, const Skep__Volume *v);
 bool volume_keeps_task(const struct store *s, const Skep__Task *t);
 /* Tells whether a volume of t is on its way to another node. */
 bool volume_moves_for(const struct store *s, const Skep__Task *t);
-/* Tells whether op, which may be NULL, only shows that its volume's mirror changes sides. The
- * keeper of mirrors carries that out, and nothing is copied. */
-bool volume_is_change_of_sides(const Skep__VolumeOperation *op);
 /* Tells whether t has a mirrored volume, and may also write to storage that hosts share. The mirror
  * fences only its own disk. */
 bool volume_outruns_fence(const struct store *s, const Skep__Task *t);

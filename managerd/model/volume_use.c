@@ -25,17 +25,7 @@ bool volume_name_valid(const char *name)
 
 bool volume_mount_may_bind(const Skep__Mount *m)
 {
-    const Skep__Driver *d = m->volume_driver;
-
-    if (m->type != SKEP__MOUNT__TYPE__VOLUME || m->source[0] == '\0')
-        return false;
-    if (d != NULL && d->name[0] != '\0' && strcmp(d->name, "local") != 0)
-        return false;
-    for (size_t i = 0; d != NULL && i < d->n_options; i++) {
-        if (strcmp(d->options[i]->key, "type") == 0 || strcmp(d->options[i]->key, "device") == 0)
-            return false;
-    }
-    return true;
+    return m->source[0] != '\0' && volume_mount_is_local(m);
 }
 
 bool volume_spec_may_bind(const Skep__ServiceSpec *spec)

@@ -51,9 +51,12 @@ static int inspect_mirror(struct ctl *c, const char *ref, json_t *objects, struc
         if (strcmp(m->id, ref) != 0 && strcmp(m->spec->annotations->name, ref) != 0)
             continue;
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, e);
-        if (rc == 0)
-            (void)json_array_append_new(objects, mirror_view_json(m, &nodes));
-        return rc;
+        if (rc < 0)
+            return rc;
+        const struct data_facts d = mirror_view_facts(m, &nodes);
+
+        (void)json_array_append_new(objects, mirror_view_json(&d));
+        return 0;
     }
     return rc < 0 ? rc : -ERR_NOT_FOUND;
 }

@@ -2,6 +2,7 @@
  */
 #include <string.h>
 
+#include "common/model/data.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/arrival.h"
@@ -170,7 +171,7 @@ static int conclude(const struct follower *f, bool cancelled)
         return 0;
     if (f->error[0] != '\0')
         (void)fprintf(f->c->out, "Volume %s stays on node %s.\n", name, host_of(op->source));
-    else if (f->volume->missing || (op->target_mirror_id[0] != '\0' && op->copy_id[0] == '\0'))
+    else if (volume_is_missing(f->volume) || volume_is_change_of_sides(op))
         (void)fprintf(f->c->out, "Volume %s is now on node %s.\n", name, host_of(op->target));
     else
         (void)fprintf(
@@ -203,8 +204,8 @@ static int run(struct ctl *c, const Skep__VolumeMoveResponse *answer, bool cance
     f.volume = answer->volume;
     if (f.volume == NULL)
         return ctl_fail(c, "the manager's answer has no volume");
-    f.operation = f.volume->operation;
-    if (f.operation == NULL || f.operation->type == SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    f.operation = volume_moving(f.volume);
+    if (f.operation == NULL)
         return conclude_at_once(&f, answer);
     for (size_t i = 0; !cancel && i < answer->n_together; i++)
         (void)fprintf(c->err, "Volume %s moves too, because the same tasks use it.\n",

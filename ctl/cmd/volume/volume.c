@@ -84,17 +84,25 @@ static const char *ago(struct ctl *c, int64_t at)
     return at != 0 ? arena_strdup(&c->arena, text_format_ago(age, c->now_ns - at)) : "";
 }
 
-static const char *standby_text(struct ctl *c, const Skep__Volume *v)
+static const char *standby_text(struct ctl *c, const struct data_facts *d)
 {
-    for (size_t i = 0; i < v->n_copies; i++) {
-        const Skep__VolumeCopy *copy = v->copies[i];
+    const Skep__VolumeCopy *copy = volume_standby(d->volume);
+    const char *note = d->volume->standby_error[0] != '\0' ? " (failing)" : "";
 
-        if (copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY && copy->host != NULL && !copy->absent &&
-            copy->taken_at != 0)
-            return arena_printf(&c->arena, "%s, %s%s", copy->host->hostname, ago(c, copy->taken_at),
-                                v->standby_error[0] != '\0' ? " (failing)" : "");
-    }
-    return v->standby_error[0] != '\0' ? "none (failing)" : "";
+    if (copy == NULL)
+        return note[0] != '\0' ? "none (failing)" : "";
+    if (note[0] == '\0' && !data_has_standby(d))
+        note = d->standby_host != NULL ? " (node down)" : " (node removed)";
+    return arena_printf(&c->arena, "%s, %s%s", copy->host->hostname, ago(c, copy->taken_at), note);
+}
+
+static const char *mirror_text(struct ctl *c, const struct data_facts *d)
+{
+    if (d->mirror != NULL)
+        return mirror_view_state_of(&c->arena, d).brief;
+    if (data_protection_of(d) == PROTECTION_MIRROR_COMING)
+        return "not yet";
+    return d->volume->mirror_id[0] != '\0' ? "unknown" : "";
 }
 
 static const char *users_text(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
@@ -114,15 +122,17 @@ static const char *users_text(struct ctl *c, const struct volume_view *view, con
 
 static json_t *row(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
 {
+    const struct data_facts d = volume_view_facts(view, v, NULL);
     char size[TEXT_SHORT_MAX] = "";
 
     if (v->size_bytes > 0) /* an empty volume is recorded as one byte */
         (void)text_format_bytes(
             size, v->size_bytes > 1 ? (int64_t)MIN(v->size_bytes, (uint64_t)INT64_MAX) : 0);
-    return json_pack("{ssssssssssssssss}", "ID", v->id, "Name", v->spec->annotations->name, "Node",
-                     v->holder->hostname, "Size", size, "Status", volume_view_status(view, v),
-                     "Users", users_text(c, view, v), "Backup", ago(c, v->backed_up_at), "Standby",
-                     standby_text(c, v));
+    return json_pack("{ssssssssssssssssss}", "ID", v->id, "Name", v->spec->annotations->name,
+                     "Node", v->holder->hostname, "Size", size, "Status",
+                     data_state_str(data_state_of(&d)), "Users", users_text(c, view, v), "Backup",
+                     ago(c, v->backed_up_at), "Standby", standby_text(c, &d), "Mirror",
+                     mirror_text(c, &d));
 }
 
 static bool matches(const Skep__Volume *v, const char *key, const char *value)
@@ -131,11 +141,7 @@ static bool matches(const Skep__Volume *v, const char *key, const char *value)
         return strstr(v->spec->annotations->name, value) != NULL;
     if (strcmp(key, "node") == 0)
         return strcmp(v->holder->hostname, value) == 0 || strcmp(v->holder->node_id, value) == 0;
-    for (size_t i = 0; i < v->n_claims; i++) {
-        if (strcmp(v->claims[i]->service, value) == 0)
-            return true;
-    }
-    return false;
+    return volume_is_claimed_by(v, value);
 }
 
 /* A volume must match one value of each key. v may be NULL, to check only the filters' syntax. */
@@ -186,18 +192,6 @@ static int compare_volumes(const void *a, const void *b)
     return order != 0 ? order : text_compare_natural(x->holder->hostname, y->holder->hostname);
 }
 
-static bool is_claimed_by(const Skep__Volume *v, const struct objects *services)
-{
-    bool claimed = false;
-
-    for (size_t i = 0; i < v->n_claims; i++) {
-        for (size_t k = 0; k < services->count; k++)
-            claimed |=
-                strcmp(v->claims[i]->service, service_name(services->items[k]->service)) == 0;
-    }
-    return claimed;
-}
-
 static int volume_ls(struct ctl *c)
 {
     return volume_ls_of(c, NULL);
@@ -224,22 +218,20 @@ int volume_ls_of(struct ctl *c, const struct objects *services)
     json_t *rows = json_array();
 
     for (size_t i = 0; i < list.count; i++) {
-        if (services == NULL || is_claimed_by(list.items[i]->volume, services))
+        if (services == NULL || volume_is_claimed_by_any(list.items[i]->volume, services))
             volumes[count++] = list.items[i]->volume;
     }
     qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
     bool mirrors = strstr(flags_string(c->flags, "format"), ".Mirror") != NULL;
 
-    for (size_t i = 0; view.mirrors.count > 0 && i < count; i++)
-        mirrors |= volume_view_mirror(&c->arena, &view, volumes[i])[0] != '\0';
     for (size_t i = 0; i < count; i++) {
         json_t *o = row(c, &view, volumes[i]);
 
-        if (mirrors)
-            (void)json_object_set_new(
-                o, "Mirror", json_string(volume_view_mirror(&c->arena, &view, volumes[i])));
+        mirrors |= view.mirrors.count > 0 && json_string_length(json_object_get(o, "Mirror")) > 0;
         (void)json_array_append_new(rows, o);
     }
+    for (size_t i = 0; !mirrors && i < count; i++)
+        (void)json_object_del(json_array_get(rows, i), "Mirror");
     return output_rows(c, mirrors ? &mirror_listing : &listing, rows);
 }
 
@@ -349,10 +341,8 @@ static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
     int rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &view.services, e);
 
     /* No task uses the former volume during `up -V`, but a rollback would return to it. */
-    for (size_t i = 0; rc == 0 && i < v->n_claims; i++) {
-        if (volume_view_has_claimant(&view, v, v->claims[i]->service))
-            return 0;
-    }
+    if (rc == 0 && volume_view_facts(&view, v, NULL).claimed)
+        return 0;
     if (rc == 0)
         rc = volume_check_unused(ctl_context(c), v, e);
     if (rc == -ERR_PRECONDITION)

@@ -89,9 +89,7 @@ export function nodeActions(node) {
 
 /** Is offered while the data is out of reach and has a standby copy. @param {import('./types.js').Volume} volume */
 export function failoverAction(volume) {
-  const holder = state.nodes.get(volume.holder);
-  const lost = volume.missing || !holder || holder.state === 'down';
-  return lost && volume.standbyAt > 0 && !volume.move && group(button({
+  return ['missing', 'node down', 'node removed'].includes(volume.state) && volume.standbyReachable && group(button({
     target: volume.id, copy: volume.standbyId, action: 'failover', verb: 'Fail over', title: `Fail over ${volume.name} to ${volume.standby}`,
     warning: `The standby copy on ${volume.standby} was taken ${ago(volume.standbyAt)} (${clock(volume.standbyAt)}). ` +
       'The tasks lose everything that was written after that, also in the other volumes that they mount.',

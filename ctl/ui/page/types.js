@@ -127,6 +127,7 @@
  * @property {string} id
  * @property {string} name
  * @property {string} stack
+ * @property {'moving'|'failing over'|'node removed'|'node down'|'removing'|'missing'|'claimed'|'released'|'unused'} state
  * @property {string} holder The ID of the node that has the data.
  * @property {string} holderName
  * @property {string[]} services The names of the services that claim it.
@@ -136,8 +137,9 @@
  * @property {string} standby The name of the host with the standby copy, or "".
  * @property {string} standbyId The ID of that copy.
  * @property {number} standbyAt When that copy was taken.
+ * @property {boolean} standbyReachable Its host is neither down nor removed.
  * @property {string} standbyError
- * @property {{id: string, safe: boolean, state: string}} [mirror] The mirror that it lies on, and whether that would survive the loss of a host.
+ * @property {{id: string, safe: boolean, state: string}} [mirror] The mirror that it lies on, and whether the volume would survive the loss of a host.
  * @property {string} move "", move or failover: what is under way.
  * @property {string} movePhase copying, stopping, syncing or activating.
  * @property {string} moveTo A host name.

@@ -239,8 +239,7 @@ static void fail_if_blocked(const struct pass *p, Skep__BackupStep *step)
     /* A node that is down during a job gets the time for a reboot. */
     if (node == NULL || (node_is_down(node) && !has_open(p, ACTION(FETCH)) && !must_go_on(p, step)))
         fail(step, backup_node_blocker(p->arena, node));
-    else if (v != NULL && v->operation != NULL && !volume_is_change_of_sides(v->operation) &&
-             v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    else if (v != NULL && volume_moving(v) != NULL && !volume_is_change_of_sides(v->operation))
         fail(step, "the volume is being moved; restore it when that has ended");
 }
 

@@ -19,8 +19,7 @@ static int find_idle(const struct store *s, const char *ref, const Skep__Volume 
 {
     int rc = volume_resolve(s, ref, ret, e);
 
-    if (rc == 0 && (*ret)->operation != NULL &&
-        (*ret)->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+    if (rc == 0 && volume_moving(*ret) != NULL)
         return err_set(e, ERR_PRECONDITION,
                        "volume %.100s is being moved; wait until that has ended",
                        volume_name(*ret));

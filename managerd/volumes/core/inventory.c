@@ -67,10 +67,7 @@ static bool is_here(const struct recorder *r, const Skep__VolumeHost *host)
 /* Tells whether the volume may have appeared after the engine was asked for its list. */
 static bool is_inconclusive(const struct recorder *r, const Skep__Volume *v)
 {
-    bool moving =
-        v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
-
-    return moving || v->meta->version > r->in->request->since ||
+    return volume_moving(v) != NULL || v->meta->version > r->in->request->since ||
            restore_holds_volume(r->env->store, volume_name(v));
 }
 

@@ -14,16 +14,16 @@
 
 enum { REASONS_MAX = 2 }; /* nodes that an error names when none fits */
 
-/* With op, only a copy on the disk that it goes to counts. */
+/* Only a copy on the disk that op goes to counts. */
 static const Skep__VolumeCopy *find_role(const Skep__Volume *v, Skep__VolumeCopy__Role role,
                                          const Skep__VolumeOperation *op)
 {
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
 
-        if (c->role == role && !c->removing && !c->absent &&
-            (op == NULL || (strcmp(c->host->node_id, op->target->node_id) == 0 &&
-                            strcmp(c->mirror_id, op->target_mirror_id) == 0)))
+        if (c->role == role && volume_copy_exists(c) &&
+            strcmp(c->host->node_id, op->target->node_id) == 0 &&
+            strcmp(c->mirror_id, op->target_mirror_id) == 0)
             return c;
     }
     return NULL;

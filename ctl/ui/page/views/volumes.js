@@ -15,15 +15,12 @@ import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './recor
 
 const HEADINGS = ['Name', 'Status', 'Holder', 'Size', 'Used by', 'Standby', 'Last backup'];
 
-/** @param {Volume} volume @param {boolean} used @returns {[import('../widgets.js').Tone, string]} */
-function statusOf(volume, used) {
-  const node = state.nodes.get(volume.holder);
-  if (volume.move) return ['busy', volume.move === 'move' ? 'Moving' : 'Failing over'];
-  if (!node) return ['bad', 'Host removed'];
-  if (node.state === 'down') return ['bad', 'Host down'];
-  if (volume.missing) return ['bad', 'Missing'];
-  return used ? ['ok', 'In use'] : ['idle', 'Unused'];
-}
+/** @type {Record<Volume['state'], [import('../widgets.js').Tone, string]>} */
+const STATES = {
+  moving: ['busy', 'Moving'], 'failing over': ['busy', 'Failing over'], removing: ['busy', 'Removing'],
+  'node removed': ['bad', 'Host removed'], 'node down': ['bad', 'Host down'], missing: ['bad', 'Missing'],
+  claimed: ['ok', 'In use'], released: ['idle', 'Released'], unused: ['idle', 'Unused'],
+};
 
 /** @param {Row} row */
 function needsAttention({ findings }) {
@@ -35,7 +32,7 @@ function allRows() {
   const services = new Map([...state.services.values()].map((service) => [service.name, service]));
   return [...state.volumes.values()].map((volume) => {
     const users = [...new Set(volume.services)].flatMap((name) => services.get(name) ?? []);
-    const [tone, status] = statusOf(volume, users.length > 0);
+    const [tone, status] = STATES[volume.state];
     return { volume, users, tone, status, findings: [...findingsOf(volume), ...(volume.mirror ? findingsOf(volume.mirror) : [])] };
   }).sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a))
     || compareNames(a.volume.name, b.volume.name) || compareNames(a.volume.holderName, b.volume.holderName));
@@ -53,7 +50,7 @@ function rowView({ volume, users, tone, status, findings }) {
       cell('Used by', serviceLinks(users)),
       cell('Standby', volume.mirror
         ? badge(volume.mirror.safe ? 'ok' : 'warn', `Mirror: ${volume.mirror.state}`)
-        : volume.standby || muted('None'),
+        : !volume.standby ? muted('None') : volume.standbyReachable ? volume.standby : badge('warn', `${volume.standby}: out of reach`),
         volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt)), failoverAction(volume)),
       cell('Last backup', volume.backedUpAt > 0 ? timeAgo(volume.backedUpAt) : muted('Never'))),
     findings[0] && h('tr', { key: `${volume.id} errors`, class: 'detail' },
@@ -73,7 +70,7 @@ function summary(rows) {
     stat('Data', bytes(size), ` in ${plural(rows.length, 'volume')}`),
     rows.some((row) => row.volume.mirror)
       ? stat('Safe on a mirror', count((row) => row.volume.mirror?.safe), ofAll)
-      : stat('With a standby copy', count((row) => row.volume.standbyAt), ofAll),
+      : stat('With a standby copy', count((row) => row.volume.standbyReachable), ofAll),
     stat('With a backup', count((row) => row.volume.backedUpAt), ofAll),
     stat('Need attention', count(needsAttention)));
 }

@@ -1,7 +1,6 @@
 /* Finds the problems of mirrors, and of volumes that should lie on one. */
 #include <string.h>
 
-#include "common/model/mirror.h"
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/mirrors.h"
@@ -16,13 +15,9 @@ static const char *bytes_text(const struct scan *s, uint64_t bytes)
                              (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
 }
 
-static const Skep__Node *node_of(const struct scan *s, const Skep__MirrorSide *side)
+static const char *advice_if_unavailable(const struct scan *s, const struct data_facts *d)
 {
-    return side != NULL ? store_node(s->store, side->node_id) : NULL;
-}
-
-static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirror *m)
-{
+    const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
 
     if (MIRROR_IS(m, IN_DOUBT))
@@ -32,17 +27,17 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
                             s->name);
     if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";
-    if (mirrors_is_lost(s->store, m) && !node_is_ready(node_of(s, second)))
+    if (mirrors_is_lost(s->store, m) && !node_is_ready(d->second))
         return "No host with all its writes is left. Start the host of the older copy, or use 'ctl "
                "backup restore'";
-    if (!mirror_side_is_current(second) || node_of(s, second) == NULL)
+    if (!mirror_side_is_current(second) || d->second == NULL)
         return arena_printf(s->arena,
                             "Only %s has all its writes, so %s. If it is gone, "
                             "'ctl volume failover VOLUME' says what is left",
                             first != NULL ? first->hostname : "its former host",
-                            node_of(s, first) != NULL ? "bring that host back"
-                                                      : "let that host join again");
-    if (node_is_ready(node_of(s, second)) && second->whole && !node_is_drained(node_of(s, second)))
+                            d->active != NULL ? "bring that host back"
+                                              : "let that host join again");
+    if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))
         return arena_printf(s->arena, "The copy on %s has all writes, and is about to take over",
                             second->hostname);
     return arena_printf(s->arena,
@@ -51,14 +46,14 @@ static const char *advice_if_unavailable(const struct scan *s, const Skep__Mirro
                         second->hostname);
 }
 
-static const char *advice_if_alone(const struct scan *s, const Skep__Mirror *m)
+static const char *advice_if_alone(const struct scan *s, const struct data_facts *d)
 {
-    if (mirror_standby_side(m) == NULL)
+    if (mirror_standby_side(d->mirror) == NULL)
         return "It gets a second copy when another node can hold one";
-    if (node_of(s, mirror_standby_side(m)) == NULL)
+    if (d->second == NULL)
         return "It gets a second copy when another node can hold one; add a host if none can";
-    if (m->error[0] != '\0')
-        return arena_printf(s->arena, "Repair that host, or add one: %s", m->error);
+    if (d->mirror->error[0] != '\0')
+        return arena_printf(s->arena, "Repair that host, or add one: %s", d->mirror->error);
     return "Switch off no other host until that one works again, or a third has taken its place";
 }
 
@@ -77,11 +72,10 @@ static void find_in_sides(struct scan *s, const Skep__Mirror *m, const char *cau
 
 static void find_in_copies(struct scan *s, const Skep__Mirror *m)
 {
-    const Skep__Node *active = node_of(s, mirror_active_side(m));
-    const Skep__Node *standby = node_of(s, mirror_standby_side(m));
-    const char *cause = mirror_safety_cause(s->arena, m, active, standby);
+    const struct data_facts d = mirrors_facts(s->store, m);
+    const char *cause = mirror_safety_cause(s->arena, m, d.active, d.second);
 
-    switch (mirror_safety_of(m, active, standby)) {
+    switch (mirror_safety_of(m, d.active, d.second)) {
     case MIRROR_SAFE:
         find_in_sides(s, m, cause);
         break;
@@ -100,11 +94,11 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
         break;
     case MIRROR_ONE_COPY:
         scan_report(s, PROBLEM_MIRROR_ONE_COPY, "would not survive the loss of a host", "%s. %s",
-                    cause, advice_if_alone(s, m));
+                    cause, advice_if_alone(s, &d));
         break;
     case MIRROR_UNAVAILABLE:
         scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause,
-                    advice_if_unavailable(s, m));
+                    advice_if_unavailable(s, &d));
         break;
     }
 }

@@ -19,7 +19,7 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
         return arena_printf(a,
                             ", which is no longer in the cluster; let the host join again, or %s",
                             volume_advice(a, s->store, v, 0));
-    if (n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_DOWN)
+    if (node_is_down(n->object))
         return arena_printf(a, ", which is down; bring the node back, or %s",
                             volume_advice(a, s->store, v, 0));
     if (node_is_shutting_down(n->object))
@@ -49,17 +49,12 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
                         move_hint(a, v));
 }
 
-bool volume_is_moving(const Skep__Volume *v)
-{
-    return v->operation != NULL && v->operation->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH;
-}
-
 char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
                            const Skep__Volume *v)
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
 
-    if (volume_is_moving(v))
+    if (volume_moving(v) != NULL)
         return arena_printf(
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
     if (volume_is_missing(v))

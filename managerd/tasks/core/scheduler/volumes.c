@@ -37,7 +37,7 @@ static void retry_in(const struct planner *p, uint64_t ms)
 static void blame(struct planner *p, const Skep__Volume *v)
 {
     p->plan.why = volume_words_blocked(p->a, p->r->s, p->item->group, v);
-    p->plan.moving = volume_is_moving(v);
+    p->plan.moving = volume_moving(v) != NULL;
 }
 
 static void wait_for_volume(struct planner *p, const Skep__Volume *v)

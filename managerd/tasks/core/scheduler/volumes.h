@@ -42,7 +42,6 @@ Skep__VolumeClaim volumes_claim_of(const Skep__Service *service, const struct vo
 
 /* ---- volume_words.c: each text says which volume is where, and what the operator can do ---- */
 
-bool volume_is_moving(const Skep__Volume *v);
 /* The task cannot go to v's node. */
 char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
                            const Skep__Volume *v);

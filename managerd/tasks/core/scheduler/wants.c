@@ -110,10 +110,8 @@ static bool is_new_of_others(const struct planner *p, const struct want *w, cons
     const Skep__Revision *deployed =
         store_revision(p->r->s->store, w->service->id, w->service->meta->spec_version);
 
-    for (size_t i = 0; i < v->n_claims; i++) {
-        if (strcmp(v->claims[i]->service, w->service->spec->annotations->name) == 0)
-            return false;
-    }
+    if (volume_is_claimed_by(v, w->service->spec->annotations->name))
+        return false;
     return v->meta == NULL || volume_is_empty(v) ||
            (!p->rehearses && deployed != NULL &&
             deployed->meta->created_at - v->meta->created_at < one_deployment_ns);

@@ -1,5 +1,8 @@
 /* Runs every row of test/lib/data_situations.c through the verdict on a volume's state and
  * protection, and through all that print it. */
+#include "common/json_member.h"
+#include "common/model/compose_rules.h"
+#include "ctl/ui/mirror.h"
 #include "test/lib/data_situations.h"
 
 #include <string.h>
@@ -30,9 +33,9 @@ static void teardown(void)
 FIXTURE(setup, teardown);
 
 /* Returns the situation's volume, or NULL. */
-static const Skep__Volume *enter(int row)
+static const Skep__Volume *enter(const struct data_situation *situation)
 {
-    s = &data_situations[row];
+    s = situation;
     data_situation_store(&f, s);
     data_situation_serve(&f, &manager);
     ck_assert_uint_le(manager.object_count, FAKE_OBJECTS_MAX);
@@ -48,7 +51,7 @@ static void same(const char *found, const char *expected)
 
 TEST_LOOP(the_verdict, 0, data_situation_count)
 {
-    const Skep__Volume *v = enter(_i);
+    const Skep__Volume *v = enter(&data_situations[_i]);
     struct volume_view view = { 0 };
 
     if (v == NULL)
@@ -75,7 +78,7 @@ TEST_LOOP(the_problems_of_status, 0, data_situation_count)
     struct problems p = { 0 };
     struct strings codes = { 0 };
 
-    (void)enter(_i);
+    (void)enter(&data_situations[_i]);
     problems_check(&p, &facts);
     for (size_t i = 0; i < p.list->n_open; i++) {
         const Skep__Problem *found = p.list->open[i];
@@ -89,7 +92,7 @@ TEST_LOOP(the_problems_of_status, 0, data_situation_count)
 
 TEST_LOOP(the_leader_can_plan_a_loss, 0, data_situation_count)
 {
-    (void)enter(_i);
+    (void)enter(&data_situations[_i]);
     char *lost = fixture_str(&f, store_node(f.s, "n1") != NULL ? "n1" : "n2");
     struct store_snapshot *snapshot = store_snapshot_take(f.s);
     const struct dry_run run = { .sandbox = { .snapshot = snapshot, .wall_ns = f.wall_ns },
@@ -99,4 +102,125 @@ TEST_LOOP(the_leader_can_plan_a_loss, 0, data_situation_count)
 
     ck_assert_msg(dry_run(&run, &f.arena, &plan, &f.e) == 0, "%s: %s", s->name, f.e.message);
     store_snapshot_free(snapshot);
+}
+
+static const char *output_of(const char *const args[])
+{
+    struct result r = fake_run(&manager, args);
+    const char *out = fixture_str(&f, r.out);
+
+    same(r.err, "");
+    result_free(&r);
+    return out;
+}
+#define CTL(...) output_of((const char *const[]){ __VA_ARGS__, NULL })
+
+static void says_if(bool expected, const char *text, const char *part)
+{
+    ck_assert_msg((strstr(text, part) != NULL) == expected, "%s: '%s' in %s", s->name, part, text);
+}
+
+TEST_LOOP(volume_ls_and_inspect, 0, data_situation_count)
+{
+    const Skep__Volume *v = enter(&data_situations[_i]);
+
+    says_if(s->mirror_column != NULL, CTL("volume", "ls"), "MIRROR");
+    if (v == NULL)
+        return;
+    json_t *row = json_loads(CTL("volume", "ls", "--format", "json"), 0, NULL);
+    const char *inspected = CTL("volume", "inspect", v->id);
+
+    same(json_member_text(row, "Status"), data_state_str(s->state));
+    same(json_member_text(row, "Standby"), s->standby_column);
+    same(json_member_text(row, "Mirror"), s->mirror_column);
+    ck_assert((json_object_get(row, "Mirror") != NULL) == (s->mirror_column != NULL));
+    json_decref(row);
+    says_if(true, inspected,
+            arena_printf(&f.arena, "\"Status\": \"%s\"", data_state_str(s->state)));
+    says_if(s->protection == PROTECTION_MIRROR, inspected, "\"Safe\": true");
+}
+
+TEST_LOOP(why, 0, data_situation_count)
+{
+    (void)enter(&data_situations[_i]);
+    if (store_service(f.s, "db") == NULL)
+        return;
+    const char *answer = CTL("service", "why", "--format=json", "db");
+
+    says_if(s->protection == PROTECTION_MIRROR, answer, "would survive");
+    says_if(s->protection == PROTECTION_MIRROR_COMING, answer, "is not mirrored yet");
+    if (s->state == DATA_CLAIMED)
+        says_if(s->protection == PROTECTION_MIRROR_COMING ||
+                    s->protection == PROTECTION_MIRROR_UNSAFE,
+                answer, "would not survive");
+}
+
+TEST(why_names_a_volume_that_has_opted_out_of_its_mirror)
+{
+    static const struct data_situation opted_out = {
+        .name = "opted out",
+        .spec = "mirror.name=shop task.container.mounts[0].volume_unmirrored=true",
+        .mirror = ""
+    };
+
+    (void)enter(&opted_out);
+    says_if(true, CTL("service", "why", "--format=json", "db"), "shop_data is leaving its mirror");
+}
+
+static const struct data_situation staying[] = {
+    { .name = "only a run mounts it",
+      .spec = "annotations.labels[3].value=True annotations.labels[3].key=" COMPOSE_LABEL_ONE_OFF,
+      .mirror = "" },
+    { .name = "a template names other volumes",
+      .spec = "mirror.name=shop task.container.mounts[0].source=other{{.Task.Slot}}",
+      .mirror = "" },
+};
+
+TEST_LOOP(a_volume_that_the_leader_keeps_on_its_mirror_is_not_leaving, 0, ARRAY_LEN(staying))
+{
+    const struct volume_settings leader = volume_settings_of(f.s, enter(&staying[_i]));
+
+    ck_assert(!leader.in_use || leader.mirror != NULL);
+    same(CTL("volume", "ls", "--format", "{{.Mirror}}"), "two copies (n1, n2)\n");
+}
+
+/* The volume is published first, so its row has to follow the changes of the other objects. */
+static json_t *snapshot_of_page(void)
+{
+    enum { BYTES = 1 << 16 };
+    struct ui_mirror *copy = ui_mirror_new();
+    struct ui_feed *feed = ui_feed_new(false);
+    char *event = arena_alloc(&f.arena, BYTES);
+
+    for (size_t i = 1; i <= manager.object_count; i++) {
+        ui_mirror_put(copy, manager.objects[manager.object_count - i]);
+        ui_mirror_publish(copy, feed, i, FAKE_NOW_NS);
+    }
+    struct api_stream *page = ui_feed_open(feed);
+
+    ck_assert_int_gt(page->read(page, event, BYTES - 1), 0);
+    page->free(page);
+    ui_feed_free(feed);
+    ui_mirror_free(copy);
+    return json_loads(strchr(event, '{'), 0, NULL);
+}
+
+TEST_LOOP(the_row_of_the_page, 0, data_situation_count)
+{
+    if (enter(&data_situations[_i]) == NULL)
+        return;
+    json_t *snapshot = snapshot_of_page();
+    const json_t *row = json_array_get(json_object_get(snapshot, "volumes"), 0);
+    const json_t *mirror = json_object_get(row, "mirror");
+
+    same(json_member_text(row, "state"), data_state_str(s->state));
+    same(json_member_text(row, "standby"), s->standby_column != NULL ? "n2" : "");
+    same(json_member_text(mirror, "state"),
+         s->protection != PROTECTION_MIRROR_COMING ? s->mirror_column : "");
+    ck_assert(json_is_true(json_object_get(row, "missing")) == (s->state == DATA_MISSING));
+    ck_assert(json_is_true(json_object_get(row, "standbyReachable")) ==
+              (s->protection == PROTECTION_STANDBY));
+    ck_assert(json_is_true(json_object_get(mirror, "safe")) ==
+              (s->protection == PROTECTION_MIRROR));
+    json_decref(snapshot);
 }

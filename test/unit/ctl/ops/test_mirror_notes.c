@@ -100,7 +100,8 @@ TEST(a_fault_of_the_second_host_comes_before_the_missing_link)
 
 TEST(the_volumes_that_keep_a_mirror_are_named)
 {
-    (void)add(VOLUME("gone") "volume.mirror_id=m volume.released=true volume.missing=true");
+    (void)add(VOLUME(
+        "gone") "volume.mirror_id=m volume.released=true volume.missing=true volume.seen_on=w1");
     (void)add(VOLUME("old") "volume.mirror_id=m");
     (void)add(VOLUME("plain"));
     ck_assert_str_eq(notes("p"), "Keeping mirror web on its hosts, until 'ctl volume rm old'\n");

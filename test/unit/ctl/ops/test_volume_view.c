@@ -3,6 +3,13 @@
 
 #include "test/lib/unit.h"
 
+static const char *status_of(const struct volume_view *view, const Skep__Volume *v)
+{
+    const struct data_facts d = volume_view_facts(view, v, NULL);
+
+    return data_state_str(data_state_of(&d));
+}
+
 /* Scripts delete what is `unused`, and a rollback of the service would return to this volume. */
 TEST(a_volume_stays_claimed_while_its_service_exists)
 {
@@ -29,7 +36,7 @@ TEST(a_volume_stays_claimed_while_its_service_exists)
     v->n_claims = 1;
     objects_index(&a, &view.nodes);
 
-    ck_assert_str_eq(volume_view_status(&view, v), "claimed");
+    ck_assert_str_eq(status_of(&view, v), "claimed");
     ck_assert(!volume_view_is_mounted(&view, v));
 
     Skep__Mount *m = MESSAGE_NEW(&a, mount);
@@ -42,5 +49,5 @@ TEST(a_volume_stays_claimed_while_its_service_exists)
     ck_assert(volume_view_is_mounted(&view, v));
 
     view.services.count = 0;
-    ck_assert_str_eq(volume_view_status(&view, v), "unused");
+    ck_assert_str_eq(status_of(&view, v), "unused");
 }

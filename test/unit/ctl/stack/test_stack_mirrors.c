@@ -278,12 +278,12 @@ TEST_LOOP(only_data_on_two_hosts_is_called_safe, 0, ARRAY_LEN(states))
 
     ck_assert_int_eq(plan(false, TOP SERVICE(DATA), NULL), 0);
     deploy();
-    f.services = d.there;
-    (void)add(&f.nodes, "node.id=n1 node.status.state=NODE_READY");
-    (void)add(&f.nodes,
+    f.view.services = d.there;
+    (void)add(&f.view.nodes, "node.id=n1 node.status.state=NODE_READY");
+    (void)add(&f.view.nodes,
               arena_printf(&c.arena, "node.id=n2 node.status.state=NODE_%s", states[_i].second));
-    (void)add(&f.mirrors, "mirror.id=m mirror.spec.annotations.name=p mirror.formatted=true "
-                          "mirror.active_node_id=n1" SIDE(0, "n1") SIDE(1, "n2"));
+    (void)add(&f.view.mirrors, "mirror.id=m mirror.spec.annotations.name=p mirror.formatted=true "
+                               "mirror.active_node_id=n1" SIDE(0, "n1") SIDE(1, "n2"));
     (void)add(&f.volumes, arena_printf(&c.arena,
                                        "volume.spec.annotations.name=p_v volume.holder.node_id=n1 "
                                        "volume.claims[0].service=p_a %s",
