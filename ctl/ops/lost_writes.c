@@ -121,9 +121,7 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
     struct err e = { 0 };
 
     if (node_get(c, ref, &node, &e) < 0 || !(force || node_is_down(node)) ||
-        object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &volumes, &e) < 0 ||
-        object_list(c, SKEP__KIND__KIND_NODE, NULL, &view.nodes, &e) < 0 ||
-        mirror_view_list(c, &view.mirrors, &e) < 0)
+        volume_view_read(c, &view, &volumes, &e) < 0)
         return;
     const struct data_loss loss = { .node_ids = &node->id, .node_count = 1 };
 

@@ -72,11 +72,8 @@ bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s)
 {
     const char *name = v->spec->annotations->name;
 
-    for (size_t i = 0; i < v->n_claims; i++) {
-        if (strcmp(service_name(s), v->claims[i]->service) == 0)
-            return volume_is_of_replica(s, name) || (!v->anonymous && may_mount(s, name));
-    }
-    return false;
+    return volume_is_claimed_by(v, service_name(s)) &&
+           (volume_is_of_replica(s, name) || (!v->anonymous && may_mount(s, name)));
 }
 
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v)

@@ -7,6 +7,7 @@
 #include "managerd/host/options.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/core/dispatcher/dispatcher.h"
 #include "managerd/tasks/part.h"
 
@@ -50,9 +51,7 @@ static void add_standbys(const struct store *s, struct arena *a, Skep__ClusterHe
 {
     ret->standbys = arena_array(a, store_count(s, SKEP__KIND__KIND_VOLUME) + 1,
                                 sizeof(Skep__StandbyInterval *));
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         int64_t interval_ns = volume_settings_of(s, v).standby_ns;
 
         if (interval_ns <= 0)

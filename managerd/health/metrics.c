@@ -13,6 +13,7 @@
 #include "managerd/host/local/state.h"
 #include "managerd/model/exposition.h"
 #include "managerd/model/spec.h"
+#include "managerd/store/each.h"
 
 /* ---- this process ---- */
 
@@ -211,9 +212,7 @@ static void put_nodes(struct exposition *x, const struct store *s)
     uint32_t counts[ARRAY_LEN(roles)][ARRAY_LEN(availabilities)][ARRAY_LEN(states)] = { 0 };
     uint32_t full = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, n, s, SKEP__KIND__KIND_NODE) {
         size_t state = n->status != NULL ? n->status->state : SKEP__NODE_STATE__NODE_UNKNOWN;
 
         if (n->role < ARRAY_LEN(roles) && n->spec->availability < ARRAY_LEN(availabilities) &&

@@ -7,6 +7,7 @@
 #include "common/model/compose_rules.h"
 #include "managerd/access/core/access.h"
 #include "managerd/model/spec.h"
+#include "managerd/store/each.h"
 
 enum { LABEL_BYTES = 64 };
 
@@ -109,10 +110,7 @@ static size_t put_services(struct exposition *x, const struct store *s,
 
     /* Jobs get only what the other services leave of the limits. */
     for (int pass = 0; pass < 2; pass++) {
-        for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-             o = store_next(s, o)) {
-            const Skep__Service *service = (const Skep__Service *)o;
-
+        EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
             if (service_is_job(service->spec) == (pass == 1))
                 describe_service(s, service, now_ns, &budget, &rows[count++]);
         }
@@ -227,15 +225,14 @@ static size_t put_nodes(struct exposition *x, const struct store *s,
         arena_array(&arena, store_count(s, SKEP__KIND__KIND_NODE) + 1, sizeof(*rows));
     size_t count = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         struct node_row *row = &rows[count++];
 
         row->node = node;
         row->down = node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
         row->disk_full = !row->down && node_disk_full(node);
-        copy_label(object_name(o)[0] != '\0' ? object_name(o) : node->id, row->name);
+        copy_label(object_name(&node->base)[0] != '\0' ? object_name(&node->base) : node->id,
+                   row->name);
     }
     qsort(rows, count, sizeof(*rows), compare_nodes);
     size_t shown = MIN(count, limits->rows);

@@ -127,6 +127,13 @@ bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m)
     return m->formatted;
 }
 
+bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+
+    return m != NULL && !mirrors_is_lost(s, m) && !volume_is_missing(v);
+}
+
 const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *side = mirrors_is_lost(s, m) ? mirror_standby_side(m) : NULL;

@@ -40,6 +40,8 @@ const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
 struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m);
 /* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
+/* Tells whether a mirror still has v's data, even if v's holder is lost. */
+bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v);
 /* Returns the stale side of a lost mirror if a node still has a whole copy there, or NULL. */
 const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirror *m);
 

@@ -166,7 +166,7 @@ static char *list_ways(struct ways *w, size_t length_max)
     const Skep__Mirror *m = mirrors_get(w->store, w->volume->mirror_id);
 
     /* Anything else would give up writes that one of the mirror's hosts has. */
-    if (m != NULL && !mirrors_is_lost(w->store, m) && !volume_is_missing(w->volume))
+    if (m != NULL && mirrors_keep_volume(w->store, w->volume))
         return arena_printf(
             w->arena,
             "run 'ctl volume failover %.64s' if mirror %.40s does not fail over by itself",

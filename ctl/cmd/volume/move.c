@@ -46,7 +46,7 @@ static const char *phase_text(const Skep__Volume *v)
     if (op->phase == PHASE(COPYING))
         return "copying";
     if (op->phase == PHASE(STOPPING))
-        return is_failover(op) && !op->forced && !v->missing
+        return is_failover(op) && !op->forced && !volume_is_missing(v)
                    ? "waiting until the lost node has stopped its tasks"
                    : "stopping tasks";
     return op->phase == PHASE(SYNCING) ? "copying and verifying the last changes" : "switching";

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
 
@@ -58,8 +59,7 @@ static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 static bool settle_twin(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 {
     const Skep__VolumeMark *own = draft->mark, *other = twin->mark;
-    bool gone =
-        volume_is_gone(r->env->store, draft) && !plan_is_safe_on_mirror(r->env->store, draft);
+    bool gone = volume_is_gone(r->env->store, draft) && !mirrors_keep_volume(r->env->store, draft);
     bool has_files = other->filled || !own->filled;
 
     if (has_files && (other->generation > volume_generation_max(draft) ||

@@ -380,13 +380,6 @@ static int choose_copy(struct plan *p, bool down, struct err *e)
     return volume_advise(p->env->store, v, rc, e);
 }
 
-bool plan_is_safe_on_mirror(const struct store *s, const Skep__Volume *v)
-{
-    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
-
-    return m != NULL && !mirrors_is_lost(s, m) && !volume_is_missing(v);
-}
-
 /* Tells whether a further volume fails over together with the first. */
 static bool fails_over_too(const struct plan *p, const Skep__Volume *other, bool down)
 {
@@ -400,7 +393,7 @@ static bool fails_over_too(const struct plan *p, const Skep__Volume *other, bool
     if (beside->role == VOLUME_ROLE(SUPERSEDED) && beside->taken_at == p->from->taken_at &&
         !volume_is_missing(v))
         return true;
-    if (plan_is_safe_on_mirror(p->env->store, other))
+    if (mirrors_keep_volume(p->env->store, other))
         return false;
     /* A move loses nothing of an intact volume, so it comes along only if the operator goes back.
      */
@@ -449,7 +442,7 @@ int plan_failover(struct plan *p, struct err *e)
     for (size_t i = p->volume_count; i-- > 1;) {
         const Skep__Volume *other = p->volumes[i];
         bool can_follow = (!down && !volume_is_missing(other)) ||
-                          plan_is_safe_on_mirror(p->env->store, other) ||
+                          mirrors_keep_volume(p->env->store, other) ||
                           (named && volume_best_copy(p->env->store, other) != NULL);
 
         if (fails_over_too(p, other, down))

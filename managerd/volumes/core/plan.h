@@ -53,8 +53,6 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
 
 /* Returns the id of the mirror onto which a move to the plan's target puts v, or "". */
 const char *plan_mirror_for(const struct plan *p, const Skep__Volume *v);
-/* Tells whether a mirror still has v's data, even if v's holder is lost. */
-bool plan_is_safe_on_mirror(const struct store *s, const Skep__Volume *v);
 /* Adds the start of an operation on all of the plan's volumes to tx. It replaces a refresh that is
  * under way. `like` gives type, automatic and failures. */
 void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct store_tx *tx);

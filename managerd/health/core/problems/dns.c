@@ -6,6 +6,7 @@
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/routes.h"
+#include "managerd/store/each.h"
 
 struct fault {
     const Skep__Service *service;
@@ -98,10 +99,7 @@ static void find_leftovers(struct scan *s, struct routed_name *names, size_t cou
     struct few left = { 0 };
     const char *detail = NULL;
 
-    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_DNS_NAME); o != NULL;
-         o = store_next(s->store, o)) {
-        const Skep__DnsName *n = (const Skep__DnsName *)o;
-
+    EACH_OBJECT (Skep__DnsName, n, s->store, SKEP__KIND__KIND_DNS_NAME) {
         if (n->detail[0] == '\0' || n->n_addresses == 0 ||
             routes_find_name(names, count, n->name) != NULL)
             continue;

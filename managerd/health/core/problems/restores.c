@@ -4,6 +4,7 @@
 #include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/restores.h"
+#include "managerd/store/each.h"
 
 static bool is_restore(const Skep__BackupRun *run)
 {
@@ -23,10 +24,7 @@ static bool names_service(const Skep__BackupRun *run, const char *service_id)
 /* Tells whether a later restore has taken up the service. With NULL, every later one counts. */
 static bool was_repeated(const struct store *s, const Skep__BackupRun *run, const char *service_id)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_BACKUP_RUN); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__BackupRun *other = (const Skep__BackupRun *)o;
-
+    EACH_OBJECT (Skep__BackupRun, other, s, SKEP__KIND__KIND_BACKUP_RUN) {
         if (is_restore(other) && other->started_at > run->started_at &&
             (service_id == NULL || names_service(other, service_id)))
             return true;
@@ -40,15 +38,12 @@ static struct few left_stopped(const struct store *s, const Skep__BackupRun *run
 {
     struct few names = { 0 };
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         if (service->run_state == SKEP__RUN_STATE__RUN_STOPPED &&
             (service->meta->updated_at <= run->meta->updated_at ||
              restore_holding(s, service) == run) &&
             names_service(run, service->id) && !was_repeated(s, run, service->id))
-            few_add(&names, object_name(o));
+            few_add(&names, object_name(&service->base));
     }
     return names;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "managerd/model/volume_identity.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
 #include "managerd/model/mirrors.h"
 
@@ -84,10 +85,7 @@ static bool claim_for_all(const struct round *r)
     const struct store *s = r->s->store;
     struct store_iter it;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         if (!volume_service_may_bind(service))
             continue;
         for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;

@@ -1,14 +1,14 @@
 /* Runs every row of test/lib/data_situations.c through the verdict on a volume's state and
  * protection, and through all that print it. */
-#include "common/json_member.h"
-#include "common/model/compose_rules.h"
-#include "ctl/ui/mirror.h"
 #include "test/lib/data_situations.h"
 
 #include <string.h>
 
+#include "common/json_member.h"
+#include "common/model/compose_rules.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/volume_view.h"
+#include "ctl/ui/mirror.h"
 #include "managerd/health/core/problems/problems.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/plans/core/dry_run.h"
