@@ -254,7 +254,7 @@ static bool lacks_inodes(const struct disk *d)
 }
 
 static const char *error_of(struct disk *d, const struct side_facts *f, struct arena *a,
-                            uint64_t now_ms)
+                            uint64_t now_ms, protobuf_c_boolean *ret_only_link)
 {
     bool awaits = side_awaits_file_system(f);
     bool is_late = lasting_ms(awaits, &d->unmounted_since_ms, now_ms) >= MOUNT_MS;
@@ -275,7 +275,8 @@ static const char *error_of(struct disk *d, const struct side_facts *f, struct a
         return "its file system is being checked and repaired; the tasks start when that has ended";
     if (side_is_usable(f) && lacks_inodes(d))
         return "it has no room for more files; delete some, or give the mirror a larger size";
-    if (!side_peer_is_silent(f))
+    *ret_only_link = side_peer_is_silent(f);
+    if (!*ret_only_link)
         return "";
     return arena_printf(
         a, "it has no link to %.64s; if that node is up, open %u/%s between the two%s",
@@ -305,7 +306,7 @@ static bool update_status(struct disk *d, const struct side_facts *f, uint64_t n
         free(old);
         return old != NULL;
     }
-    status.error = (char *)error_of(d, f, &a, now_ms);
+    status.error = (char *)error_of(d, f, &a, now_ms, &status.lacks_only_link);
     if (old != NULL && now_ms < d->measure_ms) {
         Skep__MirrorStatus plain = *old;
 

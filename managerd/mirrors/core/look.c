@@ -121,6 +121,10 @@ static char *error_of(const struct look *l, const Skep__MirrorSide *side)
 
     if (status == NULL)
         return side->error;
+    /* An absent host explains a missing link, and the advice about the firewall would mislead. */
+    if (status->lacks_only_link && side == mirror_active_side(l->m) &&
+        !node_is_ready(node_of(l->env->store, mirror_standby_side(l->m))))
+        return (char *)"";
     if (!text_printable(status->error))
         return (char *)"an error that cannot be shown";
     return arena_printf(l->arena, "%.*s", (int)text_prefix(status->error, ERROR_CHARS),

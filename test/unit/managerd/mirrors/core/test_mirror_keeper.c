@@ -122,6 +122,29 @@ TEST(a_host_whose_agent_alone_is_dead_is_fenced)
     ck_assert_uint_gt(drbd_frozen_ticks(d), 0);
 }
 
+TEST_LOOP(an_absent_host_explains_only_a_missing_link, 0, 4)
+{
+    Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
+    Skep__MirrorStatus *status = MESSAGE_NEW(&arena, mirror_status);
+
+    if (_i >= 2)
+        power(1, false);
+    run_ms(2000);
+    status->id = mirror()->id;
+    status->epoch = mirror()->epoch;
+    status->primary = status->mounted = true;
+    status->disk_id = mirror_active_side(mirror())->disk_id;
+    status->disk = SKEP__MIRROR_STATUS__DISK__WHOLE;
+    status->error = (char *)"a fault";
+    status->lacks_only_link = _i % 2;
+    LIST_ADD(&arena, report.n_statuses, report.statuses, status);
+    keeper_check_sessions(drbd_keeper(d), NULL, NULL);
+    ck_assert(keeper_report(drbd_keeper(d), "n0", &report));
+    world_wake_cores(w);
+    run_ms(30000);
+    ck_assert_str_eq(mirror_active_side(mirror())->error, _i == 3 ? "" : "a fault");
+}
+
 TEST(a_broken_link_keeps_the_active_side)
 {
     drbd_set_link(d, 0, false);
