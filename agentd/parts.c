@@ -4,13 +4,12 @@
  * give it up and are freed backwards. In particular:
  * - The session stops last, which ends the others' calls before any deinit(). It also finishes a
  *   leave last, because the others need the cluster's id until then.
- * - Mirrors get their assignments before the tasks and jobs on them, and are taken down after
- * those.
+ * - Mirrors get their assignments before the tasks and jobs on them, and outlast those.
  * - A floating address goes before the proxy behind it, and the proxy and the attached containers
- * go before their networks.
+ *   go before their networks.
  * - Attached containers see the engine's list before the tasks remove the networks that nobody has.
  * - Volumes and backups are freed before the tasks, whose executor pulls their images and may exit
- * the process. They would otherwise leave containers paused.
+ *   the process. They would otherwise leave containers paused.
  * - Backups, operators' calls and the inventory end their jobs before the volumes that run them. */
 /* clang-format off */
 #define PARTS(X) \

@@ -179,7 +179,7 @@ static int start(struct agent *ag, struct err *e)
 }
 
 /* Ends all calls before the session stops, because some of them wait for the leader. */
-static void exchange_destroy(struct agent *ag)
+static void stop(struct agent *ag)
 {
     struct exchange *x = ag->exchange;
 
@@ -187,13 +187,18 @@ static void exchange_destroy(struct agent *ag)
     exchange_drop(ag);
     exchange_backups_reap(x);
     engine_call_cancel(x->version_call);
-    execs_deinit(&x->execs);
-    free(x);
+}
+
+static void deinit(struct agent *ag)
+{
+    execs_deinit(&ag->exchange->execs);
+    free(ag->exchange);
 }
 
 const struct agent_part agent_exchange_part = {
     .start = start,
-    .stop = exchange_destroy,
+    .stop = stop,
+    .deinit = deinit,
     .on_leave = exchange_drop,
     .on_subscriptions = exchange_apply,
     .on_engine_refresh = exchange_refresh_versions,
