@@ -183,6 +183,21 @@ enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *
     return left == mirror_active_side(d->mirror) ? IF_LOST_STAYS : IF_LOST_FOLLOWS;
 }
 
+/* A backup leaves out more, such as all of /var/lib, because no other host could take that. */
+static const char *written_path(struct arena *a, const Skep__ServiceSpec *spec,
+                                const Skep__Mount *m)
+{
+    const char *path = bind_data_path(a, spec, m),
+               *source = bind_path_normalize(a, m->source[0] == '/' ? m->source : "/");
+
+    if (path == NULL && source[0] != '\0' && bind_path_below(source, "/dev") == NULL &&
+        bind_path_below(source, "/run") == NULL && bind_path_below(source, "/var/run") == NULL &&
+        (!bind_path_is_system(source) ||
+         bind_path_below(source, "/var/lib/docker/volumes") != NULL))
+        path = source;
+    return m->read_only ? NULL : path;
+}
+
 enum data_fate data_fate_of_folders(struct arena *a, const Skep__ServiceSpec *spec, bool runs_there,
                                     const struct data_loss *loss, const char **ret_paths)
 {
@@ -191,9 +206,9 @@ enum data_fate data_fate_of_folders(struct arena *a, const Skep__ServiceSpec *sp
 
     *ret_paths = "";
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
-        const char *path = bind_data_path(a, spec, c->mounts[i]);
+        const char *path = written_path(a, spec, c->mounts[i]);
 
-        if (path != NULL && !c->mounts[i]->read_only)
+        if (path != NULL)
             *ret_paths = **ret_paths != '\0' ? arena_printf(a, "%s, %s", *ret_paths, path) : path;
     }
     if (tie != NULL)

@@ -37,8 +37,7 @@ struct judge {
     const Skep__Node *node;
     struct data_loss
         loss; /* of that node; the plan is another's if it has nothing of the project */
-    bool leaderless;
-    bool partial; /* a service has no node yet, or the leader is too old to tell of the data */
+    bool leaderless, uses_dns;
 };
 
 #define SAY(j, ...)                                                                                \
@@ -66,7 +65,7 @@ static bool find_parts(struct judge *j)
             part.on_node += task_is_assigned(t) && strcmp(t->node_id, j->node->id) == 0;
         }
         any |= part.on_node > 0;
-        j->partial |= live && part.tasks == 0;
+        j->found.partial |= live && part.tasks == 0;
         if (!compose_is_one_off(part.service))
             j->parts[j->count++] = part;
     }
@@ -96,7 +95,7 @@ static int take_plan(struct judge *j)
     if (rc < 0 || plan->incomplete[0] != '\0')
         return rc < 0 ? rc : -ERR_TIMEOUT;
     j->loss.planned = plan->loss;
-    j->partial |= plan->loss == NULL;
+    j->found.partial |= plan->loss == NULL;
     for (struct part *part = j->parts; part < j->parts + j->count; part++) {
         for (size_t k = 0; part->on_node > 0 && k < plan->n_services; k++) {
             const Skep__PlanService *s = plan->services[k];
@@ -145,7 +144,7 @@ static struct members members_of(const struct judge *j, const struct part *own, 
         if (p->tasks == 0 && (least != KINSHIP_ROLE || !siblings_is_numbered(p->service->spec)))
             continue;
         m.count++;
-        m.lost += p->on_node == p->tasks;
+        m.lost += p->ends || p->on_node == p->tasks;
     }
     return m;
 }
@@ -228,10 +227,10 @@ static bool judge_volume(struct judge *j, const struct part *part, const Skep__V
     /* The volume will have left its mirror by then, or would first be copied to a third host. */
     bool unsafe = fate == IF_LOST_FOLLOWS && protection != PROTECTION_MIRROR;
 
-    if (fate == IF_LOST_LOSES_WRITES)
+    if (fate == IF_LOST_LOSES_WRITES && !j->leaderless)
         SAY(j, HARM_REAL, "", name,
             " goes on from its standby copy, and loses the writes since that was taken", remedy);
-    if (fate == IF_LOST_STARTS_EMPTY)
+    if (fate == IF_LOST_STARTS_EMPTY && !j->leaderless)
         SAY(j, HARM_REAL, "", name, " starts elsewhere with an empty volume",
             "Unless that is a cache, keep the data in a named volume on a mirror, without the "
             "policy \"fresh\"");
@@ -255,7 +254,7 @@ static bool judge_data(struct judge *j, const struct part *part)
     if (waits)
         SAY(j, HARM_REAL, down_because(j, part->ends), name,
             arena_printf(a, " has %s only there", paths), store);
-    else if (fate == IF_LOST_STARTS_EMPTY)
+    else if (fate == IF_LOST_STARTS_EMPTY && !j->leaderless)
         SAY(j, HARM_REAL, "", name,
             arena_printf(a, " starts elsewhere without what that host has in %s", paths), store);
     else if (fate == IF_LOST_WAITS && part->ends)
@@ -307,35 +306,37 @@ static void judge_entrance(struct judge *j, const struct part *part)
 {
     const struct entrances e = entrances_of(part->service->spec);
     const Skep__PlanLoss *loss = j->loss.planned;
-    bool floats = false;
+    bool served = node_is_down(j->node), by_dns = loss != NULL && loss->dns_follows;
 
     if (e.own && part->on_node > 0 && !part->ends)
         SAY(j, HARM_REAL, "visitors fail, because ", compose_name(part->service->spec),
             " publishes a port on that host itself", "Remove \"mode: host\" from the port");
-    if (loss == NULL || (!e.routes && !e.ports) || node_is_down(j->node))
+    if (loss == NULL || (!e.routes && !e.ports) || part->tasks == 0)
         return;
     for (size_t i = 0; i < loss->n_entrances; i++) {
         const Skep__LostEntrance *n = loss->entrances[i];
 
+        by_dns |= n->fate == SKEP__LOST_ENTRANCE__FATE__DNS_FOLLOWS; /* from a leader of 0.5.0 */
         /* A floating IPv6 address serves no published ports. */
-        floats |= n->fate >= SKEP__LOST_ENTRANCE__FATE__MOVES &&
+        served |= n->fate >= SKEP__LOST_ENTRANCE__FATE__MOVES &&
                   (!e.ports || strchr(n->address, ':') == NULL) &&
                   (e.address == NULL || strcmp(e.address, n->address) == 0);
         if (n->fate == SKEP__LOST_ENTRANCE__FATE__STRANDED &&
             (n->hostname[0] == '\0' || strcmp(n->hostname, node_name(j->node)) == 0))
             SAY(j, HARM_REAL, "visitors fail, because no other host can take the floating address",
                 "", "", "See 'ctl status' and 'ctl node ls'");
-        if (n->by_hook && strcmp(n->hostname, node_name(j->node)) == 0)
+        if (n->by_hook && !j->leaderless && strcmp(n->hostname, node_name(j->node)) == 0)
             SAY(j, HARM_NONE, "visitors fail until the hook has moved the floating address", "", "",
                 "");
     }
-    if (!floats && e.address != NULL)
+    j->uses_dns |= by_dns && e.routes;
+    if (!served && e.address != NULL)
         SAY(j, HARM_REAL, "visitors may fail, because ", compose_name(part->service->spec),
             " publishes a port on one host's address", "Remove the address from the port");
-    else if (!floats && loss->dns_follows && e.routes)
+    else if (!served && by_dns && e.routes && !j->leaderless)
         SAY(j, HARM_NONE, "some visitors may fail until the DNS records' TTL has passed", "", "",
             "");
-    else if (!floats)
+    else if (!served)
         SAY(j, HARM_REAL, "visitors who use its address fail", "", "",
             "Unless a load balancer is in front, run 'ctl cluster update --floating-address "
             "ADDRESS', and send them there");
@@ -347,7 +348,7 @@ static void judge_entrance(struct judge *j, const struct part *part)
 static bool has_data_or_entrance(const struct judge *j)
 {
     const Skep__PlanLoss *last = j->loss.planned;
-    bool has = last == NULL || last->dns_follows;
+    bool has = last == NULL || j->uses_dns;
 
     for (size_t i = 0; !has && i < last->n_entrances; i++)
         has = strcmp(last->entrances[i]->hostname, node_name(j->node)) == 0;
@@ -362,7 +363,7 @@ static bool has_data_or_entrance(const struct judge *j)
 
 static void judge_service(struct judge *j, const struct part *part, bool missed)
 {
-    static const char room[] = "Change that, or add a host that can";
+    const char *room = j->loss.planned != NULL ? "Change that, or add a host that can" : "";
     const Skep__ServiceSpec *spec = part->service->spec;
     const char *name = compose_name(spec);
     const char *why =
@@ -391,8 +392,9 @@ static void judge_host(struct judge *j)
     bool only_members = true;
 
     j->leaderless = m.total > 0 && m.remaining < m.needed;
-    for (struct part *p = j->parts; p < j->parts + j->count; p++) {
+    for (struct part *p = j->parts; p < j->parts + j->count; p++)
         p->ends |= j->leaderless && needs_leader(j, p);
+    for (const struct part *p = j->parts; p < j->parts + j->count; p++) {
         only_members &= p->ends || p->on_node == 0;
         if (is_missed(j, p))
             strings_add(s->arena, &missed, compose_name(p->service->spec));
@@ -445,7 +447,7 @@ struct strings needed_hosts_describe(const struct needed_hosts *q)
         if (rc == 0)
             judge_host(&j);
     }
-    j.found.unknown = rc < 0 || (j.partial && j.found.worst != HARM_REAL);
+    j.found.unknown = rc < 0 || (j.found.partial && j.found.worst != HARM_REAL);
     return runs && rc != -ERR_CANCELED ? survival_lines(&j.found, q->at_terminal)
                                        : (struct strings){ 0 };
 }

@@ -120,11 +120,11 @@ static const char *last_line(const struct survival *s, bool at_terminal)
                             "'ctl node what-if NODE'.",
                             s->project);
     if (s->needed.count > 0)
-        return arena_printf(a, "Project %s cannot lose %s%s.", s->project,
-                            strings_join(a, &s->needed, " or "),
-                            s->spared.count > 0 && s->harmful.count == s->needed.count
-                                ? conditions(s, "; it can lose another host")
-                                : "");
+        return arena_printf(
+            a, "Project %s cannot lose %s%s.", s->project, strings_join(a, &s->needed, " or "),
+            s->spared.count > 0 && !s->partial && s->harmful.count == s->needed.count
+                ? conditions(s, "; it can lose another host")
+                : "");
     if (s->harmful.count > 0)
         return arena_printf(a, "Project %s cannot lose %s without harm.", s->project,
                             listed(a, s->harmful, " or "));

@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include "common/model/node.h"
 #include "ctl/client/engine.h"
 #include "ctl/ops/lost_writes.h"
 
@@ -34,8 +35,6 @@ static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)
     };
     const struct timespec pause = { .tv_nsec = IN_USE_PAUSE_MS * 1000000L };
     bool was_used = v->n_claims > 0 || v->stack[0] != '\0';
-
-    lost_writes_of_volume(c, v, "Its removal deletes all its writes for good");
     int rc = engine_json(c->client, &r, NULL, e);
 
     for (int i = 0; i < IN_USE_TRIES && was_used && rc < 0 && e->reason == REASON(IN_USE); i++) {
@@ -65,16 +64,18 @@ int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct e
         rc = node_get(c, v->holder->node_id, &node, e);
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
-    if (node != NULL && node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY)
-        rc = remove_data(c, v, e);
-    else if (!force)
-        rc =
-            err_set(e, ERR_PRECONDITION,
-                    "volume %.100s is on node %s, which cannot be reached; with --force the volume "
-                    "is forgotten, and its data stays on that host",
-                    name, host);
-    else
-        rc = 0;
+    if (!node_is_ready(node) && !force)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "volume %.100s is on node %s, which cannot be reached; with --force the volume "
+            "is forgotten, and its data stays on that host",
+            name, host);
+    lost_writes_of_volume(
+        c, v,
+        node_is_ready(node)
+            ? "Its removal deletes all its writes for good"
+            : "Its removal gives up all its writes, and deletes any copies on other hosts");
+    rc = node_is_ready(node) ? remove_data(c, v, e) : 0;
     if (rc == 0)
         rc = call_remove(c, v, false, force, e);
     return rc == -ERR_NOT_FOUND ? 0 : rc; /* the node's agent has reported the removal first */

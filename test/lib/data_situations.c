@@ -140,6 +140,10 @@ const struct data_situation data_situations[] = {
       .fate = IF_LOST_WAITS, .up = "db has /srv/shop/data only there", .what_if = "/srv/shop/data, written by shop_db", .removal = "n1: shop_db is bound to this host by /srv/shop/data" },
     { .name = "it writes to a folder without a tie", .spec = BINDS("/srv/data"), .volume = DATA_ABSENT,
       .fate = IF_LOST_STARTS_EMPTY, .up = "without what that host has in /srv/data", .what_if = "1 folder would be", .removal = "n1: shop_db writes to /srv/data" },
+    { .name = "it writes into the engine's volumes", .spec = BINDS("/var/lib/docker/volumes/x"), .volume = DATA_ABSENT,
+      .fate = IF_LOST_STARTS_EMPTY, .up = "starts elsewhere", .what_if = "1 folder would be", .removal = "n1: shop_db writes to" },
+    { .name = "it writes to a folder that no backup takes", .spec = BINDS("/var/lib"), .volume = DATA_ABSENT,
+      .fate = IF_LOST_STARTS_EMPTY, .up = "starts elsewhere", .what_if = "1 folder would be", .removal = "n1: shop_db writes to" },
     { .name = "it may write to a file of the system", .spec = BINDS("/etc/localtime"), .volume = DATA_ABSENT,
       .fate = IF_LOST_STAYS, .up = "survives", .what_if = "1 task would move" },
 };

@@ -349,7 +349,8 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
     skep__plan_loss__init(l->found);
     l->found->now = sandbox_env(l->sandbox).wall_ns;
     find_volumes(l);
-    find_lone(l);
+    if (!l->fills_volumes) /* `up` has no use for it, and asks about every host */
+        find_lone(l);
     find_images(l);
     lost_entrances_find(l);
     return l->fills_volumes ? fill_volumes(l, e) : 0;

@@ -276,3 +276,31 @@ TEST(the_data_of_a_stopped_service_counts)
     contains(describe(true), "cannot lose n3 without harm");
     contains(shown, "some data of app is out of reach until it returns, because db has its only");
 }
+
+TEST(members_with_a_lease_all_stop_without_managers)
+{
+    for (int i = 0; i < 3; i++)
+        add(arena_printf(&arena, "etcd%d", i), "etcd",
+            arena_printf(&arena, DATA "e%d task.stop_after_disconnect=60s" ON "n%d", i, i));
+    managers = 1;
+    contains(describe(true), "cannot lose n0 (etcd0, etcd1, etcd2)");
+}
+
+TEST(an_address_that_is_stranded_already_serves_nobody)
+{
+    world_use_allocator(w);
+    lose("n0");
+    add("web", "web", PORT);
+    entrances = FLOATS "STRANDED";
+    contains(describe(true), "without harm");
+}
+
+TEST_LOOP(dns_records_serve_routes, 0, 2)
+{
+    world_use_allocator(w);
+    add("web", "web", TWO " https.routes[0]=a.test:80");
+    contains(describe(true), "without harm");
+    entrances = _i == 0 ? "dns_follows=true" : "entrances[0].fate=DNS_FOLLOWS";
+    contains(describe(true), "can lose any one host");
+    contains(shown, "TTL has passed.\n" SURVIVES);
+}
