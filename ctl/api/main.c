@@ -75,15 +75,6 @@ static void share_heap(void)
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_STEP_BYTES);
 }
 
-static struct strings list_option(struct arena *a, const struct flags *f, const char *name)
-{
-    struct strings list = { 0 };
-
-    for (size_t i = 0; i < flags_list_count(f, name); i++)
-        strings_add(a, &list, flags_list_at(f, name, i));
-    return list;
-}
-
 /* Closes slow connections and renews certificates until a signal ends the process. */
 static void maintain(struct endpoint *endpoints, size_t count, struct context *c)
 {
@@ -136,9 +127,9 @@ static void serve(const struct flags *f)
     struct listener listeners[LISTENERS_MAX];
     struct arena lists = { 0 }, scratch = { 0 };
     struct context c = { .arena = &scratch, .warnings = stderr };
-    const struct strings addresses[] = { list_option(&lists, f, "listen"),
-                                         list_option(&lists, f, "listen-read-only") };
-    const struct strings tls_names = list_option(&lists, f, "tls-name");
+    const struct strings addresses[] = { strings_of_flag(&lists, f, "listen"),
+                                         strings_of_flag(&lists, f, "listen-read-only") };
+    const struct strings tls_names = strings_of_flag(&lists, f, "tls-name");
     const struct client_options o = managers_of(f);
     struct server s = { .managers = &o,
                         .agent_socket = flags_given(f, "agent") ? flags_string(f, "agent") : NULL,

@@ -219,9 +219,7 @@ const char *contexts_hosts_in_order(struct arena *a, const struct saved_context 
         buf_read_file(&preferred, arena_printf(a, "%s/" PREFERRED_FILE, folder), NULL) == 0 &&
         strings_has(&s->hosts, buf_str(&preferred)))
         strings_add(a, &hosts, buf_str(&preferred));
-    for (size_t i = 0; i < s->hosts.count; i++) {
-        if (!strings_has(&hosts, s->hosts.items[i]))
-            strings_add(a, &hosts, s->hosts.items[i]);
-    }
+    for (size_t i = 0; i < s->hosts.count; i++)
+        strings_add_once(a, &hosts, s->hosts.items[i]);
     return strings_join(a, &hosts, ",");
 }

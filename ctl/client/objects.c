@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/node.h"
+#include "common/text.h"
 #include "ctl/client/role.h"
 #include "ctl/parse/parse.h"
 #include "ctl/model/kinds.h"
@@ -226,6 +228,18 @@ const char *text_title(struct arena *a, const char *text)
     return copy;
 }
 
+const char *size_text(struct arena *a, uint64_t bytes)
+{
+    return text_format_bytes(arena_alloc(a, TEXT_SHORT_MAX),
+                             (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
+}
+
+const char *time_or_never(struct arena *a, int64_t ns)
+{
+    return ns > 0 ? text_format_time(arena_alloc(a, TEXT_TIME_MAX), ns - ns % TEXT_NS_PER_S)
+                  : "never";
+}
+
 const char *service_name(const Skep__Service *s)
 {
     return s->spec != NULL && s->spec->annotations != NULL ? s->spec->annotations->name : "";
@@ -238,6 +252,21 @@ const char *node_name(const Skep__Node *n)
     if (n->description != NULL && n->description->hostname[0] != '\0')
         return n->description->hostname;
     return a != NULL && a->name[0] != '\0' ? a->name : n->id;
+}
+
+bool service_has_several_replicas(const Skep__ServiceSpec *spec)
+{
+    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas > 1;
+}
+
+bool engine_is_up(const Skep__Node *n)
+{
+    return node_is_ready(n) && n->description != NULL && n->description->engine != NULL;
+}
+
+bool node_takes_tasks(const Skep__Node *n)
+{
+    return engine_is_up(n) && n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 }
 
 static int compare_id(const void *id, const void *item)
@@ -296,4 +325,36 @@ const Skep__Network *objects_network(const struct objects *list, const char *id)
     const Skep__Object *o = find(list, id);
 
     return o != NULL && o->object_case == SKEP__OBJECT__OBJECT_NETWORK ? o->network : NULL;
+}
+
+const Skep__Task *objects_task(const struct objects *list, const char *id)
+{
+    const Skep__Object *o = find(list, id);
+
+    return o != NULL && o->object_case == SKEP__OBJECT__OBJECT_TASK ? o->task : NULL;
+}
+
+const char *objects_node_name(const struct objects *nodes, const char *id)
+{
+    const Skep__Node *n = objects_node(nodes, id);
+
+    return n != NULL ? node_name(n) : id;
+}
+
+Skep__Object *objects_named(const struct objects *services, const char *name)
+{
+    for (size_t i = 0; services != NULL && i < services->count; i++) {
+        Skep__Object *o = services->items[i];
+
+        if (o->service != NULL && strcmp(service_name(o->service), name) == 0)
+            return o;
+    }
+    return NULL;
+}
+
+Skep__Service *objects_service_named(const struct objects *services, const char *name)
+{
+    const Skep__Object *o = objects_named(services, name);
+
+    return o != NULL ? o->service : NULL;
 }

@@ -46,9 +46,16 @@ int cluster_get(struct context *c, Skep__Cluster **ret, struct err *e) MUST_CHEC
 const char *id_short(struct arena *a, const char *id);
 /* Capital first letter, as docker shows enum texts. */
 const char *text_title(struct arena *a, const char *text);
+const char *size_text(struct arena *a, uint64_t bytes);
+/* Returns the time in whole seconds, or "never" for 0. */
+const char *time_or_never(struct arena *a, int64_t ns);
 /* Never NULL. */
 const char *service_name(const Skep__Service *s);
 const char *node_name(const Skep__Node *n);
+bool service_has_several_replicas(const Skep__ServiceSpec *spec);
+/* Tell whether n, which may be NULL, is ready and has an engine, and whether it is active too. */
+bool engine_is_up(const Skep__Node *n);
+bool node_takes_tasks(const Skep__Node *n);
 /* Makes the lookups below take logarithmic time. object_list() does so for the kinds that have a
  * lookup; call it after adding items to a list. */
 void objects_index(struct arena *a, struct objects *list);
@@ -56,5 +63,11 @@ void objects_index(struct arena *a, struct objects *list);
 const Skep__Network *objects_network(const struct objects *list, const char *id);
 const Skep__Service *objects_service(const struct objects *list, const char *id);
 const Skep__Node *objects_node(const struct objects *list, const char *id);
+const Skep__Task *objects_task(const struct objects *list, const char *id);
+/* Returns the id if the node is not in the list. */
+const char *objects_node_name(const struct objects *nodes, const char *id);
+/* Return the service of this name, or NULL. The list may be NULL. */
+Skep__Object *objects_named(const struct objects *services, const char *name);
+Skep__Service *objects_service_named(const struct objects *services, const char *name);
 
 #endif

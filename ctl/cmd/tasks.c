@@ -61,20 +61,6 @@ static bool span_takes(const struct span *s, const Skep__PortConfig *p)
     return !is_range || p->target_port > s->last->target_port;
 }
 
-static const char *join_spans(struct arena *a, const struct strings *spans)
-{
-    size_t size = 1;
-
-    for (size_t i = 0; i < spans->count; i++)
-        size += strlen(spans->items[i]) + strlen(", ");
-    char *text = arena_alloc(a, size), *end = text;
-
-    for (size_t i = 0; i < spans->count; i++)
-        end +=
-            snprintf(end, size - (size_t)(end - text), "%s%s", i > 0 ? ", " : "", spans->items[i]);
-    return text;
-}
-
 const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *ports,
                        Skep__PublishMode mode)
 {
@@ -98,7 +84,7 @@ const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *p
     }
     if (s.first != NULL)
         strings_add(a, &spans, span_text(a, &s));
-    return join_spans(a, &spans);
+    return strings_join(a, &spans, ", ");
 }
 
 /* ---- rows ---- */

@@ -1,7 +1,5 @@
 #include "ctl/compose/addresses.h"
 
-#include <string.h>
-
 #include "ctl/compose/deployed.h"
 #include "ctl/ops/routes.h"
 
@@ -17,15 +15,6 @@ static bool has_routes(const struct objects *services)
             return true;
     }
     return false;
-}
-
-static const Skep__Service *owner_of(const struct objects *services, const Skep__RouteStatus *r)
-{
-    for (size_t i = 0; i < services->count; i++) {
-        if (strcmp(services->items[i]->service->id, r->service_id) == 0)
-            return services->items[i]->service;
-    }
-    return NULL;
 }
 
 static void print_once(struct addresses *w, const Skep__Service *s, const char *line)
@@ -62,7 +51,7 @@ void addresses_print(struct addresses *w, struct context *scratch)
 
     for (size_t i = 0; i < list->n_routes; i++) {
         const Skep__RouteStatus *r = list->routes[i];
-        const Skep__Service *s = owner_of(w->services, r);
+        const Skep__Service *s = objects_service(w->services, r->service_id);
         bool awaited = r->state == SKEP__ROUTE_STATUS__STATE__PENDING && !overdue;
 
         if (s == NULL)

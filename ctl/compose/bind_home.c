@@ -9,6 +9,7 @@
 #include "common/model/node.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/volumes.h"
+#include "ctl/stack/mirrors.h"
 
 /* Finds a node by id, or else by host name. Another host may have the name of a node that is down,
  * so the id counts while its node exists. */
@@ -105,15 +106,10 @@ static const Skep__Node *constrained_node(const struct placer *pl, size_t servic
 
         if (spec == NULL)
             spec = placer_deployed(pl, i);
-        if (spec == NULL || pl->group[i] != pl->group[service] || spec->task->placement == NULL)
-            continue;
-        for (size_t k = 0; k < spec->task->placement->n_constraints; k++) {
-            const Skep__Constraint *x = spec->task->placement->constraints[k];
+        const Skep__Constraint *pin = spec != NULL ? stack_pin_of(spec) : NULL;
 
-            if (!x->not_equal &&
-                (strcmp(x->key, "node.hostname") == 0 || strcmp(x->key, "node.id") == 0))
-                return find_node(pl, x->value, x->value);
-        }
+        if (pin != NULL && pl->group[i] == pl->group[service])
+            return find_node(pl, pin->value, pin->value);
     }
     return NULL;
 }
@@ -122,13 +118,11 @@ static const Skep__Node *constrained_node(const struct placer *pl, size_t servic
  * Release 0.3.0 made no tie for such a volume. */
 static const Skep__Node *node_of_bound_volume(const struct placer *pl, const struct bind_path *b)
 {
-    const Skep__Service *s = binds_deployed(pl->cluster, pl->p->services[b->service].cluster_name);
+    const Skep__Service *s =
+        objects_service_named(pl->cluster->services, pl->p->services[b->service].cluster_name);
     const Skep__Task *last = NULL;
-    bool mounted = false;
+    bool mounted = s != NULL && b->volume != NULL && compose_mounts_volume(s->spec, b->volume);
 
-    for (size_t i = 0; s != NULL && b->volume != NULL && i < s->spec->task->container->n_mounts;
-         i++)
-        mounted |= strcmp(s->spec->task->container->mounts[i]->source, b->volume) == 0;
     for (size_t i = 0; mounted && i < pl->cluster->tasks->count; i++) {
         const Skep__Task *t = pl->cluster->tasks->items[i]->task;
 
@@ -282,8 +276,9 @@ static int check_volumes(const struct placer *pl, size_t service, const Skep__No
         const Skep__ServiceSpec *spec =
             pl->group[i] == pl->group[service] ? placer_planned(pl, i) : NULL;
         const Skep__Service *there =
-            pl->cluster->one_off ? NULL
-                                 : binds_deployed(pl->cluster, pl->p->services[i].cluster_name);
+            pl->cluster->one_off
+                ? NULL
+                : objects_service_named(pl->cluster->services, pl->p->services[i].cluster_name);
         const Skep__Volume *v =
             spec != NULL ? compose_volume_of(pl->cluster->volumes, spec, there) : NULL;
 

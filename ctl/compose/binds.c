@@ -76,9 +76,8 @@ static int keep_recorded_path(const struct placer *pl, const struct bind_path *b
 Skep__Constraint *binds_constrain(struct arena *a, Skep__ServiceSpec *spec, const char *key,
                                   const char *value)
 {
-    Skep__Constraint *x = ARENA_NEW(a, Skep__Constraint);
+    Skep__Constraint *x = MESSAGE_NEW(a, constraint);
 
-    skep__constraint__init(x);
     x->key = arena_strdup(a, key);
     x->value = arena_strdup(a, value);
     LIST_ADD(a, spec->task->placement->n_constraints, spec->task->placement->constraints, x);
@@ -100,8 +99,7 @@ static char *plan_secret(const struct placer *pl, const struct bind_path *b)
     f->kind = SKEP__KIND__KIND_SECRET;
     f->data = b->pack.data;
     f->template_driver = arena_strdup(a, b->pack.is_tree ? FILE_TREE_DRIVER : "");
-    f->annotations = ARENA_NEW(a, Skep__Annotations);
-    skep__annotations__init(f->annotations);
+    f->annotations = MESSAGE_NEW(a, annotations);
     f->annotations->name = name;
     kv_set(a, &f->annotations->n_labels, &f->annotations->labels, STACK_LABEL, pl->p->name);
     LIST_ADD(a, pl->plan->files.count, pl->plan->files.items, f);
@@ -113,12 +111,10 @@ static void add_secret(const struct placer *pl, const struct bind_path *b, const
                        Skep__ContainerSpec *k)
 {
     struct arena *a = &pl->c->arena;
-    Skep__SecretReference *r = ARENA_NEW(a, Skep__SecretReference);
+    Skep__SecretReference *r = MESSAGE_NEW(a, secret_reference);
 
-    skep__secret_reference__init(r);
     r->secret_name = plan_secret(pl, b);
-    r->file = ARENA_NEW(a, Skep__FileTarget);
-    skep__file_target__init(r->file);
+    r->file = MESSAGE_NEW(a, file_target);
     r->file->name = arena_strdup(a, target);
     for (size_t end = strlen(target); end > 1 && target[end - 1] == '/'; end--)
         r->file->name[end - 1] = '\0';

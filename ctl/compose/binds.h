@@ -22,8 +22,6 @@ struct binds_cluster {
     struct storage *storage;
 };
 
-/* Returns the project's service of this name in the cluster, or NULL. */
-const Skep__Service *binds_deployed(const struct binds_cluster *cluster, const char *name);
 /* Adds the constraint key==value to a spec, and returns it. */
 Skep__Constraint *binds_constrain(struct arena *a, Skep__ServiceSpec *spec, const char *key,
                                   const char *value);

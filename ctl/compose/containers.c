@@ -5,18 +5,13 @@
 #include "common/json_member.h"
 #include "common/model/task_name.h"
 #include "common/text.h"
+#include "ctl/ops/task.h"
 
 static int compare_names(const void *a, const void *b)
 {
     const struct compose_container *x = a, *y = b;
 
     return text_compare_natural(x->name, y->name);
-}
-
-static bool has_container(const Skep__Task *t)
-{
-    return t->status != NULL && t->status->container != NULL &&
-           t->status->container->container_id[0] != '\0';
 }
 
 /* Drops the tasks that wait to inherit a container, which until then is their predecessor's. */
@@ -27,7 +22,7 @@ static struct objects without_heirs(struct arena *a, const struct objects *tasks
     for (size_t i = 0; i < tasks->count; i++) {
         const Skep__Task *t = tasks->items[i]->task;
 
-        if (has_container(t) || t->former_node_id[0] == '\0' ||
+        if (task_has_container(t) || t->former_node_id[0] == '\0' ||
             (t->node_id[0] != '\0' && strcmp(t->node_id, t->former_node_id) != 0))
             LIST_ADD(a, rest.count, rest.items, tasks->items[i]);
     }
@@ -52,7 +47,7 @@ int containers_list(struct ctl *c, const struct objects *services, enum compose_
         const Skep__Service *s = objects_service(&indexed, t->service_id);
         char name[TASK_NAME_CHARS + 1];
 
-        if (s == NULL || !has_container(t) || (index != 0 && t->slot != index))
+        if (s == NULL || !task_has_container(t) || (index != 0 && t->slot != index))
             continue;
         bool running = t->status->state >= SKEP__TASK_STATE__TASK_STARTING &&
                        t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/compose/binds.h"
 #include "ctl/ops/when.h"
@@ -12,11 +13,7 @@
 
 struct strings compose_flag_list(struct ctl *c, const char *flag)
 {
-    struct strings list = { 0 };
-
-    for (size_t i = 0; i < flags_list_count(c->flags, flag); i++)
-        strings_add(&c->arena, &list, flags_list_at(c->flags, flag, i));
-    return list;
+    return strings_of_flag(&c->arena, c->flags, flag);
 }
 
 struct project_options compose_options(struct ctl *c, int count)
@@ -82,6 +79,15 @@ const char *compose_name(const Skep__ServiceSpec *spec)
     name = spec->annotations->name; /* `stack deploy` sets no such label */
     return size > 0 && strncmp(name, stack, size) == 0 && name[size] == '_' ? name + size + 1
                                                                             : name;
+}
+
+Skep__ServiceSpec *compose_planned(const struct stack_plan *plan, const char *name)
+{
+    for (size_t i = 0; i < plan->services.count; i++) {
+        if (strcmp(compose_name(plan->services.items[i]), name) == 0)
+            return plan->services.items[i];
+    }
+    return NULL;
 }
 
 bool compose_is_one_off(const Skep__Service *s)
@@ -222,10 +228,7 @@ int compose_tasks(struct context *c, const struct objects *services, struct obje
 
 static bool same_replica(const Skep__ServiceSpec *spec, const Skep__Task *a, const Skep__Task *b)
 {
-    bool global = spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-                  spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
-
-    return global ? strcmp(a->node_id, b->node_id) == 0 : a->slot == b->slot;
+    return service_is_global(spec) ? strcmp(a->node_id, b->node_id) == 0 : a->slot == b->slot;
 }
 
 /* A rollback keeps the task that still serves, although the update's failed task is younger. */

@@ -34,6 +34,8 @@ int compose_connect(struct ctl *c, struct err *e) MUST_CHECK;
 
 /* Returns the name that the Compose file has for a service. */
 const char *compose_name(const Skep__ServiceSpec *spec);
+/* Returns the plan's spec of the service that the file calls `name`, or NULL. */
+Skep__ServiceSpec *compose_planned(const struct stack_plan *plan, const char *name);
 bool compose_is_one_off(const Skep__Service *s);
 struct objects compose_without_one_offs(struct ctl *c, const struct objects *services);
 /* Tells whether the project's files no longer define the service, under any profile. */

@@ -15,25 +15,11 @@ void edit_put_off(struct stored *it, const char *why)
     it->unsent = why;
 }
 
-static Skep__Object *service_named(const struct objects *services, const char *name)
-{
-    for (size_t i = 0; services != NULL && i < services->count; i++) {
-        if (strcmp(service_name(services->items[i]->service), name) == 0)
-            return services->items[i];
-    }
-    return NULL;
-}
-
 const Skep__ServiceSpec *edit_pending_spec(const struct seeding *s, const char *name)
 {
-    const struct stack_plan *plan = &s->deployment->plan;
-
-    for (size_t i = 0; s->deployed != NULL && i < plan->services.count; i++) {
-        if (strcmp(plan->services.items[i]->annotations->name, name) == 0 &&
-            service_named(s->deployed, name) == NULL)
-            return plan->services.items[i];
-    }
-    return NULL;
+    if (s->deployed == NULL || objects_named(s->deployed, name) != NULL)
+        return NULL;
+    return deployment_planned(s->deployment, name);
 }
 
 /* What the services of a volume would wait for, once they were stopped. */
@@ -62,7 +48,7 @@ static void add_dependencies(const struct seeding *s, const Skep__ServiceSpec *s
         const Skep__Dependency *on = spec->depends_on[i];
 
         if (on->optional && edit_pending_spec(s, on->service) == NULL &&
-            service_named(s->deployed, on->service) == NULL)
+            objects_named(s->deployed, on->service) == NULL)
             continue;
         add_need(a, n, on->service);
         if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED)
@@ -100,9 +86,9 @@ static struct needs needs_of(const struct seeding *s, const struct stored *it)
     }
     for (size_t i = 0; i < n.seen.count; i++) {
         const Skep__ServiceSpec *next = edit_pending_spec(s, n.seen.items[i]);
-        Skep__Object *o = service_named(s->deployed, n.seen.items[i]);
+        Skep__Object *o = objects_named(s->deployed, n.seen.items[i]);
 
-        o = o != NULL ? o : service_named(all, n.seen.items[i]);
+        o = o != NULL ? o : objects_named(all, n.seen.items[i]);
         if (next == NULL && o == NULL) {
             n.absent = true;
             continue;

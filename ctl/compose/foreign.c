@@ -4,6 +4,7 @@
 
 #include "common/json_member.h"
 #include "common/model/level.h"
+#include "common/model/node.h"
 #include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/compose/containers.h"
@@ -147,8 +148,7 @@ int foreign_find(struct foreign *f, const struct objects *nodes, const Skep__Nod
         bool asked = take_over || nodes->count <= NODES_ASKED_MAX ||
                      (here != NULL && strcmp(here->id, n->id) == 0);
 
-        if (!asked || n->status == NULL || n->status->state != SKEP__NODE_STATE__NODE_READY ||
-            !ask_node(f, n))
+        if (!asked || !node_is_ready(n) || !ask_node(f, n))
             continue;
         if (f->node != NULL)
             return err_set(e, ERR_PRECONDITION,
@@ -166,15 +166,6 @@ int foreign_find(struct foreign *f, const struct objects *nodes, const Skep__Nod
 }
 
 /* ---- adopting ---- */
-
-const Skep__ServiceSpec *foreign_planned(const struct stack_plan *plan, const char *service)
-{
-    for (size_t i = 0; i < plan->services.count; i++) {
-        if (strcmp(compose_name(plan->services.items[i]), service) == 0)
-            return plan->services.items[i];
-    }
-    return NULL;
-}
 
 /* Compose leaves gaps in the numbers of replicas, whereas slots begin at 1 and have none. */
 uint64_t foreign_slot(const struct foreign *f, const struct foreign_container *k,
@@ -251,7 +242,7 @@ static void adopt_image(const struct foreign *f, const struct foreign_container 
 static int check_container(const struct foreign *f, const struct foreign_container *k,
                            const struct deployment *d, struct err *e)
 {
-    const Skep__ServiceSpec *spec = foreign_planned(&d->plan, k->service);
+    const Skep__ServiceSpec *spec = compose_planned(&d->plan, k->service);
 
     if (k->one_off && k->runs)
         return err_set(e, ERR_PRECONDITION,
@@ -292,7 +283,7 @@ int foreign_adopt(const struct foreign *f, struct deployment *d, struct err *e)
         rc = pulled_read(c, f->project->name, &pulled, e);
     for (size_t i = 0; rc == 0 && i < f->count; i++) {
         const struct foreign_container *k = f->containers[i];
-        const Skep__ServiceSpec *spec = foreign_planned(&d->plan, k->service);
+        const Skep__ServiceSpec *spec = compose_planned(&d->plan, k->service);
 
         if (k->one_off || spec == NULL)
             continue;

@@ -35,8 +35,6 @@ int foreign_find(struct foreign *f, const struct objects *nodes, const Skep__Nod
  * if a container has no service in the deployment. */
 int foreign_adopt(const struct foreign *f, struct deployment *d, struct err *e) MUST_CHECK;
 
-/* Returns the plan's spec of the service that the file calls `service`, or NULL. */
-const Skep__ServiceSpec *foreign_planned(const struct stack_plan *plan, const char *service);
 /* Returns the slot of the replica that replaces k; 0 in a global service. */
 uint64_t foreign_slot(const struct foreign *f, const struct foreign_container *k,
                       const Skep__ServiceSpec *spec);

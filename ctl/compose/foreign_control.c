@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/json_member.h"
 #include "ctl/client/engine.h"
+#include "ctl/compose/deployed.h"
 
 enum {
     LOOK_MS = 250,
@@ -223,7 +224,7 @@ static int start_container(const struct foreign_control *x, const struct foreign
 {
     struct ctl *c = x->foreign->project->ctl;
     const struct foreign_state was = foreign_record_state(x->record, k);
-    const Skep__ServiceSpec *spec = foreign_planned(x->plan, k->service);
+    const Skep__ServiceSpec *spec = compose_planned(x->plan, k->service);
     int rc = post(x->foreign, k, "update", json_pack("{sO*}", "RestartPolicy", was.restart), e);
 
     if (rc == 0 && was.ran) {

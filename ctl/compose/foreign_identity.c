@@ -136,7 +136,7 @@ int foreign_keep_identities(const struct foreign *f, const struct foreign_record
 
     for (size_t i = 0; rc == 0 && i < f->count; i++) {
         const struct foreign_container *k = f->containers[i];
-        const Skep__ServiceSpec *spec = foreign_planned(&d->plan, k->service);
+        const Skep__ServiceSpec *spec = compose_planned(&d->plan, k->service);
         const struct foreign_state was = foreign_record_state(r, k);
 
         if (k->one_off || !compose_keeps_replicas(spec) ||

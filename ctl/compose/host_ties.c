@@ -67,39 +67,21 @@ static bool is_placed_by_file(const struct tier *t, const Skep__ServiceSpec *spe
     return false;
 }
 
-static bool has_several(const Skep__ServiceSpec *spec)
-{
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas > 1;
-}
-
 /* ---- which host ---- */
-
-static bool takes_tasks(const Skep__Node *n)
-{
-    return node_is_ready(n) && n->description != NULL && n->description->engine != NULL &&
-           n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
-}
-
-static const Skep__Node *find_node(const struct tier *t, const char *id)
-{
-    for (size_t i = 0; id != NULL && i < t->cluster->nodes->count; i++) {
-        if (strcmp(t->cluster->nodes->items[i]->node->id, id) == 0)
-            return t->cluster->nodes->items[i]->node;
-    }
-    return NULL;
-}
 
 static const Skep__Node *tied_node(const struct tier *t, const Skep__ServiceSpec *spec)
 {
-    return find_node(t, compose_label(spec, BINDS_LABEL_NODE));
+    const char *id = compose_label(spec, BINDS_LABEL_NODE);
+
+    return id != NULL ? objects_node(t->cluster->nodes, id) : NULL;
 }
 
 /* Nothing has claimed an external volume before its first use. */
 static const Skep__Node *node_of_data(const struct tier *t, const Skep__ServiceSpec *spec)
 {
     const struct objects *volumes = t->cluster->volumes;
-    const Skep__Volume *found =
-        compose_volume_of(volumes, spec, binds_deployed(t->cluster, spec->annotations->name));
+    const Skep__Volume *found = compose_volume_of(
+        volumes, spec, objects_service_named(t->cluster->services, spec->annotations->name));
 
     for (size_t i = 0; found == NULL && i < spec->task->container->n_mounts; i++) {
         size_t count = 0;
@@ -112,12 +94,12 @@ static const Skep__Node *node_of_data(const struct tier *t, const Skep__ServiceS
                 found = count++ == 0 ? v : NULL;
         }
     }
-    return found != NULL ? find_node(t, found->holder->node_id) : NULL;
+    return found != NULL ? objects_node(t->cluster->nodes, found->holder->node_id) : NULL;
 }
 
 static const Skep__Node *better(const Skep__Node *first, const Skep__Node *second)
 {
-    return takes_tasks(first) ? first : takes_tasks(second) ? second : NULL;
+    return node_takes_tasks(first) ? first : node_takes_tasks(second) ? second : NULL;
 }
 
 /* Returns the host that stands for the single one of Compose; NULL if no node takes tasks. */
@@ -153,7 +135,7 @@ static const Skep__Node *choose_host(const struct tier *t, const Skep__ServiceSp
     if (cluster->taken_over != NULL)
         return cluster->taken_over;
     /* The volumes of a service follow it to a node that the user has chosen. */
-    if (takes_tasks(cluster->asked) && (data == NULL || !cluster->one_off))
+    if (node_takes_tasks(cluster->asked) && (data == NULL || !cluster->one_off))
         return cluster->asked;
     return data != NULL && !node_is_drained(data) ? data : project_host(t);
 }
@@ -172,7 +154,8 @@ static void tie(const struct tier *t, Skep__ServiceSpec *spec, const Skep__Node 
 
 static void place_service(const struct tier *t, Skep__ServiceSpec *spec)
 {
-    const Skep__Service *there = binds_deployed(t->cluster, spec->annotations->name);
+    const Skep__Service *there =
+        objects_service_named(t->cluster->services, spec->annotations->name);
     const Skep__ServiceSpec *was = there != NULL ? there->spec : NULL;
     const char *name = compose_name(spec);
     const char *what = uses_host_network(spec) ? "the host's network" : "host-gateway";
@@ -184,7 +167,7 @@ static void place_service(const struct tier *t, Skep__ServiceSpec *spec)
         return;
     /* Several replicas are meant to outlast a host. A service that was deployed without a tie may
      * run on any host by now, and must not be moved. */
-    if ((has_several(spec) && !stay_together) ||
+    if ((service_has_several_replicas(spec) && !stay_together) ||
         (was != NULL && compose_label(was, BINDS_LABEL_NODE) == NULL && has_used_host(was))) {
         if (t->cluster->nodes->count > 1)
             (void)fprintf(t->c->err,
@@ -212,7 +195,7 @@ void host_ties_place(struct ctl *c, const struct binds_cluster *cluster, struct 
         Skep__ServiceSpec *spec = plan->services.items[i];
 
         if ((uses_host_network(spec) || uses_gateway(spec)) && !service_is_global(spec) &&
-            spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB &&
+
             spec->task->network_of[0] == '\0' && compose_label(spec, BINDS_LABEL_NODE) == NULL)
             place_service(&t, spec);
     }

@@ -4,6 +4,7 @@
 
 #include "common/image/digest.h"
 #include "common/json_member.h"
+#include "common/model/node.h"
 #include "common/text.h"
 #include "ctl/compose/containers.h"
 #include "ctl/spec/local_engine.h"
@@ -112,8 +113,7 @@ bool local_image_is_needed(struct ctl *c, const struct local_image *local,
         const Skep__Node *n = nodes->items[i]->node;
         json_t *answer = NULL;
 
-        if (n->status == NULL || n->status->state != SKEP__NODE_STATE__NODE_READY ||
-            strcmp(n->id, local->node_id) == 0)
+        if (!node_is_ready(n) || strcmp(n->id, local->node_id) == 0)
             continue;
         int rc = compose_node_image(c, n->id, local->name, &answer, NULL);
         const struct local_image *theirs = rc == 0 ? describe(&c->arena, answer) : NULL;

@@ -5,6 +5,7 @@
 
 #include "common/hash.h"
 #include "common/map.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/client/log_reader.h"
 #include "ctl/compose/deployed.h"
@@ -54,8 +55,7 @@ static void add_source(struct project_logs *l, const Skep__LogMessage *m)
         if (strcmp(l->o.services->items[i]->service->id, m->service_id) == 0)
             spec = l->o.services->items[i]->service->spec;
     }
-    if (spec != NULL && (spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-                         spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB)) {
+    if (spec != NULL && service_is_global(spec)) {
         if (object_get(&context, SKEP__KIND__KIND_NODE, m->node_id, &o, NULL) == 0)
             replica = node_name(o->node);
     } else if (object_get(&context, SKEP__KIND__KIND_TASK, m->task_id, &o, NULL) == 0) {

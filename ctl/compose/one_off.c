@@ -13,7 +13,7 @@
 
 static Skep__ServiceSpec *spec_of(const struct up *u)
 {
-    return up_spec(u, flags_arg(u->project.ctl->flags, 0));
+    return compose_planned(&u->deployment.plan, flags_arg(u->project.ctl->flags, 0));
 }
 
 static const char *volume_name(const struct project *p, const char *source)
@@ -98,8 +98,7 @@ static int move_capabilities(struct ctl *c, const char *flag, struct strings *to
         if (rc < 0)
             return err_wrap(e, rc, "--%s", flag);
         env_remove(from, name);
-        if (!strings_has(to, name))
-            strings_add(&c->arena, to, name);
+        strings_add_once(&c->arena, to, name);
     }
     return 0;
 }
@@ -203,17 +202,14 @@ int one_off_apply_options(struct up *u, bool tty, bool interactive, struct err *
 /* Makes the spec run one task, once. The service's health check would kill another command. */
 static void run_once(struct arena *a, Skep__ServiceSpec *spec)
 {
-    Skep__HealthConfig *h = ARENA_NEW(a, Skep__HealthConfig);
+    Skep__HealthConfig *h = MESSAGE_NEW(a, health_config);
 
     spec->mode_case = SKEP__SERVICE_SPEC__MODE_REPLICATED;
-    spec->replicated = ARENA_NEW(a, Skep__ReplicatedMode);
-    skep__replicated_mode__init(spec->replicated);
+    spec->replicated = MESSAGE_NEW(a, replicated_mode);
     spec->replicated->replicas = 1;
     spec->schedule = NULL;
-    spec->task->restart = ARENA_NEW(a, Skep__RestartPolicy);
-    skep__restart_policy__init(spec->task->restart);
+    spec->task->restart = MESSAGE_NEW(a, restart_policy);
     spec->task->restart->condition = SKEP__RESTART_CONDITION__RESTART_NONE;
-    skep__health_config__init(h);
     LIST_ADD(a, h->n_test, h->test, arena_strdup(a, "NONE"));
     spec->task->container->healthcheck = h;
     spec->task->container->ready_check = NULL;

@@ -86,7 +86,7 @@ static const char *add_children(struct packer *p, const char *path, uint32_t dep
 
 static const char *add_entry(struct packer *p, const char *path, const char *name, uint32_t depth)
 {
-    Skep__FileTreeEntry *x = ARENA_NEW(p->arena, Skep__FileTreeEntry);
+    Skep__FileTreeEntry *x = MESSAGE_NEW(p->arena, file_tree_entry);
     struct stat st;
 
     if (p->tree.n_entries == FILE_TREE_ENTRIES_MAX)
@@ -95,7 +95,6 @@ static const char *add_entry(struct packer *p, const char *path, const char *nam
         return "has folders that are nested too deeply";
     if ((depth == 0 ? stat(path, &st) : lstat(path, &st)) < 0)
         return depth == 0 && errno == ENOENT ? "does not exist yet" : unreadable(p, path);
-    skep__file_tree_entry__init(x);
     x->depth = depth;
     x->name = arena_strdup(p->arena, name);
     x->mode = st.st_mode & MODE_BITS;

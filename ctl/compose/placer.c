@@ -5,31 +5,17 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/volumes.h"
 
-const Skep__Service *binds_deployed(const struct binds_cluster *cluster, const char *name)
-{
-    for (size_t i = 0; i < cluster->services->count; i++) {
-        if (strcmp(service_name(cluster->services->items[i]->service), name) == 0)
-            return cluster->services->items[i]->service;
-    }
-    return NULL;
-}
-
 const Skep__ServiceSpec *placer_deployed(const struct placer *pl, size_t service)
 {
-    const Skep__Service *s = binds_deployed(pl->cluster, pl->p->services[service].cluster_name);
+    const Skep__Service *s =
+        objects_service_named(pl->cluster->services, pl->p->services[service].cluster_name);
 
     return s != NULL ? s->spec : NULL;
 }
 
 Skep__ServiceSpec *placer_planned(const struct placer *pl, size_t service)
 {
-    for (size_t i = 0; i < pl->plan->services.count; i++) {
-        Skep__ServiceSpec *spec = pl->plan->services.items[i];
-
-        if (strcmp(compose_name(spec), pl->p->services[service].name) == 0)
-            return spec;
-    }
-    return NULL;
+    return compose_planned(pl->plan, pl->p->services[service].name);
 }
 
 char **placer_host_path(Skep__Mount *m)
@@ -43,16 +29,11 @@ char **placer_host_path(Skep__Mount *m)
 
 const char *placer_recorded_path(const struct placer *pl, size_t service, const char *target)
 {
-    const Skep__ServiceSpec *was = placer_deployed(pl, service);
+    Skep__Mount *m = compose_deployed_mount(pl->cluster->services,
+                                            pl->p->services[service].cluster_name, target);
+    char **path = m != NULL ? placer_host_path(m) : NULL;
 
-    for (size_t i = 0; was != NULL && i < was->task->container->n_mounts; i++) {
-        Skep__Mount *m = was->task->container->mounts[i];
-        char **path = placer_host_path(m);
-
-        if (path != NULL && strcmp(m->target, target) == 0)
-            return *path;
-    }
-    return NULL;
+    return path != NULL ? *path : NULL;
 }
 
 bool placer_is_here(const struct placer *pl, const Skep__Node *n)
@@ -117,8 +98,7 @@ static const char *shared_memory(const struct placer *pl, size_t service)
 {
     const struct strings *mine = &pl->p->services[service].volumes;
     const Skep__ServiceSpec *spec = placer_planned(pl, service);
-    bool several = spec != NULL && spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
-                   spec->replicated->replicas > 1;
+    bool several = spec != NULL && service_has_several_replicas(spec);
 
     for (size_t i = 0; i < mine->count; i++) {
         for (size_t k = 0; k < pl->p->service_count; k++) {

@@ -23,9 +23,8 @@ static void read_line(struct pulled *p, char *line, int64_t pulled_at)
     image->asked = strsep(&line, " ");
     image->name = strsep(&line, " ");
     for (char *word; (word = strsep(&line, " ")) != NULL;) {
-        Skep__Platform *platform = ARENA_NEW(a, Skep__Platform);
+        Skep__Platform *platform = MESSAGE_NEW(a, platform);
 
-        skep__platform__init(platform);
         platform->os = strsep(&word, "/");
         if (word != NULL)
             platform->architecture = word;

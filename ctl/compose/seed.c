@@ -24,12 +24,6 @@
 
 enum { LOOK_MS = 5000 };
 
-static bool is_ready(const Skep__Node *n)
-{
-    return n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY &&
-           n->description != NULL && n->description->engine != NULL;
-}
-
 /* Returns an agent's short answer, or NULL. */
 static const char *ask(struct ctl *c, const Skep__Node *node, const Skep__ExchangeArchive *archive,
                        struct err *e)
@@ -38,7 +32,7 @@ static const char *ask(struct ctl *c, const Skep__Node *node, const Skep__Exchan
     char answer[32] = "";
     ssize_t n = -1;
 
-    if (node == NULL || !is_ready(node) ||
+    if (!engine_is_up(node) ||
         node->description->feature_level < (archive->digest ? LEVEL_7 : LEVEL_6))
         return NULL;
     if (volume_archive_open(ctl_context(c), node->id, archive, &x, e) == 0) {
@@ -127,7 +121,7 @@ static const char *ask_digest(struct storage *st, struct stored *it)
 
     archive.volume = it->volume;
     archive.digest = true;
-    it->passing = node == NULL || !is_ready(node) || strings_has(&st->silent, id);
+    it->passing = !engine_is_up(node) || strings_has(&st->silent, id);
     const char *digest = it->passing ? NULL : ask(st->p->ctl, node, &archive, &e);
 
     it->passing |= digest == NULL &&
@@ -197,7 +191,7 @@ static int choose_node(const struct seeding *s, const struct stored *it,
 
     if (it->tie != NULL)
         id = it->tie->node_id;
-    else if (it->there != NULL && (holder == NULL || !is_ready(holder)))
+    else if (it->there != NULL && !engine_is_up(holder))
         return err_set(e, ERR_PRECONDITION,
                        "%.40s was not sent, because its volume is on %.40s, which is not ready; "
                        "wait for that node, or see in 'ctl status' what is left of the data",
@@ -215,20 +209,13 @@ static int choose_node(const struct seeding *s, const struct stored *it,
     for (size_t i = 0; id == NULL && i < st->nodes->count; i++) {
         const Skep__Node *n = st->nodes->items[i]->node;
 
-        if (is_ready(n) && n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+        if (node_takes_tasks(n))
             id = n->id;
     }
     if (id == NULL)
         return err_set(e, ERR_PRECONDITION, "no node can take %.60s; see 'ctl node ls'", it->key);
     *ret_id = id;
     return 0;
-}
-
-static const char *name_of_node(const struct storage *st, const char *id)
-{
-    const Skep__Node *n = objects_node(st->nodes, id);
-
-    return n != NULL ? node_name(n) : id;
 }
 
 /* ---- signals ---- */
@@ -271,15 +258,6 @@ static void release_signals(void)
 
 /* ---- services that are in the way ---- */
 
-static Skep__ServiceSpec *planned_spec(const struct deployment *d, const Skep__Service *s)
-{
-    for (size_t i = 0; i < d->plan.services.count; i++) {
-        if (strcmp(d->plan.services.items[i]->annotations->name, service_name(s)) == 0)
-            return d->plan.services.items[i];
-    }
-    return NULL;
-}
-
 static const char *host_path_of(const struct storage *st, const struct stored *it)
 {
     return it->tie != NULL ? bind_path_rebase(st->p, it->source, it->tie->dir) : "";
@@ -309,7 +287,8 @@ static int check_users(const struct seeding *s, const struct stored *it, struct 
     for (size_t i = 0; i < all->count; i++) {
         const Skep__Service *user = all->items[i]->service;
 
-        if (has_folder(s->storage, it, user) && planned_spec(s->deployment, user) == NULL)
+        if (has_folder(s->storage, it, user) &&
+            deployment_planned(s->deployment, service_name(user)) == NULL)
             return err_set(e, ERR_PRECONDITION,
                            "%.60s mounts %.60s too; deploy it in the same command, or remove it",
                            service_name(user), it->key);
@@ -319,8 +298,7 @@ static int check_users(const struct seeding *s, const struct stored *it, struct 
 
 static bool updates_without_gap(const Skep__ServiceSpec *spec)
 {
-    return (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
-            spec->replicated->replicas > 1) ||
+    return service_has_several_replicas(spec) ||
            (spec->update != NULL && spec->update->order == SKEP__UPDATE_ORDER__ORDER_START_FIRST);
 }
 
@@ -430,7 +408,8 @@ static int fill(const struct storage *st, const struct stored *it, const char *n
     Skep__VolumeRestoreRequest m = SKEP__VOLUME_RESTORE_REQUEST__INIT;
 
     (void)fprintf(c->out, "%s %s to a volume on %s\n", it->tie != NULL ? "Copying" : "Sending",
-                  it->tie != NULL ? host_path_of(st, it) : it->key, name_of_node(st, node_id));
+                  it->tie != NULL ? host_path_of(st, it) : it->key,
+                  objects_node_name(st->nodes, node_id));
     (void)fflush(c->out);
     m.name = it->volume;
     m.node_id = (char *)node_id;
@@ -452,7 +431,7 @@ static int fill(const struct storage *st, const struct stored *it, const char *n
 static void tell(const struct seeding *s, const struct stored *it, const char *node_id)
 {
     struct ctl *c = s->storage->p->ctl;
-    const char *host = node_id != NULL     ? name_of_node(s->storage, node_id)
+    const char *host = node_id != NULL     ? objects_node_name(s->storage->nodes, node_id)
                        : it->there != NULL ? it->there->holder->hostname
                                            : NULL;
     /* The advice must not overwrite the checkout. */
@@ -497,15 +476,6 @@ static void tell(const struct seeding *s, const struct stored *it, const char *n
                       it->volume);
 }
 
-static bool is_planned(const struct seeding *s, const char *service)
-{
-    for (size_t i = 0; i < s->deployment->plan.services.count; i++) {
-        if (strcmp(compose_name(s->deployment->plan.services.items[i]), service) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* Says where the data is of a mount that the file no longer has. A command's mounts are not
  * recorded, because its options may have changed them. */
 static void record_uses(const struct seeding *s, struct folder_sent *sent)
@@ -523,7 +493,7 @@ static void record_uses(const struct seeding *s, struct folder_sent *sent)
 
         if (strings_has(&uses, use))
             continue;
-        if (is_planned(s, service))
+        if (compose_planned(&s->deployment->plan, service) != NULL)
             (void)fprintf(c->err,
                           "Warning: %s no longer has the stored %s at %s; that data stays in the "
                           "volume %s\n",
@@ -718,7 +688,7 @@ static void record_ties(const struct seeding *s, bool failed)
 
     for (size_t i = 0; !s->one_off && i < st->services->count; i++) {
         const Skep__Service *there = st->services->items[i]->service;
-        const Skep__ServiceSpec *next = planned_spec(s->deployment, there);
+        const Skep__ServiceSpec *next = deployment_planned(s->deployment, service_name(there));
 
         if (next != NULL || compose_is_orphan(st->p, there))
             folder_record_keep_ties(&st->record, there->spec, next);

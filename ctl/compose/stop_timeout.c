@@ -6,6 +6,7 @@
 #include "common/model/task.h"
 #include "ctl/client/client.h"
 #include "ctl/client/engine.h"
+#include "ctl/ops/task.h"
 
 enum { LINGER_MS = 1000, CALL_MS = 10 * 1000 };
 
@@ -65,7 +66,7 @@ void stop_timeout_enforce(struct ctl *c, struct arena *scratch, struct stop_time
     struct stopping *s = x->tasks;
 
     if (x->kill_ms == UINT64_MAX || task_is_wanted(t) || !task_is_on_node(t) ||
-        t->status->container == NULL || t->status->container->container_id[0] == '\0')
+        !task_has_container(t))
         return;
     while (s != NULL && strcmp(s->task_id, t->id) != 0)
         s = s->next;

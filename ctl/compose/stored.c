@@ -143,11 +143,6 @@ static const char *existing_root(const struct storage *st, const struct bind_pat
 
 /* ---- which paths are stored ---- */
 
-static const Skep__Node *node_of_tie(const struct storage *st, const struct folder_tie *tie)
-{
-    return objects_node(st->nodes, tie->node_id);
-}
-
 /* Tells whether a tie is to one of the file's relative paths, if the project lies in dir. */
 static bool shows_dir(const struct project *p, const struct folder_tie *tie, const char *dir)
 {
@@ -185,7 +180,7 @@ int stored_check_dir(const struct storage *st, const Skep__Node *node, const cha
 static int convert(struct storage *st, const struct bind_path *b, const struct folder_tie *tie,
                    struct err *e)
 {
-    const Skep__Node *node = node_of_tie(st, tie);
+    const Skep__Node *node = objects_node(st->nodes, tie->node_id);
     const char *path = bind_path_rebase(st->p, b->bind->source, tie->dir);
     struct stored s = describe(st, b->key);
 
@@ -315,7 +310,7 @@ int stored_bring(struct storage *st, const struct bind_paths *paths, const struc
     if (holder_of(st, b->key) != NULL || strcmp(root_of(paths, b), b->key) != 0 ||
         (is_listed(st, &st->send, b->key) && (tie == NULL || !tie->deployed)))
         return 0;
-    const Skep__Node *node = node_of_tie(st, &from);
+    const Skep__Node *node = objects_node(st->nodes, from.node_id);
     enum host_path_state state = st->look(st->p->ctl, node, from.path);
 
     if (state == HOST_PATH_UNKNOWN)
@@ -439,22 +434,6 @@ static int check_new(const struct storage *st, const struct stored *s,
 
 /* ---- mounts ---- */
 
-static const Skep__Mount *deployed_mount(const struct storage *st, const Skep__ServiceSpec *spec,
-                                         const char *target)
-{
-    for (size_t i = 0; i < st->services->count; i++) {
-        const Skep__ServiceSpec *was = st->services->items[i]->service->spec;
-
-        if (strcmp(was->annotations->name, spec->annotations->name) != 0)
-            continue;
-        for (size_t k = 0; k < was->task->container->n_mounts; k++) {
-            if (strcmp(was->task->container->mounts[k]->target, target) == 0)
-                return was->task->container->mounts[k];
-        }
-    }
-    return NULL;
-}
-
 /* A slash at the end lets the agent create a missing folder. The deployed text stays, because
  * checkouts differ in what they have. */
 static char *subpath_of(const struct storage *st, const struct stored *s, const struct bind_path *b,
@@ -490,7 +469,8 @@ static int change_mount(struct storage *st, const struct bind_path *b, Skep__Ser
     m->target = bind.target;
     m->read_only = bind.read_only;
     m->volume_nocopy = true;
-    m->volume_subpath = subpath_of(st, s, b, deployed_mount(st, spec, m->target));
+    m->volume_subpath = subpath_of(
+        st, s, b, compose_deployed_mount(st->services, spec->annotations->name, m->target));
     /* A policy that is meant for caches must not give the folder up. */
     if (spec->volume_policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH ||
         (spec->volume_policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET &&
@@ -519,21 +499,18 @@ static int change_mount(struct storage *st, const struct bind_path *b, Skep__Ser
 static int change_mounts(struct storage *st, const struct bind_path *b, struct stack_plan *plan,
                          struct err *e)
 {
-    int rc = 0;
+    Skep__ServiceSpec *spec = compose_planned(plan, st->p->services[b->service].name);
 
-    for (size_t i = 0; i < plan->services.count; i++) {
-        Skep__ServiceSpec *spec = plan->services.items[i];
+    if (spec == NULL)
+        return 0;
+    int rc = check_outer(st, b, e);
 
-        if (strcmp(compose_name(spec), st->p->services[b->service].name) != 0)
-            continue;
-        rc = check_outer(st, b, e);
-        for (size_t k = 0; rc == 0 && k < spec->task->container->n_mounts; k++) {
-            Skep__Mount *m = spec->task->container->mounts[k];
+    for (size_t k = 0; rc == 0 && k < spec->task->container->n_mounts; k++) {
+        Skep__Mount *m = spec->task->container->mounts[k];
 
-            if (b->kind == BIND_STORED && m->type == SKEP__MOUNT__TYPE__BIND &&
-                strcmp(m->source, b->bind->source) == 0 && b->bind->read_only == (bool)m->read_only)
-                rc = change_mount(st, b, spec, m, e);
-        }
+        if (b->kind == BIND_STORED && m->type == SKEP__MOUNT__TYPE__BIND &&
+            strcmp(m->source, b->bind->source) == 0 && b->bind->read_only == (bool)m->read_only)
+            rc = change_mount(st, b, spec, m, e);
     }
     return rc;
 }

@@ -4,6 +4,7 @@
 
 #include "common/model/data.h"
 #include "common/model/level.h"
+#include "common/model/service.h"
 #include "ctl/client/engine.h"
 #include "ctl/client/role.h"
 #include "ctl/compose/deployed.h"
@@ -39,17 +40,6 @@ static bool any_engine_has(struct ctl *c, const struct objects *nodes, const cha
     return false;
 }
 
-static bool mounts_volume(const Skep__ServiceSpec *spec, const char *name)
-{
-    for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
-        const Skep__Mount *m = spec->task->container->mounts[i];
-
-        if (m->type == SKEP__MOUNT__TYPE__VOLUME && strcmp(m->source, name) == 0)
-            return true;
-    }
-    return false;
-}
-
 static bool stays_off(const Skep__ServiceSpec *spec, const char *node_id)
 {
     const Skep__Placement *placement = spec->task->placement;
@@ -75,7 +65,7 @@ static int place_hidden(const struct project *p, const struct member *volume,
 
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
-    if (rc < 0 || !mounts_volume(there->spec, name)) {
+    if (rc < 0 || !compose_mounts_volume(there->spec, name)) {
         role_note_miss(c->client, SKEP__KIND__KIND_VOLUME, name);
         *e = (struct err){ 0 };
         return compose_refuse(volume, arena_printf(&c->arena, "volumes.%s", volume->key), e,
@@ -161,15 +151,11 @@ static int check_only_one(const struct binds_cluster *cluster, const char *name,
 
 /* ---- replicas ---- */
 
-static bool has_several_replicas(const Skep__ServiceSpec *spec)
-{
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas > 1;
-}
-
 static void tell_of_replicas(struct ctl *c, const struct binds_cluster *cluster,
                              const Skep__ServiceSpec *spec, const Skep__Mount *m)
 {
-    bool several = spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL || has_several_replicas(spec);
+    bool several =
+        spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL || service_has_several_replicas(spec);
     size_t claimed = 0;
 
     if (!several || m->read_only || cluster->nodes->count == 1 || strstr(m->source, "{{") != NULL ||
@@ -219,8 +205,7 @@ void ties_tell_anonymous(struct ctl *c, const Skep__ServiceSpec *spec, const cha
 
     for (size_t i = 0; i < k->n_mounts; i++)
         tied |= k->mounts[i]->type == SKEP__MOUNT__TYPE__VOLUME && k->mounts[i]->source[0] != '\0';
-    if (tied || spec->mirror != NULL || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
-        spec->replicated->replicas != 1 ||
+    if (tied || spec->mirror != NULL || !service_has_one_replica(spec) ||
         spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         return;
     (void)fprintf(c->err,
@@ -276,8 +261,8 @@ static bool stays_on_managers(const struct objects *nodes, const Skep__Placement
 static const char *obstacle(struct ctl *c, const struct binds_cluster *cluster,
                             const Skep__ServiceSpec *spec)
 {
-    const Skep__Volume *v =
-        compose_volume_of(cluster->volumes, spec, binds_deployed(cluster, spec->annotations->name));
+    const Skep__Volume *v = compose_volume_of(
+        cluster->volumes, spec, objects_service_named(cluster->services, spec->annotations->name));
     bool room = false;
 
     for (size_t i = 0; i < cluster->nodes->count; i++)
@@ -308,9 +293,7 @@ static void place_socket(struct ctl *c, const struct binds_cluster *cluster,
                   compose_name(spec), path);
     if (scope == NULL)
         scope = compose_label(spec, LABEL_API_SCOPE);
-    if (spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-        spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB ||
-        (scope != NULL && strcmp(scope, "host") == 0) ||
+    if (service_is_global(spec) || (scope != NULL && strcmp(scope, "host") == 0) ||
         stays_on_managers(cluster->nodes, spec->task->placement))
         return;
     const char *why = obstacle(c, cluster, spec);
@@ -332,7 +315,8 @@ static void place_socket(struct ctl *c, const struct binds_cluster *cluster,
 static void tell_of_virtual_address(struct ctl *c, const Skep__ServiceSpec *spec,
                                     const Skep__Service *there)
 {
-    if (has_several_replicas(spec) && (there == NULL || !has_several_replicas(there->spec)) &&
+    if (service_has_several_replicas(spec) &&
+        (there == NULL || !service_has_several_replicas(there->spec)) &&
         spec->task->n_networks > 0 && spec->task->networks[0]->n_aliases > 0 &&
         (spec->endpoint == NULL || spec->endpoint->mode == SKEP__ENDPOINT_MODE__ENDPOINT_VIP))
         (void)fprintf(
@@ -350,7 +334,7 @@ static int place_service(const struct project *p, const struct binds_cluster *cl
                          Skep__ServiceSpec *spec, struct err *e)
 {
     const Skep__ContainerSpec *k = spec->task->container;
-    const Skep__Service *there = binds_deployed(cluster, spec->annotations->name);
+    const Skep__Service *there = objects_service_named(cluster->services, spec->annotations->name);
     const char *anonymous = ties_anonymous_path(spec, there);
     int rc = 0;
 

@@ -31,15 +31,6 @@ int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct
     return rc < 0 ? rc : project_plan(&u->project, &u->deployment.plan, e);
 }
 
-Skep__ServiceSpec *up_spec(const struct up *u, const char *name)
-{
-    for (size_t i = 0; i < u->deployment.plan.services.count; i++) {
-        if (strcmp(compose_name(u->deployment.plan.services.items[i]), name) == 0)
-            return u->deployment.plan.services.items[i];
-    }
-    return NULL;
-}
-
 /* A take-over must be able to give the volumes back, and the data of a service that is not updated
  * stays where it is. */
 static int limit_mirrors(struct up *u, struct err *e)
@@ -329,12 +320,11 @@ static int deploy_service(struct up *u, Skep__ServiceSpec *spec, struct err *e)
 {
     struct ctl *c = u->project.ctl;
     Skep__Service *there = deployment_find(&u->deployment, spec->annotations->name), *now = there;
-    Skep__Object *o = ARENA_NEW(&c->arena, Skep__Object);
+    Skep__Object *o = MESSAGE_NEW(&c->arena, object);
     int rc = send_service(u, spec, &now, e);
 
     if (rc < 0)
         return rc;
-    skep__object__init(o);
     o->object_case = SKEP__OBJECT__OBJECT_SERVICE;
     o->service = now;
     LIST_ADD(&c->arena, u->services.count, u->services.items, o);

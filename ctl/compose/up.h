@@ -31,7 +31,5 @@ int up_plan(struct ctl *c, const struct project_options *o, struct up *u, struct
 int up_prepare(struct up *u, struct err *e) MUST_CHECK;
 /* Creates, updates and starts the plan's services. Does not wait for their tasks. */
 int up_services(struct up *u, struct err *e) MUST_CHECK;
-/* Returns the plan's spec of the service that the file calls `name`, or NULL. */
-Skep__ServiceSpec *up_spec(const struct up *u, const char *name);
 
 #endif

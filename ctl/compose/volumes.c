@@ -194,16 +194,13 @@ static const char *former_user(struct ctl *c, const struct deployed *d,
                                const struct objects *services, const Skep__Volume *v)
 {
     const char *name = v->spec->annotations->name, *user = NULL;
-    struct strings present = { 0 };
 
-    for (size_t i = 0; i < services->count; i++)
-        strings_add(&c->arena, &present, service_name(services->items[i]->service));
     if (v->stack[0] != '\0' && strcmp(v->stack, d->name) != 0)
         user = arena_printf(&c->arena, "project %s", v->stack);
     for (size_t i = 0; user == NULL && i < v->n_claims; i++) {
         const char *service = v->claims[i]->service;
 
-        if (!strings_has(&present, service) && is_of_other_project(c, d, v, service))
+        if (objects_named(services, service) == NULL && is_of_other_project(c, d, v, service))
             user = arena_printf(&c->arena, "service %s, probably of another project", service);
     }
     if (user == NULL)
@@ -263,17 +260,13 @@ int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_an
                 add_once(c, &names, s->volumes[k]->name);
         }
     }
-    int rc = names.count > 0 || !only_anonymous
-                 ? object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &all, &e)
-                 : 0;
+    int rc = names.count > 0 || !only_anonymous ? volume_list(ctl_context(c), &all, &e) : 0;
 
     if (rc == 0 && names.count > 0)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     for (size_t i = 0; i < all.count; i++) {
-        if (!volume_is_whole(all.items[i]))
-            continue;
         const Skep__Volume *v = all.items[i]->volume;
         const char *name = v->spec->annotations->name, *host = v->holder->hostname;
         bool own = is_own(d, &names, v);
@@ -320,4 +313,16 @@ bool compose_mounts_volume(const Skep__ServiceSpec *spec, const char *name)
             return true;
     }
     return false;
+}
+
+Skep__Mount *compose_deployed_mount(const struct objects *services, const char *name,
+                                    const char *target)
+{
+    const Skep__Service *s = objects_service_named(services, name);
+
+    for (size_t i = 0; s != NULL && i < s->spec->task->container->n_mounts; i++) {
+        if (strcmp(s->spec->task->container->mounts[i]->target, target) == 0)
+            return s->spec->task->container->mounts[i];
+    }
+    return NULL;
 }

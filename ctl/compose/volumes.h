@@ -26,5 +26,8 @@ int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_an
 /* Returns a volume of this name, the claimed one if there are several, or NULL. */
 const Skep__Volume *compose_volume_named(const struct objects *volumes, const char *name);
 bool compose_mounts_volume(const Skep__ServiceSpec *spec, const char *name);
+/* Returns what the service of this name mounts at target, or NULL. */
+Skep__Mount *compose_deployed_mount(const struct objects *services, const char *name,
+                                    const char *target);
 
 #endif

@@ -206,8 +206,7 @@ int interpolate_tree(struct arena *a, const struct member *m, struct variables *
             rc = err_wrap(e, rc, "%s:%u", m->at.file, m->at.line);
         if (rc != -ERR_INVALID || v->errors == NULL || v->errors->count >= INTERPOLATE_ERRORS_MAX)
             return rc;
-        if (!strings_has(v->errors, e->message))
-            strings_add(a, v->errors, e->message);
+        strings_add_once(a, v->errors, e->message);
         return 0;
     }
     for (size_t i = 0; rc == 0 && i < copy->count; i++)

@@ -19,7 +19,7 @@ int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defin
     const struct value *content = value_get(d->from->value, "content");
     const char *driver = value_get_text(d->from->value, "template_driver");
     const struct value *labels = value_get(d->from->value, "labels");
-    Skep__Annotations *annotations = ARENA_NEW(a, Skep__Annotations);
+    Skep__Annotations *annotations = MESSAGE_NEW(a, annotations);
     int rc = 0;
 
     if (path[0] == '\0' && content == NULL)
@@ -31,7 +31,6 @@ int stack_file_object(const struct stack *s, Skep__Kind kind, const struct defin
         rc = err_set(e, ERR_TOO_BIG, "the content is longer than %d bytes", DATA_BYTES_MAX);
     if (rc < 0)
         return compose_blame(d->from, where, rc, e);
-    skep__annotations__init(annotations);
     annotations->name = arena_strdup(a, d->name);
     for (size_t i = 0; labels != NULL && i < labels->count; i++) {
         const struct member *m = &labels->members[i];

@@ -122,19 +122,11 @@ static json_t *endpoint_json(const Skep__Endpoint *e, const Skep__TaskSpec *t)
     return o;
 }
 
-static void set_time(json_t *o, const char *key, int64_t ns)
-{
-    char time[TEXT_TIME_MAX];
-
-    if (ns != 0)
-        json_set_string(o, key, text_format_time(time, ns));
-}
-
 static json_t *schedule_status_json(const Skep__ScheduleStatus *status)
 {
     json_t *o = json_object(), *runs = json_array();
 
-    set_time(o, "NextRun", status->next_at);
+    json_set_time(o, "NextRun", status->next_at);
     json_set_string(o, "Error", status->error);
     for (size_t i = 0; i < status->n_runs; i++) {
         const Skep__ScheduleRun *r = status->runs[i];
@@ -142,10 +134,10 @@ static json_t *schedule_status_json(const Skep__ScheduleStatus *status)
 
         json_set_integer(run, "Number", (int64_t)r->number);
         json_set_string(run, "State", text_run_state(r->state));
-        set_time(run, "ScheduledAt", r->scheduled_at);
-        set_time(run, "ScheduledUntil", r->scheduled_until);
-        set_time(run, "StartedAt", r->started_at);
-        set_time(run, "EndedAt", r->ended_at);
+        json_set_time(run, "ScheduledAt", r->scheduled_at);
+        json_set_time(run, "ScheduledUntil", r->scheduled_until);
+        json_set_time(run, "StartedAt", r->started_at);
+        json_set_time(run, "EndedAt", r->ended_at);
         json_set_string(run, "TaskID", r->task_id);
         json_set_integer(run, "ExitCode", r->exit_code);
         json_set_string(run, "Error", r->error);

@@ -319,13 +319,12 @@ int apply_secrets(struct edit *c, const struct field *f, ProtobufCMessage *m, st
 
     REMOVE_IF(k->n_secrets, k->secrets, is_removed(c, &removed, item->secret_name));
     for (size_t i = 0, before = k->n_secrets; i < added.count; i++) {
-        Skep__SecretReference *r = ARENA_NEW(c->arena, Skep__SecretReference);
+        Skep__SecretReference *r = MESSAGE_NEW(c->arena, secret_reference);
         struct file_ref ref;
         size_t at = 0;
 
         if (parse_reference(c, f, added.items[i], &ref, e) < 0)
             return -ERR_INVALID;
-        skep__secret_reference__init(r);
         r->secret_name = arena_strdup(c->arena, ref.source);
         r->file = ref.file;
         while (at < before && strcmp(k->secrets[at]->file->name, r->file->name) != 0)
@@ -345,13 +344,12 @@ int apply_configs(struct edit *c, const struct field *f, ProtobufCMessage *m, st
 
     REMOVE_IF(k->n_configs, k->configs, is_removed(c, &removed, item->config_name));
     for (size_t i = 0, before = k->n_configs; i < added.count; i++) {
-        Skep__ConfigReference *r = ARENA_NEW(c->arena, Skep__ConfigReference);
+        Skep__ConfigReference *r = MESSAGE_NEW(c->arena, config_reference);
         struct file_ref ref;
         size_t at = 0;
 
         if (parse_reference(c, f, added.items[i], &ref, e) < 0)
             return -ERR_INVALID;
-        skep__config_reference__init(r);
         r->config_name = arena_strdup(c->arena, ref.source);
         r->file = ref.file;
         if (r->file->name[0] != '/')

@@ -24,10 +24,9 @@ static bool same_rule(const struct affinity *rule, const char *text)
 /* A stack gives its services' names a prefix, so the rule may not be as it is in the file. */
 static void warn_of_absent(struct edit *c, const Skep__Placement *p, const struct affinity *rule)
 {
-    const char *all = "";
+    const char *all =
+        strings_join(c->arena, &(struct strings){ p->n_affinities, p->affinities }, ", ");
 
-    for (size_t i = 0; i < p->n_affinities; i++)
-        all = arena_printf(c->arena, "%s%s%s", all, i > 0 ? ", " : "", p->affinities[i]);
     if (c->warn != NULL)
         c->warn(c->ctx,
                 arena_printf(c->arena, "the service has no affinity %s to remove; it has %s",

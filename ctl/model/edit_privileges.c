@@ -75,8 +75,7 @@ static int parse_gpus(struct arena *a, const char *text, Skep__DeviceRequest *r,
         r->count = 1;
     for (size_t i = 0; i < r->n_capabilities; i++)
         strings_add(a, &capabilities, r->capabilities[i]);
-    if (!strings_has(&capabilities, "gpu"))
-        strings_add(a, &capabilities, "gpu");
+    strings_add_once(a, &capabilities, "gpu");
     r->n_capabilities = capabilities.count;
     r->capabilities = capabilities.items;
     return rc;

@@ -66,8 +66,7 @@ int apply_health(struct edit *c, const struct field *f, ProtobufCMessage *m, str
     if (flags_bool(c->flags, f->flag.name)) {
         if (any)
             return err_set(e, ERR_INVALID, "--no-healthcheck conflicts with --health-* options");
-        k->healthcheck = h = ARENA_NEW(c->arena, Skep__HealthConfig);
-        skep__health_config__init(h);
+        k->healthcheck = h = MESSAGE_NEW(c->arena, health_config);
         LIST_ADD(c->arena, h->n_test, h->test, arena_strdup(c->arena, "NONE"));
     }
     if (any && h != NULL && h->n_test > 0 && strcmp(h->test[0], "NONE") == 0)

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/text.h"
+
 enum { KEY_BYTES_MAX = 64 };
 
 json_t *json_member(const json_t *o, const char *key)
@@ -112,6 +114,14 @@ void json_set_integer(json_t *o, const char *key, int64_t value)
 {
     if (value != 0)
         (void)json_object_set_new(o, key, json_integer(value));
+}
+
+void json_set_time(json_t *o, const char *key, int64_t ns)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (ns != 0)
+        json_set_string(o, key, text_format_time(time, ns));
 }
 
 void json_set_true(json_t *o, const char *key, bool value)

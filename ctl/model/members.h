@@ -28,6 +28,7 @@ int json_check_listed(const json_t *o, const char *name, const char *keys,
 /* Members that are left out when they are empty, and those that never are. */
 void json_set_string(json_t *o, const char *key, const char *value);
 void json_set_integer(json_t *o, const char *key, int64_t value);
+void json_set_time(json_t *o, const char *key, int64_t ns);
 void json_set_true(json_t *o, const char *key, bool value);
 void json_set_strings(json_t *o, const char *key, size_t count, char *const *items);
 void json_set_map(json_t *o, const char *key, size_t count, Skep__KeyValue *const *items);

@@ -90,23 +90,14 @@ const char *edit_add_flag(const struct edit *c, const struct field *f)
     return c->update && f->add != NULL ? f->add : f->flag.name;
 }
 
-static struct strings values_of(const struct edit *c, const char *flag)
-{
-    struct strings values = { 0 };
-
-    for (size_t i = 0; flag != NULL && i < flags_list_count(c->flags, flag); i++)
-        strings_add(c->arena, &values, flags_list_at(c->flags, flag, i));
-    return values;
-}
-
 struct strings edit_additions(const struct edit *c, const struct field *f)
 {
-    return values_of(c, edit_add_flag(c, f));
+    return strings_of_flag(c->arena, c->flags, edit_add_flag(c, f));
 }
 
 struct strings edit_removals(const struct edit *c, const struct field *f)
 {
-    return values_of(c, c->update ? f->remove : NULL);
+    return strings_of_flag(c->arena, c->flags, c->update ? f->remove : NULL);
 }
 
 static bool is_given(const struct edit *c, const char *flag)

@@ -7,6 +7,7 @@
 #include "common/model/reason.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
+#include "ctl/ops/task.h"
 
 #define STATE(name) SKEP__TASK_STATE__TASK_##name
 
@@ -45,17 +46,6 @@ static void add(struct arena *a, struct arrivals *list, struct arrival r)
     list->items[list->count++] = r;
 }
 
-static const Skep__Service *service_named(const struct objects *services, const char *name)
-{
-    for (size_t i = 0; i < services->count; i++) {
-        const Skep__Service *s = services->items[i]->service;
-
-        if (s != NULL && strcmp(service_name(s), name) == 0)
-            return s;
-    }
-    return NULL;
-}
-
 void arrivals_add_volume(struct arena *a, struct arrivals *list, const struct objects *services,
                          const Skep__Volume *v)
 {
@@ -65,7 +55,7 @@ void arrivals_add_volume(struct arena *a, struct arrivals *list, const struct ob
         return;
     for (size_t i = 0; i < v->n_claims; i++)
         add(a, list,
-            (struct arrival){ .service = service_named(services, v->claims[i]->service),
+            (struct arrival){ .service = objects_service_named(services, v->claims[i]->service),
                               .slot = v->claims[i]->slot,
                               .left_at_ns = move->ended_at,
                               .with_volume = true });
@@ -182,21 +172,12 @@ void arrival_judge(struct arena *a, struct arrival *r, const struct objects *tas
 
 int arrivals_look(struct context *c, struct arrivals *list, struct err *e)
 {
-    Skep__ObjectFilter filter = SKEP__OBJECT_FILTER__INIT;
+    struct strings ids = { 0 };
     struct objects tasks = { 0 };
 
-    if (list->count == 0)
-        return 0;
-    filter.service_ids = arena_array(c->arena, list->count, sizeof(char *));
-    for (size_t i = 0; i < list->count; i++) {
-        size_t at = 0;
-
-        while (at < filter.n_service_ids && filter.service_ids[at] != list->items[i].service->id)
-            at++;
-        if (at == filter.n_service_ids)
-            filter.service_ids[filter.n_service_ids++] = list->items[i].service->id;
-    }
-    int rc = object_list(c, SKEP__KIND__KIND_TASK, &filter, &tasks, e);
+    for (size_t i = 0; i < list->count; i++)
+        strings_add_once(c->arena, &ids, list->items[i].service->id);
+    int rc = tasks_of_services(c, ids.items, ids.count, &tasks, e);
 
     for (size_t i = 0; rc == 0 && i < list->count; i++)
         arrival_judge(c->arena, &list->items[i], &tasks, clock_wall_ns());

@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
-#include "common/text.h"
+#include "common/model/node.h"
+#include "common/text_list.h"
 #include "ctl/json/json.h"
 #include "ctl/ops/arrival.h"
+#include "ctl/ops/task.h"
 #include "ctl/ops/volume_view.h"
 #include "proto/volume_moves.pb-c.h"
 
@@ -98,12 +100,8 @@ static void add_task(struct survey *s, const Skep__Task *t)
 static int list_tasks(struct survey *s, struct err *e)
 {
     Skep__TaskState wanted[] = { STATE(READY), STATE(RUNNING) };
-    Skep__ObjectFilter here = SKEP__OBJECT_FILTER__INIT, others = SKEP__OBJECT_FILTER__INIT;
-    char *node_id = s->status.node->id;
-
-    here.n_node_ids = 1;
-    here.node_ids = &node_id;
-    int rc = object_list(s->c, SKEP__KIND__KIND_TASK, &here, &s->tasks, e);
+    Skep__ObjectFilter others = SKEP__OBJECT_FILTER__INIT;
+    int rc = tasks_of_nodes(s->c, &s->status.node->id, 1, &s->tasks, e);
 
     if (rc == 0)
         rc = object_list(s->c, SKEP__KIND__KIND_SERVICE, NULL, &s->services, e);
@@ -111,17 +109,12 @@ static int list_tasks(struct survey *s, struct err *e)
         return rc;
     others.n_desired_states = ARRAY_LEN(wanted);
     others.desired_states = wanted;
-    others.service_ids = arena_array(s->c->arena, s->tasks.count + 1, sizeof(char *));
     for (size_t i = 0; i < s->tasks.count; i++) {
         const Skep__Task *t = s->tasks.items[i]->task;
-        size_t at = 0;
 
-        if (t == NULL || t->slot == 0)
-            continue;
-        while (at < others.n_service_ids && strcmp(others.service_ids[at], t->service_id) != 0)
-            at++;
-        if (at == others.n_service_ids)
-            others.service_ids[others.n_service_ids++] = t->service_id;
+        if (t != NULL && t->slot != 0 &&
+            !text_list_has(others.service_ids, others.n_service_ids, t->service_id))
+            LIST_ADD(s->c->arena, others.n_service_ids, others.service_ids, t->service_id);
     }
     return others.n_service_ids > 0
                ? object_list(s->c, SKEP__KIND__KIND_TASK, &others, &s->others, e)
@@ -134,7 +127,6 @@ static const char *move_text(struct arena *a, const Skep__VolumeProgressResponse
 {
     const Skep__VolumeOperation *op = p->volume->operation;
     const char *target = op->target != NULL ? op->target->hostname : "";
-    char total[TEXT_SHORT_MAX];
 
     if (p->retry_error[0] != '\0')
         return arena_printf(a, "moving to %s, trying again after: %s", target, p->retry_error);
@@ -148,7 +140,7 @@ static const char *move_text(struct arena *a, const Skep__VolumeProgressResponse
         (unsigned)((double)MIN(p->bytes_done, p->bytes_total) * 100 / (double)p->bytes_total);
 
     return arena_printf(a, "copying to %s, %u%% of %s", target, percent - percent % PERCENT_STEP,
-                        text_format_bytes(total, (int64_t)p->bytes_total));
+                        size_text(a, p->bytes_total));
 }
 
 static void add_failed_move(struct survey *s, const char *name, const Skep__VolumeOperation *move)
@@ -264,7 +256,7 @@ int drain_status_get(struct context *c, const char *node_ref, struct drain_statu
     if (rc < 0)
         return rc;
     s.status.node = node;
-    s.down = node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+    s.down = node_is_down(node);
     rc = list_tasks(&s, e);
     if (rc < 0)
         return rc;

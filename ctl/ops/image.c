@@ -73,10 +73,8 @@ static Skep__Image *make_record(struct context *c, const struct arrival *in, con
     m->pushed = in->pushed;
     strings_add(c->arena, &keepers, in->node->id);
     if (image_records_find(c, m->reference, &known, NULL) == 0) {
-        for (size_t i = 0; i < known->n_keepers && keepers.count < 2; i++) {
-            if (!strings_has(&keepers, known->keepers[i]))
-                strings_add(c->arena, &keepers, known->keepers[i]);
-        }
+        for (size_t i = 0; i < known->n_keepers && keepers.count < 2; i++)
+            strings_add_once(c->arena, &keepers, known->keepers[i]);
     }
     m->keepers = keepers.items;
     m->n_keepers = keepers.count;

@@ -12,9 +12,8 @@ enum { COPIES = 2, FAILURES_MAX = 3, LOOKED_AT_MAX = 8 };
 
 static bool is_able(const Skep__Node *n)
 {
-    return n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY &&
-           n->description != NULL && n->description->engine != NULL &&
-           !n->description->engine_down && n->description->feature_level >= LEVEL_4;
+    return engine_is_up(n) && !n->description->engine_down &&
+           n->description->feature_level >= LEVEL_4;
 }
 
 struct preference {
@@ -218,8 +217,7 @@ static int add_keeper(struct context *c, Skep__Image *record, const struct strin
 
     for (size_t i = 0; i < former->count; i++)
         strings_add(c->arena, &keepers, former->items[i]);
-    if (!strings_has(&keepers, node->id))
-        strings_add(c->arena, &keepers, node->id);
+    strings_add_once(c->arena, &keepers, node->id);
     int rc = set_keepers(c, record, &keepers, e);
 
     return rc < 0 ? rc : fetch_on(c, node, record->reference, e);

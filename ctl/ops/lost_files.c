@@ -6,9 +6,9 @@
 #include "common/json_member.h"
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
-#include "common/text.h"
 #include "ctl/client/engine.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ops/task.h"
 
 enum { ANSWER_MS = 5 * 1000, ASKING_MS = 15 * 1000, TEXT_WIDTH = 400 };
 enum { PATHS_MAX = 3, PATH_WIDTH = 100 };
@@ -21,15 +21,12 @@ struct finder {
     json_t *found;
 };
 
+/* Returns "" unless the task's service keeps its containers, as only such tasks are listed. */
 static const char *container_of(const struct finder *f, const char *task_id)
 {
-    for (size_t i = 0; i < f->tasks.count; i++) {
-        const Skep__Task *t = f->tasks.items[i]->task;
+    const Skep__Task *t = objects_task(&f->tasks, task_id);
 
-        if (strcmp(t->id, task_id) == 0 && t->status != NULL && t->status->container != NULL)
-            return t->status->container->container_id;
-    }
-    return "";
+    return task_has_container(t) ? t->status->container->container_id : "";
 }
 
 /* Returns the engine's answer about a container, or NULL. */
@@ -108,30 +105,25 @@ int lost_files_ask(struct context *c, const struct objects *nodes, const Skep__P
                    json_t **ret, struct err *e)
 {
     struct finder f = { .c = c, .nodes = nodes };
-    Skep__ObjectFilter filter = SKEP__OBJECT_FILTER__INIT;
+    struct strings ids = { 0 };
     struct objects services = { 0 };
-    const Skep__PlanService **affected =
-        arena_array(c->arena, plan->n_services + 1, sizeof(const Skep__PlanService *));
     int rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
 
-    filter.service_ids = arena_array(c->arena, plan->n_services + 1, sizeof(char *));
     for (size_t i = 0; rc == 0 && i < plan->n_services; i++) {
         const Skep__Service *s = objects_service(&services, plan->services[i]->id);
 
-        if (s == NULL || !compose_keeps_replicas(s->spec))
-            continue;
-        affected[filter.n_service_ids] = plan->services[i];
-        filter.service_ids[filter.n_service_ids++] = s->id;
+        if (s != NULL && compose_keeps_replicas(s->spec))
+            strings_add(c->arena, &ids, s->id);
     }
-    if (filter.n_service_ids > 0)
-        rc = object_list(c, SKEP__KIND__KIND_TASK, &filter, &f.tasks, e);
+    if (rc == 0)
+        rc = tasks_of_services(c, ids.items, ids.count, &f.tasks, e);
     if (rc < 0)
         return rc;
     f.until_ms = client_now_ms(c->client) + ASKING_MS;
     f.found = json_array();
-    for (size_t i = 0; i < filter.n_service_ids; i++) {
-        for (size_t k = 0; k < affected[i]->n_tasks; k++)
-            add_task(&f, affected[i], affected[i]->tasks[k]);
+    for (size_t i = 0; i < plan->n_services; i++) {
+        for (size_t k = 0; k < plan->services[i]->n_tasks; k++)
+            add_task(&f, plan->services[i], plan->services[i]->tasks[k]);
     }
     *ret = f.found;
     return 0;
@@ -151,7 +143,6 @@ int lost_files_warn(struct context *c, const Skep__PlanResponse *plan, json_t *w
         json_int_t bytes = json_integer_value(json_object_get(k, "Size"));
         const json_t *paths = json_object_get(k, "Paths");
         struct strings some = { 0 };
-        char size[TEXT_SHORT_MAX];
 
         for (size_t n = 0; n < json_array_size(paths); n++)
             strings_add(c->arena, &some, json_string_value(json_array_get(paths, n)));
@@ -160,7 +151,7 @@ int lost_files_warn(struct context *c, const Skep__PlanResponse *plan, json_t *w
             json_sprintf("%s would start elsewhere without its own files; on %s it has written %s "
                          "outside its volumes%s%s.",
                          json_member_text(k, "Name"), json_member_text(k, "Node"),
-                         bytes > 0 ? text_format_bytes(size, bytes) : "an unknown amount",
+                         bytes > 0 ? size_text(c->arena, (uint64_t)bytes) : "an unknown amount",
                          some.count > 0 ? ", such as " : "", strings_join(c->arena, &some, ", ")));
     }
     json_decref(found);

@@ -126,7 +126,7 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
     const struct data_loss loss = { .node_ids = &node->id, .node_count = 1 };
 
     for (size_t i = 0; i < volumes.count; i++) {
-        if (!volume_is_whole(volumes.items[i]) || volumes.items[i]->volume->n_claims == 0)
+        if (volumes.items[i]->volume->n_claims == 0)
             continue;
         const struct data_facts d = volume_view_facts(&view, volumes.items[i]->volume, NULL);
         const struct data_facts disk =

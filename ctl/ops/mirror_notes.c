@@ -34,11 +34,9 @@ void mirror_notes_of_stack(struct context *c, const char *stack, FILE *out)
     struct err e = { 0 };
 
     if (mirror_view_list(c, &mirrors, &e) < 0 || mirrors.count == 0 ||
-        object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &volumes, &e) < 0)
+        volume_list(c, &volumes, &e) < 0)
         return;
     for (size_t i = 0; i < volumes.count; i++) {
-        if (!volume_is_whole(volumes.items[i]))
-            continue;
         const Skep__Volume *v = volumes.items[i]->volume;
         const Skep__Mirror *m = mirror_view_get(&mirrors, v->mirror_id);
 

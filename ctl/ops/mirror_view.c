@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
 #include "ctl/ops/redact.h"
@@ -62,15 +61,12 @@ struct mirror_state mirror_view_state_of(struct arena *a, const struct data_fact
     const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
     struct mirror_state s = { .safety = mirror_safety_of(m, d->active, d->second) };
-    char left[TEXT_SHORT_MAX];
 
     s.brief = mirror_safety_str(s.safety);
     if (s.safety == MIRROR_SAFE && first != NULL && second != NULL)
         s.brief = arena_printf(a, "%s (%s, %s)", s.brief, first->hostname, second->hostname);
     else if (s.safety == MIRROR_SYNCING && m->unsynced_bytes > 0)
-        s.brief = arena_printf(
-            a, "%s (%s left)", s.brief,
-            text_format_bytes(left, (int64_t)MIN(m->unsynced_bytes, (uint64_t)INT64_MAX)));
+        s.brief = arena_printf(a, "%s (%s left)", s.brief, size_text(a, m->unsynced_bytes));
     if (data_protection_of(d) == PROTECTION_MIRROR_LEAVING)
         s.brief = arena_printf(a, "%s, leaving", s.brief);
     s.brief = redact_printable(a, s.brief, TEXT_WIDTH);

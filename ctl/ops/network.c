@@ -66,12 +66,10 @@ static int ls_filter(struct context *c, Skep__ObjectFilter *f, struct local_filt
 
         if (rc < 0)
             return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
+        if (strcmp(key, "id") == 0 || strcmp(key, "label") == 0)
+            rc = filter_add(c->arena, f, key, value, e);
         else if (strcmp(key, "name") == 0)
             strings_add(c->arena, &l->names, value);
-        else if (strcmp(key, "label") == 0)
-            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
         else if (strcmp(key, "driver") == 0)
             strings_add(c->arena, &l->drivers, value);
         else if (strcmp(key, "scope") == 0)

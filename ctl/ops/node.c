@@ -21,19 +21,13 @@ int nodes_filter(struct context *c, Skep__ObjectFilter *f, bool *ret_none, struc
 
         if (rc < 0)
             return rc;
-        if (strcmp(key, "id") == 0) {
-            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
-        } else if (strcmp(key, "name") == 0) {
-            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
-        } else if (strcmp(key, "label") == 0) {
-            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
-        } else if (strcmp(key, "node.label") == 0) {
-            rc = parse_label(c->arena, value, &f->n_node_labels, &f->node_labels, e);
-        } else if (strcmp(key, "membership") == 0) {
+        if (strcmp(key, "membership") == 0) {
             *ret_none |= strcasecmp(value, "accepted") != 0; /* every listed node is accepted */
             if (strcasecmp(value, "accepted") != 0 && strcasecmp(value, "pending") != 0)
                 rc = err_set(e, ERR_INVALID,
                              "invalid membership filter: '%.40s'; use accepted or pending", value);
+        } else if (strcmp(key, "role") != 0) {
+            rc = filter_add(c->arena, f, key, value, e);
         } else if (!role_parse(value, &role)) {
             rc = err_set(e, ERR_INVALID, "invalid role filter: '%.40s'; use worker or manager",
                          value);

@@ -1,7 +1,6 @@
 #include "ctl/ops/plain_object.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/text.h"
 #include "ctl/json/json.h"
@@ -29,22 +28,8 @@ int plain_object_get(struct context *c, const struct kind_row *k, const char *re
 int plain_object_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
 {
     static const char *const keys[] = { "id", "label", "name", "names", NULL };
-    int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < c->filters.count; i++) {
-        const char *key, *value;
-
-        rc = filter_parse(c->arena, c->filters.items[i], keys, &key, &value, e);
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
-        else if (strcmp(key, "label") == 0)
-            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
-        else
-            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
-    }
-    return rc;
+    return filter_fill(c, keys, f, e);
 }
 
 static int compare_names(const void *a, const void *b)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/node.h"
 #include "common/model/registry_name.h"
 #include "ctl/client/engine.h"
 
@@ -39,8 +40,7 @@ bool registry_has_login(struct context *c, const char *image)
 static bool is_manager_with_engine(const Skep__Node *n)
 {
     return n->role == SKEP__NODE_ROLE__ROLE_MANAGER && n->description != NULL &&
-           n->description->resources != NULL && n->status != NULL &&
-           n->status->state == SKEP__NODE_STATE__NODE_READY;
+           n->description->resources != NULL && node_is_ready(n);
 }
 
 int registry_lookup(struct context *c, const char *image, json_t **ret, struct err *e)

@@ -1,14 +1,12 @@
 #include "ctl/ops/service.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/model/level.h"
 #include "common/model/service.h"
 #include "common/message.h"
-#include "common/text.h"
 #include "common/model/route_options.h"
 #include "ctl/json/json.h"
 #include "ctl/model/https.h"
@@ -210,25 +208,7 @@ int services_filter(struct context *c, Skep__ObjectFilter *f, struct err *e)
 {
     static const char *const keys[] = { "id", "label", "mode", "name", NULL };
 
-    for (size_t i = 0; i < c->filters.count; i++) {
-        const char *key;
-        const char *value;
-        int rc = filter_parse(c->arena, c->filters.items[i], keys, &key, &value, e);
-
-        if (rc < 0)
-            return rc;
-        if (strcmp(key, "id") == 0)
-            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
-        else if (strcmp(key, "name") == 0)
-            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
-        else if (strcmp(key, "mode") == 0)
-            LIST_ADD(c->arena, f->n_modes, f->modes, arena_strdup(c->arena, value));
-        else
-            rc = parse_label(c->arena, value, &f->n_labels, &f->labels, e);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
+    return filter_fill(c, keys, f, e);
 }
 
 int service_send_remove(struct context *c, const char *ref, struct err *e)

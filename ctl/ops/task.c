@@ -33,21 +33,16 @@ static Skep__Task *newest_at(const struct objects *tasks, const char *place)
 
 static int find_by_name(struct context *c, const char *ref, Skep__Task **ret, struct err *e)
 {
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     const char *dot = strrchr(ref, '.');
     struct objects tasks;
     Skep__Service *s = NULL;
-    char *ids[1];
     int rc = dot == NULL
                  ? -ERR_NOT_FOUND
                  : service_get(c, arena_printf(c->arena, "%.*s", (int)(dot - ref), ref), &s, e);
 
     if (rc < 0)
         return rc;
-    ids[0] = s->id;
-    f.service_ids = ids;
-    f.n_service_ids = 1;
-    rc = object_list(c, SKEP__KIND__KIND_TASK, &f, &tasks, e);
+    rc = tasks_of_services(c, &s->id, 1, &tasks, e);
     *ret = rc == 0 ? newest_at(&tasks, dot + 1) : NULL;
     return rc == 0 && *ret == NULL ? -ERR_NOT_FOUND : rc;
 }
@@ -65,6 +60,28 @@ int task_get(struct context *c, const char *ref, Skep__Task **ret, struct err *e
     else if (rc == 0)
         *ret = o->task;
     return rc == -ERR_NOT_FOUND ? err_set(e, ERR_NOT_FOUND, "no such task: %.80s", ref) : rc;
+}
+
+int tasks_of_services(struct context *c, char *const *ids, size_t count, struct objects *ret,
+                      struct err *e)
+{
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+
+    f.service_ids = (char **)ids;
+    f.n_service_ids = count;
+    *ret = (struct objects){ 0 };
+    return count > 0 ? object_list(c, SKEP__KIND__KIND_TASK, &f, ret, e) : 0;
+}
+
+int tasks_of_nodes(struct context *c, char *const *ids, size_t count, struct objects *ret,
+                   struct err *e)
+{
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+
+    f.node_ids = (char **)ids;
+    f.n_node_ids = count;
+    *ret = (struct objects){ 0 };
+    return count > 0 ? object_list(c, SKEP__KIND__KIND_TASK, &f, ret, e) : 0;
 }
 
 /* A task knows its networks by their ids; formats ask for names. */
@@ -185,10 +202,8 @@ int tasks_filter(struct context *c, Skep__ObjectFilter *f, bool with_node, struc
 
         if (rc < 0)
             return rc;
-        if (strcmp(key, "id") == 0) {
-            LIST_ADD(c->arena, f->n_ids, f->ids, arena_strdup(c->arena, value));
-        } else if (strcmp(key, "name") == 0) {
-            LIST_ADD(c->arena, f->n_names, f->names, arena_strdup(c->arena, value));
+        if (strcmp(key, "id") == 0 || strcmp(key, "name") == 0) {
+            rc = filter_add(c->arena, f, key, value, e);
         } else if (strcmp(key, "node") == 0) {
             rc = node_get(c, value, &node, e);
             if (rc == 0)
@@ -208,4 +223,10 @@ bool task_has_health_check(const Skep__Task *t, const Skep__ServiceSpec *spec)
 
     return (h != NULL && h->n_test > 0 && strcmp(h->test[0], "NONE") != 0) ||
            (t->status->container != NULL && t->status->container->has_health_check);
+}
+
+bool task_has_container(const Skep__Task *t)
+{
+    return t != NULL && t->status != NULL && t->status->container != NULL &&
+           t->status->container->container_id[0] != '\0';
 }

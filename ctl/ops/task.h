@@ -15,6 +15,11 @@ struct revisions {
 /* Fetches a task by id, by the name of its container or as `service ps` calls it: "web.1" is the
  * newest task there. */
 int task_get(struct context *c, const char *ref, Skep__Task **ret, struct err *e) MUST_CHECK;
+/* List the tasks of these services or nodes; none if count is 0. */
+int tasks_of_services(struct context *c, char *const *ids, size_t count, struct objects *ret,
+                      struct err *e) MUST_CHECK;
+int tasks_of_nodes(struct context *c, char *const *ids, size_t count, struct objects *ret,
+                   struct err *e) MUST_CHECK;
 /* Returns a task's JSON as `inspect` shows it; the caller owns it. */
 json_t *task_json(struct context *c, const Skep__Task *t);
 const Skep__ServiceSpec *revisions_find(struct context *c, struct revisions *known,
@@ -31,5 +36,7 @@ int task_compare_age(const Skep__Task *a, const Skep__Task *b);
 
 /* Tells whether t has a health check, from its service's spec or from its image. */
 bool task_has_health_check(const Skep__Task *t, const Skep__ServiceSpec *spec);
+/* t may be NULL. */
+bool task_has_container(const Skep__Task *t);
 
 #endif

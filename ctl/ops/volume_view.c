@@ -4,10 +4,22 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
-#include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
 #include "ctl/ops/mirror_view.h"
+
+int volume_list(struct context *c, struct objects *ret, struct err *e)
+{
+    struct objects all = { 0 };
+    int rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &all, e);
+
+    *ret = (struct objects){ 0 };
+    for (size_t i = 0; rc == 0 && i < all.count; i++) {
+        if (volume_is_whole(all.items[i]))
+            LIST_ADD(c->arena, ret->count, ret->items, all.items[i]);
+    }
+    return rc;
+}
 
 int volume_view_read(struct context *c, struct volume_view *view, struct objects *ret_volumes,
                      struct err *e)
@@ -15,7 +27,7 @@ int volume_view_read(struct context *c, struct volume_view *view, struct objects
     int rc = object_list(c, SKEP__KIND__KIND_NODE, NULL, &view->nodes, e);
 
     if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, ret_volumes, e);
+        rc = volume_list(c, ret_volumes, e);
     return rc < 0 ? rc : mirror_view_list(c, &view->mirrors, e);
 }
 
@@ -59,13 +71,9 @@ static bool has_left(const Skep__Service *s, const Skep__Volume *v)
 bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume *v,
                               const char *name)
 {
-    for (size_t i = 0; i < view->services.count; i++) {
-        const Skep__Service *s = view->services.items[i]->service;
+    const Skep__Service *s = objects_service_named(&view->services, name);
 
-        if (strcmp(service_name(s), name) == 0)
-            return !has_left(s, v);
-    }
-    return false;
+    return s != NULL && !has_left(s, v);
 }
 
 bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s)
@@ -153,15 +161,7 @@ struct data_facts volume_view_facts(const struct volume_view *view, const Skep__
     return d;
 }
 
-/* The members below are left out when they are 0 or empty. */
-static void set_time(json_t *o, const char *key, int64_t ns)
-{
-    char time[TEXT_TIME_MAX];
-
-    if (ns != 0)
-        (void)json_object_set_new(o, key, json_string(text_format_time(time, ns)));
-}
-
+/* An unknown size is left out. */
 static void set_size(json_t *o, uint64_t bytes)
 {
     if (bytes > 0) /* an empty volume is recorded as one byte */
@@ -188,13 +188,11 @@ static json_t *copy_json(const Skep__VolumeCopy *copy)
         json_set_string(o, "Node", copy->host->hostname);
         json_set_string(o, "NodeID", copy->host->node_id);
     }
-    set_time(o, "TakenAt", copy->taken_at);
+    json_set_time(o, "TakenAt", copy->taken_at);
     set_size(o, copy->size_bytes);
     json_set_string(o, "Identity", copy->identity);
-    if (copy->generation != 0)
-        (void)json_object_set_new(o, "Generation", json_integer((json_int_t)copy->generation));
-    if (copy->absent)
-        (void)json_object_set_new(o, "Absent", json_true());
+    json_set_integer(o, "Generation", (int64_t)copy->generation);
+    json_set_true(o, "Absent", copy->absent);
     return o;
 }
 
@@ -208,9 +206,9 @@ static void set_operation(json_t *to, const char *key, const Skep__VolumeOperati
     set_enum(o, "Phase", &skep__volume_operation__phase__descriptor, (int)op->phase);
     json_set_string(o, "From", op->source != NULL ? op->source->hostname : "");
     json_set_string(o, "To", op->target != NULL ? op->target->hostname : "");
-    set_time(o, "StartedAt", op->started_at);
-    set_time(o, "EndedAt", op->ended_at);
-    set_time(o, "CopyTakenAt", op->taken_at);
+    json_set_time(o, "StartedAt", op->started_at);
+    json_set_time(o, "EndedAt", op->ended_at);
+    json_set_time(o, "CopyTakenAt", op->taken_at);
     json_set_string(o, "Error", op->error);
     (void)json_object_set_new(to, key, o);
 }
@@ -232,7 +230,7 @@ json_t *volume_view_json(const struct volume_view *view, const Skep__Volume *v)
     for (size_t i = 0; i < v->n_copies; i++)
         (void)json_array_append_new(copies, copy_json(v->copies[i]));
     (void)json_object_set_new(o, "Copies", copies);
-    set_time(o, "BackedUpAt", v->backed_up_at);
+    json_set_time(o, "BackedUpAt", v->backed_up_at);
     set_operation(o, "Operation", v->operation);
     set_operation(o, "LastMove", v->last_move);
     if (v->mark != NULL && v->mark->identity[0] != '\0') {

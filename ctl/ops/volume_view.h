@@ -11,7 +11,9 @@ struct volume_view {
     struct objects nodes, services, mirrors;
 };
 
-/* Lists the volumes, and all of the view but its services, of which callers need different ones. */
+/* Lists the volumes that are whole. */
+int volume_list(struct context *c, struct objects *ret, struct err *e) MUST_CHECK;
+/* Lists these too, and all of the view but its services, of which callers need different ones. */
 int volume_view_read(struct context *c, struct volume_view *view, struct objects *ret_volumes,
                      struct err *e) MUST_CHECK;
 /* Tells whether o is a local volume with a name and a holder; the functions below need both. */

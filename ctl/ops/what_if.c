@@ -8,6 +8,7 @@
 #include "ctl/ops/lost_files.h"
 #include "ctl/ops/plan_report.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ops/task.h"
 
 enum { TEXT_WIDTH = 400 };
 
@@ -113,11 +114,11 @@ static void add_volumes(struct arena *a, const struct what_if *w, json_t *report
 
     for (size_t i = 0; i < planned->n_volumes; i++) {
         for (size_t k = 0; k < w->volumes.count; k++) {
-            const Skep__Object *o = w->volumes.items[k];
+            const Skep__Volume *v = w->volumes.items[k]->volume;
 
-            if (!volume_is_whole(o) || !data_row_is_of(&w->loss, i, o->volume))
+            if (!data_row_is_of(&w->loss, i, v))
                 continue;
-            const struct data_facts d = volume_view_facts(&w->view, o->volume, NULL);
+            const struct data_facts d = volume_view_facts(&w->view, v, NULL);
             enum data_fate fate = data_fate_of(&d, &w->loss);
             json_auto_t *row = volume_json(a, planned->volumes[i], fate, planned->now);
 
@@ -142,12 +143,11 @@ static json_t *mirror_json(struct arena *a, const struct what_if *w, const struc
     enum data_fate fate = data_fate_of(d, &w->loss);
 
     for (size_t i = 0; fate == IF_LOST_FOLLOWS && i < w->volumes.count; i++) {
-        const Skep__Object *o = w->volumes.items[i];
+        const Skep__Volume *v = w->volumes.items[i]->volume;
 
-        if (!volume_is_whole(o) || strcmp(o->volume->mirror_id, d->mirror->id) != 0 ||
-            volume_is_missing(o->volume))
+        if (strcmp(v->mirror_id, d->mirror->id) != 0 || volume_is_missing(v))
             continue;
-        const struct data_facts own = volume_view_facts(&w->view, o->volume, NULL);
+        const struct data_facts own = volume_view_facts(&w->view, v, NULL);
 
         fate = data_fate_of(&own, &w->loss) == fate ? fate : IF_LOST_WAITS;
     }
@@ -284,14 +284,10 @@ json_t *what_if_report(struct arena *a, const struct what_if *w)
 
 int what_if_read(struct context *c, struct what_if *w, struct err *e)
 {
-    Skep__ObjectFilter there = SKEP__OBJECT_FILTER__INIT;
-
-    there.node_ids = (char **)w->loss.node_ids;
-    there.n_node_ids = w->loss.node_count;
     int rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &w->view.services, e);
 
     if (rc == 0)
-        rc = object_list(c, SKEP__KIND__KIND_TASK, &there, &w->tasks, e);
+        rc = tasks_of_nodes(c, w->loss.node_ids, w->loss.node_count, &w->tasks, e);
     return rc < 0 ? rc : volume_view_read(c, &w->view, &w->volumes, e);
 }
 
@@ -326,8 +322,7 @@ int what_if_ask(struct context *c, const char *const *refs, size_t count, json_t
 
         if (rc < 0)
             return rc;
-        if (!strings_has(&ids, node->id))
-            strings_add(c->arena, &ids, node->id);
+        strings_add_once(c->arena, &ids, node->id);
     }
     struct what_if w = { .loss = { ids.items, ids.count, NULL } };
     int rc = what_if_plan(c, &w, e);

@@ -2,8 +2,6 @@
  * to an agent that fails becomes a line about what was not checked. */
 #include "ctl/ops/why.h"
 
-#include <string.h>
-
 #include "common/rpc/exchange_local.h"
 #include "ctl/client/engine.h"
 #include "ctl/ops/mirror_view.h"
@@ -12,6 +10,7 @@
 #include "ctl/ops/routes.h"
 #include "ctl/ops/task.h"
 #include "ctl/ops/task_output.h"
+#include "ctl/ops/volume_view.h"
 #include "ctl/ops/why_internal.h"
 
 enum {
@@ -190,12 +189,7 @@ static void read_output(struct context *c, struct why_facts *f, const Skep__Task
 
 static int list_tasks(struct context *c, struct why_facts *f, struct err *e)
 {
-    Skep__ObjectFilter filter = SKEP__OBJECT_FILTER__INIT;
-    char *id = f->service->id;
-
-    filter.service_ids = &id;
-    filter.n_service_ids = 1;
-    int rc = object_list(c, SKEP__KIND__KIND_TASK, &filter, &f->tasks, e);
+    int rc = tasks_of_services(c, &f->service->id, 1, &f->tasks, e);
 
     if (rc < 0)
         return rc;
@@ -262,13 +256,10 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
     if (rc == 0 && service->spec->mirror != NULL)
         rc = mirror_view_list(c, &f.mirrors, e);
     if (rc == 0 && service->spec->mirror != NULL)
-        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &f.volumes, e);
+        rc = volume_list(c, &f.volumes, e);
     if (rc < 0)
         return rc;
-    for (size_t i = 0; task_id != NULL && i < f.tasks.count; i++) {
-        if (strcmp(f.tasks.items[i]->task->id, task_id) == 0)
-            f.task = f.tasks.items[i]->task;
-    }
+    f.task = task_id != NULL ? objects_task(&f.tasks, task_id) : NULL;
     if (task_id != NULL && f.task == NULL)
         return err_set(e, ERR_NOT_FOUND, "task %s has been removed", task_id);
     const struct why_slots slots = why_slots_of(c->arena, &f);

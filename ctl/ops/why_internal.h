@@ -44,7 +44,6 @@ bool why_task_serves(const struct why_facts *f, const Skep__Task *t);
 const char *why_end_of(const Skep__Task *t);
 /* Returns "web.1 on w1". */
 const char *why_task_label(struct arena *a, const struct why_facts *f, const Skep__Task *t);
-const char *why_node_name(const struct why_facts *f, const char *node_id);
 
 /* why_judge.c */
 struct why_answer {

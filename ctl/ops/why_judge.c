@@ -78,10 +78,9 @@ static void add_losses(struct why_answer *w, json_t *details)
         why_append(w, w->unchecked, "the nearest fix: %s", w->f->placement_error);
     for (size_t i = 0; p != NULL && i < p->n_losses; i++) {
         const Skep__PlacementLoss *loss = p->losses[i];
-        const char *names = "";
+        const char *names =
+            strings_join(w->a, &(struct strings){ loss->n_hostnames, loss->hostnames }, ", ");
 
-        for (size_t k = 0; k < loss->n_hostnames; k++)
-            names = arena_printf(w->a, "%s%s%s", names, k > 0 ? ", " : "", loss->hostnames[k]);
         why_append(w, details, "%s (%s%s)%s%s", loss->reason, names,
                    loss->node_count > loss->n_hostnames ? ", ..." : "",
                    loss->fix[0] != '\0' ? ": " : "", loss->fix);
@@ -403,8 +402,6 @@ static void add_mirror(struct why_answer *w)
     bool is_safe = true;
 
     for (size_t i = 0; i < f->volumes.count; i++) {
-        if (!volume_is_whole(f->volumes.items[i]))
-            continue;
         const struct data_facts d = volume_view_facts(&view, f->volumes.items[i]->volume, NULL);
         enum data_protection protection = data_protection_of(&d);
 

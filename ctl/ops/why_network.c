@@ -92,17 +92,6 @@ static unsigned port_at(const json_t *list, size_t i)
     return text != NULL ? (uint16_t)strtoul(text, NULL, 10) : 0;
 }
 
-static const Skep__Task *task_of(const struct why_facts *f, const json_t *task)
-{
-    const char *id = json_string_value(json_object_get(task, "ID"));
-
-    for (size_t i = 0; id != NULL && i < f->tasks.count; i++) {
-        if (strcmp(f->tasks.items[i]->task->id, id) == 0)
-            return f->tasks.items[i]->task;
-    }
-    return NULL;
-}
-
 static void note_sockets(struct why_answer *w, struct problems *p, const json_t *task,
                          const char *label)
 {
@@ -131,7 +120,8 @@ static void add_sockets(struct why_answer *w, const struct why_slots *slots, boo
         const json_t *tasks = json_object_get(w->f->reports[i].answer, "Tasks");
 
         for (size_t k = 0; k < json_array_size(tasks) && k < 8; k++) {
-            const Skep__Task *t = task_of(w->f, json_array_get(tasks, k));
+            const Skep__Task *t =
+                objects_task(&w->f->tasks, json_member_text(json_array_get(tasks, k), "ID"));
 
             if (t == NULL || !why_task_serves(w->f, t))
                 continue;
@@ -295,7 +285,8 @@ static size_t note_tables(struct why_answer *w, struct problems *p, bool all_nod
             note(w->a, p,
                  arena_printf(
                      w->a, "%s does not answer over the overlay network; run 'ctl network check'",
-                     why_node_name(w->f, json_object_iter_key(json_object_iter(silent)))),
+                     objects_node_name(&w->f->nodes,
+                                       json_object_iter_key(json_object_iter(silent)))),
                  node_name(r->node));
         else
             good++;

@@ -9,13 +9,6 @@
 #define S(name) SKEP__TASK_STATE__TASK_##name
 #define BACKOFF_MAX_NS (60 * TEXT_NS_PER_S)
 
-const char *why_node_name(const struct why_facts *f, const char *node_id)
-{
-    const Skep__Node *n = objects_node(&f->nodes, node_id);
-
-    return n != NULL ? node_name(n) : node_id;
-}
-
 const char *why_task_label(struct arena *a, const struct why_facts *f, const Skep__Task *t)
 {
     const char *name = service_name(f->service);
@@ -24,7 +17,7 @@ const char *why_task_label(struct arena *a, const struct why_facts *f, const Ske
         name = arena_printf(a, "%s.%" PRIu64, name, t->slot);
     if (t->node_id[0] == '\0')
         return name;
-    return arena_printf(a, "%s on %s", name, why_node_name(f, t->node_id));
+    return arena_printf(a, "%s on %s", name, objects_node_name(&f->nodes, t->node_id));
 }
 
 bool why_task_serves(const struct why_facts *f, const Skep__Task *t)

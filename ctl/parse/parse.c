@@ -41,6 +41,21 @@ void strings_sort(struct strings *s)
         qsort(s->items, s->count, sizeof(*s->items), text_list_compare);
 }
 
+void strings_add_once(struct arena *a, struct strings *s, const char *text)
+{
+    if (!strings_has(s, text))
+        strings_add(a, s, text);
+}
+
+struct strings strings_of_flag(struct arena *a, const struct flags *f, const char *name)
+{
+    struct strings values = { 0 };
+
+    for (size_t i = 0; name != NULL && i < flags_list_count(f, name); i++)
+        strings_add(a, &values, flags_list_at(f, name, i));
+    return values;
+}
+
 bool strings_has(const struct strings *s, const char *text)
 {
     return text_list_has(s->items, s->count, text);

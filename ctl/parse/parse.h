@@ -12,6 +12,7 @@
 
 #include "common/arena.h"
 #include "common/err.h"
+#include "common/flags.h"
 #include "common/model/ports.h"
 #include "proto/specs.pb-c.h"
 #include "proto/types.pb-c.h"
@@ -39,7 +40,10 @@ struct strings {
     char **items;
 };
 void strings_add(struct arena *a, struct strings *s, const char *text);
+void strings_add_once(struct arena *a, struct strings *s, const char *text);
 bool strings_has(const struct strings *s, const char *text);
+/* Returns the values of an option that may be repeated; none if name is NULL. */
+struct strings strings_of_flag(struct arena *a, const struct flags *f, const char *name);
 void strings_sort(struct strings *s);
 
 /* Joins the strings, with separator between them. */

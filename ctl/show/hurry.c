@@ -203,12 +203,8 @@ static int add_dependencies(struct strings *ids, struct ctl *c, struct context *
     int rc = object_list(scratch, SKEP__KIND__KIND_SERVICE, NULL, &all, e);
 
     for (size_t i = 0; i < ids->count; i++) {
-        const Skep__Service *s = NULL;
+        const Skep__Service *s = objects_service(&all, ids->items[i]);
 
-        for (size_t k = 0; k < all.count; k++) {
-            if (strcmp(all.items[k]->service->id, ids->items[i]) == 0)
-                s = all.items[k]->service;
-        }
         for (size_t k = 0; k < all.count; k++) {
             const Skep__Service *on = all.items[k]->service;
 

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "common/model/service.h"
 #include "ctl/model/edit.h"
 #include "ctl/ops/promote.h"
 #include "ctl/show/hurry.h"
@@ -233,16 +234,6 @@ static int blocked_status(struct wait *w, const struct cause *awaited)
     return ctl_fail(w->c, "service %s is %s; it goes on once that service works", w->o->ref, text);
 }
 
-/* The leader ends an update by its own clock, and a script may read the state right after the
- * command. */
-static bool is_undecided(const Skep__Service *s)
-{
-    const Skep__UpdateStatus *u = s->update_status;
-
-    return u != NULL && (u->state == SKEP__UPDATE_STATUS__STATE__UPDATING ||
-                         u->state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
-}
-
 /* Lets a service that has converged stay so for its monitor period. Returns as decide() does. */
 static int verify(struct wait *w, uint64_t now)
 {
@@ -268,7 +259,9 @@ static int verify(struct wait *w, uint64_t now)
     }
     if (w->progress.held)
         return held_status(w);
-    return is_undecided(w->now.service) ? GO_ON : converged_status(w);
+    /* The leader ends an update by its own clock, and a script may read the state right after the
+     * command. */
+    return service_is_updating(w->now.service) ? GO_ON : converged_status(w);
 }
 
 /* Shows where things stand. Returns the exit status, or GO_ON. */

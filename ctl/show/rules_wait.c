@@ -66,8 +66,7 @@ static void take_fault(struct wait *w, const Skep__RuleFault *f)
         strings_add(a, &w->faults,
                     arena_printf(a, "service %s on %s: %s", service_name(w->services[i]), node,
                                  terminal_line(a, f->error)));
-        if (!strings_has(&w->faulty_nodes, node))
-            strings_add(a, &w->faulty_nodes, node);
+        strings_add_once(a, &w->faulty_nodes, node);
     }
 }
 

@@ -22,13 +22,12 @@ static int add_subnets(struct ctl *c, Skep__NetworkSpec *s, struct err *e)
 {
     for (size_t i = 0; i < flags_list_count(c->flags, "subnet"); i++) {
         const char *text = flags_list_at(c->flags, "subnet", i);
-        Skep__IpamConfig *config = ARENA_NEW(&c->arena, Skep__IpamConfig);
+        Skep__IpamConfig *config = MESSAGE_NEW(&c->arena, ipam_config);
         struct ip_net net;
 
         if (ip_net_parse(text, &net, NULL) < 0)
             return err_set(e, ERR_INVALID, "invalid subnet %.80s: not a CIDR such as 10.1.0.0/16",
                            text);
-        skep__ipam_config__init(config);
         config->subnet = arena_strdup(&c->arena, text);
         LIST_ADD(&c->arena, s->n_ipam, s->ipam, config);
     }

@@ -115,9 +115,14 @@ int deployment_look(struct deployment *d, struct err *e)
 
 Skep__Service *deployment_find(const struct deployment *d, const char *name)
 {
-    for (size_t i = 0; i < d->there.count; i++) {
-        if (strcmp(service_name(d->there.items[i]->service), name) == 0)
-            return d->there.items[i]->service;
+    return objects_service_named(&d->there, name);
+}
+
+Skep__ServiceSpec *deployment_planned(const struct deployment *d, const char *name)
+{
+    for (size_t i = 0; i < d->plan.services.count; i++) {
+        if (strcmp(d->plan.services.items[i]->annotations->name, name) == 0)
+            return d->plan.services.items[i];
     }
     return NULL;
 }

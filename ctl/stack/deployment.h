@@ -55,6 +55,8 @@ struct deployment {
 int deployment_look(struct deployment *d, struct err *e) MUST_CHECK;
 /* Returns the service of this name as it was before, or NULL. */
 Skep__Service *deployment_find(const struct deployment *d, const char *name);
+/* Returns the spec that the service of this name is to get, or NULL. */
+Skep__ServiceSpec *deployment_planned(const struct deployment *d, const char *name);
 /* Networks that exist stay as they are: tasks are in them. */
 int deployment_make_networks(struct deployment *d, struct err *e) MUST_CHECK;
 /* Creates the secrets and configs, and stores changed data as their next version. The stack's own

@@ -129,15 +129,6 @@ int deployment_check_start(const struct deployment *d, deployment_fn *deploy, co
     return rc;
 }
 
-static const Skep__Service *find_by_id(const struct objects *services, const char *id)
-{
-    for (size_t i = 0; i < services->count; i++) {
-        if (strcmp(services->items[i]->service->id, id) == 0)
-            return services->items[i]->service;
-    }
-    return NULL;
-}
-
 int deployment_check_rivals(const struct deployment *d, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
@@ -149,7 +140,7 @@ int deployment_check_rivals(const struct deployment *d, struct err *e)
         stack_list(c, SKEP__KIND__KIND_SERVICE, stack, &services, &ignored) < 0)
         return 0;
     for (size_t i = 0; i < d->made_count; i++) {
-        const Skep__Service *made = d->made[i], *now = find_by_id(&services, made->id);
+        const Skep__Service *made = d->made[i], *now = objects_service(&services, made->id);
 
         if (now != NULL && message_equal((const ProtobufCMessage *)now->spec,
                                          (const ProtobufCMessage *)made->spec))

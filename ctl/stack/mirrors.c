@@ -5,7 +5,6 @@
 #include "common/model/bind_rules.h"
 #include "common/model/service.h"
 #include "common/model/siblings.h"
-#include "common/text.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/show/terminal.h"
 
@@ -42,16 +41,11 @@ static bool is_lasting(const Skep__ServiceSpec *spec, const Skep__Mount *m)
     return volume_mount_is_local(m) && (m->source[0] != '\0' || compose_keeps_replicas(spec));
 }
 
-static bool has_several_replicas(const Skep__ServiceSpec *spec)
-{
-    return spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && spec->replicated->replicas > 1;
-}
-
 /* On a mirror, a cache would cost its service start-first and the freedom to run anywhere. For the
  * replicas of a stack, the policy is instead what allows them to share a mirrored volume. */
 static void keep_caches_off(struct ctl *c, const Skep__ServiceSpec *spec)
 {
-    if (has_several_replicas(spec) && !compose_rules_apply(spec))
+    if (service_has_several_replicas(spec) && !compose_rules_apply(spec))
         return;
     for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
         Skep__Mount *m = spec->task->container->mounts[i];
@@ -93,11 +87,11 @@ static const char *obstacle_of(struct arena *a, const Skep__ServiceSpec *spec,
 {
     const char *host = compose_label(spec, BINDS_LABEL_HOSTNAME);
 
-    if (service_is_global(spec) || spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB)
+    if (service_is_global(spec))
         return "it has its own volumes on every host";
     if (host != NULL)
         return arena_printf(a, "it is bound to %s", host);
-    if (!mounts_data(spec, true) && !had_mirror(there) && has_several_replicas(spec))
+    if (!mounts_data(spec, true) && !had_mirror(there) && service_has_several_replicas(spec))
         return "its replicas would all run on one host; name its volume if they should";
     return NULL;
 }
@@ -125,8 +119,7 @@ static void tell_of_obstacle(struct ctl *c, const Skep__ServiceSpec *spec, const
                   terminal_line(&c->arena, obstacle));
 }
 
-/* Returns the constraint that allows only one node, or NULL. */
-static const Skep__Constraint *pin_of(const Skep__ServiceSpec *spec)
+const Skep__Constraint *stack_pin_of(const Skep__ServiceSpec *spec)
 {
     const Skep__Placement *placement = spec->task->placement;
 
@@ -161,7 +154,7 @@ static bool shares_mirrored_data(const struct stack_plan *plan, const Skep__Serv
     for (size_t i = 0; i < plan->services.count; i++) {
         const Skep__ServiceSpec *other = plan->services.items[i];
 
-        if (other->mirror != NULL && pin_of(other) == NULL &&
+        if (other->mirror != NULL && stack_pin_of(other) == NULL &&
             share_data(spec->task->container, other->task->container))
             return true;
     }
@@ -177,7 +170,7 @@ void stack_mirrors_leave_pinned(struct deployment *d)
     for (size_t i = 0; i < d->plan.services.count; i++) {
         Skep__ServiceSpec *spec = d->plan.services.items[i];
         const Skep__Service *there = deployment_find(d, spec->annotations->name);
-        const Skep__Constraint *pin = pin_of(spec);
+        const Skep__Constraint *pin = stack_pin_of(spec);
 
         if (pin == NULL || !has_files_mirror(spec) || had_mirror(there) ||
             shares_mirrored_data(&d->plan, spec))
@@ -236,12 +229,6 @@ bool stack_mirrors_is_guess(const struct deployment *d, const Skep__ServiceSpec 
 }
 
 /* ---- what will happen ---- */
-
-static const char *size_text(struct arena *a, uint64_t bytes)
-{
-    return text_format_bytes(arena_alloc(a, TEXT_SHORT_MAX),
-                             (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
-}
 
 static void announce(const struct deployment *d, const Skep__ServiceSpec *spec,
                      struct strings *resized)

@@ -10,6 +10,8 @@
 
 /* Tells whether a service of the plan asks for a mirror. */
 bool stack_mirrors_asked(const struct stack_plan *plan);
+/* Returns the constraint that allows only one node, or NULL. */
+const Skep__Constraint *stack_pin_of(const Skep__ServiceSpec *spec);
 /* Takes the file's mirror from the services that a constraint keeps on one node, and says so. Call
  * it before their folders are placed, which a mirror would turn into volumes. */
 void stack_mirrors_leave_pinned(struct deployment *d);

@@ -55,10 +55,8 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
     struct stack_mirrors_state s = { 0 };
     struct strings seen = { 0 };
 
-    for (size_t i = 0; i < f->volumes.count; i++) {
-        if (volume_is_whole(f->volumes.items[i]))
-            judge_volume(a, f, f->volumes.items[i]->volume, &s);
-    }
+    for (size_t i = 0; i < f->volumes.count; i++)
+        judge_volume(a, f, f->volumes.items[i]->volume, &s);
     for (size_t i = 0; i < f->view.services.count; i++) {
         const Skep__ServiceSpec *spec = f->view.services.items[i]->service->spec;
         const char *name = mirror_name_of_spec(spec);

@@ -342,15 +342,6 @@ static void set_move(json_t *row, const Skep__Volume *v)
     set_text(row, "moveTo", moves ? host_name(o->target) : "");
 }
 
-static bool claimed_before(const Skep__Volume *v, size_t claim)
-{
-    for (size_t i = 0; i < claim; i++) {
-        if (strcmp(v->claims[i]->service, v->claims[claim]->service) == 0)
-            return true;
-    }
-    return false;
-}
-
 json_t *ui_volume_row(const struct data_facts *d)
 {
     CLEANUP_ARENA struct arena scratch = { 0 };
@@ -358,11 +349,12 @@ json_t *ui_volume_row(const struct data_facts *d)
     json_t *row = named_row(v->id, v->spec->annotations);
     json_t *services = set_list(row, "services");
     const Skep__VolumeCopy *standby = volume_standby(v);
+    struct strings names = { 0 };
 
-    for (size_t i = 0; i < v->n_claims; i++) {
-        if (!claimed_before(v, i))
-            add_text(services, v->claims[i]->service);
-    }
+    for (size_t i = 0; i < v->n_claims; i++)
+        strings_add_once(&scratch, &names, v->claims[i]->service);
+    for (size_t i = 0; i < names.count; i++)
+        add_text(services, names.items[i]);
     set_text(row, "state", data_state_str(data_state_of(d)));
     set_bool(row, "standbyReachable", data_has_standby(d));
     set_text(row, "holder", v->holder->node_id);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/clock.h"
+#include "ctl/ops/task.h"
 #include "ctl/ui/service_handlers.h"
 #include "ctl/ui/usage_store.h"
 #include "ctl/client/engine.h"
@@ -32,8 +33,7 @@ static int find_place(struct context *c, struct probe *p, struct err *e)
         return rc;
     const Skep__Task *t = o->object_case == SKEP__OBJECT__OBJECT_TASK ? o->task : NULL;
 
-    if (t == NULL || t->status == NULL || t->status->container == NULL ||
-        t->status->container->container_id[0] == '\0')
+    if (!task_has_container(t))
         return err_set(e, ERR_PRECONDITION, "the task has no container");
     (void)snprintf(p->place.node, sizeof(p->place.node), "%s", t->node_id);
     (void)snprintf(p->place.container, sizeof(p->place.container), "%s",

@@ -18,8 +18,6 @@ enum {
 
 /* Finds the node that r is for: the node in the path, or this host. *ret lives in r's arena. */
 int engine_node(struct api_request *r, const char **ret, struct err *e) MUST_CHECK;
-/* subrequest.c */
-bool engine_is_up(const Skep__Node *n);
 /* container_view.c: rewrites an engine's list of containers as Docker would show it. */
 void containers_show(struct api_request *r, json_t *list);
 /* Forwards r with its whole body to the engine of engine_node(), whose answer becomes r's. */

@@ -7,12 +7,6 @@
 #include "ctl/api/http/hangup.h"
 #include "ctl/client/engine.h"
 
-bool engine_is_up(const Skep__Node *n)
-{
-    return n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY &&
-           n->description != NULL && n->description->engine != NULL;
-}
-
 static int start(struct api_request *r, const char *node, const struct subrequest *q,
                  struct exchange **ret, struct err *e)
 {

@@ -31,8 +31,6 @@ int backup_print_snapshots(struct ctl *c, const Skep__BackupListResponse *list);
 
 const char *backup_type_name(const Skep__BackupItem *item);
 const char *backup_run_name(const Skep__BackupRun *run);
-/* Formats a time to the second, and 0 as "never". */
-const char *backup_time_text(struct arena *a, int64_t ns);
 /* Prints a sentence for each gap. */
 void backup_print_gaps(struct arena *a, FILE *to, Skep__BackupGap *const *gaps, size_t count,
                        const char *lead);

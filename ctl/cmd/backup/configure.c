@@ -30,9 +30,9 @@ static void print_settings(struct arena *a, FILE *out, const Skep__BackupReposit
     print_setting(out, "Schedule:", r->schedule, BACKUP_SCHEDULE_DEFAULT);
     print_setting(out, "Time zone:", r->time_zone, "UTC");
     print_setting(out, "Keep:", r->keep, BACKUP_KEEP_DEFAULT);
-    print_setting(out, "Last backup:", backup_time_text(a, last_ns), NULL);
+    print_setting(out, "Last backup:", time_or_never(a, last_ns), NULL);
     print_setting(out, "Error:", r->error, NULL);
-    print_setting(out, "Last check:", backup_time_text(a, r->checked_at), NULL);
+    print_setting(out, "Last check:", time_or_never(a, r->checked_at), NULL);
     print_setting(out, "Check error:", r->check_error, NULL);
     if (r->rehearsal)
         print_setting(out, "Rehearsal:", "this cluster adds and removes no backups", NULL);

@@ -1,7 +1,6 @@
 /* Implements `backup ls`. */
 #include <string.h>
 
-#include "common/text.h"
 #include "common/text_list.h"
 #include "ctl/cmd/backup/backup.h"
 #include "ctl/show/output.h"
@@ -38,12 +37,11 @@ static void set_text(struct arena *a, json_t *row, const char *key, const char *
 static json_t *add_row(struct arena *a, json_t *rows, const Skep__BackupSnapshot *s,
                        uint64_t size_bytes)
 {
-    char size[TEXT_SHORT_MAX];
     json_t *row = json_object();
 
     set_text(a, row, "ID", id_short(a, s->run_id));
-    set_text(a, row, "Time", backup_time_text(a, s->taken_at));
-    set_text(a, row, "Size", text_format_bytes(size, (int64_t)size_bytes));
+    set_text(a, row, "Time", time_or_never(a, s->taken_at));
+    set_text(a, row, "Size", size_text(a, size_bytes));
     (void)json_array_append_new(rows, row);
     return row;
 }

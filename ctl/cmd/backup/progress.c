@@ -1,7 +1,6 @@
 /* Prints the steps of a backup, a check or a restore, and waits for its end. */
 #include <string.h>
 
-#include "common/text.h"
 #include "ctl/cmd/backup/backup.h"
 #include "ctl/show/terminal.h"
 #include "ctl/watch/watch.h"
@@ -34,13 +33,6 @@ const char *backup_run_name(const Skep__BackupRun *run)
     static const char *const names[] = { "backup", "check", "restore", "recovery" };
 
     return NAME_IN(names, run->type);
-}
-
-const char *backup_time_text(struct arena *a, int64_t ns)
-{
-    char text[TEXT_TIME_MAX];
-
-    return ns > 0 ? arena_strdup(a, text_format_time(text, ns - ns % TEXT_NS_PER_S)) : "never";
 }
 
 static const char *object_text(const struct follower *f, struct arena *a,
@@ -91,15 +83,13 @@ static const char *step_text(const struct follower *f, struct arena *a,
         arena_printf(a, "%s %s", NAME_IN(verbs, step->action), object_text(f, a, step));
 
     if (step->action == ACTION(FETCH) && step->snapshot != NULL && step->snapshot->taken_at > 0)
-        text = arena_printf(a, "%s of %s", text, backup_time_text(a, step->snapshot->taken_at));
+        text = arena_printf(a, "%s of %s", text, time_or_never(a, step->snapshot->taken_at));
     return node != NULL ? arena_printf(a, "%s on %s", text, node_name(node)) : text;
 }
 
 /* Returns NULL while there is nothing to say about the step. */
 static const char *outcome_text(struct arena *a, const Skep__BackupStep *step)
 {
-    char size[TEXT_SHORT_MAX], added[TEXT_SHORT_MAX];
-
     if (step->state == STATE(FAILED))
         return arena_printf(a, "failed: %s", step->error);
     if (step->state != STATE(DONE) && step->error[0] == '\0')
@@ -108,9 +98,8 @@ static const char *outcome_text(struct arena *a, const Skep__BackupStep *step)
         return arena_printf(a, "%s: %s", step->state == STATE(SKIPPED) ? "skipped" : "not yet done",
                             step->error);
     if (step->action == ACTION(UPLOAD) && step->snapshot != NULL)
-        return arena_printf(a, "done (%s, %s added)",
-                            text_format_bytes(size, (int64_t)step->snapshot->size_bytes),
-                            text_format_bytes(added, (int64_t)step->added_bytes));
+        return arena_printf(a, "done (%s, %s added)", size_text(a, step->snapshot->size_bytes),
+                            size_text(a, step->added_bytes));
     if (step->action == ACTION(ACTIVATE) && step->aside[0] != '\0')
         return arena_printf(a, "done; the former data is set aside as %s", step->aside);
     return "done";

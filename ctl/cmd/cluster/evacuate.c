@@ -175,8 +175,7 @@ int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has
     for (size_t i = 0; i < v.volumes.count; i++) {
         const Skep__Volume *volume = v.volumes.items[i]->volume;
 
-        *ret_has_data |= volume_is_whole(v.volumes.items[i]) && volume->n_claims > 0 &&
-                         strcmp(volume->holder->node_id, n->id.s) == 0;
+        *ret_has_data |= volume->n_claims > 0 && strcmp(volume->holder->node_id, n->id.s) == 0;
     }
     return 0;
 }
@@ -235,9 +234,10 @@ static int look_at_volumes(struct watch *w, struct context *scratch, struct err 
     for (size_t i = 0; rc == 0 && i < seen.volumes.count; i++) {
         const Skep__Volume *v = seen.volumes.items[i]->volume;
 
-        if (!removal_is_left_over(&seen, seen.volumes.items[i]))
+        if (!removal_is_left_over(&seen, v))
             continue;
         const char *name = v->spec->annotations->name;
+        const Skep__Mirror *mirror = mirror_view_get(&seen.view.mirrors, v->mirror_id);
 
         if (volume_moving(v) != NULL && v->operation->target != NULL)
             screen_say(&m->screen, name, "moving to %s", v->operation->target->hostname);
@@ -245,9 +245,7 @@ static int look_at_volumes(struct watch *w, struct context *scratch, struct err 
             rc = begin_move(m, scratch, &seen, v, e);
         else if (v->last_move != NULL && v->last_move->error[0] != '\0')
             rc = err_set(e, ERR_PRECONDITION, "%s", v->last_move->error);
-        else if (v->mirror_id[0] == '\0' ||
-                 mirror_view_get(&seen.view.mirrors, v->mirror_id) == NULL ||
-                 mirror_view_get(&seen.view.mirrors, v->mirror_id)->wished_node_id[0] == '\0')
+        else if (mirror == NULL || mirror->wished_node_id[0] == '\0')
             rc = err_set(e, ERR_PRECONDITION, "its move has ended without a result");
         return rc < 0 ? err_wrap(e, rc, "move or remove the volume %.40s first", name) : 0;
     }
@@ -264,8 +262,7 @@ static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct er
     for (size_t i = 0; rc == 0 && i < seen.volumes.count; i++) {
         const Skep__Volume *v = seen.volumes.items[i]->volume;
 
-        if (volume_is_whole(seen.volumes.items[i]) && !volume_is_missing(v) &&
-            strcmp(v->holder->node_id, n->id.s) == 0)
+        if (!volume_is_missing(v) && strcmp(v->holder->node_id, n->id.s) == 0)
             strings_add(&c->arena, &names, v->spec->annotations->name);
     }
     if (names.count > 0)
@@ -379,7 +376,7 @@ static int look_at_copies(struct watch *w, struct context *scratch, struct err *
     for (size_t i = 0; rc == 0 && i < seen.volumes.count; i++) {
         const Skep__Volume *v = seen.volumes.items[i]->volume;
 
-        if (!volume_is_whole(seen.volumes.items[i]) || volume_standby(v) == NULL ||
+        if (volume_standby(v) == NULL ||
             !data_is_lost(&seen.loss, volume_standby(v)->host->node_id) ||
             !volume_view_is_mounted(&seen.view, v))
             continue;

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/model/service.h"
 #include "common/text_list.h"
 #include "ctl/ops/floating.h"
+#include "ctl/ops/mirror_view.h"
 
 /* ---- the managers ---- */
 
@@ -123,20 +125,14 @@ struct strings removal_folders(struct arena *a, const struct what_if *v)
 static bool next_data(const struct what_if *v, size_t *at, struct data_facts *ret)
 {
     const struct objects *mirrors = &v->view.mirrors;
+    size_t i = (*at)++;
 
-    if (*at < mirrors->count) {
-        *ret = volume_view_facts(&v->view, NULL, mirrors->items[(*at)++]->mirror);
-        return true;
-    }
-    while (*at - mirrors->count < v->volumes.count) {
-        const Skep__Object *o = v->volumes.items[(*at)++ - mirrors->count];
-
-        if (volume_is_whole(o)) {
-            *ret = volume_view_facts(&v->view, o->volume, NULL);
-            return true;
-        }
-    }
-    return false;
+    if (i >= mirrors->count + v->volumes.count)
+        return false;
+    *ret = i < mirrors->count
+               ? mirror_view_facts(mirrors->items[i]->mirror, &v->view.nodes)
+               : volume_view_facts(&v->view, v->volumes.items[i - mirrors->count]->volume, NULL);
+    return true;
 }
 
 struct strings removal_last_copies(struct arena *a, const struct what_if *v)
@@ -209,21 +205,15 @@ static bool is_of_global_service(const struct what_if *v, const Skep__Volume *vo
     for (size_t i = 0; i < v->view.services.count; i++) {
         const Skep__Service *s = v->view.services.items[i]->service;
 
-        if (s->spec != NULL &&
-            (s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-             s->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB) &&
-            volume_is_mounted_by(volume, s))
+        if (s->spec != NULL && service_is_global(s->spec) && volume_is_mounted_by(volume, s))
             return true;
     }
     return false;
 }
 
-bool removal_is_left_over(const struct what_if *v, const Skep__Object *o)
+bool removal_is_left_over(const struct what_if *v, const Skep__Volume *volume)
 {
-    const Skep__Volume *volume = o->volume;
-
-    if (!volume_is_whole(o) || !data_is_lost(&v->loss, volume->holder->node_id) ||
-        volume_is_missing(volume))
+    if (!data_is_lost(&v->loss, volume->holder->node_id) || volume_is_missing(volume))
         return false;
     if (volume->mirror_id[0] != '\0')
         return true;
@@ -231,7 +221,7 @@ bool removal_is_left_over(const struct what_if *v, const Skep__Object *o)
     for (size_t i = 0; i < v->volumes.count; i++) {
         const Skep__Volume *other = v->volumes.items[i]->volume;
 
-        if (other != volume && volume_is_whole(v->volumes.items[i]) && other->n_claims > 0 &&
+        if (other != volume && other->n_claims > 0 &&
             strcmp(other->spec->annotations->name, volume->spec->annotations->name) == 0)
             return false;
     }
@@ -245,7 +235,7 @@ const char *removal_need(struct arena *a, const struct what_if *v, const Skep__C
     if (copies.count > 0)
         return copies.items[0];
     for (size_t i = 0; i < v->volumes.count; i++) {
-        if (removal_is_left_over(v, v->volumes.items[i]))
+        if (removal_is_left_over(v, v->volumes.items[i]->volume))
             return arena_printf(a, "The volume %s is on this host.",
                                 v->volumes.items[i]->volume->spec->annotations->name);
     }

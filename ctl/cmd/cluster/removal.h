@@ -27,7 +27,7 @@ struct strings removal_last_copies(struct arena *a, const struct what_if *v);
 struct strings removal_lone_copies(struct arena *a, const struct what_if *v);
 /* Tells whether the volume is on the node, and has to leave it. A drain leaves it behind if no
  * service uses it, as after `compose down`. */
-bool removal_is_left_over(const struct what_if *v, const Skep__Object *volume);
+bool removal_is_left_over(const struct what_if *v, const Skep__Volume *volume);
 /* Returns why the cluster still needs the node after its drain, or NULL. */
 const char *removal_need(struct arena *a, const struct what_if *v, const Skep__Cluster *cluster);
 /* Tells whether the address of a backup repository has this name or IP address as its host. */

@@ -372,12 +372,6 @@ static const struct roster_host *saved_host_of(const struct roster *r, const str
     return NULL;
 }
 
-static void add_once(struct arena *a, struct strings *list, const char *text)
-{
-    if (!strings_has(list, text))
-        strings_add(a, list, text);
-}
-
 struct roster_memory roster_remember(const struct roster *r)
 {
     const struct roster_host **saved = arena_array(r->arena, r->node_count + 1, sizeof(void *));
@@ -398,16 +392,16 @@ struct roster_memory roster_remember(const struct roster *r)
             open &= !roster_resembles(h, &r->nodes[k]);
             if (saved[k] != h)
                 continue;
-            add_once(r->arena, &m.urls, h->url);
+            strings_add_once(r->arena, &m.urls, h->url);
             strings_add(r->arena, &m.ids,
                         arena_printf(r->arena, "%s %s", h->url, r->nodes[k].id.s));
             if (r->nodes[k].manager)
-                add_once(r->arena, &m.managers, h->url);
+                strings_add_once(r->arena, &m.managers, h->url);
         }
         if (open && h->cached && lacks_node)
-            add_once(r->arena, &m.urls, h->url);
+            strings_add_once(r->arena, &m.urls, h->url);
         if (open && h->in_context && lacks_manager)
-            add_once(r->arena, &m.managers, h->url);
+            strings_add_once(r->arena, &m.managers, h->url);
     }
     return m;
 }

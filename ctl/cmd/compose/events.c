@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/json_member.h"
+#include "common/model/node.h"
 #include "ctl/show/terminal.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
@@ -167,7 +168,7 @@ static int follow_nodes(struct follower *f, struct err *e)
         const Skep__Node *n = nodes.items[i]->node;
         struct stream *s = f->first;
 
-        if (n->status == NULL || n->status->state != SKEP__NODE_STATE__NODE_READY)
+        if (!node_is_ready(n))
             continue;
         while (s != NULL && strcmp(s->node_id, n->id) != 0)
             s = s->next;

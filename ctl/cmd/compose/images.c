@@ -5,6 +5,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/containers.h"
 #include "ctl/compose/images.h"
+#include "ctl/ops/task.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/spec/spec.h"
 
@@ -182,7 +183,6 @@ static int compose_build(struct ctl *c)
 static int download(struct ctl *c, const struct project_service *s, const char *image,
                     struct err *e)
 {
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     Skep__Service *service = NULL;
     struct objects tasks = { 0 };
     struct strings nodes = { 0 };
@@ -191,8 +191,7 @@ static int download(struct ctl *c, const struct project_service *s, const char *
 
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? 0 : rc;
-    LIST_ADD(&c->arena, f.n_service_ids, f.service_ids, service->id);
-    rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, e);
+    rc = tasks_of_services(ctl_context(c), &service->id, 1, &tasks, e);
     if (rc == 0)
         rc = registry_auth_read(c, image, &auth, e);
     for (size_t i = 0; rc == 0 && i < tasks.count; i++) {

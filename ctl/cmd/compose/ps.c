@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/reason.h"
+#include "common/model/service.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/compose/deployed.h"
@@ -238,8 +239,7 @@ static int compose_ps(struct ctl *c)
 
         if (r.service == NULL || !is_shown(c, &r, &tasks, &states))
             continue;
-        bool global = r.service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-                      r.service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+        bool global = service_is_global(r.service->spec);
 
         r.name = global ? arena_printf(&c->arena, "%s.%s", service_name(r.service), t->node_id)
                         : arena_printf(&c->arena, "%s.%" PRIu64, service_name(r.service), t->slot);

@@ -3,7 +3,6 @@
  * the prepared state and started once ctl has attached, so no output is lost. */
 #include <inttypes.h>
 #include <signal.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "common/message.h"
@@ -223,7 +222,7 @@ static int compose_run(struct ctl *c)
     static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
     bool detach = flags_bool(c->flags, "detach");
     struct session s = session_of(c);
-    Skep__Object made = SKEP__OBJECT__INIT, *items[] = { &made };
+    Skep__Object made = { .object_case = SKEP__OBJECT__OBJECT_SERVICE }, *items[] = { &made };
     const struct objects service = { .count = 1, .items = items };
     Skep__ServiceSpec *spec = NULL;
     FILE *out = c->out;

@@ -53,7 +53,7 @@ static int apply_scale(struct ctl *c, const struct up *u, const char *text, stru
 {
     char *count = arena_strdup(&c->arena, text);
     const char *name = strsep(&count, "=");
-    Skep__ServiceSpec *spec = up_spec(u, name);
+    Skep__ServiceSpec *spec = compose_planned(&u->deployment.plan, name);
     uint64_t replicas = 0;
 
     if (count == NULL || text_parse_u64(count, &replicas, NULL) < 0)
@@ -91,12 +91,12 @@ static int deploy(struct ctl *c, struct up *u, struct err *e)
     if (rc == 0 && u->deployment.plan.services.count == 0)
         rc = err_set(e, ERR_INVALID,
                      "no service is selected; name one, or enable one with --profile");
-    if (rc == 0 && awaited[0] != '\0' && up_spec(u, awaited) == NULL)
+    if (rc == 0 && awaited[0] != '\0' && compose_planned(&u->deployment.plan, awaited) == NULL)
         rc = err_set(e, ERR_NOT_FOUND, "--exit-code-from: no such service: %.60s", awaited);
     for (size_t i = 0; rc == 0 && i < flags_list_count(c->flags, "attach"); i++) {
         const char *name = flags_list_at(c->flags, "attach", i);
 
-        if (up_spec(u, name) == NULL)
+        if (compose_planned(&u->deployment.plan, name) == NULL)
             rc = err_set(e, ERR_NOT_FOUND, "--attach: no such service: %.60s", name);
     }
     u->deployment.scales = strcmp(c->cmd->name, "compose scale") == 0;

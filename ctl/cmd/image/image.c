@@ -28,7 +28,7 @@ static const struct listing listing = {
 };
 
 /* Formats a size as `docker images` does. */
-static json_t *size_text(uint64_t bytes)
+static json_t *size_json(uint64_t bytes)
 {
     static const char *const units[] = { "B", "kB", "MB", "GB", "TB" };
     double value = (double)bytes;
@@ -77,7 +77,7 @@ static json_t *row(struct ctl *c, const struct image_inventory *all, const struc
                                                       : json_stringn(hex, SHORT_DIGITS),
                      "Current", current ? "yes" : "no", "Platform",
                      json_sprintf("%s/%s", m->platform->os, m->platform->architecture), "Size",
-                     size_text(m->size_bytes), "Source", m->pushed ? "push" : "build", "CreatedAt",
+                     size_json(m->size_bytes), "Source", m->pushed ? "push" : "build", "CreatedAt",
                      json_sprintf("%s ago", text_format_age(age, c->now_ns - m->tagged_at)),
                      "Nodes", strings_join(&c->arena, &nodes, ","));
 }
@@ -164,14 +164,13 @@ static int image_push_run(struct ctl *c)
 
 static bool confirmed(struct ctl *c, bool all)
 {
-    char answer[16];
+    const char *what =
+        all ? "all images of the cluster" : "earlier versions of the cluster's images";
 
-    (void)fprintf(c->out,
-                  "WARNING! This will remove %s that no service needs, from all nodes.\n"
-                  "Are you sure you want to continue? [y/N] ",
-                  all ? "all images of the cluster" : "earlier versions of the cluster's images");
-    (void)fflush(c->out);
-    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+    return user_confirms(c, arena_printf(&c->arena,
+                                         "WARNING! This will remove %s that no service needs, from "
+                                         "all nodes.\nAre you sure you want to continue?",
+                                         what));
 }
 
 static int image_prune(struct ctl *c)

@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/model/node.h"
 #include "ctl/ops/drain.h"
+#include "ctl/ops/task.h"
 #include "ctl/show/hurry.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"
@@ -127,8 +128,7 @@ static int conclude(const struct follower *f, const struct drain_status *d)
                       node);
     if (d->counts[DRAIN_VOLUME] > 0)
         report_outcome(c, NULL, OUTCOME_TIMED_OUT);
-    if (status == 0 && d->node->status != NULL &&
-        d->node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+    if (status == 0 && node_is_down(d->node))
         (void)fprintf(
             c->err, "Warning: node %s is down, so it cannot confirm that its tasks have stopped.\n",
             node);
@@ -173,13 +173,10 @@ static void hurry_successors(struct watch *w, struct context *scratch, char *nod
 {
     struct follower *f = w->ctx;
     struct strings *ids = &f->hurry.tracker.service_ids;
-    Skep__ObjectFilter filter = SKEP__OBJECT_FILTER__INIT;
     struct objects tasks = { 0 };
     struct err e = { 0 };
 
-    filter.node_ids = &node_id;
-    filter.n_node_ids = 1;
-    if (ids->count == 0 && object_list(scratch, SKEP__KIND__KIND_TASK, &filter, &tasks, &e) < 0)
+    if (ids->count == 0 && tasks_of_nodes(scratch, &node_id, 1, &tasks, &e) < 0)
         return;
     for (size_t i = 0; i < tasks.count; i++) {
         const char *id = tasks.items[i]->task->service_id;
@@ -198,8 +195,7 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
 
     if (rc < 0)
         return rc;
-    if (d.node->spec == NULL ||
-        d.node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN) {
+    if (!node_is_drained(d.node)) {
         f->status = ctl_fail(f->c, "the drain of node %s was called off", node_name(d.node));
         w->done = true;
         return 0;

@@ -22,12 +22,6 @@ struct renewal {
     int status;
 };
 
-static void add_name(struct renewal *r, const char *name)
-{
-    if (!strings_has(&r->names, name))
-        strings_add(&r->c->arena, &r->names, name);
-}
-
 /* Accepts a route as `route ls` and `compose up` print it, too. */
 static const char *name_in(struct arena *a, const char *text)
 {
@@ -49,13 +43,13 @@ static int choose_names(struct renewal *r, struct err *e)
     const Skep__RouteListResponse *list = NULL;
 
     for (int i = 0; i < flags_arg_count(r->c->flags); i++)
-        add_name(r, name_in(&r->c->arena, flags_arg(r->c->flags, i)));
+        strings_add_once(&r->c->arena, &r->names, name_in(&r->c->arena, flags_arg(r->c->flags, i)));
     if (r->names.count > 0)
         return 0;
     int rc = route_list_get(ctl_context(r->c), &list, e);
 
     for (size_t i = 0; rc == 0 && i < list->n_routes; i++)
-        add_name(r, list->routes[i]->name);
+        strings_add_once(&r->c->arena, &r->names, list->routes[i]->name);
     if (rc == 0 && r->names.count == 0)
         (void)fprintf(r->c->err, "'ctl route ls' lists no name to renew.\n");
     return rc;

@@ -197,15 +197,10 @@ static void guess_width(struct logs *l)
 {
     const Skep__ServiceSpec *spec = l->service != NULL ? l->service->spec : NULL;
     struct objects tasks = { 0 };
-    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    char *ids[1];
 
     if (spec == NULL || l->task != NULL || l->raw)
         return;
-    ids[0] = l->service->id;
-    f.service_ids = ids;
-    f.n_service_ids = 1;
-    if (object_list(ctl_context(l->c), SKEP__KIND__KIND_TASK, &f, &tasks, NULL) < 0)
+    if (tasks_of_services(ctl_context(l->c), &l->service->id, 1, &tasks, NULL) < 0)
         return;
     for (size_t i = 0; i < tasks.count; i++) {
         const Skep__Task *t = tasks.items[i]->task;

@@ -10,15 +10,6 @@
 #include "ctl/ops/service.h"
 #include "ctl/stack/mirrors.h"
 
-static bool is_planned(const struct deployment *d, const Skep__Service *service)
-{
-    for (size_t i = 0; i < d->plan.services.count; i++) {
-        if (strcmp(d->plan.services.items[i]->annotations->name, service_name(service)) == 0)
-            return true;
-    }
-    return false;
-}
-
 static int prune(struct deployment *d, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
@@ -27,7 +18,7 @@ static int prune(struct deployment *d, struct err *e)
     for (size_t i = 0; rc == 0 && i < d->there.count; i++) {
         const Skep__Service *service = d->there.items[i]->service;
 
-        if (is_planned(d, service))
+        if (deployment_planned(d, service_name(service)) != NULL)
             continue;
         (void)fprintf(c->out, "Removing service %s\n", service_name(service));
         rc = service_send_remove(ctl_context(c), service->id, e);

@@ -82,13 +82,12 @@ static int parse_filters(struct events *v, struct err *e)
 
     v->body.filters = arena_array(a, count, sizeof(*v->body.filters));
     for (size_t i = 0; i < count; i++) {
-        Skep__KeyValue *pair = ARENA_NEW(a, Skep__KeyValue);
+        Skep__KeyValue *pair = MESSAGE_NEW(a, key_value);
         const char *key, *value;
         int rc = filter_parse(a, flags_list_at(v->c->flags, "filter", i), keys, &key, &value, e);
 
         if (rc < 0)
             return rc;
-        skep__key_value__init(pair);
         pair->key = (char *)(uintptr_t)key;
         pair->value = (char *)(uintptr_t)value;
         v->body.filters[v->body.n_filters++] = pair;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/json_member.h"
 #include "ctl/client/client.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/engine.h"
@@ -103,8 +104,7 @@ static int create_once(struct run *r, struct err *e)
         json_decref(q.body);
     if (rc < 0)
         return rc;
-    const char *id = json_string_value(json_object_get(answer, "Id"));
-    r->id = arena_strdup(a, id != NULL ? id : "");
+    r->id = arena_strdup(a, json_member_text(answer, "Id"));
     r->s.path = arena_printf(a, "/containers/%s", r->id);
     json_decref(answer);
     return 0;

@@ -1,7 +1,6 @@
 /* Implements `ctl stats`: shows the resource usage of tasks on all hosts in one table. Engines are
  * asked in parallel; each answers after it has taken two samples. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/model/task_name.h"
 #include "common/text.h"
@@ -39,7 +38,7 @@ static double number(const json_t *o, const char *a, const char *b)
 }
 
 /* Formats a size in docker's units: powers of 1024 if binary, else of 1000. */
-static const char *size_text(struct arena *a, double size, bool binary)
+static const char *amount_text(struct arena *a, double size, bool binary)
 {
     static const char *const units[][7] = { { "B", "kB", "MB", "GB", "TB", "PB", "EB" },
                                             { "B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB" } };
@@ -64,7 +63,7 @@ static const char *network_text(struct arena *a, const json_t *s)
         in += number(n, "rx_bytes", NULL);
         out += number(n, "tx_bytes", NULL);
     }
-    return arena_printf(a, "%s / %s", size_text(a, in, false), size_text(a, out, false));
+    return arena_printf(a, "%s / %s", amount_text(a, in, false), amount_text(a, out, false));
 }
 
 static const char *block_text(struct arena *a, const json_t *s)
@@ -83,7 +82,7 @@ static const char *block_text(struct arena *a, const json_t *s)
         if (op != NULL && (op[0] == 'w' || op[0] == 'W'))
             out += number(entry, "value", NULL);
     }
-    return arena_printf(a, "%s / %s", size_text(a, in, false), size_text(a, out, false));
+    return arena_printf(a, "%s / %s", amount_text(a, in, false), amount_text(a, out, false));
 }
 
 /* ---- rows ---- */
@@ -107,9 +106,9 @@ static json_t *make_row(struct arena *a, const struct wanted *w, const json_t *s
     return json_pack(
         "{ss,ss,ss,ss,ss,ss,ss,ss,ss,ss}", "Container", w->ref, "ID", id, "Name", w->name, "Node",
         w->node, "CPUPerc", arena_printf(a, "%.2f%%", container_cpu_percent(s)), "MemUsage",
-        arena_printf(a, "%s / %s", size_text(a, used, true), size_text(a, limit, true)), "MemPerc",
-        arena_printf(a, "%.2f%%", limit > 0 ? used / limit * 100 : 0), "NetIO", network_text(a, s),
-        "BlockIO", block_text(a, s), "PIDs",
+        arena_printf(a, "%s / %s", amount_text(a, used, true), amount_text(a, limit, true)),
+        "MemPerc", arena_printf(a, "%.2f%%", limit > 0 ? used / limit * 100 : 0), "NetIO",
+        network_text(a, s), "BlockIO", block_text(a, s), "PIDs",
         arena_printf(a, "%" PRIu64, (uint64_t)number(s, "pids_stats", "current")));
 }
 

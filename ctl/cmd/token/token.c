@@ -5,7 +5,6 @@
 #include "common/id.h"
 #include "common/model/limited_token.h"
 #include "common/random.h"
-#include "common/text.h"
 #include "common/tls/crypto.h"
 #include "common/model/token.h"
 #include "ctl/client/objects.h"
@@ -139,14 +138,6 @@ static const struct listing listing = {
            "description: {{.Description}}\n",
 };
 
-static const char *time_text(struct arena *a, int64_t ns)
-{
-    char text[TEXT_TIME_MAX];
-
-    return ns == 0 ? "never"
-                   : arena_strdup(a, text_format_time(text, ns - ns % INT64_C(1000000000)));
-}
-
 static json_t *row(struct ctl *c, const Skep__LimitedToken *t)
 {
     struct arena *a = &c->arena;
@@ -157,7 +148,7 @@ static json_t *row(struct ctl *c, const Skep__LimitedToken *t)
         json_pack("{ssssssssssss}", "ID", id_short(a, t->id), "Role",
                   t->role == SKEP__NODE_ROLE__ROLE_MANAGER ? "manager" : "worker", "Status",
                   limited_state_text(limited_token_state(t, c->now_ns)), "Uses", uses, "ExpiresAt",
-                  time_text(a, t->expires_at), "CreatedAt", time_text(a, t->created_at));
+                  time_or_never(a, t->expires_at), "CreatedAt", time_or_never(a, t->created_at));
 
     (void)json_object_set_new(o, "Labels",
                               json_string(terminal_line(a, kv_text(a, t->n_labels, t->labels))));

@@ -114,8 +114,7 @@ static const char *users_text(struct ctl *c, const struct volume_view *view, con
 
         if (!volume_view_has_claimant(view, v, name))
             name = arena_printf(&c->arena, "%s (%s)", name, v->anonymous ? "formerly" : "removed");
-        if (!strings_has(&names, name))
-            strings_add(&c->arena, &names, name);
+        strings_add_once(&c->arena, &names, name);
     }
     return strings_join(&c->arena, &names, ", ");
 }
@@ -123,11 +122,10 @@ static const char *users_text(struct ctl *c, const struct volume_view *view, con
 static json_t *row(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
 {
     const struct data_facts d = volume_view_facts(view, v, NULL);
-    char size[TEXT_SHORT_MAX] = "";
+    const char *size = "";
 
     if (v->size_bytes > 0) /* an empty volume is recorded as one byte */
-        (void)text_format_bytes(
-            size, v->size_bytes > 1 ? (int64_t)MIN(v->size_bytes, (uint64_t)INT64_MAX) : 0);
+        size = size_text(&c->arena, v->size_bytes > 1 ? v->size_bytes : 0);
     return json_pack("{ssssssssssssssssss}", "ID", v->id, "Name", v->spec->annotations->name,
                      "Node", v->holder->hostname, "Size", size, "Status",
                      data_state_str(data_state_of(&d)), "Users", users_text(c, view, v), "Backup",
@@ -168,17 +166,18 @@ static int apply_filters(struct ctl *c, const Skep__Volume *v, bool *ret_passes,
     return 0;
 }
 
-/* Lists the volumes that the filters choose. */
-static int list_chosen(struct ctl *c, struct objects *ret, struct err *e)
+/* Lists the volumes that the filters choose, and that one of the services claims, if not NULL. */
+static int list_chosen(struct ctl *c, const struct objects *services, struct objects *ret,
+                       struct err *e)
 {
     struct objects all = { 0 };
-    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &all, e);
+    int rc = volume_list(ctl_context(c), &all, e);
     bool passes;
 
     *ret = (struct objects){ 0 };
     for (size_t i = 0; rc == 0 && i < all.count; i++) {
-        if (volume_is_whole(all.items[i]) &&
-            apply_filters(c, all.items[i]->volume, &passes, e) == 0 && passes)
+        if (apply_filters(c, all.items[i]->volume, &passes, e) == 0 && passes &&
+            (services == NULL || volume_is_claimed_by_any(all.items[i]->volume, services)))
             LIST_ADD(&c->arena, ret->count, ret->items, all.items[i]);
     }
     return rc;
@@ -186,7 +185,8 @@ static int list_chosen(struct ctl *c, struct objects *ret, struct err *e)
 
 static int compare_volumes(const void *a, const void *b)
 {
-    const Skep__Volume *x = *(const Skep__Volume *const *)a, *y = *(const Skep__Volume *const *)b;
+    const Skep__Volume *x = (*(Skep__Object *const *)a)->volume,
+                       *y = (*(Skep__Object *const *)b)->volume;
     int order = text_compare_natural(x->spec->annotations->name, y->spec->annotations->name);
 
     return order != 0 ? order : text_compare_natural(x->holder->hostname, y->holder->hostname);
@@ -202,7 +202,6 @@ int volume_ls_of(struct ctl *c, const struct objects *services)
     struct volume_view view;
     struct objects list = { 0 };
     struct err e = { 0 };
-    size_t count = 0;
     bool passes;
     int rc = apply_filters(c, NULL, &passes, &e);
 
@@ -211,26 +210,21 @@ int volume_ls_of(struct ctl *c, const struct objects *services)
     if (rc == 0)
         rc = fetch_view(c, &view, &e);
     if (rc == 0)
-        rc = list_chosen(c, &list, &e);
+        rc = list_chosen(c, services, &list, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    const Skep__Volume **volumes = arena_array(&c->arena, list.count + 1, sizeof(Skep__Volume *));
+    if (list.count > 0)
+        qsort(list.items, list.count, sizeof(*list.items), compare_volumes);
     json_t *rows = json_array();
-
-    for (size_t i = 0; i < list.count; i++) {
-        if (services == NULL || volume_is_claimed_by_any(list.items[i]->volume, services))
-            volumes[count++] = list.items[i]->volume;
-    }
-    qsort(volumes, count, sizeof(Skep__Volume *), compare_volumes);
     bool mirrors = strstr(flags_string(c->flags, "format"), ".Mirror") != NULL;
 
-    for (size_t i = 0; i < count; i++) {
-        json_t *o = row(c, &view, volumes[i]);
+    for (size_t i = 0; i < list.count; i++) {
+        json_t *o = row(c, &view, list.items[i]->volume);
 
         mirrors |= view.mirrors.count > 0 && json_string_length(json_object_get(o, "Mirror")) > 0;
         (void)json_array_append_new(rows, o);
     }
-    for (size_t i = 0; !mirrors && i < count; i++)
+    for (size_t i = 0; !mirrors && i < list.count; i++)
         (void)json_object_del(json_array_get(rows, i), "Mirror");
     return output_rows(c, mirrors ? &mirror_listing : &listing, rows);
 }
@@ -380,7 +374,7 @@ static int volume_prune(struct ctl *c)
         return ctl_error(c, rc, &e);
     /* A failure to read counts only if the user goes on. */
     if (ctl_client(c) != NULL && (rc = check_level(c, &e)) == 0)
-        rc = list_chosen(c, &list, &e);
+        rc = list_chosen(c, NULL, &list, &e);
     for (size_t i = 0; i < list.count; i++)
         tell_of_pruning(c, list.items[i]->volume);
     if (!flags_bool(c->flags, "force") &&

@@ -291,9 +291,9 @@ TEST(only_the_data_of_former_services_is_moved_by_hand)
 
     add_volume(&v, "logs", "there");
     foreign->volume->n_claims = 0;
-    ck_assert(removal_is_left_over(&v, former));
-    ck_assert(!removal_is_left_over(&v, foreign));
-    ck_assert(!removal_is_left_over(&v, everywhere));
+    ck_assert(removal_is_left_over(&v, former->volume));
+    ck_assert(!removal_is_left_over(&v, foreign->volume));
+    ck_assert(!removal_is_left_over(&v, everywhere->volume));
 }
 
 TEST(a_volume_that_the_drain_has_left_moves_unless_its_service_is_global)
@@ -308,9 +308,9 @@ TEST(a_volume_that_the_drain_has_left_moves_unless_its_service_is_global)
     s->update_status = MESSAGE_NEW(&arena, update_status);
     s->update_status->state = SKEP__UPDATE_STATUS__STATE__PAUSED;
     o->volume->claims[0]->service = (char *)"db";
-    ck_assert(removal_is_left_over(&v, o));
+    ck_assert(removal_is_left_over(&v, o->volume));
     s->spec->mode_case = SKEP__SERVICE_SPEC__MODE_GLOBAL;
-    ck_assert(!removal_is_left_over(&v, o));
+    ck_assert(!removal_is_left_over(&v, o->volume));
 }
 
 TEST(a_drained_node_is_needed_for_an_address_or_a_mirror_that_has_come_back)
