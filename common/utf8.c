@@ -137,6 +137,14 @@ void utf8_clean(char *text)
     }
 }
 
+char *utf8_clean_head(struct arena *a, const char *text, size_t size_max)
+{
+    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, size_max), text);
+
+    utf8_clean(copy);
+    return copy;
+}
+
 size_t utf8_escape(const char *text, size_t size, const char *kept, char **to)
 {
     uint32_t code = 0;

@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/arena.h"
+
 enum { UTF8_BYTES_MAX = 4 };
 
 /* Returns the size of the first character, or 0 if it is malformed. Reads neither beyond size nor
@@ -32,6 +34,8 @@ void utf8_trim(char *text);
 
 /* Replaces, in place, each byte of a control character by a space and each malformed byte by ?. */
 void utf8_clean(char *text);
+/* Returns a cleaned copy of what utf8_head() measures. */
+char *utf8_clean_head(struct arena *a, const char *text, size_t size_max);
 /* Copies the first character to *to and advances *to, by at most UTF8_BYTES_MAX. A malformed byte,
  * and the first byte of a control character that is not in `kept`, are written as \xNN. Adds a NUL,
  * and returns the number of bytes that it took from text. */

@@ -229,7 +229,7 @@ static size_t put_nodes(struct exposition *x, const struct store *s,
         struct node_row *row = &rows[count++];
 
         row->node = node;
-        row->down = node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+        row->down = node_is_down(node);
         row->disk_full = !row->down && node_disk_full(node);
         copy_label(object_name(&node->base)[0] != '\0' ? object_name(&node->base) : node->id,
                    row->name);

@@ -37,17 +37,9 @@ void anonymous_claim(const struct core_env *env, const Skep__Service *service,
     const Skep__Node *node = store_node(env->store, record->node_id);
     const Skep__Volume *old = volume_on_node(env->store, record->name, node->id);
     Skep__VolumeClaim own = SKEP__VOLUME_CLAIM__INIT, *claims[] = { &own };
-    Skep__Annotations named = SKEP__ANNOTATIONS__INIT;
-    Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
-    Skep__VolumeHost holder = volume_host_of(node);
-    Skep__Volume v = SKEP__VOLUME__INIT;
-    struct id id = volume_new_id(record->name, env->prng);
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Volume v = volume_draft(&a, env->prng, record->name, node);
 
-    named.name = record->name;
-    spec.annotations = &named;
-    v.id = id.s;
-    v.spec = &spec;
-    v.holder = &holder;
     if (old != NULL)
         v = *old;
     own.service = service->spec->annotations->name;
@@ -56,10 +48,7 @@ void anonymous_claim(const struct core_env *env, const Skep__Service *service,
     v.n_claims = 1;
     v.anonymous = true;
     v.released = false;
-    if (old != NULL)
-        store_tx_update(tx, &v.base, old->meta->version, 0);
-    else
-        store_tx_create(tx, &v.base);
+    volume_commit(tx, &v);
 }
 
 static bool node_is_full(const struct store *s, const char *node_id)

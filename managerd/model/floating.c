@@ -5,13 +5,8 @@
 #include "common/model/level.h"
 #include "common/model/node.h"
 #include "managerd/model/visitors.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
-
-static const Skep__Node *next_node(const struct store *s, const Skep__Node *node)
-{
-    return (const Skep__Node *)(node == NULL ? store_first(s, SKEP__KIND__KIND_NODE)
-                                             : store_next(s, &node->base));
-}
 
 static const Skep__FloatingReport *report_of(const Skep__Node *node)
 {
@@ -86,7 +81,7 @@ const Skep__Node *floating_owner(const struct store *s, const char *address)
 
     if (ip_parse(address, &ip, NULL) < 0)
         return NULL;
-    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (!node_is_down(node) && floating_is_own(node, &ip))
             return node;
     }
@@ -100,7 +95,7 @@ bool floating_has_link(const struct store *s, const char *address)
 
     if (ip_parse(address, &ip, NULL) < 0)
         return false;
-    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         const Skep__FloatingReport *report = report_of(node);
 
         for (size_t i = 0; i < report->n_own_addresses; i++) {
@@ -113,7 +108,7 @@ bool floating_has_link(const struct store *s, const char *address)
 
 bool floating_lacks_reports(const struct store *s, const char *address)
 {
-    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (node_is_ready(node) && level_of_node(node) >= LEVEL_6 &&
             floating_status(node, address) == NULL)
             return true;
@@ -173,7 +168,7 @@ const Skep__Node *floating_successor(const struct store *s, const char *address,
 
     if (floating_owner(s, address) != NULL) /* an announcement would cut that host off */
         return NULL;
-    for (const Skep__Node *node = NULL; (node = next_node(s, node)) != NULL;) {
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if ((f != NULL && strcmp(f->node_id, node->id) == 0) ||
             obstacle_of(&a, node, address, has_routes, link_needed) != NULL)
             continue;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/task.h"
 #include "common/text_list.h"
 #include "managerd/model/image_use.h"
 
@@ -33,9 +34,7 @@ bool placement_names(const struct affinity *rule, const Skep__ServiceSpec *spec)
 
 static bool is_active(const Skep__Task *t)
 {
-    return t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED &&
-           t->status->state <= SKEP__TASK_STATE__TASK_RUNNING &&
-           t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE;
+    return task_is_on_node(t) && t->desired_state <= SKEP__TASK_STATE__TASK_COMPLETE;
 }
 
 /* Tells whether `other`, a task on t's node, counts for a rule of t's service. */

@@ -5,6 +5,7 @@
 #include "common/model/bind_rules.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
+#include "managerd/model/backup_settings.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 
@@ -173,11 +174,10 @@ bool restore_service_mounts(const struct store *s, const Skep__Service *service,
     CLEANUP_ARENA struct arena a = { 0 };
     const struct volume_uses uses = volume_uses_of_slot(&a, s, service, item->slot);
     const Skep__ContainerSpec *c = service->spec->task->container;
+    const struct volume_use *use = volume_uses_find(&uses, item->name);
 
-    for (size_t i = 0; i < uses.count; i++) {
-        if (strcmp(uses.items[i].name, item->name) == 0 && (uses.items[i].writes || !for_writing))
-            return true;
-    }
+    if (use != NULL && (use->writes || !for_writing))
+        return true;
     for (size_t i = 0; item->type == SKEP__BACKUP_ITEM__TYPE__FOLDER && i < c->n_mounts; i++) {
         const char *path = bind_data_path(&a, service->spec, c->mounts[i]);
 
@@ -235,8 +235,7 @@ static void mark_companions(const struct store *s, const Skep__BackupRepository 
 const char *restore_also_text(struct arena *a, const struct store *s, const Skep__BackupItem *item)
 {
     enum { NAMES_CHARS_MAX = 400 }; /* the rest of the advice must fit into a problem */
-    const Skep__BackupRepository *r =
-        (const Skep__BackupRepository *)store_first(s, SKEP__KIND__KIND_BACKUP_REPOSITORY);
+    const Skep__BackupRepository *r = backup_repository(s);
     const char *names = "";
 
     if (r == NULL)

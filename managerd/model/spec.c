@@ -70,10 +70,7 @@ Skep__TaskState task_shown_desired(const struct store *s, const Skep__Task *t)
         return t->desired_state;
     const Skep__Node *node = store_node(s, t->node_id);
 
-    return node != NULL && node->status != NULL &&
-                   node->status->state == SKEP__NODE_STATE__NODE_DOWN
-               ? SKEP__TASK_STATE__TASK_SHUTDOWN
-               : t->desired_state;
+    return node != NULL && node_is_down(node) ? SKEP__TASK_STATE__TASK_SHUTDOWN : t->desired_state;
 }
 
 bool endpoint_has_ingress(const Skep__EndpointSpec *endpoint)

@@ -205,7 +205,7 @@ int exchange_find(const struct store *s, const Skep__ExchangeOpenRequest *req, s
         return err_set(e, ERR_UNAVAILABLE,
                        "node %.80s: its agent is too old for calls to its engine; upgrade it",
                        name);
-    if (ret->node->status != NULL && ret->node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+    if (node_is_down(ret->node))
         return err_set(e, ERR_UNAVAILABLE, "node %.80s is down", name);
     return 0;
 }

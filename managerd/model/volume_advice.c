@@ -4,6 +4,7 @@
 
 #include "common/model/node.h"
 #include "common/text.h"
+#include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -88,8 +89,7 @@ static void add_remnant(struct ways *w, const Skep__Mirror *m)
  * for a while after a move, but the same replica. */
 static const Skep__BackupRecord *newest_record(const struct store *s, const Skep__Volume *v)
 {
-    const Skep__BackupRepository *repository =
-        (const Skep__BackupRepository *)store_first(s, SKEP__KIND__KIND_BACKUP_REPOSITORY);
+    const Skep__BackupRepository *repository = backup_repository(s);
     const Skep__BackupRecord *newest = NULL;
 
     for (size_t i = 0; repository != NULL && i < repository->n_records; i++) {

@@ -47,10 +47,8 @@ static const Skep__Volume *volume_leaving(const struct store *s, const char *nam
 {
     for (const Skep__Volume *v = volume_first_named(s, name); v != NULL;
          v = volume_next_named(s, v)) {
-        for (size_t i = 0; i < v->n_copies; i++) {
-            if (v->copies[i]->in_engine && strcmp(v->copies[i]->host->node_id, node_id) == 0)
-                return v;
-        }
+        if (volume_copy_in_engine(v, node_id) != NULL)
+            return v;
     }
     return NULL;
 }
@@ -176,6 +174,26 @@ char *volume_backup_source(const Skep__Volume *v)
 }
 
 /* ---- finding data ---- */
+
+Skep__VolumeCopy *volume_copy_get(const Skep__Volume *v, const char *copy_id)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (strcmp(v->copies[i]->id, copy_id) == 0)
+            return v->copies[i];
+    }
+    return NULL;
+}
+
+const Skep__VolumeCopy *volume_copy_in_engine(const Skep__Volume *v, const char *node_id)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+
+        if (c->in_engine && c->host != NULL && strcmp(c->host->node_id, node_id) == 0)
+            return c;
+    }
+    return NULL;
+}
 
 bool volume_copy_is_complete(const Skep__VolumeCopy *c)
 {

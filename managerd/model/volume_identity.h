@@ -42,6 +42,9 @@ char *volume_backup_source(const Skep__Volume *v);
 /* Ends a refresh that is under way. */
 void volume_cancel_refresh(struct arena *a, Skep__Volume *v);
 
+/* Return the copy with this id, or one that the node has yet to set aside; or NULL. */
+Skep__VolumeCopy *volume_copy_get(const Skep__Volume *v, const char *copy_id);
+const Skep__VolumeCopy *volume_copy_in_engine(const Skep__Volume *v, const char *node_id);
 bool volume_copy_is_complete(const Skep__VolumeCopy *c);
 /* Returns the newest complete copy, preferably of v's identity, or NULL. */
 const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/service.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 
@@ -11,12 +12,9 @@ bool volume_follows_drain(const struct store *s, const Skep__Volume *v)
     bool replicated = false;
 
     for (size_t i = 0; i < v->n_claims; i++) {
-        const Skep__Service *service = (const Skep__Service *)store_find_name(
-            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+        const Skep__Service *service = store_service_named(s, v->claims[i]->service);
 
-        replicated |= service != NULL &&
-                      service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
-                      service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+        replicated |= service != NULL && !service_is_global(service->spec);
     }
     if (!settings.in_use || !replicated)
         return false;

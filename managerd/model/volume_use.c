@@ -154,7 +154,7 @@ static void merge_settings(const struct volume_use *from, Skep__VolumePolicy *po
         *standby_ns = from->standby_ns;
 }
 
-static struct volume_use *find_use(const struct volume_uses *uses, const char *name)
+struct volume_use *volume_uses_find(const struct volume_uses *uses, const char *name)
 {
     for (size_t i = 0; i < uses->count; i++) {
         if (strcmp(uses->items[i].name, name) == 0)
@@ -243,7 +243,7 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
         if (compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
             use.mirror = mirror_of_run(s, &use);
         apply_mirror(s, &use);
-        struct volume_use *same = find_use(&uses, use.name);
+        struct volume_use *same = volume_uses_find(&uses, use.name);
 
         if (same == NULL) {
             uses.items[uses.count++] = use;
@@ -283,7 +283,7 @@ static void add_anonymous(const struct store *s, const Skep__Service *service,
                               .anonymous = volume_name_is_anonymous(
                                   v->name, service->spec->annotations->name) };
 
-    if (find_use(uses, v->name) != NULL)
+    if (volume_uses_find(uses, v->name) != NULL)
         return;
     for (size_t i = 0; i < uses->count; i++)
         merge_settings(&uses->items[i], &use.policy, &use.standby_ns);
@@ -360,7 +360,7 @@ const char *volume_fresh_by_scaling(struct arena *a, const struct store *s,
     const struct volume_uses is = volume_uses_of_slot(a, s, after, 1);
 
     for (size_t i = 0; i < is.count && has_one_task(before->spec); i++) {
-        const struct volume_use *use = &is.items[i], *former = find_use(&was, use->name);
+        const struct volume_use *use = &is.items[i], *former = volume_uses_find(&was, use->name);
 
         if (former != NULL && former->policy != use->policy && use->writes &&
             !volume_use_is_exclusive(after, use) &&
@@ -501,6 +501,28 @@ Skep__VolumeHost volume_host_of(const Skep__Node *node)
     return host;
 }
 
+Skep__Volume volume_draft(struct arena *a, struct prng *prng, const char *name,
+                          const Skep__Node *node)
+{
+    const Skep__VolumeHost holder = volume_host_of(node);
+    Skep__Volume v = SKEP__VOLUME__INIT;
+
+    v.id = arena_strdup(a, volume_new_id(name, prng).s);
+    v.holder = arena_dup(a, &holder, sizeof(holder));
+    v.spec = MESSAGE_NEW(a, volume_spec);
+    v.spec->annotations = MESSAGE_NEW(a, annotations);
+    v.spec->annotations->name = arena_strdup(a, name);
+    return v;
+}
+
+void volume_commit(struct store_tx *tx, const Skep__Volume *draft)
+{
+    if (draft->meta != NULL)
+        store_tx_update(tx, &draft->base, draft->meta->version, 0);
+    else
+        store_tx_create(tx, &draft->base);
+}
+
 bool volume_is_in_doubt(const Skep__Volume *v, const Skep__Node *holder)
 {
     const char *now = volume_host_of(holder).host_id;
@@ -523,8 +545,7 @@ bool volume_host_is_back(const struct store *s, const Skep__VolumeHost *host,
         return false;
     const Skep__Node *former = store_node(s, host->node_id);
 
-    if (former != NULL &&
-        (former->status == NULL || former->status->state != SKEP__NODE_STATE__NODE_DOWN))
+    if (!node_is_down(former))
         return false;
     /* Two nodes that were up side by side are two hosts, whatever they say about themselves. */
     if (former != NULL && former->status->since - node->meta->created_at > REJOIN_OVERLAP_NS)
@@ -576,12 +597,11 @@ static bool task_mounts(const struct store *s, const Skep__Task *t, const char *
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
-    if (t->status->state < SKEP__TASK_STATE__TASK_ASSIGNED ||
-        t->status->state > SKEP__TASK_STATE__TASK_RUNNING)
+    if (!task_is_on_node(t))
         return false;
     struct volume_uses uses = volume_uses_of_task(&a, s, t);
 
-    return find_use(&uses, name) != NULL;
+    return volume_uses_find(&uses, name) != NULL;
 }
 
 struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, const char *name,
@@ -589,16 +609,11 @@ struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, cons
 {
     struct volume_tasks tasks = { 0 };
     struct store_iter it;
-    size_t count = 0;
 
-    for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
-         t = store_iter_next(&it))
-        count++;
-    tasks.items = arena_array(a, count + 1, sizeof(const Skep__Task *));
     for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
         if (task_mounts(s, t, name))
-            tasks.items[tasks.count++] = t;
+            LIST_ADD(a, tasks.count, tasks.items, t);
     }
     return tasks;
 }
@@ -627,8 +642,7 @@ static bool claim_is_dormant(const struct store *s, const Skep__Service *service
 bool volume_is_dormant(const struct store *s, const Skep__Volume *v)
 {
     for (size_t i = 0; i < v->n_claims; i++) {
-        const Skep__Service *service = (const Skep__Service *)store_find_name(
-            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+        const Skep__Service *service = store_service_named(s, v->claims[i]->service);
 
         if (service == NULL || !claim_is_dormant(s, service, v->claims[i]->slot))
             return false;
@@ -643,7 +657,7 @@ static const struct volume_use *claimed_use(struct arena *a, const struct store 
                                             const Skep__Volume *v)
 {
     struct volume_uses uses = volume_uses_of_slot(a, s, service, slot);
-    const struct volume_use *use = find_use(&uses, volume_name(v));
+    const struct volume_use *use = volume_uses_find(&uses, volume_name(v));
     struct store_iter it;
 
     if (use != NULL && !use->per_slot && claim_is_dormant(s, service, slot))
@@ -655,7 +669,7 @@ static const struct volume_use *claimed_use(struct arena *a, const struct store 
         if (t->desired_state > SKEP__TASK_STATE__TASK_RUNNING)
             continue;
         uses = volume_uses_of_task(a, s, t);
-        use = find_use(&uses, volume_name(v));
+        use = volume_uses_find(&uses, volume_name(v));
     }
     return use;
 }
@@ -664,8 +678,7 @@ const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *
                                      const Skep__VolumeClaim *claim)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const Skep__Service *service =
-        (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, claim->service);
+    const Skep__Service *service = store_service_named(s, claim->service);
 
     return service != NULL && claimed_use(&a, s, service, claim->slot, v) != NULL ? service : NULL;
 }
@@ -676,8 +689,7 @@ struct volume_settings volume_settings_of(const struct store *s, const Skep__Vol
     struct volume_settings settings = { 0 };
 
     for (size_t i = 0; i < v->n_claims; i++) {
-        const Skep__Service *service = (const Skep__Service *)store_find_name(
-            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+        const Skep__Service *service = store_service_named(s, v->claims[i]->service);
 
         if (service == NULL)
             continue;

@@ -47,6 +47,8 @@ bool volume_service_may_bind(const Skep__Service *service); /* also by an anonym
 struct volume_uses volume_uses_of_slot(struct arena *a, const struct store *s,
                                        const Skep__Service *service, uint64_t slot);
 struct volume_uses volume_uses_of_task(struct arena *a, const struct store *s, const Skep__Task *t);
+/* Returns NULL if no use has this name. */
+struct volume_use *volume_uses_find(const struct volume_uses *uses, const char *name);
 /* Tells whether no two tasks that the service wants at one time use this volume's name. */
 bool volume_use_is_exclusive(const Skep__Service *service, const struct volume_use *use);
 /* Tells whether the policy is fresh because the mount or the service says so, and not by default.
@@ -85,6 +87,12 @@ int volume_resolve(const struct store *s, const char *ref, const Skep__Volume **
 /* Describes a node as a holder. The strings are the node's. */
 Skep__VolumeHost volume_host_of(const Skep__Node *node);
 
+/* Returns the record of a new volume on the node. */
+Skep__Volume volume_draft(struct arena *a, struct prng *prng, const char *name,
+                          const Skep__Node *node);
+/* Adds a new record to tx, or the changed copy of a stored one. The store refuses that copy if the
+ * volume has changed meanwhile. */
+void volume_commit(struct store_tx *tx, const Skep__Volume *draft);
 /* Tells whether the holder has another engine than the one that listed the volume, as after the
  * loss of a disk, and has not listed its volumes since. */
 bool volume_is_in_doubt(const Skep__Volume *v, const Skep__Node *holder);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/ip.h"
+#include "common/model/node.h"
 #include "common/text.h"
 #include "managerd/access/rights.h"
 #include "managerd/consensus/address.h"
@@ -168,7 +169,7 @@ static void fill_raft(struct calls *calls, Skep__InfoResponse *out, struct arena
 /* Returns why a node may hold up the rotation of the root CA, or "". */
 static const char *waiting_reason(const Skep__InfoResponse *info, const Skep__Node *node)
 {
-    if (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+    if (node_is_down(node))
         return " (down)";
     for (size_t i = 0; i < info->n_members; i++) {
         if (strcmp(info->members[i]->node_id, node->id) == 0 &&

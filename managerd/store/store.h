@@ -67,6 +67,7 @@ int store_resolve(const struct store *s, Skep__Kind kind, const char *ref,
                   const ProtobufCMessage **ret_object, struct err *e) MUST_CHECK;
 const Skep__Node *store_node(const struct store *s, const char *id);
 const Skep__Service *store_service(const struct store *s, const char *id);
+const Skep__Service *store_service_named(const struct store *s, const char *name);
 const Skep__Task *store_task(const struct store *s, const char *id);
 /* The one cluster object. */
 const Skep__Cluster *store_cluster(const struct store *s);

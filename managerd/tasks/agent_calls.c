@@ -126,8 +126,7 @@ static uint32_t live_tasks(const struct store *s, const char *node_id)
 
     for (const Skep__Task *t = store_node_tasks(s, node_id, &it); t != NULL;
          t = store_iter_next(&it))
-        count += !task_is_attached(t) && t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED &&
-                 t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
+        count += !task_is_attached(t) && task_is_on_node(t);
     return count;
 }
 

@@ -6,6 +6,7 @@
 #include "managerd/model/exposition.h"
 #include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 #include "managerd/volumes/core/control_volume.h"
 #include "managerd/volumes/core/plan.h"
 
@@ -47,12 +48,6 @@ static void on_event(struct calls *calls, const struct store_event *ev)
         log_volume((const Skep__Volume *)ev->before, (const Skep__Volume *)ev->after);
 }
 
-static const Skep__Volume *next_volume(const struct store *s, const Skep__Volume *v)
-{
-    return (const Skep__Volume *)(v == NULL ? store_first(s, SKEP__KIND__KIND_VOLUME)
-                                            : store_next(s, &v->base));
-}
-
 /* A name and a hostname may both repeat, so only the id makes the labels unique. */
 static void put_volume_time(struct exposition *x, const Skep__Volume *v, int64_t ns)
 {
@@ -66,20 +61,20 @@ static void put_volumes(struct exposition *x, const struct store *s)
 
     exposition_family(x, "skep_volume_backup_timestamp_seconds",
                       "Time of a claimed volume's last backup, or 0 if there was none.");
-    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         if (v->n_claims > 0)
             put_volume_time(x, v, v->backed_up_at);
         moving += volume_moving(v) != NULL;
     }
     exposition_family(x, "skep_volume_standby_timestamp_seconds",
                       "Time of the data in a volume's standby copy, or 0 if the copy is missing.");
-    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         if (volume_settings_of(s, v).standby_ns > 0)
             put_volume_time(x, v, volume_standby(v) != NULL ? volume_standby(v)->taken_at : 0);
     }
     exposition_family(x, "skep_volume_standby_interval_seconds",
                       "Configured time between refreshes of a volume's standby copy.");
-    for (const Skep__Volume *v = next_volume(s, NULL); v != NULL; v = next_volume(s, v)) {
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         int64_t interval_ns = volume_settings_of(s, v).standby_ns;
 
         if (interval_ns > 0)

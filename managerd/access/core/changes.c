@@ -163,9 +163,8 @@ static const Skep__ServiceSpec *find_original(const struct scope *c, const Skep_
 
     if (name == NULL || compose_label(spec, COMPOSE_LABEL_ONE_OFF) == NULL)
         return NULL;
-    const Skep__Service *original = (const Skep__Service *)store_find_name(
-        c->store, SKEP__KIND__KIND_SERVICE,
-        arena_printf(c->arena, "%s_%s", access_stack_label(spec->annotations), name));
+    const Skep__Service *original = store_service_named(
+        c->store, arena_printf(c->arena, "%s_%s", access_stack_label(spec->annotations), name));
 
     if (original == NULL || access_check_enter(c->store, c->grants, original->spec, &ignored) < 0)
         return NULL;

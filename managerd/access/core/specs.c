@@ -122,8 +122,7 @@ int access_check_spec(const struct store *s, const Skep__Grants *grants,
     if (rc < 0 || spec->task->network_of[0] == '\0')
         return rc;
     /* Joining a service's network namespace is a way to enter that service. */
-    const Skep__Service *owner =
-        (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, spec->task->network_of);
+    const Skep__Service *owner = store_service_named(s, spec->task->network_of);
 
     if (owner != NULL && (owner->spec->task->network_of[0] != '\0' ||
                           check_one(s, grants, owner->spec, owner->spec, e) < 0))

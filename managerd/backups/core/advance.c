@@ -10,6 +10,7 @@
 #include "common/hash.h"
 #include "common/model/bind_rules.h"
 #include "common/model/node.h"
+#include "common/model/service.h"
 #include "common/model/volume_mark.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/lag.h"
@@ -166,8 +167,7 @@ static char *source_of(const struct backup_pass *p, const struct backup_item *it
     const Skep__Service *service = store_service(p->env->store, it->service_ids[0]);
 
     /* Any replica may make the dump. */
-    if (service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
-        service->spec->replicated->replicas != 1)
+    if (!service_has_one_replica(service->spec))
         return (char *)"";
     for (const struct volume_use *use = uses.items; use < uses.items + uses.count; use++) {
         const Skep__Volume *v = volume_on_node(p->env->store, use->name, it->node_id);

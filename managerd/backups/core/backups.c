@@ -3,6 +3,7 @@
 
 #include "common/message.h"
 #include "managerd/model/restores.h"
+#include "managerd/store/each.h"
 
 enum {
     LOOK_MS = 1000,           /* during a run, and after changes that may concern the items */
@@ -14,10 +15,10 @@ static void forget_old_runs(const struct backup_pass *p)
 {
     const struct store *s = p->env->store;
 
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         size_t newer = 0;
 
-        for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;)
+        EACH_OBJECT (Skep__BackupRun, other, s, SKEP__KIND__KIND_BACKUP_RUN)
             newer += other->type == run->type && other->meta->version > run->meta->version;
         if (backup_run_state(run) != RUN_UNDER_WAY && newer >= BACKUP_RUNS_KEPT &&
             !restore_decides_start(s, run))
@@ -47,7 +48,7 @@ static uint64_t look(struct backup_pass *p)
 
     backup_records_load(p);
     /* One run changes per transaction, because two may want to change the same volume. */
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         if (backup_run_state(run) == RUN_UNDER_WAY && store_tx_action_count(p->tx) == 0)
             advance_run(p, run);
     }

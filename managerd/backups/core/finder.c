@@ -105,12 +105,8 @@ struct item_use finder_volume_use(const struct store *s, const Skep__Service *se
     CLEANUP_ARENA struct arena a = { 0 };
     const struct volume_uses uses = volume_uses_of_slot(&a, s, service, slot);
 
-    const struct volume_use *use = uses.items;
-
-    while (use < uses.items + uses.count && strcmp(use->name, name) != 0)
-        use++;
-    bool is_used = use < uses.items + uses.count;
-    bool is_cache = is_used && volume_use_is_cache(service, use);
+    const struct volume_use *use = volume_uses_find(&uses, name);
+    bool is_cache = use != NULL && volume_use_is_cache(service, use);
 
     for (size_t i = 0; i < service->n_volumes; i++) {
         if (strcmp(service->volumes[i]->name, name) == 0) {
@@ -121,7 +117,7 @@ struct item_use finder_volume_use(const struct store *s, const Skep__Service *se
                                       finder_schedule(service, name, &anonymous), is_cache };
         }
     }
-    if (is_used)
+    if (use != NULL)
         return (struct item_use){ service, use->mount->target,
                                   finder_schedule(service, name, use->mount), is_cache };
     return (struct item_use){ service, "", finder_schedule(service, name, NULL), false };

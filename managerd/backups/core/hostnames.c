@@ -16,7 +16,7 @@ static const Skep__Service *owner_of(const struct store *s, const Skep__BackupIt
 {
     if (!backup_item_is_files(item) || item->disposable)
         return NULL;
-    return (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, item->service);
+    return store_service_named(s, item->service);
 }
 
 /* Data that replicas can share names no slot, but it is that of a service's only replica. */

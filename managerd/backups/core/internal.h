@@ -70,14 +70,6 @@ static inline bool backup_task_runs(const Skep__Task *t)
     return t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
 }
 
-/* Iterates over the stored runs, beginning with after == NULL. */
-static inline const Skep__BackupRun *backup_next_run(const struct store *s,
-                                                     const Skep__BackupRun *after)
-{
-    return (const Skep__BackupRun *)(after != NULL ? store_next(s, &after->base)
-                                                   : store_first(s, SKEP__KIND__KIND_BACKUP_RUN));
-}
-
 /* ---- items.c ---- */
 
 /* Returns the service's first running task on a node, or with NULL on any node that is up. */

@@ -13,6 +13,7 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/each.h"
 
 enum {
     ERROR_BYTES_MAX = 400,
@@ -142,7 +143,7 @@ static void drop_unwanted(struct backups_core *b)
 
 void backup_jobs_follow(struct backups_core *b, const struct core_env *env)
 {
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(env->store, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, env->store, SKEP__KIND__KIND_BACKUP_RUN) {
         for (size_t i = 0; i < run->n_steps; i++) {
             if (!has_job(run, run->steps[i]))
                 continue;
@@ -171,14 +172,6 @@ void backup_jobs_clear(struct backups_core *b)
     b->changed_count = 0;
 }
 
-static char *clean_text(struct arena *a, const char *text, size_t size_max)
-{
-    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, size_max), text);
-
-    utf8_clean(copy);
-    return copy;
-}
-
 bool backups_core_report(struct backups_core *b, const char *node_id,
                          const Skep__BackupJobStatus *status)
 {
@@ -190,8 +183,8 @@ bool backups_core_report(struct backups_core *b, const char *node_id,
     if (job == NULL || job->state != LISTED_RUNNING || strcmp(job->node.s, node_id) != 0 ||
         (status->state != STATE(DONE) && status->state != STATE(FAILED)))
         return false;
-    clean.error = clean_text(&a, status->error, ERROR_BYTES_MAX);
-    clean.aside = clean_text(&a, status->aside, ASIDE_BYTES_MAX);
+    clean.error = utf8_clean_head(&a, status->error, ERROR_BYTES_MAX);
+    clean.aside = utf8_clean_head(&a, status->aside, ASIDE_BYTES_MAX);
     if (clean.state == STATE(FAILED) && clean.error[0] == '\0')
         clean.error = (char *)"the node gave no reason";
     end_job(job, &clean);
@@ -219,11 +212,7 @@ static const char *command_for(const struct store *s, const Skep__BackupStep *st
 static void add_commands(struct arena *a, const struct store *s, Skep__BackupJob *job)
 {
     struct store_iter it;
-    size_t room = 1;
 
-    for (size_t i = 0; i < job->step->n_service_ids; i++)
-        room += store_service_task_count(s, job->step->service_ids[i]);
-    job->commands = arena_array(a, room, sizeof(Skep__KeyValue *));
     for (const Skep__Task *t = store_node_tasks(s, job->step->node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
         const char *text = command_for(s, job->step, t);
@@ -234,7 +223,7 @@ static void add_commands(struct arena *a, const struct store *s, Skep__BackupJob
 
         command->key = t->status->container->container_id;
         command->value = (char *)text;
-        job->commands[job->n_commands++] = command;
+        LIST_ADD(a, job->n_commands, job->commands, command);
     }
 }
 
@@ -286,7 +275,7 @@ size_t backup_interrupted_hosts(struct arena *a, const struct store *s, const Sk
     size_t count = run->n_interrupted_hosts;
 
     *ret = run->interrupted_hosts;
-    for (const Skep__BackupRun *other = NULL; (other = backup_next_run(s, other)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, other, s, SKEP__KIND__KIND_BACKUP_RUN) {
         /* A wrong clock must not suspend the retention until its date. */
         if (other->ended_at < run->started_at - LOCK_STALE_NS ||
             other->started_at > run->started_at + 24 * HOUR_NS)
@@ -329,7 +318,7 @@ size_t backups_core_jobs(const struct backups_core *b, const struct store *s, co
     bool keeps_all = repository != NULL && strcmp(repository->keep, BACKUP_KEEP_ALL) == 0;
 
     *ret = arena_array(a, HASH_COUNT(b->jobs), sizeof(Skep__BackupJob *));
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         if (backup_run_state(run) != RUN_UNDER_WAY || (repository == NULL && run->access == NULL))
             continue;
         for (size_t i = 0; i < run->n_steps; i++) {

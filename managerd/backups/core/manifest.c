@@ -39,7 +39,7 @@ static Skep__BackupSnapshot *last_restored(struct arena *a, const struct store *
     const Skep__BackupRun *last = NULL;
     const Skep__BackupStep *found = NULL;
 
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(s, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         for (size_t i = 0; run->type >= RUN(RESTORE) && i < run->n_steps; i++) {
             if ((last == NULL || run->meta->version > last->meta->version) &&
                 has_brought(run->steps[i], upload)) {

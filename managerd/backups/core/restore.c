@@ -41,26 +41,16 @@ struct pass {
     struct arena *arena;
     Skep__BackupRun *run;
     struct store_tx *tx;
-    size_t step_room;
 };
 
 /* ---- steps ---- */
 
 static Skep__BackupStep *add_step(struct pass *p, Skep__BackupStep__Action action)
 {
-    Skep__BackupRun *run = p->run;
     Skep__BackupStep *step = MESSAGE_NEW(p->arena, backup_step);
 
-    if (run->n_steps >= p->step_room) {
-        p->step_room = 2 * run->n_steps + 1;
-        Skep__BackupStep **steps = arena_array(p->arena, p->step_room, sizeof(Skep__BackupStep *));
-
-        for (size_t i = 0; i < run->n_steps; i++)
-            steps[i] = run->steps[i];
-        run->steps = steps;
-    }
     step->action = action;
-    run->steps[run->n_steps++] = step;
+    LIST_ADD(p->arena, p->run->n_steps, p->run->steps, step);
     return step;
 }
 
@@ -485,8 +475,7 @@ static void hold_stopped_services(struct pass *p)
 
 static bool stays_stopped(const struct pass *p, const char *name)
 {
-    const Skep__Service *service =
-        (const Skep__Service *)store_find_name(p->env->store, SKEP__KIND__KIND_SERVICE, name);
+    const Skep__Service *service = store_service_named(p->env->store, name);
     const Skep__BackupStep *step;
 
     if (service == NULL || service->run_state != SKEP__RUN_STATE__RUN_STOPPED)

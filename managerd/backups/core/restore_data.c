@@ -165,11 +165,7 @@ bool restore_task_uses(const struct store *s, const Skep__Task *t, const Skep__B
     if (item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME) {
         const struct volume_uses uses = volume_uses_of_task(&a, s, t);
 
-        for (size_t i = 0; i < uses.count; i++) {
-            if (strcmp(uses.items[i].name, item->name) == 0)
-                return true;
-        }
-        return false;
+        return volume_uses_find(&uses, item->name) != NULL;
     }
     const Skep__ContainerSpec *c = revision->spec->task->container;
 
@@ -212,18 +208,6 @@ const Skep__Volume *restore_volume_of(const struct store *s, const Skep__BackupS
     return v != NULL ? v : volume_on_node(s, step->snapshot->item->name, step->node_id);
 }
 
-static Skep__Volume new_volume(const struct core_env *env, struct arena *a, char *name)
-{
-    Skep__Volume v = SKEP__VOLUME__INIT;
-    const struct id id = volume_new_id(name, env->prng);
-
-    v.id = arena_strdup(a, id.s);
-    v.spec = MESSAGE_NEW(a, volume_spec);
-    v.spec->annotations = MESSAGE_NEW(a, annotations);
-    v.spec->annotations->name = name;
-    return v;
-}
-
 /* The claim draws the service's task to the data. */
 static void add_claim(const struct store *s, struct arena *a, Skep__Volume *v,
                       const Skep__BackupItem *item)
@@ -245,8 +229,9 @@ const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct
     const Skep__BackupItem *item = step->snapshot->item;
     const Skep__Volume *old = restore_volume_of(s, step);
     const Skep__Volume *here = volume_on_node(s, item->name, step->node_id);
-    Skep__VolumeHost holder = volume_host_of(store_node(s, step->node_id));
-    Skep__Volume v = old != NULL ? *old : new_volume(env, a, item->name);
+    const Skep__Node *node = store_node(s, step->node_id);
+    Skep__VolumeHost holder = volume_host_of(node);
+    Skep__Volume v = old != NULL ? *old : volume_draft(a, env->prng, item->name, node);
     Skep__VolumeCopy *former = NULL;
 
     (void)volume_edit_mark(a, &v);
@@ -275,10 +260,7 @@ const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct
     v.backed_up_at = v.n_claims > 0 ? step->snapshot->taken_at : 0;
     v.released = false;
     v.returned = false;
-    if (old != NULL)
-        store_tx_update(tx, &v.base, old->meta->version, 0);
-    else
-        store_tx_create(tx, &v.base);
+    volume_commit(tx, &v);
     return former;
 }
 
@@ -288,12 +270,8 @@ void restore_record_leftover(const struct core_env *env, struct arena *a,
     const Skep__Volume *old = restore_volume_of(env->store, step);
     const Skep__Node *node = store_node(env->store, step->node_id);
 
-    if (old == NULL || node == NULL)
+    if (old == NULL || node == NULL || volume_copy_get(old, step->copy_id) != NULL)
         return;
-    for (size_t i = 0; i < old->n_copies; i++) {
-        if (strcmp(old->copies[i]->id, step->copy_id) == 0)
-            return;
-    }
     Skep__Volume v = *old;
     Skep__VolumeHost host = volume_host_of(node);
     Skep__VolumeCopy *copy = volume_add_copy(env, a, &v, &host);

@@ -250,7 +250,7 @@ static void review_repetition(struct planner *p)
 {
     const Skep__BackupRun *last = NULL;
 
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(p->env->store, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
         if (run->type >= RUN(RESTORE) && (last == NULL || run->meta->version > last->meta->version))
             last = run;
     }

@@ -80,8 +80,7 @@ static bool is_claimed(const struct store *s, const char *name)
 static void add_former_volume(struct planner *p, Skep__BackupItem *item, const Skep__Volume *v)
 {
     const struct store *s = p->env->store;
-    const Skep__Service *service =
-        (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, item->service);
+    const Skep__Service *service = store_service_named(s, item->service);
     struct backup_item it = { .item = item, .volume = v, .node_id = "" };
 
     it.group = arena_printf(p->arena, "%s@%s", item->service, item->hostname);
@@ -191,8 +190,7 @@ static void add_removed_volumes(struct planner *p)
 
     for (size_t i = 0; i < p->range.count; i++) {
         Skep__BackupItem *item = p->range.snapshots[i]->item;
-        const Skep__Service *service =
-            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, item->service);
+        const Skep__Service *service = store_service_named(s, item->service);
 
         if (item->type != ITEM(VOLUME) || service == NULL ||
             (!planner_is_of_stack(p, service) && !is_of_named_volume(p, item)))

@@ -189,7 +189,7 @@ static void suspect_uploads(struct backup_pass *p, const Skep__BackupRun *run)
  * is in nobody's way until a prune or a check, which may be part of a later run. */
 static void suspect_all_locks(struct backup_pass *p)
 {
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(p->env->store, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
         if (p->run->type == RUN(CHECK) && run->ended_at >= p->run->started_at - LOCK_STALE_NS)
             suspect_uploads(p, run);
     }

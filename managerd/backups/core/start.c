@@ -4,6 +4,7 @@
 #include "common/text_list.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/backups/core/retention.h"
+#include "managerd/store/each.h"
 
 #define DAY_NS (24 * HOUR_NS)
 /* A backup that has failed is repeated every hour, but not into the working day. */
@@ -248,7 +249,7 @@ static int check_may_start(const struct backup_pass *p, const Skep__BackupRunReq
         return err_set(e, ERR_PRECONDITION,
                        "this cluster is a rehearsal, and adds and removes no backups; run the "
                        "command in the real cluster");
-    for (const Skep__BackupRun *run = NULL; (run = backup_next_run(p->env->store, run)) != NULL;) {
+    EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
         if (backup_run_state(run) == RUN_UNDER_WAY)
             return err_set(e, ERR_PRECONDITION,
                            "a backup, check or restore is under way (%.12s); wait for it, or end "

@@ -118,8 +118,7 @@ int control_node_updated(const struct control_env *env, const ProtobufCMessage *
 
 static int check_removal(const Skep__Node *node, bool force, struct err *e)
 {
-    bool ready = (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY) ||
-                 node_is_shutting_down(node);
+    bool ready = node_is_ready(node) || node_is_shutting_down(node);
 
     if (node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER && node->manager != NULL)
         return err_because(

@@ -63,10 +63,9 @@ static bool volume_is_in_transit(const struct look *l)
     const struct mirrors_volumes all = mirrors_volumes_of(l->arena, l->env->store, l->stored, true);
 
     for (size_t i = 0; i < all.count; i++) {
-        const Skep__VolumeOperation *op = all.items[i]->operation;
+        const Skep__VolumeOperation *op = volume_moving(all.items[i]);
 
-        if (op != NULL && op->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH &&
-            !volume_is_change_of_sides(op))
+        if (op != NULL && !volume_is_change_of_sides(op))
             return true;
     }
     return false;

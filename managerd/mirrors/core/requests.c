@@ -22,13 +22,13 @@ static bool is_usable(const struct store *s, const Skep__MirrorSide *side)
 static int check_idle(const struct look *l, struct err *e)
 {
     for (size_t i = 0; i < l->volumes.count; i++) {
-        const Skep__VolumeOperation *op = l->volumes.items[i]->operation;
+        const Skep__VolumeOperation *op = volume_moving(l->volumes.items[i]);
         const char *name = volume_name(l->volumes.items[i]);
         int rc = restore_check_volume(l->env->store, name, e);
 
         if (rc < 0)
             return rc;
-        if (op != NULL && op->type != SKEP__VOLUME_OPERATION__TYPE__REFRESH)
+        if (op != NULL)
             return err_set(e, ERR_PRECONDITION,
                            "volume %s is already moving to node %s; wait for that", name,
                            op->target->hostname);

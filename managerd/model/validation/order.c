@@ -19,11 +19,6 @@ static const char *awaited_name(const Skep__ServiceSpec *spec, size_t n)
                                                                         : NULL;
 }
 
-static const Skep__Service *find_service(const struct store *s, const char *name)
-{
-    return (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, name);
-}
-
 /* ---- cycles ---- */
 
 struct visit {
@@ -58,7 +53,7 @@ static int check_cycle(const Skep__ServiceSpec *spec, const struct store *s, str
 
     for (const struct visit *v = &first; v != NULL && rc == 0; v = v->next) {
         for (size_t i = 0; rc == 0 && (name = awaited_name(v->spec, i)) != NULL; i++) {
-            const Skep__Service *to = find_service(s, name);
+            const Skep__Service *to = store_service_named(s, name);
 
             if (strcasecmp(name, spec->annotations->name) == 0) {
                 rc = refuse_cycle(&a, v, name, e);
@@ -137,7 +132,7 @@ int order_validate(const Skep__ServiceSpec *spec, const struct store *s, struct 
 
 static bool never_completes(const struct store *s, const Skep__Dependency *on)
 {
-    const Skep__Service *service = find_service(s, on->service);
+    const Skep__Service *service = store_service_named(s, on->service);
 
     return on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
            !service_is_job(service->spec) &&
@@ -152,7 +147,7 @@ void order_warn(const struct control_env *env, const Skep__ServiceSpec *spec,
     for (size_t i = 0; (name = awaited_name(spec, i)) != NULL; i++) {
         bool optional = i < spec->n_depends_on && spec->depends_on[i]->optional;
 
-        if (!optional && find_service(env->core->store, name) == NULL &&
+        if (!optional && store_service_named(env->core->store, name) == NULL &&
             subject->warning_count < CONTROL_WARNINGS_MAX)
             subject->warnings[subject->warning_count++] = arena_printf(
                 env->arena, "service %s does not exist; a new version of %s waits for it", name,
@@ -207,7 +202,7 @@ bool order_is_stranded(const struct store *s, const Skep__Service *service)
     const char *name;
 
     for (size_t i = 0; (name = awaited_name(service->spec, i)) != NULL; i++) {
-        const Skep__Service *dependency = find_service(s, name);
+        const Skep__Service *dependency = store_service_named(s, name);
 
         if (dependency != NULL && release_lost_dependency(service, dependency))
             return is_waiting(s, service);

@@ -47,8 +47,7 @@ static void find_awaited(struct ideal_agents *a, const struct store *s,
 {
     for (size_t i = 0; i < dependent->n_depends_on; i++) {
         const Skep__Dependency *on = dependent->depends_on[i];
-        const Skep__Service *service =
-            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, on->service);
+        const Skep__Service *service = store_service_named(s, on->service);
 
         if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED && service != NULL &&
             service_may_exit(service->spec) &&
@@ -73,8 +72,7 @@ static Skep__TaskState next_state(const struct ideal_agents *a, const Skep__Task
 {
     Skep__TaskState state = t->status->state;
 
-    if (state < SKEP__TASK_STATE__TASK_ASSIGNED || state > SKEP__TASK_STATE__TASK_RUNNING ||
-        task_is_attached(t))
+    if (!task_is_on_node(t) || task_is_attached(t))
         return state;
     if (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN)
         return SKEP__TASK_STATE__TASK_SHUTDOWN;
@@ -90,19 +88,8 @@ void ideal_agents_notice(struct ideal_agents *a, const Skep__Task *t)
 {
     if (next_state(a, t) == t->status->state)
         return;
-    if (a->count == a->capacity) {
-        a->capacity = MAX(a->capacity * 2, (size_t)64);
-        a->noticed = xrealloc_array(a->noticed, a->capacity, sizeof(const Skep__Task *));
-    }
+    ARRAY_RESERVE(a->noticed, a->count, a->capacity, 64);
     a->noticed[a->count++] = object_ref(t);
-}
-
-static bool is_up(const struct store *s, const char *node_id)
-{
-    const Skep__Node *node = store_node(s, node_id);
-
-    return node != NULL && node->status != NULL &&
-           node->status->state == SKEP__NODE_STATE__NODE_READY;
 }
 
 void ideal_agents_report(struct ideal_agents *a, const struct core_env *env, struct store_tx *tx)
@@ -114,7 +101,8 @@ void ideal_agents_report(struct ideal_agents *a, const struct core_env *env, str
         Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
 
         /* A task that has changed since was noticed again. */
-        if (store_task(env->store, t->id) == t && is_up(env->store, t->node_id)) {
+        if (store_task(env->store, t->id) == t &&
+            node_is_ready(store_node(env->store, t->node_id))) {
             container.container_id = t->id; /* tasks that share its network ask for one */
             status.container = t->status->container != NULL ? t->status->container : &container;
             status.state = next_state(a, t);
@@ -135,7 +123,8 @@ bool ideal_agents_move_volumes(struct mover *m, const struct core_env *env)
 
     while (mover_next_changed(m, &node)) {
         Skep__VolumeStep **steps;
-        size_t count = is_up(env->store, node.s) ? mover_steps(m, node.s, &a, &steps) : 0;
+        size_t count =
+            node_is_ready(store_node(env->store, node.s)) ? mover_steps(m, node.s, &a, &steps) : 0;
 
         for (size_t i = 0; i < count; i++) {
             Skep__VolumeStepStatus status = SKEP__VOLUME_STEP_STATUS__INIT, *statuses = &status;
@@ -163,7 +152,8 @@ static Skep__MirrorStatus *ideal_status(struct arena *a, const struct store *s,
     status->id = as->id;
     status->disk_id = as->own->disk_id;
     status->epoch = as->epoch;
-    status->connected = status->in_sync = as->peer != NULL && is_up(s, as->peer->node_id);
+    status->connected = status->in_sync =
+        as->peer != NULL && node_is_ready(store_node(s, as->peer->node_id));
     bool whole = own != NULL && (own->whole || status->connected || !m->formatted);
 
     status->disk = whole ? SKEP__MIRROR_STATUS__DISK__WHOLE : SKEP__MIRROR_STATUS__DISK__PARTIAL;
@@ -190,7 +180,7 @@ bool ideal_agents_keep_mirrors(struct keeper *k, const struct store *s)
 
         for (size_t i = 0; i < count; i++)
             LIST_ADD(&a, report.n_statuses, report.statuses, ideal_status(&a, s, list[i]));
-        due |= is_up(s, node.s) && keeper_report(k, node.s, &report);
+        due |= node_is_ready(store_node(s, node.s)) && keeper_report(k, node.s, &report);
     }
     return due;
 }

@@ -13,7 +13,6 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/plans/core/lost_entrances.h"
-#include "managerd/plans/core/slots.h"
 #include "managerd/volumes/core/plan.h"
 
 enum { FENCE_BEATS = 6 }; /* the longest wait of managerd/tasks/core/orchestrator/rules/lost.c */
@@ -63,7 +62,7 @@ static int fail_node(struct sandbox *b, const char *id, struct err *e)
     if (old == NULL)
         return err_set(e, ERR_NOT_FOUND, "node %s not found", id);
     outwait_fencing(b, id);
-    if (slots_node_down(old))
+    if (node_is_down(old))
         return 0;
     Skep__Node node = *old;
     Skep__NodeStatus status = SKEP__NODE_STATUS__INIT;
@@ -108,8 +107,7 @@ static void note_claims(struct loss *l, const Skep__Volume *v, Skep__LostVolume 
     ret->services = arena_array(l->arena, v->n_claims + 1, sizeof(char *));
     for (size_t i = 0; i < v->n_claims; i++) {
         const char *name = v->claims[i]->service;
-        const Skep__Service *service =
-            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, name);
+        const Skep__Service *service = store_service_named(s, name);
         bool skip = service == NULL || !access_sees(l->who, s, &service->base) ||
                     (volume_claimant(s, v, v->claims[i]) == NULL && !volume_is_dormant(s, v));
 

@@ -124,7 +124,8 @@ static void on_node(struct outcome *o, const struct store_event *ev)
 {
     const char *node_id = object_id(ev->after != NULL ? ev->after : ev->before);
     const Skep__Node *after = (const Skep__Node *)ev->after;
-    bool fails = !slots_node_down((const Skep__Node *)ev->before) && slots_node_down(after);
+    bool fails = !node_has_state((const Skep__Node *)ev->before, SKEP__NODE_STATE__NODE_DOWN) &&
+                 node_has_state(after, SKEP__NODE_STATE__NODE_DOWN);
     struct store_iter it;
 
     if (after == NULL || fails ||
@@ -186,9 +187,8 @@ static void on_volume(struct outcome *o, const Skep__Volume *before, const Skep_
     if (op->type != SKEP__VOLUME_OPERATION__TYPE__MOVE || !set_has(&o->left, op->source->node_id) ||
         strcmp(before->holder->node_id, after->holder->node_id) == 0)
         return;
-    Skep__PlanVolumeMove *move = ARENA_NEW(&o->arena, Skep__PlanVolumeMove);
+    Skep__PlanVolumeMove *move = MESSAGE_NEW(&o->arena, plan_volume_move);
 
-    skep__plan_volume_move__init(move);
     move->name = arena_strdup(&o->arena, object_name(&before->base));
     move->source_hostname = arena_strdup(&o->arena, op->source->hostname);
     move->target_hostname = arena_strdup(&o->arena, op->target->hostname);
@@ -326,9 +326,8 @@ static Skep__PlanService *describe(const struct outcome *o, const struct record 
 
     if ((!r->included && (r->busy || !r->touched)) || (r->is_new && now == NULL))
         return NULL;
-    Skep__PlanService *s = ARENA_NEW(a, Skep__PlanService);
+    Skep__PlanService *s = MESSAGE_NEW(a, plan_service);
 
-    skep__plan_service__init(s);
     slots_compare(&r->before, o->store, a, s);
     if (!r->included && s->n_tasks == 0)
         return NULL;

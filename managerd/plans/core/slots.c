@@ -3,7 +3,10 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/node.h"
+#include "common/model/service.h"
 #include "common/model/service_ports.h"
+#include "common/model/task.h"
 
 /* A task as it was, or as it is. */
 struct entry {
@@ -50,27 +53,16 @@ static const char *hostname_of(const struct store *s, const char *node_id)
     return node != NULL ? object_name(&node->base) : "";
 }
 
-bool slots_node_down(const Skep__Node *node)
-{
-    return node != NULL && node->status != NULL &&
-           node->status->state == SKEP__NODE_STATE__NODE_DOWN;
-}
-
-static bool is_live(const Skep__Task *t)
-{
-    return t != NULL && t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN &&
-           t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
-}
-
 static bool is_running(const Skep__Task *t)
 {
-    return is_live(t) && t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
+    return t != NULL && task_is_wanted(t) && t->status->state == SKEP__TASK_STATE__TASK_RUNNING;
 }
 
 /* A task on a failed node stays in the store as it was last reported, in case the node returns. */
 static bool is_lost(const struct comparison *c, const Skep__Task *t)
 {
-    return c->node_fails && slots_node_down(store_node(c->store, t->node_id));
+    return c->node_fails &&
+           node_has_state(store_node(c->store, t->node_id), SKEP__NODE_STATE__NODE_DOWN);
 }
 
 static const char *wait_reason(const struct comparison *c, const Skep__Task *t)
@@ -90,9 +82,8 @@ static const char *wait_reason(const struct comparison *c, const Skep__Task *t)
 /* Either task may be NULL. */
 static void add(struct comparison *c, const Skep__Task *old, const Skep__Task *new)
 {
-    Skep__PlanTask *t = ARENA_NEW(c->arena, Skep__PlanTask);
+    Skep__PlanTask *t = MESSAGE_NEW(c->arena, plan_task);
 
-    skep__plan_task__init(t);
     c->ret->tasks[c->ret->n_tasks++] = t;
     t->action = old == NULL   ? SKEP__PLAN_TASK__ACTION__CREATE
                 : new == NULL ? SKEP__PLAN_TASK__ACTION__STOP
@@ -142,7 +133,8 @@ static const Skep__Task *old_task(const struct entry *slot, size_t count)
     const Skep__Task *old = NULL;
 
     for (size_t i = 0; i < count; i++) {
-        if (slot[i].was && is_live(slot[i].task) && (is_running(slot[i].task) || !is_running(old)))
+        if (slot[i].was && task_is_live(slot[i].task) &&
+            (is_running(slot[i].task) || !is_running(old)))
             old = slot[i].task;
     }
     return old;
@@ -156,8 +148,8 @@ static const Skep__Task *new_task(const struct entry *slot, size_t count)
         bool had_ended = i > 0 && strcmp(slot[i - 1].task->id, t->id) == 0 &&
                          slot[i - 1].task->status->state > SKEP__TASK_STATE__TASK_RUNNING;
 
-        if (!slot[i].was &&
-            (is_live(t) || (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && !had_ended)))
+        if (!slot[i].was && (task_is_live(t) ||
+                             (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && !had_ended)))
             return t;
     }
     return NULL;
@@ -193,8 +185,7 @@ void slots_compare(const struct slots_before *before, const struct store *now, s
 {
     const Skep__Service *service = before->service;
     struct comparison c = { now, store_service(now, service->id), a, ret, before->node_fails };
-    bool per_node = service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
-                    service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
+    bool per_node = service_is_global(service->spec);
     size_t room = before->task_count + store_service_task_count(now, service->id) + 1, count = 0;
     CLEANUP_FREE struct entry *entries = xcalloc(room, sizeof(*entries));
     struct store_iter it;

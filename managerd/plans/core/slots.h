@@ -18,7 +18,5 @@ void slots_compare(const struct slots_before *before, const struct store *now, s
                    Skep__PlanService *ret);
 /* Corrects the counts of s for a change that is taken off its list. */
 void slots_uncount(Skep__PlanService *s, const Skep__PlanTask *t);
-/* node may be NULL. */
-bool slots_node_down(const Skep__Node *node);
 
 #endif

@@ -13,15 +13,10 @@
 #include "managerd/model/route_users.h"
 #include "managerd/model/routes.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/each.h"
 
 /* Agents get all routes and users in one message, which must leave room for certificates. */
 enum { TABLE_BYTES_MAX = 2 << 20, ENTRY_BYTES = 40 };
-
-static const Skep__Service *next_service(const struct store *s, const Skep__Service *after)
-{
-    return (const Skep__Service *)store_after(s, SKEP__KIND__KIND_SERVICE,
-                                              after != NULL ? after->id : "");
-}
 
 static bool has_name(const Skep__Secret *secret, const char *name)
 {
@@ -51,7 +46,7 @@ static size_t table_bytes(const struct store *s, const Skep__Service *without,
 {
     size_t bytes = 0;
 
-    for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
+    EACH_OBJECT (Skep__Service, v, s, SKEP__KIND__KIND_SERVICE) {
         size_t now = spec_bytes(s, v->spec, next);
         size_t former = spec_bytes(s, route_claims_fallback(v), next);
 
@@ -162,7 +157,7 @@ int https_check_secret(const struct control_env *env, const Skep__Secret *next, 
     struct site_certificate certificate = { 0 };
     bool used = false;
 
-    for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
+    EACH_OBJECT (Skep__Service, v, s, SKEP__KIND__KIND_SERVICE) {
         const Skep__ServiceSpec *specs[] = { v->spec, route_claims_fallback(v) };
 
         for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
@@ -219,7 +214,7 @@ int https_check_cluster(const struct control_env *env, const Skep__Cluster *next
 
     if (now == NULL || has_dns_hook(next) || (!has_dns_hook(now) && now->dns == NULL))
         return 0;
-    for (const Skep__Service *v = next_service(s, NULL); v != NULL; v = next_service(s, v)) {
+    EACH_OBJECT (Skep__Service, v, s, SKEP__KIND__KIND_SERVICE) {
         const char *name = unproved_wildcard(env->arena, v->spec, now, next);
 
         if (name == NULL)

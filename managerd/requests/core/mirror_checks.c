@@ -39,15 +39,6 @@ static struct check check_of(const struct control_env *env, const Skep__Service 
                            .uses = volume_uses_of_slot(env->arena, s, service, 1) };
 }
 
-static const struct volume_use *find_use(const struct volume_uses *uses, const char *name)
-{
-    for (size_t i = 0; i < uses->count; i++) {
-        if (strcmp(uses->items[i].name, name) == 0)
-            return &uses->items[i];
-    }
-    return NULL;
-}
-
 static bool same_mirror(const char *a, const char *b)
 {
     return a != NULL && b != NULL && strcasecmp(a, b) == 0;
@@ -148,7 +139,8 @@ static int check_sharer(const struct check *c, const Skep__Service *other, struc
     const struct volume_uses others = volume_uses_of_slot(&a, c->store, other, 1);
 
     for (size_t i = 0; i < c->uses.count; i++) {
-        const struct volume_use *own = &c->uses.items[i], *its = find_use(&others, own->name);
+        const struct volume_use *own = &c->uses.items[i],
+                                *its = volume_uses_find(&others, own->name);
 
         if (its == NULL || (own->mirror == NULL && its->mirror == NULL) ||
             same_mirror(own->mirror, its->mirror))
@@ -225,8 +217,7 @@ static const Skep__Mirror *planned_mirror(const struct check *c)
 
 static bool is_added(const struct check *c, const Skep__Volume *v)
 {
-    const struct volume_use *use = find_use(&c->uses, volume_name(v));
-    bool mine = use != NULL && use->mirror != NULL;
+    const struct volume_use *use = volume_uses_find(&c->uses, volume_name(v));
 
     /* Further replicas have volumes of other names. */
     for (size_t i = 0; i < v->n_claims && use == NULL; i++) {
@@ -235,10 +226,9 @@ static bool is_added(const struct check *c, const Skep__Volume *v)
         const struct volume_uses uses =
             volume_uses_of_slot(c->arena, c->store, c->service, v->claims[i]->slot);
 
-        use = find_use(&uses, volume_name(v));
-        mine = use != NULL && use->mirror != NULL;
+        use = volume_uses_find(&uses, volume_name(v));
     }
-    return mine && v->mirror_id[0] == '\0' && !v->released &&
+    return use != NULL && use->mirror != NULL && v->mirror_id[0] == '\0' && !v->released &&
            !same_mirror(c->name, mirrors_name_of_volume(c->store, v));
 }
 

@@ -281,8 +281,7 @@ static bool needs_no_change(const Skep__ServiceSpec *now, const Skep__ServiceSpe
 static int find_holder(const struct stack_rollback *b, const Skep__HistoryMember *m,
                        const Skep__Service **ret, struct err *e)
 {
-    const Skep__Service *holder = (const Skep__Service *)store_find_name(
-        b->env->core->store, SKEP__KIND__KIND_SERVICE, m->name);
+    const Skep__Service *holder = store_service_named(b->env->core->store, m->name);
     const char *stack = holder != NULL ? revisions_stack_name(holder->spec) : NULL;
 
     if (holder != NULL && strcmp(holder->id, m->service_id) != 0 &&

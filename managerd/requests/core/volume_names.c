@@ -6,15 +6,6 @@
 #include "managerd/model/matcher.h"
 #include "managerd/model/volume_use.h"
 
-static const char *target_of(const struct volume_uses *uses, const char *name)
-{
-    for (size_t i = 0; i < uses->count; i++) {
-        if (strcmp(uses->items[i].name, name) == 0)
-            return uses->items[i].mount->target;
-    }
-    return NULL;
-}
-
 /* Tells whether one of the volumes does not exist yet. A `target` of NULL stands for any path. */
 static bool has_new_volume(const struct store *s, const struct volume_uses *uses,
                            const char *target)
@@ -44,11 +35,11 @@ static void warn_of_new_volume(const struct control_env *env, const Skep__Servic
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
          o != NULL && subject->warning_count < CONTROL_WARNINGS_MAX; o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
-        const char *target = target_of(&was, volume_name(v));
+        const struct volume_use *former = volume_uses_find(&was, volume_name(v));
 
         if (!v->anonymous && volume_has_claim(v, name, 1) &&
-            target_of(&is, volume_name(v)) == NULL &&
-            (old == NULL || (target != NULL && has_new_volume(s, &is, target))))
+            volume_uses_find(&is, volume_name(v)) == NULL &&
+            (old == NULL || (former != NULL && has_new_volume(s, &is, former->mount->target))))
             subject->warnings[subject->warning_count++] =
                 arena_printf(env->arena,
                              "service %s gets a new volume; its former data stays on %s, and "
@@ -93,7 +84,7 @@ static void warn_of_split(const struct control_env *env, const Skep__Service *se
             continue;
         const struct volume_uses uses = volume_uses_of_slot(env->arena, s, other, 1);
 
-        if (target_of(&uses, name) == NULL || !are_apart(s, service, other))
+        if (volume_uses_find(&uses, name) == NULL || !are_apart(s, service, other))
             continue;
         subject->warnings[subject->warning_count++] = arena_printf(
             env->arena,
@@ -116,7 +107,7 @@ void volume_names_warn(const struct control_env *env, const Skep__Service *old,
     for (size_t i = 0; compose_rules_apply(service->spec) &&
                        compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) == NULL && i < is.count;
          i++) {
-        if (target_of(&was, is.items[i].name) == NULL &&
+        if (volume_uses_find(&was, is.items[i].name) == NULL &&
             !volume_use_is_cache(service, &is.items[i]))
             warn_of_split(env, service, is.items[i].name, subject);
     }

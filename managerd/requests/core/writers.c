@@ -9,12 +9,7 @@
 #include "managerd/model/constraint.h"
 #include "managerd/model/writer.h"
 #include "managerd/store/revisions.h"
-
-static const Skep__Service *next_service(const struct store *s, const Skep__Service *after)
-{
-    return (const Skep__Service *)(after != NULL ? store_next(s, &after->base)
-                                                 : store_first(s, SKEP__KIND__KIND_SERVICE));
-}
+#include "managerd/store/each.h"
 
 static const char *stack_of(const Skep__Service *service)
 {
@@ -102,7 +97,7 @@ int writers_check(const struct control_env *env, const Skep__Service *old,
     if (rc < 0 || service->run_state == SKEP__RUN_STATE__RUN_STOPPED ||
         (old != NULL && server_in_the_way(s, service, old) != NULL))
         return rc;
-    for (const Skep__Service *o = next_service(s, NULL); o != NULL; o = next_service(s, o)) {
+    EACH_OBJECT (Skep__Service, o, s, SKEP__KIND__KIND_SERVICE) {
         const Skep__Mount *m = database_collision(service->spec, 1, o->spec, 1);
         bool own = stack_of(o)[0] != '\0' && strcmp(stack_of(o), stack_of(service)) == 0;
         const char *advice = "stop that one, or start empty on another volume";
@@ -189,7 +184,7 @@ static char *warning_of(const struct control_env *env, const Skep__Service *serv
     const struct store *s = env->core->store;
     const char *name = service->spec->annotations->name;
 
-    for (const Skep__Service *o = next_service(s, NULL); o != NULL; o = next_service(s, o)) {
+    EACH_OBJECT (Skep__Service, o, s, SKEP__KIND__KIND_SERVICE) {
         if (strcmp(o->id, service->id) != 0 && both_write(s, service, m, o))
             return arena_printf(
                 env->arena,

@@ -190,7 +190,7 @@ static bool target_may_return(const struct plan *p)
         Skep__Node node = *(const Skep__Node *)o;
         struct err why = { 0 };
 
-        if (node.status == NULL || node.status->state != SKEP__NODE_STATE__NODE_DISCONNECTED)
+        if (!node_is_disconnected(&node))
             continue;
         Skep__NodeStatus ready = *node.status;
 
@@ -341,7 +341,7 @@ static void drop_standby(struct run *r, const Skep__Volume *v)
     } else if (run_may_change(r, &v, 1)) {
         Skep__Volume *draft = draft_of(&r->arena, v);
 
-        copy_find(draft, copy->id)->removing = true;
+        volume_copy_get(draft, copy->id)->removing = true;
         run_commit(r, draft);
     }
 }

@@ -109,10 +109,8 @@ static char *running_task(const struct control_env *env, const Skep__Volume *v)
         struct volume_uses uses = volume_uses_of_task(env->arena, s, tasks.items[i]);
 
         found = tasks.items[i]->id;
-        for (size_t k = 0; k < uses.count; k++) {
-            if (uses.items[k].writes && strcmp(uses.items[k].name, volume_name(v)) == 0)
-                return found;
-        }
+        if (volume_uses_find(&uses, volume_name(v))->writes)
+            break;
     }
     return found;
 }
@@ -122,7 +120,7 @@ int control_volume_backed_up(const struct control_env *env, const ProtobufCMessa
                              struct err *e)
 {
     const Skep__Volume *v = store_volume(env->core->store, subject->id.s);
-    Skep__VolumeBackupResponse *answer = ARENA_NEW(env->arena, Skep__VolumeBackupResponse);
+    Skep__VolumeBackupResponse *answer = MESSAGE_NEW(env->arena, volume_backup_response);
 
     const char *from = ((const Skep__VolumeBackupRequest *)request)->from;
     const Skep__VolumeCopy *copy = NULL;
@@ -132,7 +130,6 @@ int control_volume_backed_up(const struct control_env *env, const ProtobufCMessa
     int rc = from[0] != '\0' ? volume_find_copy(v, from, &copy, e) : 0;
     if (rc < 0)
         return rc;
-    skep__volume_backup_response__init(answer);
     answer->copy = (Skep__VolumeCopy *)copy;
     answer->volume = (Skep__Volume *)v;
     answer->task_id = running_task(env, v);
@@ -145,11 +142,7 @@ int control_volume_backed_up(const struct control_env *env, const ProtobufCMessa
 /* Applies the engine's rule for the names of local volumes. */
 static int check_name(const char *name, struct err *e)
 {
-#define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-    size_t size = strlen(name);
-
-    if (size >= 2 && size <= VOLUME_NAME_CHARS && strchr(LETTERS_AND_DIGITS, name[0]) != NULL &&
-        strspn(name, LETTERS_AND_DIGITS "_.-") == size)
+    if (strlen(name) >= 2 && volume_name_valid(name))
         return 0;
     return err_set(e, ERR_INVALID,
                    "a volume's name has 2 to %d letters, digits, '_', '.' and '-', and begins with "
@@ -265,17 +258,9 @@ static void record(const struct control_env *env, const Skep__VolumeRestoreReque
                    const Skep__Volume *replaced, struct store_tx *tx)
 {
     const Skep__Volume *old = volume_on_node(env->core->store, req->name, req->node_id);
-    Skep__VolumeHost holder = volume_host_of(store_node(env->core->store, req->node_id));
-    Skep__Annotations annotations = SKEP__ANNOTATIONS__INIT;
-    Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
-    Skep__Volume v = SKEP__VOLUME__INIT;
-    struct id id = volume_new_id(req->name, env->core->prng);
+    const Skep__Node *node = store_node(env->core->store, req->node_id);
+    Skep__Volume v = volume_draft(env->arena, env->core->prng, req->name, node);
 
-    annotations.name = req->name;
-    spec.annotations = &annotations;
-    v.id = id.s;
-    v.spec = &spec;
-    v.holder = &holder;
     if (old != NULL)
         v = *old;
     v.size_bytes = req->size_bytes;
@@ -298,10 +283,7 @@ static void record(const struct control_env *env, const Skep__VolumeRestoreReque
         released.released = true;
         store_tx_update(tx, &released.base, replaced->meta->version, 0);
     }
-    if (old != NULL)
-        store_tx_update(tx, &v.base, old->meta->version, 0);
-    else
-        store_tx_create(tx, &v.base);
+    volume_commit(tx, &v);
 }
 
 int control_volume_restore(const struct control_env *env, const ProtobufCMessage *request,

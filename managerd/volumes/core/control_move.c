@@ -162,11 +162,10 @@ int control_volume_moving(const struct control_env *env, const ProtobufCMessage 
 {
     const struct store *s = env->core->store;
     const Skep__Volume *v = subject_of(env, request, subject->id.s);
-    Skep__VolumeMoveResponse *answer = ARENA_NEW(env->arena, Skep__VolumeMoveResponse);
+    Skep__VolumeMoveResponse *answer = MESSAGE_NEW(env->arena, volume_move_response);
 
     if (v == NULL)
         return err_set(e, ERR_NOT_FOUND, "volume %s was removed meanwhile", subject->id.s);
-    skep__volume_move_response__init(answer);
     answer->volume = (Skep__Volume *)v;
     /* A mirror fails over at once, but the client still has to follow the tasks. */
     if (request->descriptor == &skep__volume_failover_request__descriptor && v->operation == NULL &&

@@ -53,19 +53,17 @@ int control_volume_release(const struct control_env *env, const ProtobufCMessage
 /* Has the hosts delete copies. Returns whether that changes v. */
 static bool remove_copies(struct arena *a, Skep__Volume *v, bool all)
 {
-    Skep__VolumeCopy **copies = arena_array(a, v->n_copies + 1, sizeof(Skep__VolumeCopy *));
     bool changed = false;
 
+    volume_edit_copies(a, v);
     for (size_t i = 0; i < v->n_copies; i++) {
-        Skep__VolumeCopy *c = arena_dup(a, v->copies[i], sizeof(*c));
+        Skep__VolumeCopy *c = v->copies[i];
         bool left = c->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY ||
                     c->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
 
         changed |= (all || left) && !c->removing;
         c->removing |= all || left;
-        copies[i] = c;
     }
-    v->copies = copies;
     return changed;
 }
 

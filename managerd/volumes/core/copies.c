@@ -98,7 +98,7 @@ void copies_advance(struct run *r, const Skep__Volume *v)
             continue;
         if (draft == NULL)
             draft = draft_of(&r->arena, v);
-        Skep__VolumeCopy *changed = copy_find(draft, c->id);
+        Skep__VolumeCopy *changed = volume_copy_get(draft, c->id);
 
         if (gone) {
             draft_drop_copy(draft, c->id);

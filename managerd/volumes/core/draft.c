@@ -9,11 +9,6 @@ Skep__Volume *draft_of(struct arena *a, const Skep__Volume *v)
     return (Skep__Volume *)message_clone_arena(a, &v->base);
 }
 
-void draft_commit(struct store_tx *tx, const Skep__Volume *draft)
-{
-    store_tx_update(tx, &draft->base, draft->meta->version, 0);
-}
-
 void draft_drop_copy(Skep__Volume *draft, const char *copy_id)
 {
     size_t kept = 0;
@@ -23,13 +18,4 @@ void draft_drop_copy(Skep__Volume *draft, const char *copy_id)
             draft->copies[kept++] = draft->copies[i];
     }
     draft->n_copies = kept;
-}
-
-Skep__VolumeCopy *copy_find(const Skep__Volume *v, const char *copy_id)
-{
-    for (size_t i = 0; i < v->n_copies; i++) {
-        if (strcmp(v->copies[i]->id, copy_id) == 0)
-            return v->copies[i];
-    }
-    return NULL;
 }

@@ -227,15 +227,13 @@ static bool note_absent(struct recorder *r, Skep__Volume *v)
     return !note_loss(r, v, SKEP__VOLUME_LOSS__LOSS_REMOVED) || kept;
 }
 
-static void rebind_copies(struct recorder *r, Skep__Volume *v, struct arena *a)
+static void rebind_copies(struct recorder *r, Skep__Volume *v)
 {
-    if (v->n_copies > 0)
-        v->copies = arena_dup(a, v->copies, v->n_copies * sizeof(Skep__VolumeCopy *));
     for (size_t i = 0; i < v->n_copies; i++) {
         if (v->copies[i]->host == NULL || v->copies[i]->mirror_id[0] != '\0' ||
             !volume_host_is_back(r->env->store, v->copies[i]->host, r->node, false))
             continue;
-        v->copies[i] = arena_dup(a, v->copies[i], sizeof(Skep__VolumeCopy));
+        volume_edit_copies(r->arena, v);
         v->copies[i]->host = &r->host;
     }
 }
@@ -266,10 +264,8 @@ static struct entry *find_namesake(const struct recorder *r, const Skep__Volume 
         if (strcmp(req->mounted_mirrors[i], v->mirror_id) != 0)
             found = find_entry(r, volume_name(v), req->mounted_mirrors[i]);
     }
-    for (size_t i = 0; found != NULL && i < v->n_copies; i++) {
-        if (v->copies[i]->in_engine && is_here(r, v->copies[i]->host))
-            return NULL;
-    }
+    if (volume_copy_in_engine(v, r->node->id) != NULL)
+        return NULL;
     for (const Skep__Volume *o = found != NULL ? volume_first_named(r->env->store, found->name)
                                                : NULL;
          o != NULL; o = volume_next_named(r->env->store, o)) {
@@ -316,10 +312,9 @@ static void store_changes(struct recorder *r, const Skep__Volume *old, const Ske
 
 static void update_record(struct recorder *r, const Skep__Volume *old)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
     Skep__Volume v = *old;
 
-    rebind_copies(r, &v, &a);
+    rebind_copies(r, &v);
     note_copies(r, &v);
     note_namesake(r, &v);
     struct entry *listed = find_entry(r, volume_name(old), v.mirror_id);
@@ -383,8 +378,7 @@ static bool is_in_transit(const struct recorder *r, const char *name)
     }
     for (const Skep__Volume *v = volume_first_named(r->env->store, name); v != NULL;
          v = volume_next_named(r->env->store, v)) {
-        bool found =
-            v->operation != NULL && v->operation->holds_tasks && is_here(r, v->operation->target);
+        bool found = volume_holds_tasks(v) && is_here(r, v->operation->target);
 
         r->in->again |= found; /* to confirm the volume once it is this node's */
         for (size_t i = 0; i < v->n_copies; i++) {
@@ -405,8 +399,7 @@ static bool is_named_by_agent(const struct store *s, const char *name)
 {
     for (const char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
         CLEANUP_FREE char *owner = xasprintf("%.*s", (int)(dot - name), name);
-        const Skep__Service *service =
-            (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, owner);
+        const Skep__Service *service = store_service_named(s, owner);
 
         if (service != NULL && compose_keeps_replicas(service->spec) &&
             volume_name_is_anonymous(name, owner))
@@ -417,17 +410,9 @@ static bool is_named_by_agent(const struct store *s, const char *name)
 
 static void add_record(struct recorder *r, struct entry *listed)
 {
-    Skep__Volume v = SKEP__VOLUME__INIT;
-    Skep__VolumeSpec spec = SKEP__VOLUME_SPEC__INIT;
-    Skep__Annotations named = SKEP__ANNOTATIONS__INIT;
-    struct id id = volume_new_id(listed->name, r->env->prng);
+    Skep__Volume v = volume_draft(r->arena, r->env->prng, listed->name, r->node);
 
-    named.name = (char *)listed->name;
-    spec.annotations = &named;
-    v.id = id.s;
-    v.spec = &spec;
     v.anonymous = r->knows_marks && is_named_by_agent(r->env->store, listed->name);
-    v.holder = &r->host;
     v.mirror_id = (char *)listed->mirror_id;
     note_present(r, &v, listed);
     store_tx_create(r->tx, &v.base);

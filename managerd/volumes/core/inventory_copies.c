@@ -19,18 +19,12 @@ static const Skep__InventoryCopy *find_listed(const Skep__VolumeInventoryRequest
 
 static bool is_recorded(const struct store *s, const Skep__Volume *v, const char *id)
 {
-    for (size_t i = 0; i < v->n_copies; i++) {
-        if (strcmp(v->copies[i]->id, id) == 0)
-            return true;
-    }
     for (const Skep__Volume *o = volume_first_named(s, volume_name(v)); o != NULL;
          o = volume_next_named(s, o)) {
-        for (size_t i = 0; i < o->n_copies; i++) {
-            if (strcmp(o->copies[i]->id, id) == 0)
-                return true;
-        }
+        if (volume_copy_get(o, id) != NULL)
+            return true;
     }
-    return false;
+    return volume_copy_get(v, id) != NULL;
 }
 
 static void take_mark(const struct store *s, struct arena *a, Skep__Volume *v, Skep__VolumeCopy *c,

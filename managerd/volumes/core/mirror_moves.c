@@ -208,7 +208,7 @@ bool mirror_moves_turned_back(const Skep__VolumeOperation *op)
 static void turn_back(struct run *r, Skep__Volume *draft)
 {
     Skep__VolumeOperation *op = draft->operation;
-    Skep__VolumeCopy *left = copy_find(draft, op->copy_id);
+    Skep__VolumeCopy *left = volume_copy_get(draft, op->copy_id);
 
     if (left != NULL) {
         left->in_engine = true;

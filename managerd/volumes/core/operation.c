@@ -40,12 +40,7 @@ const struct step_result *operation_result(const struct mover *m, const Skep__Vo
 /* Returns older data of the volume that the target has yet to set aside, or NULL. */
 static const Skep__VolumeCopy *in_the_way(const Skep__Volume *v)
 {
-    for (size_t i = 0; i < v->n_copies; i++) {
-        if (v->copies[i]->in_engine &&
-            strcmp(v->copies[i]->host->node_id, v->operation->target->node_id) == 0)
-            return v->copies[i];
-    }
-    return NULL;
+    return volume_copy_in_engine(v, v->operation->target->node_id);
 }
 
 static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep step)
@@ -108,9 +103,9 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
         if (strcmp(v->holder->node_id, op->target->node_id) == 0 && !mirror_moves_turned_back(op))
             step.aside_id = op->aside_id;
         step.expected = &of_copy;
-        if (copy_find(v, op->copy_id) != NULL) {
-            of_copy.identity = copy_find(v, op->copy_id)->identity;
-            of_copy.generation = copy_find(v, op->copy_id)->generation;
+        if (volume_copy_get(v, op->copy_id) != NULL) {
+            of_copy.identity = volume_copy_get(v, op->copy_id)->identity;
+            of_copy.generation = volume_copy_get(v, op->copy_id)->generation;
         }
         steps_want(r->m->steps, op->target->node_id, &step);
         return;
@@ -180,7 +175,7 @@ static const char *node_trouble(struct run *r, const Skep__Volume *v)
 static const char *volume_trouble(struct run *r, const Skep__Volume *v)
 {
     const Skep__VolumeOperation *op = v->operation;
-    const Skep__VolumeCopy *copy = copy_find(v, op->copy_id);
+    const Skep__VolumeCopy *copy = volume_copy_get(v, op->copy_id);
     const struct step_result *from = result_of(r->m, v, "from"), *to = result_of(r->m, v, "to");
 
     if (op->error[0] != '\0')
@@ -250,7 +245,7 @@ static void end(struct run *r, Skep__Volume *draft, const char *error)
 
 static void give_up(struct run *r, Skep__Volume *draft, const char *error)
 {
-    Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
+    Skep__VolumeCopy *copy = volume_copy_get(draft, draft->operation->copy_id);
 
     const Skep__VolumeOperation *op = draft->operation;
     const struct store *s = r->env->store;
@@ -269,7 +264,7 @@ static void give_up(struct run *r, Skep__Volume *draft, const char *error)
 static Skep__VolumeCopy *complete_copy(struct run *r, Skep__Volume *draft)
 {
     const struct step_result *result = operation_result(r->m, draft);
-    Skep__VolumeCopy *copy = copy_find(draft, draft->operation->copy_id);
+    Skep__VolumeCopy *copy = volume_copy_get(draft, draft->operation->copy_id);
 
     if (copy->role == VOLUME_ROLE(INCOMING))
         copy->role = VOLUME_ROLE(MOVED_AWAY);
@@ -348,7 +343,7 @@ static void leave_after_failover(struct run *r, Skep__Volume *draft, const Skep_
 static void switch_holder(struct run *r, Skep__Volume *draft)
 {
     const Skep__VolumeOperation *op = draft->operation;
-    const Skep__VolumeCopy chosen = *copy_find(draft, op->copy_id);
+    const Skep__VolumeCopy chosen = *volume_copy_get(draft, op->copy_id);
 
     if (mirror_moves_turned_back(op)) {
         draft_drop_copy(draft, op->copy_id);

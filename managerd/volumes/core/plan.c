@@ -77,8 +77,7 @@ static void add_sidecars(struct plan *p, const Skep__Service *service, uint64_t 
     const Skep__Service *owner = service;
 
     if (volume_is_sidecar(service, slot))
-        owner = (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE,
-                                                       service->spec->task->network_of);
+        owner = store_service_named(s, service->spec->task->network_of);
     for (const Skep__Service *sidecar = NULL;
          owner != NULL && (sidecar = volume_next_sidecar(s, owner, slot, sidecar)) != NULL;) {
         add_slot(p, owner, volume_uses_of_slot(p->arena, s, owner, slot));
@@ -90,10 +89,8 @@ static void add_sidecars(struct plan *p, const Skep__Service *service, uint64_t 
 static bool add_user(struct plan *p, const Skep__Volume *v, const Skep__Service *service,
                      struct volume_uses uses)
 {
-    bool mounts = false;
+    bool mounts = volume_uses_find(&uses, volume_name(v)) != NULL;
 
-    for (size_t i = 0; i < uses.count; i++)
-        mounts = mounts || strcmp(uses.items[i].name, volume_name(v)) == 0;
     if (mounts)
         add_slot(p, service, uses);
     return mounts;
@@ -105,8 +102,7 @@ static void add_users(struct plan *p, const Skep__Volume *v)
     struct volume_tasks tasks = volume_tasks_on(p->arena, s, volume_name(v), v->holder->node_id);
 
     for (size_t i = 0; i < v->n_claims; i++) {
-        const Skep__Service *service = (const Skep__Service *)store_find_name(
-            s, SKEP__KIND__KIND_SERVICE, v->claims[i]->service);
+        const Skep__Service *service = store_service_named(s, v->claims[i]->service);
         uint64_t slot = v->claims[i]->slot;
 
         if (service != NULL &&
@@ -630,6 +626,6 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
         draft->operation = &op;
         if (op.type != VOLUME_TYPE(REFRESH))
             draft->drain_error = (char *)"";
-        draft_commit(tx, draft);
+        volume_commit(tx, draft);
     }
 }

@@ -35,7 +35,7 @@ bool run_may_change(struct run *r, const Skep__Volume *const *volumes, size_t co
 void run_commit(struct run *r, const Skep__Volume *draft)
 {
     run_memo(r, draft)->changed_in = r->m->run_count;
-    draft_commit(r->tx, draft);
+    volume_commit(r->tx, draft);
 }
 
 void run_absorb(struct run *r, Skep__Volume *draft, const Skep__Volume *other)

@@ -37,14 +37,6 @@ struct outbox_entry {
     unsigned returns;        /* each doubles the time for which it must stay away */
 };
 
-static char *clean_copy(struct arena *a, const char *text, size_t bytes_max)
-{
-    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, bytes_max), text);
-
-    utf8_clean(copy);
-    return copy;
-}
-
 /* The details of services, logins and volumes' backups quote the output of programs, which may
  * contain secrets. */
 static Skep__Problem *public_copy(const Skep__Problem *p)
@@ -52,8 +44,8 @@ static Skep__Problem *public_copy(const Skep__Problem *p)
     CLEANUP_ARENA struct arena arena = { 0 };
     Skep__Problem copy = *p;
 
-    copy.name = clean_copy(&arena, p->name, NAME_BYTES_MAX);
-    copy.summary = clean_copy(&arena, p->summary, NAME_BYTES_MAX);
+    copy.name = utf8_clean_head(&arena, p->name, NAME_BYTES_MAX);
+    copy.summary = utf8_clean_head(&arena, p->summary, NAME_BYTES_MAX);
     if (strcmp(p->kind, "service") == 0)
         copy.detail = arena_printf(&arena, "See 'ctl why %s'.", copy.name);
     else if (strcmp(p->kind, "registry") == 0)
@@ -61,7 +53,7 @@ static Skep__Problem *public_copy(const Skep__Problem *p)
     else if (strcmp(p->code, "volume-backup-old") == 0)
         copy.detail = arena_strdup(&arena, "See 'ctl status'.");
     else
-        copy.detail = clean_copy(&arena, p->detail, DETAIL_BYTES_MAX);
+        copy.detail = utf8_clean_head(&arena, p->detail, DETAIL_BYTES_MAX);
     return (Skep__Problem *)message_clone(&copy.base);
 }
 

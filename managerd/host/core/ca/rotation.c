@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/node.h"
 #include "common/tls/x509.h"
 
 struct ca_rotation {
@@ -123,7 +124,7 @@ struct ca_progress ca_progress(const struct store *s)
         const Skep__Node *node = (const Skep__Node *)o;
         bool certificate = has_certificate(cluster, node->certificate_roots);
         bool trust = trusts_newest_only(cluster, node->certificate_roots);
-        bool down = node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+        bool down = node_is_down(node);
 
         p.certificates += certificate;
         p.trusts += trust;

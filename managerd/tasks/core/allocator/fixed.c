@@ -32,7 +32,7 @@ static bool is_on_lost_node(const struct allocator *a, const Skep__Task *t)
 
     if (node == NULL)
         return t->node_id[0] != '\0';
-    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN;
+    return node_is_down(node);
 }
 
 bool fixed_is_stranded(const struct allocator *a, const char *service_id, const struct net *n,

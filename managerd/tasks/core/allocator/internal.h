@@ -116,8 +116,9 @@ void nets_clear(struct allocator *a);
 void nets_run(struct allocator *a, const struct core_env *env, struct store_tx *tx);
 void nets_settle(struct allocator *a);
 /* Takes or gives an address ("10.0.1.5/24") of a network; unknown networks are let pass. */
-void net_take(struct allocator *a, const char *network_id, const char *address);
-void net_give(struct allocator *a, const char *network_id, const char *address);
+void net_hold(struct allocator *a, const char *network_id, const char *address, bool take);
+void net_hold_all(struct allocator *a, Skep__NetworkAttachment *const *all, size_t count,
+                  bool take);
 
 /* Builds the IPAM configuration of a subnet, in the arena; like may be NULL. */
 Skep__IpamConfig *ipam_config(struct allocator *a, const Skep__IpamConfig *like,

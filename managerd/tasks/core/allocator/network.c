@@ -203,7 +203,7 @@ static uint32_t fullness(const struct net *n)
     return n->fullness;
 }
 
-static void move(struct allocator *a, const char *network_id, const char *address, bool take)
+void net_hold(struct allocator *a, const char *network_id, const char *address, bool take)
 {
     struct net *n = net_find(a, network_id);
     struct ip_net net;
@@ -226,14 +226,12 @@ static void move(struct allocator *a, const char *network_id, const char *addres
     a->nets_due |= fullness(n) != n->fullness;
 }
 
-void net_take(struct allocator *a, const char *network_id, const char *address)
+void net_hold_all(struct allocator *a, Skep__NetworkAttachment *const *all, size_t count, bool take)
 {
-    move(a, network_id, address, true);
-}
-
-void net_give(struct allocator *a, const char *network_id, const char *address)
-{
-    move(a, network_id, address, false);
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < all[i]->n_addresses; k++)
+            net_hold(a, all[i]->network_id, all[i]->addresses[k], take);
+    }
 }
 
 /* ---- allocating ---- */

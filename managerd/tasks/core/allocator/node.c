@@ -1,25 +1,12 @@
 /* Allocates an ingress network address for each node that takes part in overlays. */
 #include <string.h>
 
+#include "common/model/node.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
 static bool takes_part(const Skep__Node *node)
 {
     return node->description != NULL && node->description->network != NULL;
-}
-
-static void move(struct allocator *a, const Skep__Node *node, bool take)
-{
-    for (size_t i = 0; node != NULL && i < node->n_networks; i++) {
-        const Skep__NetworkAttachment *at = node->networks[i];
-
-        for (size_t k = 0; k < at->n_addresses; k++) {
-            if (take)
-                net_take(a, at->network_id, at->addresses[k]);
-            else
-                net_give(a, at->network_id, at->addresses[k]);
-        }
-    }
 }
 
 /* Compares two nodes in the fields that affect subnets, MTU and addresses. */
@@ -53,16 +40,16 @@ static bool same_attachments(const Skep__Node *a, const Skep__Node *b)
 void node_event(struct allocator *a, const Skep__Node *before, const Skep__Node *after)
 {
     if (before == NULL || after == NULL || !same_attachments(before, after)) {
-        move(a, before, false);
-        move(a, after, true);
+        if (before != NULL)
+            net_hold_all(a, before->networks, before->n_networks, false);
+        if (after != NULL)
+            net_hold_all(a, after->networks, after->n_networks, true);
     }
     if (before == NULL || after == NULL || !same_network(before, after)) {
         a->nodes_changed = true;
     }
     /* A task may wait for a fixed address that a task on this node has. */
-    a->freed |= a->fixed_version > 0 &&
-                (after == NULL ||
-                 (after->status != NULL && after->status->state == SKEP__NODE_STATE__NODE_DOWN));
+    a->freed |= a->fixed_version > 0 && node_is_down(after);
 }
 
 static bool has_address(const Skep__Node *node, const struct net *ingress)

@@ -74,7 +74,7 @@ void replicas_move(struct allocator *a, const Skep__Endpoint *e, bool take)
         const Skep__ReplicaAddress *r = e->replica_addresses[i];
 
         if (!is_vip(e, r->network_id, r->address))
-            (take ? net_take : net_give)(a, r->network_id, r->address);
+            net_hold(a, r->network_id, r->address, take);
     }
 }
 

@@ -68,12 +68,8 @@ static void move(struct allocator *a, const Skep__Endpoint *e, bool take)
 {
     if (e == NULL)
         return;
-    for (size_t i = 0; i < e->n_virtual_ips; i++) {
-        if (take)
-            net_take(a, e->virtual_ips[i]->network_id, e->virtual_ips[i]->address);
-        else
-            net_give(a, e->virtual_ips[i]->network_id, e->virtual_ips[i]->address);
-    }
+    for (size_t i = 0; i < e->n_virtual_ips; i++)
+        net_hold(a, e->virtual_ips[i]->network_id, e->virtual_ips[i]->address, take);
     replicas_move(a, e, take);
     if (take) {
         ports_take(a, e);

@@ -30,20 +30,6 @@ static bool is_waiting(const Skep__Task *t)
            (t->service_id[0] != '\0' || task_is_attached(t));
 }
 
-static void move(struct allocator *a, const Skep__Task *t, bool take)
-{
-    for (size_t i = 0; i < t->n_networks; i++) {
-        const Skep__NetworkAttachment *at = t->networks[i];
-
-        for (size_t k = 0; k < at->n_addresses; k++) {
-            if (take)
-                net_take(a, at->network_id, at->addresses[k]);
-            else
-                net_give(a, at->network_id, at->addresses[k]);
-        }
-    }
-}
-
 /* ---- the index ---- */
 
 static bool item_match(const void *value, const void *key)
@@ -76,10 +62,11 @@ static void drop(struct allocator *a, struct item *item)
  * ones: only this core writes them, and only once. */
 void task_event(struct allocator *a, const Skep__Task *before, const Skep__Task *after)
 {
+    const Skep__Task *holder = task_holds(before) ? before : after;
     bool waited = is_waiting(before), waits = is_waiting(after);
 
     if (task_holds(before) != task_holds(after))
-        move(a, task_holds(before) ? before : after, !task_holds(before));
+        net_hold_all(a, holder->networks, holder->n_networks, !task_holds(before));
     if (waited == waits)
         return;
     const char *id = before != NULL ? before->id : after->id;

@@ -133,13 +133,6 @@ static int check_container(const Skep__AttachedContainer *a, struct err *e)
     return rc;
 }
 
-/* Tells whether the task has ended in the store, e.g. because its node was down for a day. A
- * container that still runs then starts over. */
-static bool is_over(const Skep__Task *t)
-{
-    return t->status->state > SKEP__TASK_STATE__TASK_RUNNING;
-}
-
 /* Returns why the container may not be in its networks, allocated in the arena; NULL if it may. */
 static const char *attachable_error(const struct store *s, const Skep__AttachedContainer *a,
                                     struct arena *arena)
@@ -229,7 +222,9 @@ int dispatcher_attach(struct dispatcher *d, const struct dispatcher_call *c,
                        DISPATCHER_ATTACHED_MAX);
     for (const Skep__Task *t = store_node_tasks(s, c->node_id, &it); t != NULL;
          t = store_iter_next(&it)) {
-        if (task_is_attached(t) && (is_over(t) || !is_listed(req, t->id)))
+        /* A task may have ended because its node was down for a day. A container that still runs
+         * then starts over. */
+        if (task_is_attached(t) && (task_has_ended(t) || !is_listed(req, t->id)))
             store_tx_remove(tx, SKEP__KIND__KIND_TASK, t->id, 0);
     }
     for (size_t i = 0; i < req->n_containers; i++) {
@@ -242,9 +237,10 @@ int dispatcher_attach(struct dispatcher *d, const struct dispatcher_call *c,
         if (t != NULL && (!task_is_attached(t) || strcmp(t->node_id, c->node_id) != 0))
             continue; /* not an attached container of the calling node */
         /* The ports go and come when the engine publishes them through a local network. */
-        bool changed = t != NULL && !is_over(t) &&
+        bool changed = t != NULL && !task_has_ended(t) &&
                        (!in_same_networks(t, a) || t->status->n_host_ports != a->n_ports);
-        if ((t != NULL && !is_over(t) && !changed) || attachable_error(s, a, c->arena) != NULL)
+        if ((t != NULL && !task_has_ended(t) && !changed) ||
+            attachable_error(s, a, c->arena) != NULL)
             continue;
         if (changed) {
             Skep__AttachedContainer moved = *a;

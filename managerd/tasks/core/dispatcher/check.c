@@ -135,7 +135,7 @@ static const char *obstacle(const struct dispatcher *d, const Skep__Node *node)
 {
     const struct session *s = session_find(d, node->id);
 
-    if (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN)
+    if (node_is_down(node))
         return "down";
     if (s == NULL || s->closed)
         return "not connected";

@@ -94,14 +94,6 @@ static char *address_problem(const struct core_env *env, const Skep__Node *old,
 
 /* ---- floating addresses ---- */
 
-static char *clean_text(struct arena *a, const char *text)
-{
-    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, TEXT_BYTES_MAX), text);
-
-    utf8_clean(copy);
-    return copy;
-}
-
 /* An agent that has just started does not know the addresses yet, and must not lose them for it. */
 static Skep__FloatingReport *floating_of(const struct store *s, const Skep__NodeDescription *old,
                                          const Skep__FloatingReport *sent, struct arena *a)
@@ -113,14 +105,15 @@ static Skep__FloatingReport *floating_of(const struct store *s, const Skep__Node
     Skep__FloatingReport *r = MESSAGE_NEW(a, floating_report);
 
     for (size_t i = 0; i < MIN(sent->n_own_addresses, (size_t)FLOATING_OWN_ADDRESSES_MAX); i++)
-        LIST_ADD(a, r->n_own_addresses, r->own_addresses, clean_text(a, sent->own_addresses[i]));
+        LIST_ADD(a, r->n_own_addresses, r->own_addresses,
+                 utf8_clean_head(a, sent->own_addresses[i], TEXT_BYTES_MAX));
     for (size_t i = 0; i < MIN(sent->n_statuses, (size_t)FLOATING_ADDRESSES_MAX); i++) {
         Skep__FloatingStatus *status = MESSAGE_NEW(a, floating_status);
 
-        status->address = clean_text(a, sent->statuses[i]->address);
+        status->address = utf8_clean_head(a, sent->statuses[i]->address, TEXT_BYTES_MAX);
         status->held = sent->statuses[i]->held;
-        status->error = clean_text(a, sent->statuses[i]->error);
-        status->link_address = clean_text(a, sent->statuses[i]->link_address);
+        status->error = utf8_clean_head(a, sent->statuses[i]->error, TEXT_BYTES_MAX);
+        status->link_address = utf8_clean_head(a, sent->statuses[i]->link_address, TEXT_BYTES_MAX);
         LIST_ADD(a, r->n_statuses, r->statuses, status);
     }
     return r;
@@ -147,7 +140,7 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         old != NULL) /* or a full node would get tasks whenever its agent starts */
         d->disk_full = old->disk_full;
     d->disk_unknown = false;
-    d->no_proxy = clean_text(a, new->no_proxy);
+    d->no_proxy = utf8_clean_head(a, new->no_proxy, TEXT_BYTES_MAX);
     if (old == NULL || strcmp(old->hostname, new->hostname) != 0) {
         d->hostname = arena_alloc(a, HOST_NAME_CHARS + 1);
         host_name_clean(new->hostname, d->hostname);

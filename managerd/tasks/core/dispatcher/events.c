@@ -81,9 +81,7 @@ static void peer_sync(struct dispatcher *d, struct place *p, bool changed)
 
 static bool is_assigned(const Skep__Task *t)
 {
-    return t != NULL && t->node_id[0] != '\0' && t->n_networks > 0 && t->status != NULL &&
-           t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED &&
-           t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
+    return t != NULL && t->node_id[0] != '\0' && t->n_networks > 0 && task_is_on_node(t);
 }
 
 static struct endpoint *endpoint_of(const struct dispatcher *d, const Skep__Task *t)
@@ -301,11 +299,9 @@ static void on_node(struct dispatcher *d, const Skep__Node *before, const Skep__
 
     bool changed = peer_changed((const Skep__Node *)p->record.object, after);
     index_set_object(&p->record, after != NULL ? &after->base : NULL);
-    p->up = after != NULL &&
-            (after->status == NULL || after->status->state != SKEP__NODE_STATE__NODE_DOWN);
-    p->missed = after != NULL && after->status != NULL &&
-                after->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED &&
-                !node_is_shutting_down(after) && !outage_holds(after);
+    p->up = !node_is_down(after);
+    p->missed =
+        node_is_disconnected(after) && !node_is_shutting_down(after) && !outage_holds(after);
     if (changed || p->up != was_up)
         peer_sync(d, p, changed);
     if (p->up != was_up || p->missed != was_missed) {

@@ -42,14 +42,6 @@ static void take_findings(struct arena *a, Skep__NodeHealth *kept, const Skep__N
     }
 }
 
-static char *clean_error(struct arena *a, const char *text)
-{
-    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, PROXY_ERROR_BYTES_MAX), text);
-
-    utf8_clean(copy);
-    return copy;
-}
-
 enum { UNGUARDED_MAX = 256 };
 
 static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *sent)
@@ -57,12 +49,12 @@ static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *s
     Skep__ProxyHealth *kept = MESSAGE_NEW(a, proxy_health);
 
     kept->digest = sent->digest;
-    kept->error = clean_error(a, sent->error);
+    kept->error = utf8_clean_head(a, sent->error, PROXY_ERROR_BYTES_MAX);
     kept->refused = arena_array(a, DISPATCHER_NODE_FINDINGS_MAX, sizeof(Skep__RefusedRoute *));
     for (size_t i = 0; i < MIN(sent->n_refused, (size_t)DISPATCHER_NODE_FINDINGS_MAX); i++) {
         Skep__RefusedRoute *route = known_part(a, &sent->refused[i]->base);
 
-        route->error = clean_error(a, route->error);
+        route->error = utf8_clean_head(a, route->error, PROXY_ERROR_BYTES_MAX);
         if (id_valid(route->service_id))
             kept->refused[kept->n_refused++] = route;
     }
@@ -115,7 +107,7 @@ void health_take(struct session *s, const Skep__NodeHealth *sent)
         kept.proxy = take_proxy(&a, sent->proxy);
     if (sent->lacks != NULL) {
         kept.lacks = MESSAGE_NEW(&a, host_lacks);
-        kept.lacks->text = clean_error(&a, sent->lacks->text);
+        kept.lacks->text = utf8_clean_head(&a, sent->lacks->text, PROXY_ERROR_BYTES_MAX);
     }
     take_findings(&a, &kept, sent);
     s->health = (Skep__NodeHealth *)message_clone(&kept.base);

@@ -249,8 +249,7 @@ static void update_node(struct dispatcher *d, const Skep__Node *old, struct node
 
 static bool says_left(const Skep__Node *node)
 {
-    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-           node_reason(node) == REASON(NODE_LEFT);
+    return node_is_down(node) && node_reason(node) == REASON(NODE_LEFT);
 }
 
 bool node_has_left(const struct dispatcher *d, const Skep__Node *node)
@@ -342,8 +341,7 @@ void orphan_fill(struct dispatcher *d, const struct core_env *env, struct store_
          o = store_next(env->store, o)) {
         const Skep__Node *node = (const Skep__Node *)o;
 
-        if (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-            env->wall_ns - node->status->since >= ORPHAN_AFTER_NS)
+        if (node_is_down(node) && env->wall_ns - node->status->since >= ORPHAN_AFTER_NS)
             orphan_tasks(node, env, tx);
     }
 }

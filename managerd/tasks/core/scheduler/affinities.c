@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/model/node.h"
+#include "common/model/service.h"
 #include "managerd/model/placement.h"
 
 /* Services that are followed in search of a cycle. In a longer cycle the tasks wait. */
@@ -120,8 +122,8 @@ static bool keeps_tasks(const struct snode *n)
 {
     const Skep__Node *o = n->object;
 
-    return o->status != NULL && o->status->state == SKEP__NODE_STATE__NODE_READY &&
-           o->spec != NULL && o->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    return node_is_ready(o) && o->spec != NULL &&
+           o->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
 }
 
 /* Marks the nodes with tasks of the service. Tells whether one of them keeps its tasks. */
@@ -151,9 +153,7 @@ static const Skep__Service *next_named(const struct store *store, const struct a
                                        const Skep__Service *last)
 {
     if (!rule->by_image)
-        return last != NULL ? NULL
-                            : (const Skep__Service *)store_find_name(
-                                  store, SKEP__KIND__KIND_SERVICE, rule->value);
+        return last != NULL ? NULL : store_service_named(store, rule->value);
     const ProtobufCMessage *o = last != NULL ? store_next(store, &last->base)
                                              : store_first(store, SKEP__KIND__KIND_SERVICE);
 
@@ -369,9 +369,7 @@ static void begin_table(const struct scheduler *s)
 /* Tasks that are created for one node cannot avoid it. */
 static bool chooses_node(const Skep__ServiceSpec *spec)
 {
-    return spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
-           spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB &&
-           spec->task->network_of[0] == '\0';
+    return !service_is_global(spec) && spec->task->network_of[0] == '\0';
 }
 
 static void apply_repellers(const struct scheduler *s, const struct group *g)

@@ -169,14 +169,8 @@ static void touch(struct claims *c, struct claimed_volume *cv)
 static struct claimed_volume *create(struct claims *c, struct volume_name *named,
                                      const Skep__Node *node)
 {
-    const Skep__VolumeHost holder = volume_host_of(node);
-    Skep__Volume v = SKEP__VOLUME__INIT;
+    const Skep__Volume v = volume_draft(&c->arena, c->env->prng, named->name, node);
 
-    v.id = arena_strdup(&c->arena, volume_new_id(named->name, c->env->prng).s);
-    v.holder = arena_dup(&c->arena, &holder, sizeof(holder));
-    v.spec = MESSAGE_NEW(&c->arena, volume_spec);
-    v.spec->annotations = MESSAGE_NEW(&c->arena, annotations);
-    v.spec->annotations->name = arena_strdup(&c->arena, named->name);
     return add_volume(c, named, &v);
 }
 
@@ -226,8 +220,7 @@ static void add_claim(struct claims *c, struct claimed_volume *cv, const Skep__V
 /* A replica that was scaled away must not come back to a volume that another one has taken over. */
 static void end_idle_claims(struct claims *c, struct claimed_volume *cv, const char *service_name)
 {
-    const Skep__Service *service = (const Skep__Service *)store_find_name(
-        c->env->store, SKEP__KIND__KIND_SERVICE, service_name);
+    const Skep__Service *service = store_service_named(c->env->store, service_name);
 
     for (size_t i = cv->v.n_claims; service != NULL && i-- > 0;) {
         const Skep__VolumeClaim *other = cv->v.claims[i];

@@ -9,6 +9,7 @@
 #define SKEP_MANAGERD_TASKS_CORE_SCHEDULER_INTERNAL_H
 
 #include "common/map.h"
+#include "common/model/task.h"
 #include "common/model/task_features.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/matcher.h"
@@ -396,9 +397,7 @@ void place_write_status(const struct round *r, const char *task_id, const Skep__
 
 static inline bool task_uses_node(const Skep__Task *t)
 {
-    return t != NULL && t->node_id[0] != '\0' &&
-           t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED &&
-           t->status->state <= SKEP__TASK_STATE__TASK_RUNNING;
+    return t != NULL && t->node_id[0] != '\0' && task_is_on_node(t);
 }
 /* Counts towards spreading: wanted, not only still there. */
 static inline bool task_is_active(const Skep__Task *t)

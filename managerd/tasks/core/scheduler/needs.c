@@ -14,12 +14,9 @@ static bool needs_one_volume(const struct planner *p, const Skep__Service *servi
                              const char *name)
 {
     const struct volume_uses uses = volume_uses_of_slot(p->a, p->r->s->store, service, 1);
+    const struct volume_use *use = volume_uses_find(&uses, name);
 
-    for (size_t i = 0; i < uses.count; i++) {
-        if (strcmp(uses.items[i].name, name) == 0)
-            return wants_one_volume(&(struct want){ .service = service, .use = &uses.items[i] });
-    }
-    return false;
+    return use != NULL && wants_one_volume(&(struct want){ .service = service, .use = use });
 }
 
 /* A service that has no replica, or whose node has yet to join, creates no volume. */

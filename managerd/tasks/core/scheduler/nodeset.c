@@ -4,6 +4,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/message.h"
+#include "common/model/node.h"
 #include "managerd/tasks/core/scheduler/internal.h"
 
 /* ---- the set ---- */
@@ -22,8 +23,8 @@ bool snode_available(const struct snode *n)
 {
     const Skep__Node *o = n->object;
 
-    return o->status != NULL && o->status->state == SKEP__NODE_STATE__NODE_READY &&
-           o->spec != NULL && o->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+    return node_is_ready(o) && o->spec != NULL &&
+           o->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 }
 
 void snode_describe(struct snode *n, const Skep__Node *object)

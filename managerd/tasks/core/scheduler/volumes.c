@@ -63,11 +63,8 @@ static bool can_run_on(const struct planner *p, const struct snode *n)
 /* Tells whether it will be known within seconds if v's node is ready, and has v. */
 static bool is_undecided(const Skep__Volume *v, const struct snode *n)
 {
-    const Skep__NodeStatus *status = n != NULL ? n->object->status : NULL;
-
-    return status != NULL &&
-           (status->state == SKEP__NODE_STATE__NODE_DISCONNECTED ||
-            (snode_available(n) && (!n->ready || volume_is_in_doubt(v, n->object))));
+    return n != NULL && (node_is_disconnected(n->object) ||
+                         (snode_available(n) && (!n->ready || volume_is_in_doubt(v, n->object))));
 }
 
 static bool is_chosen(const struct planner *p, const struct snode *n)
@@ -169,8 +166,7 @@ static bool is_leaving(const struct planner *p, const Skep__Volume *v, const str
     if (v->operation != NULL)
         return true;
     return n != NULL && stored != NULL && v->drain_error[0] == '\0' && !volume_is_missing(v) &&
-           n->object->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN &&
-           n->object->status != NULL && n->object->status->state == SKEP__NODE_STATE__NODE_READY &&
+           node_is_drained(n->object) && node_is_ready(n->object) &&
            volume_follows_drain(s, stored);
 }
 
@@ -208,8 +204,7 @@ static bool takes_back(const struct planner *p, const struct want *w, const stru
     const Skep__Volume *v = &w->data.items[0]->v;
     const Skep__Node *node = n != NULL ? n->object : NULL;
 
-    if (node == NULL || !w->own || node->status == NULL ||
-        node->status->state != SKEP__NODE_STATE__NODE_READY || node->description == NULL ||
+    if (!w->own || !node_is_ready(node) || node->description == NULL ||
         node->description->engine == NULL)
         return false;
     if (node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN)

@@ -251,12 +251,9 @@ static bool was_never_used(const struct planner *p, const Skep__Volume *v)
 static bool writes_to(const struct planner *p, const Skep__Service *service, const char *name)
 {
     const struct volume_uses uses = volume_uses_of_slot(p->a, p->r->s->store, service, 1);
+    const struct volume_use *use = volume_uses_find(&uses, name);
 
-    for (size_t i = 0; i < uses.count; i++) {
-        if (strcmp(uses.items[i].name, name) == 0)
-            return uses.items[i].writes;
-    }
-    return false;
+    return use != NULL && use->writes;
 }
 
 bool wants_is_shared(const struct planner *p, const struct volume_use *use)

@@ -14,9 +14,8 @@ static bool agent_never_seen(const Skep__Node *node)
 
 bool node_usable(const Skep__Node *node)
 {
-    return node != NULL && !agent_never_seen(node) && !node_is_shutting_down(node) &&
-           (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN) &&
-           node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    return !node_is_down(node) && !agent_never_seen(node) && !node_is_shutting_down(node) &&
+           !node_is_drained(node);
 }
 
 /* Relies on the node having been last heard before the task was assigned. */
@@ -24,9 +23,8 @@ bool task_undelivered(const struct pass *p, const Skep__Task *t)
 {
     const Skep__Node *node = t->node_id[0] != '\0' ? store_node(p->env->store, t->node_id) : NULL;
 
-    return node != NULL && node->status != NULL &&
-           node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED &&
-           !node_is_shutting_down(node) && t->status->state == SKEP__TASK_STATE__TASK_ASSIGNED &&
+    return node_is_disconnected(node) && !node_is_shutting_down(node) &&
+           t->status->state == SKEP__TASK_STATE__TASK_ASSIGNED &&
            t->status->timestamp >= node->status->since;
 }
 
@@ -46,7 +44,7 @@ void nodes_note(struct orchestrator *o, const Skep__Node *node)
         k->down_ms = UINT64_MAX;
         map_add(&o->known, hash, k);
     }
-    if (node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
+    if (!node_is_down(node))
         k->down_ms = UINT64_MAX;
     o->drained_count -= k->drained;
     k->drained = node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN ||

@@ -96,8 +96,7 @@ void pass_desire(struct pass *p, const Skep__Task *t, Skep__TaskState desired)
 
 const Skep__Service *pass_watch(struct pass *p, const char *name)
 {
-    const Skep__Service *service =
-        (const Skep__Service *)store_find_name(p->env->store, SKEP__KIND__KIND_SERVICE, name);
+    const Skep__Service *service = store_service_named(p->env->store, name);
     struct watched *w = service != NULL ? queue_find(p->o, service->id) : NULL;
 
     p->watches_others = true;

@@ -32,7 +32,7 @@ static struct arrival *find(const struct arrivals *a, const char *id)
 
 static bool is_available(const Skep__Node *n)
 {
-    return n != NULL && n->status != NULL && n->status->state == SKEP__NODE_STATE__NODE_READY &&
+    return node_is_ready(n) &&
            n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 }
 
@@ -87,7 +87,7 @@ void arrivals_on_node(struct arrivals *a, const struct store_event *ev)
             notice(a, after->id);
     } else if (n != NULL && after != NULL) {
         n->state = ARRIVAL_AWAY;
-        n->was_down |= after->status != NULL && after->status->state == SKEP__NODE_STATE__NODE_DOWN;
+        n->was_down |= node_is_down(after);
         n->was_down |= node_is_shutting_down(after); /* a quick reboot also loses the tasks */
     } else if (n != NULL) {
         map_remove(&a->nodes, hash_str(n->id, 0), n);

@@ -117,7 +117,7 @@ void replicated_job_pass(struct pass *p)
 
 static bool node_ready(const struct pass *p, const Skep__Node *node)
 {
-    return node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_READY &&
+    return node_is_ready(node) &&
            node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE &&
            service_fits_node(p, node);
 }

@@ -125,8 +125,7 @@ static bool judge_constraints(const struct core_env *env, const Skep__Revision *
 /* Assigned, wanted and not finished. */
 static bool concerns(const Skep__Task *t)
 {
-    return t->status->state >= SKEP__TASK_STATE__TASK_ASSIGNED && !task_has_ended(t) &&
-           task_is_wanted(t);
+    return task_is_on_node(t) && task_is_wanted(t);
 }
 
 /* Tells whether t is held back beside the task that it replaces, whose resources it may take over.

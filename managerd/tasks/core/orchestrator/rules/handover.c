@@ -23,9 +23,7 @@ bool handover_may_return(const struct pass *p, const Skep__Task *t)
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
     return settings_allow_handover(p) && t->status->state >= SKEP__TASK_STATE__TASK_STARTING &&
-           node != NULL && node->status != NULL &&
-           node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-           node_reason(node) != REASON(NODE_LEFT) &&
+           node != NULL && node_is_down(node) && node_reason(node) != REASON(NODE_LEFT) &&
            node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
 }
 

@@ -78,7 +78,7 @@ bool lost_lease_runs(struct pass *p, const Skep__Task *t)
                !pass_overdue(p, t->status->applied_at, (int64_t)wait_ms * NS_PER_MS);
     if (task_has_ended(t))
         return false;
-    if (node == NULL || node->status == NULL || node->status->state != SKEP__NODE_STATE__NODE_DOWN)
+    if (node == NULL || !node_is_down(node))
         return true;
     /* now_ms stands still during a loop iteration, so a leader that stalled in one may have renewed
      * the lease long after down_ms. The stall must not count. */
@@ -96,8 +96,7 @@ bool lost_waits_for_data(struct pass *p, const Skep__Task *t)
     const Skep__Cluster *cluster = store_cluster(p->env->store);
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
-    if (cluster == NULL || node == NULL || node->status == NULL ||
-        node->status->state != SKEP__NODE_STATE__NODE_DOWN)
+    if (cluster == NULL || node == NULL || !node_is_down(node))
         return false;
     if (lost_lease_runs(p, t))
         return true;
@@ -119,6 +118,5 @@ bool lost_host(struct pass *p, const Skep__Task *t)
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
     return node == NULL || task_undelivered(p, t) ||
-           (node->status != NULL && node->status->state == SKEP__NODE_STATE__NODE_DOWN &&
-            !lost_waits_for_data(p, t));
+           (node_is_down(node) && !lost_waits_for_data(p, t));
 }

@@ -46,8 +46,7 @@ static bool owner_has_ended(const struct store *s, const Skep__Task *t)
 static const Skep__Task *find_owner(const struct pass *p, const Skep__Task *t)
 {
     const struct store *s = p->env->store;
-    const Skep__Service *service = (const Skep__Service *)store_find_name(
-        s, SKEP__KIND__KIND_SERVICE, p->service->spec->task->network_of);
+    const Skep__Service *service = store_service_named(s, p->service->spec->task->network_of);
     const Skep__Task *best = NULL;
     struct store_iter it;
     uint64_t slot = 0; /* 0: any */
