@@ -264,10 +264,10 @@ static bool judge_data(struct judge *j, const struct part *part)
     for (size_t i = 0; spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
                        j->loss.planned != NULL && i < j->q->volumes.count;
          i++) {
-        const Skep__Object *o = j->q->volumes.items[i];
+        const Skep__Volume *v = j->q->volumes.items[i]->volume;
 
-        if (volume_is_whole(o) && volume_is_mounted_by(o->volume, part->service))
-            waits |= judge_volume(j, part, o->volume);
+        if (volume_is_mounted_by(v, part->service))
+            waits |= judge_volume(j, part, v);
     }
     return waits || fate == IF_LOST_WAITS;
 }
@@ -353,10 +353,10 @@ static bool has_data_or_entrance(const struct judge *j)
     for (size_t i = 0; !has && i < last->n_entrances; i++)
         has = strcmp(last->entrances[i]->hostname, node_name(j->node)) == 0;
     for (size_t i = 0; !has && i < j->q->volumes.count; i++) {
-        const Skep__Object *o = j->q->volumes.items[i];
+        const Skep__Volume *v = j->q->volumes.items[i]->volume;
 
-        has = volume_is_whole(o) && strcmp(o->volume->holder->node_id, j->node->id) == 0 &&
-              volume_view_is_mounted(&j->q->view, o->volume);
+        has = strcmp(v->holder->node_id, j->node->id) == 0 &&
+              volume_view_is_mounted(&j->q->view, v);
     }
     return has;
 }

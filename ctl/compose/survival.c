@@ -10,12 +10,6 @@ struct survival_line {
     struct strings services;
 };
 
-static void add_once(struct arena *a, struct strings *list, const char *text)
-{
-    if (!strings_has(list, text))
-        strings_add(a, list, text);
-}
-
 static const char *listed(struct arena *a, struct strings names, const char *separator)
 {
     size_t more = names.count - MIN(names.count, (size_t)NAMES_MAX);
@@ -45,13 +39,13 @@ void survival_add(struct survival *s, const char *host, struct consequence c)
         l = arena_dup(a, &(struct survival_line){ .host = host, .c = c }, sizeof(*l));
         LIST_ADD(a, s->line_count, s->lines, l);
     }
-    add_once(a, &l->services, c.service);
+    strings_add_once(a, &l->services, c.service);
     l->text = arena_printf(a, "%s%s%s%s.%s%s%s", c.before, l->services.count > 1 ? "each of " : "",
                            listed(a, l->services, ", "), c.after, c.remedy[0] != '\0' ? " " : "",
                            c.remedy, c.remedy[0] != '\0' ? "." : "");
     s->worst = MAX(s->worst, c.harm);
     if (c.harm == HARM_REAL)
-        add_once(a, &s->harmful, host);
+        strings_add_once(a, &s->harmful, host);
 }
 
 void survival_add_needed(struct survival *s, const char *host, struct strings services)
@@ -70,7 +64,7 @@ static struct strings consequences(const struct survival *s)
     for (int harm = HARM_REAL; harm >= HARM_NONE; harm--) {
         for (size_t i = 0; i < s->line_count && texts.count <= LINES_MAX; i++) {
             if ((int)s->lines[i]->c.harm == harm)
-                add_once(a, &texts, s->lines[i]->text);
+                strings_add_once(a, &texts, s->lines[i]->text);
         }
     }
     for (size_t i = 0; i < MIN(texts.count, (size_t)LINES_MAX); i++) {
