@@ -43,6 +43,14 @@ struct judge {
 #define SAY(j, ...)                                                                                \
     survival_add(&(j)->found, node_name((j)->node), (struct consequence){ __VA_ARGS__ })
 
+/* A plan counts on a host until the managers have given it up. */
+static void count_on(struct judge *j, const char *node_id)
+{
+    const Skep__Node *n = objects_node(&j->q->view.nodes, node_id);
+
+    j->found.partial |= n != NULL && (!engine_is_up(n) || n->description->degraded[0] != '\0');
+}
+
 /* Returns whether any of the tasks is on the node. */
 static bool find_parts(struct judge *j)
 {
@@ -61,6 +69,7 @@ static bool find_parts(struct judge *j)
                 !compose_keeps_replicas(part.service->spec))
                 continue;
             live = true;
+            count_on(j, t->node_id);
             part.tasks += task_is_assigned(t);
             part.on_node += task_is_assigned(t) && strcmp(t->node_id, j->node->id) == 0;
         }
@@ -104,8 +113,10 @@ static int take_plan(struct judge *j)
                 continue;
             part->ends = is_wholly_on_node(part) && s->waiting == s->created + s->replaced &&
                          s->waiting + s->stopped > 0;
-            for (size_t t = 0; t < s->n_tasks; t++)
+            for (size_t t = 0; t < s->n_tasks; t++) {
+                count_on(j, s->tasks[t]->node_id);
                 part->waits = s->tasks[t]->waits[0] != '\0' ? s->tasks[t]->waits : part->waits;
+            }
         }
     }
     return 0;
@@ -227,13 +238,20 @@ static bool judge_volume(struct judge *j, const struct part *part, const Skep__V
     /* The volume will have left its mirror by then, or would first be copied to a third host. */
     bool unsafe = fate == IF_LOST_FOLLOWS && protection != PROTECTION_MIRROR;
 
+    if (part->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL &&
+        fate != IF_LOST_STAYS && fate != IF_LOST_UNUSED) {
+        SAY(j, HARM_WEAKER, "what ", name, " keeps there is out of reach until it returns", "");
+        return false;
+    }
     if (fate == IF_LOST_LOSES_WRITES && !j->leaderless)
         SAY(j, HARM_REAL, "", name,
             " goes on from its standby copy, and loses the writes since that was taken", remedy);
     if (fate == IF_LOST_STARTS_EMPTY && !j->leaderless)
         SAY(j, HARM_REAL, "", name, " starts elsewhere with an empty volume",
-            "Unless that is a cache, keep the data in a named volume on a mirror, without the "
-            "policy \"fresh\"");
+            v->released ? "Its volume was released; 'ctl compose restart' claims it again"
+                        : "Unless that is a cache, keep the data in a named volume on a mirror, "
+                          "without the "
+                          "policy \"fresh\"");
     if (fate == IF_LOST_WAITS || unsafe)
         SAY(j, HARM_REAL, down_because(j, part->ends || unsafe), name, causes[protection], remedy);
     return fate == IF_LOST_WAITS;
@@ -260,13 +278,11 @@ static bool judge_data(struct judge *j, const struct part *part)
     else if (fate == IF_LOST_WAITS && part->ends)
         SAY(j, HARM_REAL, "", name, " is down until it returns, because it is bound to that host",
             "Let it use no path and no network of the host");
-    /* The volumes of a global service belong to their hosts. */
-    for (size_t i = 0; spec->mode_case != SKEP__SERVICE_SPEC__MODE_GLOBAL &&
-                       j->loss.planned != NULL && i < j->q->volumes.count;
-         i++) {
+    for (size_t i = 0; j->loss.planned != NULL && i < j->q->volumes.count; i++) {
         const Skep__Volume *v = j->q->volumes.items[i]->volume;
 
-        if (volume_is_mounted_by(v, part->service))
+        if (volume_is_mounted_by(v, part->service) ||
+            (v->n_claims == 0 && part->on_node > 0 && volume_is_named_by(v, part->service)))
             waits |= judge_volume(j, part, v);
     }
     return waits || fate == IF_LOST_WAITS;
@@ -305,12 +321,17 @@ static struct entrances entrances_of(const Skep__ServiceSpec *spec)
 static void judge_entrance(struct judge *j, const struct part *part)
 {
     const struct entrances e = entrances_of(part->service->spec);
+    const Skep__TaskSpec *task = part->service->spec->task;
     const Skep__PlanLoss *loss = j->loss.planned;
     bool served = node_is_down(j->node), by_dns = loss != NULL && loss->dns_follows;
 
     if (e.own && part->on_node > 0 && !part->ends)
         SAY(j, HARM_REAL, "visitors fail, because ", compose_name(part->service->spec),
             " publishes a port on that host itself", "Remove \"mode: host\" from the port");
+    if (part->on_node > 0 && !part->ends && task->n_networks == 1 &&
+        strcmp(task->networks[0]->target, j->q->host_network) == 0)
+        SAY(j, HARM_WEAKER, "clients that reach ", compose_name(part->service->spec),
+            " on that host's network fail", "");
     if (loss == NULL || (!e.routes && !e.ports) || part->tasks == 0)
         return;
     for (size_t i = 0; i < loss->n_entrances; i++) {
@@ -355,8 +376,8 @@ static bool has_data_or_entrance(const struct judge *j)
     for (size_t i = 0; !has && i < j->q->volumes.count; i++) {
         const Skep__Volume *v = j->q->volumes.items[i]->volume;
 
-        has = strcmp(v->holder->node_id, j->node->id) == 0 &&
-              volume_view_is_mounted(&j->q->view, v);
+        has =
+            strcmp(v->holder->node_id, j->node->id) == 0 && volume_view_is_mounted(&j->q->view, v);
     }
     return has;
 }
@@ -398,10 +419,13 @@ static void judge_host(struct judge *j)
         only_members &= p->ends || p->on_node == 0;
         if (is_missed(j, p))
             strings_add(s->arena, &missed, compose_name(p->service->spec));
-        if (p->ends && !is_missed(j, p))
-            strings_add(s->arena, &s->spared, compose_name(p->service->spec));
-        else
+        if (!p->ends || is_missed(j, p)) {
             judge_service(j, p, is_missed(j, p));
+            continue;
+        }
+        strings_add(s->arena, &s->spared, compose_name(p->service->spec));
+        SAY(j, HARM_WEAKER, "", compose_name(p->service->spec), " is down until it returns",
+            "Try whether the services of the same image take its place");
     }
     for (const struct part *p = j->parts; p < j->parts + j->count; p++) {
         const struct entrances e = entrances_of(p->service->spec);
@@ -487,9 +511,14 @@ void needed_hosts_tell(struct ctl *c, const char *project)
                               .project = project,
                               .plan = ask_leader,
                               .ctx = &asker,
+                              .host_network = "host",
                               .at_terminal = c->err_terminal != NULL };
+    Skep__Object *host = NULL;
     struct err e = { 0 };
 
+    if (!role_is_deployer(c->client) &&
+        object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, "host", &host, &e) == 0)
+        q.host_network = host->network->id;
     if (stack_list(c, SKEP__KIND__KIND_SERVICE, project, &q.view.services, &e) < 0 ||
         compose_tasks(ctl_context(c), &q.view.services, &q.tasks, &e) < 0 ||
         volume_view_read(ctl_context(c), &q.view, &q.volumes, &e) < 0)

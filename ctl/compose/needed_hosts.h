@@ -18,6 +18,7 @@ struct needed_hosts {
     needed_hosts_plan_fn *plan;
     void *ctx;
     bool at_terminal;
+    const char *host_network; /* its id */
 };
 
 /* Returns the lines; none if nothing of the project runs, or after Ctrl-C. */

@@ -20,7 +20,7 @@ struct survival {
     struct arena *arena;
     const char *project;
     bool alone, unknown; /* the cluster has one host; not every loss could be judged */
-    bool partial; /* a service has no node yet, or the leader is too old to tell of the data */
+    bool partial; /* a task has no working node, or the leader is too old to tell of the data */
     struct strings spared;   /* services that may end, because their siblings go on */
     struct strings pulled;   /* services that move only if a registry supplies their image */
     struct strings unpulled; /* those that may ask no registry for it */

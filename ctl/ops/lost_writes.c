@@ -8,7 +8,7 @@
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/service.h"
-#include "ctl/ops/volume_view.h"
+#include "ctl/ops/what_if.h"
 #include "proto/volume_moves.pb-c.h"
 
 #define ROLE(NAME) SKEP__VOLUME_COPY__ROLE__##NAME
@@ -60,9 +60,12 @@ static void tell_of_side(struct context *c, const Skep__Mirror *m, const Skep__M
              "A failover to it loses them for good, in all volumes of the mirror");
 }
 
-/* The leader chooses among the copies, so all that it could take are named. */
-static void tell_of_copies(struct context *c, const Skep__Volume *v, const char *from)
+/* The leader chooses among the copies, so all that it could take are named. Returns the newest
+ * one's time. */
+static int64_t tell_of_copies(struct context *c, const Skep__Volume *v, const char *from)
 {
+    int64_t newest = 0;
+
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *copy = v->copies[i];
 
@@ -72,7 +75,9 @@ static void tell_of_copies(struct context *c, const Skep__Volume *v, const char 
                 ? copy->role != ROLE(SUPERSEDED)
                 : strcmp(copy->host->hostname, from) == 0 || strstr(copy->id, from) == copy->id)
             lost_writes_of_copy(c, copy, "Later writes are not in it");
+        newest = MAX(newest, copy->role != ROLE(SUPERSEDED) ? copy->taken_at : 0);
     }
+    return newest;
 }
 
 void lost_writes_of_failover(struct context *c, const char *ref, const char *from)
@@ -108,37 +113,53 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
     }
     /* Without `from`, the leader takes no side that lacks writes, but a copy if the mirror is lost.
      */
-    if (v != NULL && (m == NULL || from[0] != '\0' || volume_is_missing(v) ||
-                      node_get(c, v->holder->node_id, &holder, &e) < 0))
-        tell_of_copies(c, v, from);
+    if (v != NULL &&
+        (m == NULL || from[0] != '\0' || volume_is_missing(v) ||
+         node_get(c, v->holder->node_id, &holder, &e) < 0) &&
+        tell_of_copies(c, v, from) < v->backed_up_at && from[0] == '\0')
+        lost_writes_of_volume(c, v, "That backup is newer than any copy; see 'ctl backup --help'");
 }
 
 void lost_writes_of_node(struct context *c, const char *ref, bool force)
 {
-    struct volume_view view = { 0 };
-    struct objects volumes = { 0 };
+    static const char gone[] =
+        "Writes that only the removed host has are lost, unless it joins again";
     Skep__Node *node = NULL;
     struct err e = { 0 };
 
-    if (node_get(c, ref, &node, &e) < 0 || !(force || node_is_down(node)) ||
-        volume_view_read(c, &view, &volumes, &e) < 0)
+    if (node_get(c, ref, &node, &e) < 0 || !(force || node_is_down(node)))
         return;
-    const struct data_loss loss = { .node_ids = &node->id, .node_count = 1 };
+    struct what_if w = { .loss = { &node->id, 1, NULL } };
 
-    for (size_t i = 0; i < volumes.count; i++) {
-        if (volumes.items[i]->volume->n_claims == 0)
-            continue;
-        const struct data_facts d = volume_view_facts(&view, volumes.items[i]->volume, NULL);
+    if (what_if_read(c, &w, &e) < 0)
+        return;
+    for (size_t i = 0; i < w.view.services.count; i++) {
+        const Skep__Service *s = w.view.services.items[i]->service;
+        const char *paths = "";
+
+        if (what_if_folders(c->arena, &w, s, &paths) != IF_LOST_STAYS && paths[0] != '\0')
+            tell(c,
+                 arena_printf(c->arena, "%s writes to %s on %s", service_name(s), paths,
+                              node_name(node)),
+                 0, gone);
+    }
+    for (size_t i = 0; i < w.volumes.count; i++) {
+        const Skep__Volume *v = w.volumes.items[i]->volume;
+        const struct data_facts d = volume_view_facts(&w.view, v, NULL);
         const struct data_facts disk =
-            d.mirror != NULL ? volume_view_facts(&view, NULL, d.mirror) : d;
-        const enum data_fate fate = data_fate_of(&disk, &loss);
+            d.mirror != NULL ? volume_view_facts(&w.view, NULL, d.mirror) : d;
+        const enum data_fate fate = data_fate_of(&disk, &w.loss);
+        bool last = data_loses_last_copy(&d, &w.loss);
 
-        if (fate == IF_LOST_FOLLOWS || (fate == IF_LOST_STAYS && !data_loses_last_copy(&d, &loss)))
+        for (size_t k = 0; k < v->n_copies; k++)
+            last |= v->copies[k]->role == ROLE(SUPERSEDED) && volume_copy_exists(v->copies[k]) &&
+                    data_is_lost(&w.loss, v->copies[k]->host->node_id);
+        if ((v->n_claims == 0 && (!v->released || volume_is_missing(v))) ||
+            fate == IF_LOST_FOLLOWS || (fate == IF_LOST_STAYS && !last))
             continue;
-        lost_writes_of_volume(
-            c, d.volume, "Writes that only the removed host has are lost, unless it joins again");
+        lost_writes_of_volume(c, v, gone);
         if (d.mirror == NULL)
-            tell_of_copies(c, d.volume, "");
+            (void)tell_of_copies(c, v, fate == IF_LOST_STAYS ? node_name(node) : "");
         else if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
             tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
     }

@@ -65,11 +65,11 @@ int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct e
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     if (!node_is_ready(node) && !force)
-        return err_set(
-            e, ERR_PRECONDITION,
-            "volume %.100s is on node %s, which cannot be reached; with --force the volume "
-            "is forgotten, and its data stays on that host",
-            name, host);
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %.100s is on node %s, which cannot be reached; with 'ctl volume rm "
+                       "--force' the volume "
+                       "is forgotten, and its data stays on that host",
+                       name, host);
     lost_writes_of_volume(
         c, v,
         node_is_ready(node)

@@ -47,7 +47,7 @@ static const char *phase_text(const Skep__Volume *v)
         return "copying";
     if (op->phase == PHASE(STOPPING))
         return is_failover(op) && !op->forced && !volume_is_missing(v)
-                   ? "waiting until the lost node has stopped its tasks"
+                   ? "giving the lost node time to stop its tasks"
                    : "stopping tasks";
     return op->phase == PHASE(SYNCING) ? "copying and verifying the last changes" : "switching";
 }

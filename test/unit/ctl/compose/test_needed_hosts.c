@@ -14,7 +14,7 @@ static struct arena arena;
 static struct objects mirrors;
 static const char *shown;
 static const char *entrances; /* assignments to each plan's loss */
-static bool old_leader;
+static bool old_leader, engines_down;
 static unsigned managers; /* one bit for each node */
 
 static void teardown_all(void)
@@ -22,7 +22,7 @@ static void teardown_all(void)
     teardown();
     managers = 0;
     entrances = NULL;
-    old_leader = false;
+    old_leader = engines_down = false;
     mirrors = (struct objects){ 0 };
     arena_deinit(&arena);
 }
@@ -87,6 +87,9 @@ static const char *describe(bool omits_loss)
     for (size_t i = 0; i < hosts.count; i++) {
         Skep__Object *o = hosts.items[i];
 
+        spec_set_all(&o->node->base, &arena,
+                     engines_down && i > 0 ? "description.degraded=engine"
+                                           : "description.engine.version=28");
         if ((managers >> i & 1) != 0)
             spec_set_all(&o->node->base, &arena, "manager.reachability=REACHABILITY_REACHABLE");
     }
@@ -102,7 +105,8 @@ static const char *describe(bool omits_loss)
                               list(SKEP__KIND__KIND_VOLUME),
                               plan_as_deployer,
                               &omits_loss,
-                              true };
+                              true,
+                              "host" };
     struct strings lines = needed_hosts_describe(&q);
 
     shown = strings_join(&arena, &lines, "\n");
@@ -143,6 +147,7 @@ TEST(a_majority_of_siblings_has_to_remain)
     add("etcd3", "etcd", DATA "e3" ON "n2");
     ck_assert_str_eq(describe(true), "Project app can lose any one host, if services of the same "
                                      "image can stand in for etcd1, etcd2, etcd3.");
+    ck_assert_ptr_null(strstr(shown, "survives"));
     add("etcd4", "etcd", DATA "e4" ON "n2");
     ck_assert_str_eq(describe(true),
                      "Project app cannot lose n2 (etcd3, etcd4); it can lose another host if "
@@ -256,11 +261,12 @@ TEST_LOOP(survival_needs_a_majority_an_entrance_and_room, 0, ARRAY_LEN(stateless
     ck_assert((strstr(shown, "survives") != NULL) == (strcmp(stateless[_i].shown, SURVIVES) == 0));
 }
 
-TEST_LOOP(nothing_is_promised_that_could_not_be_judged, 0, 2)
+TEST_LOOP(nothing_is_promised_that_could_not_be_judged, 0, 3)
 {
     add("web", "web", TWO);
     old_leader = _i == 0;
-    if (!old_leader)
+    engines_down = _i == 1;
+    if (_i == 2)
         add("db", "db",
             "task.placement.constraints[0].key=node.hostname "
             "task.placement.constraints[0].value=none");

@@ -40,6 +40,11 @@ static const struct {
     { "", "", { "node", "rm", "w1" }, NULL },
     { COPY("STANDBY"), "", { "node", "rm", "-f", "w1" }, "was taken" AGO },
     { COPY("STANDBY"), "", { "node", "rm", "-f", "w2" }, NULL },
+    { COPY("SUPERSEDED"), "", { "node", "rm", "-f", "w2" }, "only the removed host has" },
+    { COPY("STANDBY") " volume.backed_up_at=1767366126s",
+      "",
+      { "volume", "failover", "data" },
+      "backup is newer" },
     { MIRRORED, STALE, { "node", "rm", "-f", "w1" }, FOR_GOOD },
     { MIRRORED, "", { "node", "rm", "-f", "w1" }, NULL },
 };
