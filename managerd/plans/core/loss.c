@@ -359,12 +359,14 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
     l->found = ARENA_NEW(l->arena, Skep__PlanLoss);
     skep__plan_loss__init(l->found);
     l->found->now = sandbox_env(l->sandbox).wall_ns;
+    int rc = l->fills_volumes ? fill_volumes(l, e) : 0;
+
     find_volumes(l);
     if (!l->fills_volumes) /* `up` has no use for it, and asks about every host */
         find_lone(l);
     find_images(l);
     lost_entrances_find(l);
-    return l->fills_volumes ? fill_volumes(l, e) : 0;
+    return rc;
 }
 
 void loss_describe(struct loss *l, Skep__PlanResponse *answer)
