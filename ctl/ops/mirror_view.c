@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/assert.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
 #include "ctl/ops/redact.h"
@@ -77,6 +78,7 @@ struct mirror_state mirror_view_state_of(struct arena *a, const struct data_fact
 struct mirror_state mirror_view_state(struct arena *a, const Skep__Mirror *m,
                                       const struct objects *nodes)
 {
+    ASSERT(m != NULL);
     const struct data_facts d = mirror_view_facts(m, nodes);
 
     return mirror_view_state_of(a, &d);

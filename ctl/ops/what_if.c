@@ -130,9 +130,9 @@ static void add_volumes(struct arena *a, const struct what_if *w, json_t *report
             break;
         }
     }
-    (void)json_object_set_new(report, "VolumeCount",
-                              json_integer((json_int_t)(planned->volume_count - planned->n_volumes +
-                                                        json_array_size(list))));
+    size_t count = planned->volume_count - planned->n_volumes + json_array_size(list);
+
+    (void)json_object_set_new(report, "VolumeCount", json_integer((json_int_t)count));
     (void)json_object_set_new(report, "Volumes", list);
 }
 
