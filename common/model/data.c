@@ -183,19 +183,16 @@ enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *
     return left == mirror_active_side(d->mirror) ? IF_LOST_STAYS : IF_LOST_FOLLOWS;
 }
 
-/* A backup leaves out more, such as all of /var/lib, because no other host could take that. */
+/* A backup leaves out the engine's volumes and such whole trees, but data may lie in them. */
 static const char *written_path(struct arena *a, const Skep__ServiceSpec *spec,
                                 const Skep__Mount *m)
 {
-    const char *path = bind_data_path(a, spec, m),
-               *source = bind_path_normalize(a, m->source[0] == '/' ? m->source : "/");
+    const char *source = m->source[0] == '/' ? bind_path_normalize(a, m->source) : "";
+    bool whole = strcmp(source, "/var") == 0 || strcmp(source, "/var/lib") == 0 ||
+                 strcmp(source, "/etc") == 0 || strcmp(source, "/tmp") == 0 ||
+                 bind_path_below(source, "/var/lib/docker/volumes") != NULL;
 
-    if (path == NULL && source[0] != '\0' && bind_path_below(source, "/dev") == NULL &&
-        bind_path_below(source, "/run") == NULL && bind_path_below(source, "/var/run") == NULL &&
-        (!bind_path_is_system(source) ||
-         bind_path_below(source, "/var/lib/docker/volumes") != NULL))
-        path = source;
-    return m->read_only ? NULL : path;
+    return m->read_only ? NULL : whole ? source : bind_data_path(a, spec, m);
 }
 
 enum data_fate data_fate_of_folders(struct arena *a, const Skep__ServiceSpec *spec, bool runs_there,

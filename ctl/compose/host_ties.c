@@ -195,7 +195,6 @@ void host_ties_place(struct ctl *c, const struct binds_cluster *cluster, struct 
         Skep__ServiceSpec *spec = plan->services.items[i];
 
         if ((uses_host_network(spec) || uses_gateway(spec)) && !service_is_global(spec) &&
-
             spec->task->network_of[0] == '\0' && compose_label(spec, BINDS_LABEL_NODE) == NULL)
             place_service(&t, spec);
     }

@@ -7,6 +7,7 @@
 #include "common/model/node.h"
 #include "common/model/siblings.h"
 #include "common/model/task.h"
+#include "common/text_list.h"
 #include "ctl/client/role.h"
 #include "ctl/compose/survival.h"
 #include "ctl/ops/mirror_view.h"
@@ -257,6 +258,18 @@ static bool judge_volume(struct judge *j, const struct part *part, const Skep__V
     return fate == IF_LOST_WAITS;
 }
 
+/* Without a claim, only the leader knows which tasks use a volume. */
+static bool is_planned_user(const struct judge *j, const struct part *part, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < j->loss.planned->n_volumes; i++) {
+        const Skep__LostVolume *row = j->loss.planned->volumes[i];
+
+        if (data_row_is_of(&j->loss, i, v))
+            return text_list_has(row->services, row->n_services, service_name(part->service));
+    }
+    return false;
+}
+
 /* Returns whether its data is why the service would wait. */
 static bool judge_data(struct judge *j, const struct part *part)
 {
@@ -281,8 +294,7 @@ static bool judge_data(struct judge *j, const struct part *part)
     for (size_t i = 0; j->loss.planned != NULL && i < j->q->volumes.count; i++) {
         const Skep__Volume *v = j->q->volumes.items[i]->volume;
 
-        if (volume_is_mounted_by(v, part->service) ||
-            (v->n_claims == 0 && part->on_node > 0 && volume_is_named_by(v, part->service)))
+        if (volume_is_mounted_by(v, part->service) || (v->released && is_planned_user(j, part, v)))
             waits |= judge_volume(j, part, v);
     }
     return waits || fate == IF_LOST_WAITS;
@@ -356,6 +368,9 @@ static void judge_entrance(struct judge *j, const struct part *part)
             " publishes a port on one host's address", "Remove the address from the port");
     else if (!served && by_dns && e.routes && !j->leaderless)
         SAY(j, HARM_NONE, "some visitors may fail until the DNS records' TTL has passed", "", "",
+            "");
+    else if (!served && j->q->behind_proxy)
+        SAY(j, HARM_WEAKER, "visitors fail unless the load balancer in front avoids it", "", "",
             "");
     else if (!served)
         SAY(j, HARM_REAL, "visitors who use its address fail", "", "",
@@ -514,11 +529,14 @@ void needed_hosts_tell(struct ctl *c, const char *project)
                               .host_network = "host",
                               .at_terminal = c->err_terminal != NULL };
     Skep__Object *host = NULL;
+    Skep__Cluster *cluster = NULL;
     struct err e = { 0 };
 
     if (!role_is_deployer(c->client) &&
         object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, "host", &host, &e) == 0)
         q.host_network = host->network->id;
+    q.behind_proxy = cluster_get(ctl_context(c), &cluster, &e) == 0 &&
+                     cluster->spec->https != NULL && cluster->spec->https->n_trusted_proxies > 0;
     if (stack_list(c, SKEP__KIND__KIND_SERVICE, project, &q.view.services, &e) < 0 ||
         compose_tasks(ctl_context(c), &q.view.services, &q.tasks, &e) < 0 ||
         volume_view_read(ctl_context(c), &q.view, &q.volumes, &e) < 0)

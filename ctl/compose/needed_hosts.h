@@ -19,6 +19,7 @@ struct needed_hosts {
     void *ctx;
     bool at_terminal;
     const char *host_network; /* its id */
+    bool behind_proxy;        /* the cluster trusts an outer proxy or load balancer */
 };
 
 /* Returns the lines; none if nothing of the project runs, or after Ctrl-C. */

@@ -116,8 +116,8 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
     if (v != NULL &&
         (m == NULL || from[0] != '\0' || volume_is_missing(v) ||
          node_get(c, v->holder->node_id, &holder, &e) < 0) &&
-        tell_of_copies(c, v, from) < v->backed_up_at && from[0] == '\0')
-        lost_writes_of_volume(c, v, "That backup is newer than any copy; see 'ctl backup --help'");
+        tell_of_copies(c, v, from) < v->backed_up_at && from[0] == '\0' && m == NULL)
+        lost_writes_of_volume(c, v, "That backup may have later writes; see 'ctl backup --help'");
 }
 
 void lost_writes_of_node(struct context *c, const char *ref, bool force)
@@ -136,11 +136,14 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
     for (size_t i = 0; i < w.view.services.count; i++) {
         const Skep__Service *s = w.view.services.items[i]->service;
         const char *paths = "";
+        bool ran_there = false; /* by now, the task has usually been replaced */
 
-        if (what_if_folders(c->arena, &w, s, &paths) != IF_LOST_STAYS && paths[0] != '\0')
+        for (size_t k = 0; k < w.tasks.count; k++)
+            ran_there |= strcmp(w.tasks.items[k]->task->service_id, s->id) == 0;
+        if (data_fate_of_folders(c->arena, s->spec, ran_there, &w.loss, &paths) != IF_LOST_STAYS &&
+            paths[0] != '\0')
             tell(c,
-                 arena_printf(c->arena, "%s writes to %s on %s", service_name(s), paths,
-                              node_name(node)),
+                 arena_printf(c->arena, "%s has %s on %s", service_name(s), paths, node_name(node)),
                  0, gone);
     }
     for (size_t i = 0; i < w.volumes.count; i++) {
@@ -149,17 +152,23 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
         const struct data_facts disk =
             d.mirror != NULL ? volume_view_facts(&w.view, NULL, d.mirror) : d;
         const enum data_fate fate = data_fate_of(&disk, &w.loss);
-        bool last = data_loses_last_copy(&d, &w.loss);
 
-        for (size_t k = 0; k < v->n_copies; k++)
-            last |= v->copies[k]->role == ROLE(SUPERSEDED) && volume_copy_exists(v->copies[k]) &&
-                    data_is_lost(&w.loss, v->copies[k]->host->node_id);
+        for (size_t k = 0; k < v->n_copies; k++) {
+            const Skep__VolumeCopy *copy = v->copies[k];
+
+            if (copy->role == ROLE(SUPERSEDED) && volume_copy_exists(copy) &&
+                copy->mirror_id[0] == '\0' && data_is_lost(&w.loss, copy->host->node_id))
+                lost_writes_of_copy(c, copy,
+                                    arena_printf(c->arena, "It is of the volume %s. %s",
+                                                 v->spec->annotations->name, gone));
+        }
         if ((v->n_claims == 0 && (!v->released || volume_is_missing(v))) ||
-            fate == IF_LOST_FOLLOWS || (fate == IF_LOST_STAYS && !last))
+            fate == IF_LOST_FOLLOWS ||
+            (fate == IF_LOST_STAYS && !data_loses_last_copy(&d, &w.loss)))
             continue;
         lost_writes_of_volume(c, v, gone);
         if (d.mirror == NULL)
-            (void)tell_of_copies(c, v, fate == IF_LOST_STAYS ? node_name(node) : "");
+            (void)tell_of_copies(c, v, "");
         else if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
             tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
     }

@@ -76,16 +76,12 @@ bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume
     return s != NULL && !has_left(s, v);
 }
 
-bool volume_is_named_by(const Skep__Volume *v, const Skep__Service *s)
+bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s)
 {
     const char *name = v->spec->annotations->name;
 
-    return volume_is_of_replica(s, name) || (!v->anonymous && may_mount(s, name));
-}
-
-bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s)
-{
-    return volume_is_claimed_by(v, service_name(s)) && volume_is_named_by(v, s);
+    return volume_is_claimed_by(v, service_name(s)) &&
+           (volume_is_of_replica(s, name) || (!v->anonymous && may_mount(s, name)));
 }
 
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v)

@@ -24,8 +24,6 @@ bool volume_is_claimed_by_any(const Skep__Volume *v, const struct objects *servi
 /* Tells whether the service of this name exists, and has not left v by `up -V` or `down`. */
 bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume *v,
                               const char *name);
-/* Tells whether a task of s may mount a volume of this name. */
-bool volume_is_named_by(const Skep__Volume *v, const Skep__Service *s);
 /* Tell whether this service, or any, claims v and still mounts it. */
 bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s);
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v);

@@ -195,7 +195,7 @@ static void print_volume(struct printer *p, const json_t *v)
     char size[TEXT_SHORT_MAX];
 
     (void)fprintf(p->out, "  %s on %s, ", json_member_text(v, "Name"), json_member_text(v, "Node"));
-    if (number_at(v, "Size") > 1) /* an empty volume is recorded as one byte */
+    if (number_at(v, "Size") > 0)
         (void)fprintf(p->out, "%s, ", text_format_bytes(size, number_at(v, "Size")));
     (void)fprintf(p->out, "%s: %s", used_by(p, v), standby_text(p, v));
     if (strcmp(json_member_text(v, "Outcome"), "fresh") == 0)

@@ -30,6 +30,8 @@ check "the project is removed again" compose down -t 0
 project 'ports: ["8080:8080"]'
 says "visitors need an entrance" "If m1 or m2 or m3 fails, visitors who use its address fail" at_terminal
 says_not "a script gets no promise either" "can lose any" compose up -d
+check "the cluster is told of a load balancer" ctl cluster update --https-trusted-proxy 10.77.0.99
+says "a script keeps its sentence" "^Project site can lose any one host" compose up -d
 check "the cluster gets a floating address" ctl cluster update --floating-address 10.77.0.50
 eventually 60 "up promises that the project survives" promises
 check "the host of its task is lost" lab kill "$(node_of web)"

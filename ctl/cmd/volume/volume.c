@@ -264,7 +264,7 @@ static int release_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
         return rc;
     lost_writes_of_volume(ctl_context(c), v,
                           "New tasks may start without any of its writes, and it gets no further "
-                          "backups or standby copies");
+                          "backups or standby copies unless a task claims it");
     body.ref = v->id;
     rc = context_send(ctl_context(c), METHOD(VOLUME_RELEASE), &body.base, NULL, e);
     if (rc == 0)

@@ -142,15 +142,18 @@ static Skep__LostVolume *lost_volume(struct loss *l, const Skep__Volume *v)
         ret->standby_lost = node_is_down(store_node(s, copy->host->node_id));
     }
     note_claims(l, v, ret);
-    if (!v->released)
+    if (!v->released || v->n_claims > 0)
         return ret;
     /* A task goes on using a volume that was released, but its successor would not wait for it. */
     const struct volume_tasks users = volume_tasks_on(l->arena, s, ret->name, v->holder->node_id);
 
-    for (size_t i = 0; i < users.count && ret->n_services == 0; i++) {
+    ret->services = arena_array(l->arena, users.count + 1, sizeof(char *));
+    for (size_t i = 0; i < users.count; i++) {
         const Skep__Service *user = store_service(s, users.items[i]->service_id);
 
-        if (user == NULL || !task_is_wanted(users.items[i]) || !access_sees(l->who, s, &user->base))
+        if (user == NULL || !task_is_wanted(users.items[i]) ||
+            !access_sees(l->who, s, &user->base) ||
+            text_list_has(ret->services, ret->n_services, object_name(&user->base)))
             continue;
         ret->fate = SKEP__LOST_VOLUME__FATE__STARTS_EMPTY;
         ret->services[ret->n_services++] = arena_strdup(l->arena, object_name(&user->base));

@@ -106,7 +106,8 @@ static const char *describe(bool omits_loss)
                               plan_as_deployer,
                               &omits_loss,
                               true,
-                              "host" };
+                              "host",
+                              false };
     struct strings lines = needed_hosts_describe(&q);
 
     shown = strings_join(&arena, &lines, "\n");

@@ -110,7 +110,8 @@ TEST_LOOP(up_prints_the_fate, 0, data_situation_count)
     data_situation_store(&f, s = &data_situations[_i]);
     struct needed_hosts q = { &f.arena,  "shop",      { ALL(NODE), ALL(SERVICE), ALL(MIRROR) },
                               ALL(TASK), ALL(VOLUME), plan,
-                              NULL,      true,        "host" };
+                              NULL,      true,        "host",
+                              false };
     struct strings lines = needed_hosts_describe(&q);
     bool survives = s->up != NULL && strcmp(s->up, "survives") == 0;
 

@@ -44,7 +44,7 @@ static const struct {
     { COPY("STANDBY") " volume.backed_up_at=1767366126s",
       "",
       { "volume", "failover", "data" },
-      "backup is newer" },
+      "backup may have later" },
     { MIRRORED, STALE, { "node", "rm", "-f", "w1" }, FOR_GOOD },
     { MIRRORED, "", { "node", "rm", "-f", "w1" }, NULL },
 };
