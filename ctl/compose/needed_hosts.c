@@ -210,8 +210,8 @@ static const char *remedy_for(const struct judge *j, const Skep__ServiceSpec *sp
 {
     for (size_t i = 0; i < j->count; i++) {
         if (j->parts[i].service->spec->mirror != NULL)
-            return "Put it on the mirror: see any \"Not mirrored\" above, and \"mirror: false\" in "
-                   "the file";
+            return "The mirror leaves out volumes with \"mirror: false\", and those of services "
+                   "that are bound to a host; 'ctl volume ls' shows which";
     }
     return spec->task->placement != NULL && spec->task->placement->n_constraints > 0
                ? "Add " ADD_MIRROR ", and let no constraint or path bind the service to one host"
@@ -251,9 +251,11 @@ static bool judge_volume(struct judge *j, const struct part *part, const Skep__V
         SAY(j, HARM_REAL, "", name, " starts elsewhere with an empty volume",
             v->released ? "Its volume was released; 'ctl compose restart' claims it again"
                         : "Unless that is a cache, keep the data in a named volume on a mirror, "
-                          "without the "
-                          "policy \"fresh\"");
-    if (fate == IF_LOST_WAITS || unsafe)
+                          "without the policy \"fresh\"");
+    if (unsafe && d.wants_mirror && node_is_drained(d.second) && !part->ends)
+        SAY(j, HARM_WEAKER, "", name, " is down until its mirror has been copied to a third host",
+            "Make the mirror's second host active again");
+    else if (fate == IF_LOST_WAITS || unsafe)
         SAY(j, HARM_REAL, down_because(j, part->ends || unsafe), name, causes[protection], remedy);
     return fate == IF_LOST_WAITS;
 }
@@ -399,7 +401,7 @@ static bool has_data_or_entrance(const struct judge *j)
 
 static void judge_service(struct judge *j, const struct part *part, bool missed)
 {
-    const char *room = j->loss.planned != NULL ? "Change that, or add a host that can" : "";
+    const char *room = j->loss.planned != NULL ? "Let another host fit, or add one" : "";
     const Skep__ServiceSpec *spec = part->service->spec;
     const char *name = compose_name(spec);
     const char *why =

@@ -51,9 +51,10 @@ void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const 
 static void tell_of_side(struct context *c, const Skep__Mirror *m, const Skep__MirrorSide *side)
 {
     const bool current = mirror_side_is_current(side);
-    const char *fact = arena_printf(
-        c->arena, "The copy of mirror %s on %s may lack the writes since %s",
-        m->spec->annotations->name, side->hostname, current ? "the managers' backup" : "roughly");
+    const char *fact =
+        arena_printf(c->arena, "The copy of mirror %s on %s may lack the writes since %s",
+                     m->spec->annotations->name, side->hostname,
+                     current ? "the managers' backup" : "it fell behind, which was noticed");
 
     if (!current || MIRROR_IS(m, IN_DOUBT))
         tell(c, fact, current ? 0 : side->since,
@@ -111,8 +112,14 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
             return;
         }
     }
-    /* Without `from`, the leader takes no side that lacks writes, but a copy if the mirror is lost.
-     */
+    const Skep__MirrorSide *other =
+        m != NULL && v != NULL && !volume_is_missing(v) ? mirror_standby_side(m) : NULL;
+
+    /* Without `from`, the leader takes no side that lacks writes, and a copy only if no side is
+     * left. */
+    if (from[0] == '\0' && other != NULL && other->whole &&
+        node_get(c, other->node_id, &holder, &e) == 0 && node_is_ready(holder))
+        return;
     if (v != NULL &&
         (m == NULL || from[0] != '\0' || volume_is_missing(v) ||
          node_get(c, v->holder->node_id, &holder, &e) < 0) &&

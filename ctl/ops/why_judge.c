@@ -398,13 +398,15 @@ static void add_mirror(struct why_answer *w)
     const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
     Skep__Object service = { .service = (Skep__Service *)f->service }, *only = &service;
     const struct volume_view view = { f->nodes, { .count = 1, .items = &only }, f->mirrors };
-    const char *text = NULL;
+    const char *text = NULL, *off = NULL;
     bool is_safe = true;
 
     for (size_t i = 0; i < f->volumes.count; i++) {
         const struct data_facts d = volume_view_facts(&view, f->volumes.items[i]->volume, NULL);
         enum data_protection protection = data_protection_of(&d);
 
+        if (d.mounted && d.mirror == NULL && !d.wants_mirror)
+            off = d.volume->spec->annotations->name;
         if (protection == PROTECTION_MIRROR_COMING || protection == PROTECTION_MIRROR_LEAVING)
             text = arena_printf(w->a, "volume %s %s", d.volume->spec->annotations->name,
                                 d.wants_mirror ? "is not mirrored yet" : "is leaving its mirror");
@@ -417,8 +419,11 @@ static void add_mirror(struct why_answer *w)
     if (text == NULL)
         return;
     const Skep__Problem *p = m != NULL ? problem_of_mirror(f, m) : NULL;
-    json_t *details = why_add(w, "Mirror", is_safe && p == NULL ? WHY_OK : WHY_NOTE, text);
+    json_t *details =
+        why_add(w, "Mirror", is_safe && p == NULL && off == NULL ? WHY_OK : WHY_NOTE, text);
 
+    if (off != NULL)
+        why_append(w, details, "volume %s is not on the mirror, so this does not hold for it", off);
     if (p != NULL)
         why_append(w, details, "mirror %s %s. %s", p->name, p->summary, p->detail);
     if (p != NULL && w->caveat == NULL)

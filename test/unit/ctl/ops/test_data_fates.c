@@ -121,7 +121,7 @@ TEST_LOOP(up_prints_the_fate, 0, data_situation_count)
     lines = needed_hosts_describe(&q);
     if (s->up != NULL)
         says(lines.items[lines.count - 1],
-             survives ? "shop can lose any one host" : "shop cannot lose n");
+             survives || s->goes_on ? "shop can lose any one host" : "shop cannot lose n");
 }
 
 TEST_LOOP(cluster_remove_prints_the_fate, 0, data_situation_count)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/json_member.h"
+#include "common/message.h"
 #include "common/model/compose_rules.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/volume_view.h"
@@ -165,6 +166,24 @@ TEST(why_names_a_volume_that_has_opted_out_of_its_mirror)
 
     (void)enter(&opted_out);
     says_if(true, CTL("service", "why", "--format=json", "db"), "shop_data is leaving its mirror");
+}
+
+TEST(why_names_a_volume_beside_the_mirror)
+{
+    static const struct data_situation both = {
+        .name = "a second volume",
+        .spec =
+            "mirror.name=shop task.container.mounts[1].type=VOLUME "
+            "task.container.mounts[1].source=off task.container.mounts[1].volume_unmirrored=true",
+        .mirror = ""
+    };
+    Skep__Object *off = MESSAGE_NEW(&f.arena, object);
+
+    object_wrap(message_clone_arena(&f.arena, &enter(&both)->base), SKEP__KIND__KIND_VOLUME, off);
+    off->volume->id = off->volume->spec->annotations->name = (char *)"off";
+    off->volume->mirror_id = (char *)"";
+    manager.objects[manager.object_count++] = off;
+    says_if(true, CTL("service", "why", "--format=json", "db"), "volume off is not on the mirror");
 }
 
 static const struct data_situation staying[] = {

@@ -18,7 +18,7 @@
     " mirror.sides[" #n "].state=CURRENT mirror.sides[" #n "].whole=true"
 #define MIRRORED "volume.mirror_id=m " COPY("MOVED_AWAY")
 #define STALE "mirror.sides[1].state=STALE mirror.sides[1].since=" AT
-#define FOR_GOOD "since roughly" AGO "A failover to it loses them for good, in all volumes"
+#define FOR_GOOD "which was noticed" AGO "A failover to it loses them for good, in all volumes"
 
 static const struct {
     const char *volume, *mirror, *args[6];
@@ -45,6 +45,11 @@ static const struct {
       "",
       { "volume", "failover", "data" },
       "backup may have later" },
+    { MIRRORED " volume.holder.node_id=gone", STALE, { "volume", "failover", "data" }, NULL },
+    { MIRRORED " volume.missing=true volume.seen_on=w1",
+      "",
+      { "volume", "failover", "data" },
+      "was taken" },
     { MIRRORED, STALE, { "node", "rm", "-f", "w1" }, FOR_GOOD },
     { MIRRORED, "", { "node", "rm", "-f", "w1" }, NULL },
 };
