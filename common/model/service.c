@@ -116,3 +116,11 @@ bool service_rolled_back(const Skep__Service *s)
 {
     return service_in_rollback(s) && s->previous_spec == NULL;
 }
+
+bool service_reserves(const Skep__ServiceSpec *spec)
+{
+    const Skep__Resources *r =
+        spec->task->resources != NULL ? spec->task->resources->reservations : NULL;
+
+    return r != NULL && (r->nano_cpus > 0 || r->memory_bytes > 0 || r->n_generic > 0);
+}

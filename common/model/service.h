@@ -41,4 +41,6 @@ bool service_in_rollback(const Skep__Service *s);
 /* Tells whether the service's last update failed and was rolled back automatically. */
 bool service_rolled_back(const Skep__Service *s);
 
+bool service_reserves(const Skep__ServiceSpec *spec); /* processors, memory or other resources */
+
 #endif

@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/model/image_name.h"
 #include "common/model/node.h"
+#include "common/model/service.h"
 #include "common/model/siblings.h"
 #include "common/model/task.h"
 #include "common/text_list.h"
@@ -276,7 +277,7 @@ static bool is_planned_user(const struct judge *j, const struct part *part, cons
 static bool judge_data(struct judge *j, const struct part *part)
 {
     static const char store[] =
-        "Keep that data in a named volume or in the project's folder, with " ADD_MIRROR;
+        "A mirror takes named volumes and folders inside the project; it needs " ADD_MIRROR;
     const Skep__ServiceSpec *spec = part->service->spec;
     const char *name = compose_name(spec), *paths = "";
     struct arena *a = j->q->arena;
@@ -383,11 +384,13 @@ static void judge_entrance(struct judge *j, const struct part *part)
 /* ---- one host ---- */
 
 /* A plan takes time, and in a large cluster most hosts have nothing of the project. */
-static bool has_data_or_entrance(const struct judge *j)
+static bool matters_without_tasks(const struct judge *j)
 {
     const Skep__PlanLoss *last = j->loss.planned;
     bool has = last == NULL || j->uses_dns;
 
+    for (size_t i = 0; i < j->count; i++)
+        has |= j->parts[i].service->spec->schedule != NULL;
     for (size_t i = 0; !has && i < last->n_entrances; i++)
         has = strcmp(last->entrances[i]->hostname, node_name(j->node)) == 0;
     for (size_t i = 0; !has && i < j->q->volumes.count; i++) {
@@ -401,13 +404,20 @@ static bool has_data_or_entrance(const struct judge *j)
 
 static void judge_service(struct judge *j, const struct part *part, bool missed)
 {
-    const char *room = j->loss.planned != NULL ? "Let another host fit, or add one" : "";
+    const Skep__PlanLoss *loss = j->loss.planned;
+    const char *room = loss != NULL ? "Let another host fit, or add one" : "";
     const Skep__ServiceSpec *spec = part->service->spec;
     const char *name = compose_name(spec);
     const char *why =
         arena_printf(j->q->arena, " until it returns, because no other host can run it%s%s",
                      part->waits != NULL ? ": " : "", part->waits != NULL ? part->waits : "");
 
+    if (loss != NULL && text_list_has(loss->stranded_ids, loss->n_stranded_ids, part->service->id))
+        SAY(j, HARM_REAL, "", name, arena_printf(j->q->arena, " misses its schedule%s", why), room);
+    if (loss != NULL && loss->contested && is_wholly_on_node(part) && part->waits == NULL &&
+        service_reserves(spec))
+        SAY(j, HARM_REAL, "", name, " may find no room, because other services compete for it",
+            "Reserve less, or add a host");
     if (judge_data(j, part))
         return;
     if (missed && !part->ends)
@@ -483,7 +493,7 @@ struct strings needed_hosts_describe(const struct needed_hosts *q)
         bool has_tasks = find_parts(&j);
 
         runs |= has_tasks;
-        if (rc == 0 && !j.found.alone && (has_tasks || has_data_or_entrance(&j)))
+        if (rc == 0 && !j.found.alone && (has_tasks || matters_without_tasks(&j)))
             rc = take_plan(&j);
         if (rc == 0)
             judge_host(&j);

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/model/reason.h"
+#include "common/model/service.h"
 #include "common/model/task_lease.h"
 #include "common/text_list.h"
 #include "managerd/model/image_use.h"
@@ -13,6 +15,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/plans/core/lost_entrances.h"
+#include "managerd/store/each.h"
 #include "managerd/volumes/core/plan.h"
 
 enum { FENCE_BEATS = 6 }; /* the longest wait of managerd/tasks/core/orchestrator/rules/lost.c */
@@ -237,6 +240,34 @@ static void find_lone(struct loss *l)
     }
 }
 
+/* ---- room ---- */
+
+static bool fits_somewhere(const struct core_env *env, const Skep__Service *service)
+{
+    EACH_OBJECT (Skep__Node, n, env->store, SKEP__KIND__KIND_NODE) {
+        CLEANUP_FREE char *why = env->unschedulable(env->scheduler_ctx, service, n);
+
+        if (why == NULL && node_is_ready(n))
+            return true;
+    }
+    return false;
+}
+
+/* Playing starts no scheduled run, and places the tasks in only one of the possible orders. */
+static void find_room(struct loss *l)
+{
+    const struct core_env env = sandbox_env(l->sandbox);
+
+    EACH_OBJECT (Skep__Service, s, env.store, SKEP__KIND__KIND_SERVICE) {
+        if (service_reserves(s->spec) && fits_somewhere(&env, s))
+            LIST_ADD(l->arena, l->rival_count, l->rival_ids, arena_strdup(l->arena, s->id));
+        if (s->spec->schedule != NULL && access_sees(l->who, env.store, &s->base) &&
+            !fits_somewhere(&env, s))
+            LIST_ADD(l->arena, l->found->n_stranded_ids, l->found->stranded_ids,
+                     arena_strdup(l->arena, s->id));
+    }
+}
+
 /* ---- images ---- */
 
 struct holders {
@@ -367,6 +398,7 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
     find_volumes(l);
     if (!l->fills_volumes) /* `up` has no use for it, and asks about every host */
         find_lone(l);
+    find_room(l);
     find_images(l);
     lost_entrances_find(l);
     return rc;
@@ -382,6 +414,16 @@ void loss_describe(struct loss *l, Skep__PlanResponse *answer)
 
         if (v != NULL && !is_named(l, v->holder->node_id))
             l->found->volumes[i]->fate = SKEP__LOST_VOLUME__FATE__FAILS_OVER;
+    }
+    for (size_t i = 0; i < answer->n_services; i++) {
+        const Skep__PlanService *planned = answer->services[i];
+        struct store_iter it;
+
+        if (!text_list_has(l->rival_ids, l->rival_count, planned->id))
+            continue;
+        for (const Skep__Task *t = store_service_tasks(s, planned->id, &it); t != NULL;
+             t = store_iter_next(&it))
+            l->found->contested |= task_is_wanted(t) && task_reason(t) == REASON(NO_SUITABLE_NODE);
     }
     for (size_t i = 0; i < l->found->image_count; i++) {
         for (size_t k = 0; k < answer->n_services; k++)

@@ -19,6 +19,8 @@ struct loss {
     const char **node_ids; /* sorted */
     size_t node_count;
     const char **volume_ids; /* of found->volumes, in their order */
+    char **rival_ids;        /* the services with reservations that would each fit alone */
+    size_t rival_count;
     Skep__PlanLoss *found;
 };
 

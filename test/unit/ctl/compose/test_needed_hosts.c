@@ -311,3 +311,28 @@ TEST_LOOP(dns_records_serve_routes, 0, 2)
     contains(describe(true), "can lose any one host");
     contains(shown, "TTL has passed.\n" SURVIVES);
 }
+
+TEST(a_scheduled_job_needs_a_host_too)
+{
+    add("web", "web", TWO);
+    add("free", "free", "schedule.expression=@yearly replicated_job.max_concurrent=1");
+    contains(describe(true), "can lose any one host");
+    add("job", "job",
+        "schedule.expression=@yearly replicated_job.max_concurrent=1 "
+        "task.placement.constraints[0].key=node.hostname task.placement.constraints[0].value=n3");
+    contains(describe(true), "cannot lose n3 without harm");
+    contains(shown, "job misses its schedule");
+}
+
+#define RESERVES " task.resources.reservations.memory_bytes=1GiB"
+
+/* Either service may get the room, unless the other one would wait for its volume anyway. */
+TEST_LOOP(room_for_one_of_two_is_promised_to_neither, 0, 2)
+{
+    for (size_t i = 0; i < DISKS_HOSTS; i++)
+        world_node_memory(w, nodes[i], i == 0 ? INT64_C(1) << 31 : i == 1 ? 1 << 30 : 1 << 20);
+    add("web", "web", ON "n0" RESERVES);
+    add("api", "api", _i == 0 ? ON "n0" RESERVES : DATA "rows" ON "n0" RESERVES);
+    contains(describe(true), "cannot lose n0");
+    ck_assert_msg((strstr(shown, "may find no room") != NULL) == (_i == 0), "%s", shown);
+}

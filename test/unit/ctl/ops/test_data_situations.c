@@ -180,7 +180,8 @@ TEST(why_names_a_volume_beside_the_mirror)
     Skep__Object *off = MESSAGE_NEW(&f.arena, object);
 
     object_wrap(message_clone_arena(&f.arena, &enter(&both)->base), SKEP__KIND__KIND_VOLUME, off);
-    off->volume->id = off->volume->spec->annotations->name = (char *)"off";
+    off->volume->id = (char *)"zzz"; /* lists are in the order of ids */
+    off->volume->spec->annotations->name = (char *)"off";
     off->volume->mirror_id = (char *)"";
     manager.objects[manager.object_count++] = off;
     says_if(true, CTL("service", "why", "--format=json", "db"), "volume off is not on the mirror");
