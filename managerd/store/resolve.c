@@ -75,3 +75,8 @@ int store_resolve(const struct store *s, Skep__Kind kind, const char *ref,
     *ret_object = found;
     return 0;
 }
+
+const Skep__Service *store_service_named(const struct store *s, const char *name)
+{
+    return (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, name);
+}

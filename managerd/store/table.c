@@ -126,11 +126,6 @@ const Skep__Service *store_service(const struct store *s, const char *id)
     return (const Skep__Service *)store_get(s, SKEP__KIND__KIND_SERVICE, id);
 }
 
-const Skep__Service *store_service_named(const struct store *s, const char *name)
-{
-    return (const Skep__Service *)store_find_name(s, SKEP__KIND__KIND_SERVICE, name);
-}
-
 const Skep__Task *store_task(const struct store *s, const char *id)
 {
     return (const Skep__Task *)store_get(s, SKEP__KIND__KIND_TASK, id);
