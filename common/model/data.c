@@ -183,13 +183,15 @@ enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *
     return left == mirror_active_side(d->mirror) ? IF_LOST_STAYS : IF_LOST_FOLLOWS;
 }
 
-/* A backup leaves out the engine's volumes and such whole trees, but data may lie in them. */
+/* A backup leaves out these trees, but data may lie in them. */
 static const char *written_path(struct arena *a, const Skep__ServiceSpec *spec,
                                 const Skep__Mount *m)
 {
     const char *source = m->source[0] == '/' ? bind_path_normalize(a, m->source) : "";
     bool whole = strcmp(source, "/var") == 0 || strcmp(source, "/var/lib") == 0 ||
                  strcmp(source, "/etc") == 0 || strcmp(source, "/tmp") == 0 ||
+                 bind_path_below(source, "/usr/lib") != NULL ||
+                 bind_path_below(source, "/var/lib/skep") != NULL ||
                  bind_path_below(source, "/var/lib/docker/volumes") != NULL;
 
     return m->read_only ? NULL : whole ? source : bind_data_path(a, spec, m);

@@ -147,6 +147,8 @@ const struct data_situation data_situations[] = {
       .fate = IF_LOST_STARTS_EMPTY, .up = "starts elsewhere", .what_if = "1 folder would be", .removal = "n1: shop_db writes to" },
     { .name = "it writes to a folder that no backup takes", .spec = BINDS("/var/lib"), .volume = DATA_ABSENT,
       .fate = IF_LOST_STARTS_EMPTY, .up = "starts elsewhere", .what_if = "1 folder would be", .removal = "n1: shop_db writes to" },
+    { .name = "it keeps its data beside its program", .spec = BINDS("/usr/lib/app/data"), .volume = DATA_ABSENT,
+      .fate = IF_LOST_STARTS_EMPTY, .up = "starts elsewhere", .what_if = "1 folder would be", .removal = "n1: shop_db writes to" },
     { .name = "it uses a socket", .spec = BINDS("/tmp/db.sock"), .volume = DATA_ABSENT,
       .fate = IF_LOST_STAYS, .up = "survives", .what_if = "1 task would move" },
     { .name = "it may write to a file of the system", .spec = BINDS("/etc/localtime"), .volume = DATA_ABSENT,

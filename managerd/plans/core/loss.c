@@ -242,30 +242,37 @@ static void find_lone(struct loss *l)
 
 /* ---- room ---- */
 
-static bool fits_somewhere(const struct core_env *env, const Skep__Service *service)
+static bool fits_somewhere(const struct loss *l, const Skep__Service *service)
 {
-    EACH_OBJECT (Skep__Node, n, env->store, SKEP__KIND__KIND_NODE) {
-        CLEANUP_FREE char *why = env->unschedulable(env->scheduler_ctx, service, n);
+    const struct core_env env = sandbox_env(l->sandbox);
 
-        if (why == NULL && node_is_ready(n))
+    EACH_OBJECT (Skep__Node, n, env.store, SKEP__KIND__KIND_NODE) {
+        CLEANUP_FREE char *why = env.unschedulable(env.scheduler_ctx, service, n);
+
+        if (why == NULL && node_is_ready(n) &&
+            n->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
             return true;
     }
     return false;
 }
 
 /* Playing starts no scheduled run, and places the tasks in only one of the possible orders. */
-static void find_room(struct loss *l)
+static void judge_room(struct loss *l, const Skep__Service *service)
 {
-    const struct core_env env = sandbox_env(l->sandbox);
+    const struct store *s = sandbox_store(l->sandbox);
+    bool rival = text_list_has(l->rival_ids, l->rival_count, service->id), runs = false;
+    struct store_iter it;
 
-    EACH_OBJECT (Skep__Service, s, env.store, SKEP__KIND__KIND_SERVICE) {
-        if (service_reserves(s->spec) && fits_somewhere(&env, s))
-            LIST_ADD(l->arena, l->rival_count, l->rival_ids, arena_strdup(l->arena, s->id));
-        if (s->spec->schedule != NULL && access_sees(l->who, env.store, &s->base) &&
-            !fits_somewhere(&env, s))
-            LIST_ADD(l->arena, l->found->n_stranded_ids, l->found->stranded_ids,
-                     arena_strdup(l->arena, s->id));
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        l->found->contested |=
+            rival && task_is_wanted(t) && task_reason(t) == REASON(NO_SUITABLE_NODE);
+        runs |= !task_has_ended(t) && node_is_ready(store_node(s, t->node_id));
     }
+    if (service->spec->schedule != NULL && !runs && access_sees(l->who, s, &service->base) &&
+        !fits_somewhere(l, service))
+        LIST_ADD(l->arena, l->found->n_stranded_ids, l->found->stranded_ids,
+                 arena_strdup(l->arena, service->id));
 }
 
 /* ---- images ---- */
@@ -398,7 +405,10 @@ int loss_begin(struct loss *l, char *const *node_ids, size_t count, struct err *
     find_volumes(l);
     if (!l->fills_volumes) /* `up` has no use for it, and asks about every host */
         find_lone(l);
-    find_room(l);
+    EACH_OBJECT (Skep__Service, s, sandbox_store(l->sandbox), SKEP__KIND__KIND_SERVICE) {
+        if (service_reserves(s->spec) && fits_somewhere(l, s))
+            LIST_ADD(l->arena, l->rival_count, l->rival_ids, arena_strdup(l->arena, s->id));
+    }
     find_images(l);
     lost_entrances_find(l);
     return rc;
@@ -415,16 +425,8 @@ void loss_describe(struct loss *l, Skep__PlanResponse *answer)
         if (v != NULL && !is_named(l, v->holder->node_id))
             l->found->volumes[i]->fate = SKEP__LOST_VOLUME__FATE__FAILS_OVER;
     }
-    for (size_t i = 0; i < answer->n_services; i++) {
-        const Skep__PlanService *planned = answer->services[i];
-        struct store_iter it;
-
-        if (!text_list_has(l->rival_ids, l->rival_count, planned->id))
-            continue;
-        for (const Skep__Task *t = store_service_tasks(s, planned->id, &it); t != NULL;
-             t = store_iter_next(&it))
-            l->found->contested |= task_is_wanted(t) && task_reason(t) == REASON(NO_SUITABLE_NODE);
-    }
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE)
+        judge_room(l, service);
     for (size_t i = 0; i < l->found->image_count; i++) {
         for (size_t k = 0; k < answer->n_services; k++)
             wait_for_image(l->arena, l->found->images[i], answer->services[k]);

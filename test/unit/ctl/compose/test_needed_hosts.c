@@ -336,3 +336,14 @@ TEST_LOOP(room_for_one_of_two_is_promised_to_neither, 0, 2)
     contains(describe(true), "cannot lose n0");
     ck_assert_msg((strstr(shown, "may find no room") != NULL) == (_i == 0), "%s", shown);
 }
+
+TEST_LOOP(a_scheduled_job_counts_on_no_drained_host_and_no_room_that_others_take, 0, 2)
+{
+    for (size_t i = 0; i < DISKS_HOSTS; i++)
+        world_node_memory(w, nodes[i], i < 2 ? 1 << 30 : 1 << 20);
+    add("web", "web", _i == 0 ? ON "n0" RESERVES : ON "n0");
+    add("job", "job", "schedule.expression=@yearly replicated_job.max_concurrent=1" RESERVES);
+    world_node_availability(w, "n1", _i == 0 ? ACTIVE : DRAIN);
+    contains(describe(true), "cannot lose n0");
+    contains(shown, "job misses its schedule");
+}
