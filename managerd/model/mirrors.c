@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "managerd/store/levels.h"
 #include "common/model/compose_rules.h"
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
@@ -107,6 +108,19 @@ const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m)
     if (m == NULL || !m->formatted || mirror_holds_tasks(m))
         return NULL;
     return store_node(s, m->active_node_id);
+}
+
+bool mirrors_prove(const struct store *s, const Skep__Mirror *m)
+{
+    for (size_t i = 0; i < m->n_sides; i++) {
+        const Skep__Node *node = store_node(s, m->sides[i]->node_id);
+        const Skep__NodeDescription *d = node != NULL ? node->description : NULL;
+
+        /* An agent that has just started has not described its support yet. */
+        if (d != NULL && (d->mirrors != NULL ? !d->mirrors->proves : level_of_node(node) < LEVEL_7))
+            return false;
+    }
+    return level_of_cluster(s) >= LEVEL_7;
 }
 
 struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m)

@@ -36,6 +36,8 @@ const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v)
 /* Returns the active side's node, unless the mirror, which may be NULL, has no file system yet or
  * is changing sides. The node need not be ready. */
 const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
+/* Tells whether the managers and the mirror's hosts know stamps, tickets and checksums. */
+bool mirrors_prove(const struct store *s, const Skep__Mirror *m);
 /* Gathers the facts for the verdict on a mirror. */
 struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m);
 /* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
