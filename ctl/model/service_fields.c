@@ -31,6 +31,7 @@ static const struct field volume_fields[] = {
     FIELD("Policy", "volume_policy", .words = words_volume_policies, .flags = FIELD_NOT_ZERO | FIELD_EXTENSION),
     FIELD("Standby", "volume_standby", .flags = FIELD_EXTENSION),
     FIELD("NoMirror", "volume_unmirrored", .flags = FIELD_EXTENSION),
+    FIELD("Sync", "volume_sync", .flags = FIELD_EXTENSION),
     { 0 },
 };
 static const struct field tmpfs_fields[] = {

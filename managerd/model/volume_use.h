@@ -28,6 +28,7 @@ struct volume_use {
     const char *mirror;        /* the name of the mirror that the service asks for, or NULL */
     bool per_slot;             /* the name depends on the slot */
     bool writes;
+    bool sync;
     bool anonymous;
     bool one_writer; /* the service has asked for wait or failover, so no two of its replicas may
                         write to one volume */
@@ -139,6 +140,7 @@ bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, u
 struct volume_settings {
     bool in_use;               /* such a service exists and still mounts the volume */
     bool written;              /* one of them writes to it */
+    bool sync;                 /* one of them asks for synchronous writes */
     Skep__VolumePolicy policy; /* failover before wait before fresh; UNSET unless in_use */
     int64_t standby_ns;        /* the shortest; 0: none */
     const char *mirror;        /* the name of the mirror that any of them asks for, or NULL */

@@ -55,6 +55,7 @@ struct container_node { /* what the agent knows about itself; borrowed strings *
 struct container_volume {
     char *name;
     bool writes;
+    bool sync;         /* this mount asks for synchronous writes */
     char *folder;      /* of its files, once the engine was asked; NULL: it does not exist */
     struct id mirror;  /* on which it lies; "": none */
     char *description; /* with a mirror: JSON with the labels and options of a new volume */
