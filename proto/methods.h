@@ -249,6 +249,8 @@ enum {
       AGENTS, REDIRECT, NO_USER, ROLE, "volume step report", CALL(volume_step_report_call))
 
 #define MIRRORS_METHODS(X) \
+    X(VOLUME_VERIFY, PB(volume_verify_request), PB(volume_verify_response), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
+      OPERATORS, FORWARD, ADMIN, ROLE, "volume verify", CHANGE_AND_READ(control_volume_verify, control_volume_verifying)) \
     X(MIRROR_REPORT, PB(mirror_report), NULL, 0, \
       AGENTS, REDIRECT, NO_USER, ROLE, "mirror report", CALL(mirror_report_call))
 
