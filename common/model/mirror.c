@@ -60,6 +60,17 @@ bool mirror_holds_tasks(const Skep__Mirror *m)
     return m->next_node_id[0] != '\0';
 }
 
+/* Waiting for as long as a new copy would take at most doubles the time with one copy. */
+unsigned mirror_patience_minutes(const Skep__Mirror *m)
+{
+    enum { GIB_BITS = 30, GIB_PER_MINUTE = 3, MINUTES_MIN = 10, MINUTES_MAX = 360 };
+    uint64_t minutes = (m->size_bytes >> GIB_BITS) / GIB_PER_MINUTE;
+
+    return minutes < MINUTES_MIN   ? MINUTES_MIN
+           : minutes > MINUTES_MAX ? MINUTES_MAX
+                                   : (unsigned)minutes;
+}
+
 /* Says what keeps the side's node from using its disk, or returns NULL. */
 static const char *trouble_of(const Skep__MirrorSide *side, const Skep__Node *node)
 {
@@ -91,13 +102,15 @@ enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *act
     if (!mirror_side_is_current(second))
         return second->error[0] != '\0' ? MIRROR_ONE_COPY : MIRROR_SYNCING;
     /* The tasks could not run on a drained node. */
-    return node_is_drained(standby) ? MIRROR_ONE_COPY : MIRROR_SAFE;
+    if (node_is_drained(standby))
+        return MIRROR_ONE_COPY;
+    return m->obstacle[0] == '\0' ? MIRROR_SAFE : m->pulling ? MIRROR_PULLING : MIRROR_NO_FAILOVER;
 }
 
 const char *mirror_safety_str(enum mirror_safety safety)
 {
-    static const char *const words[] = { "two copies", "creating", "syncing", "one copy",
-                                         "unavailable" };
+    static const char *const words[] = { "two copies",  "creating", "syncing",    "one copy",
+                                         "unavailable", "pulling",  "no failover" };
 
     return words[safety];
 }
@@ -139,5 +152,7 @@ const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Sk
         return arena_printf(a, "the copy on node %s is catching up", second->hostname);
     if (node_is_drained(standby))
         return arena_printf(a, "node %s is drained", second->hostname);
+    if (m->obstacle[0] != '\0')
+        return m->obstacle;
     return arena_printf(a, "nodes %s and %s have every write", first->hostname, second->hostname);
 }

@@ -44,6 +44,8 @@ bool mirror_side_is_current(const Skep__MirrorSide *side);
 bool mirror_side_can_serve(const Skep__MirrorSide *side, const Skep__Node *node);
 /* Tells whether a change of sides keeps the mirror's tasks from running. */
 bool mirror_holds_tasks(const Skep__Mirror *m);
+/* Returns how long a standby side that is of no use is kept before a third host replaces it. */
+unsigned mirror_patience_minutes(const Skep__Mirror *m);
 
 enum mirror_safety {
     MIRROR_SAFE,        /* either host may be lost right now */
@@ -51,6 +53,8 @@ enum mirror_safety {
     MIRROR_SYNCING,     /* the second copy is catching up */
     MIRROR_ONE_COPY,    /* there is no second copy, or it is out of reach */
     MIRROR_UNAVAILABLE, /* no host can serve the data right now */
+    MIRROR_PULLING,     /* there are two copies, and the second host is getting an image */
+    MIRROR_NO_FAILOVER, /* there are two copies, but the second host could not run the tasks */
 };
 /* The nodes are those of the two sides. NULL: there is no such side, or its node was removed. */
 enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *active,

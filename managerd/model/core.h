@@ -43,7 +43,9 @@ struct core_env {
     char *(*unschedulable)(void *ctx, const Skep__Service *service, const Skep__Node *node);
     /* Calls scheduler_suggest(). NULL: no service is rebalanced. */
     bool (*suggest)(void *ctx, uint64_t now_ms, struct move_query *q);
-    void *scheduler_ctx;     /* for both */
+    /* Calls scheduler_obstacle(). A NULL function counts as always NULL. */
+    char *(*obstacle)(void *ctx, const Skep__Mirror *m, const char *node_id);
+    void *scheduler_ctx;     /* for all three */
     zone_load_fn *load_zone; /* NULL: only UTC is known */
     bool no_scheduled_runs;  /* for plans: a run that comes meanwhile is no result of the change */
     /* The least time between two looks of the orchestrator at a service's tasks. Plans set it, so

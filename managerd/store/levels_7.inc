@@ -24,6 +24,8 @@
 { FIELD(mirror_side, "interrupted_at"), .level = LEVEL_7, .below = LEVEL_OMIT },
 { FIELD(mirror_support, "large_sectors"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(mirror, "large_sectors"), .level = LEVEL_7, .below = LEVEL_OMIT },
+{ FIELD(mirror, "obstacle"), .level = LEVEL_7, .below = LEVEL_OMIT },
+{ FIELD(mirror, "pulling"), .level = LEVEL_7, .below = LEVEL_OMIT },
 { FIELD(mirror, "stamp_offset"), .level = LEVEL_7, .below = LEVEL_OMIT },
 { FIELD(mirror, "went_back_host"), .level = LEVEL_7, .below = LEVEL_OMIT },
 { FIELD(mirror, "went_back_at"), .level = LEVEL_7, .below = LEVEL_OMIT },

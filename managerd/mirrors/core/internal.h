@@ -24,6 +24,7 @@ struct report {
 struct memo {
     struct id mirror;
     uint64_t stalled_ms, useless_ms, releasing_ms, pulling_ms;
+    uint64_t lacking_ms; /* the standby host lacks an image */
     uint64_t retry_ms;   /* no automatic change of sides begins before */
     uint64_t figures_ms; /* the figures are not stored again before */
 };

@@ -34,9 +34,11 @@
     X(MIRROR_ERROR, "mirror-error", "mirror", WARNING)                                             \
     X(MIRROR_ONE_COPY, "mirror-one-copy", "mirror", WARNING)                                       \
     X(MIRROR_SYNCING, "mirror-syncing", "mirror", WARNING)                                         \
+    X(MIRROR_NO_FAILOVER, "mirror-no-failover", "mirror", WARNING)                                 \
     X(MIRROR_FILLING, "mirror-filling", "mirror", WARNING)                                         \
     X(MIRROR_NOT_GROWN, "mirror-not-grown", "mirror", WARNING)                                     \
     X(MIRROR_CREATING, "mirror-creating", "mirror", NOTICE)                                        \
+    X(MIRROR_PULLING, "mirror-pulling", "mirror", NOTICE)                                          \
     X(VOLUME_NOT_MIRRORED, "volume-not-mirrored", "volume", WARNING)                               \
     X(VOLUME_MISSING, "volume-missing", "volume", CRITICAL)                                        \
     X(VOLUME_UNAVAILABLE, "volume-unavailable", "volume", CRITICAL)                                \

@@ -54,7 +54,10 @@ static const char *advice_if_alone(const struct scan *s, const struct data_facts
         return "It gets a second copy when another node can hold one; add a host if none can";
     if (d->mirror->error[0] != '\0')
         return arena_printf(s->arena, "Repair that host, or add one: %s", d->mirror->error);
-    return "Switch off no other host until that one works again, or a third has taken its place";
+    return arena_printf(s->arena,
+                        "Switch off no other host until that one works again, or a third has taken "
+                        "its place, which begins after %u minutes",
+                        mirror_patience_minutes(d->mirror));
 }
 
 /* Two whole copies do not mean that tasks can use the file system on them. */
@@ -78,6 +81,18 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
     switch (mirror_safety_of(m, d.active, d.second)) {
     case MIRROR_SAFE:
         find_in_sides(s, m, cause);
+        break;
+    case MIRROR_PULLING:
+        find_in_sides(s, m, cause);
+        scan_report(s, PROBLEM_MIRROR_PULLING, "cannot fail over yet", "%s", m->obstacle);
+        break;
+    case MIRROR_NO_FAILOVER:
+        find_in_sides(s, m, cause);
+        scan_report(s, PROBLEM_MIRROR_NO_FAILOVER,
+                    "has two copies, but its tasks could not fail over",
+                    "%s. Correct that, or add a host that can run them, which gets the copy within "
+                    "%u minutes",
+                    m->obstacle, mirror_patience_minutes(m));
         break;
     case MIRROR_CREATING:
         if (s->now_ns - m->meta->created_at < CREATION_NS)

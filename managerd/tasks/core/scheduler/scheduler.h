@@ -57,6 +57,10 @@ struct matcher *scheduler_matcher(const struct scheduler *s);
 char *scheduler_unschedulable(struct scheduler *s, const Skep__Service *service,
                               const char *node_id);
 
+/* Returns why the node could not run all tasks of the mirror if its active host were lost, even
+ * after stateless tasks have given way (malloc'ed); or NULL. The scheduler may be NULL. */
+char *scheduler_obstacle(void *scheduler, const Skep__Mirror *m, const char *node_id);
+
 /* A volume with data that a task of a Compose project cannot start without. */
 struct scheduler_need {
     const Skep__Volume *volume;
