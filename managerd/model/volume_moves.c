@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/service.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 
@@ -139,6 +140,34 @@ bool volume_any_sidecar(const struct store *s, const Skep__Task *owner,
             return true;
     }
     return false;
+}
+
+static bool has_lost_mirror(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        const Skep__Volume *v = mirrors_volume_named(s, uses.items[i].name);
+
+        if (v != NULL && strcmp(v->holder->node_id, t->node_id) != 0 && leaves(s, v, t->node_id))
+            return true;
+    }
+    return false;
+}
+
+bool volume_fences_task(const struct store *s, const Skep__Task *t)
+{
+    if (store_count(s, SKEP__KIND__KIND_MIRROR) == 0 || t->node_id[0] == '\0')
+        return false;
+    const Skep__Revision *r = store_task_revision(s, t);
+    const Skep__Task *owner =
+        t->network_owner != NULL ? store_task(s, t->network_owner->task_id) : NULL;
+
+    /* Tasks in one network namespace move together. */
+    return r != NULL && r->spec->mirror != NULL && !volume_outruns_fence(s, t) &&
+           (has_lost_mirror(s, t) || (owner != NULL && has_lost_mirror(s, owner)) ||
+            volume_any_sidecar(s, t, has_lost_mirror));
 }
 
 /* ---- news ---- */

@@ -14,6 +14,9 @@ bool volume_moves_for(const struct store *s, const Skep__Task *t);
 /* Tells whether t has a mirrored volume, and may also write to storage that hosts share. The mirror
  * fences only its own disk. */
 bool volume_outruns_fence(const struct store *s, const Skep__Task *t);
+/* Tells whether t's mirror has left t's host, and t can write nowhere else. Such a task counts like
+ * one on a Down host, because a hanging disk or engine may keep it from ever ending. */
+bool volume_fences_task(const struct store *s, const Skep__Task *t);
 /* Tells whether v, which may be NULL, can make volume_evicts_task() true for any task. */
 bool volume_is_unsettled(const Skep__Volume *v);
 /* Tells whether t has to stop because a volume of its is leaving its node, or has left it. */

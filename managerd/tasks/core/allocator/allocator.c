@@ -24,6 +24,8 @@ static void core_on_event(void *core, const struct store_event *ev)
         net_event(a, (const Skep__Network *)ev->before, (const Skep__Network *)ev->after);
     } else if (ev->kind == SKEP__KIND__KIND_CLUSTER) {
         a->nets_due = true; /* other pools */
+    } else if (ev->kind == SKEP__KIND__KIND_VOLUME) {
+        a->freed |= a->fixed_version > 0; /* a failover may have fenced an address's task */
     }
 }
 

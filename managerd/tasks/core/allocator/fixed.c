@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "managerd/model/spec.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
 static void mark_service(const Skep__ServiceSpec *spec, const struct net *n, struct pool *p)
@@ -32,7 +33,7 @@ static bool is_on_lost_node(const struct allocator *a, const Skep__Task *t)
 
     if (node == NULL)
         return t->node_id[0] != '\0';
-    return node_is_down(node);
+    return node_is_down(node) || volume_fences_task(a->store, t);
 }
 
 bool fixed_is_stranded(const struct allocator *a, const char *service_id, const struct net *n,

@@ -8,6 +8,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
 enum { VXLAN_PORT_DEFAULT = 4789 };
@@ -112,7 +113,9 @@ static bool another_serves(const struct dispatcher *d, const char *service_id,
 static enum endpoint_state state_of(const struct dispatcher *d, const struct endpoint *ep,
                                     const Skep__Task *t)
 {
-    if (!is_assigned(t) || !ep->place->up)
+    if (!is_assigned(t) || !ep->place->up ||
+        (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN &&
+         volume_fences_task(d->index.store, t)))
         return ENDPOINT_NONE;
     if (t->status->state < SKEP__TASK_STATE__TASK_RUNNING && !t->status->last_resort)
         return ENDPOINT_STARTING;
@@ -316,6 +319,21 @@ static void on_node(struct dispatcher *d, const Skep__Node *before, const Skep__
     index_record_put(&d->index, &p->record);
 }
 
+/* A failover also fences the tasks that were stopping already. */
+static void on_volume(struct dispatcher *d, const Skep__Volume *before, const Skep__Volume *after)
+{
+    if (before == NULL || after == NULL ||
+        strcmp(before->holder->node_id, after->holder->node_id) == 0)
+        return;
+    struct place *p = index_place_get(&d->index, before->holder->node_id);
+
+    for (struct endpoint *ep = p->endpoints; ep != NULL; ep = ep->next) {
+        if (!ep->removed)
+            endpoint_update(d, ep, false);
+    }
+    index_record_put(&d->index, &p->record);
+}
+
 /* ---- services ---- */
 
 bool service_is_dnsrr(const Skep__Service *s)
@@ -447,6 +465,8 @@ static void apply_object(struct dispatcher *d, Skep__Kind kind, const ProtobufCM
         on_service(d, (const Skep__Service *)before, (const Skep__Service *)after);
     else if (kind == SKEP__KIND__KIND_TASK)
         on_task(d, (const Skep__Task *)before, (const Skep__Task *)after);
+    else if (kind == SKEP__KIND__KIND_VOLUME)
+        on_volume(d, (const Skep__Volume *)before, (const Skep__Volume *)after);
     else if (kind == SKEP__KIND__KIND_CLUSTER)
         on_cluster(d, (const Skep__Cluster *)after);
 }

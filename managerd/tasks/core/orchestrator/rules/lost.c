@@ -78,8 +78,10 @@ bool lost_lease_runs(struct pass *p, const Skep__Task *t)
                !pass_overdue(p, t->status->applied_at, (int64_t)wait_ms * NS_PER_MS);
     if (task_has_ended(t))
         return false;
+    /* The lease of a task that was told to stop is not renewed. */
     if (node == NULL || !node_is_down(node))
-        return true;
+        return task_is_wanted(t) || !volume_fences_task(p->env->store, t) ||
+               !pass_overdue(p, t->meta->updated_at, (int64_t)wait_ms * NS_PER_MS);
     /* now_ms stands still during a loop iteration, so a leader that stalled in one may have renewed
      * the lease long after down_ms. The stall must not count. */
     uint64_t down_ms = nodes_down_since_ms(p->o, node->id, p->env->now_ms);
@@ -118,5 +120,6 @@ bool lost_host(struct pass *p, const Skep__Task *t)
     const Skep__Node *node = store_node(p->env->store, t->node_id);
 
     return node == NULL || task_undelivered(p, t) ||
-           (node_is_down(node) && !lost_waits_for_data(p, t));
+           (node_is_down(node) ? !lost_waits_for_data(p, t)
+                               : volume_fences_task(p->env->store, t) && !lost_lease_runs(p, t));
 }

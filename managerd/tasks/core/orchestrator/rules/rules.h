@@ -35,7 +35,7 @@ bool lost_lease_runs(struct pass *p, const Skep__Task *t);
 /* Tells whether t has a writable volume on a host that is down, and Swarm would not have given that
  * host up yet, or t's lease still runs. The service is looked at again when it would. */
 bool lost_waits_for_data(struct pass *p, const Skep__Task *t);
-/* Tells whether t's host is lost, so that waiting for t to end would mean waiting for the host. */
+/* Tells whether t's host is lost or fenced, so that nothing waits for t to end. */
 bool lost_host(struct pass *p, const Skep__Task *t);
 
 /* ---- shared_network.c ---- */
