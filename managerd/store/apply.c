@@ -35,6 +35,7 @@ union any_copy {
     Skep__Revision revision;
     Skep__Volume volume;
     Skep__History history;
+    Skep__Mirror mirror;
 };
 
 /* ---- changing ---- */
