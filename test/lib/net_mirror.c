@@ -9,6 +9,7 @@
 #include "common/message.h"
 #include "common/model/record_digest.h"
 #include "common/model/task_name.h"
+#include "managerd/model/volume_moves.h"
 
 struct mirror_record {
     char key[ID_CHARS + 3]; /* "<kind>:<id>" */
@@ -379,7 +380,8 @@ static int expect_endpoint(struct expected *x, const Skep__Task *t)
     Skep__NetworkEndpoint out = SKEP__NETWORK_ENDPOINT__INIT;
     const Skep__Revision *r = store_task_revision(x->s, t);
 
-    if (!alive(t) || !node_up(x->s, t->node_id))
+    if (!alive(t) || !node_up(x->s, t->node_id) ||
+        (t->desired_state >= SKEP__TASK_STATE__TASK_SHUTDOWN && volume_fences_task(x->s, t)))
         return 0;
     out.n_networks = seen(x, t->networks, t->n_networks, &out.networks);
     if (out.n_networks == 0)

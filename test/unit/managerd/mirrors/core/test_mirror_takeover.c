@@ -18,6 +18,13 @@ static void set_up(void)
         world_node_memory(w, nodes[i], 8 * GIB);
     }
     d = drbd_new(w, seed);
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        Skep__Node *node = copy_of(&store_node(w->store, nodes[i])->base);
+
+        node->description->feature_level = LEVEL_NEWEST;
+        node->description->network = MESSAGE_NEW(&arena, node_network);
+        put(&node->base);
+    }
     create_mirror("m1", "db");
     run_ms(3000);
 }
@@ -66,7 +73,7 @@ TEST_LOOP(a_task_that_never_ends_is_fenced, 0, 2)
 
 TEST_LOOP(a_lease_is_outwaited_and_other_storage_is_not_fenced, 0, 2)
 {
-    create("db", _i == 0 ? DB HANGS " stop_after_disconnect=30s" : DB HANGS BINDS);
+    create("db", _i == 0 ? DB HANGS " task.stop_after_disconnect=30s" : DB HANGS BINDS);
     drbd_lose_disks(d, 0);
     run_ms(20000);
     ck_assert_str_eq(task_node(), "");
