@@ -11,8 +11,11 @@
 
 #include "agentd/session/core/plain.h"
 #include "common/backoff.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/model/mirror.h"
+#include "common/random.h"
 
 enum {
     RETRY_MS = 200,
@@ -20,7 +23,8 @@ enum {
     MOUNT_MS = 20 * 1000, /* a mount that takes longer is reported */
     ERROR_KEPT_MS = 5000,
     LET_GO_MS = 2000,
-    MEASURE_MS = 5000,
+    MEASURE_MS = 3000,
+    FLUSH_MS = 800, /* with the wait for the next look, about once a second */
 };
 
 static const struct {
@@ -33,6 +37,9 @@ static const struct {
     [SIDE_GROW_FILES] = { "grow_files", files_grow, RETRY_MS },
     [SIDE_ATTACH] = { "attach", drbd_attach, 2000 },
     [SIDE_CONNECT] = { "connect", drbd_connect, 1000 },
+    [SIDE_READ_STAMP] = { "read_stamp", stamp_read, 0 },
+    [SIDE_RENEW] = { "renew", drbd_renew, RETRY_MS },
+    [SIDE_TUNE] = { "tune", drbd_tune, RETRY_MS },
     [SIDE_DISCONNECT] = { "disconnect", drbd_disconnect, RETRY_MS },
     [SIDE_PROMOTE] = { "promote", drbd_change, RETRY_MS },
     [SIDE_PROMOTE_ALONE] = { "promote_alone", drbd_promote_alone, RETRY_MS },
@@ -46,9 +53,24 @@ static const struct {
     [SIDE_MOUNT] = { "mount", file_system_mount, RETRY_MS },
     [SIDE_GROW_FILE_SYSTEM] = { "grow_file_system", file_system_grow, RETRY_MS },
     [SIDE_UNMOUNT] = { "unmount", file_system_unmount, RETRY_MS },
+    [SIDE_FLUSH] = { "flush", stamp_flush, FLUSH_MS },
+    [SIDE_STAMP] = { "stamp", stamp_write, FLUSH_MS },
 };
 
 /* ---- actions ---- */
+
+static struct work **lane_of(struct disk *d, enum side_action action)
+{
+    return action == SIDE_STAMP   ? &d->stamp_work
+           : action == SIDE_FLUSH ? &d->flush_work
+           : action >= SIDE_MOUNT ? &d->file_system_work
+                                  : &d->device_work;
+}
+
+static bool file_system_is_busy(const struct disk *d)
+{
+    return d->file_system_work != NULL || d->flush_work != NULL || d->stamp_work != NULL;
+}
 
 static void work_free(void *work)
 {
@@ -83,7 +105,7 @@ static void note_result(struct disk *d, const struct work *w)
     if (w->rc == 0) {
         *t = (struct attempts){ .rest_until_ms = now_ms + actions[w->action].rest_ms };
         /* A link that the peer refuses is made again every second. */
-        if (w->action != SIDE_CONNECT)
+        if (w->action != SIDE_CONNECT && w->action < SIDE_FLUSH)
             log_info("mirror.action", "mirror=%s action=%s epoch=%" PRIu64, d->mirror.s, name,
                      w->assignment != NULL ? w->assignment->epoch : 0);
         return;
@@ -97,12 +119,26 @@ static void note_result(struct disk *d, const struct work *w)
         log_warn("mirror.retry", "mirror=%s action=%s error=\"%s\"", d->mirror.s, name, quotable);
 }
 
+static void note_success(struct side_proof *p, const struct work *w)
+{
+    p->dialed |= w->action == SIDE_CONNECT;
+    p->tuned |= w->action == SIDE_TUNE;
+    if (w->action == SIDE_READ_STAMP)
+        side_proof_on_read(p, &w->drbd, &w->stamp, random_u64());
+    if (w->action == SIDE_STAMP)
+        side_proof_on_written(p, &w->stamp, w->stamp_offset);
+    if (w->action == SIDE_RENEW)
+        p->renewed_since = w->assignment->own->since;
+}
+
 static void work_done(void *work)
 {
     struct work *w = work;
     struct disk *d = w->disk;
 
-    *(w->action < SIDE_MOUNT ? &d->device_work : &d->file_system_work) = NULL;
+    *lane_of(d, w->action) = NULL;
+    if (w->rc == 0)
+        note_success(&d->proof, w);
     if (w->action < SIDE_MOUNT)
         d->found = w->found;
     if (w->rc == 0 && (w->action == SIDE_STORE || w->action == SIDE_DELETE)) {
@@ -146,7 +182,9 @@ static struct work *work_new(struct disk *d, const struct side_facts *f, enum si
     w->found = d->found;
     w->device_bytes = f->device_bytes;
     w->failures = d->attempts[action].failures;
-    w->assignment = action == SIDE_CONNECT ? clone_of(side_confirmed(f), true)
+    w->stamp = side_proof_next(&d->proof, &f->drbd, clock_wall_ns());
+    w->assignment = action == SIDE_CONNECT || action == SIDE_TUNE
+                        ? clone_of(side_confirmed(f), true)
                     : action == SIDE_STORE ? clone_of(side_to_store(f), false)
                                            : clone_of(f->stored, false);
     if (action == SIDE_STORE)
@@ -217,7 +255,8 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
         .stored_failed = d->record.failed,
         .has_files = d->found.has_files,
         .has_loops = d->found.data_loop >= 0 || d->found.meta_loop >= 0,
-        .file_system_busy = d->file_system_work != NULL,
+        .file_system_busy = file_system_is_busy(d),
+        .attachment = d->found.attachment,
         .file_bytes = d->found.file_bytes,
         .grown_bytes = d->grown_bytes,
         .link_digest = d->found.link_digest,
@@ -239,6 +278,10 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
     /* A node that was removed has no address. */
     if (f.stored != NULL && f.stored->peer_address[0] == '\0')
         f.resting |= UINT32_C(1) << SIDE_CONNECT;
+    side_proof_follow(&d->proof, f.stored, &f.drbd, d->stamp_work != NULL);
+    f.proof = d->proof;
+    counters_watch(d, &f.drbd, now_ms);
+    f.progress = d->hang.verdict;
     d->failed = f.failed = side_has_failed(&f);
     return f;
 }
@@ -259,9 +302,11 @@ static const char *error_of(struct disk *d, const struct side_facts *f, struct a
     bool awaits = side_awaits_file_system(f);
     bool is_late = lasting_ms(awaits, &d->unmounted_since_ms, now_ms) >= MOUNT_MS;
 
+    if (f->progress == MIRROR_PROGRESS(HANGS))
+        return "its disk hangs, and has completed nothing for 15 seconds or more";
     for (int i = 0; i < SIDE_ACTION_COUNT; i++) {
         struct attempts *t = &d->attempts[i];
-        const struct work *w = i < SIDE_MOUNT ? d->device_work : d->file_system_work;
+        const struct work *w = *lane_of(d, (enum side_action)i);
 
         /* An action that was not tried again is no longer needed. */
         if (w == NULL && now_ms > t->rest_until_ms + ERROR_KEPT_MS)
@@ -312,6 +357,7 @@ static bool update_status(struct disk *d, const struct side_facts *f, uint64_t n
 
         plain.used_bytes = plain.free_bytes = 0;
         plain.unsynced_bytes = status.unsynced_bytes;
+        plain.stamp = plain.stamp != NULL && status.stamp != NULL ? status.stamp : plain.stamp;
         if (message_equal(&plain.base, &status.base))
             return false;
     }
@@ -351,7 +397,11 @@ bool disk_drive(struct disk *d, const char *proc, uint64_t now_ms)
     (void)pthread_mutex_unlock(&d->mirrors->lock);
     if (d->file_system_work == NULL)
         d->file_system_work = start(d, &f, side_next_for_file_system(&f));
-    f.file_system_busy = d->file_system_work != NULL;
+    if (d->flush_work == NULL)
+        d->flush_work = start(d, &f, side_next_flush(&f));
+    if (d->stamp_work == NULL)
+        d->stamp_work = start(d, &f, side_next_stamp(&f));
+    f.file_system_busy = file_system_is_busy(d);
     if (d->device_work == NULL)
         d->device_work = start(d, &f, side_next_for_device(&f));
     tell_users(d, &f, was_usable, now_ms);
@@ -362,7 +412,7 @@ bool disk_drive(struct disk *d, const char *proc, uint64_t now_ms)
 
 bool disk_is_down(const struct disk *d)
 {
-    return d->device_work == NULL && d->file_system_work == NULL && d->found.data_loop < 0 &&
+    return d->device_work == NULL && !file_system_is_busy(d) && d->found.data_loop < 0 &&
            d->found.meta_loop < 0;
 }
 
@@ -378,10 +428,12 @@ struct disk *disk_new(struct mirrors *m, const char *id)
 
 void disk_free(struct disk *d)
 {
-    if (d->device_work != NULL)
-        job_abandon(d->device_work->job, ABANDON_MS, work_free);
-    if (d->file_system_work != NULL)
-        job_abandon(d->file_system_work->job, ABANDON_MS, work_free);
+    struct work *const works[] = { d->device_work, d->file_system_work, d->flush_work,
+                                   d->stamp_work };
+
+    for (size_t i = 0; i < ARRAY_LEN(works); i++)
+        if (works[i] != NULL)
+            job_abandon(works[i]->job, ABANDON_MS, work_free);
     message_free((ProtobufCMessage *)d->given);
     message_free((ProtobufCMessage *)d->record.assignment);
     free(d->status);

@@ -13,6 +13,8 @@
 #include "common/text.h"
 
 #define FENCING "--fencing=resource-and-stonith"
+#define VERIFY "--verify-alg=sha256"
+#define CHECKSUMS "--csums-alg=sha256"
 
 enum { SECRET_BYTES = 30, LINK_BYTES_MAX = 256, HEX = 16, POLL_MS = 50, POLLS = 10 };
 
@@ -98,15 +100,27 @@ static const char *end_text(struct work *w, const struct ip *ip)
                         ip_format(ip, text), w->assignment->port);
 }
 
-/* A peer is given up after one second of silence and three more without an answer. drbdsetup takes
- * the secret only as an argument, so other users of the host can see it for a moment. */
+/* drbdsetup takes the secret only as an argument, so other users of the host can see it for a
+ * moment. */
+static const char *secret_option(struct work *w, const char *purpose)
+{
+    uint8_t secret[SECRET_BYTES];
+    char hex[2 * SECRET_BYTES + 1];
+
+    tunnel_derive(w->assignment, purpose, secret, sizeof(secret));
+    text_format_hex(hex, secret, sizeof(secret));
+    return arena_printf(&w->arena, "--shared-secret=%s", hex);
+}
+
+/* A peer is given up after one second of silence and three more without an answer. The epoch in the
+ * secret shuts out a machine that was resumed with an old link. An older agent has neither that nor
+ * the checksums, and DRBD refuses a peer with other ones. */
 int drbd_connect(struct work *w, struct err *e)
 {
     const Skep__MirrorAssignment *a = w->assignment;
     CLEANUP_FREE char *run =
         xstrndup(w->link_file, (size_t)(basename(w->link_file) - w->link_file));
-    uint8_t secret[SECRET_BYTES];
-    char hex[2 * SECRET_BYTES + 1];
+    const char *purpose = a->proves ? arena_printf(&w->arena, "drbd %" PRIu64, a->epoch) : "drbd";
     struct ip own, peer;
     int rc = find_ends(w, &own, &peer, e);
 
@@ -122,14 +136,13 @@ int drbd_connect(struct work *w, struct err *e)
         rc = RUN(w, e, DRBDSETUP, "disk-options", minor_text(w), FENCING);
     if (rc < 0)
         return rc;
-    tunnel_derive(a, "drbd", secret, sizeof(secret));
-    text_format_hex(hex, secret, sizeof(secret));
     return RUN(w, e, DRBDSETUP, "connect", w->resource, from, to, "--protocol=C",
-               "--cram-hmac-alg=sha256", arena_printf(&w->arena, "--shared-secret=%s", hex),
-               "--ping-int=1", "--ping-timeout=30", "--connect-int=2", "--socket-check-timeout=5",
-               "--timeout=60", "--ko-count=5", "--max-buffers=8000", "--max-epoch-size=8000",
+               "--cram-hmac-alg=sha256", secret_option(w, purpose), "--ping-int=1",
+               "--ping-timeout=30", "--connect-int=2", "--socket-check-timeout=5", "--timeout=60",
+               "--ko-count=5", "--max-buffers=8000", "--max-epoch-size=8000",
                a->own->state == MIRROR_STATE(STALE) ? "--discard-my-data=yes"
-                                                    : "--discard-my-data=no");
+                                                    : "--discard-my-data=no",
+               a->proves ? VERIFY : NULL, CHECKSUMS);
 }
 
 static struct drbd_state state_now(const struct work *w)
@@ -141,17 +154,37 @@ static struct drbd_state state_now(const struct work *w)
                : drbd_state_parse(buf_str(&text), minor_of(&w->found));
 }
 
+static int read_ends(const struct work *w, char *from, char *to, struct err *e)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(LINK_BYTES_MAX);
+    int rc = buf_read_file(&text, w->link_file, e);
+
+    if (rc == 0 && sscanf(buf_str(&text), "%*s %63s %63s", from, to) != 2)
+        return err_set(e, ERR_CORRUPT, "%s has no addresses; reboot the host", w->link_file);
+    return rc;
+}
+
+/* Gives the checksums to a link that an older agent has made. Each side also takes a secret of its
+ * own, so that the kernels cannot reconnect before the leader has judged both copies. */
+int drbd_tune(struct work *w, struct err *e)
+{
+    char from[NAME_BYTES] = "", to[NAME_BYTES] = "";
+    int rc = read_ends(w, from, to, e);
+
+    if (rc < 0 || !w->assignment->proves)
+        return rc;
+    return RUN(w, e, DRBDSETUP, "net-options", from, to, VERIFY, CHECKSUMS,
+               secret_option(w, arena_printf(&w->arena, "drbd %s", w->assignment->own->disk_id)));
+}
+
 /* Without --force, the two sides would agree to mark the secondary as Outdated. */
 int drbd_disconnect(struct work *w, struct err *e)
 {
-    CLEANUP_BUF struct buf text = BUF_INIT(LINK_BYTES_MAX);
     char from[NAME_BYTES] = "", to[NAME_BYTES] = "";
-    int rc = buf_read_file(&text, w->link_file, e);
+    int rc = read_ends(w, from, to, e);
 
     if (rc < 0)
         return rc;
-    if (sscanf(buf_str(&text), "%*s %63s %63s", from, to) != 2)
-        return err_set(e, ERR_CORRUPT, "%s has no addresses; reboot the host", w->link_file);
     rc = RUN(w, e, DRBDSETUP, "disconnect", from, to, "--force");
     return state_now(w).link == DRBD_OFF ? 0 : rc; /* the helper may have been first */
 }
@@ -216,4 +249,12 @@ int drbd_down(struct work *w, struct err *e)
     if (rc == 0 && unlink(w->link_file) < 0 && errno != ENOENT)
         rc = err_errno(e, errno, "remove %s", w->link_file);
     return rc < 0 ? rc : files_close_loops(w, e);
+}
+
+/* `drbdsetup invalidate` would keep the generation, and DRBD refuses one that is too old. */
+int drbd_renew(struct work *w, struct err *e)
+{
+    int rc = drbd_down(w, e);
+
+    return rc < 0 ? rc : files_renew(w, e);
 }

@@ -76,6 +76,8 @@ struct found files_find(const char *folder, const char *link_file)
         f.file_bytes = f.data_loop < 0
                            ? (uint64_t)st.st_size
                            : sysfs_number("/sys/block/loop%d/size", f.data_loop) * SECTOR_BYTES;
+    f.host_device = stat(folder, &st) == 0 ? st.st_dev : 0;
+    f.attachment = counters_attachment(f.data_loop);
     f.link_digest = drbd_link_digest(link_file);
     return f;
 }
@@ -215,6 +217,14 @@ int files_create(struct work *w, struct err *e)
     if (rc < 0)
         (void)unlink(draft);
     return rc < 0 ? rc : folder_sync(w->folder, e);
+}
+
+/* The data stays, so that only the blocks with other checksums are sent. */
+int files_renew(struct work *w, struct err *e)
+{
+    int rc = write_metadata(w, e);
+
+    return rc < 0 ? rc : allocate_both(w, path_of(w, "data"), e); /* syncs both */
 }
 
 int files_delete(struct work *w, struct err *e)

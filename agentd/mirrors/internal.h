@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <sys/sysmacros.h>
 
+#include "agentd/mirrors/core/hang.h"
 #include "agentd/mirrors/core/side.h"
 #include "agentd/mirrors/mirrors.h"
 #include "common/buf.h"
@@ -34,6 +35,8 @@ struct found {
     uint64_t file_bytes;
     int data_loop, meta_loop; /* -1: none */
     uint64_t link_digest;
+    uint64_t attachment; /* as in MirrorStatus */
+    dev_t host_device;   /* that has the files */
 };
 
 /* The content of a disk's file "assignment". */
@@ -48,10 +51,12 @@ struct work {
     struct arena arena;
     enum side_action action;
     const char *folder, *mount_point, *link_file, *state_dir, *resource;
-    const Skep__MirrorAssignment *assignment; /* has the key only for SIDE_CONNECT */
+    const Skep__MirrorAssignment *assignment; /* has the key only for the link's actions */
     struct drbd_state drbd;
     struct found found;
-    struct record record; /* SIDE_STORE writes it */
+    struct record record;    /* SIDE_STORE writes it */
+    Skep__MirrorStamp stamp; /* to be written, or as it was read */
+    uint64_t stamp_offset;   /* where it was written */
     uint64_t device_bytes;
     uint32_t failures; /* of this action, in a row */
     struct disk *disk; /* the loop's */
@@ -74,7 +79,9 @@ struct disk {
     struct record record;
     struct found found;
     bool failed;
-    struct work *device_work, *file_system_work;
+    struct work *device_work, *file_system_work, *flush_work, *stamp_work;
+    struct side_proof proof;
+    struct hang_watch hang;
     struct attempts attempts[SIDE_ACTION_COUNT];
     uint64_t grown_bytes;
     uint64_t unlinked_since_ms, waiting_since_ms, suspended_since_ms; /* 0: it is not so */
@@ -143,6 +150,7 @@ struct found files_find(const char *folder, const char *link_file);
 uint64_t files_room_bytes(const char *folder);
 int files_store(struct work *w, struct err *e) MUST_CHECK;
 int files_create(struct work *w, struct err *e) MUST_CHECK;
+int files_renew(struct work *w, struct err *e) MUST_CHECK;
 int files_grow(struct work *w, struct err *e) MUST_CHECK;
 int files_delete(struct work *w, struct err *e) MUST_CHECK;
 /* Sets the loop devices of w->found. */
@@ -155,6 +163,7 @@ int files_close_loops(struct work *w, struct err *e) MUST_CHECK;
 uint64_t drbd_link_digest(const char *link_file);
 int drbd_attach(struct work *w, struct err *e) MUST_CHECK;
 int drbd_connect(struct work *w, struct err *e) MUST_CHECK;
+int drbd_tune(struct work *w, struct err *e) MUST_CHECK;
 int drbd_disconnect(struct work *w, struct err *e) MUST_CHECK;
 int drbd_promote_alone(struct work *w, struct err *e) MUST_CHECK;
 /* Does an action that is one plain command. */
@@ -162,6 +171,7 @@ int drbd_change(struct work *w, struct err *e) MUST_CHECK;
 int drbd_resize(struct work *w, struct err *e) MUST_CHECK;
 int drbd_abort(struct work *w, struct err *e) MUST_CHECK;
 int drbd_down(struct work *w, struct err *e) MUST_CHECK;
+int drbd_renew(struct work *w, struct err *e) MUST_CHECK;
 uint64_t drbd_device_bytes(const struct found *found);
 
 /* ---- helper.c ---- */
@@ -192,6 +202,18 @@ bool file_system_is_damaged(const struct found *found);
 int file_system_blame(dev_t device, int rc, struct err *e) MUST_CHECK;
 /* Kills the processes of containers that have a file or a volume of the device. */
 int file_system_kill_users(dev_t device, struct err *e) MUST_CHECK;
+
+/* ---- stamp.c ---- */
+
+int stamp_flush(struct work *w, struct err *e) MUST_CHECK;
+int stamp_write(struct work *w, struct err *e) MUST_CHECK;
+int stamp_read(struct work *w, struct err *e) MUST_CHECK;
+
+/* ---- counters.c ---- */
+
+/* Keeps d->hang up to date. Loop thread. */
+void counters_watch(struct disk *d, const struct drbd_state *drbd, uint64_t now_ms);
+uint64_t counters_attachment(int data_loop);
 
 /* ---- survey.c ---- */
 

@@ -330,6 +330,7 @@ struct mirrors *mirrors_new(const struct mirrors_options *o)
     m->run = xasprintf("%s/mirrors", o->run_dir);
     skep__mirror_support__init(&m->support);
     m->support.lack = m->lack;
+    m->support.proves = true;
     (void)pthread_mutex_init(&m->lock, NULL);
     if (readlink(link, folder, sizeof(folder) - 1) > 0) {
         m->folder = xstrdup(folder);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/text.h"
 
 enum mirror_phase mirror_phase_of(const Skep__Mirror *m)
 {
@@ -50,9 +51,24 @@ bool mirror_side_is_current(const Skep__MirrorSide *side)
     return side != NULL && side->state == MIRROR_STATE(CURRENT);
 }
 
+bool mirror_side_is_sound(const Skep__MirrorSide *side)
+{
+    return side->whole && side->went_back == NULL && !side->hangs;
+}
+
+const char *mirror_side_setback(struct arena *a, const Skep__MirrorSide *side)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (side->went_back->count == 0)
+        return "has gone back to an unknown time, or is damaged";
+    return arena_printf(a, "has gone back (last written %.19sZ)",
+                        text_format_time(time, side->went_back->written_at));
+}
+
 bool mirror_side_can_serve(const Skep__MirrorSide *side, const Skep__Node *node)
 {
-    return mirror_side_is_current(side) && side->whole && node_is_ready(node);
+    return mirror_side_is_current(side) && mirror_side_is_sound(side) && node_is_ready(node);
 }
 
 bool mirror_holds_tasks(const Skep__Mirror *m)
@@ -82,8 +98,9 @@ static const char *trouble_of(const Skep__MirrorSide *side, const Skep__Node *no
         return "is shutting down";
     if (!node_is_ready(node))
         return "does not answer";
-    return mirror_side_is_current(side) && side->created && !side->whole ? "cannot use its copy"
-                                                                         : NULL;
+    return mirror_side_is_current(side) && side->created && !mirror_side_is_sound(side)
+               ? "cannot use its copy"
+               : NULL;
 }
 
 enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *active,
@@ -95,7 +112,7 @@ enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *act
         return MIRROR_UNAVAILABLE;
     if (first == NULL || !m->formatted)
         return MIRROR_CREATING;
-    if (node_is_down(active) || !first->whole)
+    if (node_is_down(active) || !mirror_side_is_sound(first))
         return MIRROR_UNAVAILABLE;
     if (second == NULL || trouble_of(second, standby) != NULL || trouble_of(first, active) != NULL)
         return MIRROR_ONE_COPY;
@@ -126,6 +143,10 @@ static const char *cause_at(struct arena *a, const Skep__MirrorSide *side, const
     if (d != NULL && d->mirrors != NULL && d->mirrors->lack[0] != '\0' &&
         (error[0] != '\0' || !mirror_side_is_current(side)))
         error = d->mirrors->lack;
+    /* A side that is not admitted has no link, which is then no fault of the firewall. */
+    if (side->went_back != NULL && !side->unproven && !side->hangs && node_is_ready(node))
+        return arena_printf(a, "the copy on node %s %s", side->hostname,
+                            mirror_side_setback(a, side));
     if (error[0] != '\0')
         return arena_printf(a, "node %s reports: %s", side->hostname, error);
     return trouble != NULL ? arena_printf(a, "node %s %s", side->hostname, trouble) : NULL;
@@ -149,10 +170,12 @@ const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Sk
     if (!m->formatted)
         return arena_printf(a, "node %s is creating the disk", first->hostname);
     if (!mirror_side_is_current(second))
-        return arena_printf(a, "the copy on node %s is catching up", second->hostname);
+        return arena_printf(a, "the copy on node %s is catching up%s", second->hostname,
+                            second->unproven ? " by the checksums of all blocks" : "");
     if (node_is_drained(standby))
         return arena_printf(a, "node %s is drained", second->hostname);
     if (m->obstacle[0] != '\0')
         return m->obstacle;
-    return arena_printf(a, "nodes %s and %s have every write", first->hostname, second->hostname);
+    return arena_printf(a, "nodes %s and %s have every flushed write", first->hostname,
+                        second->hostname);
 }

@@ -11,6 +11,7 @@
 #define MIRRORS_BYTES_MAX (UINT64_C(16) << 40) /* ext4 with blocks of 4 KiB grows no further */
 
 #define MIRROR_STATE(NAME) SKEP__MIRROR_SIDE__STATE__##NAME
+#define MIRROR_PROGRESS(NAME) SKEP__MIRROR_STATUS__PROGRESS__##NAME
 
 /* Each mirror has one TCP port of this range on both of its hosts. */
 enum { MIRROR_PORT_FIRST = 7800, MIRROR_PORT_COUNT = 100 };
@@ -40,6 +41,10 @@ const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m);
 
 /* Tells whether the side, which may be NULL, has every acknowledged write. */
 bool mirror_side_is_current(const Skep__MirrorSide *side);
+/* Tells whether the side's copy is whole, has not gone back, and lies on a disk that answers. */
+bool mirror_side_is_sound(const Skep__MirrorSide *side);
+/* Returns a clause such as "has gone back to its state of TIME", for a side with went_back. */
+const char *mirror_side_setback(struct arena *a, const Skep__MirrorSide *side);
 /* Tells whether the side is current, and its node can use that copy now. Both may be NULL. */
 bool mirror_side_can_serve(const Skep__MirrorSide *side, const Skep__Node *node);
 /* Tells whether a change of sides keeps the mirror's tasks from running. */

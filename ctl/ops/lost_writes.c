@@ -56,8 +56,12 @@ static void tell_of_side(struct context *c, const Skep__Mirror *m, const Skep__M
                      m->spec->annotations->name, side->hostname,
                      current ? "the managers' backup" : "it fell behind, which was noticed");
 
-    if (!current || MIRROR_IS(m, IN_DOUBT))
-        tell(c, fact, current ? 0 : side->since,
+    if (side->went_back != NULL)
+        fact = arena_printf(
+            c->arena, "The copy of mirror %s on %s %s, and lacks acknowledged writes",
+            m->spec->annotations->name, side->hostname, mirror_side_setback(c->arena, side));
+    if (!current || MIRROR_IS(m, IN_DOUBT) || side->went_back != NULL)
+        tell(c, fact, current || side->went_back != NULL ? 0 : side->since,
              "A failover to it loses them for good, in all volumes of the mirror");
 }
 
@@ -107,7 +111,7 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
         const Skep__MirrorSide *side = m->sides[i];
 
         if ((strcmp(side->hostname, from) == 0 || strcmp(side->node_id, from) == 0) &&
-            (side != mirror_active_side(m) || MIRROR_IS(m, IN_DOUBT))) {
+            (side != mirror_active_side(m) || MIRROR_IS(m, IN_DOUBT) || side->went_back != NULL)) {
             tell_of_side(c, m, side);
             return;
         }
@@ -181,13 +185,16 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
     }
 }
 
-int volume_send_failover(struct context *c, const char *ref, const char *from,
-                         ProtobufCMessage **ret, struct err *e)
+int volume_send_failover(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,
+                         struct err *e)
 {
     Skep__VolumeFailoverRequest body = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
-    int rc = from[0] != '\0' ? cluster_need_level(c, LEVEL_5, "--from", e) : 0;
+    int rc = wish.force             ? cluster_need_level(c, LEVEL_7, "--force", e)
+             : wish.from[0] != '\0' ? cluster_need_level(c, LEVEL_5, "--from", e)
+                                    : 0;
 
-    body.ref = arena_strdup(c->arena, ref);
-    body.from = arena_strdup(c->arena, from);
+    body.ref = arena_strdup(c->arena, wish.ref);
+    body.from = arena_strdup(c->arena, wish.from);
+    body.force = wish.force;
     return rc < 0 ? rc : context_send(c, METHOD(VOLUME_FAILOVER), &body.base, ret, e);
 }

@@ -5,6 +5,11 @@
 
 #include "ctl/client/objects.h"
 
+struct failover_wish { /* as VolumeFailoverRequest */
+    const char *ref, *from;
+    bool force;
+};
+
 /* `loss` is a sentence without its full stop. */
 void lost_writes_of_volume(struct context *c, const Skep__Volume *v, const char *loss);
 void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const char *loss);
@@ -13,7 +18,7 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
 
 /* `from` names the copy; with "" the leader takes the best one. *ret is a VolumeMoveResponse, and
  * ret may be NULL. */
-int volume_send_failover(struct context *c, const char *ref, const char *from,
-                         ProtobufCMessage **ret, struct err *e) MUST_CHECK;
+int volume_send_failover(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,
+                         struct err *e) MUST_CHECK;
 
 #endif

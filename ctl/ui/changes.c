@@ -90,7 +90,7 @@ static int check_failover(struct context *c, const char *id, struct err *e)
     struct dry_run d;
 
     dry_run_begin(&d, c);
-    int rc = volume_send_failover(c, id, "", NULL, e);
+    int rc = volume_send_failover(c, (struct failover_wish){ id, "", false }, NULL, e);
 
     if (rc == 0)
         rc = dry_run_ask(&d, e);
@@ -152,7 +152,8 @@ static int send_change(struct context *c, struct ui_action *action, struct targe
     if (t->history != NULL)
         return roll_back_to(c, action, t->history, e);
     if (t->volume != NULL)
-        return volume_send_failover(c, t->volume->id, action->copy, NULL, e);
+        return volume_send_failover(c, (struct failover_wish){ t->volume->id, action->copy, false },
+                                    NULL, e);
     if (t->node != NULL) {
         t->node->spec->availability = action->type == UI_DRAIN
                                           ? SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN

@@ -65,6 +65,8 @@ static void on_event(struct calls *calls, const struct store_event *ev)
 
     if (m->in_doubt && !before->in_doubt)
         log_warn("mirror.doubt", "mirror=%s", object_name(&m->base));
+    if (m->went_back_at != before->went_back_at)
+        log_warn("mirror.went_back", "mirror=%s node=%s", object_name(&m->base), m->went_back_host);
     if (m->epoch != before->epoch && active != NULL)
         log_info("mirror.sides", "mirror=%s epoch=%" PRIu64 " active=%s standby=%s state=%s",
                  object_name(&m->base), m->epoch, m->releasing ? "none" : active->hostname,

@@ -110,14 +110,20 @@ const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m)
     return store_node(s, m->active_node_id);
 }
 
+bool mirrors_node_proves(const Skep__Node *node)
+{
+    const Skep__NodeDescription *d = node != NULL ? node->description : NULL;
+
+    /* An agent that has just started has not described its support yet. */
+    return d == NULL || (d->mirrors != NULL ? d->mirrors->proves : level_of_node(node) >= LEVEL_7);
+}
+
+/* A side that has proved itself once must not get out of that by going back to an older agent. */
 bool mirrors_prove(const struct store *s, const Skep__Mirror *m)
 {
     for (size_t i = 0; i < m->n_sides; i++) {
-        const Skep__Node *node = store_node(s, m->sides[i]->node_id);
-        const Skep__NodeDescription *d = node != NULL ? node->description : NULL;
-
-        /* An agent that has just started has not described its support yet. */
-        if (d != NULL && (d->mirrors != NULL ? !d->mirrors->proves : level_of_node(node) < LEVEL_7))
+        if (m->sides[i]->attachment == 0 &&
+            !mirrors_node_proves(store_node(s, m->sides[i]->node_id)))
             return false;
     }
     return level_of_cluster(s) >= LEVEL_7;

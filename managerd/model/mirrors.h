@@ -36,7 +36,9 @@ const char *mirrors_name_of_volume(const struct store *s, const Skep__Volume *v)
 /* Returns the active side's node, unless the mirror, which may be NULL, has no file system yet or
  * is changing sides. The node need not be ready. */
 const Skep__Node *mirrors_host(const struct store *s, const Skep__Mirror *m);
-/* Tells whether the managers and the mirror's hosts know stamps, tickets and checksums. */
+/* Tells whether the node's agent knows stamps, tickets and checksums; true for NULL. */
+bool mirrors_node_proves(const Skep__Node *node);
+/* Tells whether the managers and the mirror's hosts use them. */
 bool mirrors_prove(const struct store *s, const Skep__Mirror *m);
 /* Gathers the facts for the verdict on a mirror. */
 struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m);

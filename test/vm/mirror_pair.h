@@ -48,6 +48,7 @@ static struct loop *loop;
 static struct arena arena;
 static volatile uint64_t *acknowledged;
 static struct child writer;
+static bool admits = true;
 static int passed;
 
 /* ---- the machine ---- */
@@ -74,8 +75,11 @@ static inline const char *dump(void)
     return "the kernel's state is above";
 }
 
+static inline void admit_all(void);
+
 static inline void turn(void)
 {
+    admit_all();
     EXPECT(loop_run_once(loop, TURN_MS, NULL) == 0, "%s", "the loop");
 }
 
@@ -190,6 +194,24 @@ static inline void commit(void)
     plan.epoch++;
     tell(a);
     tell(b);
+}
+
+/* With plan.proves, this leader believes every stamp. */
+static inline void admit_all(void)
+{
+    for (struct host *h = a; h <= b && plan.proves && admits; h++) {
+        if (h->mirrors == NULL)
+            continue;
+        const Skep__MirrorStatus *s = status(h);
+
+        if (s->stamp_offset != 0 && s->stamp_offset != plan.stamp_offset) {
+            plan.stamp_offset = s->stamp_offset;
+            commit();
+        } else if (s->ticket != 0 && s->ticket != h->side.ticket && s->stored == NULL) {
+            h->side.ticket = s->ticket;
+            tell(h);
+        }
+    }
 }
 
 static inline void set_state(struct host *h, Skep__MirrorSide__State state)
@@ -308,6 +330,17 @@ static inline void make_mirror(void)
     plan.formatted = a->side.created = true;
     commit();
     join(b);
+}
+
+/* Leaves the machine to the next test. */
+static inline void end_pair(void)
+{
+    for (struct host *h = a; h <= b; h++) {
+        UNTIL(h->mirrors == NULL || mirrors_shut_down(h->mirrors));
+        stop_agent(h);
+    }
+    UNTIL(sh("umount -d /host"));
+    SH("rm -r /tmp/host /host /run/a /run/b");
 }
 
 #endif

@@ -284,6 +284,7 @@ int main(void)
     start_pair();
     create();
     freeze_and_resume();
+    plan.proves = true;
     fail_over();
     change_sides();
     grow();

@@ -47,6 +47,13 @@ static enum drbd_disk disk_of(const char *word)
     return is(word, "Diskless") || is(word, "Failed") ? DRBD_DISKLESS : DRBD_UNKNOWN;
 }
 
+static uint64_t counter(const char *counters, const char *name)
+{
+    const char *at = strstr(counters, name);
+
+    return at != NULL ? strtoull(at + strlen(name), NULL, DECIMAL) : 0;
+}
+
 struct drbd_state drbd_state_parse(const char *text, uint32_t minor)
 {
     const char *device = find_device(text, minor, 1);
@@ -59,7 +66,7 @@ struct drbd_state drbd_state_parse(const char *text, uint32_t minor)
     /* The line of a device without a disk, a link and a role ends after its first word. */
     bool has_all = sscanf(line, "cs:%23s ro:%23[^/]/%23s ds:%23[^/]/%23s", link, role, peer_role,
                           disk, peer_disk) > 1;
-    const char *unsynced = has_all ? strstr(device, " oos:") : NULL;
+    const char *counters = has_all ? device : "";
 
     return (struct drbd_state){
         .exists = true,
@@ -69,8 +76,9 @@ struct drbd_state drbd_state_parse(const char *text, uint32_t minor)
         .link = link_of(link),
         .disk = disk_of(disk),
         .peer_disk = disk_of(peer_disk),
-        .unsynced_bytes =
-            unsynced != NULL ? strtoull(unsynced + strlen(" oos:"), NULL, DECIMAL) * KIB : 0,
+        .unsynced_bytes = counter(counters, " oos:") * KIB,
+        .written_kib = counter(counters, " dw:"),
+        .local_requests = counter(counters, " lo:"),
     };
 }
 

@@ -27,6 +27,8 @@ struct drbd_state {
     enum drbd_link link;
     enum drbd_disk disk, peer_disk;
     uint64_t unsynced_bytes;
+    uint64_t written_kib;    /* to its own disk; it wraps around */
+    uint64_t local_requests; /* that wait for its own disk */
 };
 
 /* Returns all zeroes if the text has no such device. */

@@ -49,7 +49,7 @@ const Skep__MirrorAssignment *side_to_store(const struct side_facts *f)
 
 static bool is_active(const struct side_facts *f)
 {
-    return f->stored != NULL && f->stored->active &&
+    return f->stored != NULL && f->stored->active && f->stored->own->went_back == NULL &&
            f->stored->own->state == MIRROR_STATE(CURRENT) && !is_removed(f);
 }
 
@@ -82,6 +82,16 @@ static bool is_linked(const struct side_facts *f)
 static bool is_whole(const struct side_facts *f)
 {
     return f->drbd.disk >= DRBD_CONSISTENT;
+}
+
+static bool proves(const struct side_facts *f)
+{
+    return f->stored != NULL && f->stored->proves && f->stored->formatted;
+}
+
+static bool is_admitted(const struct side_facts *f)
+{
+    return f->proof.ticket != 0 && f->proof.ticket == f->stored->own->ticket;
 }
 
 static bool has_link_of(const struct side_facts *f, const Skep__MirrorAssignment *a)
@@ -148,12 +158,20 @@ static enum side_action tend_link(const struct side_facts *f)
 {
     const Skep__MirrorAssignment *a = side_confirmed(f);
 
-    if (f->drbd.link != DRBD_OFF) {
-        bool is_old = f->drbd.link == DRBD_WAITING && f->waiting_ms >= SIDE_REDIAL_MS;
+    if (a == NULL)
+        return SIDE_NONE;
+    /* Writes wait for a linked peer even if it is stale. */
+    const bool shuns = a->peer == NULL || (a->peer->hangs && may_write_alone(f));
 
-        return a != NULL && (is_old || !has_link_of(f, a)) ? SIDE_DISCONNECT : SIDE_NONE;
+    if (f->drbd.link != DRBD_OFF) {
+        bool is_old = f->drbd.link == DRBD_WAITING &&
+                      (f->waiting_ms >= SIDE_REDIAL_MS || (a->proves && !f->proof.dialed));
+
+        if (is_old || shuns || !has_link_of(f, a))
+            return SIDE_DISCONNECT;
+        return f->drbd.link == DRBD_CONNECTED && !f->proof.tuned ? SIDE_TUNE : SIDE_NONE;
     }
-    if (a == NULL || a->peer == NULL || a->link_key.len == 0)
+    if (shuns || a->link_key.len == 0)
         return SIDE_NONE;
     /* Between two secondaries, DRBD copies from the one that has crashed as a primary, which may be
      * the stale one. */
@@ -168,7 +186,8 @@ static enum side_action let_go(const struct side_facts *f)
         return f->mounted || f->file_system_busy ? SIDE_NONE : SIDE_DEMOTE;
     if (f->drbd.link != DRBD_OFF)
         return SIDE_DISCONNECT;
-    bool may_thaw = is_whole(f) && f->stored != NULL && !is_stale(f->stored->own) && !is_removed(f);
+    bool may_thaw = is_whole(f) && f->stored != NULL && !is_stale(f->stored->own) &&
+                    f->stored->own->went_back == NULL && !is_removed(f);
     uint64_t wait_ms = is_closing(f) ? SIDE_CLOSE_WAIT_MS : SIDE_RELEASE_WAIT_MS;
 
     return may_thaw && f->suspended_ms < wait_ms ? SIDE_NONE : SIDE_ABORT;
@@ -188,8 +207,12 @@ static enum side_action keep_primary(const struct side_facts *f)
     if (!may_write_alone(f) && (!is_linked(f) || f->drbd.peer_disk == DRBD_DISKLESS)) {
         if (f->drbd.link != DRBD_OFF)
             return SIDE_DISCONNECT;
-        return f->drbd.suspended ? SIDE_NONE : SIDE_SUSPEND;
+        if (!f->drbd.suspended)
+            return SIDE_SUSPEND;
+        return proves(f) && f->proof.ticket == 0 ? SIDE_READ_STAMP : SIDE_NONE;
     }
+    if (proves(f) && !f->proof.has_stamp && !rests(f, SIDE_READ_STAMP))
+        return SIDE_READ_STAMP;
     if (may_resize(f) && !is_linked(f))
         return f->drbd.link != DRBD_OFF ? SIDE_DISCONNECT : SIDE_RESIZE;
     return tend_link(f);
@@ -203,6 +226,23 @@ static enum side_action become_primary(const struct side_facts *f)
         f->drbd.peer_disk != DRBD_DISKLESS)
         return SIDE_PROMOTE;
     return tend_link(f);
+}
+
+static bool must_renew(const struct side_facts *f)
+{
+    const Skep__MirrorSide *own = f->stored->own;
+
+    return own->unproven && is_stale(own) && (is_whole(f) || f->proof.renewed_since != own->since);
+}
+
+/* A secondary without a link stands still until the leader has judged its stamp. */
+static enum side_action prove(const struct side_facts *f)
+{
+    if (f->drbd.link != DRBD_OFF)
+        return SIDE_DISCONNECT;
+    if (f->proof.ticket == 0)
+        return SIDE_READ_STAMP;
+    return is_admitted(f) && side_confirmed(f) != NULL ? SIDE_RENEW : SIDE_NONE;
 }
 
 static enum side_action go_down(const struct side_facts *f)
@@ -240,6 +280,8 @@ static enum side_action next_for_device(const struct side_facts *f)
         return side_confirmed(f) != NULL ? SIDE_ATTACH : SIDE_NONE;
     if (f->drbd.primary)
         return keep_primary(f);
+    if (proves(f) && !is_linked(f) && (!is_admitted(f) || must_renew(f)))
+        return prove(f);
     if (!is_active(f) && f->drbd.link == DRBD_CONNECTED && f->drbd.peer_primary && may_resize(f))
         return SIDE_RESIZE;
     return is_active(f) ? become_primary(f) : tend_link(f);
@@ -258,10 +300,10 @@ static enum side_action next_for_file_system(const struct side_facts *f)
 {
     if (!f->drbd.primary || f->drbd.suspended)
         return SIDE_NONE;
-    if (f->damaged) /* the next mount repairs it */
-        return SIDE_UNMOUNT;
-    if (!serves(f))
-        return f->has_mount_point ? SIDE_UNMOUNT : SIDE_NONE;
+    /* The next mount repairs damage. */
+    if (f->damaged || !serves(f))
+        return (f->damaged || f->has_mount_point) && !f->file_system_busy ? SIDE_UNMOUNT
+                                                                          : SIDE_NONE;
     if (!f->mounted)
         return f->drbd.disk == DRBD_UP_TO_DATE ? SIDE_MOUNT : SIDE_NONE;
     return f->grown_bytes != f->device_bytes ? SIDE_GROW_FILE_SYSTEM : SIDE_NONE;
@@ -274,7 +316,39 @@ enum side_action side_next_for_file_system(const struct side_facts *f)
     return rests(f, action) ? SIDE_NONE : action;
 }
 
+static bool may_write_for(const struct side_facts *f, enum side_action action)
+{
+    return side_is_usable(f) && !f->drbd.suspended && (is_linked(f) || may_write_alone(f)) &&
+           !rests(f, action);
+}
+
+enum side_action side_next_flush(const struct side_facts *f)
+{
+    return may_write_for(f, SIDE_FLUSH) ? SIDE_FLUSH : SIDE_NONE;
+}
+
+enum side_action side_next_stamp(const struct side_facts *f)
+{
+    const struct side_proof *p = &f->proof;
+
+    if (!proves(f) || !p->has_stamp || p->stamps_due == 0 || !may_write_for(f, SIDE_STAMP))
+        return SIDE_NONE;
+    /* The count must not run ahead in a place where the next agent would not look for it. */
+    return p->offset == 0 || p->offset == f->stored->stamp_offset ? SIDE_STAMP : SIDE_NONE;
+}
+
 /* ---- the report ---- */
+
+static void report_proof(const struct side_facts *f, Skep__MirrorStatus *ret)
+{
+    ret->attachment = f->attachment;
+    ret->stamp_offset = f->proof.offset;
+    /* A primary that may write, or that lets go, does not stand still. */
+    if (!f->drbd.primary || (serves(f) && !may_write_alone(f)))
+        ret->ticket = f->proof.ticket;
+    if (f->proof.has_stamp && (f->drbd.primary || ret->ticket != 0))
+        ret->stamp = (Skep__MirrorStamp *)&f->proof.stamp;
+}
 
 static Skep__MirrorStatus__Disk disk_of(const struct side_facts *f)
 {
@@ -317,6 +391,9 @@ bool side_status(const struct side_facts *f, Skep__MirrorStatus *ret)
     ret->frozen = waits_for_leader(f);
     ret->unsynced_bytes = ret->in_sync ? 0 : f->drbd.unsynced_bytes;
     ret->size_bytes = f->file_bytes;
+    ret->progress = f->progress;
+    if (proves(f) && f->drbd.exists)
+        report_proof(f, ret);
     ret->stored = is_accepted(f) ? NULL : (Skep__MirrorAssignment *)f->stored;
     /* The leader forgets a disk that is absent, so a removal counts only when it is complete. */
     if (is_removed(f) && f->stored != NULL && ret->disk == SKEP__MIRROR_STATUS__DISK__ABSENT)

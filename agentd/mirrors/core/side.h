@@ -1,13 +1,12 @@
 /* Decides what a host does next with its side of a mirror, and what it reports. Pure.
  *
- * A side has two lanes, each with at most one action at a time. Actions on the file system may wait
- * for as long as the disk is frozen. Those of the device never touch the file system, so they can
- * end that wait. */
+ * A side has four lanes, each with at most one action at a time. Actions on the file system may
+ * wait for as long as the disk is frozen. Those of the device never touch the file system, so they
+ * can end that wait. */
 #ifndef SKEP_AGENTD_MIRRORS_CORE_SIDE_H
 #define SKEP_AGENTD_MIRRORS_CORE_SIDE_H
 
-#include "agentd/mirrors/core/drbd_state.h"
-#include "proto/mirrors.pb-c.h"
+#include "agentd/mirrors/core/proof.h"
 
 enum {
     SIDE_REDIAL_MS = 60 * 1000, /* a link that nobody answers is made anew, with its tunnel */
@@ -25,7 +24,10 @@ enum side_action {
     SIDE_CREATE,     /* the files */
     SIDE_GROW_FILES, /* to side_size_bytes() */
     SIDE_ATTACH,
+    SIDE_READ_STAMP, /* and takes a ticket, if the copy stands still */
+    SIDE_RENEW,      /* takes the device down, and makes DRBD forget what the copy has */
     SIDE_CONNECT,
+    SIDE_TUNE,       /* a link that is up */
     SIDE_DISCONNECT, /* freezes a primary whose peer was up to date */
     SIDE_PROMOTE,
     SIDE_PROMOTE_ALONE,
@@ -40,6 +42,9 @@ enum side_action {
     SIDE_MOUNT, /* first creates the file system, if the mirror is not formatted and has none */
     SIDE_GROW_FILE_SYSTEM,
     SIDE_UNMOUNT,
+    /* Each has a lane, so that a long flush holds up no stamp. */
+    SIDE_FLUSH,
+    SIDE_STAMP,
     SIDE_ACTION_COUNT
 };
 
@@ -53,7 +58,7 @@ struct side_facts {
     bool stored_failed;                   /* the same, as it is stored */
     bool has_files, has_loops, has_mount_point, mounted;
     bool damaged;          /* ext4 has met an error, and takes no writes until it is mounted anew */
-    bool file_system_busy; /* its lane has an action */
+    bool file_system_busy; /* a lane other than the device's has an action */
     uint64_t file_bytes, device_bytes;
     uint64_t grown_bytes; /* device_bytes at the last SIDE_GROW_FILE_SYSTEM */
     struct drbd_state drbd;
@@ -61,12 +66,17 @@ struct side_facts {
     uint64_t unlinked_ms; /* since the device was last connected, or was attached */
     uint64_t waiting_ms;  /* since the link became DRBD_WAITING */
     uint64_t suspended_ms;
+    struct side_proof proof;
+    uint64_t attachment;
+    Skep__MirrorStatus__Progress progress;
     uint32_t resting; /* 1 << action for each that may not be tried again yet */
 };
 
 /* Returns the next action of a lane that has none. It is never one that rests. */
 enum side_action side_next_for_device(const struct side_facts *f);
 enum side_action side_next_for_file_system(const struct side_facts *f);
+enum side_action side_next_flush(const struct side_facts *f);
+enum side_action side_next_stamp(const struct side_facts *f);
 
 /* Returns the assignment that SIDE_STORE writes, without its key. */
 const Skep__MirrorAssignment *side_to_store(const struct side_facts *f);
@@ -87,7 +97,7 @@ uint64_t side_size_bytes(const Skep__MirrorAssignment *a);
 /* Stands for all that a link is made from, the key included. */
 uint64_t side_link_digest(const Skep__MirrorAssignment *a);
 
-/* Fills all but the use of the file system and the error. The result borrows from the assignments.
+/* Fills all but the use of the file system and the error. The result borrows from f.
  * Returns false if there is nothing to report. */
 bool side_status(const struct side_facts *f, Skep__MirrorStatus *ret);
 

@@ -246,13 +246,14 @@ static int volume_move(struct ctl *c)
 static int volume_failover(struct ctl *c)
 {
     const char *ref = flags_arg(c->flags, 0), *from = flags_string(c->flags, "from");
+    const struct failover_wish wish = { ref, from, flags_bool(c->flags, "force") };
     ProtobufCMessage *answer = NULL;
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     lost_writes_of_failover(ctl_context(c), ref, from);
-    int rc = volume_send_failover(ctl_context(c), ref, from, &answer, &e);
+    int rc = volume_send_failover(ctl_context(c), wish, &answer, &e);
 
     return rc < 0 ? ctl_error(c, rc, &e) : run(c, (Skep__VolumeMoveResponse *)answer, false);
 }
@@ -268,6 +269,8 @@ const struct cmd command_volume_failover = {
                "After a failover to a standby copy, that node keeps its data aside until `ctl volume prune`. A mirror keeps "
                "nothing aside: with a stale side, all its volumes lose the later writes for good. Switch its other host off first.",
     OPTIONS(FLAG_MOVE_DETACH,
+            BOOL("force", 0, "Go on with a mirror's current second side although its active host is up. As in a power cut, "
+                 "the last writes that nobody has flushed are lost"),
             STR("from", 0, "copy", NULL, "Use the copy with this ID, or on this node, even if the volume's node is up. With a "
                 "mirror's stale side, all its volumes lose the later writes for good", "@node"),
             FLAG_MOVE_QUIET),

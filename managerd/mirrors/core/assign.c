@@ -16,6 +16,9 @@ static Skep__MirrorSide *side_for_host(struct arena *a, const Skep__MirrorSide *
 
     copy->error = (char *)"";
     copy->whole = false;
+    copy->stamp = NULL;
+    copy->parted_count = 0;
+    copy->interrupted_at = 0;
     return copy;
 }
 
@@ -44,6 +47,8 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     Skep__MirrorAssignment *as = assignment_of(s, a, m, own);
 
     as->link_key = m->link_key;
+    as->proves = mirrors_prove(s, m);
+    as->stamp_offset = m->stamp_offset;
     as->active = own == active && !m->releasing;
     as->peer = peer != NULL ? side_for_host(a, peer) : NULL;
     as->peer_address = address_of(s, peer);
@@ -54,7 +59,8 @@ bool assign_removes_former(const struct store *s, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *active = mirror_active_side(m);
 
-    return !m->formatted || (active != NULL && active->whole && node_is_ready(node_of(s, active)));
+    return !m->formatted ||
+           (active != NULL && mirror_side_is_sound(active) && node_is_ready(node_of(s, active)));
 }
 
 size_t keeper_assignments(const struct store *s, const char *node_id, struct arena *a,

@@ -196,6 +196,8 @@ void decide_step(struct look *l)
                               .standby = host_of(l, standby, active) };
     const Skep__MirrorStatus *a = mirror_status_now(m, &f.active);
 
+    if (proof_judge(l, &f))
+        return;
     f.stalled = has_lasted(l, a != NULL && !MIRROR_IS(m, RELEASING) && !a->primary && !a->connected,
                            &l->memo->stalled_ms, together_ms(l));
     f.release_late =

@@ -95,6 +95,7 @@ const Skep__MirrorStatus *look_status(const struct look *l, const Skep__MirrorSi
 bool look_host_is_back(const struct look *l, const Skep__MirrorSide *side, const Skep__Node *node);
 /* Copies to the draft what the hosts have said of their disks. */
 void look_take_reports(struct look *l);
+void look_take_hangs(struct look *l);
 void look_take_figures(struct look *l);
 
 /* ---- assign.c ---- */
@@ -121,6 +122,13 @@ const Skep__Node *sides_choose(const struct look *l, struct err *e);
 /* Gives the mirror the port, the sides and the size that it lacks. */
 void sides_complete(struct look *l);
 void sides_forget_deleted(struct look *l);
+
+/* ---- proof.c ---- */
+
+/* Judges the stamps, and sets cannot_prove. Returns true if the epoch has risen. */
+bool proof_judge(struct look *l, struct mirror_facts *f);
+/* Makes the active copy the measure, when an operator has given up what it lacks. */
+void proof_start_anew(Skep__Mirror *draft);
 
 /* ---- decide.c ---- */
 

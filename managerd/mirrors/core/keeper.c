@@ -81,6 +81,7 @@ static void advance(struct look *l)
     sides_forget_deleted(l);
     if (MIRROR_IS(m, REMOVING))
         return;
+    look_take_hangs(l);
     if (!MIRROR_IS(m, UNPLACED))
         decide_step(l);
     if (m->epoch == l->stored->epoch && !mirror_holds_tasks(m))

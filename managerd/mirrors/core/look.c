@@ -1,6 +1,7 @@
 /* Reads the hosts' reports for one mirror. */
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
+#include "managerd/store/levels.h"
 
 enum {
     FIGURES_MS = 5000, /* between two writes for figures or errors alone */
@@ -110,9 +111,35 @@ void look_take_reports(struct look *l)
     }
 }
 
+/* A host whose disk hangs can store no epoch, so a report of any counts. The other host has to
+ * store the new epoch before it decides anything, which shows that its disk is better. */
+void look_take_hangs(struct look *l)
+{
+    for (size_t i = 0; i < l->m->n_sides && level_of_cluster(l->env->store) >= LEVEL_7; i++) {
+        Skep__MirrorSide *side = l->m->sides[i];
+        const Skep__MirrorStatus *status = look_status(l, side);
+
+        if (status == NULL || (bool)side->hangs == (status->progress == MIRROR_PROGRESS(HANGS)))
+            continue;
+        side->hangs = !side->hangs;
+        l->m->epoch++;
+    }
+}
+
 static bool differs(uint64_t stored, uint64_t now, uint64_t step)
 {
     return (stored == 0) != (now == 0) || MAX(stored, now) - MIN(stored, now) >= step;
+}
+
+/* Tells whether the other side's state explains a missing link, so that advice about the firewall
+ * would mislead. */
+static bool explains_silence(const struct look *l, const Skep__MirrorSide *side)
+{
+    const Skep__MirrorSide *active = mirror_active_side(l->m), *standby = mirror_standby_side(l->m);
+
+    if (side != active)
+        return active != NULL && (active->hangs || active->went_back != NULL);
+    return standby == NULL || standby->hangs || !node_is_ready(node_of(l->env->store, standby));
 }
 
 static char *error_of(const struct look *l, const Skep__MirrorSide *side)
@@ -121,9 +148,7 @@ static char *error_of(const struct look *l, const Skep__MirrorSide *side)
 
     if (status == NULL)
         return side->error;
-    /* An absent host explains a missing link, and the advice about the firewall would mislead. */
-    if (status->lacks_only_link && side == mirror_active_side(l->m) &&
-        !node_is_ready(node_of(l->env->store, mirror_standby_side(l->m))))
+    if (status->lacks_only_link && explains_silence(l, side))
         return (char *)"";
     if (!text_printable(status->error))
         return (char *)"an error that cannot be shown";

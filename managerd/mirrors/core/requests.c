@@ -47,7 +47,7 @@ int mirror_request_move(const struct control_env *env, const Skep__Volume *v,
         return refuse_unready(v, e);
     struct look l = look_begin(env->core, env->arena, m);
 
-    if (doubt_applies(s, m) || !is_usable(s, active))
+    if (doubt_applies(s, m) || !mirror_side_can_serve(active, node_of(s, active)))
         return err_set(e, ERR_PRECONDITION, "volume %s cannot move now: %s", volume_name(v),
                        mirror_safety_cause(env->arena, m, node_of(s, active),
                                            node_of(s, mirror_standby_side(m))));
@@ -80,7 +80,8 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
     if (from[0] == '\0')
         return !volume_is_missing(v) || !is_usable(s, active);
     return (standby != NULL && is_named(standby, from)) ||
-           (active != NULL && is_named(active, from) && doubt_applies(s, m));
+           (active != NULL && is_named(active, from) &&
+            (doubt_applies(s, m) || active->went_back != NULL));
 }
 
 Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
@@ -98,15 +99,25 @@ Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
     return v;
 }
 
+static bool lacks_writes(const Skep__MirrorSide *side)
+{
+    return !mirror_side_is_current(side) || side->went_back != NULL;
+}
+
+static int64_t complete_until(const Skep__MirrorSide *side)
+{
+    return side->went_back != NULL ? side->went_back->written_at : side->since;
+}
+
 static int ask_for_consent(const struct store *s, const Skep__Volume *v,
                            const Skep__MirrorSide *chosen, const Skep__MirrorSide *other,
                            struct err *e)
 {
     char time[TEXT_TIME_MAX], loss[2 * TEXT_TIME_MAX] = "may lack writes since the backup";
 
-    if (!mirror_side_is_current(chosen))
+    if (lacks_writes(chosen))
         (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
-                       text_format_time(time, chosen->since));
+                       text_format_time(time, complete_until(chosen)));
     CLEANUP_FREE char *text = xasprintf(
         "the copy on %s %s; %s %s, or switch it off and run 'ctl volume failover %s --from "
         "%s' to lose them for good, in all volumes of the mirror",
@@ -123,8 +134,66 @@ static int ask_for_consent(const struct store *s, const Skep__Volume *v,
         loss, volume_name(v), chosen->node_id);
 }
 
-int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,
-                            struct store_tx *tx, struct err *e)
+static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
+                      const Skep__MirrorSide *chosen, struct store_tx *tx)
+{
+    const struct store *s = env->core->store;
+    const Skep__MirrorSide *active = mirror_active_side(m);
+    const Skep__MirrorSide *other = chosen == active ? mirror_standby_side(m) : active;
+    struct look l = look_begin(env->core, env->arena, m);
+
+    if (lacks_writes(chosen))
+        l.data_at = complete_until(chosen);
+    l.forced = true;
+    l.m->wished_node_id = (char *)"";
+    if (other != NULL) {
+        l.m->active_node_id = other->node_id;
+        mirror_take_step(env->core, env->arena, l.m, STEP_FAIL_OVER);
+    }
+    if (lacks_writes(chosen) || doubt_applies(s, m))
+        proof_start_anew(l.m);
+    l.m->epoch += doubt_applies(s, m) ? EPOCH_GAP : 0;
+    l.m->in_doubt = false;
+    l.m->generation = store_cluster(s)->generation;
+    volumes_commit(&l, tx);
+    return 0;
+}
+
+/* The active host has let go of a copy that went back, so either side may be taken. */
+static int choose_after_setback(const struct control_env *env, const Skep__Volume *v,
+                                const char *from, struct store_tx *tx, struct err *e)
+{
+    const Skep__Mirror *m = mirrors_get(env->core->store, v->mirror_id);
+    const Skep__MirrorSide *active = mirror_active_side(m);
+
+    for (size_t i = 0; i < m->n_sides; i++) {
+        if (is_named(m->sides[i], from) && is_usable(env->core->store, m->sides[i]))
+            return go_on_with(env, m, m->sides[i], tx);
+    }
+    return err_set(e, ERR_PRECONDITION,
+                   "the copy on %s %s; 'ctl status' shows what is left, and --from must name a "
+                   "ready node with a whole copy",
+                   active->hostname, mirror_side_setback(env->arena, active));
+}
+
+/* The fence makes this safe whatever the active host does. */
+static int force(const struct control_env *env, const Skep__Volume *v, const Skep__Mirror *m,
+                 struct store_tx *tx, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+
+    if (mirror_side_can_serve(standby, node_of(s, standby)))
+        return go_on_with(env, m, standby, tx);
+    return err_set(e, ERR_PRECONDITION,
+                   "volume %s has no current second copy that could serve; to use an older one, "
+                   "switch node %s off first",
+                   volume_name(v), active->hostname);
+}
+
+int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,
+                            const Skep__VolumeFailoverRequest *req, struct store_tx *tx,
+                            struct err *e)
 {
     const struct store *s = env->core->store;
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
@@ -136,29 +205,23 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
     bool doubt = doubt_applies(s, m), stays = is_usable(s, active);
     const Skep__MirrorSide *chosen = stays ? active : standby, *other = stays ? standby : active;
 
+    if (stays && !doubt && active->went_back != NULL)
+        return choose_after_setback(env, v, req->from, tx, e);
+    if (!doubt && (req->force || active->hangs) && active->whole &&
+        !node_is_down(node_of(s, active)))
+        return force(env, v, m, tx, e);
     if ((stays && !doubt) || other == NULL || (other->whole && !node_is_down(node_of(s, other))))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is mirrored, and node %s is not down; 'ctl volume move' loses no "
-                       "data",
-                       volume_name(v), (other != NULL && doubt ? other : active)->hostname);
+                       "data%s",
+                       volume_name(v), (other != NULL && doubt ? other : active)->hostname,
+                       doubt ? "" : ", and --force does not wait for that node");
     if (!is_usable(s, chosen))
         return err_set(e, ERR_PRECONDITION,
                        "no host that is ready has a whole copy of volume %s; start node %s, or "
                        "restore a backup",
                        volume_name(v), active->hostname);
-    if ((doubt || !mirror_side_is_current(chosen)) && !is_named(chosen, from))
+    if ((doubt || lacks_writes(chosen)) && !is_named(chosen, req->from))
         return ask_for_consent(s, v, chosen, other, e);
-    struct look l = look_begin(env->core, env->arena, m);
-
-    if (!mirror_side_is_current(chosen))
-        l.data_at = chosen->since;
-    l.forced = true;
-    l.m->active_node_id = other->node_id;
-    l.m->wished_node_id = (char *)"";
-    mirror_take_step(env->core, env->arena, l.m, STEP_FAIL_OVER);
-    l.m->epoch += doubt ? EPOCH_GAP : 0;
-    l.m->in_doubt = false;
-    l.m->generation = store_cluster(s)->generation;
-    volumes_commit(&l, tx);
-    return 0;
+    return go_on_with(env, m, chosen, tx);
 }

@@ -3,6 +3,7 @@
 #define SKEP_MANAGERD_MIRRORS_CORE_REQUESTS_H
 
 #include "managerd/model/control.h"
+#include "proto/volume_moves.pb-c.h"
 
 /* Makes the node the active side; a third host first replaces the standby side. */
 int mirror_request_move(const struct control_env *env, const Skep__Volume *v,
@@ -12,8 +13,9 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
 /* Returns a volume that stands for the whole mirror, or NULL if that is NULL or has no host.
  * Restored managers may know none of its volumes. */
 Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m);
-/* Goes on with a copy that may lack writes. `from` has to name its node. */
-int mirror_request_failover(const struct control_env *env, const Skep__Volume *v, const char *from,
-                            struct store_tx *tx, struct err *e) MUST_CHECK;
+/* Goes on with one of the copies. If it may lack writes, `from` has to name its node. */
+int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,
+                            const Skep__VolumeFailoverRequest *req, struct store_tx *tx,
+                            struct err *e) MUST_CHECK;
 
 #endif

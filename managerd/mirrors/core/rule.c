@@ -23,21 +23,36 @@ static bool is_whole(const Skep__MirrorStatus *status)
     return status != NULL && status->disk == MIRROR_DISK(WHOLE);
 }
 
+/* Tells whether a host has yet to show the stamp of a copy that may have gone back. */
+static bool owes_proof(const Skep__MirrorStatus *s)
+{
+    return s->attachment != 0 && !s->connected &&
+           (s->stamp == NULL || (s->frozen && s->ticket == 0));
+}
+
+static bool vouches(const Skep__MirrorStatus *s)
+{
+    return is_whole(s) && !owes_proof(s) && s->progress == MIRROR_PROGRESS(WORKS);
+}
+
 static bool standby_is_whole(const Skep__Mirror *m, const struct mirror_facts *f)
 {
-    return f->standby.presence == HOST_READY && is_whole(mirror_status_now(m, &f->standby));
+    return f->standby.presence == HOST_READY && vouches(mirror_status_now(m, &f->standby));
 }
 
 static bool standby_can_take_over(const Skep__Mirror *m, const struct mirror_facts *f)
 {
-    return mirror_side_is_current(mirror_standby_side(m)) && standby_is_whole(m, f);
+    return mirror_side_is_current(mirror_standby_side(m)) && standby_is_whole(m, f) &&
+           mirror_standby_side(m)->went_back == NULL && !f->standby.cannot_prove;
 }
 
 static bool active_is_lost(const Skep__Mirror *m, const struct mirror_facts *f)
 {
     const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
+    const Skep__MirrorSide *side = mirror_active_side(m);
 
-    if (f->active.presence == HOST_AWAY || mirror_disk_is_lost(mirror_active_side(m), a))
+    if (f->active.presence == HOST_AWAY || mirror_disk_is_lost(side, a) || side->hangs ||
+        side->went_back != NULL || f->active.cannot_prove)
         return true;
     return !MIRROR_IS(m, FORMATTING) && f->stalled && a != NULL && !is_whole(a) &&
            (a->disk == MIRROR_DISK(PARTIAL) || a->error[0] != '\0');
@@ -60,7 +75,8 @@ static enum mirror_step continue_change(const Skep__Mirror *m, const struct mirr
     const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
     const Skep__MirrorStatus *b = mirror_status_now(m, &f->standby);
 
-    if (f->standby.presence != HOST_READY || (b != NULL && !is_whole(b)))
+    if (f->standby.presence != HOST_READY || (b != NULL && !is_whole(b)) ||
+        mirror_standby_side(m)->hangs)
         return STEP_GIVE_UP;
     bool apart = a != NULL && !a->in_sync;
 
@@ -81,6 +97,11 @@ static bool should_go_alone(const Skep__Mirror *m, const struct mirror_facts *f,
     const Skep__MirrorSide *standby = mirror_standby_side(m);
     bool away = f->standby.presence == HOST_AWAY || f->standby.presence == HOST_LEAVING;
 
+    if (standby->hangs || standby->went_back != NULL || f->standby.cannot_prove)
+        return true;
+    /* The other side is about to show its stamp, and to take over. */
+    if (f->active.cannot_prove && mirror_side_is_current(standby) && !away && !f->stalled)
+        return false;
     /* Hosts that boot together get the time to find each other. */
     if (a->frozen)
         return a->primary || f->stalled || (away && !f->active.just_back);
@@ -96,10 +117,11 @@ static enum mirror_step tend_standby(const Skep__Mirror *m, const struct mirror_
     const Skep__MirrorSide *standby = mirror_standby_side(m);
     const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
 
-    if (standby == NULL || !is_whole(a))
+    if (standby == NULL || !vouches(a) || mirror_active_side(m)->went_back != NULL)
         return STEP_NONE;
     if (standby->state == MIRROR_STATE(STALE)) {
-        if (f->wants_replace || mirror_disk_is_lost(standby, mirror_status_now(m, &f->standby)))
+        if (f->wants_replace || f->standby.cannot_prove ||
+            mirror_disk_is_lost(standby, mirror_status_now(m, &f->standby)))
             return STEP_DROP_STANDBY;
         return a->in_sync && standby_is_whole(m, f) ? STEP_JOIN : STEP_NONE;
     }
@@ -174,6 +196,11 @@ static void set_state(const struct core_env *env, const Skep__MirrorSide *of_dra
 
     side->state = state;
     side->since = env->wall_ns;
+    side->ticket = 0;
+    if (state != MIRROR_STATE(STALE)) {
+        side->unproven = false;
+        side->went_back = NULL;
+    }
 }
 
 void mirror_renew_key(const struct core_env *env, struct arena *a, Skep__Mirror *draft)
@@ -237,6 +264,7 @@ void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror 
         retire(env, a, draft, standby);
         break;
     case STEP_FAIL_OVER:
+        ((Skep__MirrorSide *)mirror_active_side(draft))->interrupted_at = env->wall_ns;
         set_state(env, mirror_active_side(draft), MIRROR_STATE(STALE));
         if (!mirror_side_is_current(standby)) /* only an operator takes such a side */
             set_state(env, standby, MIRROR_STATE(CURRENT));

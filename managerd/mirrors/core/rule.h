@@ -14,7 +14,8 @@ enum mirror_presence { HOST_READY, HOST_LEAVING, HOST_SILENT, HOST_AWAY };
 struct mirror_host {
     enum mirror_presence presence;
     const Skep__MirrorStatus *status; /* the latest, of any epoch; NULL: none */
-    bool just_back; /* it has just returned from an outage that it shared with the other host */
+    bool just_back;    /* it has just returned from an outage that it shared with the other host */
+    bool cannot_prove; /* it has returned with an agent that shows no stamp */
 };
 
 struct mirror_facts {

@@ -162,6 +162,7 @@ static Skep__MirrorStatus *ideal_status(struct arena *a, const struct store *s,
     status->primary = status->mounted = as->active && whole;
     status->frozen = as->active && as->peer != NULL && !status->connected &&
                      as->peer->state != MIRROR_STATE(STALE);
+    status->progress = as->own->hangs ? MIRROR_PROGRESS(HANGS) : MIRROR_PROGRESS(WORKS);
     status->used_bytes = m->used_bytes;
     status->free_bytes = m->free_bytes;
     return status;

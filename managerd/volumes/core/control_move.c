@@ -98,14 +98,14 @@ int control_volume_failover(const struct control_env *env, const ProtobufCMessag
 
     if (v != NULL) {
         (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", v->id);
-        return mirror_request_failover(env, v, req->from, tx, e);
+        return mirror_request_failover(env, v, req, tx, e);
     }
     int rc = find_volume(env, req->ref, subject, &v, e);
 
     if (rc < 0)
         return rc;
     if (mirror_is_meant(env->core->store, v, req->from))
-        return mirror_request_failover(env, v, req->from, tx, e);
+        return mirror_request_failover(env, v, req, tx, e);
     struct plan p = plan_gather(env->core, env->arena, v);
 
     failover.type = VOLUME_TYPE(FAILOVER);

@@ -31,6 +31,8 @@
     X(REHEARSAL, "rehearsal", "cluster", NOTICE)                                                   \
     X(MIRROR_UNAVAILABLE, "mirror-unavailable", "mirror", CRITICAL)                                \
     X(MIRROR_SHADOWS, "mirror-hides-data", "mirror", CRITICAL)                                     \
+    X(MIRROR_DISK_HANGS, "mirror-disk-hangs", "mirror", CRITICAL)                                  \
+    X(MIRROR_WENT_BACK, "mirror-went-back", "mirror", NOTICE)                                      \
     X(MIRROR_ERROR, "mirror-error", "mirror", WARNING)                                             \
     X(MIRROR_ONE_COPY, "mirror-one-copy", "mirror", WARNING)                                       \
     X(MIRROR_SYNCING, "mirror-syncing", "mirror", WARNING)                                         \

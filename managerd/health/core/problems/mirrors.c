@@ -15,6 +15,22 @@ static const char *bytes_text(const struct scan *s, uint64_t bytes)
                              (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
 }
 
+static const char *advice_after_setback(const struct scan *s, const Skep__MirrorSide *second)
+{
+    const char *state = "Every copy has gone back";
+
+    if (second != NULL && second->went_back == NULL && mirror_side_is_current(second))
+        state = arena_printf(s->arena, "The copy on %s takes over if it returns with its writes",
+                             second->hostname);
+    else if (second != NULL && second->went_back == NULL)
+        state = arena_printf(s->arena, "The copy on %s fell behind %s", second->hostname,
+                             scan_when(s, second->since));
+    return arena_printf(s->arena,
+                        "%s. Put the newer disk back, or give up the later writes with 'ctl volume "
+                        "failover VOLUME --from NODE'",
+                        state);
+}
+
 static const char *advice_if_unavailable(const struct scan *s, const struct data_facts *d)
 {
     const Skep__Mirror *m = d->mirror;
@@ -30,7 +46,9 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
     if (mirrors_is_lost(s->store, m) && !node_is_ready(d->second))
         return "No host with all its writes is left. Start the host of the older copy, or use 'ctl "
                "backup restore'";
-    if (!mirror_side_is_current(second) || d->second == NULL)
+    if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second))
+        return advice_after_setback(s, second);
+    if (!mirror_side_is_current(second) || second->went_back != NULL || d->second == NULL)
         return arena_printf(s->arena,
                             "Only %s has all its writes, so %s. If it is gone, "
                             "'ctl volume failover VOLUME' says what is left",
@@ -38,12 +56,14 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
                             d->active != NULL ? "bring that host back"
                                               : "let that host join again");
     if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))
-        return arena_printf(s->arena, "The copy on %s has all writes, and is about to take over",
+        return arena_printf(s->arena,
+                            "The copy on %s has all flushed writes, and is about to take over",
                             second->hostname);
-    return arena_printf(s->arena,
-                        "The copy on %s has all writes too, and the tasks go on when either host "
-                        "can run them",
-                        second->hostname);
+    return arena_printf(
+        s->arena,
+        "The copy on %s has all flushed writes too, and the tasks go on when either host "
+        "can run them",
+        second->hostname);
 }
 
 static const char *advice_if_alone(const struct scan *s, const struct data_facts *d)
@@ -118,6 +138,28 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
     }
 }
 
+static void find_in_disks(struct scan *s, const Skep__Mirror *m)
+{
+    struct few hosts = { 0 };
+
+    for (size_t i = 0; i < m->n_sides; i++) {
+        if (m->sides[i]->hangs && !node_is_down(store_node(s->store, m->sides[i]->node_id)))
+            few_add(&hosts, m->sides[i]->hostname);
+    }
+    if (hosts.count > 0)
+        scan_report(
+            s, PROBLEM_MIRROR_DISK_HANGS, "has a disk that hangs",
+            "The disk on %s has completed nothing for 15 seconds or more. Check the kernel's "
+            "log there and the provider's storage, and reboot or replace the host",
+            few_text(s->arena, &hosts));
+    if (m->went_back_at != 0 && s->now_ns - m->went_back_at < DAY_NS)
+        scan_report(
+            s, PROBLEM_MIRROR_WENT_BACK, "has met an older copy",
+            "The copy on %s lacked writes that it once had, as after a snapshot was restored. "
+            "If nobody did that, its disk loses flushed writes",
+            m->went_back_host);
+}
+
 static void find_in_size(struct scan *s, const Skep__Mirror *m)
 {
     uint64_t percent = m->used_bytes / 100 + m->free_bytes / 100;
@@ -152,6 +194,7 @@ void find_in_mirror(struct scan *s, const void *object)
     if (suffix != NULL)
         s->name = arena_printf(s->arena, "%.*s", (int)(suffix - object_name(object)), s->name);
     find_in_copies(s, m);
+    find_in_disks(s, m);
     find_in_size(s, m);
     if (mirrors_has_label(m, MIRRORS_SHADOWS))
         scan_report(s, PROBLEM_MIRROR_SHADOWS, "hides earlier data", "%s",

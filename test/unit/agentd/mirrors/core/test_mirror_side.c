@@ -47,6 +47,7 @@ static void setup(void)
     f.has_files = f.has_loops = f.has_mount_point = f.mounted = true;
     f.file_bytes = f.device_bytes = f.grown_bytes = MIB;
     f.link_digest = side_link_digest(&given);
+    f.proof.tuned = true;
     f.drbd = state("cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----");
 }
 
