@@ -186,6 +186,8 @@ void helper_remove(void);
 int mirror_tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_peer,
                        struct err *e) MUST_CHECK;
 int mirror_tunnel_close(const struct work *w, struct err *e) MUST_CHECK;
+/* Fits the MTU of the disk's tunnel, if it has one, to the path. The link stays up. */
+void tunnel_follow_path(const Skep__MirrorAssignment *a, const struct found *found);
 /* Keeps the tunnels' addresses off all other devices, or stops that. Loop thread. */
 int tunnel_guard(bool on, struct err *e) MUST_CHECK;
 /* Derives a key for one purpose from the assignment's. */

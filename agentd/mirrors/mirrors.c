@@ -102,6 +102,8 @@ static void survey_done(void *survey)
     plain_format(m->lack, sizeof(m->lack), "%s", s->lack.message);
     if (s->lists_disks)
         adopt_disks(m, s);
+    for (size_t i = 0; i < m->count; i++)
+        tunnel_follow_path(m->disks[i]->record.assignment, &m->disks[i]->found);
     survey_free(s);
     mirrors_wake(m);
 }

@@ -2,6 +2,7 @@
  * host's namespace, which is the only one that DRBD knows, and uses the mirror's port by UDP. */
 #include "agentd/mirrors/internal.h"
 
+#include <netdb.h>
 #include <string.h>
 
 #include <linux/rtnetlink.h>
@@ -15,7 +16,13 @@
 #define SUBNET "169.254.8.0/24"
 #define NO_TABLE "table ip skep-mirrors\ndelete table ip skep-mirrors\n"
 
-enum { TUNNEL_MTU = 1420, PAIRS = 128, HOST_PREFIX = 32 };
+enum {
+    PATH_MTU_MIN = 576,
+    PATH_MTU_MAX = 1500,
+    WIREGUARD_BYTES = 80,
+    PAIRS = 128,
+    HOST_PREFIX = 32
+};
 
 void tunnel_derive(const Skep__MirrorAssignment *a, const char *purpose, uint8_t *ret, size_t size)
 {
@@ -39,9 +46,47 @@ static struct ip address_of(const Skep__MirrorAssignment *a, const Skep__MirrorS
                   a->port % PAIRS * 2 + (strcmp(side->disk_id, other->disk_id) > 0));
 }
 
-static void name_device(const struct work *w, char ret[LINK_NAME_BYTES])
+static void name_device(const struct found *found, char ret[LINK_NAME_BYTES])
 {
-    (void)snprintf(ret, LINK_NAME_BYTES, DEVICE "%d", w->found.data_loop);
+    (void)snprintf(ret, LINK_NAME_BYTES, DEVICE "%d", found->data_loop);
+}
+
+/* Connecting a UDP socket finds the route, and sends nothing. Jumbo frames are not used, because
+ * WireGuard would never learn that a router between the hosts lacks them. */
+static uint32_t mtu_of(const Skep__MirrorAssignment *a)
+{
+    uint32_t own = PATH_MTU_MAX, peer = a->peer_mtu != 0 ? a->peer_mtu : PATH_MTU_MAX;
+    struct addrinfo *to, hints = { .ai_flags = AI_NUMERICHOST };
+
+    if (getaddrinfo(a->peer_address, NULL, &hints, &to) == 0) {
+        CLEANUP_CLOSE int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        bool v4 = to->ai_family == AF_INET;
+
+        if (fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) == 0)
+            (void)getsockopt(fd, v4 ? SOL_IP : SOL_IPV6, v4 ? IP_MTU : IPV6_MTU, &own,
+                             &(socklen_t){ sizeof(own) });
+        freeaddrinfo(to);
+    }
+    uint32_t path = MIN(own, peer);
+
+    return (path < PATH_MTU_MIN ? PATH_MTU_MIN : MIN(path, (uint32_t)PATH_MTU_MAX)) -
+           WIREGUARD_BYTES;
+}
+
+void tunnel_follow_path(const Skep__MirrorAssignment *a, const struct found *found)
+{
+    struct nl rt = NL_CLOSED;
+    struct link device;
+    char name[LINK_NAME_BYTES];
+
+    if (a == NULL || !a->encrypted || nl_open(&rt, NETLINK_ROUTE, -1, NULL) < 0)
+        return;
+    name_device(found, name);
+    if (link_find(&rt, name, &device, NULL) >= 0 && device.mtu != mtu_of(a)) {
+        link_put_change(&rt, &(struct link_change){ .index = device.index, .mtu = mtu_of(a) }, 0);
+        (void)!nl_commit_all(&rt, NULL, "set the MTU of %s", name); /* the next call tries again */
+    }
+    nl_close(&rt);
 }
 
 int mirror_tunnel_close(const struct work *w, struct err *e)
@@ -51,7 +96,7 @@ int mirror_tunnel_close(const struct work *w, struct err *e)
     char name[LINK_NAME_BYTES];
     int rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
 
-    name_device(w, name);
+    name_device(&w->found, name);
     if (rc == 0 && (rc = link_find(&rt, name, &device, e)) >= 0) {
         link_put_delete(&rt, device.index, 0);
         rc = nl_commit_all(&rt, e, "delete %s", name);
@@ -113,13 +158,13 @@ int mirror_tunnel_open(const struct work *w, struct ip *ret_own, struct ip *ret_
     char name[LINK_NAME_BYTES];
     int rc = mirror_tunnel_close(w, e);
 
-    name_device(w, name);
+    name_device(&w->found, name);
     *ret_own = address_of(a, a->own, a->peer);
     *ret_peer = address_of(a, a->peer, a->own);
     if (rc == 0)
         rc = nl_open(&rt, NETLINK_ROUTE, -1, e);
     if (rc == 0)
-        rc = wg_create(&rt, name, TUNNEL_MTU, e);
+        rc = wg_create(&rt, name, mtu_of(a), e);
     if (rc == 0)
         rc = set_keys(a, name, e);
     if (rc == 0)

@@ -9,6 +9,13 @@ static char *address_of(const struct store *s, const Skep__MirrorSide *side)
     return node != NULL && node->status != NULL ? node->status->address : (char *)"";
 }
 
+static uint32_t mtu_of(const Skep__Node *node)
+{
+    const Skep__NodeDescription *d = node != NULL ? node->description : NULL;
+
+    return d != NULL && d->network != NULL ? d->network->mtu : 0;
+}
+
 /* Leaves out what the host has reported itself, because it stores every change. */
 static Skep__MirrorSide *side_for_host(struct arena *a, const Skep__MirrorSide *side)
 {
@@ -52,6 +59,7 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     as->active = own == active && !m->releasing;
     as->peer = peer != NULL ? side_for_host(a, peer) : NULL;
     as->peer_address = address_of(s, peer);
+    as->peer_mtu = as->encrypted ? mtu_of(node_of(s, peer)) : 0;
     return as;
 }
 

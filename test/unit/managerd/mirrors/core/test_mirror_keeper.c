@@ -82,6 +82,21 @@ TEST_LOOP(no_acknowledged_write_is_lost, 0, 10)
 
 FIXTURE(setup, teardown);
 
+TEST(an_encrypted_side_is_told_the_mtu_of_its_peer)
+{
+    Skep__Cluster *cluster = copy_of(&store_cluster(w->store)->base);
+    Skep__Node *peer = copy_of(&store_node(w->store, "n1")->base);
+    Skep__MirrorAssignment **list;
+
+    cluster->spec->encrypt_networks = true;
+    put(&cluster->base);
+    peer->description->network = MESSAGE_NEW(&arena, node_network);
+    peer->description->network->mtu = 1400;
+    put(&peer->base);
+    ck_assert_uint_eq(keeper_assignments(w->store, "n0", &arena, &list), 1);
+    ck_assert_uint_eq(list[0]->peer_mtu, 1400);
+}
+
 /* ---- failures ---- */
 
 TEST(the_task_follows_a_failover_without_a_wait)
