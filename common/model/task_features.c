@@ -37,6 +37,7 @@ static void add_mount(struct task_features *f, const Skep__Mount *m)
     need_agent(f, m->bind_read_only_nonrecursive, LEVEL_4, "bind-recursive=writable");
     need_agent(f, m->n_tmpfs_options > 0, LEVEL_4, "a tmpfs option");
     need_agent(f, m->n_tmpfs_kernel_options > 0, LEVEL_5, "the owner or relative size of a tmpfs");
+    need_agent(f, m->volume_sync, LEVEL_7, "a volume with synchronous writes");
 }
 
 static void add_container(struct task_features *f, const Skep__ContainerSpec *c)

@@ -163,6 +163,13 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
 
     if (where[0] == '\0' && is_misspelled(c->arena, m) && check_top(c, m))
         return;
+    if (exact && schema_find(parent->keys, "bind") != NULL &&
+        value_find(m->value, "sync") != NULL) {
+        if (m->value->count > 1)
+            compose_warn(c, m, "%s: only sync has an effect in a mount",
+                         terminal_line(c->arena, here));
+        return;
+    }
     if (exact && is_read)
         check_settings(c, m->value, here);
     else if (joined_setting(m) != NULL && (is_read || is_like_mirror(joined_setting(m))))

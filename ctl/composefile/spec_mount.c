@@ -67,6 +67,7 @@ int stack_mount_text(const struct stack *s, const struct value *v, const char **
     struct arena *a = &s->ctl->arena;
     const char *source = value_get_text(v, "source");
     const char *mode = value_get_text(value_at(v, "tmpfs"), "mode");
+    const struct member *sync = value_find(value_at(v, "x-skep"), "sync");
     struct strings parts = { 0 };
     const char *text = NULL;
     uint64_t number;
@@ -79,6 +80,8 @@ int stack_mount_text(const struct stack *s, const struct value *v, const char **
         if (record != NULL && value_get(record, fields[i].key) != NULL)
             text = options_field(a, text, fields[i].field, value_get_text(record, fields[i].key));
     }
+    if (sync != NULL)
+        text = extension_volume_field(a, text, sync);
     if (mode[0] != '\0') /* --mount takes octal digits */
         rc = text_parse_based(mode, &number, e);
     if (mode[0] != '\0' && rc == 0)

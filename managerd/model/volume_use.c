@@ -229,7 +229,7 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
     uses.items = arena_array(a, c->n_mounts + service->n_volumes, sizeof(*uses.items));
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Skep__Mount *m = c->mounts[i];
-        struct volume_use use = { .mount = m, .writes = !m->read_only };
+        struct volume_use use = { .mount = m, .writes = !m->read_only, .sync = m->volume_sync };
 
         if (!find_name(a, service, slot, &use))
             continue;
@@ -250,6 +250,7 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
             continue;
         }
         same->writes |= use.writes;
+        same->sync |= use.sync;
         same->one_writer |= use.one_writer;
         merge_settings(&use, &same->policy, &same->standby_ns);
     }
@@ -699,6 +700,7 @@ struct volume_settings volume_settings_of(const struct store *s, const Skep__Vol
             continue;
         settings.in_use = true;
         settings.written |= use->writes;
+        settings.sync |= use->sync;
         settings.mirror = settings.mirror != NULL ? settings.mirror : use->mirror;
         merge_settings(use, &settings.policy, &settings.standby_ns);
     }

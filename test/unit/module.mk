@@ -41,6 +41,7 @@ $(B)/unit/test_host_identity: SKEP_LDFLAGS += -Wl,--wrap=identity_load
 # The test sets the time itself.
 $(B)/unit/test_rpc_overload: SKEP_LDFLAGS += -Wl,--wrap=clock_now_ms
 # An ordinary file system stands for a mirror.
+$(B)/unit/test_sync_writes: SKEP_LDFLAGS += -Wl,--wrap=place_check,--wrap=clock_now_ms
 $(B)/unit/test_mirrored_volumes: SKEP_LDFLAGS += -Wl,--wrap=mirrors_new,--wrap=mirrors_is_usable,--wrap=mirrors_is_frozen \
     -Wl,--wrap=mirrors_list_usable,--wrap=mirrors_are_known,--wrap=link_call
 # The test counts these calls.

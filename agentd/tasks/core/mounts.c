@@ -279,9 +279,11 @@ static struct container_volume *plan_name(struct build *b, const Skep__Mount *m,
 
     p->volume_names =
         xrealloc_array(p->volume_names, p->volume_name_count + 1, sizeof(p->volume_names[0]));
-    p->volume_names[p->volume_name_count] = (struct container_volume){
-        .name = xstrdup(name), .writes = !m->read_only, .mirror = id_from_str(mirror_of(b, m, name))
-    };
+    p->volume_names[p->volume_name_count] =
+        (struct container_volume){ .name = xstrdup(name),
+                                   .writes = !m->read_only,
+                                   .sync = m->volume_sync,
+                                   .mirror = id_from_str(mirror_of(b, m, name)) };
     return &p->volume_names[p->volume_name_count++];
 }
 

@@ -19,6 +19,7 @@
 #include "agentd/tasks/executor/guard.h"
 #include "agentd/volumes/mark.h"
 #include "agentd/volumes/place.h"
+#include "agentd/volumes/sync_writes.h"
 #include "agentd/session/core/plain.h"
 #include "agentd/tasks/core/volume.h"
 #include "common/clock.h"
@@ -38,6 +39,7 @@ struct volume_check {
     char *folder;           /* NULL: the engine has no such volume */
     struct id mirror;
     char *description; /* not NULL: a missing volume is made on its mirror */
+    bool sync;
 };
 
 struct bind_check {
@@ -98,9 +100,9 @@ bool executor_guards(const struct executor_options *o, const struct engine_paths
     return covered;
 }
 
-static bool has_mounts(const struct job *j)
+static bool has_mounts(const struct task_entry *en)
 {
-    const Skep__TaskAssignment *a = j->entry->assignment;
+    const Skep__TaskAssignment *a = en->assignment;
 
     return a != NULL && a->spec != NULL && a->spec->task != NULL &&
            a->spec->task->container != NULL && a->spec->task->container->n_mounts > 0;
@@ -108,7 +110,7 @@ static bool has_mounts(const struct job *j)
 
 bool job_guard_ready(struct job *j)
 {
-    if (j->ex->o.engine_state->files_known || j->ex->o.allow_engine_access || !has_mounts(j))
+    if (j->ex->o.engine_state->files_known || j->ex->o.allow_engine_access || !has_mounts(j->entry))
         return true;
     job_end(j, TASK_RESULT_RETRY, "the engine has not described itself yet");
     return false;
@@ -209,6 +211,16 @@ static int prepare_on_mirror(const struct bind_check *c, const struct volume_che
     return rc < 0 ? rc : place_has(m, &v->mirror, v->name, e);
 }
 
+static void follow_sync(struct bind_check *c, const struct volume_check *v)
+{
+    struct err e = { 0 };
+
+    c->may_pass = sync_writes_set(c->o->mirrors, &v->mirror, v->folder, v->sync, &e) < 0;
+    if (c->may_pass)
+        plain_format(c->error, sizeof(c->error), "volume %.80s is not synchronous yet: %s", v->name,
+                     e.message);
+}
+
 static void check_volume(struct bind_check *c, const struct volume_check *v)
 {
     struct err e = { 0 };
@@ -219,6 +231,8 @@ static void check_volume(struct bind_check *c, const struct volume_check *v)
     c->lacks_volume = rc >= 0 && mark_check(v->name, rc > 0 ? &m : NULL, v->mark, &e) < 0;
     if (c->may_pass || c->lacks_volume)
         plain_format(c->error, sizeof(c->error), "%s", e.message);
+    else if (c->starts && rc > 0 && place_is_mirror(&v->mirror))
+        follow_sync(c, v);
 }
 
 static void check_run(void *job)
@@ -246,6 +260,23 @@ static void check_run(void *job)
 
 /* ---- before the engine mounts ---- */
 
+/* An assignment may be older than another service's wish, so the host's other tasks count too. */
+static bool is_sync_wanted(const struct task_table *table, const char *volume)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        const struct task_entry *en = table->entries[i];
+
+        if (!has_mounts(en) || en->task.desired > SKEP__TASK_STATE__TASK_RUNNING)
+            continue;
+        const Skep__ContainerSpec *k = en->assignment->spec->task->container;
+
+        for (size_t m = 0; m < k->n_mounts; m++)
+            if (k->mounts[m]->volume_sync && strcmp(k->mounts[m]->source, volume) == 0)
+                return true;
+    }
+    return false;
+}
+
 static void add_expected(struct bind_check *c, const Skep__TaskAssignment *a,
                          const struct container_volume *v)
 {
@@ -264,6 +295,8 @@ static void add_expected(struct bind_check *c, const Skep__TaskAssignment *a,
         .folder = v->folder != NULL ? xstrdup(v->folder) : NULL,
         .mirror = v->mirror,
         .description = may_be_new && !c->starts ? xstrdup(v->description) : NULL,
+        .sync = v->sync || (expected != NULL && expected->sync) ||
+                (place_is_mirror(&v->mirror) && is_sync_wanted(c->o->table, v->name)),
     };
 }
 
@@ -578,7 +611,7 @@ bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
 {
     struct guard *g = NULL;
 
-    if (has_mounts(j) && j->facts.phase == CONTAINER_RUNNING)
+    if (has_mounts(j->entry) && j->facts.phase == CONTAINER_RUNNING)
         g = guard_of(&j->ex->o, &j->ex->o.engine_state->engine_paths);
     if (g == NULL)
         return false;

@@ -129,6 +129,8 @@ static void keep_mount_settings(const json_t *sent, const Skep__ContainerSpec *o
             m->volume_standby = was->volume_standby;
         if (json_member(options, "NoMirror") == NULL)
             m->volume_unmirrored = was->volume_unmirrored;
+        if (json_member(options, "Sync") == NULL)
+            m->volume_sync = was->volume_sync;
     }
 }
 

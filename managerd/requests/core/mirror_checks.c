@@ -338,9 +338,27 @@ static void warn(struct control_subject *subject, char *text)
         subject->warnings[subject->warning_count++] = text;
 }
 
+/* This is no error, because a staging copy may run the same file without its mirror. */
+static void warn_of_sync(const struct control_env *env, const Skep__ServiceSpec *spec,
+                         struct control_subject *subject)
+{
+    for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
+        const Skep__Mount *m = spec->task->container->mounts[i];
+        bool has_mirror =
+            m->source[0] != '\0' ? spec->mirror != NULL : mirrors_take_anonymous(spec);
+
+        if (m->volume_sync && (!has_mirror || m->volume_unmirrored || !volume_mount_is_local(m)))
+            warn(subject,
+                 arena_printf(env->arena,
+                              "sync works only on a mirror, and service %s does not mirror %.100s",
+                              spec->annotations->name, m->target));
+    }
+}
+
 void mirror_warn(const struct control_env *env, const Skep__Service *old,
                  const Skep__Service *service, struct control_subject *subject)
 {
+    warn_of_sync(env, service->spec, subject);
     if (service->spec->mirror == NULL)
         return;
     const struct check c = check_of(env, NULL, service);

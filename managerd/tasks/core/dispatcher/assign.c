@@ -256,6 +256,7 @@ static void add_volumes(const struct assignments *an, Skep__TaskAssignment *as)
         /* A task that the mirror has left behind must not get a volume on its host's own disk. */
         if (mirrored != NULL)
             expected.mirror_id = mirrored->mirror_id;
+        expected.sync = mirrored != NULL && volume_settings_of(s, mirrored).sync;
         expected.mark = volume_expected_on(an->arena, s, uses.items[i].name, as->task->node_id);
         if (expected.mark == NULL && mirrored == NULL)
             continue;

@@ -244,7 +244,7 @@ struct wish {
     const char *identity;  /* that the leader expects */
     const char *check;     /* a health check */
     unsigned inherits;     /* the task of slot 1 whose container it may take over */
-    bool anonymous, read_only;
+    bool anonymous, read_only, sync, others_sync;
 };
 
 static void assign(unsigned number, struct wish w)
@@ -270,6 +270,8 @@ static void assign(unsigned number, struct wish w)
     m->volume_subpath = (char *)(w.subpath != NULL ? w.subpath : "");
     m->target = (char *)"/data";
     m->read_only = w.read_only;
+    m->volume_sync = w.sync;
+    expected[0]->sync = w.others_sync;
     m->volume_labels = &label;
     m->n_volume_labels = 1;
     mounts[1]->type = SKEP__MOUNT__TYPE__BIND;
@@ -327,6 +329,32 @@ TEST(a_task_waits_for_its_mirror_and_gets_its_new_volumes_there)
     sh("cd disk/volumes; test -s db/_data/seed; test -s web.1-anon-*/_data/a");
     ck_assert_str_eq(listed("db"), "m");
     ck_assert_uint_eq(inventory->n_mounted_mirrors, 1);
+}
+
+static bool starts_synchronous(unsigned number, struct wish w)
+{
+    assign(number, w);
+    UNTIL(state(number) == STATE(RUNNING));
+    return holds("lsattr disk/volumes/db/_data/seed | grep -q '^..S'");
+}
+
+TEST(a_volume_is_synchronous_while_any_service_asks_for_that)
+{
+    SKIP_UNLESS(access("/dev/loop-control", W_OK) == 0, "it needs loop devices");
+    sh("umount disk; mke2fs -qt ext4 ext4 16M >/dev/null; mount -o loop ext4 disk");
+    mount_mirror();
+    ck_assert(starts_synchronous(1, (struct wish){ .others_sync = true }));
+    ck_assert(!starts_synchronous(2, (struct wish){ 0 }));
+    ck_assert(starts_synchronous(3, (struct wish){ .sync = true }));
+    ck_assert(starts_synchronous(4, (struct wish){ 0 }));
+}
+
+TEST(a_task_waits_while_its_volume_cannot_be_made_synchronous)
+{
+    mount_mirror();
+    assign(1, (struct wish){ .sync = true });
+    UNTIL(says(1, "volume db is not synchronous yet"));
+    sh("test -z \"$(docker ps -q)\"");
 }
 
 TEST(letting_go_evicts_the_task_and_the_next_host_has_its_data)

@@ -185,6 +185,15 @@ TEST(the_agent_checks_its_own_policy)
     ck_assert_ptr_nonnull(strstr(e.message, "add the line \"allow host-pid\""));
 }
 
+TEST(older_daemons_do_not_get_a_synchronous_volume)
+{
+    Skep__ServiceSpec *s = NULL;
+
+    ck_assert_int_eq(read_spec(VOLUME("'VolumeOptions':{'Sync':true}"), &s), 0);
+    ck_assert_uint_eq(task_features_find(s->task).agent_level, LEVEL_7);
+    ck_assert_int_lt(level_fit(&s->base, LEVEL_6, &e), 0);
+}
+
 TEST(an_old_engine_does_not_get_the_task)
 {
     Skep__ServiceSpec *s = NULL;

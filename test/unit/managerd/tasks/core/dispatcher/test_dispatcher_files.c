@@ -293,6 +293,36 @@ TEST_LOOP(a_task_is_told_the_mirror_of_its_volume, 0, 2)
     ck_assert_ptr_null(answer.tasks[0]->volumes[0]->mark);
 }
 
+TEST_LOOP(a_task_is_told_that_another_service_wants_synchronous_writes, 0, 2)
+{
+    Skep__Service *services[] = { fixture_service(&f, "db", "db", 1),
+                                  fixture_service(&f, "web", "web", 1) };
+    Skep__Volume *v = MESSAGE_NEW(&f.arena, volume);
+    Skep__Mirror *m = MESSAGE_NEW(&f.arena, mirror);
+    Skep__AssignmentsResponse answer;
+
+    store_tx_raise(f.tx, LEVEL_7);
+    add(fixture_cluster(&f, "cluster"));
+    for (size_t i = 0; i < ARRAY_LEN(services); i++) {
+        Skep__ContainerSpec *c = services[i]->spec->task->container;
+
+        spec_set_all(&c->base, &f.arena, "mounts[0].type=VOLUME mounts[0].source=data");
+        c->mounts[0]->volume_sync = i == 1 && _i == 1;
+        add(services[i]);
+    }
+    spec_set_all(&m->base, &f.arena, "id=m spec.annotations.name=db");
+    spec_set_all(&v->base, &f.arena,
+                 arena_printf(&f.arena,
+                              "id=%s spec.annotations.name=data mirror_id=m holder.node_id=%s "
+                              "claims[0].service=web claims[0].slot=1",
+                              volume_new_id("data", &f.prng).s, NODE));
+    add(m);
+    add(v);
+    add_task(TASK("1"), "db", NODE);
+    ck_assert_int_eq(ask(&answer), 1);
+    ck_assert_int_eq(answer.tasks[0]->volumes[0]->sync, _i);
+}
+
 TEST_LOOP(a_guess_about_the_image_keeps_no_mount_off_the_mirror, 0, 3)
 {
     const char *const mounts[] = { "mounts[0].type=TMPFS", "mounts[0].type=VOLUME",
