@@ -1,6 +1,6 @@
 /* Keeps a disk's assignment in a file with two slots, which are overwritten in turn. A power cut
  * can damage only one of them. Unlike a new file, this needs no free space, so a host whose disk is
- * full can still thaw its mirrors. */
+ * full can still thaw its mirrors. docs/how-to/rescue-a-mirror.md relies on the layout. */
 #include "agentd/mirrors/internal.h"
 
 #include <endian.h>

@@ -257,9 +257,9 @@ static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
     if (node[0] == '\0')
         (void)fprintf(p->out, "would wait, because no remaining host has all its writes\n");
     else if (strcmp(outcome, "wait") == 0)
-        (void)fprintf(p->out, "would wait, although %s has all its writes\n", node);
+        (void)fprintf(p->out, "would wait, although %s has all its flushed writes\n", node);
     else
-        (void)fprintf(p->out, "would %s%s %s with all its writes and only one copy\n",
+        (void)fprintf(p->out, "would %s%s %s with all its flushed writes and only one copy\n",
                       has_leader ? "" : "take no writes until there is a majority, and then ",
                       strcmp(outcome, "stay") == 0 ? "stay on" : "fail over to", node);
 }

@@ -103,7 +103,7 @@ const struct data_situation data_situations[] = {
 
     { .name = "the mirror is safe", .spec = WANTS_MIRROR, .mirror = "",
       .state = DATA_CLAIMED, .protection = PROTECTION_MIRROR, .mirror_column = TWO_COPIES,
-      .fate = IF_LOST_FOLLOWS, .up = "survives", .what_if = "shop would fail over to n2 with all" },
+      .fate = IF_LOST_FOLLOWS, .up = "survives", .what_if = "shop would fail over to n2 with all its flushed writes" },
     { .name = "no third host could hold the mirror", .n3 = "description.mirrors.lack=drbd", .spec = WANTS_MIRROR, .mirror = "",
       .state = DATA_CLAIMED, .protection = PROTECTION_MIRROR, .mirror_column = TWO_COPIES,
       .fate = IF_LOST_FOLLOWS, .up = "survives", .what_if = "shop would fail over to n2 with all", .removal = "n2: the mirror shop will have no second copy" },
