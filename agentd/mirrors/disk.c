@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agentd/mirrors/compare.h"
 #include "agentd/session/core/plain.h"
 #include "common/backoff.h"
 #include "common/clock.h"
@@ -275,6 +276,8 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
     f.suspended_ms = lasting_ms(f.drbd.suspended, &d->suspended_since_ms, now_ms);
     for (int i = 0; i < SIDE_ACTION_COUNT; i++)
         f.resting |= (uint32_t)(now_ms < d->attempts[i].rest_until_ms) << i;
+    if (d->comparer.slice != NULL || f.drbd.verifying) /* DRBD would refuse */
+        f.resting |= UINT32_C(1) << SIDE_RESIZE;
     /* A node that was removed has no address. */
     if (f.stored != NULL && f.stored->peer_address[0] == '\0')
         f.resting |= UINT32_C(1) << SIDE_CONNECT;
@@ -352,6 +355,8 @@ static bool update_status(struct disk *d, const struct side_facts *f, uint64_t n
         return old != NULL;
     }
     status.error = (char *)error_of(d, f, &a, now_ms, &status.lacks_only_link);
+    status.findings = d->comparer.findings;
+    status.marked = status.findings != NULL && f->drbd.unsynced_bytes > 0;
     if (old != NULL && now_ms < d->measure_ms) {
         Skep__MirrorStatus plain = *old;
 
@@ -404,6 +409,7 @@ bool disk_drive(struct disk *d, const char *proc, uint64_t now_ms)
     f.file_system_busy = file_system_is_busy(d);
     if (d->device_work == NULL)
         d->device_work = start(d, &f, side_next_for_device(&f));
+    compare_drive(d, &f, now_ms);
     tell_users(d, &f, was_usable, now_ms);
     return changed;
 }
@@ -436,6 +442,7 @@ void disk_free(struct disk *d)
             job_abandon(works[i]->job, ABANDON_MS, work_free);
     message_free((ProtobufCMessage *)d->given);
     message_free((ProtobufCMessage *)d->record.assignment);
+    compare_end(d);
     free(d->status);
     free(d);
 }

@@ -145,7 +145,7 @@ int drbd_connect(struct work *w, struct err *e)
                a->proves ? VERIFY : NULL, CHECKSUMS);
 }
 
-static struct drbd_state state_now(const struct work *w)
+struct drbd_state drbd_state_now(const struct work *w)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(PROC_BYTES_MAX);
 
@@ -186,7 +186,7 @@ int drbd_disconnect(struct work *w, struct err *e)
     if (rc < 0)
         return rc;
     rc = RUN(w, e, DRBDSETUP, "disconnect", from, to, "--force");
-    return state_now(w).link == DRBD_OFF ? 0 : rc; /* the helper may have been first */
+    return drbd_state_now(w).link == DRBD_OFF ? 0 : rc; /* the helper may have been first */
 }
 
 /* ---- roles ---- */

@@ -14,6 +14,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agentd/mirrors/compare.h"
 #include "common/folder.h"
 #include "common/hash.h"
 #include "common/model/disk_reserve.h"
@@ -234,6 +235,7 @@ int files_delete(struct work *w, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (unlink(path_of(w, names[i])) < 0 && errno != ENOENT)
             return err_errno(e, errno, "remove %s", path_of(w, names[i]));
+    blocks_delete_saved(w);
     if (rmdir(w->folder) < 0 && errno != ENOENT)
         return err_errno(e, errno, "remove %s", w->folder);
     return folder_sync_parent(w->folder, e);

@@ -72,9 +72,20 @@ struct attempts {
     char error[ERR_MESSAGE_BYTES_MAX];
 };
 
+/* A disk's part in a comparison (compare.h). */
+struct comparer {
+    Skep__MirrorFindings *findings; /* may be NULL */
+    struct slice *slice;            /* the one that runs, or NULL */
+    uint64_t bytes, due_ms;         /* of the next slice */
+    uint64_t written_kib;
+    uint32_t failures; /* in a row */
+    bool waits;        /* for its turn */
+};
+
 struct disk {
     struct mirrors *mirrors;
     struct id id, mirror;
+    struct comparer comparer;
     Skep__MirrorAssignment *given;
     struct record record;
     struct found found;
@@ -99,6 +110,8 @@ struct mirrors {
     struct survey *survey;
     uint64_t survey_ms; /* when the next one is due */
     Skep__MirrorSupport support;
+    uint64_t next_slice_ms;
+    bool written_since_slice;
     char lack[ERR_MESSAGE_BYTES_MAX];
     bool has_disks; /* the first survey has listed them */
     bool has_news, is_leaving, is_outside, shuts_down, guards_tunnels;
@@ -173,6 +186,8 @@ int drbd_abort(struct work *w, struct err *e) MUST_CHECK;
 int drbd_down(struct work *w, struct err *e) MUST_CHECK;
 int drbd_renew(struct work *w, struct err *e) MUST_CHECK;
 uint64_t drbd_device_bytes(const struct found *found);
+/* Returns w->drbd if the kernel's state cannot be read. */
+struct drbd_state drbd_state_now(const struct work *w);
 
 /* ---- helper.c ---- */
 

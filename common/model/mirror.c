@@ -118,6 +118,8 @@ enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *act
         return MIRROR_ONE_COPY;
     if (!mirror_side_is_current(second))
         return second->error[0] != '\0' ? MIRROR_ONE_COPY : MIRROR_SYNCING;
+    if (m->comparing != NULL && m->comparing->differs && !node_is_drained(standby))
+        return MIRROR_SYNCING;
     /* The tasks could not run on a drained node. */
     if (node_is_drained(standby))
         return MIRROR_ONE_COPY;
@@ -172,6 +174,8 @@ const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Sk
     if (!mirror_side_is_current(second))
         return arena_printf(a, "the copy on node %s is catching up%s", second->hostname,
                             second->unproven ? " by the checksums of all blocks" : "");
+    if (m->comparing != NULL && m->comparing->differs)
+        return "the copies differ, and their repair is to come";
     if (node_is_drained(standby))
         return arena_printf(a, "node %s is drained", second->hostname);
     if (m->obstacle[0] != '\0')

@@ -62,6 +62,7 @@ static const struct change {
     { ",backup export,volume backup,", METHOD(VOLUME_BACKUP), BEFORE_NAMED },
     { ",volume move,", METHOD(VOLUME_MOVE), BEFORE_NAMED },
     { ",volume failover,", METHOD(VOLUME_FAILOVER), BEFORE_NAMED },
+    { ",volume verify,", METHOD(VOLUME_VERIFY), BEFORE_NAMED },
     { ",volume prune,", METHOD(VOLUME_PRUNE), BEFORE },
     { ",image prune,", METHOD(IMAGE_PRUNE), BEFORE },
     { ",backup configure,", METHOD(BACKUP_CONFIGURE), BEFORE },

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/model/comparison.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
 #include "ctl/ops/redact.h"
@@ -118,6 +119,23 @@ static void set_bytes(json_t *o, const char *key, uint64_t bytes)
     (void)json_object_set_new(o, key, json_integer((json_int_t)MIN(bytes, (uint64_t)INT64_MAX)));
 }
 
+static json_t *comparison_json(const Skep__MirrorComparison *c, const char *time_key)
+{
+    static const char *const causes[] = { "weekly", "first", "interruption", "request" };
+    const Skep__MirrorFindings *found = comparison_findings(c->findings);
+    json_t *o = json_object();
+
+    json_set_string(o, "Cause", (unsigned)c->cause < ARRAY_LEN(causes) ? causes[c->cause] : "");
+    json_set_time(o, "StartedAt", c->started_at);
+    json_set_time(o, time_key, c->advanced_at);
+    set_bytes(o, "Compared", found->done_bytes);
+    set_bytes(o, "DifferentUsed", found->used_bytes);
+    set_bytes(o, "DifferentFree", found->free_bytes);
+    json_set_strings(o, "Files", found->n_files, found->files);
+    json_set_string(o, "Error", found->error);
+    return o;
+}
+
 json_t *mirror_view_json(const struct data_facts *d)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -137,6 +155,10 @@ json_t *mirror_view_json(const struct data_facts *d)
     for (size_t i = 0; i < m->n_sides; i++)
         (void)json_array_append_new(sides, side_json(m, m->sides[i]));
     (void)json_object_set_new(o, "Sides", sides);
+    if (m->comparing != NULL)
+        (void)json_object_set_new(o, "Comparison", comparison_json(m->comparing, "UpdatedAt"));
+    if (m->compared != NULL)
+        (void)json_object_set_new(o, "LastComparison", comparison_json(m->compared, "EndedAt"));
     json_set_string(o, "Error", m->error);
     return o;
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/log.h"
+#include "common/model/comparison.h"
 #include "managerd/mirrors/core/keeper.h"
 #include "managerd/model/exposition.h"
 #include "managerd/model/mirrors.h"
@@ -67,6 +68,15 @@ static void on_event(struct calls *calls, const struct store_event *ev)
         log_warn("mirror.doubt", "mirror=%s", object_name(&m->base));
     if (m->went_back_at != before->went_back_at)
         log_warn("mirror.went_back", "mirror=%s node=%s", object_name(&m->base), m->went_back_host);
+    if (m->difference != NULL &&
+        (before->difference == NULL || before->difference->found_at != m->difference->found_at))
+        log_warn("mirror.differs", "mirror=%s standby=%s used_bytes=%" PRIu64,
+                 object_name(&m->base), m->difference->hostname,
+                 comparison_findings(m->difference->findings)->used_bytes);
+    if (before->comparing != NULL && m->compared != NULL && m->equal_at != before->equal_at)
+        log_info("mirror.compared", "mirror=%s used_bytes=%" PRIu64 " free_bytes=%" PRIu64,
+                 object_name(&m->base), comparison_findings(m->compared->findings)->used_bytes,
+                 comparison_findings(m->compared->findings)->free_bytes);
     if (m->epoch != before->epoch && active != NULL)
         log_info("mirror.sides", "mirror=%s epoch=%" PRIu64 " active=%s standby=%s state=%s",
                  object_name(&m->base), m->epoch, m->releasing ? "none" : active->hostname,

@@ -47,9 +47,10 @@ struct fake {
     const ProtobufCMessage *sent_file_request; /* … and its request */
     const Skep__NetworkCheckResponse *check;   /* the answer to network check */
     const Skep__ClusterHealthResponse *health;
-    const ProtobufCMessage *problems;      /* NULL: it is too old to list them */
-    const ProtobufCMessage *routes;        /* the list of routes */
-    const ProtobufCMessage *backup_answer; /* to all calls of `ctl backup`; NULL: they fail */
+    const ProtobufCMessage *problems; /* NULL: it is too old to list them */
+    const ProtobufCMessage *routes;   /* the list of routes */
+    const ProtobufCMessage
+        *backup_answer; /* to `ctl backup` and `volume verify`; NULL: they fail */
     const void *sent_backup;
     const Skep__LogsReadResponse *logs;
     const Skep__LogsReadResponse *first_logs; /* before those; then the subscription is lost once */

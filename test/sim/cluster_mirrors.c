@@ -17,6 +17,7 @@ struct disk {
     Skep__MirrorAssignment *stored;
     uint64_t writes; /* the acknowledged ones that it has */
     const void *files;
+    struct sim_block block;
     struct disk *peer; /* NULL: not connected */
     bool lost, whole;
     bool ahead;   /* it may have data that its peer lacks, so DRBD copies from it */
@@ -226,8 +227,12 @@ static void run_disk(struct drbd *d, const struct host *h, struct disk *k)
     if (k->peer != NULL && !k->whole && k->peer->whole && acts(d) && acts(d)) {
         k->writes = k->peer->writes;
         k->files = k->peer->files;
+        sim_block_resync(&k->block, &k->peer->block);
         k->whole = true;
     }
+    if (sim_block_is_due(&k->block, k->stored) && k->whole && k->peer != NULL && k->peer->primary &&
+        acts(d))
+        sim_block_compare(&k->block, &k->peer->block, k->stored->size_bytes);
     if (!k->primary || !k->stored->formatted)
         return;
     if (is_frozen(k))
@@ -343,6 +348,7 @@ static Skep__MirrorStatus *status_of(struct arena *a, const struct disk *k)
     s->frozen = k->stored->active && k->peer == NULL && !k->alone && !may_go_alone(k->stored);
     s->stored = arena_dup(a, k->stored, sizeof(*k->stored));
     s->stored->link_key = (ProtobufCBinaryData){ 0 };
+    sim_block_report(&k->block, s);
     return s;
 }
 
@@ -410,6 +416,8 @@ static void check_disk(struct drbd *d, const struct host *h, const struct disk *
         return;
     if (k->writes != *truth_of(d, m->id))
         fail(d, h, "is CURRENT, but lacks an acknowledged write");
+    if (sim_block_is_forgotten(&k->block, m))
+        fail(d, h, "has a block that a comparison has found, and has not repaired");
     /* Its cache may have the last writes of its tasks. Restored managers may pick either side. */
     if (k->primary && side != mirror_active_side(m) && m->generation <= 1)
         fail(d, h, "is no longer active and still CURRENT, but has not let go");
@@ -600,6 +608,16 @@ void drbd_lose_disks(struct drbd *d, size_t host)
         k->lost = true;
         k->whole = k->primary = k->alone = false;
     }
+}
+
+struct sim_block *drbd_block(struct drbd *d, size_t host, const char *mirror_id)
+{
+    EACH_DISK(k, &d->hosts[host])
+    {
+        if (strcmp(k->stored->id, mirror_id) == 0)
+            return &k->block;
+    }
+    return NULL;
 }
 
 void drbd_set_busy(struct drbd *d, size_t host, bool busy)

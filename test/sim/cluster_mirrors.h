@@ -9,6 +9,7 @@
 #define SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 
 #include "managerd/mirrors/core/keeper.h"
+#include "test/sim/cluster_blocks.h"
 #include "test/sim/cluster_world.h"
 
 enum { DRBD_HOSTS_MAX = 4, DRBD_DISKS_MAX = 16 };
@@ -52,6 +53,8 @@ void drbd_set_link(struct drbd *d, size_t host, bool works);
 void drbd_lose_disks(struct drbd *d, size_t host);
 /* Loses the stored assignments too. */
 void drbd_wipe(struct drbd *d, size_t host);
+/* Returns a block that the caller may change behind DRBD's back, or NULL without such a disk. */
+struct sim_block *drbd_block(struct drbd *d, size_t host, const char *mirror_id);
 /* Makes the host keep its mirrors mounted whatever it is told, or ends that. */
 void drbd_set_busy(struct drbd *d, size_t host, bool busy);
 /* Makes the host an agent of the world's that was added later. */

@@ -78,6 +78,8 @@ struct drbd_state drbd_state_parse(const char *text, uint32_t minor)
         .peer_disk = disk_of(peer_disk),
         .unsynced_bytes = counter(counters, " oos:") * KIB,
         .written_kib = counter(counters, " dw:"),
+        .read_kib = counter(counters, " dr:"),
+        .verifying = strstr(link, "Verify") != NULL,
         .local_requests = counter(counters, " lo:"),
     };
 }

@@ -24,10 +24,12 @@ struct drbd_state {
     bool exists;
     bool primary, peer_primary;
     bool suspended; /* I/O waits */
+    bool verifying;
     enum drbd_link link;
     enum drbd_disk disk, peer_disk;
     uint64_t unsynced_bytes;
     uint64_t written_kib;    /* to its own disk; it wraps around */
+    uint64_t read_kib;       /* from it, likewise */
     uint64_t local_requests; /* that wait for its own disk */
 };
 

@@ -60,6 +60,8 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     as->peer = peer != NULL ? side_for_host(a, peer) : NULL;
     as->peer_address = address_of(s, peer);
     as->peer_mtu = as->encrypted ? mtu_of(node_of(s, peer)) : 0;
+    if (own != active && m->comparing != NULL && same(m->comparing->disk_id, own->disk_id))
+        as->compare = m->comparing->findings;
     return as;
 }
 

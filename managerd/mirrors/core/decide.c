@@ -1,5 +1,6 @@
 /* Gathers the facts that the rule (rule.h) needs: where the tasks should run, and what has lasted
  * too long. */
+#include "common/model/comparison.h"
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/lag.h"
@@ -123,6 +124,7 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     bool fits = node != NULL && sides_check(l, node, &why) == 0;
     bool leaves = must_leave(l, node_of(l->env->store, active));
     bool wished = m->wished_node_id[0] != '\0';
+    bool is_better = node_is_ready(node) && comparison_favours_standby(m);
     /* A paused node takes back the tasks whose data it has. */
     bool paused = node_is_ready(node) &&
                   node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE;
@@ -130,8 +132,8 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
         standby != NULL &&
         ((!fits && !paused) || (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
     /* An outage of both hosts does not count. */
-    bool overdue = has_lasted(l, useless && f->active.presence != HOST_AWAY, &l->memo->useless_ms,
-                              KEEPER_REPLACE_MS);
+    bool overdue = has_lasted(l, useless && !is_better && f->active.presence != HOST_AWAY,
+                              &l->memo->useless_ms, KEEPER_REPLACE_MS);
     bool urgent = leaves && !fits && f->standby.presence != HOST_SILENT;
 
     if (wished ? mirror_side_on(m, m->wished_node_id) == NULL : node == NULL || overdue || urgent)
@@ -144,7 +146,7 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     if (f->active.presence == HOST_LEAVING)
         f->wants_change = true;
     else if (wished ? same(m->wished_node_id, node->id)
-                    : leaves && look_reached(l, l->memo->retry_ms))
+                    : (leaves || is_better) && look_reached(l, l->memo->retry_ms))
         f->wants_change = mirror_holds_tasks(m) || !volume_is_in_transit(l);
 }
 
@@ -222,4 +224,6 @@ void decide_step(struct look *l)
     if (step == STEP_DROP_STANDBY)
         l->memo->useless_ms = 0;
     mirror_take_step(l->env, l->arena, m, step);
+    if (step == STEP_NONE)
+        compare_step(l, &f);
 }

@@ -130,6 +130,11 @@ bool proof_judge(struct look *l, struct mirror_facts *f);
 /* Makes the active copy the measure, when an operator has given up what it lacks. */
 void proof_start_anew(Skep__Mirror *draft);
 
+/* ---- compare.c ---- */
+
+/* Begins, follows and ends comparisons. It is for looks in which the rule takes no step. */
+void compare_step(struct look *l, const struct mirror_facts *f);
+
 /* ---- decide.c ---- */
 
 /* Gathers the facts, and takes the rule's step. */

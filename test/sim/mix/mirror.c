@@ -140,11 +140,26 @@ static void hear_former_leader(struct life *l)
     drbd_replay(l->mirror.drbd, host);
 }
 
+static void spoil_block(struct life *l)
+{
+    Skep__VolumeVerifyRequest request = SKEP__VOLUME_VERIFY_REQUEST__INIT;
+    const Skep__Volume *v = disks_claimed(l->disks, "data");
+    unsigned host = mix_draw_host(l);
+    struct sim_block *block = v != NULL ? drbd_block(l->mirror.drbd, host, v->mirror_id) : NULL;
+
+    if (block == NULL)
+        return;
+    life_tell(l, "a block of n%u changes behind DRBD's back, and the copies are compared", host);
+    block->content++;
+    request.ref = arena_strdup(&l->arena, v->id);
+    (void)world_change(&l->world, control_volume_verify, &request.base); /* it may be refused */
+}
+
 void mix_mirror_disturb(struct life *l)
 {
     static void (*const acts[])(struct life *) = {
-        change_wish, change_wish, mix_command_volume, cause_fault,
-        reboot,      reboot,      lose_host,          hear_former_leader,
+        change_wish, change_wish, mix_command_volume, cause_fault, reboot,
+        reboot,      lose_host,   hear_former_leader, spoil_block,
     };
 
     acts[life_roll(l, ARRAY_LEN(acts))](l);

@@ -34,6 +34,8 @@
     X(MIRROR_DISK_HANGS, "mirror-disk-hangs", "mirror", CRITICAL)                                  \
     X(MIRROR_WENT_BACK, "mirror-went-back", "mirror", NOTICE)                                      \
     X(MIRROR_ERROR, "mirror-error", "mirror", WARNING)                                             \
+    X(MIRROR_DIFFERED, "mirror-differed", "mirror", WARNING)                                       \
+    X(MIRROR_NOT_COMPARED, "mirror-not-compared", "mirror", WARNING)                               \
     X(MIRROR_ONE_COPY, "mirror-one-copy", "mirror", WARNING)                                       \
     X(MIRROR_SYNCING, "mirror-syncing", "mirror", WARNING)                                         \
     X(MIRROR_NO_FAILOVER, "mirror-no-failover", "mirror", WARNING)                                 \

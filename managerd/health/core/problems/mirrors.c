@@ -1,6 +1,7 @@
 /* Finds the problems of mirrors, and of volumes that should lie on one. */
 #include <string.h>
 
+#include "common/model/comparison.h"
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/mirrors.h"
@@ -182,6 +183,25 @@ static void find_in_size(struct scan *s, const Skep__Mirror *m)
         p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
 }
 
+static void find_in_comparison(struct scan *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorComparison *c = m->comparing;
+    const char *error = c != NULL ? comparison_findings(c->findings)->error : "";
+
+    if (m->difference != NULL)
+        scan_report(s, PROBLEM_MIRROR_DIFFERED, "had different copies", "%s%s",
+                    comparison_report(s->arena, m),
+                    c != NULL ? ""
+                              : ". Check the data and both disks; 'ctl volume verify VOLUME' then "
+                                "ends this warning");
+    if (c != NULL && mirror_side_is_current(mirror_standby_side(m)) &&
+        !comparison_favours_standby(m) && (error[0] != '\0' || s->now_ns - c->advanced_at > DAY_NS))
+        scan_report(s, PROBLEM_MIRROR_NOT_COMPARED, "cannot compare its copies",
+                    "The comparison last advanced %s%s%s. See the kernel's log on %s",
+                    scan_when(s, c->advanced_at), error[0] != '\0' ? ": " : "", error,
+                    mirror_standby_side(m)->hostname);
+}
+
 void find_in_mirror(struct scan *s, const void *object)
 {
     const Skep__Mirror *m = object;
@@ -196,6 +216,7 @@ void find_in_mirror(struct scan *s, const void *object)
     find_in_copies(s, m);
     find_in_disks(s, m);
     find_in_size(s, m);
+    find_in_comparison(s, m);
     if (mirrors_has_label(m, MIRRORS_SHADOWS))
         scan_report(s, PROBLEM_MIRROR_SHADOWS, "hides earlier data", "%s",
                     "A host has a mirror of this name that the restored managers did not know. To "

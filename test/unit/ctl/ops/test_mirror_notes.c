@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "ctl/ops/mirror_notes.h"
 #include "ctl/ops/mirror_view.h"
+#include "proto/volume_moves.pb-c.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -68,6 +69,35 @@ TEST(a_mirror_that_has_lost_a_node_is_named)
     HAS(notes(NULL), "Warning: mirror web has only one copy: node w2 was removed");
     (void)add("node.id=w2 node.status.state=NODE_READY node.spec.annotations.name=w2");
     ck_assert_str_eq(notes(NULL), "");
+}
+
+static void expect_verify(const char *fields, int status, const char *text)
+{
+    Skep__VolumeVerifyResponse *begun = MESSAGE_NEW(&manager.arena, volume_verify_response);
+
+    spec_set_all(&begun->base, &manager.arena, "mirror_id=m started_at=2h");
+    spec_set_all(&mirror->base, &manager.arena, fields);
+    manager.backup_answer = &begun->base;
+    struct result r = fake_run(&manager, (const char *const[]){ "volume", "verify", "v", NULL });
+
+    HAS(status == 0 ? r.out : r.err, text);
+    ck_assert_int_eq(r.status, status);
+    result_free(&r);
+}
+
+TEST(verify_tells_the_result_of_its_own_comparison)
+{
+    expect_verify("compared.started_at=1h", 1, "given up");
+    expect_verify("compared.started_at=2h compared.findings.free_bytes=4096", 0, "harmless");
+    expect_verify("compared.findings.used_bytes=1 difference.findings.files[0]=x", 1, "in \"x\"");
+    expect_verify("comparing.started_at=2h comparing.findings.error=oops", 1, "oops");
+    struct result r = fake_run(
+        &manager, (const char *const[]){ "inspect", "--type=mirror", "-f",
+                                         "{{.LastComparison.DifferentFree}} {{.Comparison.Error}}",
+                                         "web", NULL });
+
+    ck_assert_str_eq(r.out, "4096 oops\n");
+    result_free(&r);
 }
 
 TEST(an_absent_node_comes_first_and_hides_no_error)
