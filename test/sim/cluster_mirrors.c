@@ -23,7 +23,8 @@ struct disk {
     bool ahead;   /* it may have data that its peer lacks, so DRBD copies from it */
     bool has_key; /* an assignment has come since the boot */
     bool primary;
-    bool alone; /* it writes without the link */
+    bool alone;     /* it writes without the link */
+    bool had_tasks; /* unlike a disk that was given up during the formatting */
 };
 
 struct queue {
@@ -233,7 +234,7 @@ static void run_disk(struct drbd *d, const struct host *h, struct disk *k)
     if (sim_block_is_due(&k->block, k->stored) && k->whole && k->peer != NULL && k->peer->primary &&
         acts(d))
         sim_block_compare(&k->block, &k->peer->block, k->stored->size_bytes);
-    if (!k->primary || !k->stored->formatted)
+    if (!k->primary || !k->stored->formatted || !k->had_tasks)
         return;
     if (is_frozen(k))
         d->frozen_ticks++;
@@ -288,6 +289,7 @@ static void take_assignment(struct drbd *d, struct host *h, const Skep__MirrorAs
     free(k->stored);
     k->stored = (Skep__MirrorAssignment *)message_clone(&as->base);
     k->has_key = true;
+    k->had_tasks |= as->active && as->formatted;
 }
 
 static void take_answer(struct drbd *d, struct host *h, const ProtobufCMessage *m)
