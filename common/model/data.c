@@ -172,6 +172,9 @@ static enum data_fate planned_fate(const struct data_facts *d, const struct data
 
 enum data_fate data_fate_of(const struct data_facts *d, const struct data_loss *loss)
 {
+    if (d->mirror != NULL && data_is_lost(loss, d->mirror->active_node_id) &&
+        mirror_safety_of(d->mirror, d->active, d->second) == MIRROR_NO_FAILOVER)
+        return IF_LOST_WAITS;
     if (d->volume != NULL && data_is_lost(loss, d->volume->holder->node_id))
         return planned_fate(d, loss);
     if (d->mirror == NULL || !data_loses_copy(d, loss))

@@ -125,6 +125,12 @@ static bool is_local_due(struct image_choice *c, const Skep__ServiceSpec *spec,
         return true; /* look_up() has compared the times */
     if (x->image.record != NULL)
         return local_image_replaces_record(x->local, x->image.record);
+    /* The second host of a new mirror has no other source, and the tasks restart anyway. */
+    if (there != NULL && there->spec->mirror == NULL && spec->mirror != NULL &&
+        x->local->registry_hexes.count == 0 &&
+        image_name_hex(there->spec->task->container->image) == NULL &&
+        local_image_is_needed(ctl, x->local, c->nodes))
+        return true;
     if (there != NULL)
         return local_image_replaces_running(ctl, x->local, there);
     if (ask_registry(c, spec) != NULL)

@@ -92,6 +92,8 @@ const char *mirror_view_sentence(struct arena *a, const Skep__Mirror *m,
     const char *verdict = s.safety == MIRROR_SAFE          ? "would survive the loss of a host"
                           : s.safety == MIRROR_CREATING    ? "is not ready yet"
                           : s.safety == MIRROR_UNAVAILABLE ? "is not available"
+                          : s.safety == MIRROR_PULLING     ? "cannot fail over yet"
+                          : s.safety == MIRROR_NO_FAILOVER ? "could not fail over"
                                                            : "has only one copy";
 
     return arena_printf(a, "mirror %s %s: %s",

@@ -151,9 +151,12 @@ static json_t *mirror_json(struct arena *a, const struct what_if *w, const struc
 
         fate = data_fate_of(&own, &w->loss) == fate ? fate : IF_LOST_WAITS;
     }
-    return json_pack("{sossso}", "Name", text_json(a, d->mirror->spec->annotations->name),
+    bool hindered = left == mirror_standby_side(d->mirror) && d->mirror->obstacle[0] != '\0';
+
+    return json_pack("{sosssoso*}", "Name", text_json(a, d->mirror->spec->annotations->name),
                      "Outcome", fates[fate], "Node",
-                     text_json(a, left != NULL ? left->hostname : ""));
+                     text_json(a, left != NULL ? left->hostname : ""), "Obstacle",
+                     hindered ? text_json(a, d->mirror->obstacle) : NULL);
 }
 
 enum data_fate what_if_folders(struct arena *a, const struct what_if *w, const Skep__Service *s,

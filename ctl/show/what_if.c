@@ -262,6 +262,8 @@ static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
         (void)fprintf(p->out, "would %s%s %s with all its flushed writes and only one copy\n",
                       has_leader ? "" : "take no writes until there is a majority, and then ",
                       strcmp(outcome, "stay") == 0 ? "stay on" : "fail over to", node);
+    if (json_member_text(m, "Obstacle")[0] != '\0')
+        (void)fprintf(p->out, "    %s\n", json_member_text(m, "Obstacle"));
 }
 
 static void print_mirrors(struct printer *p, const json_t *report)

@@ -35,7 +35,7 @@ enum stack_mirrors_goal {
 /* What is left to do for the mirrors of some services. */
 struct stack_mirrors_state {
     struct strings lines; /* sentences for the user */
-    bool creating, syncing;
+    bool creating, syncing, pulling;
     bool moving;       /* a volume is on its way to a mirror, or off it */
     bool lacking;      /* a volume that belongs on a mirror is not there */
     const char *error; /* why a volume cannot move, or has failed to since since_ns; or NULL */

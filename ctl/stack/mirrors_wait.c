@@ -69,6 +69,7 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
             m != NULL ? mirror_view_state(a, m, &f->view.nodes).safety : MIRROR_CREATING;
 
         s.creating |= safety == MIRROR_CREATING;
+        s.pulling |= safety == MIRROR_PULLING;
         s.syncing |= safety == MIRROR_SYNCING;
         /* A safe mirror says nothing about data that has yet to reach it. */
         if (m == NULL)
@@ -149,7 +150,7 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     const struct stack_mirrors_state s = stack_mirrors_judge(scratch->arena, &f);
     bool fills = w->goal == STACK_MIRRORS_FILLED;
     bool waits = (w->goal != STACK_MIRRORS_NOTHING && s.creating) ||
-                 (fills && (s.moving || s.lacking || (s.syncing && w->is_new)));
+                 (fills && (s.moving || s.lacking || s.pulling || (s.syncing && w->is_new)));
 
     w->moved |= fills && (s.moving || s.lacking);
     watch->done =

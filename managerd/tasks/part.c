@@ -63,6 +63,7 @@ static void offer_placement(void *core, struct core_env *env, bool leading)
     (void)leading;
     env->matcher = scheduler_matcher(core);
     env->unschedulable = unschedulable;
+    env->obstacle = scheduler_obstacle;
     env->suggest = scheduler_suggest;
     env->scheduler_ctx = core;
 }

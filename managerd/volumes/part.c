@@ -97,7 +97,7 @@ static const struct part_core cores[] = {
 /* The keeper lies in a lower layer, and cannot ask the mover by itself. */
 static void run(struct calls *calls)
 {
-    keeper_check_images(replica_core(calls->replica, &keeper_ops), mover_awaits_image,
+    keeper_check_images(replica_core(calls->replica, &keeper_ops), mover_image_lack,
                         replica_mover(calls->replica));
 }
 

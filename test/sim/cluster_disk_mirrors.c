@@ -248,7 +248,7 @@ struct drbd *disks_use_mirrors(struct disks *d, uint64_t seed)
 {
     d->drbd = drbd_new(d->world, seed);
     drbd_keep_files(d->drbd, on_destroyed, d);
-    keeper_check_images(drbd_keeper(d->drbd), mover_awaits_image, d->world->mover);
+    keeper_check_images(drbd_keeper(d->drbd), mover_image_lack, d->world->mover);
     for (size_t i = 0; i < DISKS_HOSTS; i++)
         d->hosts[i].mirror_agent = d->hosts[i].agent;
     return d->drbd;

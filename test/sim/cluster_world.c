@@ -28,6 +28,7 @@ struct core_env world_env(struct world *w)
                               .load_zone = w->lacks_zones ? NULL : zone_file_load,
                               .matcher = scheduler_matcher(w->scheduler),
                               .unschedulable = unschedulable,
+                              .obstacle = scheduler_obstacle,
                               .suggest = w->scheduler != NULL ? scheduler_suggest : NULL,
                               .scheduler_ctx = w->scheduler };
 }

@@ -5,6 +5,7 @@
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/lag.h"
 #include "managerd/model/volume_moves.h"
+#include "managerd/store/levels.h"
 
 enum { TOGETHER_BEATS = 2 }; /* after an outage, agents reconnect within this many periods */
 enum { PULL_LOOK_MS = 500 }; /* the end of a pull changes nothing in the store */
@@ -54,6 +55,63 @@ static struct mirror_host host_of(const struct look *l, const Skep__MirrorSide *
         .status = look_status(l, side),
         .just_back = is_just_back(l, node, node_of(l->env->store, other)),
     };
+}
+
+/* ---- why the standby host could not run the tasks ---- */
+
+enum {
+    SETTLE_MS = 1000, /* outlasts a task's replacement, and a look at an image that is there */
+    FAILING_MS = 30 * 1000,   /* a pull that has failed counts as under way for so long, */
+    PULLING_MS = 1800 * 1000, /* and any other for so long */
+    LOOK_MS = 60 * 1000,      /* the result of a pull changes nothing in the store */
+    TEXT_CHARS = 400,
+};
+
+/* Returns NULL if the node has all images. */
+static const char *lacking_image(const struct look *l, const Skep__MirrorSide *side,
+                                 bool *ret_failed)
+{
+    const char *text = NULL;
+
+    if (l->k->image_lack == NULL)
+        return NULL;
+    for (size_t i = 0; i < l->need.service_count && !*ret_failed; i++) {
+        const Skep__ServiceSpec *spec = l->need.services[i]->spec;
+        const char *error =
+            l->k->image_lack(l->k->image_ctx, side->node_id, spec->task->container->image);
+
+        if (error == NULL)
+            continue;
+        *ret_failed = error[0] != '\0';
+        text = arena_printf(l->arena, "node %s %s the image of service %s%s%s", side->hostname,
+                            *ret_failed ? "cannot get" : "is still getting",
+                            spec->annotations->name, *ret_failed ? ": " : "", error);
+    }
+    (void)look_reached(l, l->env->now_ms + (text != NULL ? SETTLE_MS : LOOK_MS));
+    return text;
+}
+
+static void record_obstacle(struct look *l, const char *misfit)
+{
+    Skep__Mirror *m = l->m;
+    const Skep__MirrorSide *side = mirror_standby_side(m);
+    bool failed = false, ready = node_is_ready(node_of(l->env->store, side));
+
+    if (level_of_cluster(l->env->store) < LEVEL_7)
+        return;
+    const char *image = ready ? lacking_image(l, side, &failed) : NULL;
+    bool late =
+        has_lasted(l, image != NULL, &l->memo->lacking_ms, failed ? FAILING_MS : PULLING_MS);
+    const char *text = misfit != NULL ? misfit : image != NULL ? image : "";
+    /* A new leader must not turn a warning back into a notice. */
+    bool pulling = text == image && !late && (m->pulling || m->obstacle[0] == '\0');
+    char *cut = arena_printf(l->arena, "%.*s", (int)text_prefix(text, TEXT_CHARS), text);
+
+    if (!has_lasted(l, !same(cut, m->obstacle) || pulling != (m->pulling != 0),
+                    &l->memo->obstacle_ms, SETTLE_MS))
+        return;
+    m->obstacle = cut;
+    m->pulling = pulling;
 }
 
 /* ---- where the tasks should run ---- */
@@ -125,19 +183,24 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     bool leaves = must_leave(l, node_of(l->env->store, active));
     bool wished = m->wished_node_id[0] != '\0';
     bool is_better = node_is_ready(node) && comparison_favours_standby(m);
-    /* A paused node takes back the tasks whose data it has. */
-    bool paused = node_is_ready(node) &&
-                  node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_PAUSE;
-    bool useless =
-        standby != NULL &&
-        ((!fits && !paused) || (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
+    const char *misfit = node_is_ready(node) ? sides_misfit(l, node) : NULL;
+    bool faulty =
+        standby != NULL && (!node_is_ready(node) || node_is_drained(node) ||
+                            (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
+    bool useless = faulty || misfit != NULL;
     /* An outage of both hosts does not count. */
     bool overdue = has_lasted(l, useless && !is_better && f->active.presence != HOST_AWAY,
-                              &l->memo->useless_ms, KEEPER_REPLACE_MS);
+                              &l->memo->useless_ms, mirror_patience_minutes(m) * UINT64_C(60000));
     bool urgent = leaves && !fits && f->standby.presence != HOST_SILENT;
 
-    if (wished ? mirror_side_on(m, m->wished_node_id) == NULL : node == NULL || overdue || urgent)
-        f->wants_replace = sides_choose(l, &e) != NULL;
+    if (wished ? mirror_side_on(m, m->wished_node_id) == NULL : node == NULL || overdue || urgent) {
+        const Skep__Node *next = sides_choose(l, &e);
+
+        /* Hosts that all lack the room must not pass the copy around. */
+        f->wants_replace = next != NULL && (wished || urgent || node == NULL || faulty ||
+                                            sides_misfit(l, next) == NULL);
+    }
+    record_obstacle(l, misfit);
     if (urgent && !f->wants_replace && !wished)
         l->drain_error = arena_printf(l->arena, "its mirror cannot change sides: %s",
                                       why.message[0] != '\0' ? why.message : e.message);
@@ -150,23 +213,13 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
         f->wants_change = mirror_holds_tasks(m) || !volume_is_in_transit(l);
 }
 
-static bool lacks_image(const struct look *l, const char *node_id)
-{
-    for (size_t i = 0; i < l->need.service_count && l->k->image_is_awaited != NULL; i++) {
-        if (l->k->image_is_awaited(l->k->image_ctx, node_id,
-                                   l->need.services[i]->spec->task->container->image))
-            return true;
-    }
-    return false;
-}
-
 /* The tasks go on while their next host pulls, unless their own is shutting down. */
 static void await_images(const struct look *l, struct mirror_facts *f)
 {
     const Skep__MirrorSide *standby = mirror_standby_side(l->m);
     bool pulls = f->wants_change && MIRROR_IS(l->m, SERVING) && f->active.presence == HOST_READY &&
-                 mirror_side_is_current(standby) && lacks_image(l, standby->node_id) &&
-                 volumes_are_in_use(l);
+                 mirror_side_is_current(standby) &&
+                 lacking_image(l, standby, &(bool){ false }) != NULL && volumes_are_in_use(l);
 
     if (has_lasted(l, pulls, &l->memo->pulling_ms, KEEPER_PULL_MS) || !pulls)
         return;

@@ -24,9 +24,10 @@ struct report {
 struct memo {
     struct id mirror;
     uint64_t stalled_ms, useless_ms, releasing_ms, pulling_ms;
-    uint64_t lacking_ms; /* the standby host lacks an image */
-    uint64_t retry_ms;   /* no automatic change of sides begins before */
-    uint64_t figures_ms; /* the figures are not stored again before */
+    uint64_t lacking_ms;  /* the standby host lacks an image */
+    uint64_t obstacle_ms; /* Mirror.obstacle is out of date */
+    uint64_t retry_ms;    /* no automatic change of sides begins before */
+    uint64_t figures_ms;  /* the figures are not stored again before */
 };
 
 struct keeper {
@@ -38,10 +39,11 @@ struct keeper {
     size_t changed_count, changed_capacity;
     keeper_session_fn *session_is_valid;
     void *session_ctx;
-    keeper_image_fn *image_is_awaited;
+    keeper_image_fn *image_lack;
     const void *image_ctx;
     uint64_t wake_ms;
     bool due, tell_all;
+    bool tasks_changed; /* so the room on a standby host may have */
     bool watches_tasks; /* something waits for a task to end */
 };
 
@@ -117,6 +119,8 @@ bool doubt_has_namesake(const struct look *l);
 /* ---- sides.c ---- */
 
 int sides_check(const struct look *l, const Skep__Node *node, struct err *e) MUST_CHECK;
+/* Returns why the node could not run all tasks after a failover, or NULL. */
+const char *sides_misfit(const struct look *l, const Skep__Node *node);
 /* Returns the best node for a further side, or NULL and the reason. */
 const Skep__Node *sides_choose(const struct look *l, struct err *e);
 /* Gives the mirror the port, the sides and the size that it lacks. */

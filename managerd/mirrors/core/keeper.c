@@ -118,9 +118,11 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     const struct store *s = env->store;
     bool changed = false;
 
+    if (k->tasks_changed && store_count(s, SKEP__KIND__KIND_MIRROR) > 0)
+        k->wake_ms = MIN(k->wake_ms, env->now_ms + KEEPER_ROOM_MS);
     if (!k->due && env->now_ms < k->wake_ms)
         return k->wake_ms;
-    k->due = k->watches_tasks = false;
+    k->due = k->tasks_changed = k->watches_tasks = false;
     k->wake_ms = CORE_NEVER;
     if (store_count(s, SKEP__KIND__KIND_MIRROR) > 0 || doubt_is_restored(s))
         forget_ended_sessions(k, s);
@@ -140,6 +142,7 @@ static void core_on_event(void *core, const struct store_event *ev)
     const Skep__Task *task = (const Skep__Task *)ev->after;
 
     if (ev->kind == SKEP__KIND__KIND_TASK) {
+        k->tasks_changed = true;
         k->due |= k->watches_tasks &&
                   (task == NULL || task->status->state > SKEP__TASK_STATE__TASK_RUNNING);
         return;
@@ -176,7 +179,7 @@ static void core_stop(void *core)
     free(k->reports);
     free(k->memos);
     free(k->changed);
-    *k = (struct keeper){ .image_is_awaited = k->image_is_awaited, .image_ctx = k->image_ctx };
+    *k = (struct keeper){ .image_lack = k->image_lack, .image_ctx = k->image_ctx };
 }
 
 static void core_start(void *core, const struct core_env *env)
@@ -217,9 +220,9 @@ void keeper_check_sessions(struct keeper *k, keeper_session_fn *is_valid, void *
     k->session_ctx = ctx;
 }
 
-void keeper_check_images(struct keeper *k, keeper_image_fn *is_awaited, const void *ctx)
+void keeper_check_images(struct keeper *k, keeper_image_fn *lack, const void *ctx)
 {
-    k->image_is_awaited = is_awaited;
+    k->image_lack = lack;
     k->image_ctx = ctx;
 }
 

@@ -8,7 +8,8 @@
 #include "managerd/model/core.h"
 
 enum {
-    KEEPER_REPLACE_MS = 600 * 1000, /* a standby side that is of no use is kept for so long */
+    KEEPER_REPLACE_MS = 600 * 1000, /* the least of mirror_patience_minutes() */
+    KEEPER_ROOM_MS = 500,           /* from a change of tasks to the next look */
     KEEPER_RELEASE_MS = 60 * 1000,  /* the time to unmount in a planned change of sides */
     KEEPER_PULL_MS = 300 * 1000,    /* such a change waits so long for the images */
     KEEPER_RETRY_MS = 30 * 1000,    /* after such a change has failed */
@@ -25,9 +26,9 @@ void keeper_free(struct keeper *k);
  * this call, it counts until the next one. */
 typedef bool keeper_session_fn(void *ctx, const char *node_id, const char *session_id);
 void keeper_check_sessions(struct keeper *k, keeper_session_fn *is_valid, void *ctx);
-/* Lets a planned change of sides wait for the images that the standby host has yet to get. */
-typedef bool keeper_image_fn(const void *ctx, const char *node_id, const char *image);
-void keeper_check_images(struct keeper *k, keeper_image_fn *is_awaited, const void *ctx);
+/* Tells the keeper which images the standby host has yet to get; see mover_image_lack(). */
+typedef const char *keeper_image_fn(const void *ctx, const char *node_id, const char *image);
+void keeper_check_images(struct keeper *k, keeper_image_fn *lack, const void *ctx);
 /* Takes a node's report. Returns true when the core has to run. */
 bool keeper_report(struct keeper *k, const char *node_id, const Skep__MirrorReport *report);
 /* Takes a node whose assignments may have changed. Returns false when there is none. */

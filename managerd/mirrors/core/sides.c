@@ -9,9 +9,9 @@ enum {
 
 /* ---- hosts ---- */
 
-int sides_check(const struct look *l, const Skep__Node *node, struct err *e)
+static int check_names(const struct look *l, const Skep__Node *node, struct err *e)
 {
-    int rc = mirror_host_check(l->env, &l->need, node, e);
+    int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < l->volumes.count; i++) {
         const char *name = volume_name(l->volumes.items[i]), *host = object_name(&node->base);
@@ -23,6 +23,26 @@ int sides_check(const struct look *l, const Skep__Node *node, struct err *e)
                          host);
     }
     return rc;
+}
+
+int sides_check(const struct look *l, const Skep__Node *node, struct err *e)
+{
+    int rc = mirror_host_check(l->env, &l->need, node, e);
+
+    return rc < 0 ? rc : check_names(l, node, e);
+}
+
+const char *sides_misfit(const struct look *l, const Skep__Node *node)
+{
+    struct err e = { 0 };
+    int rc = mirror_host_check_constraints(l->env, &l->need, node, &e);
+
+    if (rc < 0 || check_names(l, node, &e) < 0)
+        return arena_strdup(l->arena, e.message);
+    CLEANUP_FREE char *why =
+        l->env->obstacle != NULL ? l->env->obstacle(l->env->scheduler_ctx, l->m, node->id) : NULL;
+
+    return why != NULL ? arena_strdup(l->arena, why) : NULL;
 }
 
 static bool has_former_disk(const Skep__Mirror *m, const char *node_id)
@@ -43,14 +63,14 @@ static bool may_have_copy(const struct look *l, const Skep__Node *node)
            look_report(l, node->id) == NULL;
 }
 
-/* Higher is better: the data that has to get onto the mirror, then few active mirrors, then few
- * copies. */
+/* Higher is better: room for all tasks, then the data that has to get onto the mirror, then few
+ * active mirrors, then few copies. */
 static uint64_t merit_of(const struct look *l, struct mirrors_volumes coming,
                          const Skep__Node *node)
 {
-    enum { LOAD_BITS = 16, MIB_BITS = 20 };
+    enum { LOAD_BITS = 16, MIB_BITS = 20, ROOM_BIT = 46 };
     const struct store *s = l->env->store;
-    uint64_t mib = 0, load = 0;
+    uint64_t mib = (uint64_t)(sides_misfit(l, node) == NULL) << ROOM_BIT, load = 0;
 
     for (size_t i = 0; i < coming.count; i++) {
         if (same(coming.items[i]->holder->node_id, node->id))

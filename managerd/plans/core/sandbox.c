@@ -56,6 +56,7 @@ struct core_env sandbox_env(struct sandbox *b)
                               .batch_ms = STEP_MS,
                               .matcher = scheduler_matcher(b->cores[SCHEDULER].core),
                               .unschedulable = unschedulable,
+                              .obstacle = scheduler_obstacle,
                               .suggest = scheduler_suggest,
                               .scheduler_ctx = b->cores[SCHEDULER].core };
 }

@@ -203,11 +203,11 @@ bool mover_wants_image(const struct mover *m, const char *node_id, const char *i
     return false;
 }
 
-bool mover_awaits_image(const void *mover, const char *node_id, const char *image)
+const char *mover_image_lack(const void *mover, const char *node_id, const char *image)
 {
     const struct mover *m = mover;
 
-    return m->steps != NULL && steps_await_image(m->steps, node_id, image);
+    return m->steps != NULL ? steps_image_lack(m->steps, node_id, image) : NULL;
 }
 
 bool mover_next_changed(struct mover *m, struct id *ret_node)
@@ -233,7 +233,7 @@ void mover_progress(const struct mover *m, const struct store *s, const Skep__Vo
 
         ret->awaits_images = mirror != NULL && !v->operation->holds_tasks &&
                              mirror_side_is_current(mirror_side_on(mirror, target_id)) &&
-                             steps_await_image(m->steps, target_id, NULL);
+                             steps_image_lack(m->steps, target_id, NULL) != NULL;
         return;
     }
     EACH_OBJECT (Skep__Volume, other, s, SKEP__KIND__KIND_VOLUME) {

@@ -38,8 +38,8 @@ size_t mover_steps(const struct mover *m, const char *node_id, struct arena *a,
                    Skep__VolumeStep ***ret);
 /* Tells whether a step asks the node to get this image. */
 bool mover_wants_image(const struct mover *m, const char *node_id, const char *image);
-/* Tells whether such a step has yet to succeed. */
-bool mover_awaits_image(const void *mover, const char *node_id, const char *image);
+/* Returns NULL unless such a step has yet to succeed; then its last error, or "". */
+const char *mover_image_lack(const void *mover, const char *node_id, const char *image);
 /* Takes a node whose steps have changed. Returns false when there is none. */
 bool mover_next_changed(struct mover *m, struct id *ret_node);
 /* Takes a node's statuses, and ignores those of steps that are not listed for it. Returns true when

@@ -17,6 +17,7 @@ struct step {
     uint32_t attempt;
     bool wanted;
     bool ended;        /* this attempt */
+    bool succeeded;    /* the last attempt that has ended */
     uint64_t retry_ms; /* 0: not planned */
     struct step_result result;
     UT_hash_handle hh;
@@ -163,15 +164,15 @@ const struct step_result *steps_result(const struct steps *s, const char *key)
     return step != NULL ? &step->result : &nothing;
 }
 
-bool steps_await_image(const struct steps *s, const char *node_id, const char *image)
+const char *steps_image_lack(const struct steps *s, const char *node_id, const char *image)
 {
     for (const struct step *step = s->table; step != NULL; step = step->hh.next) {
-        if (!step->result.done && strcmp(step->node.s, node_id) == 0 &&
+        if (!step->succeeded && strcmp(step->node.s, node_id) == 0 &&
             step->listed->action == SKEP__VOLUME_STEP__ACTION__PULL &&
             (image == NULL || strcmp(step->listed->image, image) == 0))
-            return true;
+            return step->result.error;
     }
-    return false;
+    return NULL;
 }
 
 /* ---- agents ---- */
@@ -205,6 +206,7 @@ bool steps_report(struct steps *s, const char *node_id, const Skep__VolumeStepSt
     r->generation = marked ? status->mark->generation : 0;
     r->done = status->state == SKEP__VOLUME_STEP_STATUS__STATE__DONE;
     step->ended = r->done || status->state == SKEP__VOLUME_STEP_STATUS__STATE__FAILED;
+    step->succeeded = step->ended ? r->done : step->succeeded;
     if (step->ended && !r->done) {
         r->failed = !status->retry || step->attempt >= STEP_ATTEMPTS;
         r->refused = !status->retry && step->attempt >= STEP_ATTEMPTS;

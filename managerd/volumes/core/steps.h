@@ -40,8 +40,8 @@ void steps_want(struct steps *s, const char *node_id, const Skep__VolumeStep *st
 uint64_t steps_end(struct steps *s);
 /* Returns what is known of a step; nothing is set for one that is not listed. */
 const struct step_result *steps_result(const struct steps *s, const char *key);
-/* Tells whether a pull of the image has yet to succeed on the node; image NULL: of any. */
-bool steps_await_image(const struct steps *s, const char *node_id, const char *image);
+/* Implements mover_image_lack(); image NULL: any. */
+const char *steps_image_lack(const struct steps *s, const char *node_id, const char *image);
 
 /* Takes an agent's status. Returns true when it has ended one of that node's steps. */
 bool steps_report(struct steps *s, const char *node_id, const Skep__VolumeStepStatus *status);

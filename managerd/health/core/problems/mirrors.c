@@ -111,9 +111,8 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
         find_in_sides(s, m, cause);
         scan_report(s, PROBLEM_MIRROR_NO_FAILOVER,
                     "has two copies, but its tasks could not fail over",
-                    "%s. Correct that, or add a host that can run them, which gets the copy within "
-                    "%u minutes",
-                    m->obstacle, mirror_patience_minutes(m));
+                    "%s. Until that is corrected, they would wait if node %s were lost",
+                    m->obstacle, mirror_active_side(m)->hostname);
         break;
     case MIRROR_CREATING:
         if (s->now_ns - m->meta->created_at < CREATION_NS)

@@ -13,6 +13,7 @@
 #include "common/assert.h"
 #include "managerd/model/placement.h"
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/takeover.h"
 
 enum {
     VISITS_MAX = 32,
@@ -155,6 +156,7 @@ static struct snode *find(const struct scheduler *s, const struct group *g, int6
 
 struct snode *few_take(struct scheduler *s, struct group *g, int64_t now_ns)
 {
+    takeover_refresh(s, g);
     order_nodes(&s->nodes);
     struct snode *n = find_preferred(s, g, now_ns);
 

@@ -58,6 +58,7 @@ struct snode {
     uint32_t max_tasks;              /* of its spec; 0: no limit */
     uint32_t leaving;                /* tasks about to be replaced: predecessors_leave() */
     struct project_tally project;    /* projects_mark() */
+    struct guests *awaited;          /* for each mirror of which it is the second host */
     struct generic_use *generic;
     size_t generic_count;
     struct used_port *ports;
@@ -212,6 +213,9 @@ struct scheduler {
     struct matcher *matcher;
     struct claims *claims;
     struct upkeep *upkeep;
+    struct arena awaited;     /* holds snode.awaited, */
+    uint64_t awaited_version; /* as of this version of the store; 0: there is none */
+    bool gave_way; /* in this run, so the store does not show yet which tasks are stopping */
 };
 
 static inline bool snode_permitted(const struct scheduler *s, const struct snode *n)
@@ -342,8 +346,8 @@ void filter_count(const struct scheduler *s, const struct group *g,
 
 /* ---- choosing ---- */
 
-/* rank.c has the parts of a node's score. Degraded nodes, and those on which g's tasks have failed,
- * have trouble; 0 is none. */
+/* rank.c has the parts of a node's score. Degraded nodes, those on which g's tasks have failed,
+ * and those whose room a mirror needs have trouble; 0 is none. */
 enum { RANK_TROUBLE_BITS = 8 };
 uint32_t rank_trouble(const struct group *g, const struct snode *n, int64_t now_ns);
 /* Returns the total weight of g's soft rules that n meets. */

@@ -5,6 +5,7 @@
 #include "common/hash.h"
 #include "managerd/model/database.h"
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/takeover.h"
 #include "managerd/tasks/core/scheduler/projects.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
 
@@ -218,7 +219,11 @@ static bool place_waiting(const struct round *r, struct group *g)
         if (store_tx_full(r->tx))
             return false;
         if (item->preassigned) {
+            CLEANUP_ARENA struct arena a = { 0 };
+            const struct guests gone = takeover_make_way(r->s, item, &a);
+
             verify(r, item, NULL);
+            takeover_end_way(r, item, &gone);
             continue;
         }
         struct snode *n = choose(r, item, &how);
@@ -279,12 +284,14 @@ static void place_with_volumes(const struct round *r, struct item *item, enum ch
 {
     CLEANUP_ARENA struct arena a = { 0 };
     uint64_t deferrals = matcher_deferral_count(r->s->matcher);
+    const struct guests gone = takeover_make_way(r->s, item, &a);
     const struct volume_plan plan = volumes_plan(r, item, &a);
 
     /* After a deferral, the plan lacks the constraints of another service. */
     if (matcher_deferral_count(r->s->matcher) == deferrals)
         place_by_plan(r, item, plan, how);
-    if (plan.excused != NULL)
+    takeover_end_way(r, item, &gone);
+    if (plan.excused != NULL || gone.count > 0)
         *how = CHOOSE_BEGIN;
     volumes_plan_end(item, &plan);
 }

@@ -1,5 +1,6 @@
 /* Scores one node for a group. Placing and rebalancing both ask here, so that they agree. */
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/takeover.h"
 
 enum {
     SHARE_MAX = 0xffff,
@@ -51,9 +52,10 @@ uint32_t rank_trouble(const struct group *g, const struct snode *n, int64_t now_
 {
     const Skep__NodeDescription *d = n->object->description;
     uint32_t degraded = d != NULL && d->degraded[0] != '\0';
+    uint32_t failures = n->failure_count > 0 ? snode_failures(n, g->hash, now_ns) : 0;
 
-    static_assert(FAILURES_KEPT < 1 << FAILURE_BITS, "failures fit");
+    static_assert(FAILURES_KEPT + 1 < 1 << FAILURE_BITS, "failures fit");
     static_assert(FAILURE_BITS + 1 == RANK_TROUBLE_BITS, "so does the result");
     return degraded << FAILURE_BITS |
-           (n->failure_count > 0 ? snode_failures(n, g->hash, now_ns) : 0);
+           (failures > 0 ? failures + 1 : n->awaited != NULL && takeover_needs_room(g, n));
 }

@@ -46,7 +46,7 @@ static void scheduler_stop(void *core)
     free(s->log_driver);
     s->log_driver = NULL;
     s->flight_count = s->flight_confirmed = 0;
-    s->stale_count = 0;
+    s->stale_count = s->awaited_version = 0;
     s->store = NULL;
     matcher_restart(s->matcher, NULL);
     affinities_restart(s);
@@ -63,6 +63,7 @@ void scheduler_free(struct scheduler *s)
     matcher_free(s->matcher);
     claims_free(s->claims);
     upkeep_free(s->upkeep);
+    arena_deinit(&s->awaited);
     free(s->marked);
     free(s->flight);
     free(s->stopped);
@@ -474,6 +475,7 @@ static uint64_t scheduler_run(void *core, const struct core_env *env, struct sto
     ASSERT(s->flight_count == 0 && s->stopped_sent == 0);
     s->store = env->store;
     s->asked_count = 0;
+    s->gave_way = false;
     matcher_run(s->matcher);
     rebuild_stale(s);
     claims_begin(s->claims, env, tx);

@@ -10,6 +10,7 @@
 #include "common/hash.h"
 #include "managerd/model/placement.h"
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/takeover.h"
 
 struct candidate {
     uint64_t key;  /* lower is better */
@@ -250,6 +251,7 @@ void spread_begin(struct spread *sp, struct scheduler *s, struct group *g, int64
 {
     bool flat = g->needs.preference_count == 0;
 
+    takeover_refresh(s, g);
     sp->scheduler = s;
     sp->group = g;
     sp->now_ns = now_ns;
@@ -296,7 +298,7 @@ static struct snode *take_node(struct spread *sp, struct branch *b)
     struct snode *n = best->node;
 
     snode_use(n, sp->group, true);
-    if (sp->strategy == SKEP__STRATEGY__STRATEGY_SPREAD && !sp->soft)
+    if (sp->strategy == SKEP__STRATEGY__STRATEGY_SPREAD && !sp->soft && n->awaited == NULL)
         best->key += RANK_SPREAD_STEP;
     else
         best->key = score(sp, n, (uint32_t)best->key);

@@ -11,6 +11,7 @@
 #include "managerd/model/placement.h"
 #include "managerd/model/rebalance.h"
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/takeover.h"
 #include "managerd/tasks/core/scheduler/projects.h"
 
 #define MOVE_REASON(name) SKEP__REBALANCE_MOVE__REASON__##name
@@ -303,6 +304,7 @@ static bool permit_better(struct search *x, const struct site *from)
 {
     bool any = false;
 
+    takeover_refresh(x->s, x->g);
     for (size_t i = 0; i < x->s->nodes.capacity; i++) {
         struct snode *n = x->sites[i].node;
 

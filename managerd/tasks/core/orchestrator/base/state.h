@@ -135,6 +135,7 @@ struct slot {
     const Skep__Task *clean;   /* wanted, alive, of the current spec: the one to keep */
     const Skep__Task *parked;  /* wanted and dead, but its own delayed start is not over yet */
     const Skep__Task *excused; /* the newest task, if resume_excuses() its failure */
+    const Skep__Task *prompt;  /* the newest task, if resume_skips_delay() */
     /* The oldest wanted and living task, if its host is down and may come back with it. */
     const Skep__Task *unreachable;
     const Skep__Task *successor; /* of a move under way; only move.c changes such a slot */

@@ -31,6 +31,7 @@ void slot_judge(struct pass *p, struct slot *s)
 
     if (s->task_count > 0 && resume_excuses(p, slot_newest(s)))
         s->excused = slot_newest(s);
+    s->prompt = resume_skips_delay(p, s) ? slot_newest(s) : NULL;
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 

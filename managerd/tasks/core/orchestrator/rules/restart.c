@@ -146,7 +146,7 @@ bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t
 {
     if (t->desired_state > SKEP__TASK_STATE__TASK_READY)
         return true;
-    if (!pass_elapsed(p, t->meta->created_at, restart_delay_of(p, t)))
+    if (t != s->prompt && !pass_elapsed(p, t->meta->created_at, restart_delay_of(p, t)))
         return false;
     int64_t wait_ns = STOP_WAIT_NS + service_request_wait_ns(p->service->spec);
 

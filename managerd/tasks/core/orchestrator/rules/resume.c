@@ -9,6 +9,8 @@
 #include "common/model/reason.h"
 #include "common/text.h"
 #include "managerd/model/restores.h"
+#include "managerd/model/spec.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
@@ -239,6 +241,19 @@ bool resume_excuses(struct pass *p, const Skep__Task *t)
            (t->resumes || MAX(t->meta->created_at, t->running_at) <= o->back_at);
 }
 
+bool resume_skips_delay(struct pass *p, const struct slot *s)
+{
+    const Skep__Task *before = s->task_count > 1 ? s->tasks[s->task_count - 2] : NULL;
+
+    if (before == NULL || p->service->spec->fixed_restart_delay || !resume_excuses(p, before) ||
+        restart_policy(p, before->spec_version)->delay > DEFAULT_RESTART_DELAY_NS)
+        return false;
+    const struct outlook *o = outlook_of(p);
+
+    return o->back_at != INT64_MAX &&
+           MAX(before->meta->created_at, before->running_at) < o->back_at;
+}
+
 void resume_fit_task(const struct pass *p, const struct slot *s, Skep__Task *t)
 {
     const Skep__Task *before = slot_newest(s);
@@ -273,5 +288,6 @@ bool resume_waits(struct pass *p, const struct slot *s, const Skep__Task *t)
         return true;
     }
     return before != NULL && before->status->evicted &&
+           !volume_fences_task(p->env->store, before) &&
            !pass_elapsed(p, before->status->applied_at, REPORTS_NS);
 }

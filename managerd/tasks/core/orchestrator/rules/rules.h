@@ -159,6 +159,9 @@ void dependency_tell(struct pass *p, const Skep__Task *t, const struct dependenc
 const struct dependency_wait *resume_awaited_by_migration(struct pass *p);
 /* Tells whether t has just failed, while Skep had taken one of its dependencies away. */
 bool resume_excuses(struct pass *p, const Skep__Task *t);
+/* Tells whether the slot's newest task follows such a failure, and the dependency has returned
+ * since the failed task began. That holds once for each return, so it makes no tight loop. */
+bool resume_skips_delay(struct pass *p, const struct slot *s);
 /* Holds a new task back if Skep causes its start and its service has dependencies. */
 void resume_fit_task(const struct pass *p, const struct slot *s, Skep__Task *t);
 /* Tells whether t is such a task, and may not start yet. */

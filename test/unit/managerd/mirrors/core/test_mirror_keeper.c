@@ -483,7 +483,7 @@ static void end_pull(const char *node)
 TEST_LOOP(a_planned_change_waits_for_the_image_but_not_for_ever, 0, 3)
 {
     world_use_mover(w);
-    keeper_check_images(drbd_keeper(d), mover_awaits_image, w->mover);
+    keeper_check_images(drbd_keeper(d), mover_image_lack, w->mover);
     run_ms(1000);
     world_node_availability(w, "n0", DRAIN);
     run_ms(60000);

@@ -80,3 +80,203 @@ TEST_LOOP(a_lease_is_outwaited_and_other_storage_is_not_fenced, 0, 2)
     run_ms(120000);
     ck_assert_str_eq(task_node(), _i == 0 ? "n1" : "");
 }
+
+/* ---- room ---- */
+
+#define RESERVES(gib) " task.resources.reservations.memory_bytes=" #gib "GiB"
+#define ON(node)                                                                                   \
+    " task.placement.constraints[0].key=node.id task.placement.constraints[0].value=" node
+#define WRITES(name)                                                                               \
+    " task.container.mounts[0].type=VOLUME task.container.mounts[0].target=/d "                    \
+    "task.container.mounts[0].source=" name
+
+static int running_on(const char *name, const char *node)
+{
+    struct store_iter it;
+    int count = 0;
+
+    for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, name)->id, &it);
+         t != NULL; t = store_iter_next(&it))
+        count +=
+            t->status->state == SKEP__TASK_STATE__TASK_RUNNING && strcmp(t->node_id, node) == 0;
+    return count;
+}
+
+TEST_LOOP(the_room_is_taken_last, 0, 2)
+{
+    create("db", DB RESERVES(6));
+    create("web",
+           _i == 0 ? "replicated.replicas=6" RESERVES(2) : "replicated.replicas=9" RESERVES(2));
+    ck_assert_int_eq(running_on("web", "n1"), _i == 0 ? 1 : 4);
+    run_ms(KEEPER_REPLACE_MS + 5000);
+    expect_safe("n0", "n1");
+}
+
+/* In the second case, the displaced task finds no other host. */
+TEST_LOOP(few_stateless_tasks_give_way_and_only_once, 0, 2)
+{
+    create("db", DB RESERVES(2));
+    create("app", WRITES("files") " mirror.name=db mirror.size_bytes=1GiB" RESERVES(1));
+    world_node_availability(w, "n2", DRAIN);
+    create("small", "replicated.replicas=2" RESERVES(1) ON("n1"));
+    create("big", RESERVES(6) " task.container.image=stubborn-20");
+    ck_assert_int_eq(running_on("big", "n1"), 1);
+    world_node_availability(w, "n2", _i == 0 ? ACTIVE : DRAIN);
+    expect_safe("n0", "n1");
+    power(0, false);
+    run_ms(2000);
+    expect_serving("n1");
+    ck_assert_int_eq(running_on("app", "n1"), 1);
+    run_ms(60000);
+    ck_assert_int_eq(running_on("big", "n1"), 0);
+    ck_assert_int_eq(running_on("big", "n2"), _i == 0);
+    ck_assert_uint_eq(newest("big")->attempt, 2);
+    ck_assert_uint_eq(newest("small")->attempt, 1);
+}
+
+TEST(a_displaced_task_does_not_win_the_room_by_a_crash)
+{
+    create("db", DB RESERVES(6));
+    create("web", RESERVES(6) ON("n1"));
+    power(0, false);
+    run_ms(10000);
+    ck_assert(world_task_end(w, newest("db")->id, SKEP__TASK_STATE__TASK_FAILED));
+    run_ms(20000);
+    expect_serving("n1");
+}
+
+TEST_LOOP(other_tasks_stay_and_the_mirror_is_not_safe, 0, 3)
+{
+    static const char *const specs[] = { RESERVES(6) ON("n1") WRITES("own"),
+                                         RESERVES(6)
+                                             ON("n1") " task.restart.condition=RESTART_NONE",
+                                         RESERVES(6) ON("n1")
+                                             WRITES("/srv") " task.container.mounts[0].type=BIND" };
+
+    create("db", DB RESERVES(6));
+    create("other", specs[_i]);
+    ck_assert_int_eq(safety(), MIRROR_NO_FAILOVER);
+    contains(mirror()->obstacle, "service db cannot run on node n1 (insufficient");
+    power(0, false);
+    run_ms(30000);
+    ck_assert_int_eq(running_on("other", "n1"), 1);
+}
+
+TEST(mirrors_that_share_both_hosts_need_room_together)
+{
+    world_node_memory(w, "n1", 4 * GIB);
+    world_node_memory(w, "n2", 4 * GIB);
+    world_node_availability(w, "n2", DRAIN);
+    create_mirror("m2", "wiki");
+    create("wiki", WRITES("pages") " mirror.size_bytes=1GiB" RESERVES(3));
+    world_node_availability(w, "n1", DRAIN);
+    run_ms(10000);
+    world_node_availability(w, "n1", ACTIVE);
+    create("db", DB RESERVES(3));
+    ck_assert_int_eq(running_on("wiki", "n0"), 1);
+    contains(mirror()->obstacle, "beside the others");
+    world_node_availability(w, "n2", ACTIVE);
+    run_ms(KEEPER_REPLACE_MS + 20000);
+    ck_assert_int_eq(safety(), MIRROR_SAFE);
+    ck_assert_uint_eq(drbd_disk_count(d, 2), 1);
+}
+
+TEST(hosts_that_all_lack_the_room_do_not_pass_the_copy_around)
+{
+    world_node_memory(w, "n1", 4 * GIB);
+    world_node_memory(w, "n2", 4 * GIB);
+    create("db", DB RESERVES(3));
+    create("app", WRITES("files") " mirror.name=db mirror.size_bytes=1GiB" RESERVES(3));
+    run_ms(KEEPER_REPLACE_MS + 20000);
+    ck_assert_int_eq(safety(), MIRROR_NO_FAILOVER);
+    ck_assert_uint_eq(drbd_disk_count(d, 2), 0);
+}
+
+/* ---- images ---- */
+
+static void end_pull(const char *error)
+{
+    Skep__VolumeStepReport report = SKEP__VOLUME_STEP_REPORT__INIT;
+    Skep__VolumeStepStatus *status = MESSAGE_NEW(&arena, volume_step_status);
+    Skep__VolumeStep **steps;
+
+    ck_assert_uint_eq(mover_steps(w->mover, "n1", &arena, &steps), 1);
+    status->id = steps[0]->id;
+    status->error = (char *)error;
+    status->state = error[0] != '\0' ? SKEP__VOLUME_STEP_STATUS__STATE__FAILED
+                                     : SKEP__VOLUME_STEP_STATUS__STATE__DONE;
+    LIST_ADD(&arena, report.n_statuses, report.statuses, status);
+    ck_assert(mover_report(w->mover, "n1", &report));
+    world_wake_cores(w);
+}
+
+TEST(a_mirror_is_safe_only_with_the_image)
+{
+    world_use_mover(w);
+    keeper_check_images(drbd_keeper(d), mover_image_lack, w->mover);
+    create("db", DB);
+    ck_assert_int_eq(safety(), MIRROR_PULLING);
+    end_pull("");
+    run_ms(3700 * UINT64_C(1000)); /* the image is being looked for again */
+    ck_assert_int_eq(safety(), MIRROR_SAFE);
+    ck_assert_int_eq(
+        world_service_update(w, "db", spec_service(&arena, "db", DB " task.container.image=new")),
+        0);
+    run_ms(120000);
+    ck_assert_int_eq(safety(), MIRROR_PULLING);
+    end_pull("No such image");
+    run_ms(5000);
+    contains(mirror()->obstacle, "node n1 cannot get the image of service db: No such image");
+    change_leader();
+    run_ms(5000);
+    ck_assert_int_eq(safety(), MIRROR_NO_FAILOVER);
+    end_pull("");
+    run_ms(5000);
+    expect_safe("n0", "n1");
+}
+
+/* ---- waiting ---- */
+
+TEST(a_large_mirror_waits_longer_for_its_host)
+{
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    m->spec->size_bytes = 60 * GIB;
+    put(&m->base);
+    create("db", DB " mirror.size_bytes=60GiB");
+    ck_assert_uint_eq(mirror_patience_minutes(mirror()), 20);
+    power(1, false);
+    run_ms(2 * KEEPER_REPLACE_MS - 5000);
+    ck_assert_str_eq(mirror_standby_side(mirror())->node_id, "n1");
+    run_ms(15000);
+    expect_safe("n0", "n2");
+}
+
+#define NEEDS_DB " depends_on[0].service=db depends_on[0].condition=STARTED"
+
+TEST(a_dependent_that_fails_in_a_failover_skips_one_restart_delay)
+{
+    create("db", DB);
+    create("web", ON("n2") NEEDS_DB);
+    power(0, false);
+    for (int again = 0; again < 2; again++) {
+        ck_assert(world_task_end(w, newest("web")->id, SKEP__TASK_STATE__TASK_FAILED));
+        run_ms(3000);
+        ck_assert_int_eq(running_on("web", "n2"), !again);
+    }
+}
+
+/* The host is lost, or its agent ends the task when the disk has failed. */
+TEST_LOOP(a_dependent_on_the_mirror_waits_for_no_timer, 0, 2)
+{
+    create("db", DB);
+    create("app", WRITES("files") " mirror.name=db mirror.size_bytes=1GiB" NEEDS_DB);
+    if (_i == 0) {
+        power(0, false);
+    } else {
+        drbd_lose_disks(d, 0);
+        ck_assert(world_task_evict(w, newest("app")->id));
+    }
+    run_ms(2500);
+    ck_assert_int_eq(running_on("app", "n1"), 1);
+}

@@ -135,6 +135,8 @@ static const struct row {
       .node = "status.state=NODE_DISCONNECTED" },
     { "node-down:m2! mirror-unavailable:web!", .mirror = "active_node_id=n2", .node = DOWN,
       .service = MIRRORED, .volume = "mirror_id=d" },
+    { "mirror-no-failover:web", .mirror = "obstacle=room" },
+    { "mirror-pulling:web", .mirror = "obstacle=image pulling=true" },
     { "mirror-syncing:web", .mirror = "sides[1].state=STALE" },
     { "mirror-unavailable:web!", .mirror = "formatted=false" },
     { "mirror-creating:web", .mirror = "formatted=false", .mirror_is_new = true },
