@@ -106,8 +106,9 @@ static void put_metrics(struct calls *calls, struct exposition *x)
         return;
     const struct store *s = replica_store(calls->replica);
 
-    exposition_family(x, "skep_mirror_safe",
-                      "1 if a mirror's data would survive the loss of either host right now.");
+    exposition_family(
+        x, "skep_mirror_safe",
+        "1 if a mirror's data and tasks would survive the loss of either host right now.");
     put_each(x, s, SAFE);
     exposition_family(x, "skep_mirror_size_bytes", "Size of a mirror's disk.");
     put_each(x, s, SIZE);

@@ -185,7 +185,7 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     bool is_better = node_is_ready(node) && comparison_favours_standby(m);
     const char *misfit = node_is_ready(node) ? sides_misfit(l, node) : NULL;
     bool faulty =
-        standby != NULL && (!node_is_ready(node) || node_is_drained(node) ||
+        standby != NULL && (!node_is_ready(node) || node_is_drained(node) || node_disk_full(node) ||
                             (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
     bool useless = faulty || misfit != NULL;
     /* An outage of both hosts does not count. */

@@ -80,10 +80,10 @@ power_off() { cut_now "$(roles)" "$@"; }
 boot() { check "$* boots" lab start "$@"; }
 database_on() { lab docker "$1" ps -q --filter name=shop_db.1 </dev/null; }
 
-# running_ms TASK HOST: prints the time from the cut until it ran. The lab's logs have this machine's time of day.
+# running_ms TASK HOST [STATE]: prints the time from the cut until it ran, or had that state. The lab's logs have this machine's time of day.
 running_ms() {
     local at
-    at=$(lab logs "$2" agentd | awk "/task=$1.* to=RUNNING/ { print \$1; exit }") && [ "$at" ] &&
+    at=$(lab logs "$2" agentd | awk "/task=$1.* to=${3:-RUNNING}/ { print \$1; exit }") && [ "$at" ] &&
         echo $((($(date -ud "$at" +%s%3N) - lost_at / 1000 + 86400000) % 86400000))
 }
 
@@ -100,8 +100,21 @@ print_times() {
     echo "  time    ms until orders: $orders; stateless tasks: $stateless; the database's recovery: $database;" \
         "the rest: $((orders - ${stateless##* } - database)) (goal: 5000)"
 }
-stateless_tasks() {
-    ctl stack ps shop --filter desired-state=running --format '{{.Name}} {{.ID}} {{.Node}}' | sed -nE 's/^shop_(front|api|worker|redis)\S* //p'
+
+# print_waiting EARLIER-TASKS: Skep waits until the database's new host hears of its task, and again from when both the
+# database runs and a dependent is prepared until that one starts. In between, the hosts work.
+print_waiting() {
+    local id host told runs ready starts held=0
+    read -r id host < <(tasks_named db) && told=$(running_ms "$id" "$host" '[A-Z]') && runs=$(running_ms "$id" "$host") || return 0
+    while read -r id host; do
+        ready=$(running_ms "$id" "$host" READY) && starts=$(running_ms "$id" "$host" STARTING) &&
+            starts=$((starts - (ready > runs ? ready : runs))) && held=$((starts > held ? starts : held))
+    done < <(tasks_named 'api|worker' | grep -vxF "$1")
+    echo "  time    ms of Skep's own waiting: $((told + held)) (goal: 6000, without an election); the verdict and the failover: $told; dependents: $held"
+}
+stateless_tasks() { tasks_named 'front|api|worker|redis'; }
+tasks_named() {
+    ctl stack ps shop --filter desired-state=running --format '{{.Name}} {{.ID}} {{.Node}}' | sed -nE "s/^shop_($1)\S* //p"
 }
 
 # survives_cut HOST
@@ -109,7 +122,7 @@ survives_cut() {
     local tasks=''
     [ "$(active)" != "$1" ] || tasks=$(stateless_tasks)
     power_off "$1" && all_go_on "$lost_at" && eventually 30 "the shop is complete without $1" shop_avoids "$1" &&
-        { [ -z "$tasks" ] || print_times "$tasks"; } && boot "$1" && is_whole
+        { [ -z "$tasks" ] || { print_times "$tasks" && print_waiting "$tasks"; }; } && boot "$1" && is_whole
 }
 
 part_in_turn() { local host && for host in "${HOSTS[@]}"; do survives_cut "$host" || return; done; }

@@ -7,6 +7,7 @@
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/claims.h"
 
 struct guest {
     const Skep__Task *task;
@@ -253,7 +254,7 @@ void takeover_end_way(const struct round *r, const struct item *item, const stru
     for (size_t i = 0; i < gone->count && item->node == gone->node; i++) {
         Skep__TaskDelta d = SKEP__TASK_DELTA__INIT;
 
-        if (!task_is_wanted(gone->items[i]->task) || store_tx_full(r->tx))
+        if (!task_is_wanted(gone->items[i]->task) || !claims_have_room(r->s->claims))
             continue;
         d.task_id = gone->items[i]->task->id;
         d.desired_state = SKEP__TASK_STATE__TASK_SHUTDOWN;

@@ -162,10 +162,19 @@ TEST_LOOP(other_tasks_stay_and_the_mirror_is_not_safe, 0, 3)
     ck_assert_int_eq(running_on("other", "n1"), 1);
 }
 
+static void halve_the_others(void)
+{
+    for (size_t i = 1; i < ARRAY_LEN(nodes); i++) {
+        Skep__Node *node = copy_of(&store_node(w->store, nodes[i])->base);
+
+        node->description->resources->memory_bytes /= 2;
+        put(&node->base);
+    }
+}
+
 TEST(mirrors_that_share_both_hosts_need_room_together)
 {
-    world_node_memory(w, "n1", 4 * GIB);
-    world_node_memory(w, "n2", 4 * GIB);
+    halve_the_others();
     world_node_availability(w, "n2", DRAIN);
     create_mirror("m2", "wiki");
     create("wiki", WRITES("pages") " mirror.size_bytes=1GiB" RESERVES(3));
@@ -183,8 +192,7 @@ TEST(mirrors_that_share_both_hosts_need_room_together)
 
 TEST(hosts_that_all_lack_the_room_do_not_pass_the_copy_around)
 {
-    world_node_memory(w, "n1", 4 * GIB);
-    world_node_memory(w, "n2", 4 * GIB);
+    halve_the_others();
     create("db", DB RESERVES(3));
     create("app", WRITES("files") " mirror.name=db mirror.size_bytes=1GiB" RESERVES(3));
     run_ms(KEEPER_REPLACE_MS + 20000);
