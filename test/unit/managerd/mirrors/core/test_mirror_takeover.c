@@ -278,12 +278,15 @@ TEST(a_dependent_that_fails_in_a_failover_skips_one_restart_delay)
 TEST_LOOP(a_dependent_on_the_mirror_waits_for_no_timer, 0, 2)
 {
     create("db", DB);
-    create("app", WRITES("files") " mirror.name=db mirror.size_bytes=1GiB" NEEDS_DB);
+    create("app", WRITES("files") " mirror.name=db mirror.size_bytes=1GiB" HANGS NEEDS_DB);
     if (_i == 0) {
         power(0, false);
     } else {
+        const struct id old = id_from_str(newest("app")->id);
+
         drbd_lose_disks(d, 0);
-        ck_assert(world_task_evict(w, newest("app")->id));
+        run_ms(300);
+        ck_assert(world_task_evict(w, old.s));
     }
     run_ms(2500);
     ck_assert_int_eq(running_on("app", "n1"), 1);
