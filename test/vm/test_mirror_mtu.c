@@ -47,9 +47,11 @@ int main(void)
     active = a;
     connect_by("10.9.0.1", "10.9.0.2");
     SH("ip -n b link show skm0 | grep -q 'mtu 1370'");
-    UNTIL(carries(1370));
+    UNTIL(state_of(minor_on(a)).link == DRBD_WAITING && a->mirrors->disks[0]->device_work == NULL &&
+          carries(1370));
     pass("full packets pass a small network that drops fragments");
 
+    /* Until the new agent is told the key, it cannot make the tunnel anew. */
     stop_agent(a);
     SH("cd /sys/class/net/skm*; echo 1420 >mtu; cat ifindex >/tmp/index; "
        "! ping -qc1 -W1 -s 1392 %s >/dev/null",
@@ -60,23 +62,21 @@ int main(void)
 
     SH("ip link set va mtu 9000; ip -n b link set vb mtu 9000");
     UNTIL(carries(1420));
+    SH("cmp /sys/class/net/skm*/ifindex /tmp/index");
     SH("ip -n b link set vb mtu 1400; ip -n b link set skm0 mtu 1320");
     plan.peer_mtu = 1400;
     tell(a);
     UNTIL(carries(1320));
     SH("ip route add 10.9.0.2 dev va mtu 1300");
     UNTIL(carries(1220));
-    SH("cmp /sys/class/net/skm*/ifindex /tmp/index");
-    pass("the same device follows the host, its peer and a route");
+    pass("the tunnel follows the host, its peer and a route");
 
     SH("ip route add fd09::2 dev va mtu 1280");
     connect_by("fd09::1", "fd09::2");
     UNTIL(carries(1200));
     pass("it does so over IPv6");
-    UNTIL(mirrors_shut_down(a->mirrors));
-    stop_agent(a);
-    UNTIL(sh("umount /host")); /* the next test has the same machine */
-    SH("ip link del va; ip netns del b; rm -r /host /tmp/host /run/a /run/b");
+    end_pair();
+    SH("ip link del va; ip netns del b");
     (void)printf("%d passed, 0 failed\n", passed);
     return 0;
 }
