@@ -2,6 +2,8 @@
  * earlier than the one that it follows. */
 #include "common/model/service.h"
 #include "managerd/model/release.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 #include "test/sim/mix/life.h"
 
 enum { DRAIN_FAILURES = 3, DEFAULT_DEADLINE_S = 600 };
@@ -89,13 +91,33 @@ static bool is_misplaced(const struct life *l, const Skep__Service *s)
            (proven != NULL && proven->spec->task->placement->n_constraints > 0);
 }
 
+/* Tells whether the transaction that stops t gives its node a task whose mirror has failed over. */
+static bool gives_way(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        if (v->mirror_id[0] == '\0' || v->last_move == NULL ||
+            v->last_move->type != SKEP__VOLUME_OPERATION__TYPE__FAILOVER)
+            continue;
+        const struct volume_tasks users = volume_tasks_on(&a, s, volume_name(v), t->node_id);
+
+        for (size_t i = 0; i < users.count; i++) {
+            if (users.items[i]->status->state == TASK(ASSIGNED) &&
+                users.items[i]->meta->version == t->meta->version)
+                return volume_uses_of_task(&a, s, t).count == 0;
+        }
+    }
+    return false;
+}
+
 void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
 {
     const Skep__Service *service = life_service(l, m);
     const Skep__Node *node = store_node(l->world.store, t->node_id);
 
     /* A lost host is not planned, and `service stop` asks for exactly this. */
-    if (service_is_job(service->spec) || !is_ready(node) ||
+    if (service_is_job(service->spec) || !is_ready(node) || gives_way(l->world.store, t) ||
         service->run_state != SKEP__RUN_STATE__RUN_ACTIVE || life_may_predate(l, l->disturbed_ms))
         return;
     const struct successors s = successors_of(l, m, t);
