@@ -245,7 +245,8 @@ bool resume_skips_delay(struct pass *p, const struct slot *s)
 {
     const Skep__Task *before = s->task_count > 1 ? s->tasks[s->task_count - 2] : NULL;
 
-    if (before == NULL || p->service->spec->fixed_restart_delay || !resume_excuses(p, before) ||
+    if (before == NULL || slot_newest(s)->failures > 1 || p->service->spec->fixed_restart_delay ||
+        !resume_excuses(p, before) ||
         restart_policy(p, before->spec_version)->delay > DEFAULT_RESTART_DELAY_NS)
         return false;
     const struct outlook *o = outlook_of(p);
