@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
@@ -186,6 +187,32 @@ int spawn_function(const struct spawn *s, void (*run)(const void *ctx), struct c
                    struct err *e)
 {
     return start(s, run, ret, e);
+}
+
+struct call {
+    int (*run)(void *ctx);
+    void *ctx;
+};
+
+static int enter(void *call)
+{
+    const struct call *c = call;
+
+    closefrom(0);
+    return c->run(c->ctx);
+}
+
+int spawn_call(int (*run)(void *ctx), void *ctx)
+{
+    enum { STACK_BYTES = 32 << 10 };
+    CLEANUP_FREE char *stack = xmalloc(STACK_BYTES);
+    struct child c = { .pipes = { -1, -1, -1 } };
+
+    c.pid = clone(enter, stack + STACK_BYTES, CLONE_VM | CLONE_VFORK | SIGCHLD,
+                  &(struct call){ run, ctx });
+    int error = c.pid < 0 ? errno : spawn_wait(&c);
+
+    return c.signal != 0 ? EINTR : error;
 }
 
 bool spawn_has_ended(const struct child *c, bool wait)

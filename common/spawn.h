@@ -46,6 +46,10 @@ int spawn_start(const struct spawn *s, struct child *ret, struct err *e) MUST_CH
  * have no other thread, because the copy would find that thread's locks taken. */
 int spawn_function(const struct spawn *s, void (*run)(const void *ctx), struct child *ret,
                    struct err *e) MUST_CHECK;
+/* Calls run(ctx) in a process that shares only the memory, and waits for it. If the kernel holds
+ * that process for ever, this one can still end and release its descriptors. Only async-signal-safe
+ * calls are allowed. Both functions return 0 or an errno value. */
+int spawn_call(int (*run)(void *ctx), void *ctx);
 /* For prepare(): unless ok, prints "cannot WHAT" with errno's text, and ends the child with
  * SPAWN_EXIT_NOT_STARTED. */
 void spawn_require(bool ok, const char *what);

@@ -6,15 +6,11 @@
 #include <inttypes.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
-#include <sched.h>
-#include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/spawn.h"
-
-enum { STACK_BYTES = 32 << 10 };
 
 struct call {
     struct work *w;
@@ -27,7 +23,6 @@ static int enter(void *call)
     const struct call *c = call;
     struct stat st;
 
-    closefrom(0);
     errno = EIO; /* for the failures that set none */
     int fd = open(c->w->mount_point, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -40,13 +35,9 @@ static int enter(void *call)
  * every second costs too much. So a process that only shares the memory makes the calls. */
 static int run_apart(struct call *c, const char *what, struct err *e)
 {
-    CLEANUP_FREE char *stack = xmalloc(STACK_BYTES);
-    struct child child = { .pid = clone(enter, stack + STACK_BYTES,
-                                        CLONE_VM | CLONE_VFORK | SIGCHLD, c),
-                           .pipes = { -1, -1, -1 } };
-    int error = child.pid < 0 ? errno : spawn_wait(&child);
+    int error = spawn_call(enter, c);
 
-    return error == 0 ? 0 : err_errno(e, child.signal != 0 ? EINTR : error, "%s", what);
+    return error == 0 ? 0 : err_errno(e, error, "%s", what);
 }
 
 static bool flush(const struct call *c, int root_fd)
