@@ -77,7 +77,7 @@ struct found files_find(const char *folder, const char *link_file)
         f.file_bytes = f.data_loop < 0
                            ? (uint64_t)st.st_size
                            : sysfs_number("/sys/block/loop%d/size", f.data_loop) * SECTOR_BYTES;
-    f.host_device = stat(folder, &st) == 0 ? st.st_dev : 0;
+    f.host_device = counters_host_device(folder);
     f.attachment = counters_attachment(f.data_loop);
     f.link_digest = drbd_link_digest(link_file);
     return f;

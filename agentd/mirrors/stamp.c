@@ -89,15 +89,16 @@ int stamp_write(struct work *w, struct err *e)
     return run_apart(&c, "write the file 'stamp' in its root", e);
 }
 
-/* Reads below DRBD, which lets no secondary read. A block that cannot be read proves nothing. */
+/* Reads below DRBD, which lets no secondary read. A block that cannot be read proves nothing, but a
+ * side that writes must not count from 0 again because of it. */
 int stamp_read(struct work *w, struct err *e)
 {
     const char *path = arena_printf(&w->arena, "/dev/loop%d", w->found.data_loop);
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
     _Alignas(STAMP_BYTES) char block[STAMP_BYTES] = "";
 
-    if (fd < 0 ||
-        (pread(fd, block, STAMP_BYTES, (off_t)w->assignment->stamp_offset) < 0 && errno != EIO))
+    if (fd < 0 || (pread(fd, block, STAMP_BYTES, (off_t)w->assignment->stamp_offset) < 0 &&
+                   (errno != EIO || (w->drbd.primary && !w->drbd.suspended))))
         return err_errno(e, errno, "read %s", path);
     w->stamp = stamp_parse(block, w->assignment->id);
     return 0;

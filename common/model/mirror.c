@@ -61,7 +61,7 @@ const char *mirror_side_setback(struct arena *a, const Skep__MirrorSide *side)
     char time[TEXT_TIME_MAX];
 
     if (side->went_back->count == 0)
-        return "has gone back to an unknown time, or is damaged";
+        return "cannot prove its age (it has gone back, is damaged, or has an older agent)";
     return arena_printf(a, "has gone back (last written %.19sZ)",
                         text_format_time(time, side->went_back->written_at));
 }
@@ -98,7 +98,8 @@ static const char *trouble_of(const Skep__MirrorSide *side, const Skep__Node *no
         return "is shutting down";
     if (!node_is_ready(node))
         return "does not answer";
-    return mirror_side_is_current(side) && side->created && !mirror_side_is_sound(side)
+    return mirror_side_is_current(side) && (side->created || side->whole) &&
+                   !mirror_side_is_sound(side)
                ? "cannot use its copy"
                : NULL;
 }

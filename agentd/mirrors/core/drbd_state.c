@@ -80,7 +80,7 @@ struct drbd_state drbd_state_parse(const char *text, uint32_t minor)
         .written_kib = counter(counters, " dw:"),
         .read_kib = counter(counters, " dr:"),
         .verifying = strstr(link, "Verify") != NULL,
-        .local_requests = counter(counters, " lo:"),
+        .local_requests = counter(counters, " pe:") == 0 ? counter(counters, " lo:") : 0,
     };
 }
 

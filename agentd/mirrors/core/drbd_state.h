@@ -30,7 +30,7 @@ struct drbd_state {
     uint64_t unsynced_bytes;
     uint64_t written_kib;    /* to its own disk; it wraps around */
     uint64_t read_kib;       /* from it, likewise */
-    uint64_t local_requests; /* that wait for its own disk */
+    uint64_t local_requests; /* that wait for its own disk; 0 if they may wait for the peer */
 };
 
 /* Returns all zeroes if the text has no such device. */

@@ -12,7 +12,8 @@ enum {
     GAP_MS_MAX = 2000, /* a machine that was paused has not waited for its disk */
     DECIMAL = 10,
 };
-enum { READS = 0, WRITES = 4, IN_FLIGHT = 8, FIELDS };
+/* Sectors are counted, because an empty flush may pass while every write hangs. */
+enum { READS = 2, WRITES = 6, IN_FLIGHT = 8, FIELDS };
 
 void hang_count(struct hang_counters *c, const char *text)
 {

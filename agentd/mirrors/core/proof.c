@@ -31,7 +31,9 @@ void side_proof_follow(struct side_proof *p, const Skep__MirrorAssignment *a,
         p->offset = 0;
     p->dialed &= !linked;
     p->tuned &= linked;
-    if (!stamping && drbd->written_kib != p->written_kib) {
+    /* Nothing freezes a lone primary that is resumed with its memory. Its count therefore follows
+     * the time, so that a few new writes do not make up for the lost ones. */
+    if (!stamping && (drbd->written_kib != p->written_kib || !linked)) {
         p->written_kib = drbd->written_kib;
         p->stamps_due = STAMPS_AFTER_WRITE;
     }

@@ -169,7 +169,8 @@ static enum side_action tend_link(const struct side_facts *f)
 
         if (is_old || shuns || !has_link_of(f, a))
             return SIDE_DISCONNECT;
-        return f->drbd.link == DRBD_CONNECTED && !f->proof.tuned ? SIDE_TUNE : SIDE_NONE;
+        return f->drbd.link == DRBD_CONNECTED && !f->proof.tuned && !a->peer->hangs ? SIDE_TUNE
+                                                                                    : SIDE_NONE;
     }
     if (shuns || a->link_key.len == 0)
         return SIDE_NONE;

@@ -56,7 +56,7 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     as->link_key = m->link_key;
     as->proves = mirrors_prove(s, m);
     as->stamp_offset = m->stamp_offset;
-    as->active = own == active && !m->releasing;
+    as->active = own == active && !m->releasing && !proof_is_impossible(s, own);
     as->peer = peer != NULL ? side_for_host(a, peer) : NULL;
     as->peer_address = address_of(s, peer);
     as->peer_mtu = as->encrypted ? mtu_of(node_of(s, peer)) : 0;

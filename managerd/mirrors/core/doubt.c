@@ -162,6 +162,8 @@ bool doubt_settle(struct look *l)
     const Skep__MirrorAssignment *latest = latest_stored(l);
 
     m->in_doubt = true;
+    for (size_t i = 0; i < m->n_sides; i++)
+        m->sides[i]->parted_count = 0; /* it may have caught up since the backup */
     if (latest != NULL)
         adopt(l, latest);
     /* An operator may go on without a host that has said that it has no copy. */

@@ -129,7 +129,9 @@ void sides_forget_deleted(struct look *l);
 
 /* ---- proof.c ---- */
 
-/* Judges the stamps, and sets cannot_prove. Returns true if the epoch has risen. */
+/* Tells whether a side, which may be NULL, has proved itself before and now has an older agent. */
+bool proof_is_impossible(const struct store *s, const Skep__MirrorSide *side);
+/* Judges the stamps, and sets needs_new_disk. Returns true if the epoch has risen. */
 bool proof_judge(struct look *l, struct mirror_facts *f);
 /* Makes the active copy the measure, when an operator has given up what it lacks. */
 void proof_start_anew(Skep__Mirror *draft);

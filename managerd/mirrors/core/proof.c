@@ -69,21 +69,27 @@ static void note_attachment(const struct look *l, const struct party *p)
     p->side->attachment = p->said->attachment;
 }
 
-/* The verdict stays, unless somebody has put the right disk back. */
+static void set_back(struct look *l, Skep__MirrorSide *side, const Skep__MirrorStamp *stamp)
+{
+    if (side->went_back == NULL) {
+        l->m->epoch++;
+        l->m->went_back_host = side->hostname;
+        l->m->went_back_at = l->env->wall_ns;
+    }
+    side->went_back = copy_of(l, stamp);
+}
+
+/* The verdict stays, unless somebody has put the right disk or agent back. */
 static void give_verdict(struct look *l, const struct party *p)
 {
     Skep__MirrorSide *side = p->side;
 
     if (p->behind) {
-        if (side->went_back == NULL) {
-            l->m->epoch++;
-            l->m->went_back_host = side->hostname;
-            l->m->went_back_at = l->env->wall_ns;
-        }
-        side->went_back = copy_of(l, p->said->stamp);
+        set_back(l, side, p->said->stamp);
         note_attachment(l, p);
     } else if (side->went_back != NULL && p->stands && mirror_side_is_current(side) &&
-               side->attachment != p->said->attachment) {
+               (side->attachment != p->said->attachment ||
+                (side->went_back->count == 0 && p->said->stamp->count > 0))) {
         l->m->epoch++;
         side->went_back = NULL;
     }
@@ -171,27 +177,24 @@ static void admit_together(struct look *l, const struct party *a, const struct p
 
 /* ---- older agents ---- */
 
-static bool has_lost_proofs(const struct look *l, const Skep__MirrorSide *side)
+bool proof_is_impossible(const struct store *s, const Skep__MirrorSide *side)
 {
-    return side != NULL && side->attachment != 0 &&
-           !mirrors_node_proves(node_of(l->env->store, side));
+    return side != NULL && side->attachment != 0 && !mirrors_node_proves(node_of(s, side));
 }
 
-/* A host that returns with an older agent may have come from a snapshot, so its copy gives way. If
- * that agent already has the link or writes alone, the mirror goes on without proofs. */
+/* A host that returns with an older agent has probably come from a snapshot. That agent cannot
+ * catch up by checksums either, so a standby side gets a new disk. */
 static void meet_older_agents(struct look *l, struct mirror_facts *f)
 {
-    const Skep__MirrorStatus *a = mirror_status_now(l->m, &f->active);
-    const Skep__MirrorStatus *b = mirror_status_now(l->m, &f->standby);
+    const struct store *s = l->env->store;
+    const Skep__MirrorSide *standby = mirror_standby_side(l->m);
 
-    f->active.cannot_prove = a != NULL && has_lost_proofs(l, mirror_active_side(l->m));
-    f->standby.cannot_prove = b != NULL && has_lost_proofs(l, mirror_standby_side(l->m));
-    if (!(f->active.cannot_prove && a->primary && !a->frozen) &&
-        !(f->standby.cannot_prove && b->connected))
-        return;
-    for (size_t i = 0; i < l->m->n_sides; i++)
-        l->m->sides[i]->attachment = 0;
-    l->m->epoch++;
+    for (size_t i = 0; i < l->m->n_sides; i++) {
+        if (proof_is_impossible(s, l->m->sides[i]) && l->m->sides[i]->went_back == NULL)
+            set_back(l, l->m->sides[i], MESSAGE_NEW(l->arena, mirror_stamp));
+    }
+    f->needs_new_disk = proof_is_impossible(s, standby) ||
+                        (standby != NULL && standby->unproven && !mirrors_prove(s, l->m));
 }
 
 bool proof_judge(struct look *l, struct mirror_facts *f)
@@ -232,7 +235,8 @@ void proof_start_anew(Skep__Mirror *draft)
 
         side->stamp = side->went_back = NULL;
         side->parted_count = 0;
-        side->unproven = side != mirror_active_side(draft);
+        side->unproven = side != mirror_active_side(draft) && draft->stamp_offset != 0;
+        side->attachment = side->unproven ? side->attachment : 0;
     }
     draft->epoch++;
 }

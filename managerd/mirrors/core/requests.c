@@ -115,7 +115,9 @@ static int ask_for_consent(const struct store *s, const Skep__Volume *v,
 {
     char time[TEXT_TIME_MAX], loss[2 * TEXT_TIME_MAX] = "may lack writes since the backup";
 
-    if (lacks_writes(chosen))
+    if (lacks_writes(chosen) && complete_until(chosen) == 0)
+        (void)snprintf(loss, sizeof(loss), "may lack any number of writes");
+    else if (lacks_writes(chosen))
         (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
                        text_format_time(time, complete_until(chosen)));
     CLEANUP_FREE char *text = xasprintf(

@@ -43,7 +43,7 @@ static bool standby_is_whole(const Skep__Mirror *m, const struct mirror_facts *f
 static bool standby_can_take_over(const Skep__Mirror *m, const struct mirror_facts *f)
 {
     return mirror_side_is_current(mirror_standby_side(m)) && standby_is_whole(m, f) &&
-           mirror_standby_side(m)->went_back == NULL && !f->standby.cannot_prove;
+           mirror_standby_side(m)->went_back == NULL;
 }
 
 static bool active_is_lost(const Skep__Mirror *m, const struct mirror_facts *f)
@@ -52,7 +52,7 @@ static bool active_is_lost(const Skep__Mirror *m, const struct mirror_facts *f)
     const Skep__MirrorSide *side = mirror_active_side(m);
 
     if (f->active.presence == HOST_AWAY || mirror_disk_is_lost(side, a) || side->hangs ||
-        side->went_back != NULL || f->active.cannot_prove)
+        side->went_back != NULL)
         return true;
     return !MIRROR_IS(m, FORMATTING) && f->stalled && a != NULL && !is_whole(a) &&
            (a->disk == MIRROR_DISK(PARTIAL) || a->error[0] != '\0');
@@ -97,11 +97,8 @@ static bool should_go_alone(const Skep__Mirror *m, const struct mirror_facts *f,
     const Skep__MirrorSide *standby = mirror_standby_side(m);
     bool away = f->standby.presence == HOST_AWAY || f->standby.presence == HOST_LEAVING;
 
-    if (standby->hangs || standby->went_back != NULL || f->standby.cannot_prove)
+    if (standby->hangs || standby->went_back != NULL)
         return true;
-    /* The other side is about to show its stamp, and to take over. */
-    if (f->active.cannot_prove && mirror_side_is_current(standby) && !away && !f->stalled)
-        return false;
     /* Hosts that boot together get the time to find each other. */
     if (a->frozen)
         return a->primary || f->stalled || (away && !f->active.just_back);
@@ -120,7 +117,7 @@ static enum mirror_step tend_standby(const Skep__Mirror *m, const struct mirror_
     if (standby == NULL || !vouches(a) || mirror_active_side(m)->went_back != NULL)
         return STEP_NONE;
     if (standby->state == MIRROR_STATE(STALE)) {
-        if (f->wants_replace || f->standby.cannot_prove ||
+        if (f->wants_replace || f->needs_new_disk ||
             mirror_disk_is_lost(standby, mirror_status_now(m, &f->standby)))
             return STEP_DROP_STANDBY;
         return a->in_sync && standby_is_whole(m, f) ? STEP_JOIN : STEP_NONE;

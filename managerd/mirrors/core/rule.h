@@ -14,17 +14,17 @@ enum mirror_presence { HOST_READY, HOST_LEAVING, HOST_SILENT, HOST_AWAY };
 struct mirror_host {
     enum mirror_presence presence;
     const Skep__MirrorStatus *status; /* the latest, of any epoch; NULL: none */
-    bool just_back;    /* it has just returned from an outage that it shared with the other host */
-    bool cannot_prove; /* it has returned with an agent that shows no stamp */
+    bool just_back; /* it has just returned from an outage that it shared with the other host */
 };
 
 struct mirror_facts {
     struct mirror_host active, standby;
-    bool stalled;       /* the active side has long been without the link, and is not primary */
-    bool wants_change;  /* the tasks should run on the standby host */
-    bool tasks_run;     /* on the active host */
-    bool release_late;  /* the active side has not let go in time */
-    bool wants_replace; /* another host should have the second copy, and can */
+    bool stalled;        /* the active side has long been without the link, and is not primary */
+    bool wants_change;   /* the tasks should run on the standby host */
+    bool tasks_run;      /* on the active host */
+    bool release_late;   /* the active side has not let go in time */
+    bool wants_replace;  /* another host should have the second copy, and can */
+    bool needs_new_disk; /* the standby copy can be neither proven nor compared */
 };
 
 enum mirror_step {

@@ -20,6 +20,12 @@ static const char *advice_after_setback(const struct scan *s, const Skep__Mirror
 {
     const char *state = "Every copy has gone back";
 
+    if (second != NULL && second->parted_count != 0 && second->stamp != NULL &&
+        second->stamp->shared > second->parted_count)
+        return arena_printf(s->arena,
+                            "The copy on %s has the missing writes, but not the newest. Save both, "
+                            "and choose one with 'ctl volume failover VOLUME --from NODE'",
+                            second->hostname);
     if (second != NULL && second->went_back == NULL && mirror_side_is_current(second))
         state = arena_printf(s->arena, "The copy on %s takes over if it returns with its writes",
                              second->hostname);

@@ -267,3 +267,60 @@ TEST(no_facts_lead_to_a_step_against_the_rule)
             EXPECT(f.drbd.link == DRBD_OFF, "%u", n);
     }
 }
+
+static enum side_action next_in(const char *line)
+{
+    f.drbd = state(line);
+    confirm();
+    side_proof_follow(&f.proof, &stored, &f.drbd, false);
+    return side_next_for_device(&f);
+}
+
+TEST(a_secondary_without_a_link_stands_until_it_is_admitted)
+{
+    static const char off[] = "cs:StandAlone ro:Secondary/Unknown ds:UpToDate/DUnknown r";
+    const Skep__MirrorStamp stamp = SKEP__MIRROR_STAMP__INIT;
+
+    stored.proves = stored.formatted = true;
+    ck_assert_int_eq(next_in("cs:WFConnection ro:Secondary/Unknown ds:UpToDate/DUnknown C r"),
+                     SIDE_DISCONNECT);
+    ck_assert_int_eq(next_in(off), SIDE_READ_STAMP);
+    side_proof_on_read(&f.proof, &f.drbd, &stamp, 0);
+    ck_assert_int_eq(next_in(off), SIDE_NONE);
+    own.ticket = status().ticket;
+    ck_assert_int_eq(next_in(off), SIDE_CONNECT);
+    own.state = S;
+    own.unproven = true;
+    ck_assert_int_eq(next_in(off), SIDE_RENEW);
+    stored.epoch++;
+    ck_assert_int_eq(next_in(off), SIDE_READ_STAMP);
+}
+
+TEST(a_copy_that_went_back_is_let_go_of)
+{
+    Skep__MirrorStamp stamp = SKEP__MIRROR_STAMP__INIT;
+
+    ck_assert_int_eq(side_next_flush(&f), SIDE_FLUSH);
+    own.went_back = &stamp;
+    ck_assert(side_must_let_go(&f) && side_next_flush(&f) == SIDE_NONE);
+}
+
+TEST(a_peer_that_hangs_is_left_only_when_it_is_stale)
+{
+    static const char up[] = "cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r";
+
+    peer.hangs = true;
+    ck_assert_int_eq(next_in(up), SIDE_NONE);
+    peer.state = S;
+    ck_assert_int_eq(next_in(up), SIDE_DISCONNECT);
+}
+
+TEST(only_an_intact_stamp_of_this_mirror_counts)
+{
+    char block[STAMP_BYTES] = "skep mirror m count 7 shared 6 epoch 3 time 99\n";
+
+    ck_assert(stamp_parse(block, "m").count == 7 && stamp_parse(block, "m").shared == 6);
+    ck_assert_uint_eq(stamp_parse(block, "other").count, 0);
+    memset(block + 100, 'x', STAMP_BYTES - 100);
+    ck_assert_uint_eq(stamp_parse(block, "m").count, 0);
+}
