@@ -13,6 +13,10 @@
 #include "common/text.h"
 
 #define FENCING "--fencing=resource-and-stonith"
+/* A resync that competes with the tasks still gets 80 MiB/s, because there is one copy until it
+ * ends. It asks for half of the buffers ten times a second, which allows 625 MiB/s. */
+#define RATES "--c-min-rate=80M", "--c-max-rate=625M"
+#define BUFFERS "--max-buffers=32000"
 #define VERIFY "--verify-alg=sha256"
 #define CHECKSUMS "--csums-alg=sha256"
 
@@ -28,9 +32,14 @@ uint64_t drbd_device_bytes(const struct found *found)
     return sysfs_number("/sys/block/drbd%" PRIu32 "/size", minor_of(found)) * SECTOR_BYTES;
 }
 
-/* After a primary's crash, DRBD copies the extents of its activity log again: 521 are 2 GiB. A
- * resync that competes with the tasks still gets 20 MiB/s, because there is one copy until it
- * ends. */
+/* After a primary's crash, DRBD copies the extents of its activity log again: 521 are 2 GiB. It
+ * forgets one after flushing only "meta". Where that is not enough, the log is off, and the resync
+ * covers all blocks. */
+static const char *log_option(const struct work *w)
+{
+    return storage_flushes_both_files(w) ? "--al-updates=yes" : "--al-updates=no";
+}
+
 int drbd_attach(struct work *w, struct err *e)
 {
     int rc = files_open_loops(w, e);
@@ -51,7 +60,7 @@ int drbd_attach(struct work *w, struct err *e)
         return rc;
     return RUN(w, e, DRBDSETUP, "attach", minor_text(w), data, meta, "flexible", FENCING,
                "--on-io-error=detach", "--al-extents=521", "--c-plan-ahead=10",
-               "--c-fill-target=4M", "--c-min-rate=20M", "--c-max-rate=500M", "--resync-rate=50M");
+               "--c-fill-target=4M", "--resync-rate=50M", RATES, log_option(w));
 }
 
 /* ---- the link ---- */
@@ -139,7 +148,7 @@ int drbd_connect(struct work *w, struct err *e)
     return RUN(w, e, DRBDSETUP, "connect", w->resource, from, to, "--protocol=C",
                "--cram-hmac-alg=sha256", secret_option(w, purpose), "--ping-int=1",
                "--ping-timeout=30", "--connect-int=2", "--socket-check-timeout=5", "--timeout=60",
-               "--ko-count=5", "--max-buffers=8000", "--max-epoch-size=8000",
+               "--ko-count=5", BUFFERS, "--max-epoch-size=8000",
                a->own->state == MIRROR_STATE(STALE) ? "--discard-my-data=yes"
                                                     : "--discard-my-data=no",
                a->proves ? VERIFY : NULL, CHECKSUMS);
@@ -164,16 +173,19 @@ static int read_ends(const struct work *w, char *from, char *to, struct err *e)
     return rc;
 }
 
-/* Gives the checksums to a link that an older agent has made. Each side also takes a secret of its
- * own, so that the kernels cannot reconnect before the leader has judged both copies. */
+/* Gives the present options to a link that an older agent has made. Each side also takes a secret
+ * of its own, so that the kernels cannot reconnect before the leader has judged both copies. */
 int drbd_tune(struct work *w, struct err *e)
 {
     char from[NAME_BYTES] = "", to[NAME_BYTES] = "";
     int rc = read_ends(w, from, to, e);
 
+    storage_follow_role(w);
+    if (rc == 0)
+        rc = RUN(w, e, DRBDSETUP, "disk-options", minor_text(w), RATES, log_option(w));
     if (rc < 0 || !w->assignment->proves)
         return rc;
-    return RUN(w, e, DRBDSETUP, "net-options", from, to, VERIFY, CHECKSUMS,
+    return RUN(w, e, DRBDSETUP, "net-options", from, to, VERIFY, CHECKSUMS, BUFFERS,
                secret_option(w, arena_printf(&w->arena, "drbd %s", w->assignment->own->disk_id)));
 }
 

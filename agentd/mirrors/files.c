@@ -25,6 +25,7 @@
 enum {
     META_FIXED_BYTES = 1 << 20,
     DATA_PER_META = 32768, /* the bitmap has one bit for 4 KiB */
+    LARGE_SECTOR_BYTES = 4096,
     LOOP_TRIES = 10,
     DECIMAL = 10,
     /* DRBD's marks in the metadata. */
@@ -97,27 +98,6 @@ uint64_t files_room_bytes(const char *folder)
 
 /* ---- the files ---- */
 
-/* Does nothing on a file system without the flag. */
-static void set_flag(int fd, int flag, bool on)
-{
-    int flags;
-
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0 || ((flags & flag) != 0) == on)
-        return;
-    flags ^= flag;
-    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
-}
-
-/* DRBD 8.4 completes a flush without waiting for the peer's. The side that is not active therefore
- * syncs every write before it confirms it, or it could lack one after both hosts have lost power.
- */
-static void follow_role(struct work *w)
-{
-    CLEANUP_CLOSE int fd = open(path_of(w, "data"), O_RDONLY | O_CLOEXEC);
-
-    set_flag(fd, FS_SYNC_FL, !w->assignment->active);
-}
-
 int files_store(struct work *w, struct err *e)
 {
     CLEANUP_FREE char *parent = xstrndup(w->folder, (size_t)(strrchr(w->folder, '/') - w->folder));
@@ -125,7 +105,7 @@ int files_store(struct work *w, struct err *e)
 
     if (rc == 0)
         rc = folder_make(w->folder, 0700, e);
-    follow_role(w);
+    storage_follow_role(w);
     return rc < 0 ? rc : record_write(w->folder, &w->record, e);
 }
 
@@ -138,7 +118,7 @@ static int allocate(const char *path, uint64_t size, uint64_t used, struct err *
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", path);
     if (st.st_size == 0) /* Btrfs would need new room for every write */
-        set_flag(fd, FS_NOCOW_FL, true);
+        (void)storage_set_flag(fd, FS_NOCOW_FL, true);
     if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)used) == 0 &&
         ftruncate(fd, MAX((off_t)size, st.st_size)) == 0 && fsync(fd) == 0)
         return 0;
@@ -174,7 +154,7 @@ static int allocate_both(struct work *w, const char *data, struct err *e)
 
 /* All new disks of a mirror hold zeroes, and that generation of the data has an id of its own. The
  * first disk starts as its successor, so it sends the second one only what was written since. A
- * disk that comes later has no generation, and gets everything. */
+ * disk that comes later has no generation, and all its blocks are resynced. */
 static int write_metadata(struct work *w, struct err *e)
 {
     const Skep__MirrorAssignment *a = w->assignment;
@@ -261,13 +241,14 @@ int files_grow(struct work *w, struct err *e)
     return error != 0 ? err_errno(e, error, "grow /dev/loop%d", w->found.data_loop) : rc;
 }
 
-static int open_loop(const char *path, int *number, struct err *e)
+/* The kernel silently drops direct I/O if the host's disk has larger sectors. */
+static int open_loop(const char *path, uint32_t sector_bytes, int *number, struct err *e)
 {
     CLEANUP_CLOSE int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
     int error = control < 0 ? errno : EBUSY;
     CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     const struct loop_config config = { .fd = (uint32_t)fd,
-                                        .block_size = SECTOR_BYTES,
+                                        .block_size = sector_bytes,
                                         .info.lo_flags = LO_FLAGS_DIRECT_IO };
 
     if (fd < 0)
@@ -287,14 +268,16 @@ static int open_loop(const char *path, int *number, struct err *e)
 
 int files_open_loops(struct work *w, struct err *e)
 {
-    int rc = open_loop(path_of(w, "data"), &w->found.data_loop, e);
+    uint32_t sector_bytes = w->assignment->large_sectors ? LARGE_SECTOR_BYTES : SECTOR_BYTES;
+    int rc = open_loop(path_of(w, "data"), sector_bytes, &w->found.data_loop, e);
 
-    follow_role(w);
+    storage_follow_role(w);
     if (rc == 0)
-        rc = open_loop(path_of(w, "meta"), &w->found.meta_loop, e);
+        rc = open_loop(path_of(w, "meta"), SECTOR_BYTES, &w->found.meta_loop, e);
     if (rc < 0)
         return rc;
-    /* fstrim would otherwise punch holes into the file. */
+    /* Discarding and zeroing would otherwise punch holes into the file, and bypass its attribute S.
+     */
     return sysfs_write(
         arena_printf(&w->arena, "/sys/block/loop%d/queue/discard_max_bytes", w->found.data_loop),
         "0", e);
@@ -305,6 +288,7 @@ int files_close_loops(struct work *w, struct err *e)
     const int numbers[] = { w->found.meta_loop, w->found.data_loop };
     CLEANUP_CLOSE int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
 
+    (void)storage_pass_flushes(w, true); /* the removal below may fail */
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         int error = numbers[i] >= 0 ? ask_loop(numbers[i], LOOP_CLR_FD, NULL) : ENXIO;
 

@@ -170,6 +170,17 @@ int files_delete(struct work *w, struct err *e) MUST_CHECK;
 int files_open_loops(struct work *w, struct err *e) MUST_CHECK;
 int files_close_loops(struct work *w, struct err *e) MUST_CHECK;
 
+/* ---- storage.c ---- */
+
+bool storage_has_large_sectors(const char *folder);
+/* Tells whether a flush of "meta" also makes the completed writes to "data" durable. */
+bool storage_flushes_both_files(const struct work *w);
+/* Sets a file's attribute, if its file system has that. Returns whether it was so already. */
+bool storage_set_flag(int fd, int flag, bool on);
+/* Has the data's loop device obey flushes, or drop them. Returns false if that fails. */
+bool storage_pass_flushes(const struct work *w, bool on);
+void storage_follow_role(struct work *w);
+
 /* ---- drbd.c ---- */
 
 /* Returns the digest in a link's file, or 0. */
@@ -246,7 +257,7 @@ struct survey {
     struct mirrors *mirrors; /* the loop's */
     struct job *job;
     char *folder, *run;
-    bool lists_disks;
+    bool lists_disks, large_sectors;
     struct err lack;
     uint64_t room_bytes;
     struct surveyed_disk disks[MIRRORS_MAX];

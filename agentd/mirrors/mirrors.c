@@ -99,6 +99,7 @@ static void survey_done(void *survey)
     m->has_news |= s->lists_disks || room_bytes != m->support.room_bytes ||
                    strcmp(m->lack, s->lack.message) != 0;
     m->support.room_bytes = room_bytes;
+    m->support.large_sectors = s->large_sectors;
     plain_format(m->lack, sizeof(m->lack), "%s", s->lack.message);
     if (s->lists_disks)
         adopt_disks(m, s);

@@ -81,8 +81,13 @@ void survey_run(void *survey, struct job *job)
             s->folder = real != NULL ? xasprintf("%s/%s", real, basename(given)) : TAKE_PTR(given);
         list_disks(s);
     }
-    if (check_host(&s->lack) == 0)
-        s->room_bytes = files_room_bytes(folder_exists(s->folder) ? s->folder : parent);
+    bool has_folder = folder_exists(s->folder);
+    const char *place = has_folder ? s->folder : parent;
+
+    /* The files of a mirror can grow without the module. */
+    if (check_host(&s->lack) == 0 || has_folder)
+        s->room_bytes = files_room_bytes(place);
+    s->large_sectors = storage_has_large_sectors(place);
 }
 
 void survey_free(void *survey)

@@ -1,8 +1,8 @@
 #!/bin/bash
 # The same PostgreSQL on a mirror, on DRBD configured by hand and on a local volume, in two virtual machines. Prints the medians
-# of ROUNDS (21) alternating rounds of SECONDS_EACH (2), and of their ratios. Goal: pgbench on the mirror reaches 0.9 of that DRBD.
-# An emulated processor limits pgbench and hides the storage, so a second load only commits single rows. The machines' disks
-# flush at no cost, so the flushes are counted.
+# of ROUNDS (7) alternating rounds of SECONDS_EACH (3), and of their ratios. Goal: pgbench on the mirror reaches 0.9 of that DRBD.
+# An emulated processor limits pgbench and hides the storage, so a second load only commits single rows. Each write and each
+# flush of the machines' disks takes LAB_VM_DISK_MS (2). At the end, pgbench runs while the copies are compared. Goal: 0.9 of its speed.
 # shellcheck disable=SC2016 # the hosts and the containers expand their commands
 set -u
 cd "$(dirname "$0")/../.." || exit 1
@@ -10,10 +10,11 @@ PATH=$PWD/test/cluster:$PATH
 . test/cluster/lib/ask.sh
 . test/cluster/lib/mirror.sh
 . test/bench/medians.sh
-rounds=${ROUNDS:-21} seconds=${SECONDS_EACH:-2}
+rounds=${ROUNDS:-7} seconds=${SECONDS_EACH:-3}
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench} LAB_VM=1 LAB_PATIENT=1
 mirror=mirror cases=(mirror drbd local)
 SIZE_MIB=512 SCALE=4 DATA=/var/lib/postgresql/data
+export LAB_VM_DISK_MS=${LAB_VM_DISK_MS:-2} LAB_VM_SPARE_DISK=${SIZE_MIB}M
 declare -A pids
 
 fail() { echo "bench_mirror: $*" >&2 && exit 1; }
@@ -34,17 +35,16 @@ make_seed() {
         echo "INSERT INTO single VALUES (1)" >insert.sql && touch ready' $SCALE
 }
 
-# Follows DRBD's guide, with its default settings. A file that is written in full stands in for a spare disk.
+# Follows DRBD's guide, with its default settings.
 make_drbd() {
-    on_each 'm1 w1' sh -ec 'dd if=/dev/zero of=/opt/disk bs=1M count="$0" oflag=direct conv=fsync && losetup --direct-io=on /dev/loop99 /opt/disk
-        echo "global { usage-count no; cmd-timeout-short 120; }" >/etc/drbd.d/global_common.conf
+    on_each 'm1 w1' sh -ec 'echo "global { usage-count no; cmd-timeout-short 120; }" >/etc/drbd.d/global_common.conf
         echo "resource r0 {
             net { protocol C; }
-            device /dev/drbd1; disk /dev/loop99; meta-disk internal;
+            device /dev/drbd1; disk /dev/vdb; meta-disk internal;
             on m1 { address 10.77.0.11:7789; }
             on w1 { address 10.77.0.101:7789; }
         }" >/etc/drbd.d/r0.res
-        drbdadm create-md r0 && drbdadm up r0' $SIZE_MIB &&
+        drbdadm create-md r0 && drbdadm up r0' &&
         lab exec "$active" sh -ec 'timeout 120 drbdsetup wait-connect 1 && drbdadm new-current-uuid --clear-bitmap r0/0 && drbdadm primary r0
             mkfs.ext4 -q -b 4096 -E nodiscard,assume_storage_prezeroed=1 /dev/drbd1
             mount -o X-mount.mkdir /dev/drbd1 /opt/drbd && mkdir /opt/drbd/data'
@@ -74,12 +74,12 @@ set_up() {
     on_each 'm1 w1' sync
 }
 
-flushes() { lab exec "$second" awk '{ print $16 }' /sys/block/vda/stat; }
+flushes() { lab exec "$second" awk '{ print $16 }' "/sys/block/$([ "$1" = drbd ] && echo vdb || echo vda)/stat"; }
 # run NAME OPTION...: prints the rate of pgbench, and how often the second host's disk was flushed for each transaction.
 run() {
     local before said
-    before=$(flushes) && said=$(as_postgres "$1" pgbench -n -T "$seconds" "${@:2}") || return
-    awk -v flushes=$(($(flushes) - before)) '/actually processed/ { n = $NF } /^tps/ { print $3, flushes / n }' <<<"$said"
+    before=$(flushes "$1") && said=$(as_postgres "$1" pgbench -n -T "$seconds" "${@:2}") || return
+    awk -v flushes=$(($(flushes "$1") - before)) '/actually processed/ { n = $NF } /^tps/ { print $3, flushes / n }' <<<"$said"
 }
 # show_ratios WHAT RATES_A RATES_B
 show_ratios() {
@@ -107,10 +107,31 @@ measure() {
         "$(median "${flushed[mirror]}")" "$(median "${flushed[drbd]}")"
 }
 
+# The second side reads its disk only to compare it.
+compared_mib() { lab exec "$second" cat /proc/drbd | awk -F ' dr:' 'found { print int($2 / 1024); exit } /^7[0-9]+:/ { found = 1 }'; }
+has_compared_beyond() { [ "$(compared_mib)" -gt "$1" ]; }
+
+# A comparison cannot be paused, so these runs do not alternate. Each is long enough for two of its slices and rests.
+measure_comparison() {
+    local seconds=40 without during first before after
+    first=$(compared_mib)
+    read -r without _ < <(run mirror -c $SCALE) || fail "pgbench failed"
+    ! has_compared_beyond "$first" || fail "the copies are already being compared"
+    quietly ctl volume verify --detach mirror
+    quietly await_success has_compared_beyond "$first"
+    before=$(compared_mib)
+    read -r during _ < <(run mirror -c $SCALE) || fail "pgbench failed during the comparison"
+    after=$(compared_mib)
+    printf 'pgbench while %d MiB are compared, transactions per second: %.0f, and %.0f before\n' $((after - before)) "$during" "$without"
+    awk "BEGIN { printf \"  during / before (goal 0.9): %.2f\\n\", $during / $without }"
+    ((after > before && after - first < SIZE_MIB)) || fail "the comparison did not last for the whole run"
+}
+
 exec </dev/null # ssh would read it
 images=$(test/cluster/images/build.sh) || exit 1
 trap 'lab down' EXIT
 LAB_VM_IMAGES=$images lab up -m 1 -w 1 || exit 1
 set_up
 measure "pgbench with $SCALE clients" " (goal 0.9)" -c $SCALE
-measure "single rows from one client" "" -M prepared -f /seed/insert.sql
+rounds=3 measure "single rows from one client" "" -M prepared -f /seed/insert.sql
+measure_comparison

@@ -14,8 +14,9 @@ modules='ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_mh
     nft_fib_ipv6 nft_reject_inet nft_reject_ipv4 nft_objref nft_xfrm nf_conntrack nf_conntrack_netlink
     veth bridge br_netfilter vxlan dummy tun wireguard sctp
     esp4 esp6 xfrm_user gcm seqiv echainiv ghash_generic ghash_clmulni_intel aesni_intel ctr cryptd hmac
-    sha512_generic sha256_generic drbg authenc crc32c_generic loop ext4 drbd'
-programs='ip bridge nft nsenter unshare tcpdump wg ethtool conntrack ipvsadm ping drbdmeta mke2fs resize2fs e2fsck debugfs lsattr'
+    sha512_generic sha256_generic drbg authenc crc32c_generic loop ext4 drbd btrfs xfs'
+programs='ip bridge nft nsenter unshare tcpdump wg ethtool conntrack ipvsadm ping drbdmeta mke2fs resize2fs e2fsck debugfs lsattr
+    losetup mkfs.btrfs mkfs.xfs'
 
 fail() {
     echo "vm: $*" >&2
@@ -118,16 +119,18 @@ while [ $# -gt 0 ] && [ "$1" != -- ]; do
 done
 [ $# -eq 0 ] || args=("${@:2}")
 tests=()
+binaries=()
 for t in test/vm/test_*.sh test/vm/test_*.c; do
     [ -e "$t" ] || continue
     name=$(basename "${t%.c}")
     [ ${#names[@]} -eq 0 ] || [[ " ${names[*]} " == *" $name "* ]] || continue
     tests+=("$name")
+    [[ $t == *.sh ]] || binaries+=("build/release/vm/$name")
 done
 [ ${#tests[@]} -gt 0 ] || fail "no such test: ${names[*]}"
 command -v qemu-system-x86_64 >/dev/null || fail "no qemu-system-x86_64 (make deps)"
 mkdir -p "$out"
-make -s -j"$(nproc)" all vm-tests || fail "build"
+make -s -j"$(nproc)" all "${binaries[@]}" || fail "build"
 fetch_kernel
 version=$(basename "$out"/kernel/boot/vmlinuz-*)
 version=${version#vmlinuz-}

@@ -39,6 +39,7 @@ static Skep__MirrorAssignment *assignment_of(const struct store *s, struct arena
     as->epoch = m->epoch;
     as->size_bytes = m->size_bytes;
     as->port = m->port;
+    as->large_sectors = m->large_sectors;
     as->encrypted = store_cluster(s)->spec->encrypt_networks;
     as->own = side_for_host(a, own);
     as->own_address = address_of(s, own);

@@ -97,6 +97,7 @@ static void adopt(struct look *l, const Skep__MirrorAssignment *as)
     m->size_bytes = MAX(m->size_bytes, MIN(as->size_bytes, (uint64_t)MIRRORS_BYTES_MAX));
     m->port = as->port;
     m->stamp_offset = as->stamp_offset;
+    m->large_sectors = as->large_sectors;
     mirror_renew_key(l->env, l->arena, m);
     l->failure = "the managers were restored";
 }

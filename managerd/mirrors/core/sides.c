@@ -229,6 +229,8 @@ void sides_complete(struct look *l)
             m->error = arena_strdup(l->arena, e.message);
             return;
         }
+        if (m->n_sides == 0)
+            m->large_sectors = node->description->mirrors->large_sectors;
         Skep__MirrorSide *side = mirror_add_side(l->env, l->arena, m, node->id);
 
         side->hostname = volume_host_of(node).hostname;

@@ -17,6 +17,8 @@ machine_install() {
     [ -n "$system" ] || system=$("$here/machines/vm_disk.sh" empty) || return 1
     mkdir -p "$dir"/{up/etc,log} && machine_name "$1" "$dir/up" && machine_admit "$dir/up" || return 1
     [ -e "$dir/up/etc/hosts" ] || echo "127.0.0.1 localhost $1" >"$dir/up/etc/hosts"
+    [ -z "${LAB_VM_DISK_MS:-}" ] || echo "$LAB_VM_DISK_MS" >"$dir/disk-ms"
+    [ -z "${LAB_VM_SPARE_DISK:-}" ] || qemu-img create -q -f qcow2 "$dir/spare" "$LAB_VM_SPARE_DISK" || return 1
     # The links keep the files when the cache drops them.
     mkdir "$dir/system" && { cp -l "$system"/* "$dir/system" 2>/dev/null || cp -s "$system"/* "$dir/system"; } &&
         qemu-img create -q -f qcow2 -F raw -b system/disk "$dir/disk" &&
@@ -42,17 +44,28 @@ split_journal() {
 # machines_time: prints the time on the machines' clocks, which are ahead by the seconds in the file `ahead`.
 machines_time() { echo $((EPOCHSECONDS + $(cat "$MACHINES/ahead" 2>/dev/null || echo 0))); }
 
+# drive_options FILE: only qemu's null driver has a latency. In a quorum with it, writes and flushes wait, and reads come from the file.
+drive_options() {
+    local ms
+    ms=$(cat "${1%/*}/disk-ms" 2>/dev/null) || { echo "file=$1,format=qcow2,cache=unsafe" && return; }
+    printf %s driver=quorum,vote-threshold=2,read-pattern=fifo ,children.0.{driver=qcow2,"file.filename=$1",cache.no-flush=on} \
+        ,children.1.{driver=null-co,"latency-ns=$((ms * 1000000))"} \
+        ",children.1.size=$(qemu-img info "$1" | sed -n 's/^virtual size: .*(\([0-9]*\) bytes)$/\1/p')"
+}
+
 # machine_start HOST ADDRESS [QEMU-OPTION...]: switches on a host that has a disk. With cache=unsafe, qemu hands what the
 # guest flushes to this machine's page cache, which outlasts qemu. The guest's own page cache ends with it.
 machine_start() {
-    local dir=$MACHINES/$1 port=v-$1
+    local dir=$MACHINES/$1 port=v-$1 drives
+    drives=(-drive "if=virtio,$(drive_options "$dir/disk")")
+    [ ! -e "$dir/spare" ] || drives+=(-drive "if=virtio,$(drive_options "$dir/spare")")
     in_switch ip link del "$port" 2>/dev/null
     in_switch ip tuntap add "$port" mode tap && in_switch ip link set "$port" master br0 up || return 1
     rm -f "$dir/pid"
     in_switch setsid qemu-system-x86_64 "${QEMU_OPTIONS[@]}" -name "$1" -pidfile "$dir/pid" \
         -rtc "base=$(date -u -d "@$(machines_time)" +%FT%T)" \
         -kernel "$dir/system/kernel" -initrd "$dir/initramfs" -append "$KERNEL_OPTIONS address=$2 gateway=$MACHINE_GATEWAY" \
-        -drive "file=$dir/disk,format=qcow2,if=virtio,cache=unsafe" -netdev "tap,id=net,ifname=$port,script=no,downscript=no" \
+        "${drives[@]}" -netdev "tap,id=net,ifname=$port,script=no,downscript=no" \
         -device "virtio-net-pci,netdev=net,romfile=,mac=$(printf '02:00:00:00:00:%02x' "${2##*.}")" \
         -chardev "file,id=console,path=$dir/console,append=on" -serial chardev:console \
         -chardev stdio,id=journal,signal=off -device virtio-serial-pci -device virtconsole,chardev=journal "${@:3}" \

@@ -322,6 +322,31 @@ TEST(restored_managers_wait_for_the_host_that_knows_better)
     expect_safe("n1", "n0");
 }
 
+TEST(a_mirror_keeps_the_sectors_of_its_first_host)
+{
+    Skep__MirrorAssignment **told;
+
+    ck_assert(!mirror()->large_sectors);
+    teardown();
+    begin(1);
+    Skep__Node *node = copy_of(&store_node(w->store, "n0")->base);
+
+    node->description->mirrors->large_sectors = true;
+    put(&node->base);
+    run_ms(3000);
+    ck_assert_int_eq(world_service_create(w, spec_service(&arena, "db", DB)), 0);
+    run_ms(20000);
+    Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    ck_assert_int_eq(move_to("n1"), 0);
+    run_ms(20000);
+    backup->large_sectors = false;
+    restore(backup);
+    run_ms(20000);
+    ck_assert_uint_eq(keeper_assignments(w->store, "n1", &arena, &told), 1);
+    ck_assert(told[0]->large_sectors);
+}
+
 TEST(an_operator_ends_a_doubt)
 {
     power(0, false);
