@@ -114,6 +114,34 @@ lab_advance() {
     wait_all "${jobs[@]}"
 }
 
+# lab_disk HOST save|restore|hang|slow|work
+lab_disk() {
+    is_vm "${1:-}" || die "only virtual machines have disks of their own; see LAB_VM in: lab help"
+    local disk=$MACHINES/$1/disk
+    case ${2:-} in
+    save) machine_monitor "$1" stop && cp "$disk" "$disk.saved" && machine_monitor "$1" cont ;;
+    restore) vm_kill "$1" && cp "$disk.saved" "$disk" ;;
+    hang) rm -f "$LAB/ctl-host" && machine_monitor "$1" 'block_set_io_throttle virtio0 1 0 0 0 0 0' ;;
+    slow) machine_monitor "$1" 'block_set_io_throttle virtio0 0 0 0 5 0 0' ;;
+    work) machine_monitor "$1" 'block_set_io_throttle virtio0 0 0 0 0 0 0' ;;
+    *) die "disk takes a host and one of save, restore, hang, slow and work" ;;
+    esac
+}
+
+# lab_memory HOST save|restore: qemu saves no machine that has a shared folder mounted in any namespace.
+lab_memory() {
+    is_vm "${1:-}" || die "only virtual machines have memory of their own; see LAB_VM in: lab help"
+    case ${2:-} in
+    save)
+        # shellcheck disable=SC2016 # the machine expands it
+        vm_exec "$1" sh -c 'for p in $(lsns -nt mnt -o pid); do nsenter -t $p -m umount -alt 9p; done' </dev/null 2>/dev/null
+        machine_monitor "$1" 'savevm saved'
+        ;;
+    restore) ssh -F "$MACHINES/ssh_config" -O exit "$1" 2>/dev/null; machine_monitor "$1" 'loadvm saved' ;;
+    *) die "memory takes a host, and save or restore" ;;
+    esac
+}
+
 # ---- daemons ---------------------------------------------------------------------------------------
 
 vm_unit() { if [ "$1" = dockerd ]; then echo docker.service; else echo "skep-$1.service"; fi; }

@@ -63,6 +63,7 @@ machine_start() {
     in_switch ip tuntap add "$port" mode tap && in_switch ip link set "$port" master br0 up || return 1
     rm -f "$dir/pid"
     in_switch setsid qemu-system-x86_64 "${QEMU_OPTIONS[@]}" -name "$1" -pidfile "$dir/pid" \
+        -monitor "unix:$dir/monitor,server,nowait" \
         -rtc "base=$(date -u -d "@$(machines_time)" +%FT%T)" \
         -kernel "$dir/system/kernel" -initrd "$dir/initramfs" -append "$KERNEL_OPTIONS address=$2 gateway=$MACHINE_GATEWAY" \
         "${drives[@]}" -netdev "tap,id=net,ifname=$port,script=no,downscript=no" \
@@ -75,6 +76,12 @@ machine_start() {
         sleep 0.05
     done
     disown
+}
+
+# machine_monitor HOST COMMAND: gives qemu a command that prints only if it fails.
+machine_monitor() {
+    perl -MIO::Socket::UNIX -e '$/ = "(qemu) "; my $s = IO::Socket::UNIX->new($ARGV[0]) or die "$ARGV[0]: $!\n";
+        <$s>; print $s "$ARGV[1]\n"; chomp($_ = <$s>); s/.*\n//; die $_ if $_' "$MACHINES/$1/monitor" "$2"
 }
 
 # machine_cut HOST: cuts the power, or clears up after a shutdown. The disk stays.

@@ -1,0 +1,91 @@
+#!/bin/bash
+# A mirror serves no older data unsaid when its hosts return from snapshots, leaves a disk that hangs, and repairs a changed block.
+#   PROOF_PARTS         some of the parts at the end of this file
+# lab: -m 1 -w 2
+# vm: yes
+# seconds: 2400
+# shellcheck disable=SC2317,SC2016 # the parts are called by name, and the hosts expand their commands
+. "$(dirname "$0")/../lib/test.sh"
+. "$here/lib/mirror.sh"
+mirror=books
+work=$(mktemp -d -p /srv) # the managers' unit hides /tmp
+trap 'writers_stop; rm -rf "$work"' EXIT
+
+status_has() { ctl status --format json | tee /dev/stderr | grep "$1" >/dev/null; }
+setbacks() { lab logs m1 managerd | grep -c mirror.went_back; }
+renewals() { lab logs "$1" agentd | grep -c action=renew; }
+# The stamps and the leader's record of them follow a write by some seconds.
+write_a_while() { writes_go_on && sleep 8 && writes_go_on; }
+loses_nothing() { writes_go_on && prints_nothing "no acknowledged write is lost ($(wc -l <"$work/acknowledged"))" lost_lines; }
+is_whole() { eventually 30 "the mirror has two copies" mirror_is 'two copies' && loses_nothing; }
+
+# go_back disk|memory HOST
+go_back() {
+    local before
+    before=$(setbacks)
+    check "a snapshot of the $1 of $2" lab "$1" "$2" save && is_whole && write_a_while && check "it is restored" lab "$1" "$2" restore || return
+    [ "$1" = memory ] || check "$2 boots" lab start "$2"
+    writes_go_on && is_whole && same "the leader has said so" $((before + 1)) "$(setbacks)" &&
+        check "the volume moves to that copy" ctl volume move books_data "$2"
+}
+part_second_disk() { go_back disk "$(second)"; }
+part_active_disk() { go_back disk "$(active)"; }
+part_second_memory() { go_back memory "$(second)"; }
+part_active_memory() { go_back memory "$(active)"; }
+
+part_cut() {
+    local lost before
+    lost=$(active) before="$(setbacks) $(renewals "$lost")"
+    check "an upload without fsync" in_ledger sh -c 'echo photo >/data/upload' && sleep 3
+    check "cut $lost" lab kill "$lost" && check "it boots" lab start "$lost" && is_whole || return
+    same "the upload has survived" photo "$(in_ledger cat /data/upload)"
+    same "a power cut is no setback, and needs no checksums" "$before" "$(setbacks) $(renewals "$lost")"
+}
+
+# hang HOST
+hang() {
+    check "the disk of $1 hangs" lab disk "$1" hang && eventually 20 "status says so" status_has mirror-disk-hangs && loses_nothing &&
+        check "it works again" lab disk "$1" work
+}
+part_active_hangs() { hang "$(active)"; }
+part_second_hangs() { hang "$(second)"; }
+
+part_slow() {
+    local host
+    host=$(active)
+    check "the disk of $host is slow" lab disk "$host" slow && sleep 30 && check "it stays active" is_active "$host" &&
+        check "an operator leaves it" ctl volume failover --force books_data && same "for the other" "$host" "$(second)" &&
+        check "it works again" lab disk "$host" work
+}
+
+part_block() {
+    check "a file" in_ledger sh -c 'yes invoice | head -c 4096 >/data/invoice && sync -f /data' &&
+        check "the copies are equal" ctl volume verify books_data || return
+    check "a block changes behind DRBD's back" lab exec "$(second)" sh -ec 'cd /var/lib/docker/skep-mirrors/*/
+        at=$(grep -abm1 "^invoice$" data | cut -d: -f1)
+        dd if=/dev/urandom of=data bs=4096 seek=$((at / 4096)) count=1 conv=notrunc,fsync oflag=direct' </dev/null
+    says "a comparison names its file" invoice sh -c 'lab ctl volume verify books_data 2>&1 </dev/null; :'
+    is_whole && check "the volume moves to that copy" ctl volume move books_data "$(second)" &&
+        same "the file is whole" 512 "$(in_ledger grep -cx invoice /data/invoice)"
+}
+
+part_both() {
+    check "snapshots of both" sh -c 'lab disk w1 save && lab disk w2 save' && write_a_while || return
+    check "both are restored" sh -c 'lab kill w1 w2 && lab disk w1 restore && lab disk w2 restore'
+    : >"$work/acknowledged"
+    check "they boot" lab start w1 w2 && eventually 20 "status says so" status_has 'Every copy has gone back' || return
+    prints_nothing "nothing was served" cat "$work/acknowledged"
+    check "an operator goes on" ctl volume failover books_data --from "$(active)"
+}
+
+mkdir "$work/books" && ledger_file >"$work/books/compose.yaml" && touch "$work/acknowledged"
+echo 'x-skep: {mirror: 64M}
+services: {ledger: {deploy: {placement: {constraints: [node.role==worker]}}}}' >"$work/books/compose.override.yaml"
+check "a mirrored project" lab exec m1 env -C "$work/books" ctl compose up --wait </dev/null || finish
+writers_start m1
+is_whole || finish
+for part in ${PROOF_PARTS:-active_hangs second_hangs slow block active_memory second_memory both cut active_disk second_disk}; do
+    echo "  -- $part"
+    { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
+done
+finish
