@@ -108,7 +108,8 @@ static bool is_idle(const struct host *h)
 {
     const struct disk *d = h->mirrors->disks[0];
 
-    return d->device_work == NULL && d->file_system_work == NULL;
+    return d->device_work == NULL && d->file_system_work == NULL && d->flush_work == NULL &&
+           d->stamp_work == NULL;
 }
 
 /* Until the next turn() only the test writes, so no other flush can save a write. */
