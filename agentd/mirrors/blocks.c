@@ -21,6 +21,7 @@ enum {
     BITMAP_LOOKS = 100,
     SAVED_BLOCKS_MAX = 4096,
     NAMED_BLOCKS_MAX = 64,
+    ASKS = 5,
     SETTLE_MS = 3000,
     OUTPUT_BYTES_MAX = 8 << 20,
     DECIMAL = 10,
@@ -86,7 +87,7 @@ static char *ask(struct work *w, const char *options, const char *commands)
     return arena_strdup(&w->arena, buf_str(&output));
 }
 
-/* A block about which debugfs says nothing counts as used. */
+/* A block about which debugfs keeps saying nothing counts as used: this copy may be damaged. */
 static void drop_free(struct work *w, struct blocks *b)
 {
     CLEANUP_BUF struct buf commands = BUF_INIT(OUTPUT_BYTES_MAX);
@@ -97,6 +98,9 @@ static void drop_free(struct work *w, struct blocks *b)
     char *rest = b->count > 0 ? ask(w, "-D", buf_str(&commands)) : NULL;
     const char *line = "";
 
+    for (int i = 1; i < ASKS && rest != NULL && strstr(rest, " in use") == NULL; i++)
+        if (!job_is_canceled(w->cancel_fd, SETTLE_MS / ASKS))
+            rest = ask(w, "-D", buf_str(&commands));
     for (size_t i = 0; i < b->count; i++) {
         while (line != NULL && strstr(line, " not in use") == NULL)
             line = strsep(&rest, "\n");
@@ -108,6 +112,15 @@ static void drop_free(struct work *w, struct blocks *b)
     b->count = kept;
 }
 
+static void read_contents(struct work *w, struct blocks *b)
+{
+    CLEANUP_CLOSE int fd = open_loop(w, w->found.data_loop);
+
+    for (size_t i = 0; i < b->count && i < SAVED_BLOCKS_MAX; i++)
+        if (b->items[i].content == NULL)
+            b->items[i].content = read_block(w, fd, b->items[i].number);
+}
+
 /* A program that changes a block while it is being written gives each side another content, and
  * then writes it again. A resync changes blocks too, so it must not excuse them. */
 static void drop_rewritten(struct work *w, struct blocks *b)
@@ -115,8 +128,7 @@ static void drop_rewritten(struct work *w, struct blocks *b)
     CLEANUP_CLOSE int fd = open_loop(w, w->found.data_loop);
     size_t kept = 0;
 
-    for (size_t i = 0; i < b->count && i < SAVED_BLOCKS_MAX; i++)
-        b->items[i].content = read_block(w, fd, b->items[i].number);
+    read_contents(w, b);
     for (int ms = 0; ms < SETTLE_MS; ms += SLICE_LOOK_MS)
         if (job_is_canceled(w->cancel_fd, SLICE_LOOK_MS) ||
             drbd_state_now(w).link != DRBD_CONNECTED)
@@ -149,7 +161,7 @@ static void save(struct work *w, const struct blocks *b, Skep__MirrorFindings *f
 {
     const char *folder = saved_folder(w);
 
-    if (findings->used_bytes == 0)
+    if (findings->saved_bytes == 0)
         blocks_delete_saved(w);
     (void)!folder_make(folder, 0700, NULL);
     for (size_t i = 0; i < b->count && findings->saved_bytes / BLOCK < SAVED_BLOCKS_MAX; i++) {
@@ -177,10 +189,13 @@ static void name_files(struct work *w, const struct blocks *b, Skep__MirrorFindi
         if (at[1] >= '1' && at[1] <= '9')
             ncheck = arena_printf(&w->arena, "%s %lu", ncheck, strtoul(at, NULL, DECIMAL));
     for (char *rest = ask(w, "-Dcn", ncheck); rest != NULL;) {
-        const char *path = strstr(strsep(&rest, "\n"), "\t/");
+        const char *line = strsep(&rest, "\n"), *path = strstr(line, "\t/");
 
         if (path != NULL)
-            comparison_add_file(&w->arena, findings, path + strspn(path, "\t/"));
+            comparison_add_file(&w->arena, findings,
+                                arena_printf(&w->arena, "inode %lu: %s",
+                                             strtoul(line, NULL, DECIMAL),
+                                             path + strspn(path, "\t/")));
     }
 }
 
@@ -195,6 +210,7 @@ int blocks_examine(struct slice *s, uint64_t new_bytes, struct err *e)
             return err_set(e, ERR_IO, "blocks differ, but DRBD's list of them cannot be read");
     size_t marked = b.count;
 
+    read_contents(w, &b); /* a free block may be allocated while debugfs runs */
     drop_free(w, &b);
     if (b.count > 0)
         drop_rewritten(w, &b);

@@ -9,7 +9,7 @@
 #include "common/clock.h"
 #include "common/message.h"
 
-enum { RETRY_MS = 2000, RETRY_MS_MAX = 60 * 1000 };
+enum { RETRY_MS = 2000, RETRY_MS_MAX = 60 * 1000, REPAIR_MS = 5000 };
 
 static int verify(struct slice *s, struct err *e)
 {
@@ -23,6 +23,7 @@ static int verify(struct slice *s, struct err *e)
         const struct drbd_state now = drbd_state_now(w);
 
         state = slice_judge(&w->drbd, &now, s->bytes);
+        s->marked_bytes = slice_marks(&w->drbd, &now, s->marked_bytes);
         s->took_ms = clock_now_ms() - began_ms;
         /* The wait also follows the end, because the last blocks are marked after their reading. */
         if (state == SLICE_ABORTED || job_is_canceled(w->cancel_fd, SLICE_LOOK_MS))
@@ -40,10 +41,14 @@ static void slice_run(void *slice, struct job *job)
 
     w->cancel_fd = job_cancel_fd(job);
     w->rc = verify(s, &w->err);
-    uint64_t marked = drbd_state_now(w).unsynced_bytes;
+    const struct drbd_state now = drbd_state_now(w);
 
-    if (w->rc == 0 && marked > 0)
-        w->rc = blocks_examine(s, marked - MIN(marked, w->drbd.unsynced_bytes), &w->err);
+    s->marked_bytes = slice_marks(&w->drbd, &now, s->marked_bytes);
+    if (w->rc == 0 && (s->marked_bytes > 0 || now.unsynced_bytes > 0))
+        w->rc = blocks_examine(s, s->marked_bytes, &w->err);
+    /* The next link overwrites these blocks unexamined, and a second try would find them equal. */
+    if (w->rc < 0 && !job_is_canceled(w->cancel_fd, 0))
+        s->findings->used_bytes += s->marked_bytes;
 }
 
 static void slice_free(void *slice)
@@ -70,6 +75,8 @@ static void slice_done(void *slice)
     c->slice = NULL;
     c->bytes = slice_next_bytes(s->bytes, s->took_ms);
     c->due_ms = now_ms + (s->w.rc < 0 ? backoff_ms(c->failures++, RETRY_MS, RETRY_MS_MAX) : 0);
+    if (s->findings->used_bytes > c->findings->used_bytes)
+        c->due_ms += REPAIR_MS; /* the repair would break the next slice's link */
     if (s->w.rc == 0) {
         c->failures = 0;
         s->findings->done_bytes += s->bytes;

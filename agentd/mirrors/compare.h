@@ -11,7 +11,8 @@ struct slice {
     struct work w;
     Skep__MirrorFindings *findings; /* in the arena; the slice adds to them */
     uint64_t start_bytes, bytes;
-    uint64_t took_ms; /* of the verification */
+    uint64_t marked_bytes; /* the most that it was seen to have marked */
+    uint64_t took_ms;      /* of the verification */
 };
 
 /* Starts the next slice if it is due and the disk has its turn. */

@@ -273,6 +273,7 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
     f.unlinked_ms =
         lasting_ms(f.drbd.exists && f.drbd.link < DRBD_SYNCING, &d->unlinked_since_ms, now_ms);
     f.waiting_ms = lasting_ms(f.drbd.link == DRBD_WAITING, &d->waiting_since_ms, now_ms);
+    f.verifying_ms = lasting_ms(f.drbd.verifying, &d->comparer.verifying_since_ms, now_ms);
     f.suspended_ms = lasting_ms(f.drbd.suspended, &d->suspended_since_ms, now_ms);
     for (int i = 0; i < SIDE_ACTION_COUNT; i++)
         f.resting |= (uint32_t)(now_ms < d->attempts[i].rest_until_ms) << i;

@@ -77,7 +77,7 @@ struct comparer {
     Skep__MirrorFindings *findings; /* may be NULL */
     struct slice *slice;            /* the one that runs, or NULL */
     uint64_t bytes, due_ms;         /* of the next slice */
-    uint64_t written_kib;
+    uint64_t written_kib, verifying_since_ms;
     uint32_t failures; /* in a row */
     bool waits;        /* for its turn */
 };

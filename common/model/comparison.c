@@ -17,7 +17,8 @@ const Skep__MirrorFindings *comparison_findings(const Skep__MirrorFindings *find
 
 char *comparison_text(struct arena *a, const char *text)
 {
-    char *copy = arena_printf(a, "%.*s", TEXT_BYTES_MAX, text);
+    char *copy =
+        arena_printf(a, "%.*s%s", TEXT_BYTES_MAX, text, strlen(text) > TEXT_BYTES_MAX ? "..." : "");
     bool is_printable = text_printable(copy);
 
     for (char *at = copy; !is_printable && *at != '\0'; at++)

@@ -1,4 +1,6 @@
 /* Changes blocks behind the back of the real DRBD, and has the copies compared and repaired. */
+#include <fnmatch.h>
+
 #include "common/model/comparison.h"
 #include "test/vm/mirror_pair.h"
 
@@ -40,7 +42,7 @@ static void find_differences(void)
     begin_comparison();
     expect_findings(1, 1);
     EXPECT(status(b)->marked && findings()->n_files == 1 &&
-               strcmp(findings()->files[0], "a file") == 0,
+               fnmatch("inode [1-9]*: a file", findings()->files[0], 0) == 0,
            "%zu files", findings()->n_files);
     pass("a used and a free block differ, and the file is named");
 }

@@ -5,6 +5,7 @@
 #include "common/model/mirror.h"
 
 enum { SIZE_STEP_BYTES = 1 << 20 };
+enum { VERIFY_MS_MAX = 130 * 1000 }; /* its slice has given up, and only a new link ends it */
 
 /* ---- what the assignments mean ---- */
 
@@ -167,7 +168,8 @@ static enum side_action tend_link(const struct side_facts *f)
         bool is_old = f->drbd.link == DRBD_WAITING &&
                       (f->waiting_ms >= SIDE_REDIAL_MS || (a->proves && !f->proof.dialed));
 
-        if (is_old || shuns || !has_link_of(f, a))
+        if (is_old || shuns || !has_link_of(f, a) ||
+            (a->compare != NULL && f->verifying_ms >= VERIFY_MS_MAX))
             return SIDE_DISCONNECT;
         return f->drbd.link == DRBD_CONNECTED && !f->proof.tuned && !a->peer->hangs ? SIDE_TUNE
                                                                                     : SIDE_NONE;

@@ -66,6 +66,7 @@ struct side_facts {
     uint64_t unlinked_ms; /* since the device was last connected, or was attached */
     uint64_t waiting_ms;  /* since the link became DRBD_WAITING */
     uint64_t suspended_ms;
+    uint64_t verifying_ms;
     struct side_proof proof;
     uint64_t attachment;
     Skep__MirrorStatus__Progress progress;

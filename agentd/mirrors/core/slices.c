@@ -38,6 +38,13 @@ enum slice_state slice_judge(const struct drbd_state *before, const struct drbd_
     return now->verifying || read_kib < bytes / KIB ? SLICE_RUNS : SLICE_DONE;
 }
 
+uint64_t slice_marks(const struct drbd_state *before, const struct drbd_state *now, uint64_t seen)
+{
+    if (now->link == DRBD_SYNCING || now->unsynced_bytes <= before->unsynced_bytes + seen)
+        return seen;
+    return now->unsynced_bytes - before->unsynced_bytes;
+}
+
 uint64_t slice_next_bytes(uint64_t bytes, uint64_t took_ms)
 {
     uint64_t fitting = bytes * SLICE_MS / MAX(took_ms, (uint64_t)SLICE_MS / 4);

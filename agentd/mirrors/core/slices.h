@@ -13,6 +13,8 @@ bool slice_is_due(const struct side_facts *f, const Skep__MirrorFindings *own);
 /* Judges a slice by DRBD's state before its start, and now. */
 enum slice_state slice_judge(const struct drbd_state *before, const struct drbd_state *now,
                              uint64_t bytes);
+/* Returns how much the slice has marked, given the last result. A resync has marks of its own. */
+uint64_t slice_marks(const struct drbd_state *before, const struct drbd_state *now, uint64_t seen);
 /* These two take the last slice's figures. */
 uint64_t slice_next_bytes(uint64_t bytes, uint64_t took_ms);
 uint64_t slice_rest_ms(uint64_t took_ms, bool tasks_write);

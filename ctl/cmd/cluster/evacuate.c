@@ -393,7 +393,7 @@ static int look_at_copies(struct watch *w, struct context *scratch, struct err *
         if (m->removing || s.safety == MIRROR_SAFE)
             continue;
         screen_say(&k->screen, m->spec->annotations->name, "%s", s.brief);
-        k->busy_ms = s.safety == MIRROR_SYNCING || s.safety == MIRROR_PULLING ? now_ms : k->busy_ms;
+        k->busy_ms = s.advances ? now_ms : k->busy_ms;
         strings_add(scratch->arena, &lacking,
                     mirror_view_sentence(scratch->arena, m, &seen.view.nodes));
     }

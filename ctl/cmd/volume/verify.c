@@ -42,7 +42,7 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         return rc;
     const Skep__Mirror *m = mirror_view_get(&mirrors, f->begun->mirror_id);
 
-    if (m == NULL || m->comparing == NULL || m->comparing->started_at != f->begun->started_at) {
+    if (m == NULL || m->comparing == NULL || m->equal_at >= f->begun->started_at) {
         f->status = conclude(f, m);
         w->done = true;
         return 0;
@@ -89,7 +89,7 @@ static int volume_verify(struct ctl *c)
 const struct cmd command_volume_verify = {
     .name = "volume verify", .run = volume_verify, ARGS(1, 1, "VOLUME"), .complete = "volume",
     .summary = "Compare the two copies of a volume's mirror, and repair differences",
-    .details = "Compares the whole mirror while its tasks run, or follows the comparison that is under way. "
+    .details = "Compares the whole mirror while its tasks run. A comparison that is under way begins again. "
                "Exits with 1 if used blocks differed, even though they were repaired.",
     OPTIONS(BOOL("detach", 'd', "Exit immediately instead of waiting for the end"),
             BOOL("keep-active", 0, "Keep the active host's version even if only that host was interrupted"),

@@ -69,16 +69,28 @@ static void begin_if_due(struct look *l)
 
 /* ---- the findings ---- */
 
+/* Returns the offset up to which used blocks await their repair. */
+static uint64_t marks_end(const Skep__Mirror *m)
+{
+    return m->comparing->differs && m->difference != NULL
+               ? comparison_findings(m->difference->findings)->done_bytes
+               : 0;
+}
+
 static void note_difference(struct look *l, const Skep__MirrorFindings *findings)
 {
     const Skep__MirrorSide *standby = mirror_standby_side(l->m);
+    const uint64_t end = MAX(marks_end(l->m), findings->done_bytes);
     Skep__MirrorDifference *d = l->m->difference = MESSAGE_NEW(l->arena, mirror_difference);
 
     d->found_at = MAX(l->env->wall_ns, l->m->comparing->started_at);
     d->findings = arena_dup(l->arena, findings, sizeof(*findings));
+    d->findings->done_bytes = end;
     d->hostname = standby->hostname;
     d->disk_id = standby->disk_id;
-    d->explained = comparison_blames(l->m, standby);
+    /* The difference may be older than an interruption during the comparison. */
+    d->explained =
+        comparison_blames(l->m, standby) && standby->interrupted_at <= l->m->comparing->started_at;
     l->m->comparing->differs = true;
 }
 
@@ -88,6 +100,9 @@ static void follow_change(struct look *l)
     Skep__MirrorComparison *c = l->m->comparing;
 
     c->disk_id = mirror_standby_side(l->m)->disk_id;
+    c->keeps_active = false; /* the operator chose the other host */
+    if (!c->differs && c->findings->used_bytes > 0 && !c->findings->complete)
+        order_from(l, c->findings->done_bytes); /* this host has saved none of them */
     if (!c->differs || l->m->difference == NULL)
         return;
     note_difference(l, comparison_findings(l->m->difference->findings));
@@ -109,7 +124,7 @@ static void take_findings(struct look *l, const Skep__MirrorFindings *told)
         told->done_bytes - f->done_bytes <= l->m->size_bytes / STEPS &&
         (told->done_bytes == f->done_bytes || !has_passed(l, c->advanced_at, STORE_S)))
         return;
-    if (f->used_bytes == 0)
+    if (!c->differs)
         c->equal_bytes = f->done_bytes;
     c->advanced_at = l->env->wall_ns;
     f->done_bytes = told->done_bytes;
@@ -171,7 +186,12 @@ static void go_on(struct look *l, const struct mirror_facts *f)
     if (!b->in_sync || b->findings->done_bytes < c->findings->done_bytes)
         return;
     c->differs = c->differs && b->marked;
-    if (!c->findings->complete || !mirror_side_is_current(standby))
+    if (!b->marked && !c->findings->complete)
+        c->repaired_at = 0;
+    /* Saved blocks are repaired at once, before a change of sides could let the other copy win. */
+    bool is_urgent = c->differs && (c->keeps_active || b->findings->done_bytes >= marks_end(m));
+
+    if (!(c->findings->complete || is_urgent) || !mirror_side_is_current(standby))
         return;
     if (!b->marked)
         finish(l);
@@ -236,8 +256,17 @@ int control_volume_verify(const struct control_env *env, const ProtobufCMessage 
                        volume_name(v), mirror_safety_cause(env->arena, m, d.active, d.second));
     if (m->comparing == NULL)
         begin(&l, CAUSE(REQUEST));
-    l.m->comparing->cause = CAUSE(REQUEST);
-    l.m->comparing->keeps_active |= req->keep_active;
+    Skep__MirrorComparison *c = l.m->comparing;
+
+    /* What was compared before a request does not answer it. What was found stays in the result. */
+    c->started_at = c->advanced_at = MAX(l.env->wall_ns, c->started_at);
+    if (m->comparing != NULL && m->difference != NULL &&
+        m->difference->found_at >= m->comparing->started_at)
+        l.m->difference->found_at = c->started_at;
+    c->equal_bytes = 0;
+    order_from(&l, 0);
+    c->cause = CAUSE(REQUEST);
+    c->keeps_active |= req->keep_active;
     (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", m->id);
     store_tx_update(tx, &l.m->base, m->meta->version, 0);
     return 0;

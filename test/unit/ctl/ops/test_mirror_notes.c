@@ -154,3 +154,14 @@ TEST(an_update_that_asks_for_a_mirror_fails_if_the_data_does_not_get_there)
     HAS(r.err, "volume v has not reached its mirror: oops");
     result_free(&r);
 }
+
+TEST(copies_that_differ_are_no_copy_under_way)
+{
+    const struct data_facts d = { .mirror = mirror, .active = first, .second = first };
+
+    spec_set_all(&mirror->base, &manager.arena, "comparing.differs=true");
+    ck_assert_int_eq(mirror_view_state_of(&manager.arena, &d).safety, MIRROR_SYNCING);
+    ck_assert(!mirror_view_state_of(&manager.arena, &d).advances);
+    mirror->sides[1]->state = MIRROR_STATE(STALE);
+    ck_assert(mirror_view_state_of(&manager.arena, &d).advances);
+}

@@ -74,3 +74,33 @@ TEST(slices_follow_the_hardware_and_take_a_tenth_of_the_time)
     ck_assert_uint_eq(slice_rest_ms(100, true), 900);
     ck_assert_uint_eq(slice_rest_ms(100, false), 0);
 }
+
+TEST(a_resync_neither_hides_a_slices_marks_nor_adds_to_them)
+{
+    const struct drbd_state before = { .unsynced_bytes = MIB };
+    struct drbd_state now = { .link = DRBD_WAITING, .unsynced_bytes = 3 * MIB };
+
+    ck_assert_uint_eq(slice_marks(&before, &now, MIB), 2 * MIB);
+    now.link = DRBD_SYNCING;
+    ck_assert_uint_eq(slice_marks(&before, &now, MIB), MIB);
+    now = (struct drbd_state){ .link = DRBD_CONNECTED };
+    ck_assert_uint_eq(slice_marks(&before, &now, MIB), MIB);
+}
+
+TEST(a_verification_that_stalls_is_ended_with_its_link)
+{
+    Skep__MirrorFindings findings = SKEP__MIRROR_FINDINGS__INIT;
+    Skep__MirrorAssignment a = SKEP__MIRROR_ASSIGNMENT__INIT;
+    Skep__MirrorSide side = SKEP__MIRROR_SIDE__INIT;
+    struct side_facts f = { .stored = &a, .given = &a, .drbd = state("VerifyS" STANDBY, 0) };
+
+    side.state = MIRROR_STATE(CURRENT);
+    a.own = a.peer = &side;
+    a.compare = &findings;
+    f.has_files = f.proof.tuned = true;
+    f.link_digest = side_link_digest(&a);
+    f.verifying_ms = SLICE_MS;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_NONE);
+    f.verifying_ms *= 100;
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_DISCONNECT);
+}

@@ -151,11 +151,18 @@ TEST(a_repair_without_effect_does_not_count)
     ck_assert_ptr_null(mirror()->comparing);
 }
 
-TEST(a_comparison_needs_both_hosts_and_outlasts_a_failover)
+/* The repair waits for a change of sides. */
+static void find_difference_without_repair(void)
 {
     block(0)->content = WRONG;
+    interrupt(0);
     ck_assert_int_eq(verify(false), 0);
     UNTIL(mirror()->difference != NULL);
+}
+
+TEST(a_comparison_needs_both_hosts_and_outlasts_a_failover)
+{
+    find_difference_without_repair();
     power(0, false);
     run_ms(30000);
     refused(verify(false), "is down");
@@ -177,4 +184,58 @@ TEST(names_of_files_are_few_and_printable)
     ck_assert_uint_eq(findings.n_files, 3);
     ck_assert_str_eq(findings.files[0], "a?[2J?");
     ck_assert_str_eq(findings.files[2], "c");
+}
+
+TEST(a_name_that_is_cut_says_so)
+{
+    contains(comparison_text(&arena, arena_printf(&arena, "%0200d", 0)), "0...");
+}
+
+TEST(a_known_difference_is_repaired_before_a_planned_change)
+{
+    block(1)->content = WRONG;
+    ck_assert_int_eq(verify(false), 0);
+    UNTIL(mirror()->difference != NULL);
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(30000);
+    expect_serving("n1");
+    ck_assert_uint_eq(block(1)->content, 0);
+}
+
+TEST(a_failover_does_not_explain_an_earlier_difference)
+{
+    find_difference_without_repair();
+    power(0, false);
+    run_ms(30000);
+    ck_assert_str_eq(mirror()->difference->disk_id, mirror_side_on(mirror(), "n0")->disk_id);
+    ck_assert(!mirror()->difference->explained);
+}
+
+TEST(nobody_is_blamed_if_both_hosts_were_interrupted)
+{
+    block(1)->content = WRONG;
+    interrupt(1);
+    ck_assert_int_eq(move_to("n1"), 0);
+    run_ms(20000);
+    interrupt(0);
+    compare();
+    contains(comparison_report(&arena, mirror()),
+             "cannot tell which one was right. That host keeps");
+}
+
+TEST(a_request_covers_what_was_compared_before_it)
+{
+    ck_assert_int_eq(verify(false), 0);
+    UNTIL(mirror()->comparing->findings->done_bytes >= GIB / 2);
+    block(1)->content = WRONG;
+    compare();
+    ck_assert_uint_gt(mirror()->compared->findings->used_bytes, 0);
+}
+
+TEST(the_choice_of_the_active_host_does_not_pass_to_the_other)
+{
+    ck_assert_int_eq(verify(true), 0);
+    power(0, false);
+    run_ms(30000);
+    ck_assert(!mirror()->comparing->keeps_active);
 }
