@@ -42,7 +42,8 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         return rc;
     const Skep__Mirror *m = mirror_view_get(&mirrors, f->begun->mirror_id);
 
-    if (m == NULL || m->comparing == NULL || m->equal_at >= f->begun->started_at) {
+    if (m == NULL || m->comparing == NULL ||
+        (m->comparing->started_at != f->begun->started_at && m->equal_at >= f->begun->started_at)) {
         f->status = conclude(f, m);
         w->done = true;
         return 0;
