@@ -512,6 +512,7 @@ static void become_node(struct drbd *d, struct host *h, const char *node_id)
 
     (void)snprintf(h->node.s, sizeof(h->node.s), "%s", node_id);
     support.room_bytes = DRBD_ROOM_BYTES;
+    support.proves = true;
     description.mirrors = &support;
     node.description = &description;
     store_tx_update(d->w->tx, &node.base, 0, 0);

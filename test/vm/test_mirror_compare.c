@@ -39,12 +39,19 @@ static void find_differences(void)
     SH("f=%s; for n in %d $(debugfs -R 'bmap \"/a file\" 0' $f); do "
        "echo wrong | dd of=$f bs=4096 seek=$n conv=notrunc,fsync; done",
        file_of(b), FREE_BLOCK);
+    /* This block differs too, but keeps changing, like one that a program changes in flight. */
+    SH("echo >/run/a/mirrors/" MIRROR "/busy; sync; touch /tmp/busy; f=%s; "
+       "n=$(debugfs -R 'bmap /busy 0' $f); "
+       "change() { dd if=/proc/uptime of=$f bs=4096 seek=$n conv=notrunc,fsync 2>/dev/null; }; "
+       "change; while [ -e /tmp/busy ]; do change; sleep 0.2; done &",
+       file_of(b));
     begin_comparison();
-    expect_findings(1, 1);
+    expect_findings(1, 2);
+    SH("rm /tmp/busy");
     EXPECT(status(b)->marked && findings()->n_files == 1 &&
                fnmatch("inode [1-9]*: a file", findings()->files[0], 0) == 0,
            "%zu files", findings()->n_files);
-    pass("a used and a free block differ, and the file is named");
+    pass("a used, a free and a changing block differ, and the file is named");
 }
 
 static void repair(void)
