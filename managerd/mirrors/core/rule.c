@@ -76,7 +76,7 @@ static enum mirror_step continue_change(const Skep__Mirror *m, const struct mirr
     const Skep__MirrorStatus *b = mirror_status_now(m, &f->standby);
 
     if (f->standby.presence != HOST_READY || (b != NULL && !is_whole(b)) ||
-        mirror_standby_side(m)->hangs)
+        (mirror_standby_side(m) != NULL && mirror_standby_side(m)->hangs))
         return STEP_GIVE_UP;
     bool apart = a != NULL && !a->in_sync;
 
