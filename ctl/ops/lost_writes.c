@@ -175,6 +175,8 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
         }
         if ((v->n_claims == 0 && (!v->released || volume_is_missing(v))) ||
             fate == IF_LOST_FOLLOWS ||
+            (fate == IF_LOST_WAITS && d.mirror != NULL &&
+             mirror_safety_of(d.mirror, d.active, d.second) == MIRROR_NO_FAILOVER) ||
             (fate == IF_LOST_STAYS && !data_loses_last_copy(&d, &w.loss)))
             continue;
         lost_writes_of_volume(c, v, gone);

@@ -64,8 +64,7 @@ struct mirror_state mirror_view_state_of(struct arena *a, const struct data_fact
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
     struct mirror_state s = { .safety = mirror_safety_of(m, d->active, d->second) };
 
-    s.advances = s.safety == MIRROR_PULLING ||
-                 (s.safety == MIRROR_SYNCING && !mirror_side_is_current(second));
+    s.advances = s.safety == MIRROR_SYNCING && !mirror_side_is_current(second);
     s.brief = mirror_safety_str(s.safety);
     if (s.safety == MIRROR_SAFE && first != NULL && second != NULL)
         s.brief = arena_printf(a, "%s (%s, %s)", s.brief, first->hostname, second->hostname);

@@ -19,7 +19,7 @@ struct data_facts mirror_view_facts(const Skep__Mirror *m, const struct objects 
 
 struct mirror_state {
     enum mirror_safety safety;
-    bool advances; /* a copy or a pull is under way; copies that differ may wait for an operator */
+    bool advances;     /* a copy is under way; copies that differ may wait for an operator */
     const char *brief; /* "two copies (m1, m2)" */
     const char *cause; /* "node m2 is down" */
 };

@@ -34,6 +34,7 @@ enum stack_mirrors_goal {
 
 /* What is left to do for the mirrors of some services. */
 struct stack_mirrors_state {
+    uint64_t stage; /* changes when a mirror advances; its version also does when tasks write */
     struct strings lines; /* sentences for the user */
     bool creating, syncing, pulling;
     bool moving;       /* a volume is on its way to a mirror, or off it */

@@ -1,6 +1,7 @@
 /* Follows the mirrors of a deployment until they hold its data, and says how safe that is. */
 #include <string.h>
 
+#include "common/hash.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/show/terminal.h"
 #include "ctl/stack/mirrors.h"
@@ -9,7 +10,7 @@
 enum {
     LOOK_MS = 500,
     ERROR_MS = 15 * 1000,     /* an error may be from before the deployment, or pass */
-    STALL_MS = 2 * 60 * 1000, /* without a move, and without a change of the mirrors */
+    STALL_MS = 2 * 60 * 1000, /* without a move, and without progress of the mirrors */
 };
 
 /* ---- judging ---- */
@@ -52,7 +53,7 @@ static void judge_volume(struct arena *a, const struct stack_mirrors_facts *f,
 
 struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct stack_mirrors_facts *f)
 {
-    struct stack_mirrors_state s = { 0 };
+    struct stack_mirrors_state s = { .stage = 1 };
     struct strings seen = { 0 };
 
     for (size_t i = 0; i < f->volumes.count; i++)
@@ -68,6 +69,8 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
         enum mirror_safety safety =
             m != NULL ? mirror_view_state(a, m, &f->view.nodes).safety : MIRROR_CREATING;
 
+        if (m != NULL)
+            s.stage = hash_u64(m->unsynced_bytes, hash_u64(m->epoch, s.stage + safety));
         s.creating |= safety == MIRROR_CREATING;
         s.pulling |= safety == MIRROR_PULLING;
         s.syncing |= safety == MIRROR_SYNCING;
@@ -89,8 +92,8 @@ struct waiter {
     enum stack_mirrors_goal goal;
     bool is_new; /* the deployment gives a service a mirror */
     bool moved, told;
-    uint64_t error_ms;             /* when a volume first had an error; 0: never */
-    uint64_t version, progress_ms; /* the sum of the mirrors' versions, and when it last changed */
+    uint64_t error_ms;           /* when a volume first had an error; 0: never */
+    uint64_t stage, progress_ms; /* the mirrors' stage, and when it last changed */
 };
 
 static int read_facts(const struct deployment *d, struct context *c, struct stack_mirrors_facts *f,
@@ -111,20 +114,13 @@ static int read_facts(const struct deployment *d, struct context *c, struct stac
     return rc < 0 ? rc : volume_view_read(c, &f->view, &f->volumes, e);
 }
 
-static bool has_stalled(struct waiter *w, const struct stack_mirrors_facts *f, bool moving,
-                        bool fails)
+static bool has_stalled(struct waiter *w, uint64_t stage, bool moving, bool fails)
 {
-    uint64_t now_ms = client_now_ms(w->d->plan.stack.ctl->client), version = 1;
+    uint64_t now_ms = client_now_ms(w->d->plan.stack.ctl->client);
 
-    for (size_t i = 0; i < f->view.services.count; i++) {
-        const Skep__Mirror *m =
-            mirror_view_asked(&f->view.mirrors, f->view.services.items[i]->service->spec);
-
-        version += m != NULL && m->meta != NULL ? m->meta->version : 0;
-    }
-    if (moving || version != w->version)
+    if (moving || stage != w->stage)
         w->progress_ms = now_ms;
-    w->version = version;
+    w->stage = stage;
     if (fails && w->error_ms == 0)
         w->error_ms = now_ms;
     /* A move that fails again and again is no progress. */
@@ -153,8 +149,8 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
                  (fills && (s.moving || s.lacking || s.pulling || (s.syncing && w->is_new)));
 
     w->moved |= fills && (s.moving || s.lacking);
-    watch->done =
-        !waits || watch->overdue || has_stalled(w, &f, fills && s.moving, fills && s.error != NULL);
+    watch->done = !waits || watch->overdue ||
+                  has_stalled(w, s.stage, fills && s.moving, fills && s.error != NULL);
     if (!watch->done && !w->told && !w->quiet) {
         (void)fprintf(c->err, "Waiting for the mirror\n");
         w->told = true;

@@ -255,3 +255,24 @@ struct mirrors_services mirrors_services_of(struct arena *a, const struct store 
     }
     return all;
 }
+
+static const char *network_owner(const Skep__ServiceSpec *spec)
+{
+    return spec->task->network_of[0] != '\0' ? spec->task->network_of : spec->annotations->name;
+}
+
+struct mirrors_services mirrors_with_partners(struct arena *a, const struct store *s,
+                                              struct mirrors_services own)
+{
+    struct mirrors_services all = { 0 };
+
+    EACH_OBJECT (Skep__Service, x, s, SKEP__KIND__KIND_SERVICE) {
+        bool shares = false;
+
+        for (size_t i = 0; i < own.count; i++)
+            shares |= strcmp(network_owner(x->spec), network_owner(own.items[i]->spec)) == 0;
+        if (shares && compose_label(x->spec, COMPOSE_LABEL_ONE_OFF) == NULL)
+            LIST_ADD(a, all.count, all.items, x);
+    }
+    return all;
+}

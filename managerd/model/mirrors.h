@@ -83,5 +83,8 @@ struct mirrors_services {
  * mirror or belongs there. A `compose run` does not count. */
 struct mirrors_services mirrors_services_of(struct arena *a, const struct store *s,
                                             const Skep__Mirror *m);
+/* Adds the services that share a network namespace with one of them. */
+struct mirrors_services mirrors_with_partners(struct arena *a, const struct store *s,
+                                              struct mirrors_services own);
 
 #endif

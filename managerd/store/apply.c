@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/message.h"
 #include "managerd/store/audit_log.h"
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
@@ -633,6 +634,21 @@ static int apply_all(struct apply *a)
     return 0;
 }
 
+/* A mirror that is written to gets new stamps every few seconds. Only their writer reads them. */
+static bool changes_only_stamps(const struct store_event *ev)
+{
+    if (ev->kind != SKEP__KIND__KIND_MIRROR || ev->action != STORE_UPDATE)
+        return false;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Mirror *before = (const Skep__Mirror *)ev->before;
+    Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&a, ev->after);
+
+    m->meta = before->meta;
+    for (size_t i = 0; i < MIN(m->n_sides, before->n_sides); i++)
+        m->sides[i]->stamp = before->sides[i]->stamp;
+    return message_equal(&m->base, ev->before);
+}
+
 enum { GRAVES_PER_APPLY = 16 };
 
 /* Ends the changes: entries without an object go, events are told and kept. */
@@ -657,8 +673,9 @@ static void finish(struct store *s, int64_t wall_ns, const struct store_listener
                     : ev.after == NULL ? STORE_REMOVE
                                        : STORE_UPDATE;
         s->changed[ev.kind] = s->version;
-        /* Nobody watches these kinds, and their events would push others out of the ring. */
-        if (ev.kind == SKEP__KIND__KIND_HISTORY || ev.kind == SKEP__KIND__KIND_AUDIT_PAGE) {
+        /* Nobody watches these changes, and their events would push others out of the ring. */
+        if (ev.kind == SKEP__KIND__KIND_HISTORY || ev.kind == SKEP__KIND__KIND_AUDIT_PAGE ||
+            changes_only_stamps(&ev)) {
             if (ev.before != NULL)
                 graveyard_bury(s->graveyard, ev.before, s->version);
             continue;

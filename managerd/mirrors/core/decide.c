@@ -75,8 +75,13 @@ static const char *lacking_image(const struct look *l, const Skep__MirrorSide *s
 
     if (l->k->image_lack == NULL)
         return NULL;
-    for (size_t i = 0; i < l->need.service_count && !*ret_failed; i++) {
-        const Skep__ServiceSpec *spec = l->need.services[i]->spec;
+    const struct mirrors_services all =
+        mirrors_with_partners(l->arena, l->env->store,
+                              (struct mirrors_services){ (const Skep__Service **)l->need.services,
+                                                         l->need.service_count });
+
+    for (size_t i = 0; i < all.count && !*ret_failed; i++) {
+        const Skep__ServiceSpec *spec = all.items[i]->spec;
         const char *error =
             l->k->image_lack(l->k->image_ctx, side->node_id, spec->task->container->image);
 
@@ -183,7 +188,9 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     bool leaves = must_leave(l, node_of(l->env->store, active));
     bool wished = m->wished_node_id[0] != '\0';
     bool is_better = node_is_ready(node) && comparison_favours_standby(m);
-    const char *misfit = node_is_ready(node) ? sides_misfit(l, node) : NULL;
+    const char *misfit = node_is_ready(node) && l->memo->fit_version != l->k->news_version
+                             ? sides_misfit(l, node)
+                             : NULL;
     bool faulty =
         standby != NULL && (!node_is_ready(node) || node_is_drained(node) || node_disk_full(node) ||
                             (standby->error[0] != '\0' && !mirror_side_is_current(standby)));
@@ -200,6 +207,7 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
         f->wants_replace = next != NULL && (wished || urgent || node == NULL || faulty ||
                                             sides_misfit(l, next) == NULL);
     }
+    l->memo->fit_version = misfit == NULL ? l->k->news_version : 0;
     record_obstacle(l, misfit);
     if (urgent && !f->wants_replace && !wished)
         l->drain_error = arena_printf(l->arena, "its mirror cannot change sides: %s",

@@ -28,6 +28,7 @@ struct memo {
     uint64_t obstacle_ms; /* Mirror.obstacle is out of date */
     uint64_t retry_ms;    /* no automatic change of sides begins before */
     uint64_t figures_ms;  /* the figures are not stored again before */
+    uint64_t fit_version; /* keeper.news_version when the standby host last had no misfit */
 };
 
 struct keeper {
@@ -42,6 +43,7 @@ struct keeper {
     keeper_image_fn *image_lack;
     const void *image_ctx;
     uint64_t wake_ms;
+    uint64_t news_version; /* of the last event; stamps cause none */
     bool due, tell_all;
     bool tasks_changed; /* so the room on a standby host may have */
     bool watches_tasks; /* something waits for a task to end */

@@ -141,6 +141,7 @@ static void core_on_event(void *core, const struct store_event *ev)
     struct keeper *k = core;
     const Skep__Task *task = (const Skep__Task *)ev->after;
 
+    k->news_version = ev->version;
     if (ev->kind == SKEP__KIND__KIND_TASK) {
         k->tasks_changed = true;
         k->due |= k->watches_tasks &&
@@ -186,8 +187,8 @@ static void core_start(void *core, const struct core_env *env)
 {
     struct keeper *k = core;
 
-    (void)env; /* every run reads the whole state */
     core_stop(k);
+    k->news_version = store_version(env->store);
     k->due = k->tell_all = true;
 }
 

@@ -47,23 +47,35 @@ static char *key_of(struct run *r, const char *owner_id, const Skep__Service *se
                         credentials);
 }
 
-static void want_images(struct run *r, const Skep__Volume *v, const char *node_id,
-                        const char *owner_id)
+static bool will_want_tasks(const Skep__Service *x)
 {
-    const struct plan p = plan_gather(r->env, &r->arena, v);
+    return x->run_state == SKEP__RUN_STATE__RUN_ACTIVE &&
+           (x->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED
+                ? x->spec->replicated->replicas > 0
+                : x->spec->schedule != NULL);
+}
 
-    for (size_t i = 0; i < p.service_count; i++) {
-        const Skep__ContainerSpec *c = p.services[i]->spec->task->container;
+static void want_images(struct run *r, const Skep__Volume *v, const char *node_id,
+                        const char *owner_id, const Skep__Mirror *m)
+{
+    const struct store *s = r->env->store;
+    const struct plan p = plan_gather(r->env, &r->arena, v);
+    const struct mirrors_services all =
+        m != NULL ? mirrors_with_partners(&r->arena, s, mirrors_services_of(&r->arena, s, m))
+                  : (struct mirrors_services){ p.services, p.service_count };
+
+    for (size_t i = 0; i < all.count; i++) {
+        const Skep__ContainerSpec *c = all.items[i]->spec->task->container;
         const Skep__RegistryLogin *login = cluster_login(r, c);
         Skep__VolumeStep step = SKEP__VOLUME_STEP__INIT;
 
-        if (!wants_tasks(r->env->store, p.services[i]))
+        if (!wants_tasks(s, all.items[i]) && !(m != NULL && will_want_tasks(all.items[i])))
             continue;
-        step.id = key_of(r, owner_id, p.services[i]);
+        step.id = key_of(r, owner_id, all.items[i]);
         step.action = STEP_ACTION(PULL);
         step.volume = (char *)volume_name(v);
         step.image = c->image;
-        step.never_pulls = p.services[i]->spec->never_pulls;
+        step.never_pulls = all.items[i]->spec->never_pulls;
         step.registry_auth = login != NULL ? login->auth : c->registry_auth;
         steps_want(r->m->steps, node_id, &step);
     }
@@ -81,12 +93,12 @@ void images_want_steps(struct run *r, const Skep__Volume *v)
     const Skep__MirrorSide *side = m != NULL ? mirror_standby_side(m) : NULL;
 
     if (side != NULL && !node_is_down(store_node(r->env->store, side->node_id)))
-        want_images(r, v, side->node_id, side->node_id);
+        want_images(r, v, side->node_id, side->node_id, m);
     if (is_live_copy(v->operation))
-        want_images(r, v, v->operation->target->node_id, v->operation->id);
+        want_images(r, v, v->operation->target->node_id, v->operation->id, NULL);
     /* These steps belong to no refresh, so a slow or failed pull does not affect the copy. */
     if (standby != NULL && !node_is_down(store_node(r->env->store, standby->host->node_id)))
-        want_images(r, v, standby->host->node_id, standby->host->node_id);
+        want_images(r, v, standby->host->node_id, standby->host->node_id, NULL);
 }
 
 bool images_ready(struct run *r, const Skep__Volume *v, const char **ret_error)

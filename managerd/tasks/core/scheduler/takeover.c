@@ -5,6 +5,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/service.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/placement.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/tasks/core/scheduler/affinities.h"
 #include "managerd/tasks/core/scheduler/claims.h"
@@ -74,6 +75,19 @@ static bool has_slot(const struct guests *all, const Skep__Task *t)
     return false;
 }
 
+static void add_follower(const struct scheduler *s, struct arena *a, const Skep__Mirror *m,
+                         const Skep__Task *t, struct guests *all)
+{
+    struct group *g = task_is_live(t) ? group_find(s, t->service_id, t->spec_version) : NULL;
+    const Skep__Volume *v = g != NULL && g->revision != NULL ? anchor_of(s, t) : NULL;
+    const Skep__Mirror *own = v != NULL ? mirrors_get(s->store, v->mirror_id) : NULL;
+
+    if (own != NULL && strcmp(own->active_node_id, m->active_node_id) == 0 && !has_slot(all, t) &&
+        compose_label(g->revision->spec, COMPOSE_LABEL_ONE_OFF) == NULL &&
+        (strcmp(own->id, m->id) == 0 || mirror_side_on(own, all->node->object->id) != NULL))
+        add(a, all, t, g);
+}
+
 /* Returns the tasks that the loss of m's active host would send to n, also with other mirrors. */
 static struct guests followers(const struct scheduler *s, struct arena *a, const Skep__Mirror *m,
                                struct snode *n)
@@ -82,16 +96,14 @@ static struct guests followers(const struct scheduler *s, struct arena *a, const
     struct store_iter it;
 
     for (const Skep__Task *t = store_node_tasks(s->store, m->active_node_id, &it); t != NULL;
-         t = store_iter_next(&it)) {
-        struct group *g = task_is_active(t) ? group_find(s, t->service_id, t->spec_version) : NULL;
-        const Skep__Volume *v = g != NULL && g->revision != NULL ? anchor_of(s, t) : NULL;
-        const Skep__Mirror *own = v != NULL ? mirrors_get(s->store, v->mirror_id) : NULL;
-
-        if (own == NULL || has_slot(&all, t) ||
-            compose_label(g->revision->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
-            continue;
-        if (strcmp(own->id, m->id) == 0 || mirror_side_on(own, n->object->id) != NULL)
-            add(a, &all, t, g);
+         t = store_iter_next(&it))
+        add_follower(s, a, m, t, &all);
+    EACH_OBJECT (Skep__Service, x, s->store, SKEP__KIND__KIND_SERVICE) {
+        for (const Skep__Task *t = store_service_tasks(s->store, x->id, &it);
+             t != NULL && x->spec->mirror != NULL; t = store_iter_next(&it)) {
+            if (t->node_id[0] == '\0')
+                add_follower(s, a, m, t, &all);
+        }
     }
     return all;
 }
@@ -157,6 +169,20 @@ static bool is_stateless(const struct scheduler *s, const Skep__Task *t,
            (s->sidecar_count == 0 || volume_next_sidecar(s->store, service, t->slot, NULL) == NULL);
 }
 
+static bool is_needed_beside_mirror(const struct store *s, const Skep__ServiceSpec *spec)
+{
+    struct affinity rules[AFFINITIES_MAX];
+
+    EACH_OBJECT (Skep__Service, x, s, SKEP__KIND__KIND_SERVICE) {
+        for (size_t i = x->spec->mirror != NULL ? placement_affinities(x->spec, rules) : 0;
+             i-- > 0;) {
+            if (!rules[i].apart && rules[i].weight == 0 && placement_names(&rules[i], spec))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Nothing waits for such a task to end, so it must hold no port or device. */
 static bool gives_way(const struct scheduler *s, const Skep__Task *t, const struct group *g)
 {
@@ -170,7 +196,8 @@ static bool gives_way(const struct scheduler *s, const Skep__Task *t, const stru
 
     return !task_is_wanted(t) ||
            (spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED && restarts &&
-            compose_label(spec, COMPOSE_LABEL_ONE_OFF) == NULL && is_stateless(s, t, spec));
+            compose_label(spec, COMPOSE_LABEL_ONE_OFF) == NULL && is_stateless(s, t, spec) &&
+            (s->affinity_service_count == 0 || !is_needed_beside_mirror(s->store, spec)));
 }
 
 /* Releases all tasks on n that are stopping or could give way, and returns them. */
@@ -207,14 +234,15 @@ static int by_size(const void *x, const void *y)
     return order == 0 ? strcmp(a->task->id, b->task->id) : order < 0 ? -1 : 1;
 }
 
-/* Returns the node to which t's mirror has failed over, or NULL. A later restart keeps its claim to
+/* Returns the node to which t's mirror has gone, or NULL. A later restart keeps its claim to
  * the room, for which a displaced task may be waiting. Updates and new replicas have none. */
 static struct snode *heir_of(const struct scheduler *s, const Skep__Task *t)
 {
     const Skep__Volume *v = t != NULL ? anchor_of(s, t) : NULL;
 
     if (v == NULL || v->last_move == NULL ||
-        v->last_move->type != SKEP__VOLUME_OPERATION__TYPE__FAILOVER)
+        (v->last_move->type != SKEP__VOLUME_OPERATION__TYPE__FAILOVER &&
+         !volume_is_change_of_sides(v->last_move)))
         return NULL;
     bool replaces = t->cause == SKEP__TASK_CAUSE__CAUSE_EVICTED ||
                     t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED;
@@ -264,6 +292,21 @@ void takeover_end_way(const struct round *r, const struct item *item, const stru
 }
 
 /* ---- the verdict ---- */
+
+bool takeover_makes_room(struct scheduler *s, struct group *g, struct snode *n)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Mirror *m = mirrors_named(s->store, mirror_name_of_spec(g->revision->spec));
+    const Skep__MirrorSide *side = m != NULL ? mirror_standby_side(m) : NULL;
+
+    if (side == NULL || strcmp(side->node_id, n->object->id) != 0)
+        return false;
+    const struct guests gone = clear_out(s, &a, n);
+    bool fits = filter_all(s, g, n, 0) == SCHEDULER_PASS;
+
+    book_all(s, &gone, snode_use);
+    return fits;
+}
 
 /* Says why a task of m does not fit beside all the others, any of which may be placed first. */
 static char *misfit_of(struct scheduler *s, const struct guests *all, const Skep__Mirror *m)

@@ -1,10 +1,11 @@
 /* Tells the cores that choose nodes for data whether a service's tasks could follow. */
 #include "managerd/tasks/core/scheduler/affinities.h"
+#include "managerd/tasks/core/scheduler/takeover.h"
 
 char *scheduler_unschedulable(struct scheduler *s, const Skep__Service *service,
                               const char *node_id)
 {
-    const struct snode *known = s->store != NULL ? nodeset_find(&s->nodes, node_id) : NULL;
+    struct snode *known = s->store != NULL ? nodeset_find(&s->nodes, node_id) : NULL;
 
     if (known == NULL)
         return NULL;
@@ -17,7 +18,7 @@ char *scheduler_unschedulable(struct scheduler *s, const Skep__Service *service,
     n.ready = true; /* a new leader may not have heard from it yet */
     enum scheduler_filter filter = filter_all(s, g, &n, 0);
 
-    if (filter != SCHEDULER_PASS)
+    if (filter != SCHEDULER_PASS && (g->revision == NULL || !takeover_makes_room(s, g, known)))
         why = explain_one(filter, &g->needs, n.object);
     group_unref(s, g);
     return why;

@@ -52,6 +52,7 @@ static const struct {
       "was taken" },
     { MIRRORED, STALE, { "node", "rm", "-f", "w1" }, FOR_GOOD },
     { MIRRORED, "", { "node", "rm", "-f", "w1" }, NULL },
+    { MIRRORED, "mirror.obstacle=memory", { "node", "rm", "-f", "w1" }, NULL },
 };
 
 static void add(struct fake *k, const char *common, const char *own)

@@ -165,3 +165,12 @@ TEST(copies_that_differ_are_no_copy_under_way)
     mirror->sides[1]->state = MIRROR_STATE(STALE);
     ck_assert(mirror_view_state_of(&manager.arena, &d).advances);
 }
+
+TEST(a_pull_is_no_copy_under_way)
+{
+    const struct data_facts d = { .mirror = mirror, .active = first, .second = first };
+
+    spec_set_all(&mirror->base, &manager.arena, "obstacle=image pulling=true");
+    ck_assert_int_eq(mirror_view_state_of(&manager.arena, &d).safety, MIRROR_PULLING);
+    ck_assert(!mirror_view_state_of(&manager.arena, &d).advances);
+}

@@ -294,4 +294,9 @@ TEST_LOOP(only_data_on_two_hosts_is_called_safe, 0, ARRAY_LEN(states))
     assert_has(s.lines.items[0], states[_i].says);
     ck_assert(s.lacking == states[_i].lacking && s.moving == states[_i].moving);
     ck_assert((s.error != NULL) == states[_i].failed);
+    spec_set_all(&f.view.mirrors.items[0]->base, &c.arena,
+                 "mirror.meta.version=9 mirror.used_bytes=9 mirror.sides[0].stamp.count=9");
+    ck_assert_uint_eq(stack_mirrors_judge(&c.arena, &f).stage, s.stage);
+    f.view.mirrors.items[0]->mirror->unsynced_bytes++;
+    ck_assert_uint_ne(stack_mirrors_judge(&c.arena, &f).stage, s.stage);
 }

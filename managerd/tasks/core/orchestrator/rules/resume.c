@@ -29,6 +29,7 @@ struct outlook {
     const struct dependency_wait *of_migration; /* one that a migration needs is starting */
     /* When Skep has lately taken one away, and when that ran again; INT64_MAX: not yet. */
     int64_t taken_at, back_at;
+    bool mirrored; /* one of them asks for a mirror */
 };
 
 /* ---- a dependency that is on its way ---- */
@@ -158,6 +159,7 @@ static enum presence look_at(struct pass *p, const Skep__Dependency *on,
     bool has_begun = false;
     struct store_iter it;
 
+    p->outlook->mirrored |= service->spec->mirror != NULL;
     if (restore != NULL)
         note_absence(p, restore->started_at,
                      restore->ended_at != 0 ? restore->ended_at : INT64_MAX);
@@ -246,12 +248,13 @@ bool resume_skips_delay(struct pass *p, const struct slot *s)
     const Skep__Task *before = s->task_count > 1 ? s->tasks[s->task_count - 2] : NULL;
 
     if (before == NULL || slot_newest(s)->failures > 1 || p->service->spec->fixed_restart_delay ||
-        !resume_excuses(p, before) ||
-        restart_policy(p, before->spec_version)->delay > DEFAULT_RESTART_DELAY_NS)
+        !resume_excuses(p, before))
         return false;
     const struct outlook *o = outlook_of(p);
+    int64_t delay = restart_policy(p, slot_newest(s)->spec_version)->delay;
 
-    return o->back_at != INT64_MAX &&
+    return o->mirrored && (delay == 0 || delay == DEFAULT_RESTART_DELAY_NS) &&
+           o->back_at != INT64_MAX &&
            MAX(before->meta->created_at, before->running_at) < o->back_at;
 }
 

@@ -81,6 +81,16 @@ TEST_LOOP(a_lease_is_outwaited_and_other_storage_is_not_fenced, 0, 2)
     ck_assert_str_eq(task_node(), _i == 0 ? "n1" : "");
 }
 
+TEST(a_task_that_writes_only_to_other_storage_waits_a_minute)
+{
+    create("db", DB HANGS BINDS " task.container.mounts[0].read_only=true");
+    drbd_lose_disks(d, 0);
+    run_ms(20000);
+    ck_assert_int_lt(newest("db")->status->state, SKEP__TASK_STATE__TASK_RUNNING);
+    run_ms(120000);
+    ck_assert_int_eq(newest("db")->status->state, SKEP__TASK_STATE__TASK_RUNNING);
+}
+
 /* ---- room ---- */
 
 #define RESERVES(gib) " task.resources.reservations.memory_bytes=" #gib "GiB"
@@ -132,6 +142,33 @@ TEST_LOOP(few_stateless_tasks_give_way_and_only_once, 0, 2)
     ck_assert_int_eq(running_on("big", "n2"), _i == 0);
     ck_assert_uint_eq(newest("big")->attempt, 2);
     ck_assert_uint_eq(newest("small")->attempt, 1);
+}
+
+TEST_LOOP(stateless_tasks_give_way_to_a_planned_change, 0, 3)
+{
+    create("db", DB RESERVES(6));
+    create("web", RESERVES(6) ON("n1"));
+    if (_i == 0)
+        ck_assert_msg(move_to("n1") == 0, "%s", w->e.message);
+    else if (_i == 1)
+        world_node_availability(w, "n0", DRAIN);
+    else
+        shut_down(0);
+    run_ms(20000);
+    expect_serving("n1");
+    ck_assert_int_eq(data()->last_move->type, SKEP__VOLUME_OPERATION__TYPE__MOVE);
+    ck_assert_int_eq(running_on("web", "n1"), 0);
+}
+
+TEST(a_task_that_an_affinity_needs_stays)
+{
+    create("cache", "replicated.replicas=3");
+    create("db", DB RESERVES(6) " task.placement.affinities[0]=service==cache");
+    create("web", RESERVES(6) ON("n1"));
+    expect_safe("n0", "n1");
+    power(0, false);
+    run_ms(10000);
+    expect_serving("n1");
 }
 
 TEST(a_displaced_task_does_not_win_the_room_by_a_crash)
@@ -200,6 +237,63 @@ TEST(hosts_that_all_lack_the_room_do_not_pass_the_copy_around)
     ck_assert_uint_eq(drbd_disk_count(d, 2), 0);
 }
 
+TEST(a_task_without_a_node_needs_room_too)
+{
+    halve_the_others();
+    create("db", DB RESERVES(3));
+    create("web", RESERVES(5) ON("n0"));
+    create("app", DB " mirror.name=db" RESERVES(3));
+    ck_assert_str_eq(newest("app")->node_id, "");
+    ck_assert_int_eq(safety(), MIRROR_NO_FAILOVER);
+}
+
+TEST(a_task_whose_mirror_has_left_needs_no_room)
+{
+    halve_the_others();
+    create("db", DB RESERVES(3));
+    create("other", RESERVES(3) ON("n1") WRITES("own"));
+    const Skep__Mirror *before = copy_of(&mirror()->base);
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    m->active_node_id = (char *)"n1";
+    put(&m->base);
+    CLEANUP_FREE char *why = scheduler_obstacle(w->scheduler, before, "n1");
+
+    ck_assert_ptr_null(why);
+}
+
+/* ---- stamps ---- */
+
+static int asked;
+
+static char *count_question(void *ctx, const Skep__Mirror *m, const char *node_id)
+{
+    asked++;
+    return scheduler_obstacle(ctx, m, node_id);
+}
+
+TEST_LOOP(a_stamp_alone_is_no_news, 0, 2)
+{
+    create("db", DB);
+    Skep__Mirror *m = copy_of(&mirror()->base);
+    const uint64_t since = store_version(w->store);
+    struct store_event ev;
+
+    m->sides[0]->stamp = MESSAGE_NEW(&arena, mirror_stamp);
+    m->sides[0]->stamp->count = 1;
+    m->used_bytes += (uint64_t)_i;
+    put(&m->base);
+    ck_assert_uint_eq(mirror()->sides[0]->stamp->count, 1);
+    ck_assert_int_eq(store_history(w->store, since, &ev, 1), _i);
+    struct core_env env = world_env(w);
+
+    asked = 0;
+    env.obstacle = count_question;
+    keeper_ops.on_result(drbd_keeper(d), 0);
+    (void)keeper_ops.run(drbd_keeper(d), &env, w->tx);
+    ck_assert_int_eq(asked, _i);
+}
+
 /* ---- images ---- */
 
 static void end_pull(const char *error)
@@ -243,6 +337,18 @@ TEST(a_mirror_is_safe_only_with_the_image)
     expect_safe("n0", "n1");
 }
 
+TEST_LOOP(the_images_of_partners_and_scheduled_jobs_count, 0, 2)
+{
+    world_use_mover(w);
+    keeper_check_images(drbd_keeper(d), mover_image_lack, w->mover);
+    create("db", DB);
+    end_pull("");
+    create("aide", _i == 0 ? "task.container.image=aide task.network_of=db"
+                           : DB " task.container.image=aide mirror.name=db "
+                                "replicated_job.max_concurrent=1 schedule.expression=@yearly");
+    contains(mirror()->obstacle, "the image of service aide");
+}
+
 /* ---- waiting ---- */
 
 TEST(a_large_mirror_waits_longer_for_its_host)
@@ -272,6 +378,24 @@ TEST(a_dependent_that_fails_in_a_failover_skips_one_restart_delay)
         run_ms(3000);
         ck_assert_int_eq(running_on("web", "n2"), !again);
     }
+}
+
+TEST_LOOP(the_delay_stays_if_it_was_given_or_there_is_no_mirror, 0, 3)
+{
+    static const char *const specs[] = { ON("n2") NEEDS_DB,
+                                         ON("n2") NEEDS_DB " task.restart.delay=4s",
+                                         ON("n2") NEEDS_DB " fixed_restart_delay=true" };
+
+    world_node_availability(w, "n2", DRAIN);
+    create("db", _i == 0 ? "replicated.replicas=1" : DB);
+    world_node_availability(w, "n2", ACTIVE);
+    create("web", specs[_i]);
+    power(strcmp(task_node(), "n1") == 0, false);
+    ck_assert(world_task_end(w, newest("web")->id, SKEP__TASK_STATE__TASK_FAILED));
+    run_ms(3000);
+    ck_assert_int_eq(running_on("web", "n2"), 0);
+    run_ms(5000);
+    ck_assert_int_eq(running_on("web", "n2"), 1);
 }
 
 /* The host is lost, or its agent ends the task when the disk has failed. */
