@@ -56,7 +56,8 @@ Skep__MirrorStamp side_proof_next(const struct side_proof *p, const struct drbd_
 {
     Skep__MirrorStamp next = p->stamp;
 
-    if (drbd->link == DRBD_CONNECTED && drbd->peer_disk == DRBD_UP_TO_DATE)
+    /* The last stamp of an earlier agent may still be on its way to the other side. */
+    if (p->offset != 0 && drbd->link == DRBD_CONNECTED && drbd->peer_disk == DRBD_UP_TO_DATE)
         next.shared = next.count;
     next.count++;
     next.epoch = p->epoch;

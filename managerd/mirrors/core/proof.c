@@ -106,7 +106,8 @@ static void compare_sides(const struct look *l, struct party *a, struct party *b
 {
     const bool current = mirror_side_is_current(b->side);
 
-    if (current)
+    /* The link may break right after a catch-up, before any stamp says what both had. */
+    if (current || (a->said != NULL && a->said->in_sync))
         remember(l, b->side, a->side->stamp);
     if (has_telling_stamp(b)) {
         check_own(l, b);
@@ -142,6 +143,9 @@ static bool needs_checksums(const struct party *b)
 
     if (side->went_back != NULL || (side->ticket != 0 && attached_anew))
         return true;
+    /* It was resumed in the middle of an earlier catch-up. */
+    if (lacks(b->said->stamp, side->stamp))
+        return true;
     return b->said->disk == MIRROR_DISK(WHOLE) ? attached_anew && b->said->stamp->count == 0
                                                : side->ticket == 0 && side->attachment != 0;
 }
@@ -152,6 +156,10 @@ static void admit_alone(const struct look *l, const struct party *a, const struc
     if (!a->said->primary) {
         if (a->stands)
             admit(l, a);
+        /* A failover on a late report has interrupted a resync, which only its source can end. */
+        if (a->said->disk == MIRROR_DISK(PARTIAL) && has_telling_stamp(b) &&
+            b->side->went_back == NULL && !lacks(b->said->stamp, a->side->stamp))
+            admit(l, b);
         return;
     }
     if (!b->stands || a->side->hangs || b->side->hangs)

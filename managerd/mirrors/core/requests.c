@@ -84,6 +84,15 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
             (doubt_applies(s, m) || active->went_back != NULL));
 }
 
+bool mirror_goes_by_name(const struct control_env *env, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *active = m != NULL ? mirror_active_side(m) : NULL;
+
+    return mirrors_may_hide_data(env->core->store, m) ||
+           (active != NULL && active->went_back != NULL &&
+            mirrors_volumes_of(env->arena, env->core->store, m, false).count == 0);
+}
+
 Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *active = m != NULL ? mirror_active_side(m) : NULL;

@@ -17,5 +17,7 @@ Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m);
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,
                             const Skep__VolumeFailoverRequest *req, struct store_tx *tx,
                             struct err *e) MUST_CHECK;
+/* Tells whether a failover may name the mirror, which may be NULL, for want of a volume. */
+bool mirror_goes_by_name(const struct control_env *env, const Skep__Mirror *m);
 
 #endif
