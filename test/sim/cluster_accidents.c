@@ -198,8 +198,11 @@ static int fail_over(struct disks *d, char *ref, char *from)
 
     if (v == NULL) /* a released volume still stands for its mirror */
         v = volume_first_named(d->world->store, name);
-    const struct id mirror = id_from_str(v != NULL ? v->mirror_id : "");
-    bool of_sides = v != NULL && from[0] != '\0' && mirror_is_meant(d->world->store, v, from);
+    const Skep__Mirror *named = v == NULL ? mirrors_named(d->world->store, name) : NULL;
+    const struct id mirror = id_from_str(v != NULL ? v->mirror_id : named != NULL ? named->id : "");
+    const Skep__Mirror *m = mirrors_get(d->world->store, mirror.s);
+    bool of_sides =
+        m != NULL && from[0] != '\0' && (v == NULL || mirror_is_meant(d->world->store, v, from));
     int rc = world_change(d->world, control_volume_failover, &request.base);
 
     if (rc < 0)

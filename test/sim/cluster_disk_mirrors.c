@@ -176,7 +176,7 @@ void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m)
     const struct id mirror = id_from_str(m->id);
     const struct disk_host *h = disks_host(d, m->active_node_id);
 
-    if (drbd_has_all(d->drbd, m->id))
+    if (drbd_has_all(d->drbd, m->id) && m->went_back_at == 0)
         data_broken(&d->data, "V6: mirror %s is to give up writes that a disk has", m->id);
     EACH_FOLDER(f, &d->data.mirrored)
     {
@@ -241,6 +241,12 @@ void disk_mirrors_tick(struct disks *d)
 void disks_set_link(struct disks *d, const char *host, bool works)
 {
     drbd_set_link(d->drbd, number_of(d, disks_host(d, host)), works);
+    follow_all_mounts(d);
+}
+
+void disks_set_pace(struct disks *d, const char *host, int pace)
+{
+    drbd_set_pace(d->drbd, number_of(d, disks_host(d, host)), (enum drbd_pace)pace);
     follow_all_mounts(d);
 }
 

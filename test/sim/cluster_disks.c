@@ -127,7 +127,7 @@ const char *disks_tick(struct disks *d)
 
 uint64_t disks_due_ms(const struct disks *d)
 {
-    uint64_t due_ms = d->drbd != NULL && drbd_is_busy(d->drbd) ? 0 : CORE_NEVER;
+    uint64_t due_ms = d->drbd != NULL ? drbd_due_ms(d->drbd) : CORE_NEVER;
 
     for (const struct disk_host *h = d->hosts; h < d->hosts + DISKS_HOSTS; h++) {
         for (size_t i = 0; i < h->job_count; i++) {

@@ -25,6 +25,8 @@ uint64_t disks_due_ms(const struct disks *d);
 struct drbd *disks_use_mirrors(struct disks *d, uint64_t seed);
 /* Breaks the links of the host's mirrors, or lets them work again. */
 void disks_set_link(struct disks *d, const char *host, bool works);
+/* Takes an enum drbd_pace, which only the mirrors notice. */
+void disks_set_pace(struct disks *d, const char *host, int pace);
 /* Keeps what the host and the leader say about mirrors from arriving, or ends that. */
 void disks_stall_mirrors(struct disks *d, const char *host, bool stalled);
 

@@ -1,10 +1,12 @@
 /* Gives the hosts of a world (cluster_world.h) the disks of mirrors: a small model of DRBD, and
- * agents that follow their assignments. Both assignments and reports may be late. Whoever has a
- * mirror mounted writes to it in every tick, unless the caller keeps files on it.
+ * agents that run the cores of agentd/mirrors. Both assignments and reports may be late. Whoever
+ * has a mirror mounted writes to it in every tick, unless the caller keeps files on it.
  *
  * These rules are checked all the time. A host acknowledges a write only on top of all earlier
  * ones, so there are never two that do. A side that the store calls CURRENT has all of them, and is
- * not mounted while the other one is active. */
+ * not mounted while the other one is active. A copy that was set back is not used unless it is said
+ * to have gone back, and overwrites no better one. No other copy gets that verdict, or catches up
+ * by checksums after a mere reboot. */
 #ifndef SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 #define SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 
@@ -27,6 +29,7 @@ struct keeper *drbd_keeper(const struct drbd *d);
 const char *drbd_tick(struct drbd *d);
 /* Tells whether the next tick has work even if the store stays as it is. */
 bool drbd_is_busy(const struct drbd *d);
+uint64_t drbd_due_ms(const struct drbd *d);
 
 /* A state of a mirror's files is the caller's, and never changes. NULL is an empty disk. */
 struct drbd_mount {
@@ -38,7 +41,7 @@ struct drbd_mount {
  * disk that has all writes. */
 typedef void drbd_destroyed_fn(void *ctx, const char *mirror_id);
 void drbd_keep_files(struct drbd *d, drbd_destroyed_fn *destroyed, void *ctx);
-size_t drbd_mounts(const struct drbd *d, size_t host, struct drbd_mount ret[DRBD_DISKS_MAX]);
+size_t drbd_mounts(struct drbd *d, size_t host, struct drbd_mount ret[DRBD_DISKS_MAX]);
 /* Acknowledges a write to a mirror that is mounted and not frozen. */
 void drbd_write(struct drbd *d, size_t host, const char *mirror_id, const void *files);
 /* Tells whether any disk has all writes. */
@@ -66,6 +69,35 @@ void drbd_new_sessions(struct drbd *d);
 /* Gives up the writes that the host lacks, as an operator's failover does. Returns its files. */
 const void *drbd_accept_loss(struct drbd *d, size_t host, const char *mirror_id);
 
+/* Stops the write in every tick, or starts it again. */
+void drbd_set_idle(struct drbd *d, bool idle);
+enum drbd_pace {
+    DRBD_FAST,
+    DRBD_SLOW, /* it serves other programs, and the mirrors for one second in 30 */
+    DRBD_HANGS,
+    DRBD_NEVER_IN_SYNC, /* a resync stops short of its end */
+};
+void drbd_set_pace(struct drbd *d, size_t host, enum drbd_pace pace);
+/* Replaces the host's agent, by one of 0.5.0 if `older`. The kernel goes on. */
+void drbd_start_agent(struct drbd *d, size_t host, bool older);
+
+/* A host has one snapshot, of its disks and its memory. */
+void drbd_take_snapshot(struct drbd *d, size_t host);
+enum drbd_return {
+    DRBD_BOOTED,
+    DRBD_RESUMED, /* with its memory */
+    DRBD_SWAPPED, /* it boots, and what it had becomes the snapshot */
+};
+/* Switches the host off and restores its snapshot. Returns for how many disks: it leaves out those
+ * whose setback the stamps do not promise to show. */
+size_t drbd_set_back(struct drbd *d, size_t host, enum drbd_return how);
+/* Gives the host copies of another one's disks. */
+void drbd_clone(struct drbd *d, size_t host, size_t original);
+/* Tells whether a setback has met a documented limit, which ends the checks for that mirror. */
+bool drbd_has_met_limit(struct drbd *d, const char *mirror_id);
+
+/* Returns how often a copy has begun to catch up by checksums. */
+uint64_t drbd_renewals(const struct drbd *d);
 uint64_t drbd_acknowledged(const struct drbd *d);
 size_t drbd_disk_count(const struct drbd *d, size_t host);
 /* Returns in how many ticks a mounted mirror could not be written to. */

@@ -80,7 +80,10 @@ static void have_accident(struct life *l)
 
 void mix_have_accidents(struct life *l)
 {
-    have_accident(l);
+    if (l->mirror.drbd != NULL && life_roll(l, 5) < 2)
+        mix_mirror_set_back(l);
+    else
+        have_accident(l);
     for (unsigned more = l->is_gentle ? life_roll(l, 3) : 0; more > 0; more--) {
         mix_recover(l);
         have_accident(l);

@@ -251,6 +251,8 @@ unsigned mix_draw_host(struct life *l);
 void mix_mirror_disturb(struct life *l);
 /* Causes and ends the mirrors' own faults. Returns when it has work again. */
 uint64_t mix_mirror_tick(struct life *l);
+/* Restores the mirrors of some hosts from snapshots. */
+void mix_mirror_set_back(struct life *l);
 void mix_mirror_calm(struct life *l);
 /* Tells whether the service's mirror, or a move onto it or off it, is at work. */
 bool mix_mirror_acts(struct life *l, const struct member *m);

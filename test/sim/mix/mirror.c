@@ -1,8 +1,10 @@
 /* Lets the services with volumes ask for mirrors and give them up, causes the faults that only
  * mirrors notice, and checks M2. */
 #include "common/model/mirror.h"
+#include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
+#include "proto/volume_moves.pb-c.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/cluster_accidents.h"
 #include "test/sim/mix/life.h"
@@ -103,6 +105,7 @@ static void end_fault(struct life *l, unsigned host)
     disks_set_link(l->disks, life_host(host), true);
     disks_stall_mirrors(l->disks, life_host(host), false);
     drbd_set_busy(l->mirror.drbd, host, false);
+    disks_set_pace(l->disks, life_host(host), DRBD_FAST);
 }
 
 static void reboot(struct life *l)
@@ -155,11 +158,73 @@ static void spoil_block(struct life *l)
     (void)world_change(&l->world, control_volume_verify, &request.base); /* it may be refused */
 }
 
+static void hold_disk(struct life *l)
+{
+    const unsigned host = mix_draw_host(l);
+    const bool slow = life_one_in(l, 3);
+
+    life_tell(l, "the mirrors' disk of n%u %s", host, slow ? "is slow" : "hangs");
+    l->mirror.ends_ms[host] = l->world.now_ms + 1 + life_roll(l, 3 * FAULT_MS_MAX);
+    l->disturbed_ms = l->world.now_ms;
+    disks_set_pace(l->disks, life_host(host), slow ? DRBD_SLOW : DRBD_HANGS);
+}
+
+static void force_failover(struct life *l)
+{
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    const Skep__Volume *v = disks_claimed(l->disks, "data");
+
+    if (v == NULL || !mirror_is_meant(l->world.store, v, ""))
+        return;
+    life_tell(l, "force a failover of data");
+    l->disturbed_ms = l->world.now_ms;
+    request.ref = (char *)"data";
+    request.force = true;
+    (void)world_change(&l->world, control_volume_failover, &request.base);
+}
+
+static void set_back(struct life *l, unsigned host)
+{
+    const char *node = disks_node(l->disks, life_host(host));
+    const bool resumed = life_one_in(l, 2);
+
+    l->disturbed_ms = l->world.now_ms;
+    disks_power_off(l->disks, node);
+    size_t count = drbd_set_back(l->mirror.drbd, host, resumed ? DRBD_RESUMED : DRBD_BOOTED);
+
+    life_tell(l, "%zu mirrors of %s are %s from a snapshot", count, node,
+              resumed ? "resumed" : "booted");
+    if (!resumed && life_one_in(l, 6))
+        accident_join_again(l->disks, life_host(host), false); /* as a clone does */
+    else
+        world_node_connect(&l->world, node, true);
+}
+
+void mix_mirror_set_back(struct life *l)
+{
+    mix_disturb(l, life_roll(l, 4));
+    for (size_t i = 0; i < DISKS_HOSTS; i++)
+        drbd_take_snapshot(l->mirror.drbd, i);
+    world_run_ms(&l->world, life_roll(l, FAULT_MS_MAX));
+    for (unsigned left = 1 + life_roll(l, 3); left > 0 && !life_is_broken(l); left--) {
+        mix_disturb(l, life_roll(l, 4));
+        set_back(l, mix_draw_host(l));
+    }
+    mix_disturb(l, life_roll(l, 8));
+    /* Backups wait for a mirror that nobody may use, so the operator does not put it off. */
+    mix_mirror_calm(l);
+    mix_end_faults(l);
+    for (size_t left = store_count(l->world.store, SKEP__KIND__KIND_MIRROR); left > 0; left--) {
+        world_run_ms(&l->world, FAULT_MS_MAX);
+        mix_mirror_follow_advice(l);
+    }
+}
+
 void mix_mirror_disturb(struct life *l)
 {
     static void (*const acts[])(struct life *) = {
-        change_wish, change_wish, mix_command_volume, cause_fault, reboot,
-        reboot,      lose_host,   hear_former_leader, spoil_block,
+        change_wish, change_wish,        mix_command_volume, cause_fault, reboot,         reboot,
+        lose_host,   hear_former_leader, spoil_block,        hold_disk,   force_failover,
     };
 
     acts[life_roll(l, ARRAY_LEN(acts))](l);
@@ -214,12 +279,17 @@ void mix_mirror_follow_advice(struct life *l)
 {
     for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
         const struct mirrors_volumes on = mirrors_volumes_of(&l->arena, l->world.store, m, false);
+        const Skep__MirrorSide *active = mirror_active_side(m);
+        const bool went_back = active != NULL && active->went_back != NULL;
 
-        if (on.count == 0 || safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)
+        if ((on.count == 0 && !went_back) || safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)
             continue;
+        const char *ref = on.count > 0 ? volume_name(on.items[0]) : object_name(&m->base);
+        const char *from = went_back ? m->sides[life_roll(l, (unsigned)m->n_sides)]->hostname : "";
+
         life_tell(l, "fail mirror %s over", object_name(&m->base));
-        accident_follow_advice(l->disks, arena_printf(&l->arena, "run 'ctl volume failover %s'",
-                                                      volume_name(on.items[0])));
+        accident_follow_advice(
+            l->disks, arena_printf(&l->arena, "run 'ctl volume failover %s --from %s'", ref, from));
         return; /* time has passed */
     }
 }

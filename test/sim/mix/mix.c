@@ -136,7 +136,7 @@ static void begin(struct life *l, uint64_t seed, bool has_mirrors)
     w->watch_ctx = l;
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
-    l->has_accident = life_one_in(l, has_mirrors ? 4 : 12);
+    l->has_accident = life_one_in(l, has_mirrors ? 3 : 12);
     l->is_gentle = life_one_in(l, l->has_accident ? 2 : 6);
     l->has_ring = life_one_in(l, 16);
     l->checks_history = seed % 20 == 0; /* it packs every revision again and again */

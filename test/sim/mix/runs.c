@@ -53,6 +53,12 @@ void mix_runs_service(struct life *l, const Skep__Service *from, const Skep__Ser
     if (!l->runs.counting && (was == NULL || was->next_at == 0) && now->next_at != 0) {
         l->runs.counting = true;
         l->runs.recorded_ns = now->next_at - PERIOD_NS;
+        /* The first time may have come between the start and the orchestrator's look. */
+        for (size_t i = 0; i < now->n_runs; i++) {
+            if (now->runs[i]->scheduled_at == now->next_at - PERIOD_NS &&
+                same_entry(was, now->runs[i]) == NULL)
+                l->runs.recorded_ns = now->next_at - 2 * PERIOD_NS;
+        }
         require(l, l->runs.recorded_ns <= l->world.wall_ns || l->world.ages_lie,
                 "C1: the first time is lost");
     }

@@ -177,6 +177,16 @@ static inline void restore(const Skep__Mirror *backup)
     change_leader();
 }
 
+/* Makes the mirror one that has never had proofs, because that host runs 0.5.0. */
+static inline void await_upgrade(size_t host)
+{
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    m->sides[0]->attachment = m->sides[1]->attachment = 0;
+    put(&m->base);
+    drbd_start_agent(d, host, true);
+}
+
 static inline void shut_down(size_t host)
 {
     Skep__Node *node = copy_of(&store_node(w->store, nodes[host])->base);
@@ -208,6 +218,15 @@ static inline int fail_over_as(const char *ref, const char *from)
 static inline int fail_over(const char *from)
 {
     return fail_over_as("data", from);
+}
+
+static inline int force_failover(void)
+{
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+
+    request.ref = (char *)"data";
+    request.force = true;
+    return world_change(w, control_volume_failover, &request.base);
 }
 
 static inline void contains(const char *text, const char *part)

@@ -10,23 +10,7 @@
 
 enum { WRONG = 7, DAY_S = 24 * 3600 };
 
-static void set_proves(size_t host, bool proves)
-{
-    Skep__Node *node = copy_of(&store_node(w->store, nodes[host])->base);
-
-    node->description->mirrors->proves = proves;
-    put(&node->base);
-}
-
-static void setup_proving(void)
-{
-    setup();
-    for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
-        set_proves(i, true);
-    run_ms(1000);
-}
-
-FIXTURE(setup_proving, teardown);
+FIXTURE(setup, teardown);
 
 static struct sim_block *block(size_t host)
 {
@@ -77,15 +61,15 @@ TEST(a_new_mirror_is_first_compared_after_a_week)
 
 TEST(an_older_mirror_is_compared_when_both_hosts_can)
 {
+    await_upgrade(1);
     Skep__Mirror *m = copy_of(&mirror()->base);
 
-    set_proves(1, false);
     m->equal_at = 0;
     put(&m->base);
     skip_s(100);
     ck_assert(mirror()->comparing == NULL && mirror()->compared == NULL);
     refused(verify(false), "on both hosts");
-    set_proves(1, true);
+    drbd_start_agent(d, 1, false);
     UNTIL(mirror()->compared != NULL);
     ck_assert_int_eq(mirror()->compared->cause, CAUSE(FIRST));
 }

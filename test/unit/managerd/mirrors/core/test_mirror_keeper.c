@@ -1,5 +1,6 @@
 /* managerd/mirrors/core: the keeper and its rule, with the orchestrator, the scheduler and the
  * hosts of test/sim/cluster_mirrors.h. */
+#include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirror_hosts.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_advice.h"
@@ -52,32 +53,133 @@ static void have_accident(struct prng *p, const Skep__Mirror **backup)
     }
 }
 
+static void end_faults(void)
+{
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+        power(i, true);
+        drbd_set_agent(d, i, true);
+        drbd_set_link(d, i, true);
+        drbd_set_pace(d, i, DRBD_FAST);
+        world_node_availability(w, nodes[i], ACTIVE);
+    }
+}
+
+/* These runs have no task, and so no volume that a request could name. */
+static int force_mirror_over(const struct control_env *env, const ProtobufCMessage *request,
+                             struct store_tx *tx, struct control_subject *subject, struct err *e)
+{
+    const Skep__Volume *v = mirror_as_volume(env->arena, mirror());
+    Skep__VolumeFailoverRequest forced = *(const Skep__VolumeFailoverRequest *)request;
+
+    (void)subject;
+    forced.force = true;
+    return v != NULL ? mirror_request_failover(env, v, &forced, tx, e) : -ERR_PRECONDITION;
+}
+
+static void choose_copy(size_t host)
+{
+    const Skep__MirrorSide *side = mirror_side_on(mirror(), nodes[host]);
+
+    if (side == NULL || mirror()->in_doubt || mirror_active_side(mirror())->went_back == NULL)
+        return;
+    const bool loses = side->went_back != NULL || !mirror_side_is_current(side);
+
+    if (fail_over_as("db", nodes[host]) == 0 && loses)
+        (void)drbd_accept_loss(d, host, mirror()->id);
+}
+
+static void set_back(struct prng *p, size_t host)
+{
+    const bool resumed = prng_below(p, 2) == 0;
+
+    (void)drbd_set_back(d, host, resumed ? DRBD_RESUMED : DRBD_BOOTED);
+    if (!resumed && seed % 5 == 0)
+        drbd_start_agent(d, host, prng_below(p, 3) == 0);
+    drbd_set_power(d, host, true);
+}
+
+static void have_setback(struct prng *p)
+{
+    const size_t host = prng_below(p, ARRAY_LEN(nodes)), next = (host + 1) % ARRAY_LEN(nodes);
+    const bool rare = prng_below(p, 4) == 0;
+
+    switch (prng_below(p, 10)) {
+    case 0:
+    case 1:
+        drbd_take_snapshot(d, host);
+        drbd_take_snapshot(d, next);
+        break;
+    case 2:
+        set_back(p, host);
+        if (rare)
+            set_back(p, next);
+        break;
+    case 3:
+        drbd_set_pace(d, host, (enum drbd_pace)prng_below(p, DRBD_NEVER_IN_SYNC + 1));
+        run_ms(rare ? 20000 : 0);
+        break;
+    case 4:
+        choose_copy(host);
+        break;
+    case 5:
+        if (rare)
+            (void)world_change(w, force_mirror_over,
+                               &MESSAGE_NEW(&arena, volume_failover_request)->base);
+        else
+            drbd_start_agent(d, host, false);
+        break;
+    case 6:
+        drbd_set_idle(d, rare);
+        if (rare && prng_below(p, 4) == 0)
+            drbd_clone(d, host, next);
+        break;
+    default:
+        end_faults();
+        run_ms(prng_below(p, 6000));
+    }
+}
+
+static void live(uint64_t number, bool with_setbacks)
+{
+    const Skep__Mirror *backup = NULL;
+    struct prng p;
+
+    begin(number);
+    prng_init(&p, ~seed);
+    w->flight_ticks_max = (uint32_t)prng_below(&p, 4);
+    drbd_set_delay(d, (uint32_t)prng_below(&p, 700000));
+    if (seed % 5 == 0)
+        drbd_start_agent(d, seed % ARRAY_LEN(nodes), true);
+    for (int i = 0; i < 200; i++) {
+        if (with_setbacks && prng_below(&p, 2) == 0)
+            have_setback(&p);
+        else
+            have_accident(&p, &backup);
+        run_ms(WORLD_TICK_MS * prng_below(&p, 12));
+    }
+    drbd_set_delay(d, 0);
+    drbd_set_idle(d, false);
+    end_faults();
+    run_ms(30000);
+    for (size_t i = 0; with_setbacks && i < ARRAY_LEN(nodes) && safety() != MIRROR_SAFE; i++) {
+        choose_copy((seed + i) % ARRAY_LEN(nodes));
+        run_ms(30000);
+    }
+    ck_assert_msg(safety() == MIRROR_SAFE && writes(), "seed %" PRIu64 " ends %s", seed,
+                  mirror_safety_str(safety()));
+    teardown();
+}
+
 TEST_LOOP(no_acknowledged_write_is_lost, 0, 10)
 {
-    for (uint64_t n = 0; n < 30; n++) {
-        const Skep__Mirror *backup = NULL;
-        struct prng p;
+    for (uint64_t n = 0; n < 30; n++)
+        live(1 + 30 * (uint64_t)_i + n, false);
+}
 
-        begin(1 + 30 * (uint64_t)_i + n);
-        prng_init(&p, ~seed);
-        w->flight_ticks_max = (uint32_t)prng_below(&p, 4);
-        drbd_set_delay(d, (uint32_t)prng_below(&p, 700000));
-        for (int i = 0; i < 200; i++) {
-            have_accident(&p, &backup);
-            run_ms(WORLD_TICK_MS * prng_below(&p, 12));
-        }
-        drbd_set_delay(d, 0);
-        for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
-            power(i, true);
-            drbd_set_agent(d, i, true);
-            drbd_set_link(d, i, true);
-            world_node_availability(w, nodes[i], ACTIVE);
-        }
-        run_ms(30000);
-        ck_assert_msg(safety() == MIRROR_SAFE && writes(), "seed %" PRIu64 " ends %s", seed,
-                      mirror_safety_str(safety()));
-        teardown();
-    }
+TEST_LOOP(no_older_copy_is_used_unnoticed, 0, 10)
+{
+    for (uint64_t n = 0; n < 15; n++)
+        live(1 + 15 * (uint64_t)_i + n, true);
 }
 
 FIXTURE(setup, teardown);
@@ -145,6 +247,7 @@ TEST_LOOP(an_absent_host_explains_only_a_missing_link, 0, 4)
     if (_i >= 2)
         power(1, false);
     run_ms(2000);
+    drbd_set_agent(d, 0, false);
     status->id = mirror()->id;
     status->epoch = mirror()->epoch;
     status->primary = status->mounted = true;
@@ -681,6 +784,8 @@ TEST(a_record_of_a_deleted_disk_does_not_keep_restored_managers_in_doubt)
 
 TEST(at_rest_it_writes_nothing_and_reads_show_no_key)
 {
+    drbd_set_idle(d, true);
+    run_ms(10000);
     uint64_t version = store_version(w->store);
     const Skep__Mirror *shown = kind_info(SKEP__KIND__KIND_MIRROR)->redact(&arena, mirror());
 
