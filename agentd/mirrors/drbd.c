@@ -181,8 +181,10 @@ int drbd_tune(struct work *w, struct err *e)
     int rc = read_ends(w, from, to, e);
 
     storage_follow_role(w);
+    /* Only a promotion stores that the log is off, so a primary keeps the one that it has. */
     if (rc == 0)
-        rc = RUN(w, e, DRBDSETUP, "disk-options", minor_text(w), RATES, log_option(w));
+        rc = RUN(w, e, DRBDSETUP, "disk-options", minor_text(w), RATES,
+                 w->drbd.primary ? NULL : log_option(w));
     if (rc < 0 || !w->assignment->proves)
         return rc;
     return RUN(w, e, DRBDSETUP, "net-options", from, to, VERIFY, CHECKSUMS, BUFFERS,

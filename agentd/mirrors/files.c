@@ -274,6 +274,9 @@ int files_open_loops(struct work *w, struct err *e)
     storage_follow_role(w);
     if (rc == 0)
         rc = open_loop(path_of(w, "meta"), SECTOR_BYTES, &w->found.meta_loop, e);
+    /* A device may keep that setting from its last use. */
+    if (rc == 0 && !storage_pass_flushes(w->found.meta_loop, true))
+        rc = err_set(e, ERR_IO, "/dev/loop%d drops flushes; reboot the host", w->found.meta_loop);
     if (rc < 0)
         return rc;
     /* Discarding and zeroing would otherwise punch holes into the file, and bypass its attribute S.
@@ -288,7 +291,7 @@ int files_close_loops(struct work *w, struct err *e)
     const int numbers[] = { w->found.meta_loop, w->found.data_loop };
     CLEANUP_CLOSE int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
 
-    (void)storage_pass_flushes(w, true); /* the removal below may fail */
+    (void)storage_pass_flushes(w->found.data_loop, true); /* the removal below may fail */
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         int error = numbers[i] >= 0 ? ask_loop(numbers[i], LOOP_CLR_FD, NULL) : ENXIO;
 

@@ -177,8 +177,8 @@ bool storage_has_large_sectors(const char *folder);
 bool storage_flushes_both_files(const struct work *w);
 /* Sets a file's attribute, if its file system has that. Returns whether it was so already. */
 bool storage_set_flag(int fd, int flag, bool on);
-/* Has the data's loop device obey flushes, or drop them. Returns false if that fails. */
-bool storage_pass_flushes(const struct work *w, bool on);
+/* Has a loop device obey flushes, or drop them. Returns false if that fails. */
+bool storage_pass_flushes(int loop, bool on);
 void storage_follow_role(struct work *w);
 
 /* ---- drbd.c ---- */

@@ -63,12 +63,16 @@ static bool obeys_sync_flag(const struct work *w)
            strverscmp(host.release, "6.1") >= 0;
 }
 
-bool storage_pass_flushes(const struct work *w, bool on)
+/* Newer kernels drain the device for each write of the setting, even if it does not change. */
+bool storage_pass_flushes(int loop, bool on)
 {
-    CLEANUP_FREE char *path = xasprintf("/sys/block/loop%d/queue/write_cache", w->found.data_loop);
+    CLEANUP_FREE char *path = xasprintf("/sys/block/loop%d/queue/write_cache", loop);
+    CLEANUP_BUF struct buf now = BUF_INIT(NAME_BYTES);
+    const char *wanted = on ? "write back\n" : "write through\n";
 
-    return w->found.data_loop < 0 ||
-           sysfs_write(path, on ? "write back" : "write through", NULL) == 0;
+    return loop < 0 ||
+           (buf_read_file(&now, path, NULL) == 0 && strcmp(buf_str(&now), wanted) == 0) ||
+           sysfs_write(path, wanted, NULL) == 0;
 }
 
 /* DRBD 8.4 completes a flush without waiting for the peer's. The side that is not active therefore
@@ -79,9 +83,9 @@ void storage_follow_role(struct work *w)
 {
     CLEANUP_CLOSE int fd =
         open(arena_printf(&w->arena, "%s/data", w->folder), O_RDONLY | O_CLOEXEC);
-    bool syncs = !w->assignment->active || !storage_pass_flushes(w, true);
+    bool syncs = !w->assignment->active || !storage_pass_flushes(w->found.data_loop, true);
 
     if (storage_set_flag(fd, FS_SYNC_FL, syncs) && syncs && w->assignment->proves &&
         w->drbd.exists && !w->drbd.primary && obeys_sync_flag(w) && fsync(fd) == 0)
-        (void)storage_pass_flushes(w, false);
+        (void)storage_pass_flushes(w->found.data_loop, false);
 }

@@ -103,6 +103,10 @@ const Skep__Node *sides_choose(const struct look *l, struct err *e)
         if (has_former_disk(l->m, node->id))
             (void)err_set(&refusal, ERR_PRECONDITION, "node %s has yet to delete its former copy",
                           object_name(&node->base));
+        if (l->m->large_sectors && !mirrors_node_proves(node))
+            (void)err_set(&refusal, ERR_PRECONDITION,
+                          "node %s needs Skep 0.6.0 for the mirror's sectors of 4096 bytes",
+                          object_name(&node->base));
         if (refusal.message[0] != '\0' || sides_check(l, node, &refusal) < 0) {
             why = why.message[0] == '\0' ? refusal : why;
         } else if (merit_of(l, coming, node) > best_merit) {
@@ -209,6 +213,15 @@ static void grow(struct look *l)
     l->m->epoch++;
 }
 
+static bool all_know_sectors(const struct store *s)
+{
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        if (!mirrors_node_proves(node))
+            return false;
+    }
+    return true;
+}
+
 void sides_complete(struct look *l)
 {
     Skep__Mirror *m = l->m;
@@ -230,7 +243,8 @@ void sides_complete(struct look *l)
             return;
         }
         if (m->n_sides == 0)
-            m->large_sectors = node->description->mirrors->large_sectors;
+            m->large_sectors =
+                node->description->mirrors->large_sectors && all_know_sectors(l->env->store);
         Skep__MirrorSide *side = mirror_add_side(l->env, l->arena, m, node->id);
 
         side->hostname = volume_host_of(node).hostname;
