@@ -11,7 +11,7 @@ mirror=books
 work=$(mktemp -d -p /srv) # the managers' unit hides /tmp
 trap 'writers_stop; rm -rf "$work"' EXIT
 
-status_has() { ctl status --format json | tee /dev/stderr | grep "$1" >/dev/null; }
+status_has() { ctl status --format json | jq .Problems | tee /dev/stderr | grep "$1" >/dev/null; }
 setbacks() { lab logs m1 managerd | grep -c mirror.went_back; }
 renewals() { lab logs "$1" agentd | grep -c action=renew; }
 # The stamps and the leader's record of them follow a write by some seconds.
