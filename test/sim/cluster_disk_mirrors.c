@@ -176,7 +176,9 @@ void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m)
     const struct id mirror = id_from_str(m->id);
     const struct disk_host *h = disks_host(d, m->active_node_id);
 
-    if (drbd_has_all(d->drbd, m->id) && m->went_back_at == 0)
+    /* A stale copy may lack nothing. After a setback the operator picks either side. */
+    if (drbd_has_all(d->drbd, m->id) && !drbd_host_has_all(d->drbd, number_of(d, h), m->id) &&
+        m->went_back_at == 0)
         data_broken(&d->data, "V6: mirror %s is to give up writes that a disk has", m->id);
     EACH_FOLDER(f, &d->data.mirrored)
     {

@@ -46,15 +46,21 @@ static bool is_witnessed(const Skep__MirrorSide *side, const struct image *image
     return side->stamp != NULL && side->stamp->count > image->stamp.count + 1;
 }
 
+bool drbd_host_has_all(struct drbd *d, size_t host, const char *mirror_id)
+{
+    EACH_DISK(k, &d->hosts[host])
+    {
+        if (strcmp(k->mirror.s, mirror_id) == 0 && has_all(d, k))
+            return true;
+    }
+    return false;
+}
+
 bool drbd_has_all(struct drbd *d, const char *mirror_id)
 {
-    EACH_HOST(h, d)
-    {
-        EACH_DISK(k, h)
-        {
-            if (strcmp(k->mirror.s, mirror_id) == 0 && has_all(d, k))
-                return true;
-        }
+    for (size_t i = 0; i < d->host_count; i++) {
+        if (drbd_host_has_all(d, i, mirror_id))
+            return true;
     }
     return false;
 }

@@ -46,6 +46,7 @@ size_t drbd_mounts(struct drbd *d, size_t host, struct drbd_mount ret[DRBD_DISKS
 void drbd_write(struct drbd *d, size_t host, const char *mirror_id, const void *files);
 /* Tells whether any disk has all writes. */
 bool drbd_has_all(struct drbd *d, const char *mirror_id);
+bool drbd_host_has_all(struct drbd *d, size_t host, const char *mirror_id);
 
 /* Sets how many in a million of the hosts' actions and messages wait for a later tick. */
 void drbd_set_delay(struct drbd *d, uint32_t ppm);

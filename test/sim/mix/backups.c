@@ -41,6 +41,9 @@ static void await_runs(struct life *l)
 {
     for (uint64_t ms = 0; sim_backups_open(&l->backups) != NULL && !life_is_broken(l); ms += 100) {
         world_run_ms(&l->world, 100);
+        /* An upload waits for a mirror that has no current copy. */
+        if (l->has_accident && ms == RUN_MS_MAX / 2)
+            mix_mirror_follow_advice(l);
         if (ms > RUN_MS_MAX)
             life_break(l, "K7: a run does not end");
     }

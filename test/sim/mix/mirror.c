@@ -213,7 +213,8 @@ void mix_mirror_set_back(struct life *l)
     mix_disturb(l, life_roll(l, 8));
     /* Backups wait for a mirror that nobody may use, so the operator does not put it off. */
     mix_mirror_calm(l);
-    mix_end_faults(l);
+    for (unsigned i = 0; i < DISKS_HOSTS; i++)
+        world_node_connect(&l->world, disks_node(l->disks, life_host(i)), true);
     for (size_t left = store_count(l->world.store, SKEP__KIND__KIND_MIRROR); left > 0; left--) {
         world_run_ms(&l->world, FAULT_MS_MAX);
         mix_mirror_follow_advice(l);
@@ -275,8 +276,36 @@ bool mix_mirror_acts(struct life *l, const struct member *m)
            (v != NULL && v->operation != NULL && v->operation->target_mirror_id[0] != '\0');
 }
 
+static const Skep__MirrorSide *choose_side(struct life *l, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(m);
+
+    return standby != NULL && standby->whole && life_one_in(l, 2) ? standby : mirror_active_side(m);
+}
+
+/* Restored managers may list a volume where it no longer is, so that it cannot follow its mirror.
+ */
+static void remove_namesake(struct life *l)
+{
+    Skep__VolumeRemoveRequest request = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+    const Skep__Volume *v = disks_claimed(l->disks, "wal");
+    const char *advice =
+        v != NULL ? strstr(arena_printf(&l->arena, "%s%s", v->drain_error, v->mirror_error),
+                           "'ctl volume rm ")
+                  : NULL;
+    char ref[64];
+
+    if (advice == NULL || sscanf(advice, "'ctl volume rm %63[^']", ref) != 1)
+        return;
+    life_tell(l, "remove %s", ref);
+    request.ref = ref;
+    (void)world_change(&l->world, control_volume_remove, &request.base);
+}
+
 void mix_mirror_follow_advice(struct life *l)
 {
+    if (l->restored && l->mirror.drbd != NULL)
+        remove_namesake(l);
     for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
         const struct mirrors_volumes on = mirrors_volumes_of(&l->arena, l->world.store, m, false);
         const Skep__MirrorSide *active = mirror_active_side(m);
@@ -285,7 +314,7 @@ void mix_mirror_follow_advice(struct life *l)
         if ((on.count == 0 && !went_back) || safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)
             continue;
         const char *ref = on.count > 0 ? volume_name(on.items[0]) : object_name(&m->base);
-        const char *from = went_back ? m->sides[life_roll(l, (unsigned)m->n_sides)]->hostname : "";
+        const char *from = went_back ? choose_side(l, m)->hostname : "";
 
         life_tell(l, "fail mirror %s over", object_name(&m->base));
         accident_follow_advice(
