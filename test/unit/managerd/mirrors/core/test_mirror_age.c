@@ -213,13 +213,15 @@ TEST_LOOP(a_copy_from_an_earlier_catch_up_is_renewed, 0, 2)
     ends_safe(0, "", 1);
 }
 
-TEST_LOOP(a_copy_must_have_what_a_catch_up_has_just_brought, 0, 3)
+TEST_LOOP(a_copy_must_have_what_a_catch_up_has_just_brought, 0, 10)
 {
     lose_second_host();
-    take_snapshots(300 * (uint64_t)_i); /* one of these catch-ups falls between two stamps */
+    take_snapshots(WORLD_TICK_MS * (uint64_t)_i); /* some catch-ups fall between two stamps */
     power(1, true);
-    for (int i = 0; i < 100 && side(1)->state == MIRROR_STATE(STALE); i++)
-        run_ms(1);
+    for (int i = 0; i < 100 && side(1)->state == MIRROR_STATE(STALE); i++) {
+        ck_assert_str_eq(drbd_tick(d), "");
+        world_tick(w); /* last, so that no host hears of JOINING before the setback */
+    }
     set_back(1, DRBD_BOOTED);
     ends_safe(0, "n1", 1);
 }
