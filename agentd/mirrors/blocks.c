@@ -18,7 +18,7 @@
 enum {
     BLOCK = 4096,     /* of ext4, and of DRBD's bitmap */
     BITMAP_BLOCK = 9, /* in the metadata, after the superblock and the activity log */
-    BITMAP_LOOKS = 100,
+    BITMAP_LOOKS = SLICE_LIMIT_MS / SLICE_LOOK_MS,
     SAVED_BLOCKS_MAX = 4096,
     NAMED_BLOCKS_MAX = 64,
     ASKS = 5,
@@ -204,9 +204,10 @@ int blocks_examine(struct slice *s, uint64_t new_bytes, struct err *e)
     struct work *w = &s->w;
     struct blocks b = { arena_array(&w->arena, s->bytes / BLOCK + 1, sizeof(struct block)), 0 };
 
-    /* DRBD writes its bitmap a moment after the verification's end. */
+    /* DRBD writes its bitmap after the verification's end, which takes long on a busy disk. */
     for (int i = 0; !read_marks(s, &b) || b.count < new_bytes / BLOCK; i++)
-        if (i == BITMAP_LOOKS || job_is_canceled(w->cancel_fd, SLICE_LOOK_MS))
+        if (i == BITMAP_LOOKS || drbd_state_now(w).unsynced_bytes < new_bytes ||
+            job_is_canceled(w->cancel_fd, SLICE_LOOK_MS))
             return err_set(e, ERR_IO, "blocks differ, but DRBD's list of them cannot be read");
     size_t marked = b.count;
 

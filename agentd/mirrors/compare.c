@@ -9,7 +9,7 @@
 #include "common/clock.h"
 #include "common/message.h"
 
-enum { RETRY_MS = 2000, RETRY_MS_MAX = 60 * 1000, REPAIR_MS = 5000 };
+enum { RETRY_MS = 2000, RETRY_MS_MAX = 60 * 1000 };
 
 static int verify(struct slice *s, struct err *e)
 {
@@ -75,8 +75,6 @@ static void slice_done(void *slice)
     c->slice = NULL;
     c->bytes = slice_next_bytes(s->bytes, s->took_ms);
     c->due_ms = now_ms + (s->w.rc < 0 ? backoff_ms(c->failures++, RETRY_MS, RETRY_MS_MAX) : 0);
-    if (s->findings->used_bytes > c->findings->used_bytes)
-        c->due_ms += REPAIR_MS; /* the repair would break the next slice's link */
     if (s->w.rc == 0) {
         c->failures = 0;
         s->findings->done_bytes += s->bytes;
@@ -122,16 +120,20 @@ static void start(struct disk *d, const struct side_facts *f)
 void compare_drive(struct disk *d, const struct side_facts *f, uint64_t now_ms)
 {
     const Skep__MirrorFindings *told = f->given != NULL ? f->given->compare : NULL;
+    /* A side that has taken over may still have a difference to report. */
+    const bool ends = told == NULL && (f->given == NULL || !f->given->active || f->given->remove);
     struct comparer *c = &d->comparer;
 
     d->mirrors->written_since_slice |= f->drbd.written_kib != c->written_kib;
     c->written_kib = f->drbd.written_kib;
-    if (c->slice != NULL && (told == NULL || f->closing))
+    if (c->slice != NULL && (ends || f->closing)) {
         job_cancel(c->slice->w.job);
-    else if (told == NULL)
+    } else if (ends) {
         free(TAKE_PTR(c->findings));
-    else if (c->slice == NULL && slice_adopts(c->findings, told))
+    } else if (c->slice == NULL && slice_adopts(c->findings, told)) {
         keep(c, told);
+        c->findings->complete = false; /* in an order, it may only mean a pause */
+    }
     c->waits = d->device_work == NULL && f->device_bytes > 0 && slice_is_due(f, c->findings);
     if (c->waits && has_turn(d, now_ms))
         start(d, f);

@@ -7,15 +7,18 @@ bool sim_block_is_due(struct sim_block *b, const Skep__MirrorAssignment *as)
     const Skep__MirrorFindings *told = as->compare;
 
     if (told == NULL) {
-        b->findings.id = 0;
+        if (!as->active)
+            b->findings.id = 0;
         return false;
     }
     if (b->findings.id != told->id || b->findings.done_bytes < told->done_bytes) {
         b->findings = *told;
         b->findings.n_files = 0;
+        b->findings.complete = false;
         b->findings.error = (char *)"";
     }
-    return !b->findings.complete && mirror_side_is_current(as->own);
+    return !b->findings.complete && !told->complete && b->findings.used_bytes <= told->used_bytes &&
+           mirror_side_is_current(as->own);
 }
 
 void sim_block_compare(struct sim_block *b, struct sim_block *peer, uint64_t size_bytes)
@@ -26,7 +29,8 @@ void sim_block_compare(struct sim_block *b, struct sim_block *peer, uint64_t siz
     if (f->done_bytes <= OFFSET && OFFSET < end && b->content != peer->content) {
         b->marked_by = peer->marked_by = f->id;
         b->saved = b->content;
-        f->used_bytes = f->saved_bytes = BLOCK;
+        f->used_bytes += BLOCK;
+        f->saved_bytes += BLOCK;
     }
     f->done_bytes = end;
     f->complete = end >= size_bytes;

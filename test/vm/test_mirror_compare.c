@@ -18,6 +18,7 @@ static const Skep__MirrorFindings *findings(void)
 static void begin_comparison(void)
 {
     order.id++;
+    order.used_bytes = 0;
     plan.compare = &order;
     tell(b);
 }
@@ -46,6 +47,9 @@ static void find_differences(void)
        "change; while [ -e /tmp/busy ]; do change; sleep 0.2; done &",
        file_of(b));
     begin_comparison();
+    UNTIL(findings()->used_bytes > 0 || findings()->complete);
+    order.used_bytes = findings()->used_bytes;
+    tell(b);
     expect_findings(1, 2);
     SH("rm /tmp/busy");
     EXPECT(status(b)->marked && findings()->n_files == 1 &&

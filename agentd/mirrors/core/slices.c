@@ -17,11 +17,13 @@ static bool can_compare(const struct drbd_state *s)
            s->peer_disk == DRBD_UP_TO_DATE;
 }
 
+/* After a difference, the leader decides first: its repair would cut the next slice. */
 bool slice_is_due(const struct side_facts *f, const Skep__MirrorFindings *own)
 {
     const Skep__MirrorAssignment *a = side_confirmed(f);
 
-    return a != NULL && a->compare != NULL && own != NULL && !own->complete && !a->active &&
+    return a != NULL && a->compare != NULL && own != NULL && !own->complete &&
+           !a->compare->complete && own->used_bytes <= a->compare->used_bytes && !a->active &&
            mirror_side_is_current(a->own) && !f->closing && can_compare(&f->drbd) &&
            f->drbd.peer_primary && !f->drbd.verifying;
 }

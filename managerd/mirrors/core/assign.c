@@ -62,7 +62,7 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     as->peer_address = address_of(s, peer);
     as->peer_mtu = as->encrypted ? mtu_of(node_of(s, peer)) : 0;
     if (own != active && m->comparing != NULL && same(m->comparing->disk_id, own->disk_id))
-        as->compare = m->comparing->findings;
+        as->compare = compare_order(a, m);
     return as;
 }
 

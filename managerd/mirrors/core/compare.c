@@ -37,6 +37,18 @@ static void order_from(struct look *l, uint64_t offset)
     c->findings->done_bytes = offset;
 }
 
+/* What was compared before a request does not answer it. What was found stays in the result. */
+static void start_over(struct look *l, bool has_found)
+{
+    Skep__MirrorComparison *c = l->m->comparing;
+
+    if (has_found)
+        l->m->difference->found_at = c->started_at;
+    c->findings->id = prng_next(l->env->prng);
+    c->findings->done_bytes = c->findings->free_bytes = c->equal_bytes = 0;
+    c->findings->complete = false;
+}
+
 static void begin(struct look *l, Skep__MirrorComparison__Cause cause)
 {
     Skep__MirrorComparison *c = l->m->comparing = MESSAGE_NEW(l->arena, mirror_comparison);
@@ -77,13 +89,32 @@ static uint64_t marks_end(const Skep__Mirror *m)
                : 0;
 }
 
+/* Saved blocks are repaired at once, before a change of sides could let the other copy win. */
+static bool awaits_repair(const Skep__Mirror *m)
+{
+    return m->comparing->differs && m->comparing->findings->done_bytes >= marks_end(m);
+}
+
+Skep__MirrorFindings *compare_order(struct arena *a, const Skep__Mirror *m)
+{
+    Skep__MirrorFindings *order = m->comparing->findings;
+
+    if (order != NULL && awaits_repair(m)) {
+        order = arena_dup(a, order, sizeof(*order));
+        order->complete = true;
+    }
+    return order;
+}
+
 static void note_difference(struct look *l, const Skep__MirrorFindings *findings)
 {
     const Skep__MirrorSide *standby = mirror_standby_side(l->m);
     const uint64_t end = MAX(marks_end(l->m), findings->done_bytes);
+    const Skep__MirrorDifference *pending = l->m->comparing->differs ? l->m->difference : NULL;
     Skep__MirrorDifference *d = l->m->difference = MESSAGE_NEW(l->arena, mirror_difference);
 
-    d->found_at = MAX(l->env->wall_ns, l->m->comparing->started_at);
+    d->found_at =
+        pending != NULL ? pending->found_at : MAX(l->env->wall_ns, l->m->comparing->started_at);
     d->findings = arena_dup(l->arena, findings, sizeof(*findings));
     d->findings->done_bytes = end;
     d->hostname = standby->hostname;
@@ -116,11 +147,12 @@ static void take_findings(struct look *l, const Skep__MirrorFindings *told)
     Skep__MirrorComparison *c = l->m->comparing;
     Skep__MirrorFindings *f = c->findings;
     bool finds_used = told->used_bytes > f->used_bytes;
+    bool saves_last = f->done_bytes < marks_end(l->m) && told->done_bytes >= marks_end(l->m);
 
     if (f->complete || told->done_bytes < f->done_bytes)
         return;
     f->error = comparison_text(l->arena, told->error);
-    if (!told->complete && !finds_used && told->free_bytes == f->free_bytes &&
+    if (!told->complete && !finds_used && !saves_last && told->free_bytes == f->free_bytes &&
         told->done_bytes - f->done_bytes <= l->m->size_bytes / STEPS &&
         (told->done_bytes == f->done_bytes || !has_passed(l, c->advanced_at, STORE_S)))
         return;
@@ -178,20 +210,26 @@ static void go_on(struct look *l, const struct mirror_facts *f)
     const Skep__MirrorStatus *a = mirror_status_now(m, &f->active);
     const Skep__MirrorStatus *b = mirror_status_now(m, &f->standby);
 
-    if (!same(c->disk_id, standby->disk_id))
+    /* A failover can overtake the report of the side that compared. */
+    const bool is_late = a != NULL && a->findings != NULL && a->findings->id == c->findings->id &&
+                         a->findings->used_bytes > c->findings->used_bytes;
+
+    if (is_late)
+        take_findings(l, a->findings);
+    if (is_late || !same(c->disk_id, standby->disk_id))
         follow_change(l);
     if (b == NULL || b->findings == NULL || b->findings->id != c->findings->id)
         return;
     take_findings(l, b->findings);
     if (!b->in_sync || b->findings->done_bytes < c->findings->done_bytes)
         return;
+    if (c->differs && !b->marked && m->difference != NULL &&
+        m->difference->found_at < c->started_at)
+        start_over(l, true); /* a request has waited for this repair */
     c->differs = c->differs && b->marked;
     if (!b->marked && !c->findings->complete)
         c->repaired_at = 0;
-    /* Saved blocks are repaired at once, before a change of sides could let the other copy win. */
-    bool is_urgent = c->differs && (c->keeps_active || b->findings->done_bytes >= marks_end(m));
-
-    if (!(c->findings->complete || is_urgent) || !mirror_side_is_current(standby))
+    if (!(c->findings->complete || awaits_repair(m)) || !mirror_side_is_current(standby))
         return;
     if (!b->marked)
         finish(l);
@@ -254,17 +292,16 @@ int control_volume_verify(const struct control_env *env, const ProtobufCMessage 
         !mirror_side_can_serve(mirror_standby_side(m), d.second))
         return err_set(e, ERR_PRECONDITION, "the copies of volume %s cannot be compared now: %s",
                        volume_name(v), mirror_safety_cause(env->arena, m, d.active, d.second));
-    if (m->comparing == NULL)
+    if (m->comparing == NULL || m->comparing->findings == NULL)
         begin(&l, CAUSE(REQUEST));
     Skep__MirrorComparison *c = l.m->comparing;
 
-    /* What was compared before a request does not answer it. What was found stays in the result. */
     c->started_at = c->advanced_at = MAX(l.env->wall_ns, c->started_at);
-    if (m->comparing != NULL && m->difference != NULL &&
-        m->difference->found_at >= m->comparing->started_at)
-        l.m->difference->found_at = c->started_at;
-    c->equal_bytes = 0;
-    order_from(&l, 0);
+    if (c->differs && m->difference != NULL) /* go_on() starts over after the repair */
+        l.m->difference->found_at = MIN(m->difference->found_at, c->started_at - 1);
+    else
+        start_over(&l, m->comparing != NULL && m->difference != NULL &&
+                           m->difference->found_at >= m->comparing->started_at);
     c->cause = CAUSE(REQUEST);
     c->keeps_active |= req->keep_active;
     (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", m->id);

@@ -142,6 +142,8 @@ void proof_start_anew(Skep__Mirror *draft);
 
 /* Begins, follows and ends comparisons. It is for looks in which the rule takes no step. */
 void compare_step(struct look *l, const struct mirror_facts *f);
+/* The order is complete while a repair is due, because that would cut a slice. */
+Skep__MirrorFindings *compare_order(struct arena *a, const Skep__Mirror *m);
 
 /* ---- decide.c ---- */
 

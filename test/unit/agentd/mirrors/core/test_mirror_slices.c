@@ -48,6 +48,15 @@ TEST(only_a_current_secondary_starts_a_slice)
     ck_assert(!slice_is_due(&f, &findings));
     own.state = MIRROR_STATE(CURRENT);
     ck_assert(slice_is_due(&f, &findings));
+    Skep__MirrorFindings found = findings;
+
+    found.used_bytes = MIB;
+    ck_assert(!slice_is_due(&f, &found));
+    findings.used_bytes = MIB;
+    findings.complete = true;
+    ck_assert(!slice_is_due(&f, &found));
+    findings.complete = false;
+    ck_assert(slice_is_due(&f, &found));
     f.drbd = state("VerifyS" STANDBY, 0);
     ck_assert(!slice_is_due(&f, &findings));
     f.drbd = state("Connected ro:Primary/Secondary ds:UpToDate/UpToDate", 0);

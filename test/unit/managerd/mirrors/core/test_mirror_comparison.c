@@ -223,3 +223,37 @@ TEST(the_choice_of_the_active_host_does_not_pass_to_the_other)
     run_ms(30000);
     ck_assert(!mirror()->comparing->keeps_active);
 }
+
+TEST(a_request_keeps_what_was_found_and_saved)
+{
+    block(1)->content = WRONG;
+    ck_assert_int_eq(verify(false), 0);
+    UNTIL(block(1)->content == 0 && !mirror()->comparing->differs);
+    block(1)->content = WRONG;
+    compare();
+    ck_assert_uint_eq(mirror()->difference->findings->saved_bytes, 8192);
+}
+
+TEST(slices_and_requests_wait_for_a_repair)
+{
+    world_node_availability(w, "n1", DRAIN);
+    find_difference_without_repair();
+    run_ms(10000);
+    ck_assert(!block(1)->findings.complete);
+    ck_assert_int_eq(verify(true), 0);
+    ck_assert_uint_gt(mirror()->comparing->findings->done_bytes, 0);
+    UNTIL(!mirror()->comparing->differs);
+    ck_assert_uint_eq(mirror()->comparing->findings->done_bytes, 0);
+}
+
+TEST(a_difference_counts_if_a_failover_overtakes_its_report)
+{
+    ck_assert_int_eq(verify(false), 0);
+    UNTIL(block(1)->findings.id != 0);
+    power(0, false);
+    run_ms(30000);
+    block(1)->findings.used_bytes = 4096;
+    power(0, true);
+    UNTIL(mirror()->compared != NULL);
+    ck_assert_uint_eq(mirror()->compared->findings->used_bytes, 4096);
+}
