@@ -97,10 +97,6 @@ void truth_on_resync(struct drbd *d, const struct disk *target, const struct dis
     /* A catch-up has been admitted, and a resumed machine gets to it before its verdict. */
     truth_of(d, source->mirror.s)->excused |=
         source->past.resumed && !has_all(d, source) && target->dev.discards;
-    /* Two older agents ask nobody. */
-    truth_of(d, source->mirror.s)->excused |= host_of(d, source)->older &&
-                                              host_of(d, target)->older &&
-                                              (source->past.set_back || target->past.set_back);
     if (has_all(d, target) && !has_all(d, source))
         fail(d, target, "is overwritten with a copy that lacks its writes");
 }

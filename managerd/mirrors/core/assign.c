@@ -54,7 +54,9 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     const Skep__MirrorSide *peer = own == active ? mirror_standby_side(m) : active;
     Skep__MirrorAssignment *as = assignment_of(s, a, m, own);
 
-    as->link_key = m->link_key;
+    /* Two older agents would let DRBD mix copies of different ages. */
+    if (!proof_is_impossible(s, own))
+        as->link_key = m->link_key;
     as->proves = mirrors_prove(s, m);
     as->stamp_offset = m->stamp_offset;
     as->active = own == active && !m->releasing && !proof_is_impossible(s, own);
