@@ -218,15 +218,25 @@ static void locate(struct backup_pass *p, Skep__BackupStep *step)
     }
 }
 
+static bool is_uploading(const Skep__BackupRun *run, const char *node_id)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        if (is_upload(run->steps[i], STEP_RUNNING) && strcmp(run->steps[i]->node_id, node_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A failover may have spread the group over several nodes since the run began. */
 static void begin_group(struct backup_pass *p, Skep__BackupStep *first)
 {
     ASSERT(is_upload(first, STEP_WAITING));
     for (size_t i = 0; i < p->run->n_steps; i++) {
         const Skep__BackupStep *step = p->run->steps[i];
 
-        if (is_upload(step, STEP_RUNNING) && strcmp(step->node_id, first->node_id) == 0)
-            return;
-        if (is_upload(step, STEP_BLOCKED) && strcmp(step->group, first->group) == 0)
+        if (strcmp(step->group, first->group) == 0 &&
+            (is_upload(step, STEP_BLOCKED) ||
+             (is_upload(step, STEP_WAITING) && is_uploading(p->run, step->node_id))))
             return;
     }
     for (size_t i = 0; i < p->run->n_steps; i++) {

@@ -42,6 +42,7 @@ struct listed_job {
     Skep__BackupJobStatus *status; /* LISTED_ENDED: how it has ended */
     uint64_t running_ms;           /* when it last had not ended, and its node was up */
     bool inherited;                /* a former leader was running it */
+    bool redone;                   /* its node has run it again after reporting a snapshot */
     bool wanted;
     UT_hash_handle hh;
 };

@@ -180,7 +180,12 @@ bool backups_core_report(struct backups_core *b, const char *node_id,
     struct listed_job *job = NULL;
 
     HASH_FIND_STR(b->jobs, status->id, job);
-    if (job == NULL || job->state != LISTED_RUNNING || strcmp(job->node.s, node_id) != 0 ||
+    if (job == NULL || strcmp(job->node.s, node_id) != 0)
+        return false;
+    if (job->state == LISTED_ENDED && job->status->n_snapshots > 0)
+        job->redone |= status->n_snapshots == 0 ||
+                       strcmp(status->snapshots[0]->id, job->status->snapshots[0]->id) != 0;
+    if (job->state != LISTED_RUNNING ||
         (status->state != STATE(DONE) && status->state != STATE(FAILED)))
         return false;
     clean.error = utf8_clean_head(&a, status->error, ERROR_BYTES_MAX);

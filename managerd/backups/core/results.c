@@ -120,6 +120,17 @@ static void end_upload(struct backup_pass *p, Skep__BackupStep *step,
     }
 }
 
+/* An agent that has restarted uploads the whole group anew, and so of a later moment. */
+static void void_if_redone(const struct listed_job *job)
+{
+    if (!job->redone || job->status->state != STATE(DONE) ||
+        !is_snapshot_id(job->status->snapshots[0]->id))
+        return;
+    job->status->state = STATE(FAILED);
+    job->status->error = (char *)"the agent has restarted";
+    job->status->retry = true;
+}
+
 /* The uploads of a group end together or are repeated together, so that they are of one moment. */
 static void take_group(struct backup_pass *p, const char *group)
 {
@@ -131,6 +142,7 @@ static void take_group(struct backup_pass *p, const char *group)
             continue;
         const struct listed_job *job = backup_job_of(p->core, run, i);
 
+        void_if_redone(job);
         if (job->state == LISTED_RUNNING ||
             (wants_retry(run->steps[i], job) && !retry_is_due(p, run->steps[i], job)))
             return;

@@ -436,6 +436,34 @@ TEST(a_group_is_repeated_and_fails_as_a_whole)
     ck_assert_uint_eq(snapshots("data"), 1);
 }
 
+TEST(a_group_that_has_parted_waits_for_each_of_its_nodes)
+{
+    create("web", DATA "files" SECOND "more");
+    run_ms(2000);
+    hang_at(OF(UPLOAD));
+    const bool db_runs = strstr("data wal", job_of("n0")->step->snapshot->item->name) != NULL;
+    Skep__Volume moved = *volume(db_runs ? "files" : "data");
+    Skep__VolumeHost host = volume_host_of(store_node(w->store, "n1"));
+    const unsigned before = STARTED(UPLOAD);
+
+    moved.holder = &host;
+    store_tx_update(w->tx, &moved.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    run_ms(2000);
+    ck_assert_uint_eq(STARTED(UPLOAD), before);
+}
+
+TEST(an_agent_that_restarts_within_a_group_repeats_all_of_it)
+{
+    hang_at(OF(UPLOAD));
+    b.runners[0].jobs->status.state = BACKUP_STATE(DONE);
+    run_ms(1000);
+    b.runners[0].restarts++;
+    run_ms(1000);
+    ck_assert_str_eq(finish(), ""); /* K2 compares the moments */
+    ck_assert_uint_eq(snapshots("data"), 1);
+}
+
 TEST(a_restore_goes_before_a_backup)
 {
     (void)run("");
