@@ -276,6 +276,16 @@ static struct entry *find_namesake(const struct recorder *r, const Skep__Volume 
     return found != NULL && !found->remote && found->mark != NULL ? found : NULL;
 }
 
+/* Tells whether `other` continues the data that lies where v's record says. */
+static bool is_later(const struct store *s, const Skep__Volume *v, const Skep__FoundMark *other,
+                     const Skep__FoundMark *own)
+{
+    return own != NULL && !other->empty && other->generation > own->generation &&
+           strcmp(other->identity, volume_mark_of(v).identity) == 0 &&
+           other->generation >= volume_generation_max(v) &&
+           volume_may_have_reached(s, v, other->generation);
+}
+
 /* The data may lie on another disk than the record says: a task or an archive has created it there,
  * or restored managers have missed its move. The record follows, and the marks then tell whether it
  * is the right data. Other data that hides a mirrored volume is set aside. */
@@ -288,9 +298,13 @@ static void note_namesake(struct recorder *r, Skep__Volume *v)
     if (other == NULL || !inventory_covers(s, r->in, v->mirror_id) ||
         (!is_here(r, v->holder) && (!v->anonymous || volume_has_existed(v))))
         return;
+    const struct entry *own = find_entry(r, volume_name(v), v->mirror_id);
+
     if (is_inconclusive(r, v)) {
         r->in->again = true;
-    } else if (find_entry(r, volume_name(v), v->mirror_id) == NULL) {
+    } else if (own == NULL || is_later(s, v, other->mark, own->mark)) {
+        if (own != NULL && v->n_copies < INVENTORY_COPIES_MAX)
+            volume_supersede(r->env, r->arena, v, v)->generation = own->mark->generation;
         v->mirror_id = (char *)other->mirror_id;
         v->holder = &r->host;
     } else if (other->mirror_id[0] == '\0' && v->n_claims > 0 &&

@@ -465,6 +465,22 @@ static const Skep__Mirror *mirror_to_search(const struct store *s, const struct 
     return NULL;
 }
 
+/* Restored managers may have just found v. The mover is then about to join it with its former
+ * record, which a claim on v would prevent for good. */
+static void await_former_record(struct planner *p, const Skep__Volume *v)
+{
+    const struct store *s = p->r->s->store;
+
+    for (const Skep__Volume *o = volume_first_named(s, volume_name(v)); o != NULL && !p->plan.waits;
+         o = volume_next_named(s, o)) {
+        const Skep__Volume *twin = o->n_claims > 0 ? volume_twin(s, o) : NULL;
+
+        if (twin != NULL && strcmp(twin->id, v->id) == 0 &&
+            (volume_is_missing(o) || twin->mark->generation > volume_generation_max(o)))
+            wait_for(p, NULL);
+    }
+}
+
 /* Keeps a task off a mirror without a host, and sends one with a new volume to that host. node_id
  * is the node that the task has already, or NULL. */
 static void follow_mirror(struct planner *p, const struct want *w, const char *node_id)
@@ -481,6 +497,7 @@ static void follow_mirror(struct planner *p, const struct want *w, const char *n
         if (m != NULL && !mirrors_is_lost(s, m) &&
             (host == NULL || strcmp(host->id, v->holder->node_id) != 0))
             wait_for_mirror(p, object_name(&m->base), m);
+        await_former_record(p, v);
     } else if (unlisted != NULL) {
         wait_for(p, arena_printf(p->a,
                                  "the managers were restored, and mirror %s may have the data of "

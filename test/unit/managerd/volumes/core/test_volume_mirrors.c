@@ -372,6 +372,57 @@ TEST_LOOP(a_namesake_on_a_host_of_the_mirror_is_set_aside, 0, 2)
     ck_assert_int_eq(volume("data")->copies[0]->role, VOLUME_ROLE(SUPERSEDED));
 }
 
+/* Restored managers have missed its move off the mirror, where the former data still lies. */
+TEST(a_namesake_that_continues_the_volume_is_not_set_aside)
+{
+    deploy("db", MIRROR DATA);
+    run_s(20);
+    struct folder *later = make(active(), "data", "");
+
+    later->identity = keep(volume("data")->mark->identity);
+    later->generation = volume_generation_max(volume("data")) + 1;
+    later->writes = ++acknowledged;
+    Skep__Cluster cluster = *store_cluster(w.store);
+
+    cluster.generation = (uint64_t)(w.wall_ns / 1000000000);
+    store_tx_update(w.tx, &cluster.base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    send_list(active(), keep(the_mirror()->id));
+    ck_assert_str_eq(volume("data")->mirror_id, "");
+    ck_assert_str_eq(volume("data")->copies[0]->mirror_id, the_mirror()->id);
+}
+
+/* Restored managers have missed its move onto the mirror. */
+TEST(a_task_does_not_claim_a_twin_before_the_records_are_joined)
+{
+    deploy("db", MIRROR DATA);
+    run_s(20);
+    world_node_availability(&w, active(), AVAILABILITY(PAUSE));
+    deploy("reader", DATA MOUNT(0) "read_only=true");
+    run_s(1);
+    world_node_availability(&w, active(), AVAILABILITY(ACTIVE));
+    Skep__Volume found = *volume("data"), former = found;
+    Skep__VolumeHost host =
+        volume_host_of(store_node(w.store, mirror_standby_side(the_mirror())->node_id));
+
+    found.n_claims = 0;
+    former.id = arena_printf(&arena, "%.*s0000", ID_CHARS - 4, found.id); /* of the same name */
+    former.mirror_id = (char *)"";
+    former.holder = &host;
+    former.seen_on = host.node_id;
+    former.missing = true;
+    store_tx_update(w.tx, &found.base, 0, 0);
+    store_tx_create(w.tx, &former.base);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    w.core_count -= 2; /* the scheduler is faster than the mover and the keeper */
+    world_run_ms(&w, 1000);
+    w.core_count += 2;
+    ck_assert_str_eq(newest_task("reader")->node_id, "");
+    world_run_ms(&w, 1000);
+    ck_assert(!volume("data")->missing);
+    ck_assert_str_eq(newest_task("reader")->node_id, active());
+}
+
 /* The managers are from before the move onto the mirror, and the data was replaced since. */
 /* Restored managers have missed its move. */
 TEST(a_record_follows_its_data_to_another_mirror_of_the_host)
