@@ -80,6 +80,10 @@ static void follow_host(struct look *l, Skep__MirrorSide *side)
             !look_host_is_back(l, side, node) ||
             (mirror_side_on(l->m, side->node_id) == side && mirror_side_on(l->m, node->id) != NULL))
             continue;
+        /* Removing the node is how an operator gives up a last copy that is gone. */
+        if (mirror_side_is_current(side) && !doubt_applies(s, l->m) &&
+            mirror_disk_is_lost(side, status_in(l->k->reports[i].message, l->m, side)))
+            continue;
         if (mirror_active_side(l->m) == side)
             l->m->active_node_id = node->id;
         if (same(l->m->next_node_id, side->node_id))

@@ -221,6 +221,13 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
     if (!doubt && (req->force || active->hangs) && active->whole &&
         !node_is_down(node_of(s, active)))
         return force(env, v, m, tx, e);
+    if (!stays && node_is_ready(node_of(s, active)) &&
+        (node_of(s, standby) == NULL || !standby->whole))
+        return err_set(
+            e, ERR_PRECONDITION,
+            "no host that is ready has a whole copy; repair or mount the disk, or if its "
+            "data is gone for good, run 'ctl node rm --force %s' and restore a backup",
+            active->hostname);
     if ((stays && !doubt) || other == NULL || (other->whole && !node_is_down(node_of(s, other))))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is mirrored, and node %s is not down; 'ctl volume move' loses no "

@@ -55,6 +55,10 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
                "backup restore'";
     if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second))
         return advice_after_setback(s, second);
+    if (first != NULL && !first->whole && node_is_ready(d->active) &&
+        !(mirror_side_is_current(second) && second->whole && d->second != NULL))
+        return "Repair or mount that disk. If its data is gone, 'ctl volume failover VOLUME' says "
+               "what is left";
     if (!mirror_side_is_current(second) || second->went_back != NULL || d->second == NULL)
         return arena_printf(s->arena,
                             "Only %s has all its writes, so %s. If it is gone, "

@@ -161,6 +161,19 @@ static inline void power(size_t host, bool on)
     world_node_connect(w, nodes[host], on);
 }
 
+static inline void join_again(size_t host)
+{
+    world_node_add(w, "again");
+    Skep__Node *node = copy_of(&store_node(w->store, "again")->base);
+
+    node->description->hostname = (char *)nodes[host];
+    put(&node->base);
+    drbd_rejoin(d, host, "again");
+    run_ms(500);
+    drbd_set_power(d, host, true);
+    run_ms(3000);
+}
+
 static inline void change_leader(void)
 {
     world_change_leader(w);

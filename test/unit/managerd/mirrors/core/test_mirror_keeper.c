@@ -320,19 +320,6 @@ TEST_LOOP(a_lost_disk_is_replaced_at_once, 0, 2)
     expect_safe(nodes[1 - _i], nodes[_i]);
 }
 
-static void join_again(size_t host)
-{
-    world_node_add(w, "again");
-    Skep__Node *node = copy_of(&store_node(w->store, "again")->base);
-
-    node->description->hostname = (char *)nodes[host];
-    put(&node->base);
-    drbd_rejoin(d, host, "again");
-    run_ms(500);
-    drbd_set_power(d, host, true);
-    run_ms(3000);
-}
-
 TEST(a_host_that_joins_again_keeps_its_copy)
 {
     const char *disk_id = arena_strdup(&arena, mirror_standby_side(mirror())->disk_id);
@@ -358,6 +345,20 @@ TEST(the_only_current_copy_serves_when_its_host_joins_again)
     join_again(0);
     run_ms(20000);
     expect_safe("again", "n1");
+}
+
+TEST(a_mirror_whose_last_disk_is_gone_can_be_given_up)
+{
+    drbd_wipe(d, 0);
+    drbd_wipe(d, 1);
+    world_node_remove(w, "n1");
+    run_ms(5000);
+    ck_assert(!mirrors_is_lost(w->store, mirror())); /* the disk may only be unmounted */
+    refused(fail_over(""), "run 'ctl node rm --force n0'");
+    power(0, false);
+    world_node_remove(w, "n0");
+    join_again(0);
+    ck_assert(mirrors_is_lost(w->store, mirror()));
 }
 
 TEST_LOOP(only_an_operator_takes_a_stale_copy, 0, 2)
