@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/model/mirror.h"
 #include "common/text.h"
 #include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
@@ -203,12 +204,13 @@ static int fail_over(struct disks *d, char *ref, char *from)
     const Skep__Mirror *m = mirrors_get(d->world->store, mirror.s);
     bool of_sides =
         m != NULL && from[0] != '\0' && (v == NULL || mirror_is_meant(d->world->store, v, from));
+    bool after_setback = of_sides && m->n_sides > 0 && mirror_active_side(m)->went_back != NULL;
     int rc = world_change(d->world, control_volume_failover, &request.base);
 
     if (rc < 0)
         return rc;
     if (of_sides)
-        disk_mirrors_accept_loss(d, mirrors_get(d->world->store, mirror.s));
+        disk_mirrors_accept_loss(d, mirrors_get(d->world->store, mirror.s), after_setback);
     d->wants_best = true;
     (void)disks_run_ms(d, FAILOVER_MS);
     d->wants_best = false;

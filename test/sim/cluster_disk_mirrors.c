@@ -171,14 +171,14 @@ static void on_destroyed(void *disks, const char *mirror_id)
     put_files(&d->data.mirrored, &mirror, NULL);
 }
 
-void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m)
+void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m, bool after_setback)
 {
     const struct id mirror = id_from_str(m->id);
     const struct disk_host *h = disks_host(d, m->active_node_id);
 
     /* A stale copy may lack nothing. After a setback the operator picks either side. */
     if (drbd_has_all(d->drbd, m->id) && !drbd_host_has_all(d->drbd, number_of(d, h), m->id) &&
-        m->went_back_at == 0)
+        !after_setback)
         data_broken(&d->data, "V6: mirror %s is to give up writes that a disk has", m->id);
     EACH_FOLDER(f, &d->data.mirrored)
     {

@@ -76,6 +76,6 @@ void disk_mirrors_power_off(struct disks *d, struct disk_host *h);
 /* Takes the folders of all mirrors out of the disk. */
 void disk_mirrors_leave_out(struct disk *disk);
 /* Follows an operator who has made a copy active that may lack writes. */
-void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m);
+void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m, bool after_setback);
 
 #endif

@@ -20,6 +20,7 @@ static bool is_wanted(const Skep__Task *t)
     return t->desired_state < SKEP__TASK_STATE__TASK_SHUTDOWN;
 }
 
+/* A host that shuts down is being drained itself. */
 static bool any_node_may_return(const struct world *w)
 {
     for (const ProtobufCMessage *m = store_first(w->store, SKEP__KIND__KIND_NODE); m != NULL;
@@ -27,7 +28,8 @@ static bool any_node_may_return(const struct world *w)
         const Skep__Node *node = (const Skep__Node *)m;
 
         if (node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE &&
-            node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED)
+            node->status->state == SKEP__NODE_STATE__NODE_DISCONNECTED &&
+            !node_is_shutting_down(node))
             return true;
     }
     return false;

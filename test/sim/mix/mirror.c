@@ -283,29 +283,22 @@ static const Skep__MirrorSide *choose_side(struct life *l, const Skep__Mirror *m
     return standby != NULL && standby->whole && life_one_in(l, 2) ? standby : mirror_active_side(m);
 }
 
-/* Restored managers may list a volume where it no longer is, so that it cannot follow its mirror.
- */
-static void remove_namesake(struct life *l)
+/* Only the operator knows that a disk will not come back. */
+static void give_up_host(struct life *l, const char *mirror_id)
 {
-    Skep__VolumeRemoveRequest request = SKEP__VOLUME_REMOVE_REQUEST__INIT;
-    const Skep__Volume *v = disks_claimed(l->disks, "wal");
-    const char *advice =
-        v != NULL ? strstr(arena_printf(&l->arena, "%s%s", v->drain_error, v->mirror_error),
-                           "'ctl volume rm ")
-                  : NULL;
-    char ref[64];
+    const char *advice = strstr(l->world.e.message, "run 'ctl node rm --force ");
+    char host[64];
 
-    if (advice == NULL || sscanf(advice, "'ctl volume rm %63[^']", ref) != 1)
+    if (advice == NULL || sscanf(advice, "run 'ctl node rm --force %63[^']", host) != 1 ||
+        drbd_has_all(l->mirror.drbd, mirror_id))
         return;
-    life_tell(l, "remove %s", ref);
-    request.ref = ref;
-    (void)world_change(&l->world, control_volume_remove, &request.base);
+    life_tell(l, "remove %s, and let it join again", host);
+    l->disturbed_ms = l->world.now_ms;
+    accident_join_again(l->disks, host, false);
 }
 
 void mix_mirror_follow_advice(struct life *l)
 {
-    if (l->restored && l->mirror.drbd != NULL)
-        remove_namesake(l);
     for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
         const struct mirrors_volumes on = mirrors_volumes_of(&l->arena, l->world.store, m, false);
         const Skep__MirrorSide *active = mirror_active_side(m);
@@ -317,8 +310,12 @@ void mix_mirror_follow_advice(struct life *l)
         const char *from = went_back ? choose_side(l, m)->hostname : "";
 
         life_tell(l, "fail mirror %s over", object_name(&m->base));
+        const struct id id = id_from_str(m->id);
+
+        l->world.e.message[0] = '\0';
         accident_follow_advice(
             l->disks, arena_printf(&l->arena, "run 'ctl volume failover %s --from %s'", ref, from));
+        give_up_host(l, id.s);
         return; /* time has passed */
     }
 }

@@ -91,14 +91,15 @@ static bool is_misplaced(const struct life *l, const Skep__Service *s)
            (proven != NULL && proven->spec->task->placement->n_constraints > 0);
 }
 
-/* Tells whether the transaction that stops t gives its node a task whose mirror has failed over. */
+/* Tells whether the transaction that stops t gives its node a task whose mirror has come there. */
 static bool gives_way(const struct store *s, const Skep__Task *t)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
     EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         if (v->mirror_id[0] == '\0' || v->last_move == NULL ||
-            v->last_move->type != SKEP__VOLUME_OPERATION__TYPE__FAILOVER)
+            (v->last_move->type != SKEP__VOLUME_OPERATION__TYPE__FAILOVER &&
+             !volume_is_change_of_sides(v->last_move)))
             continue;
         const struct volume_tasks users = volume_tasks_on(&a, s, volume_name(v), t->node_id);
 
