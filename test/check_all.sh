@@ -20,7 +20,7 @@ part "more seeds" build/release/sim --seeds 1001..5000 -j"$jobs"
 wait
 
 # The virtual machine uses one core, and the parts beside it mostly wait.
-part vm env SKEP_VM_WAIT_S=1800 test/vm/run.sh &
+part vm test/vm/run.sh &
 part "mirrored volumes" make -s unit-long &
 part runners test/test_runners.sh
 parts_of test/platforms/run.sh unit

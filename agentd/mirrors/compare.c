@@ -69,8 +69,9 @@ static void slice_done(void *slice)
     struct mirrors *m = s->w.disk->mirrors;
     struct comparer *c = &s->w.disk->comparer;
     uint64_t now_ms = loop_now_ms(m->o.loop);
+    const bool gently = s->w.disk->given != NULL && s->w.disk->given->compare_gently;
 
-    m->next_slice_ms = now_ms + slice_rest_ms(s->took_ms, m->written_since_slice);
+    m->next_slice_ms = now_ms + slice_rest_ms(s->took_ms, gently || m->written_since_slice);
     m->written_since_slice = false;
     c->slice = NULL;
     c->bytes = slice_next_bytes(s->bytes, s->took_ms);

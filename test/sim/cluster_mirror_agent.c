@@ -42,6 +42,7 @@ static void hide_later_fields(Skep__MirrorAssignment *as)
 {
     as->proves = false;
     as->compare = NULL;
+    as->compare_gently = false;
     as->own->went_back = NULL;
     if (as->peer != NULL)
         as->peer->hangs = false;

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.." || exit 1
 build=${SKEP_BUILD:-build/release}
 out=build/vm
 PATH=$PATH:/usr/sbin:/sbin # depmod and modprobe, for users too
-wait_s=${SKEP_VM_WAIT_S:-1200}
+wait_s=${SKEP_VM_WAIT_S:-2700}
 
 modules='ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_mh
     nf_tables nft_chain_nat nft_ct nft_nat nft_masq nft_redir nft_numgen nft_hash nft_fib_inet nft_fib_ipv4

@@ -56,7 +56,7 @@ uint64_t slice_next_bytes(uint64_t bytes, uint64_t took_ms)
 }
 
 /* The tasks keep nine tenths of their speed even if a slice should stop them altogether. */
-uint64_t slice_rest_ms(uint64_t took_ms, bool tasks_write)
+uint64_t slice_rest_ms(uint64_t took_ms, bool yields)
 {
-    return tasks_write ? took_ms * REST_FACTOR : 0;
+    return yields ? took_ms * REST_FACTOR : 0;
 }

@@ -17,6 +17,6 @@ enum slice_state slice_judge(const struct drbd_state *before, const struct drbd_
 uint64_t slice_marks(const struct drbd_state *before, const struct drbd_state *now, uint64_t seen);
 /* These two take the last slice's figures. */
 uint64_t slice_next_bytes(uint64_t bytes, uint64_t took_ms);
-uint64_t slice_rest_ms(uint64_t took_ms, bool tasks_write);
+uint64_t slice_rest_ms(uint64_t took_ms, bool yields);
 
 #endif

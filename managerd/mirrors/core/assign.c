@@ -65,6 +65,8 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     as->peer_mtu = as->encrypted ? mtu_of(node_of(s, peer)) : 0;
     if (own != active && m->comparing != NULL && same(m->comparing->disk_id, own->disk_id))
         as->compare = compare_order(a, m);
+    as->compare_gently =
+        as->compare != NULL && m->comparing->cause != SKEP__MIRROR_COMPARISON__CAUSE__REQUEST;
     return as;
 }
 

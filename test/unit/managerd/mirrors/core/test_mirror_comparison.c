@@ -257,3 +257,14 @@ TEST(a_difference_counts_if_a_failover_overtakes_its_report)
     UNTIL(mirror()->compared != NULL);
     ck_assert_uint_eq(mirror()->compared->findings->used_bytes, 4096);
 }
+
+TEST(only_a_requested_comparison_may_hurry)
+{
+    Skep__MirrorAssignment **told;
+
+    interrupt(1);
+    UNTIL(mirror()->comparing != NULL);
+    ck_assert(keeper_assignments(w->store, "n1", &arena, &told) == 1 && told[0]->compare_gently);
+    ck_assert_int_eq(verify(false), 0);
+    ck_assert(keeper_assignments(w->store, "n1", &arena, &told) == 1 && !told[0]->compare_gently);
+}
