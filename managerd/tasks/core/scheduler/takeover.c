@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/node.h"
 #include "common/model/service.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/placement.h"
@@ -298,8 +299,11 @@ bool takeover_makes_room(struct scheduler *s, struct group *g, struct snode *n)
     CLEANUP_ARENA struct arena a = { 0 };
     const Skep__Mirror *m = mirrors_named(s->store, mirror_name_of_spec(g->revision->spec));
     const Skep__MirrorSide *side = m != NULL ? mirror_standby_side(m) : NULL;
+    const Skep__Node *active = side != NULL ? store_node(s->store, m->active_node_id) : NULL;
 
-    if (side == NULL || strcmp(side->node_id, n->object->id) != 0)
+    /* A shutdown would end in a failover anyway. A move or a drain must stop no other service. */
+    if (active == NULL || !node_is_shutting_down(active) ||
+        strcmp(side->node_id, n->object->id) != 0)
         return false;
     const struct guests gone = clear_out(s, &a, n);
     bool fits = filter_all(s, g, n, 0) == SCHEDULER_PASS;

@@ -19,7 +19,7 @@ void takeover_refresh(struct scheduler *s, const struct group *g);
 /* Tells whether a task of g would take room on n that a failover needs. */
 bool takeover_needs_room(const struct group *g, const struct snode *n);
 
-/* Tells whether n is the second host of g's mirror, and fits g once other tasks have given way. */
+/* Tells whether g's mirror has to come to n, which fits g once other tasks have given way. */
 bool takeover_makes_room(struct scheduler *s, struct group *g, struct snode *n);
 /* Releases the tasks that keep item from following its mirror; usually none. */
 struct guests takeover_make_way(struct scheduler *s, const struct item *item, struct arena *a);

@@ -144,16 +144,22 @@ TEST_LOOP(few_stateless_tasks_give_way_and_only_once, 0, 2)
     ck_assert_uint_eq(newest("small")->attempt, 1);
 }
 
-TEST_LOOP(stateless_tasks_give_way_to_a_planned_change, 0, 3)
+TEST(a_move_or_a_drain_stops_no_other_service)
 {
     create("db", DB RESERVES(6));
     create("web", RESERVES(6) ON("n1"));
-    if (_i == 0)
-        ck_assert_msg(move_to("n1") == 0, "%s", w->e.message);
-    else if (_i == 1)
-        world_node_availability(w, "n0", DRAIN);
-    else
-        shut_down(0);
+    refused(move_to("n1"), "cannot run on node n1");
+    world_node_availability(w, "n0", DRAIN);
+    run_ms(30000);
+    expect_serving("n2");
+    ck_assert_int_eq(running_on("web", "n1"), 1);
+}
+
+TEST(stateless_tasks_give_way_to_a_shutdown)
+{
+    create("db", DB RESERVES(6));
+    create("web", RESERVES(6) ON("n1"));
+    shut_down(0);
     run_ms(20000);
     expect_serving("n1");
     ck_assert_int_eq(data()->last_move->type, SKEP__VOLUME_OPERATION__TYPE__MOVE);
