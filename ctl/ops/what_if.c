@@ -125,7 +125,9 @@ static void add_volumes(struct arena *a, const struct what_if *w, json_t *report
             if (d.mirror != NULL)
                 (void)json_object_set_new(row, "Mirror",
                                           text_json(a, d.mirror->spec->annotations->name));
-            if (fate != IF_LOST_FOLLOWS)
+            /* The data goes along even if some of its services cannot. */
+            if (d.mirror == NULL ||
+                planned->volumes[i]->fate != SKEP__LOST_VOLUME__FATE__FAILS_OVER)
                 (void)json_array_append(list, row);
             break;
         }

@@ -256,6 +256,9 @@ static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
     (void)fprintf(p->out, "  %s ", json_member_text(m, "Name"));
     if (node[0] == '\0')
         (void)fprintf(p->out, "would wait, because no remaining host has all its writes\n");
+    else if (strcmp(outcome, "wait") == 0 && has_leader &&
+             json_member_text(m, "Obstacle")[0] != '\0')
+        (void)fprintf(p->out, "would go to %s, where not all of its services could run\n", node);
     else if (strcmp(outcome, "wait") == 0)
         (void)fprintf(p->out, "would wait, although %s has all its flushed writes\n", node);
     else

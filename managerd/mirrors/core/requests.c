@@ -197,8 +197,8 @@ static int force(const struct control_env *env, const Skep__Volume *v, const Ske
     if (mirror_side_can_serve(standby, node_of(s, standby)))
         return go_on_with(env, m, standby, tx);
     return err_set(e, ERR_PRECONDITION,
-                   "volume %s has no current second copy that could serve; to use an older one, "
-                   "switch node %s off first",
+                   "volume %s has no current second copy that could serve, so it stays on node %s; "
+                   "'ctl status' says why",
                    volume_name(v), active->hostname);
 }
 
@@ -233,7 +233,9 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                        "volume %s is mirrored, and node %s is not down; 'ctl volume move' loses no "
                        "data%s",
                        volume_name(v), (other != NULL && doubt ? other : active)->hostname,
-                       doubt ? "" : ", and --force does not wait for that node");
+                       doubt || !mirror_side_can_serve(standby, node_of(s, standby))
+                           ? ""
+                           : ", and --force does not wait for that node");
     if (!is_usable(s, chosen))
         return err_set(e, ERR_PRECONDITION,
                        "no host that is ready has a whole copy of volume %s; start node %s, or "
