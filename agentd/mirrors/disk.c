@@ -202,7 +202,7 @@ static int prepare_host(struct mirrors *m, const struct work *w, struct err *e)
     if (w->action == SIDE_ATTACH && ((mkdir(m->run, S_IRWXU) < 0 && errno != EEXIST) ||
                                      (symlink(m->folder, link) < 0 && errno != EEXIST)))
         return err_errno(e, errno, "create %s", link);
-    if (w->action != SIDE_CONNECT || !w->assignment->encrypted)
+    if (w->action != SIDE_CONNECT || w->assignment == NULL || !w->assignment->encrypted)
         return 0;
     m->guards_tunnels = true;
     return tunnel_guard(true, e);

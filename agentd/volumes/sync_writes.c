@@ -67,7 +67,8 @@ static int visit(struct walk *w, int parent, const char *name, int depth, struct
         return rc;
     CLEANUP_DIR DIR *dir = fdopendir(fd);
 
-    fd = dir != NULL ? -1 : fd;
+    if (dir != NULL)
+        (void)TAKE_FD(fd);
     for (const struct dirent *d; rc == 0 && dir != NULL && (errno = 0, d = folder_next(dir));)
         rc = visit(w, entry, d->d_name, depth + 1, e);
     return rc == 0 && errno != 0 ? err_errno(e, errno, "list a folder") : rc;

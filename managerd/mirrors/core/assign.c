@@ -63,10 +63,10 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     as->peer = peer != NULL ? side_for_host(a, peer) : NULL;
     as->peer_address = address_of(s, peer);
     as->peer_mtu = as->encrypted ? mtu_of(node_of(s, peer)) : 0;
-    if (own != active && m->comparing != NULL && same(m->comparing->disk_id, own->disk_id))
+    if (own != active && m->comparing != NULL && same(m->comparing->disk_id, own->disk_id)) {
         as->compare = compare_order(a, m);
-    as->compare_gently =
-        as->compare != NULL && m->comparing->cause != SKEP__MIRROR_COMPARISON__CAUSE__REQUEST;
+        as->compare_gently = m->comparing->cause != SKEP__MIRROR_COMPARISON__CAUSE__REQUEST;
+    }
     return as;
 }
 

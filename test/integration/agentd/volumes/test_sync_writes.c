@@ -26,9 +26,9 @@ static const char *at_third_visit;
 static void sh(const char *script)
 {
     struct work w = { .cancel_fd = -1 };
-    int rc = RUN(&w, &w.err, "sh", "-ec",
-                 "marked() { lsattr -d \"$@\" | grep -c '^..S'; }; cd " DATA " || :; eval \"$0\"",
-                 script);
+    const char *frame =
+        "marked() { lsattr -d \"$@\" | grep -c '^..S'; }; cd " DATA " || :; eval \"$0\"";
+    int rc = RUN(&w, &w.err, "sh", "-ec", frame, script);
 
     ck_assert_msg(rc == 0, "%s: %s", script, w.err.message);
 }
