@@ -36,9 +36,14 @@ static bool writes_in_place(const struct work *w)
     return lies_on(w, EXT4_SUPER_MAGIC) || lies_on(w, XFS_SUPER_MAGIC);
 }
 
+static bool is_direct(const struct work *w)
+{
+    return sysfs_number("/sys/block/loop%d/loop/dio", w->found.data_loop) > 0;
+}
+
 bool storage_flushes_both_files(const struct work *w)
 {
-    return writes_in_place(w) && sysfs_number("/sys/block/loop%d/loop/dio", w->found.data_loop) > 0;
+    return writes_in_place(w) && is_direct(w);
 }
 
 bool storage_set_flag(int fd, int flag, bool on)
@@ -78,14 +83,25 @@ bool storage_pass_flushes(int loop, bool on)
 /* DRBD 8.4 completes a flush without waiting for the peer's. The side that is not active therefore
  * syncs every write before it confirms it, or it could lack one after both hosts have lost power.
  * Its loop device can then drop all flushes, once no write from before is under way. That waits for
- * `proves`, because an agent that was downgraded would not undo it. */
+ * `proves`, because an agent that was downgraded would not undo it.
+ *
+ * The active side does the same where it can. Its sync runs beside the peer's, whereas a flush
+ * would follow it, and commit the file's time to the host's journal. A primary stays as it is. */
 void storage_follow_role(struct work *w)
 {
+    const bool may_drop = w->assignment->proves && obeys_sync_flag(w);
+    const bool always = may_drop && is_direct(w);
+
+    if (always && w->assignment->active && w->drbd.primary)
+        return;
     CLEANUP_CLOSE int fd =
         open(arena_printf(&w->arena, "%s/data", w->folder), O_RDONLY | O_CLOEXEC);
-    bool syncs = !w->assignment->active || !storage_pass_flushes(w->found.data_loop, true);
+    bool syncs =
+        always || !w->assignment->active || !storage_pass_flushes(w->found.data_loop, true);
 
-    if (storage_set_flag(fd, FS_SYNC_FL, syncs) && syncs && w->assignment->proves &&
-        w->drbd.exists && !w->drbd.primary && obeys_sync_flag(w) && fsync(fd) == 0)
+    if (w->action == SIDE_ATTACH) /* no write is under way */
+        (void)storage_set_flag(fd, FS_SYNC_FL, syncs);
+    if (storage_set_flag(fd, FS_SYNC_FL, syncs) && syncs && may_drop &&
+        (w->drbd.exists || w->action == SIDE_ATTACH) && !w->drbd.primary && fsync(fd) == 0)
         (void)storage_pass_flushes(w->found.data_loop, false);
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The same PostgreSQL on a mirror, on DRBD configured by hand and on a local volume, in two virtual machines. Prints the medians
-# of ROUNDS (7) alternating rounds of SECONDS_EACH (3), and of their ratios. Goal: pgbench on the mirror reaches 0.9 of that DRBD.
+# of ROUNDS (7) alternating rounds of SECONDS_EACH (6), and of their ratios. Goal: pgbench on the mirror reaches 0.9 of that DRBD.
 # An emulated processor limits pgbench and hides the storage, so a second load only commits single rows. Each write and each
 # flush of the machines' disks takes LAB_VM_DISK_MS (2). At the end, pgbench runs while the copies are compared. Goal: 0.9 of its speed.
 # shellcheck disable=SC2016 # the hosts and the containers expand their commands
@@ -10,7 +10,7 @@ PATH=$PWD/test/cluster:$PATH
 . test/cluster/lib/ask.sh
 . test/cluster/lib/mirror.sh
 . test/bench/medians.sh
-rounds=${ROUNDS:-7} seconds=${SECONDS_EACH:-3}
+rounds=${ROUNDS:-7} seconds=${SECONDS_EACH:-6}
 export SKEP_LAB_DIR=${SKEP_LAB_DIR:-/run/skep-bench} LAB_VM=1 LAB_PATIENT=1
 mirror=mirror cases=(mirror drbd local)
 SIZE_MIB=512 SCALE=4 DATA=/var/lib/postgresql/data

@@ -217,7 +217,10 @@ static void change_sides(void)
     active = b;
     commit();
     UNTIL(status(b)->mounted && status(a)->in_sync);
+    uint64_t before = flushes_of(b);
+
     expect_one_flush("after a change of sides", 0);
+    EXPECT(flushes_of(b) - before < COUNT * 7 / 4, "%s", "the active disk is flushed twice");
     EXPECT(survives_cut(a) && survives_cut(b), "%s", dump());
     pass("both disks keep a write after a change of sides");
 }
