@@ -441,6 +441,7 @@ void disk_free(struct disk *d)
     for (size_t i = 0; i < ARRAY_LEN(works); i++)
         if (works[i] != NULL)
             job_abandon(works[i]->job, ABANDON_MS, work_free);
+    (void)storage_pass_flushes(d->found.data_loop, true); /* an older agent may come next */
     message_free((ProtobufCMessage *)d->given);
     message_free((ProtobufCMessage *)d->record.assignment);
     compare_end(d);

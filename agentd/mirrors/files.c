@@ -118,7 +118,7 @@ static int allocate(const char *path, uint64_t size, uint64_t used, struct err *
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", path);
     if (st.st_size == 0) /* Btrfs would need new room for every write */
-        (void)storage_set_flag(fd, FS_NOCOW_FL, true);
+        storage_set_flag(fd, FS_NOCOW_FL, true);
     if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)used) == 0 &&
         ftruncate(fd, MAX((off_t)size, st.st_size)) == 0 && fsync(fd) == 0)
         return 0;

@@ -175,8 +175,8 @@ int files_close_loops(struct work *w, struct err *e) MUST_CHECK;
 bool storage_has_large_sectors(const char *folder);
 /* Tells whether a flush of "meta" also makes the completed writes to "data" durable. */
 bool storage_flushes_both_files(const struct work *w);
-/* Sets a file's attribute, if its file system has that. Returns whether it was so already. */
-bool storage_set_flag(int fd, int flag, bool on);
+/* Sets a file's attribute, if its file system has that. */
+void storage_set_flag(int fd, int flag, bool on);
 /* Has a loop device obey flushes, or drop them. Returns false if that fails. */
 bool storage_pass_flushes(int loop, bool on);
 void storage_follow_role(struct work *w);

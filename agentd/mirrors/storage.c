@@ -46,17 +46,14 @@ bool storage_flushes_both_files(const struct work *w)
     return writes_in_place(w) && is_direct(w);
 }
 
-bool storage_set_flag(int fd, int flag, bool on)
+void storage_set_flag(int fd, int flag, bool on)
 {
     int flags;
 
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0)
-        return false;
-    if (((flags & flag) != 0) == on)
-        return true;
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0 || ((flags & flag) != 0) == on)
+        return;
     flags ^= flag;
     (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
-    return false;
 }
 
 /* Older kernels ignore the attribute S for a loop device's direct I/O. */
@@ -80,28 +77,32 @@ bool storage_pass_flushes(int loop, bool on)
            sysfs_write(path, wanted, NULL) == 0;
 }
 
+static bool is_synchronous(int fd)
+{
+    int flags;
+
+    return ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_SYNC_FL) != 0;
+}
+
 /* DRBD 8.4 completes a flush without waiting for the peer's. The side that is not active therefore
  * syncs every write before it confirms it, or it could lack one after both hosts have lost power.
- * Its loop device can then drop all flushes, once no write from before is under way. That waits for
- * `proves`, because an agent that was downgraded would not undo it.
+ * Its loop device can then drop all flushes, once no write from before is under way. An older agent
+ * would not undo that, so it waits for `proves`, and ends when this agent stops.
  *
- * The active side does the same where it can. Its sync runs beside the peer's, whereas a flush
- * would follow it, and commit the file's time to the host's journal. A primary stays as it is. */
+ * The active side does the same where it can, unless it already serves. Its sync runs beside the
+ * peer's, whereas a flush would follow it, and commit the file's time to the host's journal. */
 void storage_follow_role(struct work *w)
 {
-    const bool may_drop = w->assignment->proves && obeys_sync_flag(w);
-    const bool always = may_drop && is_direct(w);
-
-    if (always && w->assignment->active && w->drbd.primary)
-        return;
     CLEANUP_CLOSE int fd =
         open(arena_printf(&w->arena, "%s/data", w->folder), O_RDONLY | O_CLOEXEC);
-    bool syncs =
-        always || !w->assignment->active || !storage_pass_flushes(w->found.data_loop, true);
+    const int loop = w->found.data_loop;
+    const bool may_drop = w->assignment->proves && obeys_sync_flag(w), did = is_synchronous(fd);
+    const bool syncs = !w->assignment->active ||
+                       (may_drop && is_direct(w) && (did || !w->drbd.primary)) ||
+                       !storage_pass_flushes(loop, true);
+    const bool settled = w->action == SIDE_ATTACH || (did && w->drbd.exists);
 
-    if (w->action == SIDE_ATTACH) /* no write is under way */
-        (void)storage_set_flag(fd, FS_SYNC_FL, syncs);
-    if (storage_set_flag(fd, FS_SYNC_FL, syncs) && syncs && may_drop &&
-        (w->drbd.exists || w->action == SIDE_ATTACH) && !w->drbd.primary && fsync(fd) == 0)
-        (void)storage_pass_flushes(w->found.data_loop, false);
+    storage_set_flag(fd, FS_SYNC_FL, syncs);
+    (void)storage_pass_flushes(
+        loop, !(syncs && may_drop && settled && is_synchronous(fd) && fsync(fd) == 0));
 }

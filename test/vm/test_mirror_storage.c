@@ -203,7 +203,7 @@ static void lose_a_write(void)
 {
     CLEANUP_CLOSE int fd = open_probe(O_DIRECT), file = open(file_of(b), O_RDONLY | O_CLOEXEC);
 
-    (void)storage_set_flag(file, FS_SYNC_FL, false);
+    storage_set_flag(file, FS_SYNC_FL, false);
     write_probe(fd, BLOCK);
     EXPECT(!survives_cut(b), "%s", "the cut drops nothing");
     pass("without the attribute S, the same cut loses the write");
@@ -223,6 +223,12 @@ static void change_sides(void)
     EXPECT(flushes_of(b) - before < COUNT * 7 / 4, "%s", "the active disk is flushed twice");
     EXPECT(survives_cut(a) && survives_cut(b), "%s", dump());
     pass("both disks keep a write after a change of sides");
+    stop_agent(b);
+    SH("grep -q back /sys/block/loop%u/queue/write_cache", minor_on(b) - MINOR_FIRST);
+    start_agent(b);
+    tell(b);
+    UNTIL(sh("grep -q through /sys/block/loop%u/queue/write_cache", minor_on(b) - MINOR_FIRST));
+    pass("an agent that stops leaves a disk that obeys flushes");
 }
 
 /* Only a new group of blocks, from 128 MiB on, has an inode table to zero. */

@@ -214,8 +214,11 @@ static void go_on(struct look *l, const struct mirror_facts *f)
     const bool is_late = a != NULL && a->findings != NULL && a->findings->id == c->findings->id &&
                          a->findings->used_bytes > c->findings->used_bytes;
 
-    if (is_late)
+    if (is_late) {
+        c->findings->done_bytes = MIN(c->findings->done_bytes, a->findings->done_bytes);
+        c->findings->complete = false;
         take_findings(l, a->findings);
+    }
     if (is_late || !same(c->disk_id, standby->disk_id))
         follow_change(l);
     if (b == NULL || b->findings == NULL || b->findings->id != c->findings->id)

@@ -21,11 +21,12 @@ is_whole() { eventually 30 "the mirror has two copies" mirror_is 'two copies' &&
 
 # go_back disk|memory HOST
 go_back() {
-    local before
-    before=$(setbacks)
+    local before renewed
+    before=$(setbacks) renewed=$(renewals "$2")
     check "a snapshot of the $1 of $2" lab "$1" "$2" save && is_whole && write_a_while && check "it is restored" lab "$1" "$2" restore || return
     [ "$1" = memory ] || check "$2 boots" lab start "$2"
     writes_go_on && is_whole && same "the leader has said so" $((before + 1)) "$(setbacks)" &&
+        check "and the copy has caught up by checksums" test "$(renewals "$2")" -gt "$renewed" &&
         check "the volume moves to that copy" ctl volume move books_data "$2"
 }
 part_second_disk() { go_back disk "$(second)"; }
@@ -64,17 +65,19 @@ part_block() {
     check "a block changes behind DRBD's back" lab exec "$(second)" sh -ec 'cd /var/lib/docker/skep-mirrors/*/
         at=$(grep -abm1 "^invoice$" data | cut -d: -f1)
         dd if=/dev/urandom of=data bs=4096 seek=$((at / 4096)) count=1 conv=notrunc,fsync oflag=direct' </dev/null
-    says "a comparison names its file" invoice sh -c 'lab ctl volume verify books_data 2>&1 </dev/null; :'
+    says "a comparison fails, and names the file" invoice sh -c '! lab ctl volume verify books_data 2>&1 </dev/null'
     is_whole && check "the volume moves to that copy" ctl volume move books_data "$(second)" &&
         same "the file is whole" 512 "$(in_ledger grep -cx invoice /data/invoice)"
 }
 
 part_both() {
+    cp "$work/acknowledged" "$work/earlier"
     check "snapshots of both" sh -c 'lab disk w1 save && lab disk w2 save' && write_a_while || return
     check "both are restored" sh -c 'lab kill w1 w2 && lab disk w1 restore && lab disk w2 restore'
     : >"$work/acknowledged"
     check "they boot" lab start w1 w2 && eventually 20 "status says so" status_has 'Every copy has gone back' || return
     prints_nothing "nothing was served" cat "$work/acknowledged"
+    cat "$work/earlier" >>"$work/acknowledged"
     check "an operator goes on" ctl volume failover books_data --from "$(active)"
 }
 
