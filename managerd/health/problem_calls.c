@@ -9,6 +9,7 @@
 #include "managerd/https/part.h"
 #include "managerd/model/control.h"
 #include "managerd/requests/part.h"
+#include "managerd/mirrors/core/keeper.h"
 #include "managerd/tasks/part.h"
 
 enum { CHECK_INTERVAL_MS = 5000 };
@@ -73,6 +74,7 @@ static void check(struct calls *calls, struct problems *problems)
         facts.traffic = &https_of(calls)->traffic;
         facts.now_ms = loop_now_ms(calls->loop);
         traffic_advance(&https_of(calls)->traffic, facts.now_ms);
+        facts.keeper = replica_core(calls->replica, &keeper_ops);
         facts.load = dispatcher_load(replica_dispatcher(calls->replica));
     } else {
         calls_explain_no_leader(calls, &why);

@@ -37,5 +37,8 @@ bool keeper_next_changed(struct keeper *k, struct id *ret_node);
 /* Returns all assignments of a node. They point into the store. */
 size_t keeper_assignments(const struct store *s, const char *node_id, struct arena *a,
                           Skep__MirrorAssignment ***ret);
+/* Tells whether the side's host last said that its disk hangs, which managers whose own disks hang
+ * cannot store. k may be NULL. */
+bool keeper_hears_hang(struct keeper *k, const Skep__Mirror *m, const Skep__MirrorSide *side);
 
 #endif

@@ -115,15 +115,22 @@ void look_take_reports(struct look *l)
     }
 }
 
+bool keeper_hears_hang(struct keeper *k, const Skep__Mirror *m, const Skep__MirrorSide *side)
+{
+    const Skep__MirrorStatus *status =
+        k != NULL ? status_in(look_report(&(struct look){ .k = k }, side->node_id), m, side) : NULL;
+
+    return status != NULL ? status->progress == MIRROR_PROGRESS(HANGS) : side->hangs;
+}
+
 /* A host whose disk hangs can store no epoch, so a report of any counts. The other host has to
  * store the new epoch before it decides anything, which shows that its disk is better. */
 void look_take_hangs(struct look *l)
 {
     for (size_t i = 0; i < l->m->n_sides && level_of_cluster(l->env->store) >= LEVEL_7; i++) {
         Skep__MirrorSide *side = l->m->sides[i];
-        const Skep__MirrorStatus *status = look_status(l, side);
 
-        if (status == NULL || (bool)side->hangs == (status->progress == MIRROR_PROGRESS(HANGS)))
+        if ((bool)side->hangs == keeper_hears_hang(l->k, l->m, side))
             continue;
         side->hangs = !side->hangs;
         l->m->epoch++;

@@ -4,6 +4,7 @@
 #include "common/model/comparison.h"
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/mirrors/core/keeper.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
 
@@ -34,7 +35,7 @@ static const char *advice_after_setback(const struct scan *s, const Skep__Mirror
                              scan_when(s, second->since));
     return arena_printf(s->arena,
                         "%s. Put the newer disk back, or give up the later writes with 'ctl volume "
-                        "failover VOLUME --from NODE'",
+                        "failover VOLUME --from NODE', naming the copy that was written last",
                         state);
 }
 
@@ -153,7 +154,8 @@ static void find_in_disks(struct scan *s, const Skep__Mirror *m)
     struct few hosts = { 0 };
 
     for (size_t i = 0; i < m->n_sides; i++) {
-        if (m->sides[i]->hangs && !node_is_down(store_node(s->store, m->sides[i]->node_id)))
+        if (keeper_hears_hang(s->facts->keeper, m, m->sides[i]) &&
+            !node_is_down(store_node(s->store, m->sides[i]->node_id)))
             few_add(&hosts, m->sides[i]->hostname);
     }
     if (hosts.count > 0)

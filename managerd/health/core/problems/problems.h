@@ -33,6 +33,7 @@ struct problem_facts {
     size_t manager_count;
     struct dispatcher_load load;
     const struct traffic *traffic; /* advanced to now_ms, or NULL */
+    struct keeper *keeper;         /* of the mirrors, or NULL */
     uint64_t now_ms;
     const char *no_leader; /* why there is none; NULL on the leader */
     int64_t no_leader_since_ns;

@@ -10,6 +10,7 @@
 #include "managerd/health/object_metrics.h"
 #include "managerd/https/core/record.h"
 #include "managerd/https/core/traffic/traffic.h"
+#include "managerd/mirrors/core/keeper.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/model/dns_names.h"
 #include "test/lib/fixture.h"
@@ -226,6 +227,17 @@ TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
     ck_assert_uint_eq(p.list->n_unchecked, r->unchecked != NULL);
     if (r->unchecked != NULL)
         ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
+}
+
+TEST(a_hanging_disk_is_shown_although_the_managers_cannot_store_that)
+{
+    build(&(struct row){ .mirror = "" });
+    facts.keeper = keeper_new();
+    (void)keeper_report(
+        facts.keeper, "n2",
+        with(MESSAGE_NEW(&f.arena, mirror_report), "statuses[0].id=d statuses[0].progress=HANGS"));
+    expect(0, "mirror-disk-hangs:web!", "");
+    keeper_free(TAKE_PTR(facts.keeper));
 }
 
 TEST(a_path_that_fails_for_a_port_in_use_is_not_blamed_on_a_firewall)
