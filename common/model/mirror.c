@@ -58,10 +58,14 @@ bool mirror_side_is_sound(const Skep__MirrorSide *side)
 
 const char *mirror_side_setback(struct arena *a, const Skep__MirrorSide *side)
 {
-    char time[TEXT_TIME_MAX];
+    char time[TEXT_TIME_MAX], known[TEXT_TIME_MAX];
 
     if (side->went_back->count == 0)
         return "cannot prove its age (it has gone back, is damaged, or has an older agent)";
+    if (side->stamp != NULL && side->stamp->written_at > side->went_back->written_at)
+        return arena_printf(a, "has gone back (last written %.19sZ instead of %.19sZ)",
+                            text_format_time(time, side->went_back->written_at),
+                            text_format_time(known, side->stamp->written_at));
     return arena_printf(a, "has gone back (last written %.19sZ)",
                         text_format_time(time, side->went_back->written_at));
 }

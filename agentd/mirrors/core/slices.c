@@ -2,7 +2,7 @@
 
 #include "common/model/mirror.h"
 
-enum { REST_FACTOR = 9, KIB = 1024 };
+enum { REST_FACTOR = 9, TOOK_MS_MAX = 5 * SLICE_MS, KIB = 1024 };
 
 bool slice_adopts(const Skep__MirrorFindings *own, const Skep__MirrorFindings *told)
 {
@@ -55,8 +55,9 @@ uint64_t slice_next_bytes(uint64_t bytes, uint64_t took_ms)
     return MIN(fitting, (uint64_t)SLICE_BYTES_MAX);
 }
 
-/* The tasks keep nine tenths of their speed even if a slice should stop them altogether. */
+/* The tasks keep nine tenths of their speed even if a slice should stop them altogether. A far
+ * longer slice than planned has only waited for a disk that hung. */
 uint64_t slice_rest_ms(uint64_t took_ms, bool yields)
 {
-    return yields ? took_ms * REST_FACTOR : 0;
+    return yields ? MIN(took_ms, (uint64_t)TOOK_MS_MAX) * REST_FACTOR : 0;
 }

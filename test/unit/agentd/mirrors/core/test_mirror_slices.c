@@ -81,6 +81,7 @@ TEST(slices_follow_the_hardware_and_take_a_tenth_of_the_time)
     ck_assert_uint_eq(slice_next_bytes(4 * MIB, 60000), SLICE_BYTES_MIN);
     ck_assert_uint_eq(slice_next_bytes(200 * MIB, 1), SLICE_BYTES_MAX);
     ck_assert_uint_eq(slice_rest_ms(100, true), 900);
+    ck_assert_uint_eq(slice_rest_ms(120000, true), 90000);
     ck_assert_uint_eq(slice_rest_ms(100, false), 0);
 }
 

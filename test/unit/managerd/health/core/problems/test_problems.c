@@ -261,6 +261,8 @@ static const struct {
     { { .service = "update_status.state=PAUSED" }, "has a paused update: " },
     { { .service = "update_status.state=PAUSED", .task = FAILS }, "update, and no replica runs" },
     { { .mirror = "sides[1].state=STALE unsynced_bytes=3MiB" }, "m2 is catching up, with 3MiB" },
+    { { .mirror = "sides[0].went_back.count=1 sides[0].stamp.written_at=1h" },
+      "T00:00:00Z instead of 1970-01-01T01:00:00Z" },
     { { .mirror = "sides[1].node_id=gone" }, "m2 was removed. It gets a second copy when" },
     { { .mirror = "used_bytes=1000" }, "is full: It has 0B free" },
     { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
