@@ -316,7 +316,9 @@ static void leave_after_move(struct run *r, Skep__Volume *draft)
     left->removing = left->mirror_id[0] != '\0'; /* it would keep the mirror from being removed */
     if (op->aside_id[0] != '\0')
         left->id = op->aside_id;
-    left->in_engine = strcmp(draft->holder->node_id, op->target->node_id) != 0;
+    /* A host that has just booted sets nothing aside on a mirror that it has yet to mount. */
+    left->in_engine =
+        left->mirror_id[0] != '\0' || strcmp(draft->holder->node_id, op->target->node_id) != 0;
 }
 
 /* Whatever has writes that the chosen copy lacks must never be overwritten. */

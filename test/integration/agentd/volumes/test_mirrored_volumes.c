@@ -636,6 +636,7 @@ TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
        "test \"$(docker volume inspect -f '{{.Labels.owner}} {{len .Options}}' db)\" = 'shop 0'");
     /* The mirror has no such volume any more, and the host's own is not taken for it. */
     ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "");
+    ck_assert_str_eq(step(ACTION(SET_ASIDE), ASIDE, MIRROR, ""), "");
     ck_assert_str_eq(step(ACTION(REMOVE_COPY), ASIDE, MIRROR, ""), "");
     sh("test -s engine/volumes/db/_data/file; test -z \"$(find disk -mindepth 2)\"");
 }

@@ -27,6 +27,13 @@ TEST_LOOP(followers_leave_an_unfit_host, 0, 3)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST(a_volume_leaves_its_mirror_across_a_power_cut)
+{
+    const struct mix_result result = mix_run_unfit(98, NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
