@@ -3,8 +3,17 @@
 #include <string.h>
 
 #include "common/model/task.h"
+#include "common/text.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
+
+uint64_t fitness_scale_ms(const struct store *s, uint64_t ms)
+{
+    const int64_t usual_ms = 5000;
+    const int64_t period_ms = store_cluster(s)->spec->heartbeat_period / TEXT_NS_PER_MS;
+
+    return ms * (uint64_t)MAX(period_ms, usual_ms) / (uint64_t)usual_ms;
+}
 
 static bool binds_writably(const Skep__ServiceSpec *spec)
 {

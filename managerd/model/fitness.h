@@ -21,5 +21,7 @@ bool fitness_writes_remotely(const struct store *s, const Skep__ServiceSpec *spe
                              const char *node_id);
 /* Tells whether a service of the mirror has other data on the active host, so that all stay. */
 bool fitness_ties_mirror(const struct store *s, const Skep__Mirror *m);
+/* Lengthens a time that suits the default heartbeat period in proportion to a longer period. */
+uint64_t fitness_scale_ms(const struct store *s, uint64_t ms);
 
 #endif

@@ -7,6 +7,7 @@
 #include "common/backoff.h"
 #include "common/model/task.h"
 #include "managerd/fitness/core/internal.h"
+#include "managerd/model/fitness.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
@@ -16,6 +17,7 @@
 enum {
     ROUND_MS = 500, /* and one more for each host */
     PATIENCE_MS_MIN = 4000,
+    CHECK_MS = 10 * 1000, /* an agent reports a fault within this time, whatever the heartbeat */
     RETURN_MS = 30 * 1000,
     RETURN_MS_MAX = 32 * 60 * 1000,
 };
@@ -144,11 +146,12 @@ static void acquit(struct host *h)
 static void find_fault(const struct round *r, struct host *h, const struct record *record)
 {
     const uint64_t now_ms = r->env->now_ms, patience_ms = judge_patience_ms(r->env);
+    const uint64_t wait_ms = patience_ms + fitness_scale_ms(r->env->store, CHECK_MS) - CHECK_MS;
 
     for (size_t kind = 0; kind < KINDS; kind++) {
         const uint64_t since_ms = record->failing_ms[kind];
 
-        if (since_ms == 0 || now_ms < since_ms + patience_ms || record->alive_ms == 0 ||
+        if (since_ms == 0 || now_ms < since_ms + wait_ms || record->alive_ms == 0 ||
             now_ms < record->alive_ms + PATIENCE_MS_MIN)
             continue;
         h->next.fault = h->blamed[kind]->kind;

@@ -13,7 +13,7 @@ enum {
     KEEPER_RELEASE_MS = 60 * 1000,  /* the time to unmount in a planned change of sides */
     KEEPER_PULL_MS = 300 * 1000,    /* such a change waits so long for the images */
     KEEPER_RETRY_MS = 30 * 1000,    /* after such a change has failed */
-    KEEPER_CUT_MS = 15 * 1000,      /* for such a change from an unfit host; then it is forced */
+    KEEPER_CUT_MS = 15 * 1000,      /* the least time for such a change from an unfit host */
     KEEPER_ENGINE_MS = 20 * 1000,   /* tasks that serve wait so long for an unfit host's engine */
     KEEPER_DISKS_MAX = 256,         /* of one host's report */
 };

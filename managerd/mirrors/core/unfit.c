@@ -1,6 +1,7 @@
 /* Decides when a mirror leaves a host that the leader has judged unfit for tasks. */
 #include "common/model/service.h"
 #include "common/model/task.h"
+#include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/fitness.h"
 
@@ -34,6 +35,21 @@ static bool lacks_a_task(const struct look *l)
     return false;
 }
 
+/* A task may save its data only when it stops, so a failover must not cut its grace period short.
+ */
+static uint64_t change_limit_ms(const struct look *l)
+{
+    enum { UNMOUNT_MS = 5000 };
+    const struct mirrors_services all = look_services(l);
+    uint64_t stop_ms = 0;
+
+    for (size_t i = 0; i < all.count; i++)
+        stop_ms =
+            MAX(stop_ms, (uint64_t)(service_stop_limit_ns(all.items[i]->spec) / TEXT_NS_PER_MS));
+    return MAX(stop_ms + fitness_scale_ms(l->env->store, UNMOUNT_MS),
+               fitness_scale_ms(l->env->store, KEEPER_CUT_MS));
+}
+
 void unfit_judge(const struct look *l, struct mirror_facts *f, bool has_refuge)
 {
     const Skep__Node *node = store_node(l->env->store, l->m->active_node_id);
@@ -45,7 +61,8 @@ void unfit_judge(const struct look *l, struct mirror_facts *f, bool has_refuge)
                         !fitness_ties_mirror(l->env->store, l->m);
     /* The planned change gets its whole time, also if it could not begin with the verdict. */
     const bool late = look_has_lasted(l, cut ? leaves : broken, &l->memo->unfit_ms,
-                                      cut ? KEEPER_CUT_MS : KEEPER_ENGINE_MS);
+                                      cut ? change_limit_ms(l)
+                                          : fitness_scale_ms(l->env->store, KEEPER_ENGINE_MS));
 
     if (!leaves)
         return;

@@ -16,6 +16,8 @@ status_has() { ctl status --format json | jq .Problems | tee /dev/stderr | grep 
 loses_nothing() { writes_go_on && prints_nothing "no acknowledged write is lost ($(wc -l <"$work/acknowledged"))" lost_lines; }
 is_whole() { eventually 40 "the mirror has two copies" mirror_is 'two copies' && loses_nothing; }
 is_unsafe() { [ "$(mirror_json .Safe)" = false ]; }
+longest_pause() { awk -F - -v since="$1" '$2 > since && $2 - last > most { most = $2 - last } { last = $2 } END { printf "%.0f", most / 1e6 }' "$work/acknowledged"; }
+verdicts_beside() { lab logs m1 managerd | grep 'node.verdict.*verdict=unfit' | grep -vc "node=$1 "; }
 
 break_overlay() {
     lab exec "$1" nft 'add table inet fault; add chain inet fault in { type filter hook input priority -5; };
@@ -44,12 +46,14 @@ mend_space() { lab exec "$1" rm /var/lib/docker/fill </dev/null; }
 
 # survive FAULT
 survive() {
-    local broken other began=$SECONDS
+    local broken other verdicts began=${EPOCHREALTIME/./}
     broken=$(active) other=$(second)
+    verdicts=$(verdicts_beside "$broken")
     check "$broken breaks" "break_$1" "$broken" && eventually 20 "the mirror goes to $other" is_active "$other" && writes_go_on || return
-    echo "  writes again after $((SECONDS - began)) s"
+    echo "  time    the longest pause between acknowledged writes: $(longest_pause "$began") s"
     loses_nothing && eventually 20 "status names an unfit node" status_has node-unfit && eventually 10 "the mirror is not called safe" is_unsafe &&
-        check "$broken is repaired" "mend_$1" "$broken" && is_whole && check "the mirror stays" is_active "$other"
+        check "$broken is repaired" "mend_$1" "$broken" && is_whole && check "the mirror stays" is_active "$other" &&
+        same "no other host was called unfit" "$verdicts" "$(verdicts_beside "$broken")"
 }
 
 mkdir "$work/books" && ledger_file >"$work/books/compose.yaml" && touch "$work/acknowledged"

@@ -167,6 +167,13 @@ TEST_LOOP(only_lasting_evidence_that_sets_a_host_apart_counts, 0, ARRAY_LEN(verd
     ck_assert_uint_eq(store_version(w.store), version);
 }
 
+TEST(a_longer_heartbeat_excuses_a_longer_stall)
+{
+    set("heartbeat_period=10s");
+    ck_assert_str_eq(after("Eb", 19), "---");
+    ck_assert_str_eq(after("Eb", 3), "-T-");
+}
+
 TEST(a_silent_host_gets_no_verdict)
 {
     b_heard_ms = w.now_ms;

@@ -70,6 +70,31 @@ TEST_LOOP(a_planned_change_that_does_not_end_is_forced, 0, 2)
     expect_serving("n1");
 }
 
+/* A program that saves its data when it stops would lose it in a failover. */
+TEST_LOOP(a_task_gets_its_whole_grace_period, 0, 2)
+{
+    create("db", arena_printf(&arena, "%s task.container.stop_grace_period=60s",
+                              _i == 0 ? DB " task.container.image=stubborn-55" : DB HANGS));
+    judge("n0", UNFIT(PATH));
+    run_ms(70000);
+    expect_serving("n1");
+    ck_assert_int_eq(has_failed_over(), _i == 1);
+}
+
+TEST_LOOP(a_longer_heartbeat_delays_the_failover, 0, 2)
+{
+    Skep__Cluster *cluster = copy_of(&store_cluster(w->store)->base);
+
+    spec_set_all(&cluster->base, &arena, "spec.heartbeat_period=10s");
+    put(&cluster->base);
+    create("db", DB HANGS);
+    judge("n0", _i == 0 ? UNFIT(PATH) : UNFIT(ENGINE));
+    run_ms(2 * (_i == 0 ? KEEPER_CUT_MS : KEEPER_ENGINE_MS) - 1000);
+    ck_assert(!has_failed_over());
+    run_ms(6000);
+    expect_serving("n1");
+}
+
 TEST(a_planned_change_outlasts_the_fault)
 {
     create("db", DB " task.container.image=stubborn-5");
