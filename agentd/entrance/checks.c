@@ -51,12 +51,15 @@ struct entrance_checks {
 
 /* ---- what to test ---- */
 
+/* A target that is no longer wanted keeps its place until another needs that. So a port that has
+ * passed still counts if its host returns from a reboot with a firewall. */
 static void want(struct entrance_checks *c, struct aim aim)
 {
     struct target *unused = NULL;
 
     for (struct target *t = c->targets; t < c->targets + TARGETS_MAX; t++) {
-        if (t->round == 0 && unused == NULL)
+        if ((t->round == 0 || t->round + 1 < c->round) &&
+            (unused == NULL || t->round < unused->round))
             unused = t;
         if (t->round != 0 && t->aim.way == aim.way && t->aim.port == aim.port &&
             strcmp(t->aim.node.s, aim.node.s) == 0 && ip_equal(&t->aim.address, &aim.address)) {
@@ -196,7 +199,8 @@ static void on_round(void *ctx, uint64_t loop_ms)
             goes_on = true;
         } else if (t->round != 0) {
             hang_up(t);
-            *t = (struct target){ 0 };
+            t->trial = (struct trial){ .has_passed = t->trial.has_passed };
+            t->asked = false;
         }
     }
     if (goes_on)
@@ -247,7 +251,7 @@ static bool is_left_out(const struct entrance_checks *c, const struct target *t)
     if (t->trial.has_passed || t->aim.port == HTTPS_PORT || t->aim.way == OVERLAY)
         return false;
     for (const struct target *x = c->targets; x < c->targets + TARGETS_MAX; x++)
-        if (x->trial.has_passed && x->aim.way != OVERLAY &&
+        if (x->round == c->round && x->trial.has_passed && x->aim.way != OVERLAY &&
             strcmp(x->aim.node.s, t->aim.node.s) == 0)
             return true;
     return false;
@@ -257,7 +261,7 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
                           Skep__NodeHealth *health)
 {
     for (const struct target *t = c->targets; t < c->targets + TARGETS_MAX; t++) {
-        if (is_left_out(c, t))
+        if (t->round != c->round || is_left_out(c, t))
             continue;
         Skep__HostCheck__Kind kind = t->aim.way == GATEWAY   ? SKEP__HOST_CHECK__KIND__GATEWAY
                                      : t->aim.way == OVERLAY ? SKEP__HOST_CHECK__KIND__PATH

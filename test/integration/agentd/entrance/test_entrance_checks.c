@@ -142,6 +142,25 @@ TEST(closed_entrances_and_a_lost_route_fail_until_they_are_repaired)
     await("");
 }
 
+static bool lists_only_the_gateway(void *ctx)
+{
+    Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;
+
+    (void)ctx;
+    entrance_checks_list(checks, &h.arena, &health);
+    return health.n_checks == 1;
+}
+
+TEST(a_port_that_closes_while_its_host_is_away_has_passed_before)
+{
+    await_passing();
+    facts.net = NULL;
+    ck_assert(nethosts_until(&h, lists_only_the_gateway, NULL));
+    filter(2, "ip", "input", "tcp dport 443 drop");
+    facts.net = h.hosts[0].net;
+    await("m2: 443/tcp does not answer\n");
+}
+
 TEST(the_paths_to_hosts_without_tasks_say_what_is_lost)
 {
     await_passing();
