@@ -409,9 +409,10 @@ int log_broker_renew(struct log_broker *b, const struct core_env *env, const cha
     struct subscription *s = find(b, id);
 
     if (s == NULL)
-        return err_set(e, ERR_STALE,
-                       "log subscription is over: the leader changed, or nobody read for %d s",
-                       LOGS_IDLE_MS_MAX / 1000);
+        return err_set(
+            e, ERR_STALE,
+            "log subscription is over: the leader or your access changed, or nobody read for %d s",
+            LOGS_IDLE_MS_MAX / 1000);
     s->read_ms = env->now_ms;
     return 0;
 }
