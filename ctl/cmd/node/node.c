@@ -76,8 +76,10 @@ static void warn_of_verdict(struct ctl *c, const Skep__Node *n)
     if (!node_unfit_for_visitors(n))
         return;
     (void)fflush(c->out);
-    (void)fprintf(c->err, "\nWARNING: Node %s is unfit for %s. 'ctl status' says why.\n",
-                  node_name(n), node_unfit_for_tasks(n) ? "tasks" : "visitors");
+    (void)fprintf(c->err, "\nWARNING: Node %s is unfit for %s. %s\n", node_name(n),
+                  node_unfit_for_tasks(n) ? "tasks" : "visitors",
+                  n->fitness->recovering ? "Its fault has ended, and it returns by itself."
+                                         : "'ctl status' says why.");
 }
 
 static json_t *node_row(struct ctl *c, const Skep__Node *n, const char *self)

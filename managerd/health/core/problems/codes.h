@@ -16,7 +16,6 @@
     X(NODE_DOWN, "node-down", "node", CRITICAL)                                                    \
     X(NODE_DISCONNECTED, "node-disconnected", "node", WARNING)                                     \
     X(NODE_UNFIT, "node-unfit", "node", WARNING)                                                   \
-    X(NODE_RECOVERING, "node-recovering", "node", NOTICE)                                          \
     X(NODE_DISK_FULL, "node-disk-full", "node", WARNING)                                           \
     X(NODE_IMPAIRED, "node-impaired", "node", WARNING)                                             \
     X(MANAGER_UNPREPARED, "manager-unprepared", "node", WARNING)                                   \

@@ -82,8 +82,8 @@ static const struct row {
     { "node-unfit:m2",
       .node = "fitness.verdict=NO_TASKS fitness.fault=ENGINE fitness.reason=oops" },
     { "node-unfit:m2!", .node = "fitness.fault=ENGINE fitness.reason=oops fitness.restraint=off" },
-    { "node-recovering:m2", .node = "fitness.verdict=NO_TASKS fitness.fault=ENGINE "
-                                    "fitness.reason=oops fitness.recovering=true" },
+    { "", .node = "fitness.verdict=NO_TASKS fitness.fault=ENGINE "
+                  "fitness.reason=oops fitness.recovering=true" },
     { "leader-overloaded:default", .load = { .overloaded = true } },
     { "manager-disk-full:m2! manager-unreachable:m3!", .full = 2, .unreachable = 4, .frozen = true,
       .peers_short = true },

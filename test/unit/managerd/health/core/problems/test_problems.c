@@ -526,6 +526,17 @@ TEST(a_host_that_answers_without_its_agent_is_told_from_a_dead_one)
     ck_assert(!blames_the_agent(NOW_NS + MINUTE_NS));
 }
 
+TEST_LOOP(no_drain_is_advised_for_data_in_a_folder, 0, 2)
+{
+    build(
+        &(struct row){ .service = _i == 0 ? MOUNT : MOUNT "spec.task.container.mounts[0].type=BIND",
+                       .task = "node_id=n2",
+                       .node = "fitness.verdict=NO_TASKS fitness.fault=PATH fitness.reason=oops" });
+    check_at(NOW_NS);
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, _i == 0 ? "--availability drain m2"
+                                                                  : "a drain would leave behind"));
+}
+
 TEST(the_limit_keeps_the_worst_and_ends_nothing)
 {
     build(&rows[0]);
