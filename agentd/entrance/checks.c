@@ -33,6 +33,7 @@ struct target {
     struct trial trial;
     uint64_t round; /* the last that wanted it; 0: the place is free */
     bool asked;
+    bool meant; /* the port has closed at all neighbours, and has answered at none since */
     unsigned first_answers;
     struct gateway asked_at;  /* by ARP or NDP */
     int fds[PATIENCE_ROUNDS]; /* -1 = none */
@@ -156,7 +157,7 @@ static bool judge_link(struct entrance_checks *c, struct target *t)
     return trial_judge(&t->trial, good);
 }
 
-static bool judge_port(struct target *t)
+static bool judge_port(struct entrance_checks *c, struct target *t)
 {
     const enum way way = t->aim.way;
     int result = EINPROGRESS;
@@ -173,6 +174,8 @@ static bool judge_port(struct target *t)
     }
     bool good = result == (way == PROXY ? 0 : ECONNREFUSED);
 
+    for (struct target *x = c->targets; good && x < c->targets + TARGETS_MAX; x++)
+        x->meant &= x->aim.port != t->aim.port;
     if (way != OVERLAY && !t->trial.has_passed) {
         t->first_answers = good ? t->first_answers + 1 : 0;
         if (good && t->first_answers < FIRST_ANSWERS)
@@ -181,6 +184,29 @@ static bool judge_port(struct target *t)
     if (good && !t->trial.fails) /* the rounds in which a slow answer was under way were not bad */
         t->trial.score -= MIN(t->trial.score, (uint8_t)(PATIENCE_ROUNDS - 1));
     return trial_judge(&t->trial, good);
+}
+
+static bool host_admits(const struct entrance_checks *c, struct id node)
+{
+    for (const struct target *x = c->targets; x < c->targets + TARGETS_MAX; x++)
+        if (x->round == c->round && x->trial.has_passed && x->trial.score == 0 &&
+            x->aim.way != OVERLAY && strcmp(x->aim.node.s, node.s) == 0)
+            return true;
+    return false;
+}
+
+static bool is_closed_everywhere(const struct entrance_checks *c, const struct target *t)
+{
+    bool several = false;
+
+    for (const struct target *x = c->targets; x < c->targets + TARGETS_MAX; x++) {
+        if (x->round != c->round || x->aim.port != t->aim.port)
+            continue;
+        if (!x->trial.fails || !host_admits(c, x->aim.node))
+            return false;
+        several |= strcmp(x->aim.node.s, t->aim.node.s) != 0;
+    }
+    return several;
 }
 
 static void on_round(void *ctx, uint64_t loop_ms)
@@ -194,12 +220,17 @@ static void on_round(void *ctx, uint64_t loop_ms)
     for (struct target *t = c->targets; t < c->targets + TARGETS_MAX; t++) {
         if (t->round == c->round) {
             if (t->asked)
-                changed |= t->aim.port != 0 ? judge_port(t) : judge_link(c, t);
+                changed |= t->aim.port != 0 ? judge_port(c, t) : judge_link(c, t);
+            t->meant |= t->aim.port != 0 && t->trial.fails && is_closed_everywhere(c, t);
             t->asked = trial_is_due(&t->trial) && ask(c, t);
             goes_on = true;
         } else if (t->round != 0) {
             hang_up(t);
-            t->trial = (struct trial){ .has_passed = t->trial.has_passed };
+            /* A provider may take a while to route an address to its new holder. */
+            t->trial =
+                (struct trial){ .has_passed =
+                                    t->trial.has_passed && t->aim.way != FLOATING &&
+                                    !ip_equal(&t->aim.address, &c->facts->floating[0].address) };
             t->asked = false;
         }
     }
@@ -244,11 +275,11 @@ static void describe(const struct target *t, struct arena *a, Skep__HostCheck *c
     }
 }
 
-/* A port that was always closed must not hide that the host's others work. That of HTTPS does,
+/* A port that is closed on purpose must not hide that the host's others work. That of HTTPS does,
  * because a restarted agent would otherwise acquit a host that fails the visitors. */
 static bool is_left_out(const struct entrance_checks *c, const struct target *t)
 {
-    if (t->trial.has_passed || t->aim.port == HTTPS_PORT || t->aim.way == OVERLAY)
+    if ((t->trial.has_passed && !t->meant) || t->aim.port == HTTPS_PORT || t->aim.way == OVERLAY)
         return false;
     for (const struct target *x = c->targets; x < c->targets + TARGETS_MAX; x++)
         if (x->round == c->round && x->trial.has_passed && x->aim.way != OVERLAY &&

@@ -161,6 +161,19 @@ TEST(a_port_that_closes_while_its_host_is_away_has_passed_before)
     await("m2: 443/tcp does not answer\n");
 }
 
+TEST(a_port_that_is_closed_everywhere_hides_no_other)
+{
+    await_passing();
+    filter(2, "ip", "forward", "reject");
+    await("m2: 8080/tcp does not answer\n");
+    filter(3, "ip", "forward", "reject");
+    filter(4, "ip", "forward", "reject");
+    await("");
+    on(2, "nft delete table ip t");
+    on(4, "nft delete table ip t");
+    await("m3: 8080/tcp does not answer\n");
+}
+
 TEST(the_paths_to_hosts_without_tasks_say_what_is_lost)
 {
     await_passing();
