@@ -61,6 +61,9 @@ eventually 10 "it serves after the reload" serves
 same "it was never restarted" "$run" "$(proxy_run)"
 check "the proxy crashes" on m1 systemctl kill -s KILL --kill-who=main skep-proxy.service
 eventually 10 "it starts again" serves_anew "$run"
+run=$(proxy_run)
+check "the proxy freezes" on m1 systemctl kill -s STOP skep-proxy.service
+eventually 30 "it is restarted" serves_anew "$run"
 
 on m1 systemctl poweroff
 eventually 60 "the machine shuts down" machine_is_off m1
