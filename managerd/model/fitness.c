@@ -102,6 +102,18 @@ bool fitness_ties_mirror(const struct store *s, const Skep__Mirror *m)
     return false;
 }
 
+bool fitness_has_tasks(const struct store *s, const Skep__Node *node)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_node_tasks(s, node->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_is_on_node(t))
+            return true;
+    }
+    return false;
+}
+
 bool fitness_has_data(const struct store *s, const Skep__Task *t)
 {
     return fitness_data_of(s, t) != TASK_DATA_NONE;

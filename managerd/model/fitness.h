@@ -13,6 +13,7 @@ enum task_data {
  * healing also respects a volume whose policy is fresh only by default. */
 enum task_data fitness_data_of(const struct store *s, const Skep__Task *t);
 bool fitness_has_data(const struct store *s, const Skep__Task *t);
+bool fitness_has_tasks(const struct store *s, const Skep__Node *node);
 /* Tells whether this spec of the service, or a sidecar, has a writable bind mount. */
 bool fitness_writes_folder(const struct store *s, const char *service_id,
                            const Skep__ServiceSpec *spec);

@@ -154,8 +154,8 @@ static int rank_of(const Skep__Node *node, const char *address, const char *besi
     bool is_active = node->spec == NULL ||
                      node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 
-    return 8 * floating_is_on(node, address) + 4 * is_active + 2 * (strcmp(node->id, beside) == 0) +
-           (node->manager == NULL);
+    return 16 * !node_unfit_for_visitors(node) + 8 * floating_is_on(node, address) + 4 * is_active +
+           2 * (strcmp(node->id, beside) == 0) + (node->manager == NULL);
 }
 
 const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
@@ -169,8 +169,13 @@ const Skep__Node *floating_successor(const struct store *s, const char *address,
     if (floating_owner(s, address) != NULL) /* an announcement would cut that host off */
         return NULL;
     EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        Skep__Node seen = *node;
+
+        if (f != NULL &&
+            node_is_down(store_node(s, f->node_id))) /* an unfit holder is better than none */
+            seen.fitness = NULL;
         if ((f != NULL && strcmp(f->node_id, node->id) == 0) ||
-            obstacle_of(&a, node, address, has_routes, link_needed) != NULL)
+            obstacle_of(&a, &seen, address, has_routes, link_needed) != NULL)
             continue;
         if (best == NULL || rank_of(node, address, beside) > rank_of(best, address, beside))
             best = node;

@@ -260,12 +260,15 @@ void roles_new_generation(const struct store *s, uint64_t generation, const char
         Skep__Node node = *(const Skep__Node *)o;
         Skep__NodeSpec spec = *node.spec;
 
-        if (strcmp(node.id, own_id) == 0 || spec.desired_role != SKEP__NODE_ROLE__ROLE_MANAGER)
+        if (strcmp(node.id, own_id) != 0 && spec.desired_role == SKEP__NODE_ROLE__ROLE_MANAGER) {
+            spec.desired_role = SKEP__NODE_ROLE__ROLE_WORKER;
+            node.spec = &spec;
+            node.role = SKEP__NODE_ROLE__ROLE_WORKER;
+            node.manager = NULL;
+        } else if (node.fitness == NULL) {
             continue;
-        spec.desired_role = SKEP__NODE_ROLE__ROLE_WORKER;
-        node.spec = &spec;
-        node.role = SKEP__NODE_ROLE__ROLE_WORKER;
-        node.manager = NULL;
+        }
+        node.fitness = NULL; /* a verdict from a backup must move nothing */
         store_tx_update(tx, &node.base, node.meta->version, 0); /* else tried again */
     }
 }

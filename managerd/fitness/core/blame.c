@@ -35,9 +35,20 @@ static bool each_check(struct round *r, Skep__HostCheck__Kind kind, check_fn *vi
     return any;
 }
 
+/* Nothing passes, so no host stands apart. But the loss of the third host does not cure an unfit
+ * one. */
 static void acquit_all(struct round *r, Skep__HostCheck__Kind kind)
 {
-    for (size_t i = 0; i < r->count; i++)
+    size_t count = 0;
+    bool is_new = false;
+
+    for (const struct host *h = r->hosts; h < r->hosts + r->count; h++) {
+        if (h->blamed[kind] == NULL)
+            continue;
+        count++;
+        is_new |= h->stored->fault != kind || h->stored->recovering;
+    }
+    for (size_t i = 0; (count > 1 || is_new) && i < r->count; i++)
         r->hosts[i].blamed[kind] = NULL;
 }
 
@@ -45,7 +56,8 @@ static void acquit_all(struct round *r, Skep__HostCheck__Kind kind)
 static bool fails(const Skep__HostCheck *c, const struct host *h)
 {
     return c->result == CHECK_RESULT(FAILS) ||
-           (c->result == CHECK_RESULT(NEVER_PASSED) && h->stored->fault == c->kind);
+           (c->result == CHECK_RESULT(NEVER_PASSED) && h->stored->fault == c->kind &&
+            strstr(h->stored->reason, c->detail) != NULL);
 }
 
 static bool blame_own(struct round *r, struct host *from, struct host *to, const Skep__HostCheck *c)

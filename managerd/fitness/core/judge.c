@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/backoff.h"
-#include "common/model/task.h"
 #include "managerd/fitness/core/internal.h"
+#include "managerd/model/fitness.h"
 #include "managerd/model/fitness.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
@@ -70,19 +70,11 @@ static void list_hosts(struct round *r)
     }
 }
 
-/* A drain that has ended leaves the host to its operator. Until then a fault may hold it up. */
-static bool is_emptied(const struct store *s, const Skep__Node *node)
+/* A drain that has ended leaves the host to its operator. Until then a fault may hold it up. A
+ * verdict outlasts it, because an outer balancer would send visitors to the drained host again. */
+static bool is_retired(const struct store *s, const Skep__Node *node)
 {
-    struct store_iter it;
-
-    if (!node_is_drained(node))
-        return false;
-    for (const Skep__Task *t = store_node_tasks(s, node->id, &it); t != NULL;
-         t = store_iter_next(&it)) {
-        if (task_is_on_node(t))
-            return false;
-    }
-    return true;
+    return node_is_drained(node) && !node_unfit_for_visitors(node) && !fitness_has_tasks(s, node);
 }
 
 static void remember(struct judge *j, struct round *r)
@@ -94,7 +86,7 @@ static void remember(struct judge *j, struct round *r)
         struct host *h = &r->hosts[i];
         const struct record *old = record_of(j, h->node->id);
         struct record *record = &records[i];
-        const bool counts = h->health != NULL && !is_emptied(r->env->store, h->node);
+        const bool counts = h->health != NULL && !is_retired(r->env->store, h->node);
 
         if (old != NULL)
             *record = *old;
@@ -104,10 +96,10 @@ static void remember(struct judge *j, struct round *r)
 
             if (!blamed || record->failing_ms[kind] == 0)
                 record->failing_ms[kind] = blamed ? now_ms : 0;
-            r->blamed[kind] += blamed;
+            r->blamed[kind] += blamed && !node_is_drained(h->node);
             h->faulty |= blamed;
         }
-        if (old == NULL || h->faulty || !counts)
+        if (old == NULL || (h->faulty && !h->stored->recovering) || !counts)
             record->sound_ms = now_ms;
         if (!h->faulty)
             record->alive_ms = 0;
@@ -143,7 +135,7 @@ static void acquit(struct host *h)
 
 /* Sets the fault of h->next. A host that is silent altogether is the dispatcher's business, so a
  * fault must also outlast the host's next sign of life. */
-static void find_fault(const struct round *r, struct host *h, const struct record *record)
+static void find_fault(const struct round *r, struct host *h, struct record *record)
 {
     const uint64_t now_ms = r->env->now_ms, patience_ms = judge_patience_ms(r->env);
     const uint64_t wait_ms = patience_ms + fitness_scale_ms(r->env->store, CHECK_MS) - CHECK_MS;
@@ -158,6 +150,7 @@ static void find_fault(const struct round *r, struct host *h, const struct recor
         h->next.reason = reason_of(r->arena, h, h->blamed[kind]);
         h->next.advice = h->blamed[kind]->advice;
         h->next.recovering = false;
+        record->sound_ms = now_ms;
         return;
     }
     const uint64_t sound_for_ms = now_ms - record->sound_ms;
@@ -165,8 +158,9 @@ static void find_fault(const struct round *r, struct host *h, const struct recor
     h->next.recovering |= sound_for_ms >= patience_ms || node_is_down(h->node);
     if (node_is_down(h->node)) /* the fault is remembered, in case the reboot does not cure it */
         h->next.verdict = FITNESS(FIT);
-    if (h->next.fault == HOST_CHECK(NONE) || node_is_drained(h->node) ||
-        sound_for_ms >= backoff_ms(h->stored->relapses, RETURN_MS, RETURN_MS_MAX))
+    if (h->next.fault == HOST_CHECK(NONE) ||
+        (node_is_drained(h->node) && (h->next.recovering || h->next.verdict == FITNESS(FIT))) ||
+        (!h->faulty && sound_for_ms >= backoff_ms(h->stored->relapses, RETURN_MS, RETURN_MS_MAX)))
         acquit(h);
 }
 
@@ -176,8 +170,6 @@ static const char *restraint_of(const struct round *r, const struct host *h)
 {
     if (!judge_may_act(r->env->store))
         return "the cluster has --heal-hosts=false";
-    if (node_is_drained(h->node))
-        return "its drain has not ended";
     if (r->refuge_count == 0 || (r->refuge_count == 1 && r->refuges[0] == h->node))
         return "no other host is fit";
     if (2 * (r->unfit + 1) >= r->members ||
@@ -213,7 +205,7 @@ static enum turn turn_of(const struct host *h)
 {
     if (h->next.fault == HOST_CHECK(NONE))
         return TURN_NONE;
-    if (h->next.recovering)
+    if (h->next.recovering || node_is_drained(h->node))
         return TURN_RECOVERING;
     return h->stored->verdict != FITNESS(FIT) ? TURN_UNFIT : TURN_FAULTY;
 }
@@ -228,7 +220,7 @@ static void store_verdict_of(const struct round *r, struct host *h, struct store
     if (old->verdict == FITNESS(FIT) && f->verdict != FITNESS(FIT))
         f->relapses =
             old->since != 0 && r->env->wall_ns - old->since < FORGIVEN_NS ? old->relapses + 1 : 0;
-    if (f->verdict != old->verdict && !node_is_drained(&node))
+    if (f->verdict != old->verdict && (f->verdict != FITNESS(FIT) || !node_is_drained(&node)))
         f->since = r->env->wall_ns;
     if (f->verdict == old->verdict && f->fault == old->fault && f->since == old->since &&
         f->recovering == old->recovering && strcmp(f->restraint, old->restraint) == 0)

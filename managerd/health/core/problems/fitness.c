@@ -46,7 +46,7 @@ void find_in_fitness(struct scan *s, const void *object)
                                                           : "has a fault, and is still in use";
     const char *limit = "";
 
-    if (node_is_drained(node))
+    if (node_is_drained(node) && fitness_has_tasks(s->store, node))
         limit = ". This may hold up its drain";
     else if (f->restraint[0] != '\0')
         limit = arena_printf(s->arena, ". Its %s stay, because %s",

@@ -131,6 +131,15 @@ TEST_LOOP(bad_settings_are_refused, 0, ARRAY_LEN(refusals))
     ck_assert_msg(strstr(w.e.message, refusals[_i][1]) != NULL, "%s", w.e.message);
 }
 
+TEST(an_unfit_host_gets_the_address_only_if_nobody_else_can_hold_it)
+{
+    change("n2", "fitness.verdict=NO_VISITORS");
+    change("n1", "status.state=NODE_DOWN");
+    ck_assert_str_eq(record()->node_id, "n3");
+    change("n3", "status.state=NODE_DOWN");
+    ck_assert_str_eq(record()->node_id, "n2");
+}
+
 TEST(only_a_client_that_knows_the_address_removes_it)
 {
     ck_assert_int_eq(set("task_history_limit=3"), 0);

@@ -4,6 +4,7 @@
 #include "common/message.h"
 #include "common/model/level.h"
 #include "common/model/node.h"
+#include "managerd/consensus/core/roles.h"
 #include "managerd/fitness/core/judge.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -22,7 +23,7 @@ static struct core_ops ops;
 static struct arena arena;
 /* Words of a kind's letter, the testing host and the tested one. "?" before one: it never passed.
  */
-static const char *failing;
+static const char *failing, *detail;
 static uint64_t b_heard_ms; /* 0: now */
 
 static void add_check(Skep__NodeHealth *health, int kind, const char *from, const char *to)
@@ -32,6 +33,7 @@ static void add_check(Skep__NodeHealth *health, int kind, const char *from, cons
 
     c->kind = (Skep__HostCheck__Kind)kind;
     c->node_id = (char *)to;
+    c->detail = (char *)detail;
     if (strstr(failing, word + 1) != NULL)
         c->result =
             strstr(failing, word) != NULL ? CHECK_RESULT(NEVER_PASSED) : CHECK_RESULT(FAILS);
@@ -108,7 +110,7 @@ static void set(const char *assignments)
 
 static void setup(void)
 {
-    failing = "";
+    failing = detail = "";
     b_heard_ms = 0;
     world_init(&w, 1);
     world_raise_level(&w, LEVEL_NEWEST);
@@ -198,8 +200,42 @@ TEST(a_drain_hides_no_fault)
     world_node_availability(&w, "c", SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
     ck_assert_str_eq(after("Eb", 8), "-T-");
     world_node_availability(&w, "b", SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN);
-    ck_assert_str_eq(after("Eb", 2), "-r-");
-    ck_assert_str_eq(after("Eb", 60), "---");
+    ck_assert_str_eq(after("Eb", 2), "-T-");
+    world_change_leader(&w);
+    ck_assert_str_eq(after("Eb", 60), "-T-");
+    ck_assert_str_eq(after("", 8), "---");
+    ck_assert_str_eq(after("Eb", 8), "---"); /* now it is maintenance */
+}
+
+TEST(the_loss_of_the_third_host_cures_nothing)
+{
+    ck_assert_str_eq(after("Pab Pcb", 8), "-T-");
+    world_node_connect(&w, "c", false);
+    ck_assert_str_eq(after("Pab Pba", 60), "-T-");
+}
+
+TEST(a_probe_that_never_passed_does_not_prolong_another_fault)
+{
+    detail = "8080";
+    ck_assert_str_eq(after("Nab Ncb", 8), "-V-");
+    detail = "443";
+    ck_assert_str_eq(after("?Nab ?Ncb", 35), "---");
+}
+
+TEST(a_hiccup_does_not_delay_the_return)
+{
+    (void)after("Gb", 8);
+    (void)after("", 20);
+    ck_assert_str_eq(after("Gb", 3), "-V-");
+    ck_assert_str_eq(after("", 10), "---");
+}
+
+TEST(a_restored_cluster_has_no_verdicts)
+{
+    ck_assert_str_eq(after("Db", 8), "-T-");
+    roles_new_generation(w.store, 2, "a", w.tx);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    ck_assert_str_eq(after(NULL, 1), "---");
 }
 
 TEST(each_relapse_delays_the_return)
