@@ -51,18 +51,27 @@ static void take(struct agent *ag, size_t which, const char *fault)
     link_describe(ag->link);
 }
 
-/* Takes tasks out of service whose process has ended. They end when the engine says how. A task
- * whose pid was reused within one tick is missed. */
-static void find_vanished(struct agent *ag, uint64_t now_ms)
+/* Takes tasks out of service whose process has ended. They end when the engine says how. An engine
+ * that answers pings gets one tick for that, because its work on containers may hang nevertheless.
+ * A task whose pid was reused within one tick is missed. */
+static void find_vanished(struct agent *ag, bool engine_is_silent, uint64_t now_ms)
 {
     const struct task_event ev = { .type = TASK_EV_VANISHED, .now_ms = now_ms };
 
     for (size_t i = ag->table.count; i-- > 0;) { /* as tasks_feed_all() goes through them */
-        const struct task *t = i < ag->table.count ? &ag->table.entries[i]->task : NULL;
+        struct task_entry *en = i < ag->table.count ? ag->table.entries[i] : NULL;
 
-        if (t != NULL && task_can_be_checked(t) && !t->vanished && !t->cut_short &&
-            t->container.pid > 0 && kill(t->container.pid, 0) < 0 && errno == ESRCH)
-            tasks_feed(ag->tasks, ag->table.entries[i], &ev);
+        if (en == NULL || !task_can_be_checked(&en->task) || en->task.vanished ||
+            en->task.cut_short || en->task.container.pid <= 0)
+            continue;
+        const int pid = en->task.container.pid;
+        const bool is_overdue = en->was_missed && en->seen_pid == pid;
+
+        en->was_missed = kill(pid, 0) < 0 && errno == ESRCH;
+        if (!en->was_missed)
+            en->seen_pid = pid;
+        else if (engine_is_silent || is_overdue)
+            tasks_feed(ag->tasks, en, &ev);
     }
 }
 
@@ -76,8 +85,8 @@ static void tick(void *ctx, uint64_t now_ms)
     take(ag, DISK, c->disk.fault);
     take(ag, ENGINE, engine_check_tick(&c->engine, ag->o.engine_socket));
     take(ag, PROXY, routes_check_tick(ag->routes));
-    if (c->engine.docker.silent_ticks > 0 || c->engine.containerd.silent_ticks > 0)
-        find_vanished(ag, now_ms);
+    find_vanished(ag, c->engine.docker.silent_ticks + c->engine.containerd.silent_ticks > 0,
+                  now_ms);
 }
 
 static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)

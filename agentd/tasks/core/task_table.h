@@ -38,6 +38,8 @@ struct task_entry {
     const char *mirror_wait; /* as in the inputs of the last step; a static text */
     bool mirror_lost;        /* stays set if the mirror returns */
     struct fault_watch fault_watch;
+    int seen_pid;              /* agentd/checks has found this process alive */
+    bool was_missed;           /* but not at its last look */
     int64_t status_at_ns;      /* wall clock of the last change of status */
     uint64_t generation;       /* of the complete set that last named it */
     uint64_t report_seq;       /* raised by every change of status */

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "agentd/checks/internal.h"
@@ -110,6 +111,23 @@ TEST(a_hung_engine_is_told_at_once_and_its_ended_task_stops_serving)
     fake_engine_exit(fake, container(1), 3);
     UNTIL(state(1) == SKEP__TASK_STATE__TASK_FAILED);
     ck_assert_str_eq(STATUS(1)->error, "task: non-zero exit (3)");
+}
+
+TEST(a_task_whose_end_the_engine_misses_stops_serving_and_fails_no_check)
+{
+    const pid_t child = fork(); /* it exists until it is awaited */
+
+    if (child == 0)
+        _exit(0);
+    fake_engine_pid(fake, child);
+    agent_start();
+    assign_task(1);
+    UNTIL(state(1) == SKEP__TASK_STATE__TASK_RUNNING);
+    await_ticks(2);
+    ck_assert(!STATUS(1)->unready);
+    ck_assert_int_eq(waitpid(child, NULL, 0), child);
+    UNTIL(STATUS(1)->unready);
+    ck_assert_uint_eq(STATS.failing, 0);
 }
 
 static int listen_at(const char *name)
