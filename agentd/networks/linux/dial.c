@@ -107,12 +107,13 @@ int dial_half(int ns, const struct ip *address, uint16_t port, bool marked)
         BPF_STMT(BPF_RET | BPF_K, UINT16_MAX),
     };
     const struct sock_fprog filter = { ARRAY_LEN(no_syn), no_syn };
-    const int on = 1, mss = marked ? DIAL_MARK_MSS : 0;
+    const int on = 1, mss = marked ? DIAL_MARK_MSS : 0, ttl = marked ? DIAL_MARK_TTL : -1;
     CLEANUP_CLOSE int fd = -1;
 
     if (dial_socket(ns, SOCK_STREAM, &fd, NULL) < 0 ||
         setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) < 0 ||
         setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on)) < 0 ||
+        setsockopt(fd, IPPROTO_IP, IP_TTL, &ttl, sizeof(ttl)) < 0 ||
         setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof(mss)) < 0 ||
         dial_start(fd, address, port) != 0)
         return -1;

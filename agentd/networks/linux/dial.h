@@ -18,9 +18,11 @@ int dial_start(int fd, const struct ip *address, uint16_t port) MUST_CHECK;
 /* Returns the result, once the socket is writable. */
 int dial_result(int fd) MUST_CHECK;
 
-enum { DIAL_MARK_MSS = 537 }; /* no link has this segment size, and firewalls admit it */
-/* Begins a connection that never completes, so the listener does not learn of it. A marked one
- * announces DIAL_MARK_MSS. Returns the socket, or -1. */
+/* A probe's mark is a segment size that firewalls admit, together with a TTL that no client's
+ * packet arrives with: systems begin at 255, or at 128 or less. */
+enum { DIAL_MARK_MSS = 537, DIAL_MARK_TTL = 176, DIAL_MARK_TTL_MIN = DIAL_MARK_TTL - 32 };
+/* Begins a connection that never completes, so the listener does not learn of it.
+ * Returns the socket, or -1. */
 int dial_half(int ns, const struct ip *address, uint16_t port, bool marked);
 /* Returns 0 if the port has accepted, ECONNREFUSED after a reset, EHOSTUNREACH after an ICMP error,
  * or EINPROGRESS. */

@@ -211,11 +211,13 @@ static int put_probe_rules(const struct overlay *o, const struct net_plan *p, st
     return buf_printf(
         text,
         "chain probed { type nat hook prerouting priority dstnat - 1; policy accept;\n"
-        "iifname \"" NAMES_UP "\" meta l4proto tcp tcp option maxseg size %d dnat to %s:%d\n"
+        "iifname \"" NAMES_UP "\" ip ttl %d-%d meta l4proto tcp "
+        "tcp option maxseg size %d dnat to %s:%d\n"
         "ip daddr %s tcp dport %d dnat to %s\n}\n"
         "chain probing { type nat hook postrouting priority srcnat - 1; policy accept;\n"
         "tcp dport %d fib saddr type local snat to %s\n}\n",
-        DIAL_MARK_MSS, own, NET_PROBE_PORT, self, NET_PROBE_PORT, own, NET_PROBE_PORT, self);
+        DIAL_MARK_TTL_MIN, DIAL_MARK_TTL, DIAL_MARK_MSS, own, NET_PROBE_PORT, self, NET_PROBE_PORT,
+        own, NET_PROBE_PORT, self);
 }
 
 /* Lets R fragment a UDP datagram that does not fit into the network. Linux sets "don't fragment" on

@@ -4,6 +4,8 @@
 
 #include <net/if.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
 #include <sched.h>
 #include <string.h>
 #include <unistd.h>
@@ -220,4 +222,21 @@ TEST(a_port_whose_firewall_limits_each_client_has_never_passed)
     filter(2, "ip", "input",
            "tcp dport 443 tcp flags syn limit rate over 1/hour burst 5 packets reject");
     await("m2 never: 443/tcp does not answer\n");
+}
+
+/* The router's chain counts what the load balancer has sent on towards the task. */
+TEST(a_client_with_the_segment_size_of_a_probe_reaches_the_balancer)
+{
+    const int router = net_neighbours(h.hosts[1].net).router_ns, mss = DIAL_MARK_MSS;
+    const struct ip host = { IP_V4, { 192, 168, 77, 2 } };
+    CLEANUP_CLOSE int fd = -1;
+
+    ck_assert_int_eq(netns_sh(router, "nft 'table ip t { chain c { type filter hook postrouting "
+                                      "priority 0; ip daddr 10.10.1.5 counter; }; }'"),
+                     0);
+    ck_assert_int_eq(dial_socket(-1, SOCK_STREAM, &fd, NULL), 0);
+    ck_assert_int_eq(setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof(mss)), 0);
+    ck_assert_int_eq(dial_start(fd, &host, 8080), 0);
+    (void)poll(&(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, 2000);
+    ck_assert_int_eq(netns_sh(router, "nft list table ip t | grep -q 'packets [1-9]'"), 0);
 }
