@@ -45,14 +45,12 @@ fault_addresses_flushed() { on_m2 'ip -4 addr flush dev eth0; sleep 1; ip addr a
 fault_routes_lost() { on_m2 'cd /sys/class/net; for link in sk[0-9]*; do ip route flush dev "$link"; done; ip rule flush protocol 77'; }
 fault_vxlan_deleted() { in_router ip link del vxlan0; }
 fault_fdb_lost() { in_router sh -c 'bridge fdb del $(bridge fdb show dev vxlan0 | sed -n "s/ dst 10.77.0.13 .*//p") dev vxlan0 self'; }
-
-nft_in_tasks() { on_m2 "for pid in \$(docker ps -q | xargs -r docker inspect -f '{{.State.Pid}}'); do nsenter -t \$pid -n nft '$1'; done"; }
-fault_task_dns_dead() {
-    local rules='add table inet fault; flush table inet fault; add chain inet fault out { type filter hook output priority -300; };
-        add rule inet fault out meta l4proto { tcp, udp } th dport 53 drop'
-    least=25 && nft_in_tasks "$rules" && repeat 3 nft_in_tasks "$rules"
+fault_vxlan_down() { in_router ip link set vxlan0 down; }
+fault_neighbours_lost() { in_router ip neigh flush dev vxlan0 nud permanent; }
+# The tasks' queries no longer reach the host's name service.
+fault_dns_rules_lost() {
+    least=25 && on_m2 'for router in /run/skep/netns/*; do nsenter --net="$router" nft flush ruleset; done'
 }
-undo_task_dns_dead() { nft_in_tasks 'add table inet fault; delete table inet fault'; }
 
 # ---- its programs ----
 fault_proxy_killed() { signal_program m2 KILL haproxy; }
@@ -64,6 +62,8 @@ fault_proxy_no_files() {
 }
 undo_proxy_no_files() { signal_program m2 KILL haproxy; }
 fault_agent_dead() { least=30 && lab kill m2 agentd && forget_arp; }
+fault_agent_paused() { least=30 && signal_program m2 STOP agentd && forget_arp; }
+undo_agent_paused() { signal_program m2 CONT agentd; }
 fault_agent_dead_db() { least=30 && lab kill m3 agentd; }
 fault_engine_stopped() { least=25 && meanwhile lab stop m2 dockerd; }
 fault_engine_hung() { crash_unseen shop_api m2 dockerd; }
