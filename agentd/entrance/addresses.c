@@ -6,6 +6,7 @@
 #include <net/if_arp.h>
 #include <netinet/icmp6.h>
 #include <netinet/in.h>
+#include <netinet/ip6.h>
 #include <netpacket/packet.h>
 #include <stdio.h>
 #include <string.h>
@@ -178,49 +179,45 @@ struct arp {
     uint8_t sender_mac[ETH_ALEN], sender[4], target_mac[ETH_ALEN], target[4];
 };
 
-/* Announcements do not count, or two holders would answer each other for ever. */
-bool addresses_was_sought(int *fd, const struct ip *ip)
+/* Closing a packet socket would block for some milliseconds, so the one socket stays open. It
+ * receives nothing. */
+static bool broadcast(int *fd, int device, uint16_t protocol, const void *packet, size_t size)
 {
-    enum { PACKETS_MAX = 256 };
-    bool sought = false;
+    struct sockaddr_ll to = { .sll_family = AF_PACKET,
+                              .sll_protocol = htons(protocol),
+                              .sll_ifindex = device,
+                              .sll_halen = ETH_ALEN };
 
+    memset(to.sll_addr, 0xff, ETH_ALEN);
     if (*fd < 0)
-        *fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, htons(ETH_P_ARP));
-    for (int i = 0; *fd >= 0 && i < PACKETS_MAX; i++) {
-        struct arp packet = { 0 };
-        struct sockaddr_ll from = { 0 };
-        socklen_t size = sizeof(from);
-
-        if (recvfrom(*fd, &packet, sizeof(packet), 0, (struct sockaddr *)&from, &size) < 0)
-            break;
-        sought |= from.sll_pkttype == PACKET_BROADCAST &&
-                  memcmp(packet.target, ip->bytes, sizeof(packet.target)) == 0 &&
-                  memcmp(packet.sender, ip->bytes, sizeof(packet.sender)) != 0;
-    }
-    return sought;
+        *fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    return *fd >= 0 && sendto(*fd, packet, size, 0, (const struct sockaddr *)&to, sizeof(to)) >= 0;
 }
 
-/* Sends a request for the address in its own name (RFC 5227). Closing a packet socket would block
- * for some milliseconds, so the one socket stays open. It receives nothing. */
+/* Sends a request for the address in its own name (RFC 5227). */
 static int send_arp(int *fd, const struct ip *ip, const struct link *l, struct err *e)
 {
     struct arp packet = { .header = { htons(ARPHRD_ETHER), htons(ETH_P_IP), ETH_ALEN, 4,
                                       htons(ARPOP_REQUEST) } };
-    struct sockaddr_ll to = { .sll_family = AF_PACKET,
-                              .sll_protocol = htons(ETH_P_ARP),
-                              .sll_ifindex = l->index,
-                              .sll_halen = ETH_ALEN };
 
     memcpy(packet.sender_mac, l->mac, ETH_ALEN);
     memcpy(packet.sender, ip->bytes, sizeof(packet.sender));
     memcpy(packet.target, ip->bytes, sizeof(packet.target));
-    memset(to.sll_addr, 0xff, ETH_ALEN);
-    if (*fd < 0)
-        *fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (*fd < 0 ||
-        sendto(*fd, &packet, sizeof(packet), 0, (const struct sockaddr *)&to, sizeof(to)) < 0)
+    if (!broadcast(fd, l->index, ETH_P_ARP, &packet, sizeof(packet)))
         return err_errno(e, errno, "sending ARP on %s", l->name);
     return 0;
+}
+
+/* After a failure, the host merely answers later. */
+void addresses_renew(int *fd, const struct ip *ip)
+{
+    struct ip6_hdr empty = { .ip6_flow = htonl(6U << 28), .ip6_nxt = IPPROTO_NONE };
+
+    memcpy(&empty.ip6_dst, ip->bytes, sizeof(ip->bytes));
+    if (ip->family == IP_V6)
+        (void)broadcast(fd, DEVICE_LOOPBACK, ETH_P_IPV6, &empty, sizeof(empty));
+    else
+        (void)send_arp(fd, ip, &(struct link){ .index = DEVICE_LOOPBACK }, NULL);
 }
 
 /* Sends an unsolicited neighbour advertisement to all nodes (RFC 4861, 7.2.6). */

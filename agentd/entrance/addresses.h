@@ -39,9 +39,8 @@ int addresses_remove(struct nl *n, const struct ip *ip, int device, struct err *
  */
 int addresses_announce(struct nl *n, int *fd, const struct ip *ip, int device,
                        struct err *e) MUST_CHECK;
-
-/* Tells whether a machine has asked the whole link for this IPv4 address since the last call. The
- * first call opens *fd, likewise. */
-bool addresses_was_sought(int *fd, const struct ip *ip);
+/* Renews the lease of handover_defer() by a packet on the loopback device, because a transaction
+ * would make the agent compare all its nftables tables. It may open *fd likewise. */
+void addresses_renew(int *fd, const struct ip *ip);
 
 #endif

@@ -20,9 +20,10 @@
 
 enum {
     CHECK_MS = 250, /* between comparisons with the kernel while a host has or probes an address */
-    STAND_BY_MS = 1000,   /* on the other hosts */
-    ANNOUNCEMENTS = 8,    /* after a change, one with each comparison */
-    RETRY_MS = 30 * 1000, /* a host that failed to add an address offers itself again */
+    STAND_BY_MS = 1000,    /* on the other hosts */
+    ANNOUNCEMENTS = 8,     /* after a change, one with each comparison */
+    RETRY_MS = 30 * 1000,  /* a host that failed to add an address offers itself again */
+    SILENCE_MS_MIN = 5000, /* of the leader, after which no lease is renewed */
     OWN_REPORTED_MAX = 32,
     /* A shutdown waits so long for the leader to choose another holder, for the address to arrive
      * there, and then for the open connections. */
@@ -55,11 +56,12 @@ struct entrance {
     struct nl nl; /* is open only while there is something to compare */
     struct loop_timer timer;
     struct slot slots[2];
-    bool assigned; /* the leader has spoken since there was something to compare */
+    bool assigned;     /* the leader has spoken since there was something to compare */
+    uint64_t heard_ms; /* when it spoke last; a session outlasts minutes of silence */
+    uint32_t heartbeat_ms;
     struct handover handover;
     struct addresses found;
     int announcing_fd;
-    int arp_fd; /* is open only while a rival has the address too */
     struct entrance_facts facts;
     struct entrance_checks *checks; /* belongs to the part */
 };
@@ -198,17 +200,6 @@ static void check_unused(struct entrance *en, struct slot *s, int device)
     s->error = s->probe.error;
 }
 
-/* A former holder that hears no leader still answers ARP, and the first answer counts. */
-static void outbid_rivals(struct entrance *en, struct slot *s)
-{
-    if (s->role == ROLE(HOLD) && s->rivals > 0) {
-        if (addresses_was_sought(&en->arp_fd, &s->ip))
-            announce(en, s);
-    } else if (en->arp_fd >= 0) {
-        (void)close(TAKE_FD(en->arp_fd));
-    }
-}
-
 /* The rules are there before the address comes, and go after it has gone. */
 static void compare(struct entrance *en, struct slot *s)
 {
@@ -229,6 +220,10 @@ static void compare(struct entrance *en, struct slot *s)
         handover_hide(&en->handover, &s->ip, &s->link_address);
     if (hides && none.family == IP_V6) /* NDP answers only for the addresses of the device */
         device = DEVICE_LOOPBACK;
+    handover_defer(&en->handover, s->wanted ? &s->ip : &none);
+    if (s->wanted && s->confirmed &&
+        loop_now_ms(en->loop) <= en->heard_ms + MAX(en->heartbeat_ms, (uint32_t)SILENCE_MS_MIN))
+        addresses_renew(&en->announcing_fd, &s->ip);
     put_on(en, s, s->wanted ? device : 0);
     en->facts.floating[s - en->slots] =
         (struct floating_fact){ s->ip, s->wanted ? (struct id){ "" } : s->holder,
@@ -301,7 +296,6 @@ static void check(void *ctx, uint64_t now_ms)
             goes_on |= en->found.items[i].floats;
         for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
             compare(en, &en->slots[i]);
-        outbid_rivals(en, &en->slots[0]);
         report(en);
     }
     if (goes_on) {
@@ -361,17 +355,21 @@ void entrance_assign(struct entrance *en, Skep__FloatingAssignment *const *assig
     for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
         changed |= assign(&en->slots[i], given[i], &ips[i], loop_now_ms(en->loop));
     en->assigned |= changed;
+    en->heard_ms = loop_now_ms(en->loop);
     if (changed)
         check(en, loop_now_ms(en->loop));
 }
 
 void entrance_confirm(struct entrance *en)
 {
+    en->heard_ms = loop_now_ms(en->loop);
+    handover_notice_changes(&en->handover);
     for (size_t i = 0; i < ARRAY_LEN(en->slots); i++)
         announce(en, &en->slots[i]);
 }
 
-/* Stops announcing until the next assignments, because another host may hold them by now. */
+/* Stops announcing and renewing until the next assignments, because another host may hold them by
+ * now. */
 static void entrance_doubt(struct agent *ag)
 {
     for (size_t i = 0; i < ARRAY_LEN(ag->entrance->slots); i++)
@@ -398,7 +396,7 @@ struct entrance *entrance_new(struct loop *loop, struct description *description
     struct entrance *en = xcalloc(1, sizeof(*en));
 
     en->loop = loop;
-    en->announcing_fd = en->arp_fd = -1;
+    en->announcing_fd = -1;
     en->description = description;
     en->nl = (struct nl)NL_CLOSED;
     if (!load(en))
@@ -424,8 +422,6 @@ void entrance_free(struct entrance *en)
     loop_timer_cancel(en->loop, &en->timer);
     handover_deinit(&en->handover);
     nl_close(&en->nl);
-    if (en->arp_fd >= 0)
-        (void)close(en->arp_fd);
     if (en->announcing_fd >= 0)
         (void)close(en->announcing_fd);
     free(en);
@@ -476,7 +472,7 @@ static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *
 
 static void on_heartbeat(struct agent *ag, const Skep__HeartbeatResponse *resp)
 {
-    (void)resp;
+    ag->entrance->heartbeat_ms = resp->heartbeat_ms;
     entrance_confirm(ag->entrance);
 }
 

@@ -8,8 +8,16 @@
 
 #define TABLE "skep-floating"
 #define UNKNOWN "?"
+#define EXPIRES(time) "flags dynamic, timeout; size 1024; timeout " time "; }\n"
 
-static const char *const families[HANDOVER_TABLES] = { "ip", "ip6", "arp" };
+static const char *const families[HANDOVER_TABLES] = { "ip", "ip6", "arp", "arp", "ip6" };
+
+static uint32_t generation_of(struct handover *h)
+{
+    uint32_t generation = 0;
+
+    return h->nft != NULL && nft_generation(h->nft, &generation, NULL) == 0 ? generation : 0;
+}
 
 /* A failure is not repeated: the address works without these rules. */
 static void set_rules(struct handover *h, enum handover_table table, const char *rules)
@@ -18,18 +26,20 @@ static void set_rules(struct handover *h, enum handover_table table, const char 
 
     if (strcmp(h->rules[table], rules) == 0)
         return;
+    const bool is_lease = table >= HANDOVER_LEASE_V4;
     const char *family = families[table];
-    CLEANUP_FREE char *removal =
-        xasprintf("add table %s " TABLE "\ndelete table %s " TABLE "\n", family, family);
+    CLEANUP_FREE char *name = xasprintf("table %s " TABLE "%s", family, is_lease ? "-lease" : "");
+    CLEANUP_FREE char *removal = xasprintf("add %s\ndelete %s\n", name, name);
     CLEANUP_FREE char *text =
-        rules[0] == '\0' ? xstrdup(removal)
-                         : xasprintf("%stable %s " TABLE " {\n%s}\n", removal, family, rules);
+        rules[0] == '\0' ? xstrdup(removal) : xasprintf("%s%s {\n%s}\n", removal, name, rules);
 
     if (h->nft == NULL)
         h->nft = nft_open(-1, &e);
     if (h->nft == NULL || nft_apply(h->nft, text, &e) < 0)
         log_warn("floating.handover", "table=%s error=\"%s\"", family, e.message);
     (void)snprintf(h->rules[table], sizeof(h->rules[table]), "%s", rules);
+    if (is_lease)
+        h->generation = generation_of(h);
 }
 
 /* The chain runs after connection tracking, and before the translation of published ports. */
@@ -63,11 +73,61 @@ void handover_hide(struct handover *h, const struct ip *ip, const struct ip *own
     set_rules(h, HANDOVER_ARP, rules);
 }
 
+/* Most machines repeat a question after a second, and some routers after five. A slow repetition
+ * counts only once a minute, because it may also come from a machine that forgets the new holder's
+ * answers. If a set is full, the question is answered. So is a search for duplicates, which has no
+ * sender. */
+void handover_defer(struct handover *h, const struct ip *ip)
+{
+    const bool v6 = ip->family == IP_V6;
+    const char *type = v6 ? "ipv6_addr" : "ipv4_addr", *from = v6 ? "ip6 saddr" : "arp saddr ip";
+    char rules[HANDOVER_RULES_BYTES] = "", address[IP_CHARS + 1], hex[2 * sizeof(ip->bytes) + 1];
+
+    for (size_t i = 0; i < ip_bytes(ip); i++)
+        (void)snprintf(hex + 2 * i, 3, "%02x", ip->bytes[i]);
+    if (!ip_is_any(ip))
+        (void)snprintf(
+            rules, sizeof(rules),
+            "set lease { typeof meta protocol; " EXPIRES("2s") "set just_asked { type %s; " EXPIRES("1500ms") "set asked { type %s; " EXPIRES(
+                "12s") "set answered { type %s; " EXPIRES("1m") "chain question {\n"
+                                                                "%s @just_asked accept\n"
+                                                                "%s @asked %s != @answered add "
+                                                                "@answered { %s } accept\n"
+                                                                "update @just_asked { %s } update "
+                                                                "@asked { %s } meta protocol != "
+                                                                "@lease drop\n}\n"
+                                                                "chain arrival {\ntype filter hook "
+                                                                "%s priority -310\n"
+                                                                "iif lo %s %s update @lease { meta "
+                                                                "protocol } drop\n"
+                                                                "meta pkttype != host %s 0x%s goto "
+                                                                "question\n}\n",
+            type, type, type, from, from, from, from, from, from, v6 ? "prerouting" : "input",
+            v6 ? "ip6 saddr :: ip6 daddr" : "arp daddr ip", ip_format(ip, address),
+            v6 ? "ip6 saddr != :: icmpv6 type nd-neighbor-solicit @th,64,128"
+               : "arp saddr ip != 0.0.0.0 arp daddr ip",
+            hex);
+    set_rules(h, v6 ? HANDOVER_LEASE_V6 : HANDOVER_LEASE_V4, rules);
+}
+
+static void forget(struct handover *h, enum handover_table table)
+{
+    memcpy(h->rules[table], UNKNOWN, sizeof(UNKNOWN));
+}
+
+void handover_notice_changes(struct handover *h)
+{
+    for (enum handover_table table = HANDOVER_LEASE_V4; table < HANDOVER_TABLES; table++) {
+        if (h->rules[table][0] != '\0' && generation_of(h) != h->generation)
+            forget(h, table);
+    }
+}
+
 void handover_distrust(struct handover *h, uint8_t family)
 {
-    memcpy(h->rules[family == IP_V6 ? HANDOVER_V6 : HANDOVER_V4], UNKNOWN, sizeof(UNKNOWN));
+    forget(h, family == IP_V6 ? HANDOVER_V6 : HANDOVER_V4);
     if (family == IP_V4)
-        memcpy(h->rules[HANDOVER_ARP], UNKNOWN, sizeof(UNKNOWN));
+        forget(h, HANDOVER_ARP);
 }
 
 void handover_deinit(struct handover *h)

@@ -115,6 +115,7 @@ eventually 30 "a holder that only visitors can reach is replaced" is_held_by "$o
 swap
 check "it still has the addresses" has_both "$other"
 eventually 10 "but visitors go to $holder" client_goes_to "$holder"
+eventually 30 "and its lease ends" lacks expires lab exec "$other" nft list set arp skep-floating-lease lease
 lab heal
 eventually 30 "it lets go when it returns" has_none "$other"
 eventually 10 "and $holder serves" serves

@@ -9,7 +9,7 @@
 #include "common/spawn.h"
 #include "test/lib/unit.h"
 
-FILE_NEEDS("root ip ping");
+FILE_NEEDS("root ip ping nft");
 
 #define OWN "192.0.2.1"
 #define FLOATING "192.0.2.50"
@@ -220,14 +220,91 @@ static void run_checks(unsigned count)
         ck_assert_int_eq(loop_run_once(loop, 1000, NULL), 0);
 }
 
-TEST(the_holder_corrects_the_answer_of_a_rival)
+static const char *const FAMILIES[] = { "arp", "ip6" }, *const BOTH[] = { FLOATING,
+                                                                          "2001:db8::50" };
+
+static void hold_beside_neighbour(int which)
 {
-    on_neighbour("ip addr add 192.0.2.7/24 dev peer0 && ip link set peer0 up");
+    on_neighbour("ip addr add 192.0.2.7/24 dev peer0 && ip addr add 2001:db8::7/64 dev peer0 nodad "
+                 "&& ip link set peer0 up");
+    ck_assert_int_eq(shell("ip link set lo up"), 0);
     await_link();
-    tell(FLOATING, ROLE(HOLD), 1);
-    run_checks(12); /* its first announcements have ended */
-    on_neighbour("ping -c 1 -W 10 " FLOATING " && "
-                 "ip neigh replace " FLOATING " lladdr 02:00:00:00:00:66 dev peer0 nud stale");
-    run_checks(4);
-    on_neighbour("ip neigh show " FLOATING " | grep -v 02:00:00:00:00:66");
+    hold(BOTH[which]);
+}
+
+static void await_empty(int which, const char *set)
+{
+    CLEANUP_FREE char *command = xasprintf(
+        "while nft list set %s skep-floating-lease %s | grep -q expires; do sleep 0.2; done",
+        FAMILIES[which], set);
+
+    ck_assert_int_eq(shell(command), 0);
+}
+
+/* The neighbour forgets the address, and asks for it at most so often. */
+static void ask(int which, int questions, bool answered)
+{
+    CLEANUP_FREE char *command =
+        xasprintf("ip ntable change name %s_cache dev peer0 mcast_probes %d retrans 200 && "
+                  "ip neigh flush dev peer0 && %s ping -c 1 -W %d %s",
+                  which == 0 ? "arp" : "ndisc", questions, answered ? "" : "!", answered ? 10 : 1,
+                  BOTH[which]);
+
+    on_neighbour(command);
+}
+
+TEST_LOOP(a_holder_that_hears_the_leader_answers_the_first_question, 0, 2)
+{
+    hold_beside_neighbour(_i);
+    ask(_i, 1, true);
+}
+
+/* The agent is paused while its loop does not run. */
+TEST_LOOP(a_holder_without_its_agent_answers_only_a_repeated_question, 0, 2)
+{
+    hold_beside_neighbour(_i);
+    await_empty(_i, "lease");
+    ask(_i, 1, false);
+    await_empty(_i, "just_asked");
+    ask(_i, 1, true); /* a slow router */
+    ask(_i, 1, false);
+    ask(_i, 3, true);
+}
+
+TEST(a_holder_without_the_leaders_word_leaves_the_first_question_to_others)
+{
+    hold_beside_neighbour(0);
+    entrance_free(entrance);
+    entrance = entrance_new(loop, description);
+    run_checks(1);
+    ask(0, 1, false);
+    ask(0, 3, true);
+}
+
+TEST(the_lease_ends_while_the_leader_is_silent)
+{
+    hold_beside_neighbour(0);
+    run_checks(36);
+    ask(0, 1, false);
+    entrance_confirm(entrance);
+    run_checks(2);
+    ck_assert_int_eq(shell("nft list set arp skep-floating-lease lease | grep -q expires"), 0);
+}
+
+TEST_LOOP(an_operator_can_save_and_load_the_ruleset, 0, 2)
+{
+    hold_beside_neighbour(_i);
+    ck_assert_int_eq(
+        shell("saved=$(nft list ruleset) && nft flush ruleset && echo \"$saved\" | nft -f -"), 0);
+}
+
+TEST(the_lease_returns_after_a_firewalls_reload_and_goes_with_the_address)
+{
+    hold(FLOATING);
+    ck_assert_int_eq(shell("nft flush ruleset"), 0);
+    entrance_confirm(entrance);
+    run_checks(2);
+    ck_assert_int_eq(shell("nft list tables | grep -q lease"), 0);
+    entrance_assign(entrance, NULL, 0);
+    ck_assert_int_ne(shell("nft list tables | grep -q lease"), 0);
 }
