@@ -8,7 +8,7 @@
 
 #define TABLE "skep-floating"
 #define UNKNOWN "?"
-#define EXPIRES(time) "flags dynamic, timeout; size 1024; timeout " time "; }\n"
+#define EXPIRES "flags dynamic, timeout; size 1024; timeout"
 
 static const char *const families[HANDOVER_TABLES] = { "ip", "ip6", "arp", "arp", "ip6" };
 
@@ -88,20 +88,17 @@ void handover_defer(struct handover *h, const struct ip *ip)
     if (!ip_is_any(ip))
         (void)snprintf(
             rules, sizeof(rules),
-            "set lease { typeof meta protocol; " EXPIRES("2s") "set just_asked { type %s; " EXPIRES("1500ms") "set asked { type %s; " EXPIRES(
-                "12s") "set answered { type %s; " EXPIRES("1m") "chain question {\n"
-                                                                "%s @just_asked accept\n"
-                                                                "%s @asked %s != @answered add "
-                                                                "@answered { %s } accept\n"
-                                                                "update @just_asked { %s } update "
-                                                                "@asked { %s } meta protocol != "
-                                                                "@lease drop\n}\n"
-                                                                "chain arrival {\ntype filter hook "
-                                                                "%s priority -310\n"
-                                                                "iif lo %s %s update @lease { meta "
-                                                                "protocol } drop\n"
-                                                                "meta pkttype != host %s 0x%s goto "
-                                                                "question\n}\n",
+            "set lease { typeof meta protocol; " EXPIRES " 2s; }\n"
+            "set just_asked { type %s; " EXPIRES " 1500ms; }\n"
+            "set asked { type %s; " EXPIRES " 12s; }\n"
+            "set answered { type %s; " EXPIRES " 1m; }\n"
+            "chain question {\n"
+            "%s @just_asked accept\n"
+            "%s @asked %s != @answered add @answered { %s } accept\n"
+            "update @just_asked { %s } update @asked { %s } meta protocol != @lease drop\n}\n"
+            "chain arrival {\ntype filter hook %s priority -310\n"
+            "iif lo %s %s update @lease { meta protocol } drop\n"
+            "meta pkttype != host %s 0x%s goto question\n}\n",
             type, type, type, from, from, from, from, from, from, v6 ? "prerouting" : "input",
             v6 ? "ip6 saddr :: ip6 daddr" : "arp daddr ip", ip_format(ip, address),
             v6 ? "ip6 saddr != :: icmpv6 type nd-neighbor-solicit @th,64,128"
