@@ -421,16 +421,35 @@ static void add_fitness(struct why_answer *w)
     }
 }
 
-/* The leader judges what the sides do not show, such as a lack of room. */
-static const Skep__Problem *problem_of_mirror(const struct why_facts *f, const Skep__Mirror *m)
+static const Skep__Problem *problem_of(const struct why_facts *f, const char *id, const char *code)
 {
     for (size_t i = 0; f->problems != NULL && i < f->problems->n_open; i++) {
         const Skep__Problem *p = f->problems->open[i];
 
-        if (strcmp(p->id, m->id) == 0 && strcmp(p->code, "mirror-filling") == 0)
+        if (strcmp(p->id, id) == 0 && strcmp(p->code, code) == 0)
             return p;
     }
     return NULL;
+}
+
+/* No check follows the tasks' own connections, which a host without its agent may not admit. */
+static void add_strangers(struct why_answer *w)
+{
+    const Skep__Problem *p = NULL;
+    bool has_down = false;
+
+    for (size_t i = 0; i < w->f->nodes.count; i++) {
+        const Skep__Node *n = w->f->nodes.items[i]->node;
+        const Skep__Problem *own = problem_of(w->f, n->id, "path-failing");
+
+        has_down |= node_is_down(n);
+        p = own != NULL && why_runs_on(w->f, n) ? own : p;
+    }
+    if (p == NULL || !has_down || why_overlay_count(w->f) == 0)
+        return;
+    w->caveat = arena_printf(w->a, "its host %s %s", p->name, p->summary);
+    w->suspected |= w->status <= WHY_OK;
+    why_append(w, why_add(w, "Nodes", WHY_NOTE, w->caveat), "%s", p->detail);
 }
 
 /* A service works with one copy too, so its mirror only qualifies the verdict. */
@@ -460,7 +479,8 @@ static void add_mirror(struct why_answer *w)
     }
     if (text == NULL)
         return;
-    const Skep__Problem *p = m != NULL ? problem_of_mirror(f, m) : NULL;
+    /* The leader judges what the sides do not show, such as a lack of room. */
+    const Skep__Problem *p = m != NULL ? problem_of(f, m->id, "mirror-filling") : NULL;
     json_t *details =
         why_add(w, "Mirror", is_safe && p == NULL && off == NULL ? WHY_OK : WHY_NOTE, text);
 
@@ -510,7 +530,10 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
     const struct why_facts *f = w->f;
     const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
     const char *state = slots->serving_count > 0 ? "has a problem" : "does not work";
+    const Skep__Problem *unheard = problem_of(f, f->service->id, "replicas-unheard");
 
+    if (unheard != NULL && f->task == NULL && w->status == WHY_FAILED)
+        return arena_printf(w->a, "%s has a problem: it %s", who, unheard->summary);
     if (w->suspected && w->status != WHY_WAITING)
         return arena_printf(w->a, "%s may have a problem: %s, but %s", who, good_news(w, slots),
                             w->caveat);
@@ -586,6 +609,7 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
                 strcmp(f->problems->suspects[i]->service_id, f->service->id) == 0)
                 add_suspicion(&w, f->problems->suspects[i]);
         }
+        add_strangers(&w);
     }
     if (f->problems != NULL)
         add_problems(&w, f->problems);

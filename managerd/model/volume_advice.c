@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/model/reason.h"
 #include "common/text.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
+#include "managerd/model/unheard.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/model/mirrors.h"
@@ -210,7 +212,11 @@ int volume_advise(const struct store *s, const Skep__Volume *v, int rc, struct e
     if (e == NULL)
         return rc;
     size_t used = strlen(e->message), room = sizeof(e->message) - used;
+    static const char warning[] = "; that node " UNHEARD_WARNING;
+    const char *ways = list_ways(&w, room - 1);
+    bool warns = v->mirror_id[0] == '\0' && strlen(ways) + sizeof(warning) <= room &&
+                 node_reason(store_node(s, v->holder->node_id)) == REASON(NODE_DOWN);
 
-    (void)snprintf(e->message + used, room, "%s", list_ways(&w, room - 1));
+    (void)snprintf(e->message + used, room, "%s%s", ways, warns ? warning : "");
     return rc;
 }

@@ -222,6 +222,15 @@ static void make_peers(struct maker *m, struct plan_endpoint *endpoints)
     m->p->peer_count = kept;
 }
 
+/* In the ingress network, connections come from the nodes' own addresses, which do not change. */
+static bool needs_ways_back(const struct net_plan *p)
+{
+    for (size_t i = 0; i < p->peer_count; i++)
+        if (p->peers[i].vtep.family != p->self_vtep.family)
+            return false;
+    return !p->ingress && p->peer_count <= PLAN_WAYS_BACK_MAX;
+}
+
 /* ---- services and ports ---- */
 
 static int backend_by_address(const void *a, const void *b)
@@ -536,6 +545,7 @@ const struct net_plan *plan_make(const struct tables *t, const char *network_id,
     make_services(&m, services, count);
     make_ports(&m, services, count);
     make_peers(&m, (struct plan_endpoint *)m.p->endpoints);
+    m.p->ways_back = needs_ways_back(m.p);
     plan_add_replicas(t, m.p, a);
     map_deinit(&m.peers_by_id);
     map_deinit(&m.services_by_id);

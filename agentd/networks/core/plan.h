@@ -24,6 +24,9 @@ enum { PLAN_ENCRYPTED_VXLAN = 2, PLAN_ENCRYPTED_PORTS = 3 };
  * the others. A task's stop waits only for requests, because a WebSocket does not end by itself. */
 enum { PLAN_REQUEST_PORT_MIN = 32768 };
 
+/* Each way back is a routing rule that every packet passes, so larger networks have none. */
+enum { PLAN_WAYS_BACK_MAX = 64 };
+
 enum plan_state { PLAN_STARTING, PLAN_UP, PLAN_DRAINING };
 
 struct plan_subnet {
@@ -88,7 +91,8 @@ struct net_plan {
     uint16_t vxlan_port;     /* encrypted: its own, and the source port too */
     uint16_t data_path_port; /* of the networks that are not */
     bool internal, ingress, encrypted;
-    bool proxied; /* ingress: some task has routes, so the host's proxy may enter */
+    bool proxied;   /* ingress: some task has routes, so the host's proxy may enter */
+    bool ways_back; /* this node's tasks can answer a peer's tasks that the plan does not have */
     const Skep__NetworkHead *head; /* keys */
     struct ip self_vtep;           /* family 0: the managers do not know this node's address yet */
     struct ip self_address;        /* this node's own address in the network (ingress) */

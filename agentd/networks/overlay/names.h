@@ -38,6 +38,10 @@
 #define NAMES_RESOLVER_ADDRESS "127.0.0.11"
 #define NAMES_RESOLVER ((struct ip){ .family = IP_V4, .bytes = { 127, 0, 0, 11 } })
 
+/* Asks a router whose agent is silent to answer through the node that has sent the packet. No task
+ * can ask for that, because its own router lowers the TTL (RFC 5082). */
+#define NAMES_WAY_BACK_TTL "255"
+
 /* nftables */
 #define NAMES_BALANCER_TABLE "skep"        /* in R and in L */
 #define NAMES_ROUTER_TABLE "skep-router"   /* in R: egress, 127.0.0.11, isolation */
@@ -56,7 +60,7 @@ enum {
     NAMES_BYTES = 16,             /* IFNAMSIZ */
 
     /* Marks of packets and connections in R. The low half is the index (from 1) of the node through
-     * which the client came in, for ports that preserve client addresses. */
+     * which the client came in, for ports that preserve client addresses and NAMES_WAY_BACK_TTL. */
     NAMES_MARK_PEER_MASK = 0xffff,
     NAMES_MARK_STEER = 0x20000, /* the connection came out of L: its replies go back there */
     NAMES_MARK_SNAT = 0x40000,  /* leaves with this node's address in the network */

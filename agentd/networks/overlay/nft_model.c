@@ -304,7 +304,7 @@ static void add_services(struct making *k, const struct net_plan *p)
 /* Gives each peer an index. A peer keeps its index, because connections carry it in their marks. */
 static void add_entries(struct making *k, const struct net_plan *p)
 {
-    uint8_t *used = arena_alloc(k->arena, NFT_PEERS_MAX + 1);
+    CLEANUP_FREE uint8_t *used = xcalloc(NFT_PEERS_MAX + 1, 1);
     const struct nft_set *prev = k->prev != NULL ? &k->prev->sets[NFT_ENTRY] : NULL;
     uint32_t next = 1;
 
@@ -371,7 +371,8 @@ const struct nft_model *nft_model_make(enum nft_role role, const struct net_plan
     add_services(&k, p);
     if (role == NFT_MARKS)
         m->preserve = false;
-    if (m->preserve && m->outside != NULL)
+    m->ways_back = p->ways_back && role != NFT_MARKS;
+    if (nft_uses_entries(m))
         add_entries(&k, p);
     for (size_t i = 0; role != NFT_MARKS && i < p->endpoint_count; i++)
         if (p->endpoints[i].peer < 0 && p->endpoints[i].v4.family == IP_V4)

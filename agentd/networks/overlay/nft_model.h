@@ -88,6 +88,7 @@ struct nft_service {
 struct nft_model {
     enum nft_role role;
     bool preserve;           /* some port preserves client addresses */
+    bool ways_back;          /* as in the plan */
     bool zones;              /* connections have a tracking zone per entry node */
     struct ip gateway, self; /* family 0: none */
     const char *outside;     /* "{ 10.0.1.0/24 }": sources that are not clients from outside */
@@ -96,6 +97,12 @@ struct nft_model {
     size_t service_count;
     size_t left_out; /* services, backends and peers beyond a limit, or not IPv4 */
 };
+
+/* Tells whether some answers go back through the node from which their connection came. */
+static inline bool nft_uses_entries(const struct nft_model *m)
+{
+    return (m->preserve || m->ways_back) && m->outside != NULL;
+}
 
 /* Makes the model of a plan, in a; borrows from p. Keeps the slots and indexes of prev, which may
  * be NULL. */

@@ -105,12 +105,16 @@ static void steer_rules(const struct nft_model *m, struct rules *r)
              "iifname \"" NAMES_VXLAN "\" ct state new ip saddr != { %s } "
              "ct mark set ether saddr map @entry",
              m->outside);
+    if (m->ways_back)
+        rule(r, "steer",
+             "ip ttl " NAMES_WAY_BACK_TTL " iifname \"" NAMES_VXLAN "\" ct state new "
+             "ct mark set ether saddr map @entry");
     if (steer)
         rule(r, "steer",
              "iifname != \"" NAMES_TO_BALANCER "\" ct direction reply ct mark and 0x%x == 0x%x "
              "meta mark set 0x%x accept",
              NAMES_MARK_STEER, NAMES_MARK_STEER, NAMES_MARK_STEER);
-    if (m->preserve && m->outside != NULL)
+    if (nft_uses_entries(m))
         rule(r, "steer",
              "iifname != { \"" NAMES_VXLAN "\", \"" NAMES_UP "\", \"" NAMES_TO_BALANCER
              "\" } ct direction reply ct mark and 0x%x != 0 meta mark set ct mark and 0x%x",
@@ -121,7 +125,7 @@ static void steer_rules(const struct nft_model *m, struct rules *r)
  * client recognises only after that node has translated it back. */
 static void error_rules(const struct nft_model *m, struct rules *r)
 {
-    if (m->preserve && m->outside != NULL)
+    if (nft_uses_entries(m))
         rule(r, "errors",
              "meta l4proto icmp ct direction reply ct mark and 0x%x != 0 meta mark set ct mark and "
              "0x%x",

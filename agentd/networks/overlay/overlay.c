@@ -220,6 +220,26 @@ static int put_probe_rules(const struct overlay *o, const struct net_plan *p, st
         own, NET_PROBE_PORT, self);
 }
 
+/* A node whose agent is silent has no routes to tasks that have started since. Packets of other
+ * nodes keep their TTL, because an outdated route may lead them in a circle. */
+static int put_unheard_rules(const struct net_plan *p, struct buf *text)
+{
+    char task[IP_CHARS + 1];
+    int rc = buf_append_str(
+        text, "chain unheard { type filter hook forward priority filter; policy accept;\n");
+
+    for (size_t i = 0; rc == 0 && p->ways_back && i < p->endpoint_count; i++) {
+        const struct plan_endpoint *x = &p->endpoints[i];
+
+        if (x->peer >= 0 && p->peers[x->peer].unheard && x->v4.family == IP_V4)
+            rc = buf_printf(text,
+                            "ip daddr %s iifname != \"" NAMES_VXLAN
+                            "\" ip ttl set " NAMES_WAY_BACK_TTL "\n",
+                            ip_format(&x->v4, task));
+    }
+    return rc == 0 ? buf_append_str(text, "}\n") : rc;
+}
+
 /* Lets R fragment a UDP datagram that does not fit into the network. Linux sets "don't fragment" on
  * every datagram that fits its own link, and few programs send a lost one again. A sender that sets
  * this flag may leave the id 0 (RFC 6864), so the checksum then tells its fragments apart.
@@ -273,7 +293,7 @@ static int program_table(struct overlay *o, const struct net_plan *p, struct err
                         p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan,
                         proxy_rule(p, proxy));
     if (rc < 0 || put_probe_rules(o, p, &text) < 0 || replicas_write_router(p, &text) < 0 ||
-        isolation_write(p, IP_V4, &text) < 0)
+        put_unheard_rules(p, &text) < 0 || isolation_write(p, IP_V4, &text) < 0)
         return err_set(e, ERR_TOO_BIG, "nftables: the router's table is too large");
     return static_table_apply(&o->router_table, buf_str(&text), e);
 }

@@ -50,12 +50,13 @@ static void put_siblings(struct writer *w, const struct net_plan *p, const struc
 }
 
 /* Drops the packets of a task that this node has not heard of yet. Its connection would keep the
- * wrong source, and the client sends them again. */
+ * wrong source, and the client sends them again. A silent agent would never hear of it. */
 static void put_guard(struct writer *w, const struct net_plan *p)
 {
     char subnet[IP_NET_CHARS + 1];
 
     put(w, "chain strangers { type filter hook prerouting priority raw; policy accept;\n");
+    put(w, "ip ttl " NAMES_WAY_BACK_TTL " accept\n");
     for (size_t i = 0; i < p->subnet_count; i++) {
         if (p->subnets[i].subnet.address.family == IP_V4)
             put(w,

@@ -6,7 +6,7 @@
 #   heals   to nothing, if no other host could serve, so that only a report is expected
 
 # victim_of NAME: the host that leads with --leader.
-victim_of() { case $1 in agent_dead_db | db_locked | small_mtu) echo m3 ;; *) echo m2 ;; esac; }
+victim_of() { case $1 in agent_dead_db* | db_locked | small_mtu) echo m3 ;; *) echo m2 ;; esac; }
 
 on_m2() { lab exec m2 sh -ec "$1"; }
 in_router() { lab exec m2 nsenter --net="/run/skep/netns/$(ctl network inspect --format '{{.Id}}' shop_back)" "$@"; }
@@ -65,6 +65,11 @@ fault_agent_dead() { least=30 && lab kill m2 agentd && forget_arp; }
 fault_agent_paused() { least=30 && signal_program m2 STOP agentd && forget_arp; }
 undo_agent_paused() { signal_program m2 CONT agentd; }
 fault_agent_dead_db() { least=30 && lab kill m3 agentd; }
+# The database's host has never heard of the task that replaces this one.
+fault_agent_dead_db_new_task() {
+    least=55 && lab kill m3 agentd && within 30 has_gone_down m3 && lab docker m2 rm -f "$(task_on shop_api m2)"
+}
+has_gone_down() { lab exec m1 ctl node inspect --format '{{.Status.State}}' "$1" | grep -x down; }
 fault_engine_stopped() { least=25 && meanwhile lab stop m2 dockerd; }
 fault_engine_hung() { crash_unseen shop_api m2 dockerd; }
 undo_engine_hung() { signal_program m2 CONT dockerd; }

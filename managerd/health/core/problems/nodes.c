@@ -5,12 +5,11 @@
 #include "common/model/node.h"
 #include "common/model/reason.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/model/unheard.h"
 #include "managerd/model/network_ports.h"
 
 /* Nodes renew their certificates before 80 % of the lifetime has passed. */
 enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
-/* A check may still pass for so long after its host has died. */
-#define CHECK_LAG_NS (10 * TEXT_NS_PER_S)
 
 bool node_is_retired(const Skep__Node *node)
 {
@@ -88,31 +87,26 @@ static bool host_answers(const struct scan *s, const Skep__Node *node)
 {
     const struct problem_facts *f = s->facts;
 
+    if (node_reason(node) != REASON(NODE_DOWN))
+        return false;
     for (const struct problem_manager *m = f->managers;
          m != NULL && m < f->managers + f->manager_count; m++) {
         if (m->answered && !m->unreachable && strcmp(m->node_id, node->id) == 0)
             return true;
     }
-    if (!node_is_down(node) || s->now_ns - node->status->since < CHECK_LAG_NS)
-        return false;
-    for (size_t i = 0; f->health != NULL && i < f->health->n_nodes; i++) {
-        const Skep__NodeHealth *h = f->health->nodes[i];
+    return s->now_ns - node->status->since >= UNHEARD_LAG_NS && unheard_answers(f->env, node);
+}
 
-        for (size_t k = 0; k < h->n_checks; k++) {
-            const Skep__HostCheck *c = h->checks[k];
+bool host_is_unheard(const struct scan *s, const char *node_id)
+{
+    const Skep__Problem *p = scan_open(s, PROBLEM_NODE_DOWN, node_id);
 
-            if (c->kind == HOST_CHECK(PATH) && c->result == CHECK_RESULT(PASSES) &&
-                strcmp(c->node_id, node->id) == 0 &&
-                node_is_ready(store_node(s->store, h->node_id)))
-                return true;
-        }
-    }
-    return false;
+    return p != NULL && ((const struct finding *)p)->host_answers;
 }
 
 const char *advice_on_agent(const struct scan *s, const Skep__Node *node)
 {
-    if (node_reason(node) != REASON(NODE_DOWN) || !host_answers(s, node))
+    if (!host_answers(s, node))
         return "";
     return ": the host answers, but its agent does not. Run 'systemctl status skep-agentd' on it";
 }
@@ -135,8 +129,10 @@ void find_in_node(struct scan *s, const void *object)
                         status->message, advice_on_agent(s, node));
     else if (node->description != NULL)
         find_in_description(s, node->description);
-    if (p != NULL)
+    if (p != NULL) {
         p->started_at = status->since;
+        ((struct finding *)p)->host_answers = host_answers(s, node);
+    }
     if (node->certificate_expires_at != 0)
         find_in_certificate(s, node->certificate_issued_at, node->certificate_expires_at);
 }
@@ -200,6 +196,19 @@ static const char *conflict_on(const struct scan *s, const char *node_id, const 
     return NULL;
 }
 
+static void find_in_stranger(struct scan *s, const char *id, const Skep__Node *silent,
+                             const ProtobufCMessage *network)
+{
+    s->id = id;
+    s->name = scan_node_name(s, id);
+    if (silent != NULL && host_is_unheard(s, silent->id))
+        scan_report(s, PROBLEM_PATH_FAILING,
+                    arena_printf(s->arena, "cannot reach %s", object_name(&silent->base)),
+                    "Without its agent, that host learns of no new hosts or keys in the network "
+                    "%s. Run 'systemctl status skep-agentd' on it",
+                    object_name(network));
+}
+
 static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
 {
     size_t room = 1, count = 0;
@@ -215,6 +224,8 @@ static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
                 store_get(s->store, SKEP__KIND__KIND_NETWORK, silent->network_id);
             struct peer *to = find_peer(peers, peer_count, silent->node_id);
 
+            if (to == NULL && network != NULL)
+                find_in_stranger(s, from->id, store_node(s->store, silent->node_id), network);
             if (to == NULL || network == NULL) /* a lost node is not a firewall's fault */
                 continue;
             const char *conflict = conflict_on(s, from->id, silent->network_id);

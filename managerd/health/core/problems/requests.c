@@ -24,8 +24,9 @@ struct search {
 static const Skep__Problem *fault_of(const struct scan *s, const char *service_id)
 {
     static const enum problem_code causes[] = {
-        PROBLEM_OUT_OF_MEMORY, PROBLEM_TASK_FAILED,  PROBLEM_REPLICAS_MISSING, PROBLEM_TASK_FROZEN,
-        PROBLEM_PORT_CLOSED,   PROBLEM_PROXY_FAILED, PROBLEM_UPDATE_FAILED,
+        PROBLEM_OUT_OF_MEMORY, PROBLEM_TASK_FAILED,      PROBLEM_REPLICAS_MISSING,
+        PROBLEM_TASK_FROZEN,   PROBLEM_PORT_CLOSED,      PROBLEM_PROXY_FAILED,
+        PROBLEM_UPDATE_FAILED, PROBLEM_REPLICAS_UNHEARD,
     };
 
     for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
@@ -139,6 +140,9 @@ static const char *find_cause(struct search *c)
     /* A fault spreads to the front, so the farthest comes first. */
     for (size_t i = c->count; i-- > 0;)
         look_for_faults(c, c->services[i]);
+    /* An update may be a coincidence, so only a fault makes a suspect likely. */
+    const ProtobufCMessage *faulty = c->blamed;
+
     for (size_t i = 1; i <= c->count; i++)
         look_for_change(c, c->services[i % c->count]);
     for (size_t i = 1; i < c->count; i++) {
@@ -146,7 +150,7 @@ static const char *find_cause(struct search *c)
 
         m->service_id = c->services[i]->id;
         m->front_id = c->services[0]->id;
-        m->likely = c->blamed == &c->services[i]->base;
+        m->likely = faulty == &c->services[i]->base;
         LIST_ADD(s->arena, s->list.n_suspects, s->list.suspects, m);
         names = arena_printf(s->arena, "%s%s%s", names, i > 1 ? ", " : "",
                              object_name(&c->services[i]->base));

@@ -17,6 +17,7 @@
 struct finding {
     Skep__Problem problem;
     enum problem_code code;
+    bool host_answers; /* of a node's problem; it is kept because finding it visits all nodes */
 };
 
 struct scan {
@@ -79,6 +80,8 @@ void find_leaderless_mirrors(struct scan *s);
 void services_unsettle(struct problems *p);
 /* Tells whether the node was switched off on purpose. */
 bool node_is_retired(const Skep__Node *node);
+/* Tells whether find_in_node() has found the node down, although its host answers. */
+bool host_is_unheard(const struct scan *s, const char *node_id);
 /* Returns a colon and the advice for a host that runs although its agent is silent, or "". */
 const char *advice_on_agent(const struct scan *s, const Skep__Node *node);
 /* Returns NULL if the leader has none from this node. */

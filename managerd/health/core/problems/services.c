@@ -80,6 +80,30 @@ static enum problem_code code_of(const struct cause *cause)
                                                                  : PROBLEM_REPLICAS_MISSING;
 }
 
+/* Returns NULL unless every replica that is missing may still run without its agent. */
+static Skep__Problem *report_unheard(struct scan *s, const struct verdict *v)
+{
+    const char *node_id = NULL;
+    uint64_t count = v->running;
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s->store, s->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_is_wanted(t) && task_serves(t) && host_is_unheard(s, t->node_id)) {
+            node_id = t->node_id;
+            count++;
+        }
+    }
+    if (v->running >= v->replicas_desired || count < v->replicas_desired)
+        return NULL;
+    return report(s, PROBLEM_REPLICAS_UNHEARD,
+                  arena_printf(s->arena, "may still run on %s, whose agent is silent",
+                               scan_node_name(s, node_id)),
+                  &(struct cause){ .text = "Skep can neither check nor restart it there. Run "
+                                           "'systemctl status skep-agentd' on that host",
+                                   .since_ns = v->cause.since_ns });
+}
+
 static Skep__Problem *report_fault(struct scan *s, const Skep__Service *service,
                                    const struct verdict *v)
 {
@@ -107,7 +131,10 @@ static Skep__Problem *report_fault(struct scan *s, const Skep__Service *service,
     else if (v->running < v->replicas_desired)
         summary = arena_printf(s->arena, "runs %" PRIu64 " of %" PRIu64 " replica%s", v->running,
                                v->replicas_desired, v->replicas_desired == 1 ? "" : "s");
-    return report(s, code, summary, &v->cause);
+    Skep__Problem *unheard =
+        code == PROBLEM_REPLICAS_MISSING && !v->crash_loop ? report_unheard(s, v) : NULL;
+
+    return unheard != NULL ? unheard : report(s, code, summary, &v->cause);
 }
 
 static void report_wait(struct scan *s, const struct verdict *v)

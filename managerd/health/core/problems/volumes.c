@@ -2,9 +2,11 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/model/reason.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
+#include "managerd/model/unheard.h"
 #include "managerd/model/volume_advice.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -75,6 +77,23 @@ static const char *advice(const struct scan *s, const Skep__Volume *v, bool in_u
     return in_use ? arena_printf(s->arena, ". If it does not come back, %s",
                                  volume_advice(s->arena, s->store, v, s->now_ns))
                   : "";
+}
+
+static void report_holder(struct scan *s, const Skep__Volume *v, const Skep__Node *holder,
+                          bool in_use)
+{
+    if (host_is_unheard(s, v->holder->node_id))
+        scan_report(s, PROBLEM_VOLUME_UNAVAILABLE, "is not available to new tasks",
+                    "Its data is on %s%s. A task there may still take writes, which a failover or "
+                    "a release would lose",
+                    v->holder->hostname, advice_on_agent(s, holder));
+    else
+        scan_report(
+            s, PROBLEM_VOLUME_UNAVAILABLE, "is not available", "Its data is on %s, which %s%s%s",
+            v->holder->hostname, holder != NULL ? "is down" : "was removed",
+            in_use && node_reason(holder) == REASON(NODE_DOWN) ? ". That host " UNHEARD_WARNING
+                                                               : "",
+            advice(s, v, in_use));
 }
 
 /* An unfinished restore is a problem of its own, and repeating it is the way out. */
@@ -158,10 +177,7 @@ void find_in_volume(struct scan *s, const void *object)
     else if (node_is_down(holder) && v->mirror_id[0] == '\0' && /* its mirror says more */
              !is_dispensable(v, &settings) &&
              (settings.in_use || (holder != NULL && !node_is_retired(holder))))
-        scan_report(s, PROBLEM_VOLUME_UNAVAILABLE, "is not available",
-                    "Its data is on %s, which %s%s%s", v->holder->hostname,
-                    holder != NULL ? "is down" : "was removed", advice_on_agent(s, holder),
-                    advice(s, v, settings.in_use));
+        report_holder(s, v, holder, settings.in_use);
     else if (settings.standby_ns > 0)
         find_in_standby(s, v, settings.standby_ns);
     find_in_move(s, v);

@@ -101,7 +101,8 @@ bool scheduler_place(struct scheduler *s, const struct core_env *env, struct sto
         g->refs++;
         affinities_forget(s);
         size_t got = g->waiting_count > 0 || group_stays_in_place(s, g) || volumes_matter(s, g) ||
-                             !group_is_matched(g) || affinities_settle_ms(g, env->wall_ns) > 0
+                             !group_is_matched(g) || affinities_settle_ms(g, env->wall_ns) > 0 ||
+                             strangers_find(g, env) != 0
                          ? 0
                          : place(&(struct batch){ s, env, tx, first, alike }, g, &nodes[placed]);
         if (g->waiting_count == 0)

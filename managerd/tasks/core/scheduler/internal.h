@@ -168,6 +168,7 @@ struct group {
     uint8_t *verdicts; /* by node index: the static filters' scheduler_filter; 0xff: not asked */
     uint32_t *weights; /* beside each verdict: of the soft constraints; NULL without those */
     size_t verdict_capacity;
+    uint64_t strangers; /* strangers_find(), while its tasks are placed */
     /* when it last fitted nowhere */
     bool blocked;
     bool awaits_matches;  /* the matcher had not finished */
@@ -269,6 +270,9 @@ void item_drop(struct scheduler *s, struct item *item);
 void item_wait(struct item *item);
 void item_unwait(struct item *item);
 void groups_clear(struct scheduler *s);
+
+/* strangers.c: returns a bit for the index of each node that g's tasks should avoid. */
+uint64_t strangers_find(const struct group *g, const struct core_env *env);
 
 /* heard.c: returns false while placement should wait for nodes that may come back. */
 bool heard_enough(const struct scheduler *s, uint64_t now_ms);

@@ -397,7 +397,9 @@ bool place_group(const struct round *r, struct group *g)
     g->with_affinities = affinities_apply(g);
     g->with_volumes = volumes_matter(r->s, g);
     projects_mark(r->s, g);
+    g->strangers = strangers_find(g, r->env);
     all = g->with_volumes ? place_waiting_with_volumes(r, g) : place_waiting(r, g);
+    g->strangers = 0;
     projects_unmark(r->s);
     if (updating)
         predecessors_stay(r->s);

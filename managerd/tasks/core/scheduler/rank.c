@@ -68,6 +68,8 @@ uint32_t rank_trouble(const struct group *g, const struct snode *n, int64_t now_
     static_assert(FAILURE_BITS + 1 == RANK_TROUBLE_BITS, "so does the result");
     if (rank_shuns(g, n))
         return (1 << RANK_TROUBLE_BITS) - 1;
+    if (n->index < 64 && (g->strangers >> n->index & 1) != 0)
+        failures = MAX(failures, 1U);
     return degraded << FAILURE_BITS |
            (failures > 0 ? failures + 1 : n->awaited != NULL && takeover_needs_room(g, n));
 }

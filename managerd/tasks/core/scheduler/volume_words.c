@@ -1,6 +1,7 @@
 /* Explains why a task waits for a volume. */
 #include "common/model/volume_mark.h"
 #include "managerd/model/spec.h"
+#include "managerd/model/unheard.h"
 #include "managerd/model/volume_advice.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
 #include "managerd/model/mirrors.h"
@@ -22,7 +23,8 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
     if (node_is_down(n->object))
         return arena_printf(a, ", which is down; bring the node back%s, or %s",
                             node_reason(n->object) == REASON(NODE_DOWN)
-                                ? " (try 'systemctl status skep-agentd' on it)"
+                                ? " (try 'systemctl status skep-agentd' on it: it " UNHEARD_WARNING
+                                  ")"
                                 : "",
                             volume_advice(a, s->store, v, 0));
     if (node_is_shutting_down(n->object))

@@ -8,6 +8,8 @@
 #include "common/model/compose_rules.h"
 #include "common/model/reason.h"
 #include "common/text.h"
+#include "managerd/model/fitness.h"
+#include "managerd/model/unheard.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_moves.h"
@@ -52,6 +54,23 @@ static bool is_being_replaced(struct pass *d, const Skep__Task *t)
            !service_task_same_body(d, t);
 }
 
+/* No stored change tells that a host answers without its agent, so p asks again for a while. */
+static bool serves_unheard(struct pass *p, const Skep__Task *t)
+{
+    enum { ASK_MS = 2000, ASK_LAGS = 6 };
+    const Skep__Node *node = store_node(p->env->store, t->node_id);
+
+    if (p->env->heartbeat == NULL || node_reason(node) != REASON(NODE_DOWN) || !task_is_wanted(t) ||
+        !task_serves(t) || task_is_provisional(t) ||
+        fitness_data_of(p->env->store, t) == TASK_DATA_MIRRORED)
+        return false;
+    int64_t down_ns = p->env->wall_ns - node->status->since;
+
+    if (down_ns >= 0 && down_ns < ASK_LAGS * UNHEARD_LAG_NS)
+        p->wake_ms = MIN(p->wake_ms, p->env->now_ms + ASK_MS);
+    return down_ns >= UNHEARD_LAG_NS && unheard_answers(p->env, node);
+}
+
 static enum presence presence_of(struct pass *p, struct pass *d, const Skep__Task *t,
                                  const Skep__Dependency *on)
 {
@@ -65,7 +84,7 @@ static enum presence presence_of(struct pass *p, struct pass *d, const Skep__Tas
 
     if (task_is_assigned(t) && !node_is_ready(node) &&
         (node_is_down(node) || !node_is_shutting_down(node)))
-        return STRANDED;
+        return serves_unheard(p, t) ? PRESENT : STRANDED;
     if (is_being_replaced(d, t) && dependency_is_met_by(d, t, on->condition))
         return LEAVING;
     /* A host that has just returned may have rebooted. */

@@ -511,18 +511,32 @@ static bool blames_the_agent(int64_t now_ns)
     return count > 0;
 }
 
+/* The facts' own list of heartbeats has no checks. */
+static const Skep__NodeHealth *whole_heartbeat(void *ctx, const char *node_id,
+                                               uint64_t *ret_heard_ms)
+{
+    *ret_heard_ms = 0;
+    return strcmp(node_id, "n1") == 0 ? ctx : NULL;
+}
+
 TEST(a_host_that_answers_without_its_agent_is_told_from_a_dead_one)
 {
+    static Skep__NodeHealth beat;
+    static struct core_env env;
+
+    skep__node_health__init(&beat);
+    env = (struct core_env){ .store = f.s, .heartbeat = whole_heartbeat, .dispatcher_ctx = &beat };
+    facts.env = &env;
     build(&(struct row){ .service = MOUNT,
                          .volume = "",
                          .node = arena_printf(&f.arena, DOWN "status.since=1000h status.reason=%d",
                                               (int)REASON(NODE_DOWN)) });
     ck_assert(blames_the_agent(NOW_NS));
     managers[1].unreachable = true;
-    with(&health, "nodes[0].checks[0].kind=PATH nodes[0].checks[0].node_id=n2");
+    with(&beat, "checks[0].kind=PATH checks[0].node_id=n2");
     ck_assert(!blames_the_agent(NOW_NS));
     ck_assert(blames_the_agent(NOW_NS + MINUTE_NS));
-    with(&health, "nodes[0].checks[0].result=FAILS");
+    with(&beat, "checks[0].result=FAILS");
     ck_assert(!blames_the_agent(NOW_NS + MINUTE_NS));
 }
 
@@ -672,5 +686,6 @@ TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))
     ck_assert_str_eq(strrchr(found->summary, ' ') + 1, blamed);
     ck_assert_msg(strstr(found->detail, behind[_i].text) != NULL, "%s", found->detail);
     if (strstr(found->detail, "such as") != NULL)
-        ck_assert(p.list->suspects[0]->likely == (strcmp(blamed, "api") == 0));
+        ck_assert(!p.list->suspects[0]->likely &&
+                  p.list->suspects[1]->likely == (strcmp(blamed, "db") == 0));
 }
