@@ -115,7 +115,8 @@ void watch_add(struct watch *w, const struct outcomes *o, uint64_t now_ms)
     if (o->served + failed == 0)
         return;
     watch_advance(w, now_ms);
-    bool is_bad = fails_one_in(o, ONE_IN);
+    /* A small report of a lasting tenth may have one failure too few. */
+    bool is_bad = fails_one_in(o, w->spell.count > 0 ? 2 * ONE_IN : ONE_IN);
 
     /* Earlier successes would hide a new fault. */
     if (w->spell.count == 0 && w->mostly_since_ms == 0 &&

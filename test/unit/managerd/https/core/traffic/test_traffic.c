@@ -326,6 +326,17 @@ TEST_LOOP(a_lasting_share_is_a_steady_problem_until_its_cure, 0, 4)
     ck_assert(!fails());
 }
 
+TEST(a_tenth_counts_although_some_reports_show_less)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        pass(3);
+        count(13 + i % 2, BY_TASK(200));
+        count(2 - i % 2, BY_TASK(500));
+        (void)report("n1");
+    }
+    ck_assert(fails());
+}
+
 TEST_LOOP(a_hanging_site_fails_whether_or_not_its_path_is_known, 0, 2)
 {
     orders(_i == 0 ? 60 : 3, 1, BY_TASK(200));
