@@ -530,10 +530,12 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
     const struct why_facts *f = w->f;
     const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
     const char *state = slots->serving_count > 0 ? "has a problem" : "does not work";
-    const Skep__Problem *unheard = problem_of(f, f->service->id, "replicas-unheard");
+    const Skep__Problem *missing = problem_of(f, f->service->id, "replicas-missing");
 
-    if (unheard != NULL && f->task == NULL && w->status == WHY_FAILED)
-        return arena_printf(w->a, "%s has a problem: it %s", who, unheard->summary);
+    /* Only the leader knows whether a host answers without its agent. */
+    if (missing != NULL && strstr(missing->summary, "may still run") != NULL && f->task == NULL &&
+        w->status == WHY_FAILED)
+        return arena_printf(w->a, "%s has a problem: it %s", who, missing->summary);
     if (w->suspected && w->status != WHY_WAITING)
         return arena_printf(w->a, "%s may have a problem: %s, but %s", who, good_news(w, slots),
                             w->caveat);

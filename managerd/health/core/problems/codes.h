@@ -54,7 +54,6 @@
     X(LOGIN_NOT_RENEWED, "login-not-renewed", "registry", WARNING)                                 \
     X(OUT_OF_MEMORY, "out-of-memory", "service", WARNING)                                          \
     X(TASK_FAILED, "task-failed", "service", WARNING)                                              \
-    X(REPLICAS_UNHEARD, "replicas-unheard", "service", WARNING)                                    \
     X(REPLICAS_MISSING, "replicas-missing", "service", WARNING)                                    \
     X(TASK_FROZEN, "task-frozen", "service", WARNING)                                              \
     X(PORT_CONFLICT, "port-conflict", "service", WARNING)                                          \

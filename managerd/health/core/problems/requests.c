@@ -24,9 +24,8 @@ struct search {
 static const Skep__Problem *fault_of(const struct scan *s, const char *service_id)
 {
     static const enum problem_code causes[] = {
-        PROBLEM_OUT_OF_MEMORY, PROBLEM_TASK_FAILED,      PROBLEM_REPLICAS_MISSING,
-        PROBLEM_TASK_FROZEN,   PROBLEM_PORT_CLOSED,      PROBLEM_PROXY_FAILED,
-        PROBLEM_UPDATE_FAILED, PROBLEM_REPLICAS_UNHEARD,
+        PROBLEM_OUT_OF_MEMORY, PROBLEM_TASK_FAILED,  PROBLEM_REPLICAS_MISSING, PROBLEM_TASK_FROZEN,
+        PROBLEM_PORT_CLOSED,   PROBLEM_PROXY_FAILED, PROBLEM_UPDATE_FAILED,
     };
 
     for (size_t i = 0; i < ARRAY_LEN(causes); i++) {

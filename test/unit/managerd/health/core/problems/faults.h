@@ -225,7 +225,7 @@ static const struct row {
       .volume = "missing=true" },
     { "task-failed:web!", .task = FAILS },
     { "out-of-memory:web!", .task = KILLED },
-    { "node-down:m2! path-failing:m1! volume-unavailable:data! replicas-unheard:web!",
+    { "node-down:m2! path-failing:m1! volume-unavailable:data! replicas-missing:web!",
       .task = "node_id=n2", .node = DOWN "status.reason=70" /* NODE_DOWN */,
       .health = PATH(0, n2) },
     { "replicas-missing:web!", .task = "node_id=gone" },
