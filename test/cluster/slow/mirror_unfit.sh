@@ -38,11 +38,13 @@ mend_engine_and_task() { mend_engine "$1"; }
 break_disk() { lab disk "$1" hang; }
 mend_disk() { lab disk "$1" work; }
 
+# The file keeps growing, as a log would, because a container that ends frees some blocks.
 break_space() {
     lab exec "$1" sh -c 'cd /var/lib/docker || exit
-        fallocate -l $(($(stat -fc "%f * %S" .))) fill; cat /dev/zero >>fill; [ "$(stat -fc %a .)" = 0 ]' </dev/null
+        fallocate -l $(($(stat -fc "%f * %S" .))) fill; cat /dev/zero >>fill; [ "$(stat -fc %a .)" = 0 ]' </dev/null &&
+        lab exec "$1" systemd-run --unit fill sh -c 'while sleep 1; do cat /dev/zero >>/var/lib/docker/fill; done 2>/dev/null' </dev/null
 }
-mend_space() { lab exec "$1" rm /var/lib/docker/fill </dev/null; }
+mend_space() { lab exec "$1" sh -c 'systemctl stop fill && rm /var/lib/docker/fill' </dev/null; }
 
 # survive FAULT
 survive() {
