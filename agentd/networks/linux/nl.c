@@ -153,7 +153,7 @@ static void batch_answer(struct nl *n, const struct nlmsghdr *nlh, uint32_t inde
 static void batch_receive(struct nl *n)
 {
     uint32_t answered = 0;
-    static uint8_t mem[RECEIVE_BYTES]; /* loop thread only */
+    _Alignas(struct nlmsghdr) uint8_t mem[RECEIVE_BYTES];
 
     while (answered < n->count) {
         ssize_t size = recv(n->fd, mem, sizeof(mem), 0);
@@ -237,7 +237,7 @@ struct nlmsghdr *nl_message(struct nl *n, uint16_t type, uint16_t flags, const v
 
 const struct nl_result *nl_commit(struct nl *n)
 {
-    static struct nl_result result; /* loop thread only */
+    static _Thread_local struct nl_result result; /* mirrors make their tunnels on threads */
 
     batch_send(n);
     result = n->result;
@@ -302,7 +302,7 @@ static void ask_take(const struct nl *n, struct answer *a, uint8_t *mem, size_t 
 
 static int ask_once(const struct nl *n, const struct nlmsghdr *h, struct answer *a)
 {
-    static uint8_t mem[RECEIVE_BYTES]; /* loop thread only; callbacks send no requests */
+    _Alignas(struct nlmsghdr) uint8_t mem[RECEIVE_BYTES];
 
     a->fn(a->ctx, NULL);
     if (send(n->fd, h, h->nlmsg_len, 0) != (ssize_t)h->nlmsg_len)

@@ -1,5 +1,6 @@
 #include "agentd/networks/linux/nl.h"
 
+#include <pthread.h>
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <sched.h>
@@ -246,4 +247,47 @@ TEST(listening)
     program(1000, 2000);
     ck_assert(!nl_monitor_read(&monitor, on_message, &heard));
     nl_close(&monitor);
+}
+
+static void count_loopback(void *count, const struct nlmsghdr *m)
+{
+    if (m != NULL && m->nlmsg_type == RTM_NEWLINK)
+        *(int *)count += ((const struct ifinfomsg *)mnl_nlmsg_get_payload(m))->ifi_index == 1;
+}
+
+static int ask_for_link(int index, nl_message_fn *fn, int *count)
+{
+    const struct ifinfomsg which = { .ifi_index = index };
+    struct nl_request request;
+    struct nl own;
+
+    ck_assert_int_eq(nl_open(&own, NETLINK_ROUTE, -1, NULL), 0);
+    (void)nl_request(&request, RTM_GETLINK, 0, &which, sizeof(which));
+    int rc = nl_ask(&own, &request, fn, count, NULL);
+
+    nl_close(&own);
+    return rc;
+}
+
+static void *ask_in_vain(void *count)
+{
+    (void)ask_for_link(INT32_MAX, count_loopback, count);
+    return NULL;
+}
+
+static void count_after_other_thread(void *count, const struct nlmsghdr *m)
+{
+    pthread_t other;
+
+    ck_assert_int_eq(pthread_create(&other, NULL, ask_in_vain, count), 0);
+    ck_assert_int_eq(pthread_join(other, NULL), 0);
+    count_loopback(count, m);
+}
+
+TEST(threads_do_not_share_their_answers)
+{
+    int count = 0;
+
+    ck_assert_int_eq(ask_for_link(1, count_after_other_thread, &count), 0);
+    ck_assert_int_eq(count, 1);
 }
