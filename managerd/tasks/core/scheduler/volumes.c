@@ -307,7 +307,12 @@ static void avoid_held(struct planner *p, const struct want *w)
         for (size_t k = 0; k < v->n_copies && !p->plan.waits; k++) {
             const Skep__VolumeCopy *c = v->copies[k];
 
-            if (c->in_engine && !narrow_by(p, is_other_node, c->host->node_id))
+            /* What the volume has left on a mirror is not in the way of its tasks. */
+            const bool is_left = c->mirror_id[0] != '\0' && c->removing &&
+                                 strcmp(c->mirror_id, v->mirror_id) != 0 &&
+                                 strcmp(c->host->node_id, v->holder->node_id) == 0;
+
+            if (c->in_engine && !is_left && !narrow_by(p, is_other_node, c->host->node_id))
                 wait_for(p, NULL);
         }
     }

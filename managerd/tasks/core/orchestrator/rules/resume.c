@@ -84,7 +84,9 @@ static enum presence presence_of(struct pass *p, struct pass *d, const Skep__Tas
 
     if (task_is_assigned(t) && !node_is_ready(node) &&
         (node_is_down(node) || !node_is_shutting_down(node)))
-        return serves_unheard(p, t) ? PRESENT : STRANDED;
+        return on->condition != SKEP__DEPENDENCY__CONDITION__COMPLETED && serves_unheard(p, t)
+                   ? PRESENT
+                   : STRANDED;
     if (is_being_replaced(d, t) && dependency_is_met_by(d, t, on->condition))
         return LEAVING;
     /* A host that has just returned may have rebooted. */
