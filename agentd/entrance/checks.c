@@ -48,6 +48,9 @@ struct entrance_checks {
     struct nl nl;
     uint64_t round;
     struct target targets[TARGETS_MAX];
+    /* In a fixed order, so that all agents name the same of several failing ports. */
+    const struct target *wanted[TARGETS_MAX];
+    size_t wanted_count;
 };
 
 /* ---- what to test ---- */
@@ -64,6 +67,8 @@ static void want(struct entrance_checks *c, struct aim aim)
             unused = t;
         if (t->round != 0 && t->aim.way == aim.way && t->aim.port == aim.port &&
             strcmp(t->aim.node.s, aim.node.s) == 0 && ip_equal(&t->aim.address, &aim.address)) {
+            if (t->round != c->round)
+                c->wanted[c->wanted_count++] = t;
             t->aim = aim;
             t->round = c->round;
             return;
@@ -72,6 +77,7 @@ static void want(struct entrance_checks *c, struct aim aim)
     if (unused == NULL) /* the next round has room */
         return;
     *unused = (struct target){ .aim = aim, .round = c->round };
+    c->wanted[c->wanted_count++] = unused;
     memset(unused->fds, -1, sizeof(unused->fds));
 }
 
@@ -216,6 +222,7 @@ static void on_round(void *ctx, uint64_t loop_ms)
 
     (void)loop_ms;
     c->round++;
+    c->wanted_count = 0;
     want_all(c);
     for (struct target *t = c->targets; t < c->targets + TARGETS_MAX; t++) {
         if (t->round == c->round) {
@@ -291,8 +298,10 @@ static bool is_left_out(const struct entrance_checks *c, const struct target *t)
 void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
                           Skep__NodeHealth *health)
 {
-    for (const struct target *t = c->targets; t < c->targets + TARGETS_MAX; t++) {
-        if (t->round != c->round || is_left_out(c, t))
+    for (size_t i = 0; i < c->wanted_count; i++) {
+        const struct target *t = c->wanted[i];
+
+        if (is_left_out(c, t))
             continue;
         Skep__HostCheck__Kind kind = t->aim.way == GATEWAY   ? SKEP__HOST_CHECK__KIND__GATEWAY
                                      : t->aim.way == OVERLAY ? SKEP__HOST_CHECK__KIND__PATH
@@ -301,6 +310,18 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
 
         if (failure != NULL)
             describe(t, a, failure);
+    }
+    /* This host cannot tell whether its own port is closed too, but the other witnesses can. */
+    for (size_t i = 0; i < c->wanted_count; i++) {
+        const struct target *t = c->wanted[i];
+
+        for (size_t k = 0; t->meant && t->trial.has_passed && k < health->n_checks; k++) {
+            Skep__HostCheck *x = health->checks[k];
+
+            if (x->kind == SKEP__HOST_CHECK__KIND__ENTRANCE && x->detail[0] == '\0' &&
+                strcmp(x->node_id, t->aim.node.s) == 0)
+                describe(t, a, x);
+        }
     }
 }
 

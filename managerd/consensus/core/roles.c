@@ -265,7 +265,7 @@ void roles_new_generation(const struct store *s, uint64_t generation, const char
             node.spec = &spec;
             node.role = SKEP__NODE_ROLE__ROLE_WORKER;
             node.manager = NULL;
-        } else if (node.fitness == NULL) {
+        } else if (node.fitness == NULL || node.fitness->fault == SKEP__HOST_CHECK__KIND__NONE) {
             continue;
         }
         node.fitness = NULL; /* a verdict from a backup must move nothing */

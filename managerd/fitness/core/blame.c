@@ -115,17 +115,18 @@ static bool joins_sound_hosts(struct round *r, struct host *from, struct host *t
 
 /* ---- entrances ---- */
 
-/* One witness that gets in acquits a host. A witness that is cut off itself accuses nobody. */
+/* One witness that gets in acquits a host, unless it has excused a port. A witness that is cut off
+ * itself accuses nobody. */
 static bool blame_entrance(struct round *r, struct host *from, struct host *to,
                            const Skep__HostCheck *c)
 {
     (void)r;
-    to->entrance_works |= c->result == CHECK_RESULT(PASSES);
+    to->entrance_works |= c->result == CHECK_RESULT(PASSES) && c->detail[0] == '\0';
     if (to->entrance_works)
         to->blamed[c->kind] = NULL;
     else if (fails(c, to) && from->blamed[HOST_CHECK(PATH)] == NULL)
         to->blamed[c->kind] = c;
-    return to->entrance_works;
+    return c->result == CHECK_RESULT(PASSES);
 }
 
 void blame_hosts(struct round *r)

@@ -7,7 +7,6 @@
 #include "common/backoff.h"
 #include "managerd/fitness/core/internal.h"
 #include "managerd/model/fitness.h"
-#include "managerd/model/fitness.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 

@@ -23,7 +23,7 @@ static struct nethosts h;
 static struct entrance_facts facts;
 static struct entrance_checks *checks;
 static int listeners[HOSTS];
-static unsigned failures;
+static unsigned failures, excuses;
 static const char *said;
 
 static void on(unsigned host, const char *command)
@@ -52,9 +52,11 @@ static bool says(void *want)
     net_list_checks(facts.net, &h.arena, &health);
     entrance_checks_list(checks, &h.arena, &health);
     said = "";
+    excuses = 0;
     for (size_t i = 0; i < health.n_checks; i++) {
         const Skep__HostCheck *c = health.checks[i];
 
+        excuses += c->result == SKEP__HOST_CHECK__RESULT__PASSES && c->detail[0] != '\0';
         if (c->result != SKEP__HOST_CHECK__RESULT__PASSES)
             said = arena_printf(&h.arena, "%s%.2s%s: %s\n", said, c->node_id,
                                 c->result == SKEP__HOST_CHECK__RESULT__FAILS ? "" : " never",
@@ -171,6 +173,7 @@ TEST(a_port_that_is_closed_everywhere_hides_no_other)
     filter(3, "ip", "forward", "reject");
     filter(4, "ip", "forward", "reject");
     await("");
+    ck_assert_uint_eq(excuses, HOSTS - 1);
     on(2, "nft delete table ip t");
     on(4, "nft delete table ip t");
     await("m3: 8080/tcp does not answer\n");

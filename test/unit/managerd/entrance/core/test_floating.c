@@ -133,10 +133,12 @@ TEST_LOOP(bad_settings_are_refused, 0, ARRAY_LEN(refusals))
 
 TEST(an_unfit_host_gets_the_address_only_if_nobody_else_can_hold_it)
 {
-    change("n2", "fitness.verdict=NO_VISITORS");
+    change("n2", "fitness.verdict=NO_VISITORS fitness.fault=ENTRANCE");
     change("n1", "status.state=NODE_DOWN");
     ck_assert_str_eq(record()->node_id, "n3");
     change("n3", "status.state=NODE_DOWN");
+    ck_assert_str_eq(record()->node_id, "");
+    change("n2", "fitness.recovering=true");
     ck_assert_str_eq(record()->node_id, "n2");
 }
 

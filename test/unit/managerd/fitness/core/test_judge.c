@@ -222,6 +222,12 @@ TEST(a_probe_that_never_passed_does_not_prolong_another_fault)
     ck_assert_str_eq(after("?Nab ?Ncb", 35), "---");
 }
 
+TEST(a_witness_that_excuses_a_port_acquits_nobody)
+{
+    detail = "8080";
+    ck_assert_str_eq(after("Nab Nba", 8), "rr-");
+}
+
 TEST(a_hiccup_does_not_delay_the_return)
 {
     (void)after("Gb", 8);
