@@ -49,6 +49,9 @@ int drbd_attach(struct work *w, struct err *e)
     const char *data = arena_printf(&w->arena, "/dev/loop%d", w->found.data_loop);
     const char *meta = arena_printf(&w->arena, "/dev/loop%d", w->found.meta_loop);
 
+    /* A failed attempt may have left the resource with the minor of another loop device. */
+    if (w->failures > 0)
+        (void)!RUN(w, &(struct err){ 0 }, DRBDSETUP, "down", w->resource);
     rc = RUN(w, e, "drbdmeta", "--force", "-", "v08", meta, "flex-external", "apply-al");
     if (rc == 0)
         rc = RUN(w, e, DRBDSETUP, "new-resource", w->resource);
