@@ -364,6 +364,17 @@ int engine_kill(struct volumes_job *job, const char *id, struct err *e)
     return c.status == 404 || c.status == 409 ? 0 : rc;
 }
 
+/* On a full disk, the engine's list keeps the last state that it could store. */
+static bool has_exited(struct volumes_job *job, const char *id)
+{
+    json_t *container = engine_inspect(job, id, &(struct err){ 0 });
+    bool exited =
+        strcmp(docker_json_str(docker_json_get(container, "State"), "Status"), "exited") == 0;
+
+    json_decref(container);
+    return exited;
+}
+
 int engine_check_unused(struct volumes_job *job, struct err *e)
 {
     json_t *users = engine_users(job, e);
@@ -372,7 +383,7 @@ int engine_check_unused(struct volumes_job *job, struct err *e)
     for (size_t i = 0; rc == 0 && i < json_array_size(users); i++) {
         const json_t *user = json_array_get(users, i);
 
-        if (engine_is_running(user))
+        if (engine_is_running(user) && !has_exited(job, docker_json_str(user, "Id")))
             rc = err_set(e, ERR_BUSY, "volume %s is in use by container %.12s, which is %s",
                          job->volume, docker_json_str(user, "Id"), docker_json_str(user, "State"));
     }
