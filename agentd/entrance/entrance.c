@@ -59,6 +59,7 @@ struct entrance {
     bool assigned;     /* the leader has spoken since there was something to compare */
     uint64_t heard_ms; /* when it spoke last; a session outlasts minutes of silence */
     uint32_t heartbeat_ms;
+    bool no_healing;
     struct handover handover;
     struct addresses found;
     int announcing_fd;
@@ -220,8 +221,8 @@ static void compare(struct entrance *en, struct slot *s)
         handover_hide(&en->handover, &s->ip, &s->link_address);
     if (hides && none.family == IP_V6) /* NDP answers only for the addresses of the device */
         device = DEVICE_LOOPBACK;
-    handover_defer(&en->handover, s->wanted ? &s->ip : &none);
-    if (s->wanted && s->confirmed &&
+    handover_defer(&en->handover, s->wanted && !en->no_healing ? &s->ip : &none);
+    if (s->wanted && s->confirmed && !en->no_healing &&
         loop_now_ms(en->loop) <= en->heard_ms + MAX(en->heartbeat_ms, (uint32_t)SILENCE_MS_MIN))
         addresses_renew(&en->announcing_fd, &s->ip);
     put_on(en, s, s->wanted ? device : 0);
@@ -455,6 +456,7 @@ static void release_all(struct agent *ag)
 
 static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *resp)
 {
+    ag->entrance->no_healing = resp->no_healing;
     entrance_assign(ag->entrance, resp->floating, resp->n_floating);
 }
 

@@ -27,6 +27,7 @@ check "healing is turned off" ctl cluster update --heal-hosts=false
 check "m2's engine hangs, and its task dies" crash_unseen front m2 dockerd
 eventually 30 "status names the engine and the setting" alarms_about '^node-unfit m2: .*engine.*heal-hosts'
 check "nothing moves" keeps 3 nothing_has_moved
+says_not "the holder never delays an answer to ARP" skep-floating-lease lab exec m2 nft list tables
 check "healing is turned on" ctl cluster update --heal-hosts=true
 eventually 20 "m2 is unfit for tasks" verdicts_are 'fit unfit-for-tasks fit' "${HOSTS[@]}"
 eventually 20 "the dead task has a successor" only_on front m1 2
