@@ -417,6 +417,10 @@ static void add_fitness(struct why_answer *w)
                       arena_printf(w->a, "%s %s%s: %s", node_name(n), verdict,
                                    n->fitness->recovering ? ", and recovers from this" : "",
                                    n->fitness->reason));
+        if (concerned && !node_unfit_for_visitors(n) && w->status <= WHY_OK) {
+            w->suspected = true;
+            w->caveat = arena_printf(w->a, "%s has a fault and still takes visitors", node_name(n));
+        }
         shown++;
     }
 }

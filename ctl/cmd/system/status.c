@@ -1,7 +1,10 @@
 /* Implements `status`, which shows the cluster's problems on one screen. */
 #include <string.h>
+#include <unistd.h>
 
+#include "common/model/level.h"
 #include "common/text.h"
+#include "ctl/client/objects.h"
 #include "ctl/client/role.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/floating.h"
@@ -85,6 +88,17 @@ static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
     print_rest(c->out, list->n_open + list->open_omitted, shown);
 }
 
+static bool lacks_verdicts(struct ctl *c)
+{
+    struct context local = *ctl_context(c);
+    struct objects found = { 0 };
+
+    local.stale = true;
+    return role_limited(c->client) == NULL &&
+           object_list(&local, SKEP__KIND__KIND_CLUSTER, NULL, &found, &(struct err){ 0 }) == 0 &&
+           found.count > 0 && found.items[0]->cluster->feature_level < LEVEL_7;
+}
+
 static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, bool no_backups)
 {
     char ago[TEXT_SHORT_MAX];
@@ -95,6 +109,9 @@ static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, b
                       floating_text(&c->arena, list->floating[i]));
     if (no_backups)
         (void)fprintf(c->out, PROBLEMS_NO_BACKUPS_TEXT "\n");
+    if (isatty(fileno(c->out)) && lacks_verdicts(c)) /* scripts get the released lines */
+        (void)fprintf(c->out,
+                      "Hosts that half work go unnoticed below feature level 7; see 'ctl info'.\n");
     print_open(c, list);
     if (list->n_unchecked > 0)
         (void)fprintf(c->out, "\nNot checked:\n");

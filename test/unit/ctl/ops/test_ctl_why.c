@@ -523,4 +523,7 @@ TEST(an_unfit_host_is_named)
     spec_set_all(&w1->base, &fx.arena,
                  "fitness.verdict=NO_TASKS fitness.fault=DISK fitness.reason=oops");
     expect("ok", "w1 is unfit for tasks: oops");
+    spec_set(&w1->base, &fx.arena, "fitness.verdict=FIT");
+    web->spec->https = MESSAGE_NEW(&fx.arena, https_spec);
+    expect("ok", "may have a problem: 1 task runs, but w1 has a fault and still takes visitors");
 }

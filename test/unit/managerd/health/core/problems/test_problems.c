@@ -652,7 +652,8 @@ static const struct {
     { UPDATED("1000h") "COMPLETED", .health = "FROZEN", .blamed = "db",
       .text = "db has a frozen task; see 'ctl why db'. Possible cause: api" },
     { .health = "MEMORY_KILL", .blamed = "db", .text = "--limit-memory SIZE db'" },
-    { .node = "fitness.fault=PATH", .blamed = "m2", .text = "inspect --pretty m2'. Otherwise" },
+    { UPDATED("1000h") "COMPLETED", .node = "fitness.fault=PATH", .blamed = "m2",
+      .text = "inspect --pretty m2'. Otherwise" },
     { .node = "fitness.fault=GATEWAY", .text = "not known" },
     { "spec.annotations.labels[0].key=com.docker.stack.namespace "
       "spec.annotations.labels[0].value=other",
