@@ -87,7 +87,7 @@ static bool host_answers(const struct scan *s, const Skep__Node *node)
 {
     const struct problem_facts *f = s->facts;
 
-    if (node_reason(node) != REASON(NODE_DOWN))
+    if (node_reason(node) != REASON(NODE_DOWN) || node->status == NULL)
         return false;
     for (const struct problem_manager *m = f->managers;
          m != NULL && m < f->managers + f->manager_count; m++) {

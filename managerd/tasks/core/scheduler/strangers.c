@@ -54,7 +54,7 @@ uint64_t strangers_find(const struct group *g, const struct core_env *env)
         const Skep__Node *node = set->nodes[i] != NULL ? set->nodes[i]->object : NULL;
 
         /* The leader's kernel knows of a dead host before the probes' results arrive. */
-        if (!unheard_answers(env, node) ||
+        if (node == NULL || !unheard_answers(env, node) ||
             (env->host_silent_ms != NULL &&
              env->host_silent_ms(env->host_ctx, node->status->address, env->now_ms) > 0))
             continue;
