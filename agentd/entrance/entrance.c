@@ -221,7 +221,8 @@ static void compare(struct entrance *en, struct slot *s)
         handover_hide(&en->handover, &s->ip, &s->link_address);
     if (hides && none.family == IP_V6) /* NDP answers only for the addresses of the device */
         device = DEVICE_LOOPBACK;
-    handover_defer(&en->handover, s->wanted && !en->no_healing ? &s->ip : &none);
+    if (en->assigned) /* until then, the last agent's choice holds */
+        handover_defer(&en->handover, s->wanted && !en->no_healing ? &s->ip : &none);
     if (s->wanted && s->confirmed && !en->no_healing &&
         loop_now_ms(en->loop) <= en->heard_ms + MAX(en->heartbeat_ms, (uint32_t)SILENCE_MS_MIN))
         addresses_renew(&en->announcing_fd, &s->ip);

@@ -123,6 +123,7 @@ void handover_notice_changes(struct handover *h)
 void handover_distrust(struct handover *h, uint8_t family)
 {
     forget(h, family == IP_V6 ? HANDOVER_V6 : HANDOVER_V4);
+    forget(h, family == IP_V6 ? HANDOVER_LEASE_V6 : HANDOVER_LEASE_V4);
     if (family == IP_V4)
         forget(h, HANDOVER_ARP);
 }

@@ -417,7 +417,7 @@ static void add_fitness(struct why_answer *w)
                       arena_printf(w->a, "%s %s%s: %s", node_name(n), verdict,
                                    n->fitness->recovering ? ", and recovers from this" : "",
                                    n->fitness->reason));
-        if (concerned && !node_unfit_for_visitors(n) && w->status <= WHY_OK) {
+        if (concerned && !w->suspected && !node_unfit_for_visitors(n) && w->status <= WHY_OK) {
             w->suspected = true;
             w->caveat = arena_printf(w->a, "%s has a fault and still takes visitors", node_name(n));
         }
@@ -609,12 +609,12 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         add_routes(&w);
         add_requests(&w);
         add_mirror(&w);
-        add_fitness(&w);
         for (size_t i = 0; f->problems != NULL && i < f->problems->n_suspects; i++) {
             if (f->task == NULL &&
                 strcmp(f->problems->suspects[i]->service_id, f->service->id) == 0)
                 add_suspicion(&w, f->problems->suspects[i]);
         }
+        add_fitness(&w);
         add_strangers(&w);
     }
     if (f->problems != NULL)

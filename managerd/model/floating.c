@@ -171,9 +171,8 @@ const Skep__Node *floating_successor(const struct store *s, const char *address,
     EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         Skep__Node seen = *node;
 
-        /* An unfit holder is better than none, if it lets visitors in. */
-        if (f != NULL && node_is_down(store_node(s, f->node_id)) && node->fitness != NULL &&
-            (node->fitness->recovering || node->fitness->fault <= HOST_CHECK(ENGINE)))
+        /* An unfit holder is better than none. */
+        if (f != NULL && node_is_down(store_node(s, f->node_id)))
             seen.fitness = NULL;
         if ((f != NULL && strcmp(f->node_id, node->id) == 0) ||
             obstacle_of(&a, &seen, address, has_routes, link_needed) != NULL)

@@ -115,17 +115,26 @@ static bool joins_sound_hosts(struct round *r, struct host *from, struct host *t
 
 /* ---- entrances ---- */
 
-/* One witness that gets in acquits a host, unless it has excused a port. A witness that is cut off
- * itself accuses nobody. */
+/* A witness that is cut off itself accuses nobody. */
 static bool blame_entrance(struct round *r, struct host *from, struct host *to,
                            const Skep__HostCheck *c)
 {
     (void)r;
-    to->entrance_works |= c->result == CHECK_RESULT(PASSES) && c->detail[0] == '\0';
-    if (to->entrance_works)
-        to->blamed[c->kind] = NULL;
-    else if (fails(c, to) && from->blamed[HOST_CHECK(PATH)] == NULL)
+    if (fails(c, to) && from->blamed[HOST_CHECK(PATH)] == NULL)
         to->blamed[c->kind] = c;
+    return to->blamed[c->kind] != NULL;
+}
+
+/* One witness that gets in acquits a host, except for a port that it has excused. */
+static bool acquit_entrance(struct round *r, struct host *from, struct host *to,
+                            const Skep__HostCheck *c)
+{
+    const Skep__HostCheck *blamed = to->blamed[c->kind];
+
+    (void)r, (void)from;
+    if (c->result == CHECK_RESULT(PASSES) && blamed != NULL &&
+        (c->detail[0] == '\0' || strcmp(c->detail, blamed->detail) != 0))
+        to->blamed[c->kind] = NULL;
     return c->result == CHECK_RESULT(PASSES);
 }
 
@@ -138,7 +147,8 @@ void blame_hosts(struct round *r)
         each_check(r, HOST_CHECK(PATH), blame_path) &&
         !each_check(r, HOST_CHECK(PATH), joins_sound_hosts))
         acquit_all(r, HOST_CHECK(PATH));
-    if (!each_check(r, HOST_CHECK(ENTRANCE), blame_entrance))
+    if (each_check(r, HOST_CHECK(ENTRANCE), blame_entrance) &&
+        !each_check(r, HOST_CHECK(ENTRANCE), acquit_entrance))
         acquit_all(r, HOST_CHECK(ENTRANCE));
     if (!each_check(r, HOST_CHECK(GATEWAY), blame_own))
         acquit_all(r, HOST_CHECK(GATEWAY));

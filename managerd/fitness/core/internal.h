@@ -21,6 +21,7 @@ struct record {
 struct judge {
     struct record *records; /* in the order of the IDs */
     size_t count, told_count;
+    bool tells_all; /* the next round marks every record as untold */
     uint64_t due_ms;
     uint64_t cut_ms; /* since when another manager would be a better leader; 0: none would */
     uint64_t handed_ms;
@@ -34,7 +35,7 @@ struct host {
     const Skep__HostCheck *blamed[KINDS];
     const struct host *peer; /* the other end of the blamed path */
     size_t bad_paths;
-    bool entrance_works, faulty;
+    bool faulty;
     uint64_t weight; /* of what it would have to move; 0: not computed */
     Skep__Fitness next;
 };

@@ -27,7 +27,8 @@ bool judge_may_act(const struct store *s)
 {
     const Skep__Cluster *cluster = store_cluster(s);
 
-    return cluster != NULL && cluster->spec->healing != SKEP__CLUSTER_SPEC__HEALING__HEALING_OFF;
+    return cluster != NULL && level_of_cluster(s) >= LEVEL_7 &&
+           cluster->spec->healing != SKEP__CLUSTER_SPEC__HEALING__HEALING_OFF;
 }
 
 uint64_t judge_patience_ms(const struct core_env *env)
@@ -89,6 +90,7 @@ static void remember(struct judge *j, struct round *r)
 
         if (old != NULL)
             *record = *old;
+        record->untold |= j->tells_all;
         (void)snprintf(record->id.s, sizeof(record->id.s), "%s", h->node->id);
         for (size_t kind = 0; kind < KINDS; kind++) {
             const bool blamed = counts && h->blamed[kind] != NULL;
@@ -108,6 +110,7 @@ static void remember(struct judge *j, struct round *r)
     free(j->records);
     j->records = records;
     j->count = r->count;
+    j->tells_all = false;
     j->told_count = 0;
 }
 
@@ -281,12 +284,14 @@ static void core_on_event(void *core, const struct store_event *ev)
             return;
         record->untold = true;
         j->told_count = 0;
-    } else if (ev->kind == SKEP__KIND__KIND_CLUSTER &&
-               ((const Skep__Cluster *)ev->before)->spec->healing !=
-                   ((const Skep__Cluster *)ev->after)->spec->healing) {
-        for (size_t i = 0; i < j->count; i++)
-            j->records[i].untold = true;
-        j->told_count = 0;
+    } else if (ev->kind == SKEP__KIND__KIND_CLUSTER) {
+        const Skep__Cluster *before = (const Skep__Cluster *)ev->before,
+                            *after = (const Skep__Cluster *)ev->after;
+
+        if (before->spec->healing == after->spec->healing &&
+            before->feature_level == after->feature_level)
+            return;
+        j->tells_all = true;
         j->due_ms = 0;
     }
 }

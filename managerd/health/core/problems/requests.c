@@ -142,9 +142,10 @@ static const char *find_cause(struct search *c)
     /* An update may be a coincidence, so only a fault makes a suspect likely. */
     const ProtobufCMessage *faulty = c->blamed;
 
-    /* No rollback cures a host. */
-    for (size_t i = 1;
-         i <= c->count && (faulty == NULL || faulty->descriptor != &skep__node__descriptor); i++)
+    const bool is_cut = faulty != NULL && faulty->descriptor == &skep__node__descriptor &&
+                        ((const Skep__Node *)faulty)->fitness->fault == HOST_CHECK(PATH);
+
+    for (size_t i = 1; i <= c->count && !is_cut; i++) /* no rollback mends a path */
         look_for_change(c, c->services[i % c->count]);
     for (size_t i = 1; i < c->count; i++) {
         Skep__Suspect *m = MESSAGE_NEW(s->arena, suspect);

@@ -276,7 +276,7 @@ TEST(a_holder_without_the_leaders_word_leaves_the_first_question_to_others)
     hold_beside_neighbour(0);
     entrance_free(entrance);
     entrance = entrance_new(loop, description);
-    run_checks(1);
+    run_checks(10); /* the last agent's lease runs out */
     ask(0, 1, false);
     ask(0, 3, true);
 }

@@ -137,8 +137,6 @@ TEST(an_unfit_host_gets_the_address_only_if_nobody_else_can_hold_it)
     change("n1", "status.state=NODE_DOWN");
     ck_assert_str_eq(record()->node_id, "n3");
     change("n3", "status.state=NODE_DOWN");
-    ck_assert_str_eq(record()->node_id, "");
-    change("n2", "fitness.recovering=true");
     ck_assert_str_eq(record()->node_id, "n2");
 }
 

@@ -23,7 +23,7 @@ static struct core_ops ops;
 static struct arena arena;
 /* Words of a kind's letter, the testing host and the tested one. "?" before one: it never passed.
  */
-static const char *failing, *detail;
+static const char *failing, *detail, *excuse;
 static uint64_t b_heard_ms; /* 0: now */
 
 static void add_check(Skep__NodeHealth *health, int kind, const char *from, const char *to)
@@ -33,7 +33,7 @@ static void add_check(Skep__NodeHealth *health, int kind, const char *from, cons
 
     c->kind = (Skep__HostCheck__Kind)kind;
     c->node_id = (char *)to;
-    c->detail = (char *)detail;
+    c->detail = (char *)(strstr(failing, word + 1) != NULL ? detail : excuse);
     if (strstr(failing, word + 1) != NULL)
         c->result =
             strstr(failing, word) != NULL ? CHECK_RESULT(NEVER_PASSED) : CHECK_RESULT(FAILS);
@@ -110,7 +110,7 @@ static void set(const char *assignments)
 
 static void setup(void)
 {
-    failing = detail = "";
+    failing = detail = excuse = "";
     b_heard_ms = 0;
     world_init(&w, 1);
     world_raise_level(&w, LEVEL_NEWEST);
@@ -222,9 +222,12 @@ TEST(a_probe_that_never_passed_does_not_prolong_another_fault)
     ck_assert_str_eq(after("?Nab ?Ncb", 35), "---");
 }
 
-TEST(a_witness_that_excuses_a_port_acquits_nobody)
+TEST(a_witness_that_excuses_a_port_acquits_only_for_others)
 {
-    detail = "8080";
+    excuse = "8080";
+    detail = "443";
+    ck_assert_str_eq(after("Nab", 8), "---");
+    detail = excuse;
     ck_assert_str_eq(after("Nab Nba", 8), "rr-");
 }
 
@@ -272,6 +275,8 @@ TEST(the_setting_ends_the_acting_and_outlasts_older_clients)
     set("healing=HEALING_OFF");
     set("task_history_limit=3");
     ck_assert_str_eq(after("Eb", 1), "-r-");
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++)
+        ck_assert(judge_next_changed(judge, &told));
     set("healing=HEALING_ON");
     ck_assert_str_eq(after("Eb", 1), "-T-");
 }
