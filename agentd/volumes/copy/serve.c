@@ -2,7 +2,9 @@
  * chooses only the kind of pass. */
 #include "agentd/volumes/copy/internal.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <unistd.h>
 
 #include "agentd/session/core/plain.h"
 #include "agentd/volumes/copy/pages.h"
@@ -20,7 +22,7 @@ struct pass {
     struct mark mark;
     int64_t since_ns;
     unsigned entries, single_syncs;
-    bool needs_full_sync;
+    bool syncs, needs_full_sync;
     bool pages;
     bool listed; /* the stream now belongs to rsync */
     Skep__VolumeListing listing;
@@ -43,7 +45,7 @@ static int on_entry(void *ctx, const struct tree_entry *f, struct err *e)
 {
     struct pass *p = ctx;
 
-    if (S_ISREG(f->st->st_mode) && p->kind == CONSISTENCY_LIVE && !p->needs_full_sync)
+    if (S_ISREG(f->st->st_mode) && p->syncs && !p->needs_full_sync)
         p->needs_full_sync = ++p->single_syncs > SINGLE_SYNCS_MAX || !tree_sync_file(f);
     if (S_ISREG(f->st->st_mode) || f->descendants >= LARGE_FOLDER_ENTRIES) {
         p->numbers[p->listing.n_stamps++] = f->path_hash;
@@ -98,6 +100,14 @@ static bool is_in_memory(const char *path)
     return !stamps_show_writes(fd);
 }
 
+/* ext4 refuses every sync after an error, but its files can still be read. */
+static bool refuses_syncs(const char *path)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return fd >= 0 && fsync(fd) < 0 && errno == EROFS;
+}
+
 static int serve(struct pass *p, struct err *e)
 {
     struct volumes_job *job = p->job;
@@ -114,9 +124,12 @@ static int serve(struct pass *p, struct err *e)
     if (rc < 0)
         return rc;
     /* A write through mmap changes a file's times only if the page was clean. After the sync all
-     * pages are, so every later write shows in the stamps. Pages that have no disk never become
+     * pages are, so every later write shows in the stamps. Pages that reach no disk never become
      * clean, so all such files count as changed. A live pass syncs while it lists the files. */
-    p->since_ns = is_in_memory(p->volume.path) ? 0 : clock_wall_ns();
+    const bool is_live = p->kind == CONSISTENCY_LIVE;
+
+    p->syncs = is_live && !refuses_syncs(p->volume.path);
+    p->since_ns = is_in_memory(p->volume.path) || (is_live && !p->syncs) ? 0 : clock_wall_ns();
     if (p->kind == CONSISTENCY_STOPPED)
         rc = engine_check_unused(job, e);
     else if (p->kind == CONSISTENCY_PAUSED)
