@@ -125,7 +125,8 @@ void calls_explain_no_leader(struct calls *calls, struct err *e)
     else
         (void)err_set(e, ERR_UNAVAILABLE,
                       "The swarm does not have a leader: %u of %u managers are online, %u are "
-                      "needed; last seen: %s. Start managerd there",
+                      "needed; last seen: %s. %s",
                       v.online, v.count, v.count / 2 + 1,
-                      v.missing[0] != '\0' ? v.missing : "all now (electing)");
+                      v.missing[0] != '\0' ? v.missing : "all now (electing)",
+                      v.missing[0] != '\0' ? "Start managerd there" : "Try again in a moment");
 }

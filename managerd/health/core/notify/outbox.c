@@ -121,6 +121,13 @@ static struct outbox_entry *find_entry(const struct outbox *o, const Skep__Probl
     return NULL;
 }
 
+/* One code covers all faults of a host. The detail's first sentence names the fault. */
+static bool has_new_cause(const Skep__Problem *told, const Skep__Problem *p)
+{
+    return strcmp(p->code, "node-unfit") == 0 &&
+           strncmp(told->detail, p->detail, strcspn(p->detail, ".")) != 0;
+}
+
 static void note_present(struct outbox *o, const Skep__Problem *p, uint64_t step_ms)
 {
     struct outbox_entry *e = find_entry(o, p);
@@ -134,8 +141,15 @@ static void note_present(struct outbox *o, const Skep__Problem *p, uint64_t step
     }
     if (e->problem->ended_at != 0 && e->returns < RETURNS_MAX)
         e->returns++;
+    const bool is_news =
+        e->stage != WATCHED && e->present_ms >= o->after_ms && has_new_cause(e->problem, p);
+
+    if (is_news) {
+        e->stage = OWED;
+        e->present_ms = 0;
+    }
     /* Later stages keep their text, because a changing one would be stored again and again. */
-    if (e->stage == WATCHED) {
+    if (e->stage == WATCHED || is_news) {
         free(e->problem);
         e->problem = public_copy(p);
     }

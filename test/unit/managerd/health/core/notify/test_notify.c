@@ -25,6 +25,7 @@ static struct world {
     unsigned open, unchecked; /* a bit per subject */
     unsigned generation;      /* another one gives the subjects new ids */
     bool down, frozen;
+    const char *fault; /* makes the subjects unfit nodes */
     unsigned messages, writes, dropped, starts[SUBJECTS], ends[SUBJECTS];
 } w;
 
@@ -72,6 +73,10 @@ static void observe(struct arena *a)
         p->code = arena_strdup(a, i % 2 == 0 ? "task-failed" : "volume-backup-old");
         p->summary = arena_printf(a, "fails at %u", (unsigned)w.now_ms);
         p->detail = arena_strdup(a, "The password hush is wrong.");
+        if (w.fault != NULL) {
+            spec_set_all(&p->base, a, "kind=node code=node-unfit");
+            p->detail = arena_printf(a, "%s. It is %u.", w.fault, (unsigned)w.now_ms);
+        }
         if (((w.open & ~w.unchecked) >> i & 1) != 0)
             open[list.n_open++] = p;
     }
@@ -120,6 +125,16 @@ TEST(short_problems_are_not_sent)
         pass(90, 0);
     }
     ck_assert_uint_eq(w.messages + w.writes, 0);
+}
+
+TEST(another_fault_of_an_unfit_node_is_sent_too)
+{
+    w.fault = "The port is closed";
+    pass(HOUR_S, 1);
+    w.fault = "The disk is full";
+    pass(HOUR_S, 1);
+    pass(HOUR_S, 0);
+    ck_assert(w.starts[0] == 2 && w.ends[0] == 1 && w.writes == 3);
 }
 
 TEST(a_cause_and_its_effects_are_one_message)
