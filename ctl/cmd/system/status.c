@@ -1,6 +1,5 @@
 /* Implements `status`, which shows the cluster's problems on one screen. */
 #include <string.h>
-#include <unistd.h>
 
 #include "common/model/level.h"
 #include "common/text.h"
@@ -109,7 +108,7 @@ static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, b
                       floating_text(&c->arena, list->floating[i]));
     if (no_backups)
         (void)fprintf(c->out, PROBLEMS_NO_BACKUPS_TEXT "\n");
-    if (isatty(fileno(c->out)) && lacks_verdicts(c)) /* scripts get the released lines */
+    if (c->out_terminal != NULL && lacks_verdicts(c)) /* scripts get the released lines */
         (void)fprintf(c->out,
                       "Hosts that half work go unnoticed below feature level 7; see 'ctl info'.\n");
     print_open(c, list);

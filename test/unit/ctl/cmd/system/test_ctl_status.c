@@ -68,6 +68,17 @@ TEST(a_cluster_without_backups_is_told_so_and_stays_healthy)
     expect("--format=json", 0, "\"NoBackups\":false");
 }
 
+TEST(a_terminal_is_told_if_no_host_is_judged)
+{
+    manager.objects[manager.object_count++] = MESSAGE_NEW(&manager.arena, object);
+    spec_set_all(&manager.objects[0]->base, &manager.arena, "cluster.id=c cluster.feature_level=6");
+    ck_assert_uint_eq(expect(NULL, 0, "healthy"), 2);
+    manager.terminal = true;
+    expect(NULL, 0, "below feature level 7");
+    manager.objects[0]->cluster->feature_level = 7;
+    ck_assert_uint_eq(expect(NULL, 0, "healthy"), 2);
+}
+
 TEST(an_older_manager_is_not_called_healthy)
 {
     manager.problems = NULL;
