@@ -4,7 +4,9 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <string.h>
 
+#include "agentd/https/proxy/pulse.h"
 #include "agentd/https/routes.h"
 #include "agentd/images/space/images.h"
 #include "agentd/session/link/link.h"
@@ -100,7 +102,11 @@ static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *
         if (fails(ag->checks->faults[i])) {
             check->result = SKEP__HOST_CHECK__RESULT__FAILS;
             check->detail = (char *)ag->checks->faults[i];
-            check->advice = (char *)kinds[i].advice;
+            check->by_load = strcmp(check->detail, PULSE_FULL) == 0;
+            check->advice =
+                (char *)(check->by_load ? "'ss -t' on that host lists its clients; block those "
+                                          "that abuse it, or spread the visitors over more hosts"
+                                        : kinds[i].advice);
         }
         LIST_ADD(a, health->n_checks, health->checks, check);
     }

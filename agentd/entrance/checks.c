@@ -311,16 +311,21 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
         if (failure != NULL)
             describe(t, a, failure);
     }
-    /* This host cannot tell whether its own port is closed too, but the other witnesses can. */
+    /* Another witness may know that such a port has passed, or is open on this host. */
     for (size_t i = 0; i < c->wanted_count; i++) {
         const struct target *t = c->wanted[i];
+        Skep__HostCheck excuse = SKEP__HOST_CHECK__INIT;
 
-        for (size_t k = 0; t->meant && t->trial.has_passed && k < health->n_checks; k++) {
+        if (!t->trial.fails || !is_left_out(c, t))
+            continue;
+        describe(t, a, &excuse);
+        for (size_t k = 0; k < health->n_checks; k++) {
             Skep__HostCheck *x = health->checks[k];
 
-            if (x->kind == SKEP__HOST_CHECK__KIND__ENTRANCE && x->detail[0] == '\0' &&
+            if (x->kind == SKEP__HOST_CHECK__KIND__ENTRANCE &&
+                x->result == SKEP__HOST_CHECK__RESULT__PASSES &&
                 strcmp(x->node_id, t->aim.node.s) == 0)
-                describe(t, a, x);
+                x->detail = arena_printf(a, "%s%s; ", x->detail, excuse.detail);
         }
     }
 }

@@ -90,9 +90,10 @@ void pulse_tick(struct pulse *p, const struct haproxy *h, bool may_restart)
 
     p->ticks_since_restart++;
     p->ignored_ticks = asked ? p->ignored_ticks + 1 : 0;
+    p->full_ticks = serves ? 0 : p->full_ticks + at_limit;
     if (serves || at_limit || busy) {
         p->silent_ticks = p->ignored_ticks = 0;
-        p->fault = "";
+        p->fault = p->full_ticks >= FROZEN_TICKS ? PULSE_FULL : "";
     } else if ((asked || p->fault != NULL) && ++p->silent_ticks >= FROZEN_TICKS) {
         p->fault = "the proxy does not answer";
     }

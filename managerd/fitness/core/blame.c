@@ -133,7 +133,7 @@ static bool acquit_entrance(struct round *r, struct host *from, struct host *to,
 
     (void)r, (void)from;
     if (c->result == CHECK_RESULT(PASSES) && blamed != NULL &&
-        (c->detail[0] == '\0' || strcmp(c->detail, blamed->detail) != 0))
+        (c->detail[0] == '\0' || strstr(c->detail, blamed->detail) == NULL))
         to->blamed[c->kind] = NULL;
     return c->result == CHECK_RESULT(PASSES);
 }

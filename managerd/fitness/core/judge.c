@@ -172,6 +172,8 @@ static const char *restraint_of(const struct round *r, const struct host *h)
 {
     if (!judge_may_act(r->env->store))
         return "the cluster has --heal-hosts=false";
+    if (h->blamed[h->next.fault] != NULL && h->blamed[h->next.fault]->by_load)
+        return "the load would only move to another host";
     if (r->refuge_count == 0 || (r->refuge_count == 1 && r->refuges[0] == h->node))
         return "no other host is fit";
     if (2 * (r->unfit + 1) >= r->members ||

@@ -56,7 +56,8 @@ static bool says(void *want)
     for (size_t i = 0; i < health.n_checks; i++) {
         const Skep__HostCheck *c = health.checks[i];
 
-        excuses += c->result == SKEP__HOST_CHECK__RESULT__PASSES && c->detail[0] != '\0';
+        excuses += c->result == SKEP__HOST_CHECK__RESULT__PASSES &&
+                   strstr(c->detail, "80/tcp does not answer; 8080/tcp") != NULL;
         if (c->result != SKEP__HOST_CHECK__RESULT__PASSES)
             said = arena_printf(&h.arena, "%s%.2s%s: %s\n", said, c->node_id,
                                 c->result == SKEP__HOST_CHECK__RESULT__FAILS ? "" : " never",

@@ -126,7 +126,7 @@ TEST(a_frozen_proxy_is_restarted_if_that_is_allowed_and_later_the_next_time)
     await_restart();
 }
 
-TEST(a_proxy_at_its_limit_passes)
+TEST(a_proxy_at_its_limit_is_reported_and_left_alone)
 {
     CURL *client = proxy_rig_connect("https://a.test");
 
@@ -135,8 +135,8 @@ TEST(a_proxy_at_its_limit_passes)
     for (int i = 0; i < 10; i++) {
         tick(1, true);
         await_answer(pulse.admin_fd);
-        ck_assert_str_eq(pulse.fault, "");
     }
+    ck_assert_str_eq(pulse.fault, PULSE_FULL);
     ck_assert(proxy_rig_exchange(client, "GET / HTTP/1.1\r\nHost: a.test\r\n\r\n", "task="));
     curl_easy_cleanup(client);
     (void)haproxy_ask(&haproxy, &rig.arena, PROXY_ADMIN_SOCKET, "set maxconn global 100");

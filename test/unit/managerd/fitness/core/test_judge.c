@@ -33,6 +33,7 @@ static void add_check(Skep__NodeHealth *health, int kind, const char *from, cons
 
     c->kind = (Skep__HostCheck__Kind)kind;
     c->node_id = (char *)to;
+    c->by_load = strstr(failing, "load") != NULL;
     c->detail = (char *)(strstr(failing, word + 1) != NULL ? detail : excuse);
     if (strstr(failing, word + 1) != NULL)
         c->result =
@@ -139,6 +140,7 @@ static const char *const verdicts[][2] = {
     { "Db", "-T-" },
     { "Eb Gb", "-T-" },
     { "Xc", "--V" },
+    { "Xc load", "--r" },
     { "Gb", "-V-" },
     { "?Gb", "---" },
     { "Ga Gb Gc", "---" },
@@ -224,10 +226,10 @@ TEST(a_probe_that_never_passed_does_not_prolong_another_fault)
 
 TEST(a_witness_that_excuses_a_port_acquits_only_for_others)
 {
-    excuse = "8080";
+    excuse = "81; 8080; ";
     detail = "443";
     ck_assert_str_eq(after("Nab", 8), "---");
-    detail = excuse;
+    detail = "8080";
     ck_assert_str_eq(after("Nab Nba", 8), "rr-");
 }
 
