@@ -325,7 +325,7 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
             if (x->kind == SKEP__HOST_CHECK__KIND__ENTRANCE &&
                 x->result == SKEP__HOST_CHECK__RESULT__PASSES &&
                 strcmp(x->node_id, t->aim.node.s) == 0)
-                x->detail = arena_printf(a, "%s%s; ", x->detail, excuse.detail);
+                x->detail = arena_printf(a, "%s; %s", x->detail, excuse.detail);
         }
     }
 }

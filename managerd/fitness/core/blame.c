@@ -131,9 +131,9 @@ static bool acquit_entrance(struct round *r, struct host *from, struct host *to,
 {
     const Skep__HostCheck *blamed = to->blamed[c->kind];
 
-    (void)r, (void)from;
+    (void)from;
     if (c->result == CHECK_RESULT(PASSES) && blamed != NULL &&
-        (c->detail[0] == '\0' || strstr(c->detail, blamed->detail) == NULL))
+        strstr(c->detail, arena_printf(r->arena, "; %s", blamed->detail)) == NULL)
         to->blamed[c->kind] = NULL;
     return c->result == CHECK_RESULT(PASSES);
 }

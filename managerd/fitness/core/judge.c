@@ -11,6 +11,7 @@
 #include "managerd/store/levels.h"
 
 #define NS_PER_MS INT64_C(1000000)
+#define ONLY_FULL "the load would only move to another host"
 #define FORGIVEN_NS (NS_PER_MS * 1000 * 3600)
 
 enum {
@@ -97,7 +98,7 @@ static void remember(struct judge *j, struct round *r)
 
             if (!blamed || record->failing_ms[kind] == 0)
                 record->failing_ms[kind] = blamed ? now_ms : 0;
-            r->blamed[kind] += blamed && !node_is_drained(h->node);
+            r->blamed[kind] += blamed && !h->blamed[kind]->by_load && !node_is_drained(h->node);
             h->faulty |= blamed;
         }
         if (old == NULL || (h->faulty && !h->stored->recovering) || !counts)
@@ -148,6 +149,9 @@ static void find_fault(const struct round *r, struct host *h, struct record *rec
         if (since_ms == 0 || now_ms < since_ms + wait_ms || record->alive_ms == 0 ||
             now_ms < record->alive_ms + PATIENCE_MS_MIN)
             continue;
+        /* A full proxy explains a silent entrance, but not a silent gateway. */
+        if (h->blamed[kind]->by_load && h->blamed[HOST_CHECK(GATEWAY)] != NULL)
+            continue;
         h->next.fault = h->blamed[kind]->kind;
         h->next.reason = reason_of(r->arena, h, h->blamed[kind]);
         h->next.advice = h->blamed[kind]->advice;
@@ -168,12 +172,19 @@ static void find_fault(const struct round *r, struct host *h, struct record *rec
 
 /* ---- the verdict ---- */
 
+static bool is_only_full(const struct host *h)
+{
+    const Skep__HostCheck *c = h->blamed[h->next.fault];
+
+    return c != NULL ? c->by_load : strcmp(h->next.restraint, ONLY_FULL) == 0;
+}
+
 static const char *restraint_of(const struct round *r, const struct host *h)
 {
     if (!judge_may_act(r->env->store))
         return "the cluster has --heal-hosts=false";
-    if (h->blamed[h->next.fault] != NULL && h->blamed[h->next.fault]->by_load)
-        return "the load would only move to another host";
+    if (is_only_full(h))
+        return ONLY_FULL;
     if (r->refuge_count == 0 || (r->refuge_count == 1 && r->refuges[0] == h->node))
         return "no other host is fit";
     if (2 * (r->unfit + 1) >= r->members ||
@@ -253,7 +264,8 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
 
         find_fault(&r, h, &j->records[i]);
         /* It needs no heartbeat, or a new leader would find none, and lift every verdict. */
-        if (node_is_ready(h->node) && !node_is_drained(h->node) && turn_of(h) >= TURN_RECOVERING &&
+        if (node_is_ready(h->node) && !node_is_drained(h->node) &&
+            (turn_of(h) >= TURN_RECOVERING || is_only_full(h)) &&
             r.refuge_count < ARRAY_LEN(r.refuges))
             r.refuges[r.refuge_count++] = h->node;
     }

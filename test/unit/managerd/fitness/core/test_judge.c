@@ -33,7 +33,7 @@ static void add_check(Skep__NodeHealth *health, int kind, const char *from, cons
 
     c->kind = (Skep__HostCheck__Kind)kind;
     c->node_id = (char *)to;
-    c->by_load = strstr(failing, "load") != NULL;
+    c->by_load = kind == HOST_CHECK(PROXY) && strstr(failing, "load") != NULL;
     c->detail = (char *)(strstr(failing, word + 1) != NULL ? detail : excuse);
     if (strstr(failing, word + 1) != NULL)
         c->result =
@@ -141,6 +141,7 @@ static const char *const verdicts[][2] = {
     { "Eb Gb", "-T-" },
     { "Xc", "--V" },
     { "Xc load", "--r" },
+    { "Xc Gc load", "--V" },
     { "Gb", "-V-" },
     { "?Gb", "---" },
     { "Ga Gb Gc", "---" },
@@ -226,11 +227,18 @@ TEST(a_probe_that_never_passed_does_not_prolong_another_fault)
 
 TEST(a_witness_that_excuses_a_port_acquits_only_for_others)
 {
-    excuse = "81; 8080; ";
+    excuse = "; 8443; 8080";
     detail = "443";
     ck_assert_str_eq(after("Nab", 8), "---");
     detail = "8080";
     ck_assert_str_eq(after("Nab Nba", 8), "rr-");
+}
+
+TEST(full_proxies_send_no_visitors_back_to_a_broken_host)
+{
+    ck_assert_str_eq(after("Ga Xb Xc load", 8), "Vrr");
+    world_change_leader(&w);
+    ck_assert_str_eq(after(NULL, 3), "Vrr");
 }
 
 TEST(a_hiccup_does_not_delay_the_return)
