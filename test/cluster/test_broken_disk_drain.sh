@@ -32,6 +32,11 @@ eventually 20 "runs there" only_on db w1 1
 check "and has data" in_task db w1 sh -c 'echo honey >/data/row'
 check "the disk fills up" keep_full
 follow_advice w1 w2 'no space'
+has_standby_on() { ctl volume ls --format '{{.Standby}}' | grep "$1"; }
+check "m1 takes copies" set_availability active m1
+check "the volume gets a standby copy" ctl service update -d --no-resolve-image --volume-standby 1h db
+eventually 20 "on m1" has_standby_on m1
 check "the next disk becomes read-only" abort_disk
 follow_advice w2 m1 read-only
+check "the older copy is kept" lab exec m1 grep -rl honey /var/lib/docker/skep-copies
 finish

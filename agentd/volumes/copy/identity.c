@@ -1,5 +1,8 @@
 /* Checks and writes the marks of volumes and copies (agentd/volumes/mark.h). */
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agentd/volumes/copy/internal.h"
 #include "common/folder.h"
@@ -25,6 +28,15 @@ bool identity_is_emptied_in_use(struct volumes_job *job, const char *volume, str
     return m.empty && m.identity.s[0] != '\0' && engine_volume_runs(job, volume);
 }
 
+bool identity_is_rescued(const struct volumes_job *job, const char *data)
+{
+    if (job->stream == NULL || job->consistency == CONSISTENCY_PAUSED) /* a standby's refresh */
+        return false;
+    CLEANUP_CLOSE int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return fd >= 0 && fsync(fd) < 0 && errno == EROFS;
+}
+
 int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret, struct err *e)
 {
     bool in_use = identity_is_emptied_in_use(job, job->volume, mark_read(data));
@@ -44,7 +56,8 @@ int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret
             m.identity = id_from_prng(&prng);
         m.generation = job->expected->wanted_generation;
         rc = identity_write(job, data, data, m, e);
-        if (rc == -ERR_NO_SPACE) { /* the data must still be able to leave a full disk */
+        /* The data must still be able to leave a full or a broken disk. */
+        if (rc == -ERR_NO_SPACE || (rc < 0 && identity_is_rescued(job, data))) {
             m = mark_read(data);
             rc = job->run == identity_mark ? -ERR_BUSY : 0;
         }

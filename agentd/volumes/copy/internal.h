@@ -298,6 +298,9 @@ int copy_remove_temporary(struct volumes_job *job, struct err *e);
 /* Fails unless the volume at `data` is job->expected, and raises its generation as that asks. */
 int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret,
                      struct err *e) MUST_CHECK;
+/* Tells whether the job moves data off a disk that refuses even a sync, as ext4 does after an
+ * error. */
+bool identity_is_rescued(const struct volumes_job *job, const char *data);
 /* Fails if the copy's whole state has other or later data than its source. */
 int identity_check_replace(const struct volumes_job *job, const struct copy *c,
                            const struct mark *source, struct err *e) MUST_CHECK;

@@ -2,9 +2,7 @@
  * chooses only the kind of pass. */
 #include "agentd/volumes/copy/internal.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <unistd.h>
 
 #include "agentd/session/core/plain.h"
 #include "agentd/volumes/copy/pages.h"
@@ -100,14 +98,6 @@ static bool is_in_memory(const char *path)
     return !stamps_show_writes(fd);
 }
 
-/* ext4 refuses every sync after an error, but its files can still be read. */
-static bool refuses_syncs(const char *path)
-{
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    return fd >= 0 && fsync(fd) < 0 && errno == EROFS;
-}
-
 static int serve(struct pass *p, struct err *e)
 {
     struct volumes_job *job = p->job;
@@ -128,7 +118,7 @@ static int serve(struct pass *p, struct err *e)
      * clean, so all such files count as changed. A live pass syncs while it lists the files. */
     const bool is_live = p->kind == CONSISTENCY_LIVE;
 
-    p->syncs = is_live && !refuses_syncs(p->volume.path);
+    p->syncs = is_live && !identity_is_rescued(job, p->volume.path);
     p->since_ns = is_in_memory(p->volume.path) || (is_live && !p->syncs) ? 0 : clock_wall_ns();
     if (p->kind == CONSISTENCY_STOPPED)
         rc = engine_check_unused(job, e);

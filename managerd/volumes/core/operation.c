@@ -305,6 +305,8 @@ static void leave_after_move(struct run *r, Skep__Volume *draft)
     for (size_t i = 0; i < draft->n_copies; i++) {
         Skep__VolumeCopy *older = draft->copies[i];
 
+        if (older->role != VOLUME_ROLE(INCOMING) && plan_doubts_disk(r->env->store, draft))
+            older->role = VOLUME_ROLE(SUPERSEDED);
         older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
                            strcmp(older->host->node_id, draft->holder->node_id) == 0;
         if (older->role == VOLUME_ROLE(STANDBY))

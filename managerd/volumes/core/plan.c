@@ -535,6 +535,14 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
 
 /* ---- beginning ---- */
 
+bool plan_doubts_disk(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__Node *node = store_node(s, v->holder->node_id);
+
+    return node != NULL && node->fitness != NULL && node->fitness->fault == HOST_CHECK(DISK) &&
+           !node->fitness->recovering && !node_disk_full(node);
+}
+
 /* Returns the target's copy that the operation fills or activates. Older data of the volume makes
  * the transfer short, and stays usable until the transfer is complete. A SUPERSEDED copy is never
  * used: it has writes that exist nowhere else. */
@@ -547,7 +555,7 @@ static const Skep__VolumeCopy *take_copy(const struct plan *p, Skep__Volume *dra
         return strcmp(draft->id, p->volumes[0]->id) == 0 ? p->from : copy_beside(p, draft);
     if (copy == NULL)
         copy = find_role(draft, VOLUME_ROLE(MOVED_AWAY), op);
-    if (copy == NULL)
+    if (copy == NULL || (op->type == VOLUME_TYPE(MOVE) && plan_doubts_disk(p->env->store, draft)))
         copy = find_role(draft, VOLUME_ROLE(INCOMING), op);
     if (copy == NULL) {
         Skep__VolumeCopy *added = volume_add_copy(p->env, p->arena, draft, op->target);

@@ -7,6 +7,7 @@
 
 #include "common/message.h"
 #include "common/model/level.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/model/control.h"
 #include "managerd/requests/core/requests.h"
 #include "managerd/volumes/core/mover.h"
@@ -90,12 +91,12 @@ TEST(impossible_moves_are_refused)
     refused(disks_failover(d, "data"), "has no standby copy");
 }
 
-static void make_unfit(const char *id)
+static void make_unfit(const char *id, const char *fault)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     ProtobufCMessage *node = message_clone_arena(&a, &store_node(w->store, id)->base);
 
-    spec_set_all(node, &a, "fitness.verdict=NO_TASKS fitness.fault=PATH");
+    spec_set_all(node, &a, arena_printf(&a, "fitness.verdict=NO_TASKS fitness.fault=%s", fault));
     store_tx_update(w->tx, node, 0, 0);
     ck_assert_int_eq(world_apply(w, w->tx), 0);
 }
@@ -107,14 +108,29 @@ TEST(an_unfit_host_keeps_its_data_and_gets_more_only_on_request)
            "data");
     run_ms(5000);
     ck_assert_str_eq(volume_standby(volume("data"))->host->node_id, "n1");
-    make_unfit("n0");
-    make_unfit("n1");
+    make_unfit("n0", "PATH");
+    make_unfit("n1", "PATH");
     run_ms(60000);
     ck_assert_str_eq(disks_writer(d, "data"), "n0");
     ck_assert_str_eq(volume_standby(volume("data"))->host->node_id, "n2");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
     run_ms(20000);
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
+}
+
+TEST(a_move_off_a_disk_with_errors_keeps_the_standby_copy)
+{
+    create("db", "volume_standby=1m" DATA "data");
+    run_ms(5000);
+    const struct id standby = id_from_str(volume_standby(volume("data"))->id);
+
+    make_unfit("n0", "DISK");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_ms(180000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+    const Skep__VolumeCopy *kept = volume_copy_get(volume("data"), standby.s);
+
+    ck_assert(kept != NULL && kept->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED);
 }
 
 TEST(a_target_must_have_room_for_the_task)
