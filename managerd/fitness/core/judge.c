@@ -142,6 +142,8 @@ static void find_fault(const struct round *r, struct host *h, struct record *rec
 {
     const uint64_t now_ms = r->env->now_ms, patience_ms = judge_patience_ms(r->env);
     const uint64_t wait_ms = patience_ms + fitness_scale_ms(r->env->store, CHECK_MS) - CHECK_MS;
+    const bool is_full =
+        h->blamed[HOST_CHECK(PROXY)] != NULL && h->blamed[HOST_CHECK(PROXY)]->by_load;
 
     for (size_t kind = 0; kind < KINDS; kind++) {
         const uint64_t since_ms = record->failing_ms[kind];
@@ -150,7 +152,8 @@ static void find_fault(const struct round *r, struct host *h, struct record *rec
             now_ms < record->alive_ms + PATIENCE_MS_MIN)
             continue;
         /* A full proxy explains a silent entrance, but not a silent gateway. */
-        if (h->blamed[kind]->by_load && h->blamed[HOST_CHECK(GATEWAY)] != NULL)
+        if (is_full && (kind == HOST_CHECK(ENTRANCE) ||
+                        (kind == HOST_CHECK(PROXY) && h->blamed[HOST_CHECK(GATEWAY)] != NULL)))
             continue;
         h->next.fault = h->blamed[kind]->kind;
         h->next.reason = reason_of(r->arena, h, h->blamed[kind]);

@@ -11,13 +11,23 @@ static bool is_path(const Skep__HostCheck *c, Skep__HostCheck__Result result)
     return c->kind == HOST_CHECK(PATH) && c->result == result;
 }
 
+/* Without its gateway, a leader reaches no receiver, DNS provider or provider of a floating
+ * address. */
+static bool is_cut_off(const Skep__Node *node)
+{
+    return node_unfit_for_visitors(node) && !node->fitness->recovering &&
+           node->fitness->fault ==
+               (node_unfit_for_tasks(node) ? HOST_CHECK(PATH) : HOST_CHECK(GATEWAY));
+}
+
 /* Returns a fit manager whose agent was heard after since_ms, and reaches the host, if one is
  * given. */
 static const Skep__Node *find_manager(const struct core_env *env, const char *host_id,
                                       uint64_t since_ms)
 {
     EACH_OBJECT (Skep__Node, node, env->store, SKEP__KIND__KIND_NODE) {
-        if (node->manager == NULL || !node_is_ready(node) || node_unfit_for_tasks(node))
+        if (node->manager == NULL || !node_is_ready(node) || node_unfit_for_tasks(node) ||
+            is_cut_off(node))
             continue;
         uint64_t heard_ms = 0;
         const Skep__NodeHealth *health = env->heartbeat(env->dispatcher_ctx, node->id, &heard_ms);
@@ -60,8 +70,7 @@ const Skep__Node *judge_better_leader(struct judge *j, const struct core_env *en
         return NULL;
     if (cut != NULL && !node_is_ready(cut) && env->now_ms >= j->cut_ms + judge_patience_ms(env))
         better = find_manager(env, cut->id, j->cut_ms);
-    else if (node_unfit_for_tasks(self) && self->fitness->fault == HOST_CHECK(PATH) &&
-             !self->fitness->recovering)
+    else if (is_cut_off(self))
         better = find_manager(env, cut != NULL ? cut->id : NULL, 0);
     if (better != NULL)
         j->handed_ms = env->now_ms;

@@ -142,6 +142,7 @@ static const char *const verdicts[][2] = {
     { "Xc", "--V" },
     { "Xc load", "--r" },
     { "Xc Gc load", "--V" },
+    { "Xc Nac Nbc load", "--r" },
     { "Gb", "-V-" },
     { "?Gb", "---" },
     { "Ga Gb Gc", "---" },
@@ -338,13 +339,24 @@ static const char *better_leader_after(const char *checks)
     return "";
 }
 
-TEST(a_leader_hands_over_to_a_manager_that_reaches_a_lost_host)
+static void promote_b(void)
 {
     ProtobufCMessage *b = message_clone_arena(&arena, &store_node(w.store, "b")->base);
 
     spec_set(b, &arena, "manager.address=b:2377");
     store_tx_update(w.tx, b, 0, 0);
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
+}
+
+TEST_LOOP(a_leader_hands_over_without_its_gateway_but_not_without_its_proxy, 0, 2)
+{
+    promote_b();
+    ck_assert_str_eq(better_leader_after(_i == 0 ? "Ga" : "Xa"), _i == 0 ? "b" : "");
+}
+
+TEST(a_leader_hands_over_to_a_manager_that_reaches_a_lost_host)
+{
+    promote_b();
     world_node_connect(&w, "c", false);
     ck_assert_str_eq(better_leader_after("Pac Pbc"), "");
     b_heard_ms = w.now_ms; /* its pass may be from before the host died */
