@@ -85,3 +85,4 @@
 { VALUE(cluster_spec__healing, "HEALING_UNSET"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { VALUE(cluster_spec__healing, "HEALING_ON"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { VALUE(cluster_spec__healing, "HEALING_OFF"), .level = LEVEL_7, .below = LEVEL_KEEP },
+{ FIELD(volume_operation, "doubts_disk"), .level = LEVEL_7, .below = LEVEL_OMIT },

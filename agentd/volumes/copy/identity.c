@@ -30,7 +30,7 @@ bool identity_is_emptied_in_use(struct volumes_job *job, const char *volume, str
 
 bool identity_is_rescued(const struct volumes_job *job, const char *data)
 {
-    if (job->stream == NULL || job->consistency == CONSISTENCY_PAUSED) /* a standby's refresh */
+    if (job->stream == NULL || !job->may_rescue)
         return false;
     CLEANUP_CLOSE int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 

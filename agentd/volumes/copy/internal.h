@@ -57,6 +57,7 @@ struct volumes_job {
     struct volumes_survey *survey;
     Skep__TransferGrant *grant;
     Skep__VolumeStep__Consistency consistency;
+    bool may_rescue;
     struct transfer_stream *stream; /* of a job that serves */
     void (*done)(void *ctx, const struct volumes_result *r);
     void *ctx;

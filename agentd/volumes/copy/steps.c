@@ -128,6 +128,7 @@ static void configure(struct volumes_job *job, struct step *s)
     const Skep__VolumeStep *spec = s->spec;
 
     job->consistency = spec->consistency;
+    job->may_rescue = spec->may_rescue;
     job->ctx = s;
     job_set_mirror(job, spec->copy_mirror_id);
     if (spec->expected != NULL)

@@ -63,6 +63,8 @@ static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep
                            : SKEP__VOLUME_STEP__CONSISTENCY__LIVE;
     step.id = from.s;
     step.action = STEP_ACTION(SERVE);
+    step.may_rescue = op->doubts_disk || (op->type == VOLUME_TYPE(MOVE) && v->n_copies == 1 &&
+                                          v->copies[0]->role == VOLUME_ROLE(INCOMING));
     step.expected = volume_expected(&r->arena, v);
     if (op->aside_id[0] != '\0')
         step.grant = NULL; /* the node reads its own volume */
@@ -299,13 +301,13 @@ static void finish_refresh(struct run *r, Skep__Volume *draft)
 static void leave_after_move(struct run *r, Skep__Volume *draft)
 {
     const Skep__VolumeOperation *op = draft->operation;
-    bool standby =
-        volume_settings_of(r->env->store, draft).standby_ns > 0 && op->target_mirror_id[0] == '\0';
+    bool standby = volume_settings_of(r->env->store, draft).standby_ns > 0 &&
+                   op->target_mirror_id[0] == '\0' && !op->doubts_disk;
 
     for (size_t i = 0; i < draft->n_copies; i++) {
         Skep__VolumeCopy *older = draft->copies[i];
 
-        if (older->role != VOLUME_ROLE(INCOMING) && plan_doubts_disk(r->env->store, draft))
+        if (older->role != VOLUME_ROLE(INCOMING) && op->doubts_disk)
             older->role = VOLUME_ROLE(SUPERSEDED);
         older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
                            strcmp(older->host->node_id, draft->holder->node_id) == 0;

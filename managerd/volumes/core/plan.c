@@ -535,12 +535,13 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
 
 /* ---- beginning ---- */
 
-bool plan_doubts_disk(const struct store *s, const Skep__Volume *v)
+/* A disk that is only full has sound data. */
+static bool doubts_disk(const struct store *s, const Skep__Volume *v)
 {
     const Skep__Node *node = store_node(s, v->holder->node_id);
 
     return node != NULL && node->fitness != NULL && node->fitness->fault == HOST_CHECK(DISK) &&
-           !node->fitness->recovering && !node_disk_full(node);
+           !node->fitness->recovering && strstr(node->fitness->reason, "no space") == NULL;
 }
 
 /* Returns the target's copy that the operation fills or activates. Older data of the volume makes
@@ -555,7 +556,7 @@ static const Skep__VolumeCopy *take_copy(const struct plan *p, Skep__Volume *dra
         return strcmp(draft->id, p->volumes[0]->id) == 0 ? p->from : copy_beside(p, draft);
     if (copy == NULL)
         copy = find_role(draft, VOLUME_ROLE(MOVED_AWAY), op);
-    if (copy == NULL || (op->type == VOLUME_TYPE(MOVE) && plan_doubts_disk(p->env->store, draft)))
+    if (copy == NULL || op->doubts_disk)
         copy = find_role(draft, VOLUME_ROLE(INCOMING), op);
     if (copy == NULL) {
         Skep__VolumeCopy *added = volume_add_copy(p->env, p->arena, draft, op->target);
@@ -619,6 +620,7 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
             volume_cancel_refresh(p->arena, draft);
         if (op.type == VOLUME_TYPE(MOVE))
             op.target_mirror_id = (char *)plan_mirror_for(p, p->volumes[i]);
+        op.doubts_disk = op.type == VOLUME_TYPE(MOVE) && doubts_disk(p->env->store, draft);
         const Skep__VolumeCopy *copy = take_copy(p, draft, &op);
         absorb_dormant(p, p->volumes[i], draft, tx);
         /* The first standby copy must carry the mark, or a failover would change the identity. */

@@ -51,8 +51,6 @@ int plan_check_target(const struct plan *p, const Skep__Node *node, struct err *
 int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
                 struct err *e) MUST_CHECK;
 
-/* Tells whether the disk under v has errors. A move then keeps all older copies. */
-bool plan_doubts_disk(const struct store *s, const Skep__Volume *v);
 /* Returns the id of the mirror onto which a move to the plan's target puts v, or "". */
 const char *plan_mirror_for(const struct plan *p, const Skep__Volume *v);
 /* Adds the start of an operation on all of the plan's volumes to tx. It replaces a refresh that is

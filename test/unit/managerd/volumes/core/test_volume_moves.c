@@ -7,8 +7,8 @@
 
 #include "common/message.h"
 #include "common/model/level.h"
-#include "managerd/model/volume_identity.h"
 #include "managerd/model/control.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/requests/core/requests.h"
 #include "managerd/volumes/core/mover.h"
 #include "test/lib/disks_rig.h"
@@ -126,6 +126,7 @@ TEST(a_move_off_a_disk_with_errors_keeps_the_standby_copy)
 
     make_unfit("n0", "DISK");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    make_unfit("n0", "PATH"); /* the doubt outlasts the fault */
     run_ms(180000);
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
     const Skep__VolumeCopy *kept = volume_copy_get(volume("data"), standby.s);
