@@ -535,10 +535,23 @@ int plan_choose(const struct plan *p, const char *avoid, const Skep__Node **ret,
 
 /* ---- beginning ---- */
 
-/* A disk that is only full has sound data. */
-static bool doubts_disk(const struct store *s, const Skep__Volume *v)
+/* A disk that is only full has sound data. The heartbeat is newer than the verdict, and a drained
+ * host may have no verdict. */
+static bool doubts_disk(const struct core_env *env, const Skep__Volume *v)
 {
-    const Skep__Node *node = store_node(s, v->holder->node_id);
+    const Skep__Node *node = store_node(env->store, v->holder->node_id);
+    const Skep__NodeHealth *health =
+        env->heartbeat != NULL && level_of_cluster(env->store) >= LEVEL_7
+            ? env->heartbeat(env->dispatcher_ctx, v->holder->node_id, &(uint64_t){ 0 })
+            : NULL;
+
+    for (size_t i = 0; health != NULL && i < health->n_checks; i++) {
+        const Skep__HostCheck *c = health->checks[i];
+
+        if (c->kind == HOST_CHECK(DISK) && c->result == CHECK_RESULT(FAILS) &&
+            strstr(c->detail, "no space") == NULL)
+            return true;
+    }
 
     return node != NULL && node->fitness != NULL && node->fitness->fault == HOST_CHECK(DISK) &&
            !node->fitness->recovering && strstr(node->fitness->reason, "no space") == NULL;
@@ -620,7 +633,7 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
             volume_cancel_refresh(p->arena, draft);
         if (op.type == VOLUME_TYPE(MOVE))
             op.target_mirror_id = (char *)plan_mirror_for(p, p->volumes[i]);
-        op.doubts_disk = op.type == VOLUME_TYPE(MOVE) && doubts_disk(p->env->store, draft);
+        op.doubts_disk = op.type == VOLUME_TYPE(MOVE) && doubts_disk(p->env, draft);
         const Skep__VolumeCopy *copy = take_copy(p, draft, &op);
         absorb_dormant(p, p->volumes[i], draft, tx);
         /* The first standby copy must carry the mark, or a failover would change the identity. */
