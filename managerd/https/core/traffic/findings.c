@@ -23,7 +23,8 @@ static bool fails_alone(const struct route_traffic *r, const struct host_watch *
     /* If the task is not reached, a success of shortly before is enough to suspect the host. */
     uint64_t worked_ms = r->worked_ms + (outcomes_lack_task(&seen) ? WATCH_SAMPLE_MS : 0);
 
-    return host->watch.mostly_since_ms != 0 && worked_ms >= host->watch.mostly_since_ms &&
+    return !host->excused && host->watch.mostly_since_ms != 0 &&
+           worked_ms >= host->watch.mostly_since_ms &&
            strcmp(r->worked_on.s, host->node_id.s) != 0 &&
            outcomes_failed(&seen) >= 3 * seen.served;
 }

@@ -239,12 +239,18 @@ static void watch_host(struct route_traffic *r, const char *node_id, const struc
             unused = unused != NULL ? unused : h;
         } else if (strcmp(h->node_id.s, node_id) == 0) {
             watch_add(&h->watch, o, now_ms);
+            h->excused &= outcomes_failed(o) == 0;
             if (h->watch.failed_in_a_row >= WATCH_RUN && strcmp(r->worked_on.s, node_id) == 0)
                 r->worked_ms = 0;
             return;
         }
     }
     if (o->served > 0 && outcomes_failed(o) == 0) {
+        /* Failures from a time when no host served do not set a host apart. */
+        for (struct host_watch *h = r->hosts; h < r->hosts + TRAFFIC_HOSTS_MAX; h++) {
+            if (h->watch.failing && r->worked_ms < h->watch.mostly_since_ms)
+                h->excused = true;
+        }
         r->worked_on = copy_id(node_id);
         r->worked_ms = now_ms;
     }

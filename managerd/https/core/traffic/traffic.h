@@ -15,6 +15,7 @@ enum { TRAFFIC_HOSTS_MAX = 8 }; /* whose failures are told apart for one route *
 struct host_watch {
     struct id node_id;
     struct watch watch;
+    bool excused; /* until its next failure */
 };
 
 struct route_traffic {

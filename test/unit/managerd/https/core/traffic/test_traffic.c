@@ -292,6 +292,19 @@ TEST(a_host_is_named_only_while_others_work)
     ck_assert_str_eq(finding()->hosts, "");
 }
 
+TEST(a_former_entrance_is_not_blamed_for_an_outage_of_the_whole_route)
+{
+    for (unsigned i = 0; i < 30; i++) {
+        pass(1);
+        send_from("n2", 2, BY_TASK(500));
+    }
+    ck_assert(fails());
+    (void)load(25, 2, 0, BY_TASK(500));
+    ck_assert(!fails());
+    send_from("n2", 2, BY_TASK(500));
+    ck_assert_str_eq(finding()->hosts, "w1");
+}
+
 /* ---- shares and long waits ---- */
 
 #define LEFT(...)                                                                                  \
