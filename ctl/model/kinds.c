@@ -125,6 +125,7 @@ const struct kind_row kind_rows[] = {
     ROW(MIRROR,   "mirror",   NULL,       mirror_spec_fields,  .flags = ROW_INSPECT),
     ROW(DNS_NAME, "dns name", .flags = 0),
     ROW(PROJECT,  "project",  .flags = 0),
+    ROW(TIMELINE_ENTRY, "timeline entry", .flags = 0),
     ROW(RECEIVER, "receiver", .flags = 0),
     ROW(REVISION, "revision", .flags = 0),
     { 0 },

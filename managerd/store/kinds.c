@@ -202,6 +202,7 @@ static const struct kind_info kinds[] = {
     KIND(MIRROR,   mirror,   SPEC(Mirror),  KIND_UNIQUE_NAMES, redact_mirror),
     KIND(DNS_NAME, dns_name, 0,             0,                 redact_nothing),
     KIND(PROJECT,  project,  0,             0,                 redact_nothing),
+    KIND(TIMELINE_ENTRY, timeline_entry, 0, 0,                 redact_nothing),
 };
 /* clang-format on */
 static_assert(sizeof(kinds) / sizeof(kinds[0]) <= KINDS_MAX, "arrays have room for every kind");
