@@ -13,6 +13,11 @@ struct log_reader_options {
     int64_t now_ns;
     uint32_t wait_ms;  /* the longest wait for lines in log_reader_next() */
     uint32_t renew_ms; /* interval of renewals during a pause; 0: the default */
+    /* Collects what is past and hands it out by time, before any live line. Only with this may the
+     * request have `until`, `contains`, or `kept` beside `follow`. `tail` counts for each existing
+     * container, and for each service's kept logs together. The answers' `notes` are sentences for
+     * the user, which belong before their lines. Every line of a kept log has its origin. */
+    bool sorted;
 };
 
 int log_reader_open(const struct log_reader_options *o, struct log_reader **ret,
